@@ -24,12 +24,11 @@ static void honest(void)
         pack_array(&out, 3);
         pack_text(&out, slice_text("kv"));
         pack_text(&out, slice_text("m"));
-        pack_map(&out, 4);
-        pack_text(&out, slice_text(bounds[i % 5]));
-        pack_key(&out, 1 + i % 3);
-        pack_field_u64(&out, "limit", 1 + i);
-        pack_field_boolean(&out, "reverse", i % 2 == 0);
-        pack_field_boolean(&out, "keys_only", i % 4 == 0);
+        const struct pack_fields fields = pack_fields(&out);
+        pack_key(pack_put(fields, bounds[i % 5]), 1 + i % 3);
+        pack_put_u64(fields, "limit", 1 + i);
+        pack_put_boolean(fields, "reverse", i % 2 == 0);
+        pack_put_boolean(fields, "keys_only", i % 4 == 0);
         fuzz_honest(buffer_slice(&out));
     }
     buffer_close(&out);

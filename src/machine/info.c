@@ -23,11 +23,10 @@ static void pack_code(struct buffer *out, const char *name_field, const char *na
 {
     char text[HASH128_TEXT_BYTES];
     hash128_text(hash, text);
-    pack_map(out, 3);
-    pack_field_text(out, "hash", slice_text(text));
-    pack_field_text(out, name_field, slice_text(name));
-    pack_name(out, "version");
-    pack_number(out, version);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_string(fields, "hash", text);
+    pack_put_string(fields, name_field, name);
+    pack_number(pack_put(fields, "version"), version);
 }
 
 static void list_mount(void *context, const char *mount, const char *module, double version, struct hash128 hash)
@@ -45,16 +44,15 @@ static void pack_policy(const struct machine *machine, struct buffer *out)
     struct slice alarm;
     char text[HASH128_TEXT_BYTES];
     hash128_text(policy->policy_hash, text);
-    pack_map(out, 4);
-    pack_name(out, "alarm");
+    const struct pack_fields fields = pack_fields(out);
+    pack_put(fields, "alarm");
     if (membership_get(machine, "alarm", &alarm))
         buffer_append(out, alarm.data, alarm.size);
     else
         pack_nil(out);
-    pack_field_text(out, "hash", slice_text(text));
-    pack_field_text(out, "name", slice_text(policy->policy[0] != 0 ? policy->policy : "manual"));
-    pack_name(out, "version");
-    pack_number(out, policy->policy_version);
+    pack_put_string(fields, "hash", text);
+    pack_put_string(fields, "name", policy->policy[0] != 0 ? policy->policy : "manual");
+    pack_number(pack_put(fields, "version"), policy->policy_version);
 }
 
 void machine_pack_info(const struct machine *machine, struct buffer *out)
@@ -62,33 +60,25 @@ void machine_pack_info(const struct machine *machine, struct buffer *out)
     struct listing listing = {0};
     const struct machine_format *format = &machine->format;
     vm_mounts(machine->vm, list_mount, &listing);
-    pack_map(out, machine->deploy_error.packed.size > 0 ? 9 : 8);
-    if (machine->deploy_error.packed.size > 0) {
-        pack_name(out, "deploy_error");
-        buffer_append(out, machine->deploy_error.packed.data, machine->deploy_error.packed.size);
-    }
-    pack_name(out, "failures"); /* of timers and the like */
-    failures_pack(machine, out);
-    pack_name(out, "format");
+    const struct pack_fields fields = pack_fields(out);
+    if (machine->deploy_error.packed.size > 0)
+        pack_put_packed(fields, "deploy_error", buffer_slice(&machine->deploy_error.packed));
+    failures_pack(machine, pack_put(fields, "failures"));
+    pack_put(fields, "format");
     pack_code(out, "name", format->name[0] != 0 ? format->name : FORMAT_ROWS_NAME,
               format->name[0] != 0 ? format->version : FORMAT_ROWS_VERSION, format->hash);
-    pack_name(out, "limits");
-    limits_pack(&machine->limits, out);
-    pack_name(out, "migration");
+    limits_pack(&machine->limits, pack_put(fields, "limits"));
+    pack_put(fields, "migration");
     if (machine->waiting.mount[0] != 0)
         waiting_pack(machine, out);
     else
         migration_pack(machine, out);
-    pack_name(out, "migrations");
-    journal_pack_ended(machine, out);
-    pack_name(out, "mounts");
-    pack_map(out, listing.count);
+    journal_pack_ended(machine, pack_put(fields, "migrations"));
+    pack_map(pack_put(fields, "mounts"), listing.count);
     buffer_append(out, listing.items.data, listing.items.size);
     buffer_close(&listing.items);
-    pack_name(out, "policy");
-    pack_policy(machine, out);
-    pack_name(out, "refused");
-    pack_map(out, machine->refused_count);
+    pack_policy(machine, pack_put(fields, "policy"));
+    pack_map(pack_put(fields, "refused"), machine->refused_count);
     buffer_append(out, machine->refused.data, machine->refused.size);
 }
 
@@ -102,7 +92,8 @@ static void list_name(void *context, const char *name, enum vm_kind kind)
     struct listing *listing = context;
     const uint64_t places = (uint64_t)(vm_names_at(listing->vm, slice_text(name)) + 1);
     /* VM_COMMAND, VM_QUERY, VM_RAW stand for the same numbers of the catalog */
-    pack_field_u64(&listing->items, name, kind + places * CATALOG_KINDS);
+    pack_name(&listing->items, name);
+    pack_u64(&listing->items, kind + places * CATALOG_KINDS);
     struct buffer optional = {0};
     vm_list_optional(listing->vm, slice_text(name), &optional);
     pack_text(&listing->items, buffer_slice(&optional));

@@ -157,11 +157,9 @@ static void show_tried(struct machine *machine)
     for (struct slice ignored; pack_rest(&reader).size > 0; count++)
         CHECK(pack_skip(&reader, PACK_SKIP_DEPTH, &ignored) == STATUS_OK);
     machine->result = (struct buffer){0};
-    pack_map(&machine->result, 2);
-    pack_name(&machine->result, "answer");
-    buffer_append(&machine->result, answer.data, answer.size);
-    pack_name(&machine->result, "events");
-    pack_array(&machine->result, count);
+    const struct pack_fields fields = pack_fields(&machine->result);
+    pack_put_packed(fields, "answer", buffer_slice(&answer));
+    pack_array(pack_put(fields, "events"), count);
     reader = pack_reader_make(events);
     for (uint32_t i = 0; i < count; i++) {
         uint32_t parts = 0;

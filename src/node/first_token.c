@@ -73,8 +73,7 @@ static void pack_token(const struct first_token *first, struct buffer *args)
     pack_array(args, 4);
     pack_text(args, slice_text(NAME));
     pack_text(args, slice_text(digits));
-    pack_map(args, 1);
-    pack_field_text(args, "*", slice_text("admin"));
+    pack_put_string(pack_fields(args), "*", "admin");
     pack_u64(args, 0);
 }
 

@@ -32,9 +32,9 @@ static void answer(struct node *node, uint64_t call, const struct issuer_key *ke
                    id);
     if (drawn && login_sign(key, slice_text(text), &credential)) {
         (void)snprintf(text, sizeof text, USER_GUEST_PREFIX "%.32s", id);
-        pack_map(&value, 2);
-        pack_field_text(&value, "token", buffer_slice(&credential));
-        pack_field_text(&value, "user", slice_text(text));
+        const struct pack_fields fields = pack_fields(&value);
+        pack_put_text(fields, "token", buffer_slice(&credential));
+        pack_put_string(fields, "user", text);
         clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
     } else {
         clients_fail(node->clients, call, ERROR_BUSY, "this node cannot sign a credential: ask another");

@@ -62,14 +62,13 @@ void starting_refuse(struct node *node, uint64_t call)
     say_how_far(&node->reading, how_far, sizeof how_far);
     snprintf(message, sizeof message, "this node is starting: it %s", how_far);
     snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)node->reading.cluster_id);
-    pack_map(&error, 3);
-    pack_field_text(&error, "code", slice_text(error_row(ERROR_NO_LEADER)->name));
-    pack_name(&error, "data");
-    pack_map(&error, 3);
-    pack_field_text(&error, "cluster", slice_text(cluster));
-    pack_field_u64(&error, "id", node->reading.id);
-    pack_field_text(&error, "starting", slice_text(how_far));
-    pack_field_text(&error, "message", slice_text(message));
+    const struct pack_fields fields = pack_fields(&error);
+    pack_put_string(fields, "code", error_row(ERROR_NO_LEADER)->name);
+    const struct pack_fields data = pack_fields(pack_put(fields, "data"));
+    pack_put_string(data, "cluster", cluster);
+    pack_put_u64(data, "id", node->reading.id);
+    pack_put_string(data, "starting", how_far);
+    pack_put_string(fields, "message", message);
     clients_refuse(node->clients, call, buffer_slice(&error));
     buffer_close(&error);
 }

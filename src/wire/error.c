@@ -49,9 +49,9 @@ void error_pack(struct buffer *out, enum error_code code, const char *message)
     struct slice text = slice_text(message);
     if (text.size > MESSAGE_TEXT_MAX)
         text.size = MESSAGE_TEXT_MAX;
-    pack_map(out, 2);
-    pack_field_text(out, "code", slice_text(error_row(code)->name));
-    pack_field_text(out, "message", text);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_string(fields, "code", error_row(code)->name);
+    pack_put_text(fields, "message", text);
 }
 
 enum status error_unpack(struct slice error, struct slice *code, struct slice *message, struct slice *data)

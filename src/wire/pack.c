@@ -185,10 +185,10 @@ void pack_set_head(struct buffer *out, size_t start, size_t size, void (*pack)(s
     uint8_t bytes[8];
     struct buffer head = {.data = bytes, .capacity = sizeof bytes}; /* never grows: a header has at most 5 bytes */
     pack(&head, count);
-    if (head.size > size) {
-        buffer_reserve(out, head.size - size);
+    if (head.size != size) {
+        buffer_reserve(out, head.size);
         memmove(out->data + start + head.size, out->data + start + size, out->size - start - size);
-        out->size += head.size - size;
+        out->size = out->size - size + head.size;
     }
     memcpy(out->data + start, bytes, head.size);
 }
@@ -197,6 +197,12 @@ struct pack_fields pack_fields(struct buffer *out)
 {
     buffer_append_byte(out, 0x80);
     return (struct pack_fields){.out = out, .start = out->size - 1};
+}
+
+struct pack_fields pack_fields_from(struct buffer *out, struct slice map)
+{
+    buffer_append(out, map.data, map.size);
+    return (struct pack_fields){.out = out, .start = out->size - map.size};
 }
 
 struct buffer *pack_put_key(struct pack_fields map, struct slice name)

@@ -161,6 +161,9 @@ struct pack_fields {
 /* Appends an empty map. */
 struct pack_fields pack_fields(struct buffer *out);
 
+/* Appends a copy of a packed map, so that fields can be added to it. */
+struct pack_fields pack_fields_from(struct buffer *out, struct slice map);
+
 /* Add a field's name, and return the buffer, to which the caller must append exactly one value. */
 struct buffer *pack_put(struct pack_fields map, const char *name);
 struct buffer *pack_put_key(struct pack_fields map, struct slice name);
@@ -172,12 +175,11 @@ void pack_put_text(struct pack_fields map, const char *name, struct slice text);
 void pack_put_string(struct pack_fields map, const char *name, const char *text);
 void pack_put_packed(struct pack_fields map, const char *name, struct slice value); /* one packed value */
 
-/* Replaces the header of `size` bytes at `start` with what `pack` (pack_array or pack_map) writes for `count`, which must not
- * be shorter. */
+/* Replaces the header of `size` bytes at `start` with what `pack` (pack_array or pack_map) writes for `count`. */
 void pack_set_head(struct buffer *out, size_t start, size_t size, void (*pack)(struct buffer *, uint32_t),
                    uint32_t count);
 
-/* Appends the name of a field, or another fixed word. */
+/* Appends a string as a value. The name of a field needs pack_put, which counts it. */
 void pack_name(struct buffer *out, const char *name);
 
 /* Each function appends a field of a map: its name, and its value. */

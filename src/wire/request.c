@@ -328,14 +328,9 @@ void response_error(struct buffer *out, const struct request *request, struct sl
                     uint64_t index)
 {
     response_head(out, request);
-    struct pack_reader reader = pack_reader_make(error);
-    uint32_t pairs = 0;
-    CHECK(pack_read_map(&reader, &pairs) == STATUS_OK);
-    struct slice rest = pack_rest(&reader);
-    pack_map(out, pairs + 2);
-    buffer_append(out, rest.data, rest.size);
-    pack_field_boolean(out, "definite", definite);
-    pack_field_u64(out, "index", index);
+    const struct pack_fields fields = pack_fields_from(out, error);
+    pack_put_boolean(fields, "definite", definite);
+    pack_put_u64(fields, "index", index);
     pack_nil(out);
     if (request->has_options)
         pack_u64(out, index);

@@ -91,10 +91,10 @@ bool user_redact_error(struct slice error, struct buffer *out)
     struct pack_reader batch = pack_reader_make(pack_field_of(error, "command"));
     uint64_t command = 0;
     const bool of_batch = pack_read_u64(&batch, &command) == STATUS_OK;
-    pack_map(out, of_batch ? 3 : 2);
-    pack_field_text(out, "code", code);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_text(fields, "code", code);
     if (of_batch)
-        pack_field_u64(out, "command", command);
-    pack_field_text(out, "message", message);
+        pack_put_u64(fields, "command", command);
+    pack_put_text(fields, "message", message);
     return true;
 }

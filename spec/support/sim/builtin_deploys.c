@@ -143,10 +143,10 @@ static void send(struct deploy *deploy, struct replica_world *world, uint32_t no
 {
     struct buffer args = {0};
     pack_array(&args, 2);
-    pack_map(&args, 3);
-    pack_field_text(&args, "kind", slice_text("machine"));
-    pack_field_text(&args, "mount", slice_text("books"));
-    pack_field_text(&args, "expect", hash);
+    const struct pack_fields fields = pack_fields(&args);
+    pack_put_string(fields, "kind", "machine");
+    pack_put_string(fields, "mount", "books");
+    pack_put_text(fields, "expect", hash);
     pack_text(&args, bundle);
     struct request request = {.name = slice_text("tidelock.deploy"),
                               .args = buffer_slice(&args),

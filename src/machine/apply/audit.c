@@ -44,12 +44,12 @@ void audit_add(struct machine *machine, enum audit_trail trail, const char *acti
         memcpy(detail + strlen(detail), "...", sizeof "...");
     struct buffer key = {0}, value = {0};
     host_key_numbered(&key, HOST_MEMBERSHIP, slice_text(trails[trail]), entry->index);
-    pack_map(&value, 5);
-    pack_field_text(&value, "action", slice_text(action));
-    pack_field_text(&value, "detail", slice_text(detail));
-    pack_field_u64(&value, "index", entry->index);
-    pack_field_u64(&value, "time_ms", machine->now_ms);
-    pack_field_text(&value, "who", who);
+    const struct pack_fields fields = pack_fields(&value);
+    pack_put_string(fields, "action", action);
+    pack_put_string(fields, "detail", detail);
+    pack_put_u64(fields, "index", entry->index);
+    pack_put_u64(fields, "time_ms", machine->now_ms);
+    pack_put_text(fields, "who", who);
     if (count(machine, trail) >= AUDIT_RECORDS_MAX)
         drop_oldest(machine, trail);
     (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));

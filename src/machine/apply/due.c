@@ -95,9 +95,10 @@ static enum vm_outcome fire_internal(struct machine *machine, struct firing *fir
     CHECK(error_unpack(buffer_slice(&error), &code, &message, &data) == STATUS_OK);
     pack_array(&args, 3);
     pack_text(&args, slice_make(firing->name.data + 1, firing->name.size - 1));
-    pack_map(&args, 2); /* without its data, which could be too large to pass or keep */
-    pack_field_text(&args, "code", code);
-    pack_field_text(&args, "message", message);
+    const struct pack_fields fields =
+        pack_fields(&args); /* without its data, which could be too large to pass or keep */
+    pack_put_text(fields, "code", code);
+    pack_put_text(fields, "message", message);
     buffer_append(&args, firing->args.data, firing->args.size);
     struct firing hook = {.mount = firing->mount, .name = slice_text("_failed"), .args = buffer_slice(&args)};
     outcome = run_timer(machine, &hook, call_timer, NULL);

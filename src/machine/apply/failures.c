@@ -74,9 +74,9 @@ void failures_note(struct machine *machine, const char *what, struct slice code,
     pack_array(&value, 3);
     pack_u64(&value, machine->entry->index);
     pack_u64(&value, machine->now_ms);
-    pack_map(&value, 2);
-    pack_field_text(&value, "code", code);
-    pack_field_text(&value, "message", message);
+    const struct pack_fields fields = pack_fields(&value);
+    pack_put_text(fields, "code", code);
+    pack_put_text(fields, "message", message);
     host_key(&key, HOST_COUNTERS, slice_text(FAILURE), slice_text(what));
     (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
     if (row_count(machine->tree, HOST_COUNTERS, slice_text(FAILURE)) > FAILURES_MAX)
@@ -135,12 +135,12 @@ void failures_pack(const struct machine *machine, struct buffer *out)
     while (tree_cursor_next(cursor, &key, &value)) {
         struct key_reader reader;
         const struct failure failure = read_failure(value);
-        pack_map(out, 5);
-        pack_field_u64(out, "at", failure.at_ms);
-        pack_field_text(out, "code", failure.code);
-        pack_field_u64(out, "entry", failure.entry);
-        pack_field_text(out, "message", failure.message);
-        pack_field_text(out, "what", read_what(key, &reader));
+        const struct pack_fields fields = pack_fields(out);
+        pack_put_u64(fields, "at", failure.at_ms);
+        pack_put_text(fields, "code", failure.code);
+        pack_put_u64(fields, "entry", failure.entry);
+        pack_put_text(fields, "message", failure.message);
+        pack_put_text(fields, "what", read_what(key, &reader));
         buffer_close(&reader.scratch);
     }
     tree_cursor_close(cursor);

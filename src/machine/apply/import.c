@@ -111,9 +111,9 @@ enum vm_outcome import_apply(struct machine *machine, struct slice payload, cons
         (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
     }
     if (outcome == VM_OK) {
-        pack_map(result, 2);
-        pack_field_text(result, "position", find_position(machine, buffer_slice(&key), map));
-        pack_field_u64(result, "rows", batch.calls ? 0 : row_count(machine->tree, map, (struct slice){0}));
+        const struct pack_fields fields = pack_fields(result);
+        pack_put_text(fields, "position", find_position(machine, buffer_slice(&key), map));
+        pack_put_u64(fields, "rows", batch.calls ? 0 : row_count(machine->tree, map, (struct slice){0}));
     }
     buffer_close(&key);
     buffer_close(&value);

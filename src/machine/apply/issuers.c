@@ -89,17 +89,15 @@ void issuers_list(const struct machine *machine, struct buffer *result)
     issuers_pack(machine, &all);
     pack_array(result, (uint32_t)count(machine));
     for (struct pack_reader reader = pack_reader_make(buffer_slice(&all)); issuer_read(&reader, &issuer);) {
-        pack_map(result, 4);
-        pack_field_text(result, "audience", issuer.audience);
-        pack_name(result, "claims");
-        buffer_append(result, issuer.claims.data, issuer.claims.size);
-        pack_field_text(result, "issuer", issuer.name);
-        pack_name(result, "keys");
-        pack_array(result, issuer.key_count);
+        const struct pack_fields fields = pack_fields(result);
+        pack_put_text(fields, "audience", issuer.audience);
+        pack_put_packed(fields, "claims", issuer.claims);
+        pack_put_text(fields, "issuer", issuer.name);
+        pack_array(pack_put(fields, "keys"), issuer.key_count);
         while (issuer_next_key(&issuer, &key)) {
-            pack_map(result, 2);
-            pack_field_text(result, "alg", key.algorithm);
-            pack_field_text(result, "kid", key.id);
+            const struct pack_fields listed = pack_fields(result);
+            pack_put_text(listed, "alg", key.algorithm);
+            pack_put_text(listed, "kid", key.id);
         }
     }
     buffer_close(&all);

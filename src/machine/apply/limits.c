@@ -134,11 +134,9 @@ bool limits_take(struct slice key, struct slice value, struct vm_limits *limits)
 
 void limits_pack(const struct vm_limits *limits, struct buffer *out)
 {
-    pack_map(out, LIMITS);
-    for (size_t i = 0; i < LIMITS; i++) {
-        pack_text(out, slice_text(limit_rows[i].name));
-        pack_u64(out, limit_value(limits, i));
-    }
+    const struct pack_fields fields = pack_fields(out);
+    for (size_t i = 0; i < LIMITS; i++)
+        pack_put_u64(fields, limit_rows[i].name, limit_value(limits, i));
 }
 
 void limits_widen(struct vm_limits *limits)

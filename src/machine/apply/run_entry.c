@@ -70,15 +70,7 @@ enum vm_outcome machine_refuse(struct buffer *result, enum error_code code, cons
 
 void machine_name_command(struct buffer *error, uint32_t number)
 {
-    struct buffer named = {0};
-    struct pack_reader reader = pack_reader_make(buffer_slice(error));
-    uint32_t pairs = 0;
-    CHECK(pack_read_map(&reader, &pairs) == STATUS_OK);
-    pack_map(&named, pairs + 1);
-    buffer_append(&named, reader.at, (size_t)(reader.end - reader.at));
-    pack_field_u64(&named, "command", number);
-    buffer_close(error);
-    *error = named;
+    pack_put_u64((struct pack_fields){.out = error}, "command", number);
 }
 
 /* Calls one command of a batch. A batch may have queries, too: they see what the commands before them changed. */

@@ -219,11 +219,10 @@ static uint32_t each_token(const struct machine *machine, struct buffer *out,
 
 static void list_one(struct buffer *out, const struct token *token)
 {
-    pack_map(out, 3);
-    pack_field_u64(out, "ends_ms", token->ends_ms);
-    pack_field_text(out, "name", token->name);
-    pack_name(out, "roles");
-    buffer_append(out, token->roles.data, token->roles.size);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_u64(fields, "ends_ms", token->ends_ms);
+    pack_put_text(fields, "name", token->name);
+    pack_put_packed(fields, "roles", token->roles);
 }
 
 void tokens_list(const struct machine *machine, struct buffer *result)

@@ -18,31 +18,20 @@ struct telling {
     uint32_t count;
 };
 
-/* Begins an item of the list; `more` fields follow. */
-static void tell(struct telling *telling, const char *kind, const char *mount, const char *name, double version,
-                 struct hash128 hash, uint32_t more)
+/* Begins an item of the list, to which the caller may add fields. */
+static struct pack_fields tell(struct telling *telling, const char *kind, const char *mount, const char *name,
+                               double version, struct hash128 hash)
 {
     char text[HASH128_TEXT_BYTES];
     hash128_text(hash, text);
-    pack_map(&telling->items, 5 + more);
-    pack_field_text(&telling->items, "hash", slice_text(text));
-    pack_field_text(&telling->items, "kind", slice_text(kind));
-    pack_field_text(&telling->items, "mount", slice_text(mount));
-    pack_field_text(&telling->items, "name", slice_text(name));
-    pack_name(&telling->items, "version");
-    pack_number(&telling->items, version);
+    const struct pack_fields fields = pack_fields(&telling->items);
+    pack_put_string(fields, "hash", text);
+    pack_put_string(fields, "kind", kind);
+    pack_put_string(fields, "mount", mount);
+    pack_put_string(fields, "name", name);
+    pack_number(pack_put(fields, "version"), version);
     telling->count++;
-}
-
-/* How many rows each map of a mount has. */
-static void tell_rows(struct telling *telling, const char *mount)
-{
-    struct buffer maps = {0};
-    const uint32_t count = old_rows_count(telling->machine, slice_text(mount), MAPS_ALL, &maps);
-    pack_name(&telling->items, "rows");
-    pack_map(&telling->items, count);
-    buffer_append(&telling->items, maps.data, maps.size);
-    buffer_close(&maps);
+    return fields;
 }
 
 static void tell_mount(void *context, const char *mount, const char *module, double version, struct hash128 hash)
@@ -50,10 +39,9 @@ static void tell_mount(void *context, const char *mount, const char *module, dou
     struct telling *telling = context;
     if (!roles_show(telling->machine->visible, slice_text(mount)))
         return;
-    const bool migrating = strcmp(mount, telling->machine->migration.mount) == 0;
-    tell(telling, "machine", mount, module, version, hash, 2);
-    pack_field_boolean(&telling->items, "migrating", migrating);
-    tell_rows(telling, mount);
+    const struct pack_fields fields = tell(telling, "machine", mount, module, version, hash);
+    pack_put_boolean(fields, "migrating", strcmp(mount, telling->machine->migration.mount) == 0);
+    (void)old_rows_count(telling->machine, slice_text(mount), MAPS_ALL, pack_put(fields, "rows"));
 }
 
 static bool find_format(const struct machine *machine, struct slice *bundle)
@@ -114,9 +102,9 @@ enum vm_outcome deploy_tell_code(const struct machine *machine, struct slice arg
         return tell_bundle(machine, mount, result);
     vm_mounts(machine->vm, tell_mount, &telling);
     if (machine->format.name[0] != 0)
-        tell(&telling, "format", "", machine->format.name, machine->format.version, machine->format.hash, 0);
+        tell(&telling, "format", "", machine->format.name, machine->format.version, machine->format.hash);
     if (policy->policy[0] != 0)
-        tell(&telling, "policy", "", policy->policy, policy->policy_version, policy->policy_hash, 0);
+        tell(&telling, "policy", "", policy->policy, policy->policy_version, policy->policy_hash);
     pack_array(result, telling.count);
     buffer_append(result, telling.items.data, telling.items.size);
     buffer_close(&telling.items);

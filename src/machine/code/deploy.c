@@ -51,13 +51,12 @@ static enum vm_outcome refuse_conflict(struct buffer *result, const struct deplo
 static void pack_answer(struct buffer *result, const char *hash, struct slice mount, double version, bool unchanged,
                         bool migrating)
 {
-    pack_map(result, 5);
-    pack_field_text(result, "hash", slice_text(hash));
-    pack_field_boolean(result, "migrating", migrating);
-    pack_field_text(result, "mount", mount);
-    pack_field_boolean(result, "unchanged", unchanged);
-    pack_name(result, "version");
-    pack_number(result, version);
+    const struct pack_fields fields = pack_fields(result);
+    pack_put_string(fields, "hash", hash);
+    pack_put_boolean(fields, "migrating", migrating);
+    pack_put_text(fields, "mount", mount);
+    pack_put_boolean(fields, "unchanged", unchanged);
+    pack_number(pack_put(fields, "version"), version);
 }
 
 /* --- timers that name functions --------------------------------------------------------------------------------------- */
@@ -548,12 +547,12 @@ static enum vm_outcome note_outcome(struct machine *machine, const struct entry 
     buffer_clear(&machine->deploy_error.mount);
     buffer_append(&machine->deploy_error.mount, mount.data, mount.size);
     buffer_clear(packed);
-    pack_map(packed, 5);
-    pack_field_u64(packed, "at", machine->now_ms);
-    pack_field_text(packed, "code", code);
-    pack_field_u64(packed, "entry", entry->index);
-    pack_field_text(packed, "message", message);
-    pack_field_text(packed, "mount", mount);
+    const struct pack_fields fields = pack_fields(packed);
+    pack_put_u64(fields, "at", machine->now_ms);
+    pack_put_text(fields, "code", code);
+    pack_put_u64(fields, "entry", entry->index);
+    pack_put_text(fields, "message", message);
+    pack_put_text(fields, "mount", mount);
     machine->info_version++;
     return outcome;
 }

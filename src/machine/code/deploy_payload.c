@@ -86,21 +86,18 @@ const char *deploy_read(struct slice payload, struct deploy *deploy)
 
 void deploy_pack(const struct deploy *deploy, bool undeploy, struct buffer *payload)
 {
-    pack_map(payload, 5 + (deploy->budget > 0 ? 1u : 0u) + (deploy->reach.size > 0 ? 1u : 0u) + deploy->keep_rows);
-    pack_field_boolean(payload, "any_version", deploy->any_version);
+    const struct pack_fields fields = pack_fields(payload);
+    pack_put_boolean(fields, "any_version", deploy->any_version);
     if (deploy->budget > 0)
-        pack_field_u64(payload, "budget", deploy->budget);
-    pack_field_text(payload, "expect", deploy->expect);
+        pack_put_u64(fields, "budget", deploy->budget);
+    pack_put_text(fields, "expect", deploy->expect);
     if (deploy->keep_rows)
-        pack_field_boolean(payload, "keep_rows", true);
-    pack_field_text(payload, "kind", slice_text(bundle_kind_name(deploy->kind)));
-    pack_field_text(payload, "mount", deploy->mount);
-    if (deploy->reach.size > 0) {
-        pack_name(payload, "reach");
-        buffer_append(payload, deploy->reach.data, deploy->reach.size);
-    }
-    pack_text(payload, slice_text(deploy->verb == DEPLOY_ABORT ? "abort" : "undeploy"));
-    pack_boolean(payload, undeploy);
+        pack_put_boolean(fields, "keep_rows", true);
+    pack_put_string(fields, "kind", bundle_kind_name(deploy->kind));
+    pack_put_text(fields, "mount", deploy->mount);
+    if (deploy->reach.size > 0)
+        pack_put_packed(fields, "reach", deploy->reach);
+    pack_put_boolean(fields, deploy->verb == DEPLOY_ABORT ? "abort" : "undeploy", undeploy);
     buffer_append(payload, deploy->bundle.data, deploy->bundle.size);
 }
 

@@ -118,9 +118,9 @@ enum status old_rows_rename(struct machine *machine, struct slice mount, uint64_
 
 enum old_rows_filter { MAPS_ALL, MAPS_WITH_ROWS, MAPS_UNDECLARED /* with rows, and not in the mounted module */ };
 
-/* Appends the name and row count of these maps of a mount, and returns how many there are. */
+/* Appends { NAME = rows } for these maps of a mount, and returns how many there are. */
 uint32_t old_rows_count(const struct machine *machine, struct slice mount, enum old_rows_filter filter,
-                        struct buffer *fields);
+                        struct buffer *out);
 
 /* Records the rows that a deploy or undeploy removes, or refuses it for keep_rows. A deploy has mounted its module. */
 enum vm_outcome old_rows_note(struct machine *machine, const struct entry *entry, const struct deploy *deploy,

@@ -181,13 +181,11 @@ void journal_pack_ended(const struct machine *machine, struct buffer *out)
         struct slice mount;
         CHECK(pack_read_text(&ended, &mount) == STATUS_OK);
         const bool good = slice_equal(pack_rest(&ended), slice_make(&nil, 1));
-        pack_map(out, good ? 2 : 3);
-        pack_field_u64(out, "entry", (uint64_t)element.number);
-        if (!good) {
-            pack_name(out, "failed");
-            buffer_append(out, pack_rest(&ended).data, pack_rest(&ended).size);
-        }
-        pack_field_text(out, "mount", mount);
+        const struct pack_fields fields = pack_fields(out);
+        pack_put_u64(fields, "entry", (uint64_t)element.number);
+        if (!good)
+            pack_put_packed(fields, "failed", pack_rest(&ended));
+        pack_put_text(fields, "mount", mount);
         buffer_close(&reader.scratch);
     }
     tree_cursor_close(cursor);
@@ -229,11 +227,11 @@ void journal_note_failed(struct machine *machine, const char *mount, uint64_t st
     struct slice code = {0}, message = {0}, data = {0};
     struct buffer value = {0};
     CHECK(error_unpack(error, &code, &message, &data) == STATUS_OK);
-    pack_map(&value, 4);
-    pack_field_text(&value, "code", code);
-    pack_field_text(&value, "message", message);
-    pack_field_text(&value, "mount", slice_text(mount));
-    pack_field_u64(&value, "steps", steps);
+    const struct pack_fields fields = pack_fields(&value);
+    pack_put_text(fields, "code", code);
+    pack_put_text(fields, "message", message);
+    pack_put_string(fields, "mount", mount);
+    pack_put_u64(fields, "steps", steps);
     migration_put(machine, "failed", &value);
     LOG(LOG_WARN, "machine", "the migration of mount %s failed in step %llu and was undone: %.*s: %.*s", mount,
         (unsigned long long)steps, (int)code.size, (const char *)code.data, (int)message.size,

@@ -76,16 +76,14 @@ void migration_pack(const struct machine *machine, struct buffer *out)
     struct slice value;
     if (migration->mount[0] != 0) {
         const bool checking = open_work_is_checking(machine);
-        pack_map(out, 3 + checking);
+        const struct pack_fields fields = pack_fields(out);
         if (checking)
-            pack_field_boolean(out, "checking", true);
-        pack_field_u64(out, "from", migration->from_version);
-        pack_field_text(out, "mount", slice_text(migration->mount));
-        pack_field_u64(out, "steps", migration->steps);
+            pack_put_boolean(fields, "checking", true);
+        pack_put_u64(fields, "from", migration->from_version);
+        pack_put_string(fields, "mount", migration->mount);
+        pack_put_u64(fields, "steps", migration->steps);
     } else if (migration_get(machine, "failed", &value)) {
-        pack_map(out, 1);
-        pack_name(out, "failed");
-        buffer_append(out, value.data, value.size);
+        pack_put_packed(pack_fields(out), "failed", value);
     } else {
         pack_nil(out);
     }

@@ -66,8 +66,9 @@ enum status old_rows_rename(struct machine *machine, struct slice mount, uint64_
 }
 
 uint32_t old_rows_count(const struct machine *machine, struct slice mount, enum old_rows_filter filter,
-                        struct buffer *fields)
+                        struct buffer *out)
 {
+    const struct pack_fields counts = pack_fields(out);
     struct slice key;
     struct slice value;
     uint32_t count = 0;
@@ -84,20 +85,22 @@ uint32_t old_rows_count(const struct machine *machine, struct slice mount, enum 
         if ((filter != MAPS_ALL && rows == 0) ||
             (filter == MAPS_UNDECLARED && vm_has_map(machine->vm, mount, slice_text(map))))
             continue;
-        pack_field_u64(fields, map, rows);
+        pack_put_u64(counts, map, rows);
         count++;
     }
     tree_cursor_close(cursor);
     return count;
 }
 
-static enum vm_outcome refuse_loss(struct slice mount, struct slice fields, struct buffer *result)
+static enum vm_outcome refuse_loss(struct slice mount, struct slice counts, struct buffer *result)
 {
-    struct pack_reader reader = pack_reader_make(fields);
+    struct pack_reader reader = pack_reader_make(counts);
+    uint32_t count = 0;
     struct slice map;
     uint64_t rows = 0;
     char text[400];
-    CHECK(pack_read_text(&reader, &map) == STATUS_OK && pack_read_u64(&reader, &rows) == STATUS_OK);
+    CHECK(pack_read_map(&reader, &count) == STATUS_OK && pack_read_text(&reader, &map) == STATUS_OK &&
+          pack_read_u64(&reader, &rows) == STATUS_OK);
     snprintf(text, sizeof text,
              "this would remove %.*s.%.*s with %llu row%s, so nothing was changed; keep the map, name it in `was` "
              "if it was renamed, or leave out --keep-rows",
@@ -110,26 +113,24 @@ static enum vm_outcome refuse_loss(struct slice mount, struct slice fields, stru
 enum vm_outcome old_rows_note(struct machine *machine, const struct entry *entry, const struct deploy *deploy,
                               struct buffer *result)
 {
-    struct buffer fields = {0};
+    struct buffer counts = {0};
     struct buffer key = {0};
     struct buffer value = {0};
     enum vm_outcome outcome = VM_OK;
     const enum old_rows_filter lost = deploy->verb == DEPLOY_PUT ? MAPS_UNDECLARED : MAPS_WITH_ROWS;
-    const uint32_t count = machine->limits.runtime >= 3 ? old_rows_count(machine, deploy->mount, lost, &fields) : 0;
+    const uint32_t count = machine->limits.runtime >= 3 ? old_rows_count(machine, deploy->mount, lost, &counts) : 0;
     host_key(&key, HOST_MEMBERSHIP, slice_text("removed"), deploy->mount);
     if (count == 0) {
         (void)tree_del(machine->tree, buffer_slice(&key));
     } else if (deploy->keep_rows) {
-        outcome = refuse_loss(deploy->mount, buffer_slice(&fields), result);
+        outcome = refuse_loss(deploy->mount, buffer_slice(&counts), result);
     } else {
-        pack_map(&value, 2);
-        pack_field_u64(&value, "at", entry->index - 1);
-        pack_name(&value, "rows");
-        pack_map(&value, count);
-        buffer_append(&value, fields.data, fields.size);
+        const struct pack_fields map = pack_fields(&value);
+        pack_put_u64(map, "at", entry->index - 1);
+        pack_put_packed(map, "rows", buffer_slice(&counts));
         (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
     }
-    buffer_close(&fields);
+    buffer_close(&counts);
     buffer_close(&key);
     buffer_close(&value);
     return outcome;

@@ -81,13 +81,13 @@ void waiting_pack(const struct machine *machine, struct buffer *out)
     uint64_t rows = 0;
     uint64_t indexed = 0;
     indexes_count_waiting(machine, slice_text(waiting->mount), buffer_slice(&waiting->position), &rows, &indexed);
-    pack_map(out, 6);
-    pack_field_u64(out, "from", waiting->from_version);
-    pack_field_u64(out, "indexed", indexed);
-    pack_field_text(out, "mount", slice_text(waiting->mount));
-    pack_field_u64(out, "rows", rows);
-    pack_field_u64(out, "steps", waiting->steps);
-    pack_field_u64(out, "version", waiting->version);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_u64(fields, "from", waiting->from_version);
+    pack_put_u64(fields, "indexed", indexed);
+    pack_put_string(fields, "mount", waiting->mount);
+    pack_put_u64(fields, "rows", rows);
+    pack_put_u64(fields, "steps", waiting->steps);
+    pack_put_u64(fields, "version", waiting->version);
 }
 
 /* --- the module ------------------------------------------------------------------------------------------------------- */

@@ -197,39 +197,37 @@ static void pack_view(const struct machine *machine, struct buffer *out)
     const uint64_t leader = membership_number(machine, "leader");
     struct member_facts facts[RAFT_MEMBERS_MAX];
     membership_all_facts(machine, facts);
-    pack_map(out, 7);
-    pack_field_u64(out, "config_id", members->id);
-    pack_name(out, "leader");
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_u64(fields, "config_id", members->id);
+    pack_put(fields, "leader");
     if (leader > 0)
         pack_u64(out, leader);
     else
         pack_nil(out);
-    pack_name(out, "members");
-    pack_array(out, (uint32_t)members->count);
+    pack_array(pack_put(fields, "members"), (uint32_t)members->count);
     for (size_t i = 0; i < members->count; i++)
         membership_pack_member(machine, &members->list[i], &facts[i], members->list[i].id == leader, out);
-    pack_field_u64(out, "now", machine->now_ms);
-    pack_field_boolean(out, "pending", membership_pending(machine));
-    pack_field_u64(out, "quorum", members_quorum(members));
-    pack_field_u64(out, "voters_up", members_up(members, facts));
+    pack_put_u64(fields, "now", machine->now_ms);
+    pack_put_boolean(fields, "pending", membership_pending(machine));
+    pack_put_u64(fields, "quorum", members_quorum(members));
+    pack_put_u64(fields, "voters_up", members_up(members, facts));
 }
 
 /* A change as admit and observe see it. */
 static void pack_change(const struct change *change, struct slice by, struct buffer *out)
 {
-    pack_map(out, 7);
-    pack_field_text(out, "address", slice_text(change->self.address));
-    pack_field_text(out, "by", by);
-    pack_field_u64(out, "id", change->id);
-    pack_field_text(out, "op", slice_text(change_op_name(change->op)));
-    pack_name(out, "tags");
-    pack_tags(&change->self, out);
-    pack_name(out, "with");
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_string(fields, "address", change->self.address);
+    pack_put_text(fields, "by", by);
+    pack_put_u64(fields, "id", change->id);
+    pack_put_string(fields, "op", change_op_name(change->op));
+    pack_tags(&change->self, pack_put(fields, "tags"));
+    pack_put(fields, "with");
     if (change->with != 0)
         pack_u64(out, change->with);
     else
         pack_nil(out);
-    pack_field_text(out, "zone", slice_text(change->self.zone));
+    pack_put_string(fields, "zone", change->self.zone);
 }
 
 void membership_event(const struct machine *machine, struct membership_events *events, const char *kind, node_id id,
@@ -237,18 +235,13 @@ void membership_event(const struct machine *machine, struct membership_events *e
 {
     const struct member *member = members_find(&machine->membership->members, id);
     struct buffer *out = &events->list;
-    pack_map(out, change != NULL ? 5 : 4);
-    pack_field_u64(out, "at", machine->now_ms);
-    if (change != NULL) {
-        pack_name(out, "change");
-        pack_change(change, by, out);
-    }
-    pack_field_u64(out, "id", id);
-    pack_field_text(out, "kind", slice_text(kind));
-    pack_field_text(out, "zone",
-                    slice_text(member != NULL   ? member->zone
-                               : change != NULL ? change->self.zone
-                                                : ""));
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_u64(fields, "at", machine->now_ms);
+    if (change != NULL)
+        pack_change(change, by, pack_put(fields, "change"));
+    pack_put_u64(fields, "id", id);
+    pack_put_string(fields, "kind", kind);
+    pack_put_string(fields, "zone", member != NULL ? member->zone : change != NULL ? change->self.zone : "");
     events->count++;
 }
 
@@ -319,9 +312,9 @@ static void set_wait(struct machine *machine, uint64_t wait_ms, struct slice why
         wait_ms = wait_ms < WAIT_MIN_MS ? WAIT_MIN_MS : wait_ms > WAIT_MAX_MS ? WAIT_MAX_MS : wait_ms;
     uint64_t next_ms = wait_ms > 0 ? wait_ms : machine->membership->every_ms;
     if (wait_ms > 0) {
-        pack_map(&row, 2);
-        pack_field_u64(&row, "until", machine->now_ms + wait_ms);
-        pack_field_text(&row, "why", why);
+        const struct pack_fields fields = pack_fields(&row);
+        pack_put_u64(fields, "until", machine->now_ms + wait_ms);
+        pack_put_text(fields, "why", why);
         membership_put(machine, "waiting", buffer_slice(&row));
     } else {
         membership_drop(machine, "waiting");

@@ -42,16 +42,15 @@ static bool read_asked(struct asked *asked)
 
 static enum vm_outcome answer(struct buffer *result, const char *name, uint64_t number)
 {
-    pack_map(result, 1);
-    pack_field_u64(result, name, number);
+    pack_put_u64(pack_fields(result), name, number);
     return VM_OK;
 }
 
 static enum vm_outcome answer_decision(struct buffer *result, uint64_t index, uint64_t configuration)
 {
-    pack_map(result, 2);
-    pack_field_u64(result, "configuration", configuration);
-    pack_field_u64(result, "decision", index);
+    const struct pack_fields fields = pack_fields(result);
+    pack_put_u64(fields, "configuration", configuration);
+    pack_put_u64(fields, "decision", index);
     return VM_OK;
 }
 

@@ -270,8 +270,6 @@ bool membership_decision(const struct machine *machine, struct decision *decisio
 /* Appends the present facts of the members, for readers of the history. */
 static void pack_observed(const struct machine *machine, struct buffer *out)
 {
-    static const char *const names[] = {"caught_up", "id",   "is_leader", "lag",
-                                        "parked",    "role", "silent_ms", "steady_ms"};
     const struct members *members = &machine->membership->members;
     uint64_t leader = membership_number(machine, "leader");
     struct member_facts facts[RAFT_MEMBERS_MAX];
@@ -279,24 +277,15 @@ static void pack_observed(const struct machine *machine, struct buffer *out)
     pack_array(out, (uint32_t)members->count);
     for (size_t i = 0; i < members->count; i++) {
         const struct member_facts *one = &facts[i];
-        size_t at = 0;
-        pack_map(out, sizeof names / sizeof names[0]);
-        pack_text(out, slice_text(names[at++]));
-        pack_boolean(out, one->caught_up);
-        pack_text(out, slice_text(names[at++]));
-        pack_u64(out, one->id);
-        pack_text(out, slice_text(names[at++]));
-        pack_boolean(out, one->id == leader);
-        pack_text(out, slice_text(names[at++]));
-        pack_u64(out, one->lag);
-        pack_text(out, slice_text(names[at++]));
-        pack_boolean(out, one->parked);
-        pack_text(out, slice_text(names[at++]));
-        pack_text(out, slice_text(member_role_name(&members->list[i])));
-        pack_text(out, slice_text(names[at++]));
-        pack_u64(out, member_silent_ms(machine, one));
-        pack_text(out, slice_text(names[at++]));
-        pack_u64(out, member_steady_ms(machine, one));
+        const struct pack_fields fields = pack_fields(out);
+        pack_put_boolean(fields, "caught_up", one->caught_up);
+        pack_put_u64(fields, "id", one->id);
+        pack_put_boolean(fields, "is_leader", one->id == leader);
+        pack_put_u64(fields, "lag", one->lag);
+        pack_put_boolean(fields, "parked", one->parked);
+        pack_put_string(fields, "role", member_role_name(&members->list[i]));
+        pack_put_u64(fields, "silent_ms", member_silent_ms(machine, one));
+        pack_put_u64(fields, "steady_ms", member_steady_ms(machine, one));
     }
 }
 
@@ -416,19 +405,18 @@ static void pack_decision(const struct machine *machine, struct buffer *out)
         pack_nil(out);
         return;
     }
-    pack_map(out, 7);
-    pack_field_text(out, "by", decision.by);
-    pack_name(out, "changes");
-    buffer_append(out, decision.changes.data, decision.changes.size);
-    pack_field_u64(out, "configuration", decision.configuration);
-    pack_field_boolean(out, "force", decision.force);
-    pack_field_u64(out, "index", decision.index);
-    pack_name(out, "members");
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_text(fields, "by", decision.by);
+    pack_put_packed(fields, "changes", decision.changes);
+    pack_put_u64(fields, "configuration", decision.configuration);
+    pack_put_boolean(fields, "force", decision.force);
+    pack_put_u64(fields, "index", decision.index);
+    pack_put(fields, "members");
     if (decision.members.size > 0)
         pack_bin(out, decision.members);
     else
         pack_nil(out);
-    pack_field_text(out, "why", decision.why);
+    pack_put_text(fields, "why", decision.why);
 }
 
 static void pack_invited(const struct machine *machine, struct buffer *out)
@@ -437,10 +425,10 @@ static void pack_invited(const struct machine *machine, struct buffer *out)
     size_t count = membership_invited(machine, list);
     pack_array(out, (uint32_t)count);
     for (size_t i = 0; i < count; i++) {
-        pack_map(out, 3);
-        pack_field_text(out, "address", slice_text(list[i].address));
-        pack_field_u64(out, "id", list[i].id);
-        pack_field_u64(out, "replaces", list[i].replaces);
+        const struct pack_fields fields = pack_fields(out);
+        pack_put_string(fields, "address", list[i].address);
+        pack_put_u64(fields, "id", list[i].id);
+        pack_put_u64(fields, "replaces", list[i].replaces);
     }
 }
 
@@ -473,25 +461,25 @@ static void pack_row(const struct machine *machine, const char *what, struct buf
 void membership_pack_member(const struct machine *machine, const struct member *member,
                             const struct member_facts *facts, bool leads, struct buffer *out)
 {
-    pack_map(out, 13);
-    pack_field_text(out, "address", slice_text(member->address));
-    pack_field_boolean(out, "caught_up", facts->caught_up);
-    pack_field_u64(out, "id", member->id);
-    pack_field_boolean(out, "is_leader", leads);
-    pack_field_u64(out, "lag", facts->lag);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_string(fields, "address", member->address);
+    pack_put_boolean(fields, "caught_up", facts->caught_up);
+    pack_put_u64(fields, "id", member->id);
+    pack_put_boolean(fields, "is_leader", leads);
+    pack_put_u64(fields, "lag", facts->lag);
     /* while it is joint: it voted before, and will not */
-    pack_field_boolean(out, "old", (member->roles & MEMBER_OLD_VOTER) != 0 && (member->roles & MEMBER_VOTER) == 0);
-    pack_field_boolean(out, "parked", facts->parked);
-    pack_field_u64(out, "priority", member->priority);
-    pack_field_text(out, "role", slice_text(member_role_name(member)));
-    pack_field_u64(out, "silent_ms", member_silent_ms(machine, facts));
-    pack_field_u64(out, "steady_ms", member_steady_ms(machine, facts));
-    pack_name(out, "tags");
+    pack_put_boolean(fields, "old", (member->roles & MEMBER_OLD_VOTER) != 0 && (member->roles & MEMBER_VOTER) == 0);
+    pack_put_boolean(fields, "parked", facts->parked);
+    pack_put_u64(fields, "priority", member->priority);
+    pack_put_string(fields, "role", member_role_name(member));
+    pack_put_u64(fields, "silent_ms", member_silent_ms(machine, facts));
+    pack_put_u64(fields, "steady_ms", member_steady_ms(machine, facts));
+    pack_put(fields, "tags");
     if (member->tags_bytes > 0)
         buffer_append(out, member->tags, member->tags_bytes);
     else
         pack_map(out, 0);
-    pack_field_text(out, "zone", slice_text(member->zone));
+    pack_put_string(fields, "zone", member->zone);
 }
 
 static void pack_members(const struct machine *machine, struct buffer *out)
@@ -508,25 +496,18 @@ static void pack_members(const struct machine *machine, struct buffer *out)
 void machine_pack_membership(const struct machine *machine, struct buffer *out)
 {
     struct slice handing;
-    pack_map(out, 11);
-    pack_name(out, "alarm");
-    pack_row(machine, "alarm", out);
-    pack_field_u64(out, "configuration", machine->membership->members.id);
-    pack_name(out, "decision");
-    pack_decision(machine, out);
-    pack_field_boolean(out, "handing", membership_get(machine, "handing", &handing));
-    pack_name(out, "invited");
-    pack_invited(machine, out);
-    pack_field_boolean(out, "joint", members_joint(&machine->membership->members));
-    pack_field_u64(out, "leader", membership_number(machine, "leader"));
-    pack_name(out, "members");
-    pack_members(machine, out);
-    pack_name(out, "observed");
-    pack_facts(machine, out);
-    pack_field_text(out, "policy",
-                    slice_text(machine->membership->policy[0] != 0 ? machine->membership->policy : "manual"));
-    pack_name(out, "waiting");
-    pack_row(machine, "waiting", out);
+    const struct pack_fields fields = pack_fields(out);
+    pack_row(machine, "alarm", pack_put(fields, "alarm"));
+    pack_put_u64(fields, "configuration", machine->membership->members.id);
+    pack_decision(machine, pack_put(fields, "decision"));
+    pack_put_boolean(fields, "handing", membership_get(machine, "handing", &handing));
+    pack_invited(machine, pack_put(fields, "invited"));
+    pack_put_boolean(fields, "joint", members_joint(&machine->membership->members));
+    pack_put_u64(fields, "leader", membership_number(machine, "leader"));
+    pack_members(machine, pack_put(fields, "members"));
+    pack_facts(machine, pack_put(fields, "observed"));
+    pack_put_string(fields, "policy", machine->membership->policy[0] != 0 ? machine->membership->policy : "manual");
+    pack_row(machine, "waiting", pack_put(fields, "waiting"));
 }
 
 static void pack_line(struct slice value, uint64_t index, struct buffer *out)
@@ -540,12 +521,11 @@ static void pack_line(struct slice value, uint64_t index, struct buffer *out)
     CHECK(pack_read_array(&reader, &fields) == STATUS_OK && fields == LINE_FIELDS);
     for (size_t i = 0; i < LINE_FIELDS; i++)
         CHECK(pack_skip(&reader, PACK_DEPTH_MAX, &parts[i]) == STATUS_OK);
-    pack_map(out, LINE_FIELDS + 1);
+    const struct pack_fields map = pack_fields(out);
     for (size_t i = 0; i < LINE_FIELDS; i++) {
         if (i == 5)
-            pack_field_u64(out, "index", index);
-        pack_text(out, slice_text(names[sorted[i]]));
-        buffer_append(out, parts[sorted[i]].data, parts[sorted[i]].size);
+            pack_put_u64(map, "index", index);
+        pack_put_packed(map, names[sorted[i]], parts[sorted[i]]);
     }
 }
 

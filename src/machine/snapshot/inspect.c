@@ -28,50 +28,43 @@ static enum status count_row(void *context, struct slice key, struct slice value
     return snapshot_sum_row(&inspecting->sum, key, value, why);
 }
 
-static void pack_hex(struct buffer *out, const char *name, struct hash128 hash)
+static void pack_hex(struct pack_fields fields, const char *name, struct hash128 hash)
 {
     char text[HASH128_TEXT_BYTES];
     hash128_text(hash, text);
-    pack_field_text(out, name, slice_text(text));
+    pack_put_string(fields, name, text);
 }
 
-static void pack_id(struct buffer *out, const char *name, uint64_t id)
+static void pack_id(struct pack_fields fields, const char *name, uint64_t id)
 {
     char text[24];
     snprintf(text, sizeof text, "%016llx", (unsigned long long)id);
-    pack_field_text(out, name, slice_text(text));
+    pack_put_string(fields, name, text);
 }
 
 static void pack_format(struct buffer *out, const struct snapshot_head *head)
 {
-    pack_name(out, "format");
-    pack_map(out, 2);
-    pack_field_text(out, "name", slice_text(head->format));
-    pack_name(out, "version");
-    pack_number(out, head->format_version);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_string(fields, "name", head->format);
+    pack_number(pack_put(fields, "version"), head->format_version);
 }
 
 static void pack_host_counts(struct buffer *out, const struct inspecting *inspecting)
 {
-    uint32_t kinds = 0;
-    for (uint32_t i = 0; i < HOST_KINDS; i++)
-        kinds += inspecting->host[i] > 0;
-    pack_name(out, "host");
-    pack_map(out, kinds);
+    const struct pack_fields fields = pack_fields(out);
     for (uint32_t i = 0; i < HOST_KINDS; i++)
         if (inspecting->host[i] > 0)
-            pack_field_u64(out, host_name(i), inspecting->host[i]);
+            pack_put_u64(fields, host_name(i), inspecting->host[i]);
 }
 
 static void pack_map_counts(struct buffer *out, const struct inspecting *inspecting)
 {
     const struct format_maps *maps = &inspecting->source.maps;
-    pack_name(out, "maps");
-    pack_map(out, (uint32_t)maps->count);
+    const struct pack_fields fields = pack_fields(out);
     for (size_t i = 0; i < maps->count; i++) {
         char name[2 * FORMAT_NAME_BYTES];
         snprintf(name, sizeof name, "%s.%s", maps->list[i].mount, maps->list[i].name);
-        pack_field_u64(out, name, inspecting->maps != NULL ? inspecting->maps[i] : 0);
+        pack_put_u64(fields, name, inspecting->maps != NULL ? inspecting->maps[i] : 0);
     }
 }
 
@@ -82,27 +75,27 @@ static void pack_all(struct buffer *out, const struct inspecting *inspecting, bo
     struct snapshot_seal seal = {0};
     if (inspecting->source.end)
         seal = snapshot_reader_seal(inspecting->source.reader);
-    pack_map(out, 20);
-    pack_field_u64(out, "bytes", head->bytes);
-    pack_id(out, "chain", head->chain);
-    pack_field_u64(out, "chunks", seal.chunks);
-    pack_id(out, "cluster_id", head->cluster_id);
-    pack_field_u64(out, "configuration_index", head->configuration_index);
-    pack_hex(out, "digest", head->digest);
-    pack_field_u64(out, "file_bytes", seal.file_bytes);
-    pack_id(out, "fingerprint", head->fingerprint);
-    pack_format(out, head);
-    pack_field_boolean(out, "good", good);
-    pack_hex(out, "hash", seal.hash);
-    pack_host_counts(out, inspecting);
-    pack_field_u64(out, "index", head->index);
-    pack_map_counts(out, inspecting);
-    pack_field_u64(out, "rows", head->rows);
-    pack_field_u64(out, "section_bytes", seal.bytes);
-    pack_field_u64(out, "stamp_ms", head->stamp_ms);
-    pack_field_u64(out, "term", head->term);
-    pack_hex(out, "tree_digest", head->tree_digest);
-    pack_field_text(out, "verdict", verdict);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_u64(fields, "bytes", head->bytes);
+    pack_id(fields, "chain", head->chain);
+    pack_put_u64(fields, "chunks", seal.chunks);
+    pack_id(fields, "cluster_id", head->cluster_id);
+    pack_put_u64(fields, "configuration_index", head->configuration_index);
+    pack_hex(fields, "digest", head->digest);
+    pack_put_u64(fields, "file_bytes", seal.file_bytes);
+    pack_id(fields, "fingerprint", head->fingerprint);
+    pack_format(pack_put(fields, "format"), head);
+    pack_put_boolean(fields, "good", good);
+    pack_hex(fields, "hash", seal.hash);
+    pack_host_counts(pack_put(fields, "host"), inspecting);
+    pack_put_u64(fields, "index", head->index);
+    pack_map_counts(pack_put(fields, "maps"), inspecting);
+    pack_put_u64(fields, "rows", head->rows);
+    pack_put_u64(fields, "section_bytes", seal.bytes);
+    pack_put_u64(fields, "stamp_ms", head->stamp_ms);
+    pack_put_u64(fields, "term", head->term);
+    pack_hex(fields, "tree_digest", head->tree_digest);
+    pack_put_text(fields, "verdict", verdict);
 }
 
 enum status snapshot_inspect(struct disk *disk, const char *name, struct buffer *out, struct buffer *why)

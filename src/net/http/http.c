@@ -202,12 +202,11 @@ static void write_event(struct buffer *out, struct slice params)
     uint32_t count = 0;
     bool good =
         pack_read_array(&reader, &count) == STATUS_OK && count == 4 && pack_read_text(&reader, &id) == STATUS_OK;
-    pack_map(&event, 3);
+    const struct pack_fields fields = pack_fields(&event);
     for (size_t i = 0; i < 3 && good; i++) {
         struct slice value;
         good = pack_skip(&reader, PACK_DEPTH_MAX, &value) == STATUS_OK;
-        pack_name(&event, names[i]);
-        buffer_append(&event, value.data, good ? value.size : 0);
+        pack_put_packed(fields, names[i], good ? value : (struct slice){0});
     }
     if (good)
         (void)http_write_event(out, id, NULL, buffer_slice(&event), SIZE_MAX / 2);

@@ -211,18 +211,16 @@ void http_route_check_conditions(const struct http_request *http, struct http_ro
 
 /* --- arguments and options --------------------------------------------------------------------------------------------- */
 
-static bool pack_field(const struct http_request *http, enum http_field field, const char *name,
-                       struct buffer *options)
+static void pack_field(const struct http_request *http, enum http_field field, const char *name,
+                       struct pack_fields options)
 {
     const struct slice value = http->fields[field];
     if (value.data == NULL)
-        return false;
-    pack_name(options, name);
+        return;
     if (field == FIELD_SESSION || field == FIELD_READ)
-        pack_text(options, value);
+        pack_put_text(options, name, value);
     else
-        http_pack_word(value, options);
-    return true;
+        http_pack_word(value, pack_put(options, name));
 }
 
 /* The fields of the head are read by the same rules as the options of MessagePack-RPC. */
@@ -234,12 +232,12 @@ static void read_fields(const struct http_request *http, struct http_route *rout
         http->fields[FIELD_SESSION].data == NULL && http->fields[FIELD_SEQ].data == NULL &&
         http->fields[FIELD_DONE_BELOW].data == NULL)
         return;
-    buffer_append_byte(options, 0x80); /* a map, whose size follows */
-    const uint32_t count =
-        (uint32_t)pack_field(http, FIELD_TIMEOUT, "timeout_ms", options) +
-        pack_field(http, FIELD_READ, "read", options) + pack_field(http, FIELD_SESSION, "session", options) +
-        pack_field(http, FIELD_SEQ, "seq", options) + pack_field(http, FIELD_DONE_BELOW, "done_below", options);
-    options->data[0] = (uint8_t)(0x80 + count);
+    const struct pack_fields fields = pack_fields(options);
+    pack_field(http, FIELD_TIMEOUT, "timeout_ms", fields);
+    pack_field(http, FIELD_READ, "read", fields);
+    pack_field(http, FIELD_SESSION, "session", fields);
+    pack_field(http, FIELD_SEQ, "seq", fields);
+    pack_field(http, FIELD_DONE_BELOW, "done_below", fields);
     const char *why = request_read_options(buffer_slice(options), &route->request);
     if (why == NULL)
         return;

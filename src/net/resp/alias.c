@@ -125,16 +125,17 @@ static void send_set(struct client *client, struct slice key, struct slice value
 {
     struct resp_ask ask = resp_ask_make(client);
     char text[MOUNT_NAME_BYTES];
-    const uint32_t pairs = (options.nx ? 1U : 0U) + (options.ttl_ms > 0 ? 1U : 0U);
-    resp_ask(&ask, name_of(client, "set", text), pairs > 0 ? 3 : 2);
+    const bool named = options.nx || options.ttl_ms > 0;
+    resp_ask(&ask, name_of(client, "set", text), named ? 3 : 2);
     pack_text(ask.bytes, key);
     pack_text(ask.bytes, value);
-    if (pairs > 0)
-        pack_map(ask.bytes, pairs);
-    if (options.nx)
-        pack_field_boolean(ask.bytes, "nx", true);
-    if (options.ttl_ms > 0)
-        pack_field_u64(ask.bytes, "ttl", (uint64_t)options.ttl_ms);
+    if (named) {
+        const struct pack_fields fields = pack_fields(ask.bytes);
+        if (options.nx)
+            pack_put_boolean(fields, "nx", true);
+        if (options.ttl_ms > 0)
+            pack_put_u64(fields, "ttl", (uint64_t)options.ttl_ms);
+    }
     resp_send(client, &ask, options.nx ? RESP_FORM_OK_OR_NO : RESP_FORM_OK);
 }
 

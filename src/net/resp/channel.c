@@ -258,13 +258,10 @@ static void write_event(struct buffer *out, const struct resp *resp, const struc
     bool good = pack_read_array(&reader, &count) == STATUS_OK && count == 4;
     for (size_t i = 0; i < 4 && good; i++)
         good = pack_skip(&reader, PACK_DEPTH_MAX, &part[i]) == STATUS_OK;
-    pack_map(&map, 3);
-    pack_name(&map, "data");
-    buffer_append(&map, part[3].data, part[3].size);
-    pack_name(&map, "id");
-    buffer_append(&map, part[0].data, part[0].size);
-    pack_name(&map, "key");
-    buffer_append(&map, part[2].data, part[2].size);
+    const struct pack_fields fields = pack_fields(&map);
+    pack_put_packed(fields, "data", part[3]);
+    pack_put_packed(fields, "id", part[0]);
+    pack_put_packed(fields, "key", part[2]);
     struct slice topic = {0};
     struct pack_reader inside = pack_reader_make(part[1]);
     if (good && pack_read_text(&inside, &topic) == STATUS_OK &&

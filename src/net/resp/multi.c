@@ -184,9 +184,9 @@ static void refuse(struct buffer *out, const struct client_answer *answer, const
     }
     snprintf(text, sizeof text, "command %zu of the transaction: %.*s", number + 1,
              (int)(message.size < 1024 ? message.size : 1024), (const char *)message.data);
-    pack_map(&error, 2);
-    pack_field_text(&error, "code", code);
-    pack_field_text(&error, "message", slice_text(text));
+    const struct pack_fields fields = pack_fields(&error);
+    pack_put_text(fields, "code", code);
+    pack_put_string(fields, "message", text);
     resp_refusal(out, buffer_slice(&error), answer->definite);
     buffer_close(&error);
 }

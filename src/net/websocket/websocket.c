@@ -110,15 +110,12 @@ static void pack_too_large_result(struct buffer *out, struct pack_reader reader)
     uint32_t count = 0;
     struct slice name, value;
     CHECK(pack_read_map(&reader, &count) == STATUS_OK);
-    pack_map(out, count);
-    pack_name(out, "error");
-    error_pack(out, ERROR_TOO_LARGE, CLIENT_JSON_TOO_LARGE);
+    const struct pack_fields fields = pack_fields(out);
+    error_pack(pack_put(fields, "error"), ERROR_TOO_LARGE, CLIENT_JSON_TOO_LARGE);
     while (pack_read_text(&reader, &name) == STATUS_OK && !slice_equal(name, slice_text("value"))) {
         CHECK(pack_skip(&reader, PACK_SKIP_DEPTH, &value) == STATUS_OK);
-        if (slice_equal(name, slice_text("error")))
-            continue;
-        pack_text(out, name);
-        buffer_append(out, value.data, value.size);
+        if (!slice_equal(name, slice_text("error")))
+            buffer_append(pack_put_key(fields, name), value.data, value.size);
     }
 }
 

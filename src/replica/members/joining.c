@@ -122,17 +122,17 @@ static void pack_self(const struct replica_self *self, const struct member *memb
     const uint8_t *tags = self->tags_given ? self->tags : member->tags;
     const size_t tags_bytes = self->tags_given ? self->tags_bytes : member->tags_bytes;
     pack_array(args, 1);
-    pack_map(args, 6);
-    pack_field_text(args, "address", slice_text(member->address));
-    pack_field_u64(args, "id", member->id);
-    pack_field_u64(args, "incarnation", member->incarnation);
-    pack_field_u64(args, "priority", self->priority_given ? self->priority : member->priority);
-    pack_name(args, "tags");
+    const struct pack_fields fields = pack_fields(args);
+    pack_put_string(fields, "address", member->address);
+    pack_put_u64(fields, "id", member->id);
+    pack_put_u64(fields, "incarnation", member->incarnation);
+    pack_put_u64(fields, "priority", self->priority_given ? self->priority : member->priority);
+    pack_put(fields, "tags");
     if (tags_bytes > 0)
         buffer_append(args, tags, tags_bytes);
     else
         pack_map(args, 0);
-    pack_field_text(args, "zone", slice_text(self->zone_given ? self->zone : member->zone));
+    pack_put_string(fields, "zone", self->zone_given ? self->zone : member->zone);
 }
 
 void attributes_turn(struct replica *replica)

@@ -111,9 +111,9 @@ void leadership_transfer_turn(struct replica *replica)
 static void end_well(struct replica *replica, struct pending *request, node_id leader)
 {
     struct buffer value = {0};
-    pack_map(&value, 2);
-    pack_field_u64(&value, "leader", leader);
-    pack_field_u64(&value, "term", replica->core.effects.term);
+    const struct pack_fields fields = pack_fields(&value);
+    pack_put_u64(fields, "leader", leader);
+    pack_put_u64(fields, "term", replica->core.effects.term);
     request_end(replica, request, true, true, 0, buffer_slice(&value));
     buffer_close(&value);
 }

@@ -129,12 +129,11 @@ static void pack_change(const struct member *member, const char *address, struct
 {
     pack_array(args, 2);
     pack_array(args, 1);
-    pack_map(args, 3);
-    pack_field_text(args, "op", slice_text("address"));
-    pack_field_u64(args, "id", member->id);
-    pack_field_text(args, "address", slice_text(address));
-    pack_map(args, 1);
-    pack_field_text(args, "why", slice_text("it was started there, with --cluster"));
+    const struct pack_fields fields = pack_fields(args);
+    pack_put_string(fields, "op", "address");
+    pack_put_u64(fields, "id", member->id);
+    pack_put_string(fields, "address", address);
+    pack_put_string(pack_fields(args), "why", "it was started there, with --cluster");
 }
 
 /* The log has them all elsewhere than they were, and that is committed. */

@@ -49,13 +49,12 @@ void forward_refuse(struct replica *replica, struct pending *request, node_id le
         return;
     }
     struct buffer error = {0};
-    pack_map(&error, 3);
-    pack_field_text(&error, "code", slice_text("NOT_LEADER"));
-    pack_name(&error, "data");
-    pack_map(&error, 2);
-    pack_field_text(&error, "address", slice_text(peer != NULL ? peer->member.address : ""));
-    pack_field_u64(&error, "leader", leader);
-    pack_field_text(&error, "message", slice_text("this node does not lead"));
+    const struct pack_fields fields = pack_fields(&error);
+    pack_put_string(fields, "code", "NOT_LEADER");
+    const struct pack_fields data = pack_fields(pack_put(fields, "data"));
+    pack_put_string(data, "address", peer != NULL ? peer->member.address : "");
+    pack_put_u64(data, "leader", leader);
+    pack_put_string(fields, "message", "this node does not lead");
     request_end(replica, request, false, true, 0, buffer_slice(&error));
     buffer_close(&error);
 }

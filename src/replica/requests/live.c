@@ -281,26 +281,18 @@ static uint64_t hash_answer(bool ok, struct slice value)
 
 void replica_live_pack(const struct replica_live *answer, struct buffer *out)
 {
-    pack_map(out, answer->ended ? 2 : 4);
-    if (!answer->ok && !answer->known) {
-        pack_name(out, "error");
-        buffer_append(out, answer->value.data, answer->value.size);
-    }
+    const struct pack_fields fields = pack_fields(out);
+    if (!answer->ok && !answer->known)
+        pack_put_packed(fields, "error", answer->value);
     if (!answer->ended) {
-        pack_field_text(out, "id", slice_text(answer->id));
-        pack_name(out, "index");
-        pack_u64(out, answer->index);
+        pack_put_string(fields, "id", answer->id);
+        pack_put_u64(fields, "index", answer->index);
     }
-    if (answer->known) {
-        pack_name(out, "known");
-        pack_boolean(out, true);
-    }
-    pack_name(out, "live");
-    pack_u64(out, answer->request);
-    if (answer->ok && !answer->known) {
-        pack_name(out, "value");
-        buffer_append(out, answer->value.data, answer->value.size);
-    }
+    if (answer->known)
+        pack_put_boolean(fields, "known", true);
+    pack_put_u64(fields, "live", answer->request);
+    if (answer->ok && !answer->known)
+        pack_put_packed(fields, "value", answer->value);
 }
 
 /* Tells all followers of the query who have an older answer that differs. */

@@ -116,9 +116,7 @@ static enum watch_step start(struct replica *replica, struct replica_watch *watc
             replica_watch_start_here(replica, watch); /* a snapshot went past it */
     }
     watch->started = true;
-    pack_map(out, 1);
-    pack_name(out, "from");
-    pack_id(replica, watch->told, out);
+    pack_id(replica, watch->told, pack_put(pack_fields(out), "from"));
     return WATCH_STARTED;
 }
 

@@ -324,12 +324,12 @@ static uint64_t oldest_of(uint64_t count, uint64_t capacity)
 
 static void pack_event(struct buffer *out, const struct recorded *event)
 {
-    pack_map(out, 5);
-    pack_field_u64(out, "at", event->at);
-    pack_field_text(out, "kind", slice_text(kind_names[event->kind]));
-    pack_field_u64(out, "number", event->number);
-    pack_field_u64(out, "peer", event->peer);
-    pack_field_text(out, "role", slice_text(event->kind == ROLE ? raft_role_name(event->role) : ""));
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_u64(fields, "at", event->at);
+    pack_put_string(fields, "kind", kind_names[event->kind]);
+    pack_put_u64(fields, "number", event->number);
+    pack_put_u64(fields, "peer", event->peer);
+    pack_put_string(fields, "role", event->kind == ROLE ? raft_role_name(event->role) : "");
 }
 
 static void pack_events(const struct recorder *recorder, struct buffer *out)
@@ -373,37 +373,35 @@ static void pack_seconds(const struct recorder *recorder, struct buffer *out)
     pack_array(out, (uint32_t)(recorder->seconds_count - first));
     for (uint64_t i = first; i < recorder->seconds_count; i++) {
         const struct second *second = &recorder->seconds[i % RECORDER_SECONDS];
-        pack_map(out, 8);
-        pack_field_u64(out, "at", second->at);
-        pack_field_u64(out, "commands_failed", second->commands_failed);
-        pack_field_u64(out, "others_failed", second->others_failed);
-        pack_field_u64(out, "received", second->received);
-        pack_field_u64(out, "sent", second->sent);
-        pack_field_u64(out, "stamp", second->stamp_ms);
-        pack_field_u64(out, "writes", second->writes);
-        pack_field_u64(out, "writes_ms", second->writes_ms);
+        const struct pack_fields fields = pack_fields(out);
+        pack_put_u64(fields, "at", second->at);
+        pack_put_u64(fields, "commands_failed", second->commands_failed);
+        pack_put_u64(fields, "others_failed", second->others_failed);
+        pack_put_u64(fields, "received", second->received);
+        pack_put_u64(fields, "sent", second->sent);
+        pack_put_u64(fields, "stamp", second->stamp_ms);
+        pack_put_u64(fields, "writes", second->writes);
+        pack_put_u64(fields, "writes_ms", second->writes_ms);
     }
 }
 
 static void pack_kept(const struct kept *kept, const uint8_t *bytes, struct buffer *out)
 {
-    pack_map(out, 14);
-    pack_name(out, "args");
-    pack_bin(out, slice_make(bytes + kept->name_size, kept->args_size));
-    pack_field_u64(out, "args_crc", kept->args_crc);
-    pack_field_boolean(out, "batch", kept->batch);
-    pack_field_u64(out, "began", kept->began);
-    pack_field_boolean(out, "by_name", kept->by_name);
-    pack_field_text(out, "code", slice_text(kept->code));
-    pack_field_boolean(out, "definite", kept->definite);
-    pack_field_u64(out, "ended", kept->ended);
-    pack_field_u64(out, "index", kept->index);
-    pack_field_text(out, "name", slice_make(bytes, kept->name_size));
-    pack_field_u64(out, "number", kept->number);
-    pack_field_u64(out, "term", kept->term);
-    pack_name(out, "ticket");
-    pack_bin(out, slice_make(bytes + kept->name_size + kept->args_size, kept->ticket_size));
-    pack_field_u64(out, "timeout", kept->timeout_ms);
+    const struct pack_fields fields = pack_fields(out);
+    pack_bin(pack_put(fields, "args"), slice_make(bytes + kept->name_size, kept->args_size));
+    pack_put_u64(fields, "args_crc", kept->args_crc);
+    pack_put_boolean(fields, "batch", kept->batch);
+    pack_put_u64(fields, "began", kept->began);
+    pack_put_boolean(fields, "by_name", kept->by_name);
+    pack_put_string(fields, "code", kept->code);
+    pack_put_boolean(fields, "definite", kept->definite);
+    pack_put_u64(fields, "ended", kept->ended);
+    pack_put_u64(fields, "index", kept->index);
+    pack_put_text(fields, "name", slice_make(bytes, kept->name_size));
+    pack_put_u64(fields, "number", kept->number);
+    pack_put_u64(fields, "term", kept->term);
+    pack_bin(pack_put(fields, "ticket"), slice_make(bytes + kept->name_size + kept->args_size, kept->ticket_size));
+    pack_put_u64(fields, "timeout", kept->timeout_ms);
 }
 
 static void pack_requests(const struct requests *ring, struct buffer *out)
@@ -443,29 +441,23 @@ static uint64_t lost_before(const struct recorded *ring, uint64_t count, uint64_
 void replica_pack_recorded(const struct replica *replica, struct replica_time now, struct buffer *out)
 {
     const struct recorder *recorder = replica->recorder;
-    pack_map(out, 18);
-    pack_field_u64(out, "began", recorder->began);
-    pack_name(out, "commands");
-    pack_requests(&recorder->commands, out);
-    pack_field_u64(out, "commands_lost", recorder->commands.lost_at);
-    pack_name(out, "delays");
-    pack_delays(replica, now.boot_ms, out);
-    pack_field_u64(out, "delays_lost", lost_before(recorder->delays, recorder->delays_count, RECORDER_DELAYS));
-    pack_name(out, "deploys");
-    pack_requests(&recorder->deploys, out);
-    pack_field_u64(out, "deploys_lost", recorder->deploys.lost_at);
-    pack_field_u64(out, "election", replica->core.options.election_timeout_ms);
-    pack_name(out, "events");
-    pack_events(recorder, out);
-    pack_field_u64(out, "events_lost", lost_before(recorder->events, recorder->events_count, RECORDER_EVENTS));
-    pack_field_u64(out, "heartbeat", replica->core.options.heartbeat_ms);
-    pack_field_u64(out, "id", replica->identity.id);
-    pack_field_u64(out, "leader", replica->core.effects.leader);
-    pack_name(out, "linked");
-    pack_linked(replica, out);
-    pack_field_u64(out, "now", now.boot_ms);
-    pack_name(out, "seconds");
-    pack_seconds(recorder, out);
-    pack_field_u64(out, "term", replica->core.effects.term);
-    pack_field_u64(out, "wall", now.wall_ms);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_u64(fields, "began", recorder->began);
+    pack_requests(&recorder->commands, pack_put(fields, "commands"));
+    pack_put_u64(fields, "commands_lost", recorder->commands.lost_at);
+    pack_delays(replica, now.boot_ms, pack_put(fields, "delays"));
+    pack_put_u64(fields, "delays_lost", lost_before(recorder->delays, recorder->delays_count, RECORDER_DELAYS));
+    pack_requests(&recorder->deploys, pack_put(fields, "deploys"));
+    pack_put_u64(fields, "deploys_lost", recorder->deploys.lost_at);
+    pack_put_u64(fields, "election", replica->core.options.election_timeout_ms);
+    pack_events(recorder, pack_put(fields, "events"));
+    pack_put_u64(fields, "events_lost", lost_before(recorder->events, recorder->events_count, RECORDER_EVENTS));
+    pack_put_u64(fields, "heartbeat", replica->core.options.heartbeat_ms);
+    pack_put_u64(fields, "id", replica->identity.id);
+    pack_put_u64(fields, "leader", replica->core.effects.leader);
+    pack_linked(replica, pack_put(fields, "linked"));
+    pack_put_u64(fields, "now", now.boot_ms);
+    pack_seconds(recorder, pack_put(fields, "seconds"));
+    pack_put_u64(fields, "term", replica->core.effects.term);
+    pack_put_u64(fields, "wall", now.wall_ms);
 }

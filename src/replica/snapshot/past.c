@@ -80,12 +80,11 @@ static void ask_reach(struct replica *replica, struct pending *request, const ui
 static void tell_reach(struct replica *replica, struct pending *request, const struct log_job *job)
 {
     struct buffer value = {0};
-    pack_map(&value, 4);
-    pack_field_u64(&value, "base", job->got);
-    pack_field_u64(&value, "last", job->last);
-    pack_field_u64(&value, "node", replica->identity.id);
-    pack_name(&value, "snapshots");
-    pack_array(&value, job->snapshots);
+    const struct pack_fields fields = pack_fields(&value);
+    pack_put_u64(fields, "base", job->got);
+    pack_put_u64(fields, "last", job->last);
+    pack_put_u64(fields, "node", replica->identity.id);
+    pack_array(pack_put(fields, "snapshots"), job->snapshots);
     buffer_append(&value, job->records.data, job->records.size);
     answer(replica, request, job->last, buffer_slice(&value), true);
     buffer_close(&value);
@@ -238,10 +237,9 @@ void past_machine_done(struct replica *replica, const struct machine_job *job)
         return;
     if (job->found)
         hash128_text(job->digest, digest);
-    pack_map(&value, 2);
-    pack_field_text(&value, "digest", slice_text(digest));
-    pack_name(&value, "skipped");
-    buffer_append(&value, job->bytes.data, job->bytes.size);
+    const struct pack_fields fields = pack_fields(&value);
+    pack_put_string(fields, "digest", digest);
+    pack_put_packed(fields, "skipped", buffer_slice(&job->bytes));
     answer(replica, request, job->applied, buffer_slice(&value), true);
     buffer_close(&value);
 }

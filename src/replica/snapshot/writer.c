@@ -62,11 +62,11 @@ static void end_requests(struct replica *replica, enum error_code code, const ch
         if (request->read_id > newest->index || snapshots_newest_is_damaged(&replica->snapshots))
             continue;
         buffer_clear(&value);
-        pack_map(&value, 4);
-        pack_field_u64(&value, "bytes", newest->bytes);
-        pack_field_u64(&value, "index", newest->index);
-        pack_field_u64(&value, "node", replica->identity.id);
-        pack_field_u64(&value, "term", newest->term);
+        const struct pack_fields fields = pack_fields(&value);
+        pack_put_u64(fields, "bytes", newest->bytes);
+        pack_put_u64(fields, "index", newest->index);
+        pack_put_u64(fields, "node", replica->identity.id);
+        pack_put_u64(fields, "term", newest->term);
         request_end(replica, request, true, true, newest->index, buffer_slice(&value));
     }
     buffer_close(&value);

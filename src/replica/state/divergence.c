@@ -386,8 +386,7 @@ void diverge_rotted(struct replica *replica, const struct machine_job *job)
     struct buffer value = {0};
     if (request == NULL || request->state != REQUEST_ROT)
         return;
-    pack_map(&value, 1);
-    pack_field_text(&value, "row", buffer_slice(&job->bytes));
+    pack_put_text(pack_fields(&value), "row", buffer_slice(&job->bytes));
     if (job->found)
         request_end(replica, request, true, true, replica->applier.applied, buffer_slice(&value));
     else

@@ -348,10 +348,8 @@ void events_pack_compacted(const char *why, struct event_id first, uint64_t clus
 {
     char id[EVENTS_ID_BYTES];
     events_print_id(first, cluster_id, id);
-    pack_map(out, 3);
-    pack_field_text(out, "code", slice_text("COMPACTED"));
-    pack_name(out, "data");
-    pack_map(out, 1);
-    pack_field_text(out, "first", slice_text(id));
-    pack_field_text(out, "message", slice_text(why));
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_string(fields, "code", "COMPACTED");
+    pack_put_string(pack_fields(pack_put(fields, "data")), "first", id);
+    pack_put_string(fields, "message", why);
 }

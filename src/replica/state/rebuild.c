@@ -368,8 +368,7 @@ void rebuild_swapped(struct replica *replica)
         return;
     replica->rebuild.on = replica->rebuild.lost = false;
     ask(replica, 0, REBUILD_SNAPSHOT);
-    pack_map(&value, 1);
-    pack_field_u64(&value, "index", replica->applier.applied);
+    pack_put_u64(pack_fields(&value), "index", replica->applier.applied);
     for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++)
         if (replica->requests.slots[i].state == REQUEST_REBUILD)
             request_end(replica, &replica->requests.slots[i], true, true, replica->applier.applied,

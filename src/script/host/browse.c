@@ -213,27 +213,21 @@ static void pack_row(const struct page *page, struct slice by, struct slice key,
 {
     const bool expires = deadline_ms != DEADLINE_NEVER;
     const bool older = upgrade_take_mark(page->mount, &value);
-    pack_map(out, 1u + (by.size > 0) + expires + older + !page->keys_only);
-    if (by.size > 0) {
-        pack_name(out, "by");
-        row_key_pack(out, by);
-    }
+    const struct pack_fields fields = pack_fields(out);
+    if (by.size > 0)
+        row_key_pack(pack_put(fields, "by"), by);
     if (expires)
-        pack_field_u64(out, "expires", deadline_ms);
-    pack_name(out, "key");
-    row_key_pack(out, row_key(key));
+        pack_put_u64(fields, "expires", deadline_ms);
+    row_key_pack(pack_put(fields, "key"), row_key(key));
     if (older)
-        pack_field_boolean(out, "older", true);
+        pack_put_boolean(fields, "older", true);
     if (page->keys_only)
         return;
     struct pack_reader reader = pack_reader_make(value);
-    if (pack_skip(&reader, VALUE_DEPTH_MAX - PAGE_DEPTH, NULL) == STATUS_OK) {
-        pack_name(out, "value");
-        buffer_append(out, value.data, value.size);
-    } else {
-        pack_name(out, "packed");
-        pack_bin(out, value);
-    }
+    if (pack_skip(&reader, VALUE_DEPTH_MAX - PAGE_DEPTH, NULL) == STATUS_OK)
+        pack_put_packed(fields, "value", value);
+    else
+        pack_bin(pack_put(fields, "packed"), value);
 }
 
 /* Packs the row of an index entry. False: it has expired. */
@@ -260,7 +254,6 @@ static bool pack_indexed_row(struct rows *all, const struct page *page, struct s
 static void pack_after(const struct page *page, struct slice last, struct buffer *out)
 {
     struct slice key = row_key(last);
-    pack_name(out, "after");
     if (page->index != NULL && key_pass(&key)) /* begin_key writes the first element */
         pack_bin(out, key);
     else
@@ -294,11 +287,10 @@ static void pack_page(const struct vm *vm, const struct page *page, uint64_t now
         }
     }
     rows_close(&cursor);
-    pack_map(out, 1u + more);
+    const struct pack_fields fields = pack_fields(out);
     if (more)
-        pack_after(page, buffer_slice(&last), out);
-    pack_name(out, "rows");
-    pack_array(out, count);
+        pack_after(page, buffer_slice(&last), pack_put(fields, "after"));
+    pack_array(pack_put(fields, "rows"), count);
     buffer_append(out, rows.data, rows.size);
     buffer_close(&rows);
     buffer_close(&last);

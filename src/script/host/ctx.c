@@ -496,9 +496,9 @@ static void pack_error(struct buffer *out, const char *code, struct slice messag
 {
     if (message.size > MESSAGE_BYTES)
         message.size = MESSAGE_BYTES;
-    pack_map(out, 2);
-    pack_field_text(out, "code", slice_text(code));
-    pack_field_text(out, "message", message);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_string(fields, "code", code);
+    pack_put_text(fields, "message", message);
 }
 
 static void pack_error_table(lua_State *L, struct buffer *out)
@@ -517,15 +517,11 @@ static void pack_error_table(lua_State *L, struct buffer *out)
     lua_pushliteral(L, "data");
     lua_rawget(L, at);
     bool data = !lua_isnil(L, at + 3);
-    pack_map(out, data ? 3 : 2);
-    pack_field_text(out, "code", slice_text(lua_tostring(L, at + 1)));
-    if (data) {
-        const struct buffer *packed = &vm_of(L)->value;
-        pack_name(out, "data");
-        buffer_append(out, packed->data, packed->size);
-    }
-    pack_name(out, "message");
-    pack_message(L, at + 2, out);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_string(fields, "code", lua_tostring(L, at + 1));
+    if (data)
+        pack_put_packed(fields, "data", buffer_slice(&vm_of(L)->value));
+    pack_message(L, at + 2, pack_put(fields, "message"));
     lua_settop(L, at - 1);
 }
 

@@ -194,13 +194,11 @@ static void name_row(const struct vm *vm, struct buffer *result, size_t start)
     row_text_key(&text, buffer_slice(&vm->index_work->key));
     buffer_append_text(&text, " cannot be indexed: ");
     buffer_append(&text, message.data, message.size);
-    pack_map(&named, data.size > 0 ? 3 : 2);
-    pack_field_text(&named, "code", code);
-    if (data.size > 0) {
-        pack_name(&named, "data");
-        buffer_append(&named, data.data, data.size);
-    }
-    pack_field_text(&named, "message", buffer_slice(&text));
+    const struct pack_fields fields = pack_fields(&named);
+    pack_put_text(fields, "code", code);
+    if (data.size > 0)
+        pack_put_packed(fields, "data", data);
+    pack_put_text(fields, "message", buffer_slice(&text));
     result->size = start;
     buffer_append(result, named.data, named.size);
     buffer_close(&text);

@@ -275,13 +275,10 @@ static int by_name(const void *left, const void *right)
 
 static void pack_allow(const struct user_rule *rule, struct buffer *out)
 {
-    pack_name(out, "allow");
-    if (rule->allow == ALLOW_ROLE) {
-        pack_map(out, 1);
-        pack_field_text(out, "role", slice_text(rule->role));
-    } else {
+    if (rule->allow == ALLOW_ROLE)
+        pack_put_string(pack_fields(out), "role", rule->role);
+    else
         pack_name(out, rule->allow == ALLOW_GUESTS ? "guests" : "users");
-    }
 }
 
 /* Appends the mount's functions of a kind: { NAME = { allow, args, help, internal, returns, session } }, without what is not
@@ -301,25 +298,19 @@ static uint32_t pack_functions(const struct vm *vm, const struct vm_mount *mount
     for (uint32_t i = 0; i < count; i++) {
         const enum user_allow allow = list[i]->rule.allow;
         pack_name(out, list[i]->name + strlen(mount->name) + 1);
-        pack_map(out, (list[i]->args != NULL ? 1U : 0U) + (list[i]->help.size > 0 ? 1U : 0U) +
-                          (list[i]->returns != NULL ? 1U : 0U) + (list[i]->demands_session ? 1U : 0U) +
-                          (allow != ALLOW_TOKENS ? 1U : 0U));
+        const struct pack_fields fields = pack_fields(out);
         if (allow != ALLOW_TOKENS && allow != ALLOW_NOBODY)
-            pack_allow(&list[i]->rule, out);
-        if (list[i]->args != NULL) {
-            pack_name(out, "args");
-            args_describe(list[i]->args, out);
-        }
+            pack_allow(&list[i]->rule, pack_put(fields, "allow"));
+        if (list[i]->args != NULL)
+            args_describe(list[i]->args, pack_put(fields, "args"));
         if (list[i]->help.size > 0)
-            pack_field_text(out, "help", buffer_slice(&list[i]->help));
+            pack_put_text(fields, "help", buffer_slice(&list[i]->help));
         if (allow == ALLOW_NOBODY)
-            pack_field_boolean(out, "internal", true);
-        if (list[i]->returns != NULL) {
-            pack_name(out, "returns");
-            result_schema_describe(list[i]->returns, out);
-        }
+            pack_put_boolean(fields, "internal", true);
+        if (list[i]->returns != NULL)
+            result_schema_describe(list[i]->returns, pack_put(fields, "returns"));
         if (list[i]->demands_session)
-            pack_field_boolean(out, "session", true);
+            pack_put_boolean(fields, "session", true);
     }
     mem_free(list);
     return count;
@@ -330,17 +321,13 @@ bool vm_public_interface(const struct vm *vm, struct slice name, struct slice us
 {
     const struct vm_mount *mount = vm_mount_find(vm, name);
     const struct vm_entry caller = {.user = user, .claims = claims};
-    pack_map(out, 6);
-    pack_name(out, "commands");
-    uint32_t count = pack_functions(vm, mount, VM_COMMAND, &caller, out);
-    pack_name(out, "maps");
-    pack_map(out, 0);
-    pack_field_text(out, "name", slice_text(mount->module));
-    pack_field_boolean(out, "open", false);
-    pack_name(out, "queries");
-    count += pack_functions(vm, mount, VM_QUERY, &caller, out);
-    pack_name(out, "version");
-    pack_number(out, mount->version);
+    const struct pack_fields fields = pack_fields(out);
+    uint32_t count = pack_functions(vm, mount, VM_COMMAND, &caller, pack_put(fields, "commands"));
+    pack_map(pack_put(fields, "maps"), 0);
+    pack_put_string(fields, "name", mount->module);
+    pack_put_boolean(fields, "open", false);
+    count += pack_functions(vm, mount, VM_QUERY, &caller, pack_put(fields, "queries"));
+    pack_number(pack_put(fields, "version"), mount->version);
     return count > 0;
 }
 
@@ -349,34 +336,24 @@ bool vm_interface(const struct vm *vm, struct slice name, struct buffer *out)
     const struct vm_mount *mount = vm_mount_find(vm, name);
     if (mount == NULL)
         return false;
-    pack_map(out, mount->error_codes.size > 0 ? 7 : 6);
-    pack_name(out, "commands");
-    (void)pack_functions(vm, mount, VM_COMMAND, NULL, out);
-    if (mount->error_codes.size > 0) {
-        pack_name(out, "errors");
-        buffer_append(out, mount->error_codes.data, mount->error_codes.size);
-    }
-    pack_name(out, "maps");
-    pack_map(out, (uint32_t)mount->maps_count);
+    const struct pack_fields fields = pack_fields(out);
+    (void)pack_functions(vm, mount, VM_COMMAND, NULL, pack_put(fields, "commands"));
+    if (mount->error_codes.size > 0)
+        pack_put_packed(fields, "errors", buffer_slice(&mount->error_codes));
+    const struct pack_fields maps = pack_fields(pack_put(fields, "maps"));
     for (size_t i = 0; i < mount->maps_count; i++) { /* in the order of their names: mount.c */
-        pack_name(out, mount->maps[i].name);
-        pack_map(out, (uint32_t)(mount->maps[i].indexes_count > 0) + (mount->maps[i].row != NULL));
+        const struct pack_fields map = pack_fields(pack_put(maps, mount->maps[i].name));
         if (mount->maps[i].indexes_count > 0) {
-            pack_name(out, "indexes");
-            pack_array(out, (uint32_t)mount->maps[i].indexes_count);
+            pack_array(pack_put(map, "indexes"), (uint32_t)mount->maps[i].indexes_count);
             for (size_t j = 0; j < mount->maps[i].indexes_count; j++)
                 pack_name(out, mount->maps[i].indexes[j].declared.name);
         }
-        if (mount->maps[i].row != NULL) {
-            pack_name(out, "row");
-            row_schema_describe(mount->maps[i].row, true, out);
-        }
+        if (mount->maps[i].row != NULL)
+            row_schema_describe(mount->maps[i].row, true, pack_put(map, "row"));
     }
-    pack_field_text(out, "name", slice_text(mount->module));
-    pack_field_boolean(out, "open", mount->apply_ref != LUA_NOREF);
-    pack_name(out, "queries");
-    (void)pack_functions(vm, mount, VM_QUERY, NULL, out);
-    pack_name(out, "version");
-    pack_number(out, mount->version);
+    pack_put_string(fields, "name", mount->module);
+    pack_put_boolean(fields, "open", mount->apply_ref != LUA_NOREF);
+    (void)pack_functions(vm, mount, VM_QUERY, NULL, pack_put(fields, "queries"));
+    pack_number(pack_put(fields, "version"), mount->version);
     return true;
 }

@@ -174,10 +174,9 @@ static int hand_out(lua_State *L)
     struct task task;
     lua_createtable(L, count, 0);
     buffer_clear(out);
-    pack_map(out, 3);
-    pack_field_u64(out, "lease_ms", (uint64_t)lua_tonumber(L, LEASE));
-    pack_name(out, "tasks");
-    pack_array(out, (uint32_t)count);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_u64(fields, "lease_ms", (uint64_t)lua_tonumber(L, LEASE));
+    pack_array(pack_put(fields, "tasks"), (uint32_t)count);
     for (int i = 1; i <= count; i++, lua_settop(L, LIST)) {
         lua_rawgeti(L, IDS, i);
         lua_replace(L, ID);
@@ -195,18 +194,17 @@ static int hand_out(lua_State *L)
             input = work_string(L, -1);
         }
         const bool has_input = input.size > 0 && input.data[0] != 0xC0; /* nil */
-        const struct slice traceparent = find_traceparent(&task);
-        pack_map(out, 3u + has_input + (traceparent.size > 0));
-        pack_field_u64(out, "attempt", (uint64_t)task.fields[ATTEMPTS].integer);
-        pack_field_u64(out, "id", (uint64_t)lua_tonumber(L, ID));
-        if (has_input) {
-            pack_name(out, "input");
-            buffer_append(out, input.data, input.size);
-        }
-        pack_field_text(out, "key", task.fields[KEY].bytes);
-        buffer_append(out, traceparent.data, traceparent.size);
+        struct pack_reader traceparent = pack_reader_make(find_traceparent(&task));
+        const struct pack_fields handed = pack_fields(out);
+        pack_put_u64(handed, "attempt", (uint64_t)task.fields[ATTEMPTS].integer);
+        pack_put_u64(handed, "id", (uint64_t)lua_tonumber(L, ID));
+        if (has_input)
+            pack_put_packed(handed, "input", input);
+        pack_put_text(handed, "key", task.fields[KEY].bytes);
+        if (pack_skip(&traceparent, 0, NULL) == STATUS_OK) /* its name */
+            pack_put_packed(handed, "traceparent", pack_rest(&traceparent));
     }
-    pack_field_u64(out, "timeout_ms", (uint64_t)lua_tonumber(L, TIMEOUT));
+    pack_put_u64(fields, "timeout_ms", (uint64_t)lua_tonumber(L, TIMEOUT));
     lua_pushlstring(L, (const char *)out->data, out->size);
     lua_insert(L, LIST);
     return 2;

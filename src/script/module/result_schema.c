@@ -171,16 +171,16 @@ bool result_schema_fits(const struct result_schema *schema, struct slice answer,
 void result_schema_describe(const struct result_schema *schema, struct buffer *out)
 {
     static const char *const names[] = {[LAYER_OPTIONAL] = "optional", [LAYER_LIST] = "list", [LAYER_MAP] = "map"};
+    struct pack_fields layers[LAYERS_MAX];
     for (size_t i = 0; i < schema->layers_count; i++) {
-        pack_map(out, 2);
-        pack_name(out, "of");
+        layers[i] = pack_fields(out);
+        pack_put(layers[i], "of");
     }
     if (schema->row != NULL) {
         row_schema_describe(schema->row, false, out);
     } else {
-        pack_map(out, 1);
-        pack_field_text(out, "type", slice_text("nil"));
+        pack_put_string(pack_fields(out), "type", "nil");
     }
     for (size_t i = schema->layers_count; i > 0; i--)
-        pack_field_text(out, "type", slice_text(names[schema->layers[i - 1]]));
+        pack_put_string(layers[i - 1], "type", names[schema->layers[i - 1]]);
 }

@@ -224,70 +224,45 @@ bool type_holds_count(const struct type *type, size_t count, char why[TYPE_WHY_B
 
 /* --- for clients -------------------------------------------------------------------------------------------------------- */
 
-/* Appends the end of a range under its name; returns 1 if it has one. With `out` NULL it only counts, as do those below. */
-static uint32_t pack_end(struct buffer *out, const char *name, double end)
+static void pack_end(struct pack_fields fields, const char *name, double end)
 {
-    if (isfinite(end) && out != NULL) {
-        pack_name(out, name);
-        pack_number(out, end);
-    }
-    return isfinite(end) != 0;
+    if (isfinite(end))
+        pack_number(pack_put(fields, name), end);
 }
 
-static uint32_t pack_value(struct buffer *out, const char *name, struct slice value)
-{
-    if (value.size > 0 && out != NULL) {
-        pack_name(out, name);
-        buffer_append(out, value.data, value.size);
-    }
-    return value.size > 0;
-}
-
-static uint32_t pack_true(struct buffer *out, const char *name, bool is)
-{
-    if (is && out != NULL)
-        pack_field_boolean(out, name, true);
-    return is;
-}
-
-static uint32_t pack_choices(struct buffer *out, struct slice choices)
+static void pack_choices(struct buffer *out, struct slice choices)
 {
     uint32_t count = 0;
     for (struct slice rest = choices; rest.size > 0; count++)
         (void)type_take_choice(&rest);
-    if (count > 0 && out != NULL) {
-        pack_name(out, "enum");
-        pack_array(out, count);
-        while (choices.size > 0)
-            pack_text(out, type_take_choice(&choices));
-    }
-    return count > 0;
-}
-
-static uint32_t pack_pairs(const struct type_field *field, struct buffer *out)
-{
-    const struct type *type = field->type;
-    uint32_t pairs = pack_value(out, "default", field->standard);
-    pairs += pack_choices(out, type->choices);
-    pairs += pack_value(out, "fields", field->fields);
-    pairs += pack_end(out, "least", type->range.least);
-    pairs += pack_end(out, "least_count", type->count.least);
-    pairs += pack_true(out, "list", type->list);
-    pairs += pack_end(out, "most", type->range.most);
-    pairs += pack_end(out, "most_count", type->count.most);
-    if (field->name.size > 0 && out != NULL)
-        pack_field_text(out, "name", field->name);
-    pairs += field->name.size > 0;
-    pairs += pack_true(out, "open", field->open);
-    pairs += pack_true(out, "optional", field->optional);
-    pairs += pack_true(out, "rest", field->rest);
-    if (out != NULL)
-        pack_field_text(out, "type", slice_text(names[type->kind]));
-    return pairs + 1;
+    pack_array(out, count);
+    while (choices.size > 0)
+        pack_text(out, type_take_choice(&choices));
 }
 
 void type_pack_field(const struct type_field *field, struct buffer *out)
 {
-    pack_map(out, pack_pairs(field, NULL));
-    (void)pack_pairs(field, out);
+    const struct type *type = field->type;
+    const struct pack_fields fields = pack_fields(out);
+    if (field->standard.size > 0)
+        pack_put_packed(fields, "default", field->standard);
+    if (type->choices.size > 0)
+        pack_choices(pack_put(fields, "enum"), type->choices);
+    if (field->fields.size > 0)
+        pack_put_packed(fields, "fields", field->fields);
+    pack_end(fields, "least", type->range.least);
+    pack_end(fields, "least_count", type->count.least);
+    if (type->list)
+        pack_put_boolean(fields, "list", true);
+    pack_end(fields, "most", type->range.most);
+    pack_end(fields, "most_count", type->count.most);
+    if (field->name.size > 0)
+        pack_put_text(fields, "name", field->name);
+    if (field->open)
+        pack_put_boolean(fields, "open", true);
+    if (field->optional)
+        pack_put_boolean(fields, "optional", true);
+    if (field->rest)
+        pack_put_boolean(fields, "rest", true);
+    pack_put_string(fields, "type", names[type->kind]);
 }

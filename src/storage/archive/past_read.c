@@ -373,11 +373,10 @@ enum status past_reader_survey(struct past_reader *reader, struct disk *disk, st
         pack_u64(&snapshots, indexes[i]);
         pack_u64(&snapshots, past_file_bytes(disk, name));
     }
-    pack_map(out, 3);
-    pack_field_u64(out, "base", past_files_pack(&reader->files, &reader->log, &snapshots, &count));
-    pack_field_u64(out, "last", reader->log.last.index);
-    pack_name(out, "snapshots");
-    pack_array(out, count);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_u64(fields, "base", past_files_pack(&reader->files, &reader->log, &snapshots, &count));
+    pack_put_u64(fields, "last", reader->log.last.index);
+    pack_array(pack_put(fields, "snapshots"), count);
     buffer_append(out, snapshots.data, snapshots.size);
     buffer_close(&snapshots);
     return STATUS_OK;

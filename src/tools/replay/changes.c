@@ -319,30 +319,22 @@ static void changes_note_part(struct machine *machine, const char *what, size_t 
 
 /* --- after an entry ------------------------------------------------------------------------------------------------------------ */
 
-static void pack_field_bin(struct buffer *out, const char *name, struct slice bytes)
-{
-    pack_name(out, name);
-    pack_bin(out, bytes);
-}
-
-/* The functions up to pack_write append fields, and return how many. */
-static uint32_t pack_value(struct buffer *out, const char *name, struct slice value)
+static void pack_value(struct pack_fields fields, const char *name, struct slice value)
 {
     char field[32];
     if (value.size == 0)
-        return 0;
+        return;
     const uint64_t deadline_ms = deadline_split(&value);
     const uint64_t version = write_take_version(&value);
-    pack_field_bin(out, name, value);
+    pack_bin(pack_put(fields, name), value);
     if (deadline_ms != DEADLINE_NEVER) {
         snprintf(field, sizeof field, "%s_expires", name);
-        pack_field_u64(out, field, deadline_ms);
+        pack_put_u64(fields, field, deadline_ms);
     }
     if (version != 0) {
         snprintf(field, sizeof field, "%s_version", name);
-        pack_field_u64(out, field, version);
+        pack_put_u64(fields, field, version);
     }
-    return 1u + (deadline_ms != DEADLINE_NEVER) + (version != 0);
 }
 
 void machine_pack_watched_rows(const struct machine *machine, struct buffer *out)
@@ -355,13 +347,11 @@ void machine_pack_watched_rows(const struct machine *machine, struct buffer *out
     for (size_t i = 0; changes != NULL && changes->number != 0 && i < changes->keys_count; i++) {
         if (!tree_get(machine->tree, tree_key(&key, changes->number, &changes->keys[i]), &value))
             continue;
-        const size_t head = rows.size;
-        pack_map(&rows, 0);
+        const struct pack_fields fields = pack_fields(&rows);
         buffer_clear(&key);
         row_key_pack(&key, buffer_slice(&changes->keys[i]));
-        pack_field_bin(&rows, "key", buffer_slice(&key));
-        const uint32_t fields = 1 + pack_value(&rows, "after", value);
-        rows.data[head] |= (uint8_t)fields;
+        pack_bin(pack_put(fields, "key"), buffer_slice(&key));
+        pack_value(fields, "after", value);
         count++;
     }
     pack_array(out, count);
@@ -370,15 +360,14 @@ void machine_pack_watched_rows(const struct machine *machine, struct buffer *out
     buffer_close(&key);
 }
 
-static uint32_t pack_place(const struct machine *machine, const struct write_place *place, struct buffer *out)
+static void pack_place(const struct machine *machine, const struct write_place *place, struct pack_fields fields)
 {
     struct buffer key = {0};
     struct slice bundle = {0};
     char text[200];
-    pack_name(out, "lines");
-    pack_array(out, place != NULL ? (uint32_t)place->count : 0);
+    pack_array(pack_put(fields, "lines"), place != NULL ? (uint32_t)place->count : 0);
     if (place == NULL || place->count == 0)
-        return 1;
+        return;
     host_key(&key, HOST_BUNDLES, slice_text(place->mount), slice_make(NULL, 0));
     (void)tree_get(machine->tree, buffer_slice(&key), &bundle);
     buffer_close(&key);
@@ -386,29 +375,27 @@ static uint32_t pack_place(const struct machine *machine, const struct write_pla
     const struct slice code = write_find_code(place, bundle, &first);
     for (size_t i = 0; i < place->count; i++) {
         snprintf(text, sizeof text, "%s:%u", place->lines[i].file, i == 0 ? first : place->lines[i].number);
-        pack_text(out, slice_text(text));
+        pack_name(fields.out, text);
     }
     const bool batch = machine->entry->kind == ENTRY_BATCH || machine->entry->kind == ENTRY_IMPORT;
     if (batch)
-        pack_field_u64(out, "call", place->call);
+        pack_put_u64(fields, "call", place->call);
     if (code.size > 0)
-        pack_field_text(out, "code", code);
-    return 1u + batch + (code.size > 0);
+        pack_put_text(fields, "code", code);
 }
 
-static uint32_t pack_part(const struct changes *changes, tree_mark at, struct buffer *out)
+static void pack_part(const struct changes *changes, tree_mark at, struct pack_fields fields)
 {
     for (size_t i = 0; i < changes->parts_count; i++) {
         const struct part *part = &changes->parts[i];
         if (at < part->from || at >= part->to)
             continue;
-        pack_field_text(out, "part", slice_text(part->what));
-        if (part->args_size == 0)
-            return 1;
-        pack_field_bin(out, "part_args", slice_make(changes->args.data + part->args_offset, part->args_size));
-        return 2;
+        pack_put_string(fields, "part", part->what);
+        if (part->args_size > 0)
+            pack_bin(pack_put(fields, "part_args"),
+                     slice_make(changes->args.data + part->args_offset, part->args_size));
+        return;
     }
-    return 0;
 }
 
 static bool drops_map(const struct changes *changes)
@@ -420,30 +407,24 @@ static bool drops_map(const struct changes *changes)
 static void pack_write(struct machine *machine, tree_mark at, const struct write *write)
 {
     struct changes *changes = machine->changes;
-    struct buffer *out = &changes->writes;
+    const struct pack_fields fields = pack_fields(&changes->writes);
     const struct map_name *name = find_name(changes, row_number(write->key));
     struct buffer key = {0};
-    const size_t head = out->size;
-    pack_map(out, 0);
     row_key_pack(&key, row_key(write->key));
-    pack_field_text(out, "mount", slice_text(name->mount));
-    pack_field_text(out, "map", slice_text(name->map));
-    pack_field_bin(out, "key", buffer_slice(&key));
+    pack_put_string(fields, "mount", name->mount);
+    pack_put_string(fields, "map", name->map);
+    pack_bin(pack_put(fields, "key"), buffer_slice(&key));
     buffer_close(&key);
-    uint32_t fields = 3 + pack_value(out, "before", write->before);
-    fields += pack_value(out, "after", write->after);
+    pack_value(fields, "before", write->before);
+    pack_value(fields, "after", write->after);
     const struct write_place *place = vm_find_write(machine->vm, at, write->key);
-    fields += pack_place(machine, place, out);
+    pack_place(machine, place, fields);
     if (write->renames) {
-        pack_field_text(out, "renamed", slice_text(changes->renaming));
-        fields++;
+        pack_put_string(fields, "renamed", changes->renaming);
     } else if (place == NULL && name->number == changes->was && drops_map(changes)) {
-        pack_field_boolean(out, "dropped", true);
-        fields++;
+        pack_put_boolean(fields, "dropped", true);
     }
-    fields += pack_part(changes, at, out);
-    CHECK(fields < 16);
-    out->data[head] |= (uint8_t)fields; /* the head of a small map has its count */
+    pack_part(changes, at, fields);
 }
 
 static bool get_before_entry(struct tree *tree, struct slice key, struct slice *value)
@@ -494,14 +475,13 @@ static void keep(struct machine *machine, const struct entry *entry, uint32_t wr
     struct changes *changes = machine->changes;
     const bool whole = changes->detail != CHANGES_INDEXES;
     struct buffer out = {0};
-    pack_map(&out, whole ? 5 : 3);
-    pack_field_u64(&out, "index", entry->index);
-    pack_field_u64(&out, "stamp", machine->now_ms);
-    pack_field_text(&out, "kind", slice_text(entry_kind_name(entry->kind)));
+    const struct pack_fields fields = pack_fields(&out);
+    pack_put_u64(fields, "index", entry->index);
+    pack_put_u64(fields, "stamp", machine->now_ms);
+    pack_put_string(fields, "kind", entry_kind_name(entry->kind));
     if (whole) {
-        pack_field_bin(&out, "payload", payload_shown(entry));
-        pack_name(&out, "writes");
-        pack_array(&out, writes);
+        pack_bin(pack_put(fields, "payload"), payload_shown(entry));
+        pack_array(pack_put(fields, "writes"), writes);
         buffer_append(&out, changes->writes.data, changes->writes.size);
     }
     MEM_RESERVE(changes->kept, changes->kept_capacity, changes->end + 1);

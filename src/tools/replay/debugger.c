@@ -143,20 +143,19 @@ void debugger_pack_stack(const struct debugger *debugger, struct buffer *out)
         lua_getinfo(L, "Sln", &frame);
         if (frame.currentline <= 0)
             continue;
-        pack_map(&frames, 5);
-        pack_field_u64(&frames, "begins", (uint64_t)frame.linedefined);
-        pack_field_text(&frames, "file", slice_text(frame.short_src));
-        pack_field_u64(&frames, "level", (uint64_t)level);
-        pack_field_u64(&frames, "line", (uint64_t)frame.currentline);
-        pack_field_text(&frames, "name", slice_text(frame.name != NULL ? frame.name : ""));
+        const struct pack_fields fields = pack_fields(&frames);
+        pack_put_u64(fields, "begins", (uint64_t)frame.linedefined);
+        pack_put_string(fields, "file", frame.short_src);
+        pack_put_u64(fields, "level", (uint64_t)level);
+        pack_put_u64(fields, "line", (uint64_t)frame.currentline);
+        pack_put_string(fields, "name", frame.name != NULL ? frame.name : "");
         count++;
     }
     const struct vm_mount *mount = vm_of(L)->current;
-    pack_map(out, 2);
-    pack_name(out, "frames");
-    pack_array(out, count);
+    const struct pack_fields fields = pack_fields(out);
+    pack_array(pack_put(fields, "frames"), count);
     buffer_append(out, frames.data, frames.size);
-    pack_field_text(out, "mount", slice_text(mount != NULL ? mount->name : ""));
+    pack_put_string(fields, "mount", mount != NULL ? mount->name : "");
     buffer_close(&frames);
 }
 

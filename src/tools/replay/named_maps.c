@@ -58,14 +58,13 @@ struct named_map *named_maps_find(const struct named_maps *maps, const struct na
     return NULL;
 }
 
-void named_map_pack_row(const struct named_map *map, struct slice key, struct buffer *out)
+void named_map_pack_row(const struct named_map *map, struct slice key, struct pack_fields fields)
 {
     char name[2 * HOST_TEXT_BYTES];
     struct buffer packed = {0};
     snprintf(name, sizeof name, "%s.%s", map->mount, map->name);
-    pack_field_text(out, "map", slice_text(name));
+    pack_put_string(fields, "map", name);
     row_key_pack(&packed, row_key(key));
-    pack_name(out, "key");
-    pack_bin(out, buffer_slice(&packed));
+    pack_bin(pack_put(fields, "key"), buffer_slice(&packed));
     buffer_close(&packed);
 }

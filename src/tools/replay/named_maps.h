@@ -4,6 +4,7 @@
 
 #include "machine/machine_private.h"
 #include "rows/host_rows.h"
+#include "wire/pack.h"
 
 struct named_map {
     char mount[HOST_TEXT_BYTES];
@@ -30,7 +31,7 @@ struct named_map *named_maps_of_row(const struct named_maps *maps, struct slice 
 /* Finds the map with the mount and name of `like`; never an index. NULL: there is none. */
 struct named_map *named_maps_find(const struct named_maps *maps, const struct named_map *like);
 
-/* Appends two fields of a MessagePack map: `map`, "mount.name", and `key`, the row's key in MessagePack as bytes. */
-void named_map_pack_row(const struct named_map *map, struct slice key, struct buffer *out);
+/* Adds two fields: `map`, "mount.name", and `key`, the row's key in MessagePack as bytes. */
+void named_map_pack_row(const struct named_map *map, struct slice key, struct pack_fields fields);
 
 #endif

@@ -173,7 +173,7 @@ static void judge_answer(struct pair *pair, const struct entry *entry)
     const bool alike = answers[REAL].failed == answers[OTHER].failed;
     pair->counts.commands++;
     if (!alike || !same_answer(pair, answers))
-        (void)pair_find(pair, "answer", answers, 0);
+        (void)pair_find(pair, "answer", answers);
     if (pair->shadow)
         add_cost(pair, name_of(entry), alike);
 }
@@ -197,18 +197,16 @@ static void judge(struct pair *pair, const struct entry *entry, bool asked, bool
         return;
     const uint64_t told = pair->findings_count < PAIR_FINDINGS_MAX ? pair->findings_count : PAIR_FINDINGS_MAX;
     const char *part = pair_differing_part(pair);
-    pack_map(out, 8);
-    pack_field_boolean(out, "consequence", follows);
-    pack_name(out, "findings");
-    pack_array(out, (uint32_t)told);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_boolean(fields, "consequence", follows);
+    pack_array(pack_put(fields, "findings"), (uint32_t)told);
     buffer_append(out, pair->findings.data, pair->findings.size);
-    pack_field_u64(out, "index", entry->index);
-    pack_field_text(out, "kind", slice_text(entry_kind_name(entry->kind)));
-    pack_field_u64(out, "more", pair->findings_count - told);
-    pack_field_text(out, "name", part != NULL ? slice_text(part) : name_of(entry));
-    pack_field_boolean(out, "own", own);
-    pack_name(out, "payload");
-    pack_bin(out, entry->payload);
+    pack_put_u64(fields, "index", entry->index);
+    pack_put_string(fields, "kind", entry_kind_name(entry->kind));
+    pack_put_u64(fields, "more", pair->findings_count - told);
+    pack_put_text(fields, "name", part != NULL ? slice_text(part) : name_of(entry));
+    pack_put_boolean(fields, "own", own);
+    pack_bin(pack_put(fields, "payload"), entry->payload);
 }
 
 static enum pair_stop say_parked(struct pair *pair, int side)

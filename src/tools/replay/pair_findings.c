@@ -171,28 +171,26 @@ bool pair_same_error(const struct pair *pair, struct slice left, struct slice ri
 
 /* --- findings --------------------------------------------------------------------------------------------------------- */
 
-static void pack_side(struct buffer *out, const char *name, const struct pair_value *value)
+static void pack_side(struct pack_fields finding, const char *name, const struct pair_value *value)
 {
     if (!value->there)
         return;
-    pack_name(out, name);
-    pack_map(out, 1u + value->failed + (value->at_ms != 0));
+    const struct pack_fields fields = pack_fields(pack_put(finding, name));
     if (value->at_ms != 0)
-        pack_field_u64(out, "at", value->at_ms);
+        pack_put_u64(fields, "at", value->at_ms);
     if (value->failed)
-        pack_field_boolean(out, "failed", true);
-    pack_name(out, "value");
-    pack_bin(out, value->bytes);
+        pack_put_boolean(fields, "failed", true);
+    pack_bin(pack_put(fields, "value"), value->bytes);
 }
 
-bool pair_find(struct pair *pair, const char *what, const struct pair_value values[SIDES], uint32_t more)
+bool pair_find(struct pair *pair, const char *what, const struct pair_value values[SIDES])
 {
     if (++pair->findings_count > PAIR_FINDINGS_MAX && pair->shadow)
         return false;
-    pack_map(&pair->findings, 1 + more + values[REAL].there + values[OTHER].there);
-    pack_field_text(&pair->findings, "what", slice_text(what));
-    pack_side(&pair->findings, "was", &values[REAL]);
-    pack_side(&pair->findings, "with", &values[OTHER]);
+    pair->finding = pack_fields(&pair->findings);
+    pack_put_string(pair->finding, "what", what);
+    pack_side(pair->finding, "was", &values[REAL]);
+    pack_side(pair->finding, "with", &values[OTHER]);
     return true;
 }
 
@@ -301,7 +299,7 @@ void pair_find_timers(struct pair *pair)
         values[count.surplus > 0 ? REAL : OTHER] = (struct pair_value){
             .there = true, .bytes = buffer_slice(&pair->read[REAL]), .at_ms = count.deadline_ms};
         for (int64_t left = count.surplus > 0 ? count.surplus : -count.surplus; left > 0; left--)
-            (void)pair_find(pair, "timer", values, 0);
+            (void)pair_find(pair, "timer", values);
     }
     tree_cursor_close(cursor);
     tree_rollback(pair->tally, 0);

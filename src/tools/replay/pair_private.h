@@ -5,6 +5,7 @@
 #include "tools/replay/named_maps.h"
 #include "tools/replay/pair.h"
 #include "rows/deadlines.h"
+#include "wire/pack.h"
 
 enum { REAL, OTHER, SIDES };
 
@@ -70,7 +71,8 @@ struct pair {
     struct pair_counts counts;
     struct pair_cost *costs;
     size_t costs_count, costs_capacity;
-    struct buffer findings; /* of the entry at hand */
+    struct buffer findings;     /* of the entry at hand */
+    struct pack_fields finding; /* the last of the findings */
     uint64_t findings_count;
     struct tree *touched; /* scratch, never committed: keys that either machine changed */
     struct tree *tally;   /* scratch, likewise: timers */
@@ -121,9 +123,9 @@ bool pair_same_value(const struct pair *pair, struct slice left, struct slice ri
 /* Like pair_same_value, for error maps. In a message no such place or name counts. */
 bool pair_same_error(const struct pair *pair, struct slice left, struct slice right);
 
-/* Begins a finding in pair->findings, which `more` fields of the caller end. False: the entry has enough of them, so it is
+/* Begins a finding in pair->findings, to which the caller may add through pair->finding. False: the entry has enough of them, so it is
  * only counted. */
-bool pair_find(struct pair *pair, const char *what, const struct pair_value values[SIDES], uint32_t more);
+bool pair_find(struct pair *pair, const char *what, const struct pair_value values[SIDES]);
 
 /* Reads a row of each machine as the other's module would, into `values`, which are borrowed until the next call.
  * `stored`: no data if there is no row. Returns whether they differ. */

@@ -88,10 +88,10 @@ static void compare_row(struct pair *pair, const struct named_map *const maps[SI
         raft_index index = 0;
         if (tree_get(pair->since, keys[REAL], &since))
             memcpy(&index, since.data, sizeof index);
-        (void)pair_find(pair, "row", values, index > 0 ? 3 : 2);
-        named_map_pack_row(maps[first], keys[first], &pair->findings);
+        (void)pair_find(pair, "row", values);
+        named_map_pack_row(maps[first], keys[first], pair->finding);
         if (index > 0)
-            pack_field_u64(&pair->findings, "since", index);
+            pack_put_u64(pair->finding, "since", index);
     }
     for (int side = REAL; side < SIDES; side++)
         if (has[side])

@@ -356,7 +356,7 @@ static void judge_events(struct pair *pair)
         pack_events(&pair->read[side], buffer_slice(&pair->sides[side].results.events));
         values[side] = (struct pair_value){.there = true, .bytes = buffer_slice(&pair->read[side])};
     }
-    (void)pair_find(pair, "events", values, 0);
+    (void)pair_find(pair, "events", values);
 }
 
 static void judge_failures(struct pair *pair)
@@ -368,7 +368,7 @@ static void judge_failures(struct pair *pair)
             values[side] = (struct pair_value){.there = error.size > 0, .failed = true, .bytes = error};
         }
         if (!pair_same_error(pair, values[REAL].bytes, values[OTHER].bytes))
-            (void)pair_find(pair, "failure", values, 0);
+            (void)pair_find(pair, "failure", values);
     }
 }
 
@@ -409,8 +409,8 @@ static bool judge_ids(struct pair *pair, struct slice key, const struct slice st
         values[side] = (struct pair_value){.there = true, .bytes = buffer_slice(&pair->read[side])};
     }
     CHECK(host_texts(key, mount, unused));
-    if (now[REAL] - before[REAL] != now[OTHER] - before[OTHER] && pair_find(pair, "id", values, 1))
-        pack_field_text(&pair->findings, "mount", slice_text(mount));
+    if (now[REAL] - before[REAL] != now[OTHER] - before[OTHER] && pair_find(pair, "id", values))
+        pack_put_text(pair->finding, "mount", slice_text(mount));
     const uint64_t least = has_changed_own_rows(&pair->sides[OTHER]) ? now[OTHER] : before[OTHER];
     buffer_clear(&pair->read[OTHER]);
     pack_u64(&pair->read[OTHER], now[REAL] > least ? now[REAL] : least);
@@ -435,8 +435,8 @@ static bool judge_row(struct pair *pair, struct slice key)
     for (int side = REAL; side < SIDES && pair_read_deadline(key, &due); side++)
         if (due.kind == DEADLINE_TIMER && !pair_is_own_timer(due.id) && stored[side].data != NULL)
             pair_count_timer(pair, side, due.deadline_ms, stored[side]);
-    if (map != NULL && pair_rows_differ(pair, keys, stored, values) && pair_find(pair, "row", values, 2))
-        named_map_pack_row(map, key, &pair->findings);
+    if (map != NULL && pair_rows_differ(pair, keys, stored, values) && pair_find(pair, "row", values))
+        named_map_pack_row(map, key, pair->finding);
     return false;
 }
 

@@ -28,13 +28,11 @@ bool rehearsal_check_invariants(struct machine *machine, struct buffer *why)
     return holds;
 }
 
-/* Appends three fields. */
-static void pack_row(const struct named_map *map, struct slice key, struct slice value, struct buffer *out)
+static void pack_row(const struct named_map *map, struct slice key, struct slice value, struct pack_fields fields)
 {
-    named_map_pack_row(map, key, out);
+    named_map_pack_row(map, key, fields);
     (void)deadline_split(&value);
-    pack_name(out, "value");
-    pack_bin(out, value);
+    pack_bin(pack_put(fields, "value"), value);
 }
 
 static bool is_map_of(const struct named_map *map, struct slice mount)
@@ -60,10 +58,9 @@ static uint64_t check_map(struct machine *machine, const struct named_map *map, 
             continue;
         if (outcome == VM_PARK)
             error_pack(&error, ERROR_SCRIPT_ERROR, "it needs more memory than a Lua state may have");
-        pack_map(first, 4);
-        pack_row(map, key, value, first);
-        pack_name(first, "error");
-        buffer_append(first, error.data, error.size);
+        const struct pack_fields fields = pack_fields(first);
+        pack_row(map, key, value, fields);
+        pack_put_packed(fields, "error", buffer_slice(&error));
     }
     tree_cursor_close(cursor);
     buffer_close(&error);
@@ -79,11 +76,10 @@ void rehearsal_check_rows(struct machine *machine, struct slice mount, struct bu
     for (size_t i = 0; i < maps.count; i++)
         if (is_map_of(&maps.list[i], mount) && vm_has_map(machine->vm, mount, slice_text(maps.list[i].name)))
             failed += check_map(machine, &maps.list[i], &first);
-    pack_map(out, failed > 0 ? 2 : 1);
-    pack_field_u64(out, "failed", failed);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_u64(fields, "failed", failed);
     if (failed > 0)
-        pack_name(out, "first");
-    buffer_append(out, first.data, first.size);
+        pack_put_packed(fields, "first", buffer_slice(&first));
     buffer_close(&first);
     named_maps_close(&maps);
 }
@@ -138,11 +134,9 @@ void rehearsal_pack_row(struct machine *machine, struct slice key, struct buffer
     struct slice value;
     named_maps_load(&maps, machine);
     const struct named_map *map = key.size > ROW_NUMBER_BYTES ? named_maps_of_row(&maps, key) : NULL;
-    if (map != NULL && !map->is_index && tree_get(machine->tree, key, &value)) {
-        pack_map(out, 3);
-        pack_row(map, key, value, out);
-    } else {
+    if (map != NULL && !map->is_index && tree_get(machine->tree, key, &value))
+        pack_row(map, key, value, pack_fields(out));
+    else
         pack_nil(out);
-    }
     named_maps_close(&maps);
 }

@@ -251,9 +251,7 @@ static void make_int(struct making *making, struct buffer *out)
 
 static void make_map(struct making *making, struct buffer *out)
 {
-    pack_map(out, 1);
-    pack_name(out, "n");
-    make_int(making, out);
+    make_int(making, pack_put(pack_fields(out), "n"));
 }
 
 /* Anything but text: to an argument of type json, that would be JSON to parse. */

@@ -90,9 +90,7 @@ static void forget_error(struct prng *prng, struct message_forwarded *answer, st
         pack_map(room, 0);
         break;
     default:
-        pack_map(room, 1);
-        pack_name(room, "code");
-        pack_nil(room);
+        pack_nil(pack_put(pack_fields(room), "code"));
         break;
     }
     answer->ok = false;

@@ -126,17 +126,16 @@ static uint32_t ask(struct swarm *swarm, const char *name, struct buffer *args)
 
 static void pack_change(struct buffer *out, const char *op, node_id id, node_id with, const char *address)
 {
-    pack_map(out, 4);
-    pack_field_text(out, "address", slice_text(address));
-    pack_field_u64(out, "id", id);
-    pack_field_text(out, "op", slice_text(op));
-    pack_field_u64(out, "with", with);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_string(fields, "address", address);
+    pack_put_u64(fields, "id", id);
+    pack_put_string(fields, "op", op);
+    pack_put_u64(fields, "with", with);
 }
 
 static void pack_options(struct buffer *out, bool force)
 {
-    pack_map(out, 1);
-    pack_field_boolean(out, "force", force);
+    pack_put_boolean(pack_fields(out), "force", force);
 }
 
 static void ask_change(struct swarm *swarm, const char *op, node_id id, node_id with, const char *address,
@@ -179,11 +178,11 @@ static void ask_to_join(struct swarm *swarm, uint32_t node)
         return; /* its disk is at fault: again, later */
     address_of(node, address);
     pack_array(&args, 1);
-    pack_map(&args, 4);
-    pack_field_text(&args, "address", slice_text(address));
-    pack_field_u64(&args, "id", slot->id);
-    pack_field_u64(&args, "incarnation", incarnation);
-    pack_field_text(&args, "zone", slice_text(node % 2 == 0 ? "a" : "b"));
+    const struct pack_fields fields = pack_fields(&args);
+    pack_put_string(fields, "address", address);
+    pack_put_u64(fields, "id", slot->id);
+    pack_put_u64(fields, "incarnation", incarnation);
+    pack_put_string(fields, "zone", node % 2 == 0 ? "a" : "b");
     slot->request = ask(swarm, "tidelock.join", &args);
 }
 

@@ -57,11 +57,8 @@ static void generate_caller(struct service *service, const struct user_rule *rul
                                         USER_GUEST_PREFIX "0000000000000000000000000000000a",
                                         USER_GUEST_PREFIX "0000000000000000000000000000000b"};
     struct buffer claims = {0};
-    if (rule->allow == ALLOW_ROLE) {
-        pack_map(&claims, 1);
-        pack_name(&claims, "role");
-        pack_name(&claims, rule->role);
-    }
+    if (rule->allow == ALLOW_ROLE)
+        pack_put_string(pack_fields(&claims), "role", rule->role);
     const char *user = rule->allow == ALLOW_TOKENS ? tokens[prng_below(prng, 4)]
                                                    : users[prng_below(prng, rule->allow == ALLOW_GUESTS ? 5 : 3)];
     set_caller(service, slice_text(user), buffer_slice(&claims));

@@ -205,15 +205,13 @@ static bool misbehaves(struct workers *workers, uint64_t percent)
 static void pack_error(struct buffer *out, struct slice code, struct slice message, struct slice data,
                        bool definite, bool retry)
 {
-    pack_name(out, "error");
-    pack_map(out, data.size > 0 ? 5 : 4);
-    pack_field_text(out, "code", code);
-    pack_field_text(out, "message", message);
-    pack_field_boolean(out, "definite", definite);
-    pack_field_boolean(out, "retry", retry);
+    const struct pack_fields fields = pack_fields(out);
+    pack_put_text(fields, "code", code);
+    pack_put_text(fields, "message", message);
+    pack_put_boolean(fields, "definite", definite);
+    pack_put_boolean(fields, "retry", retry);
     if (data.size > 0)
-        pack_name(out, "data");
-    buffer_append(out, data.data, data.size);
+        pack_put_packed(fields, "data", data);
 }
 
 /* Asks the outside world, which answers a repeated key with its first result. False: `answer` is its refusal. */
@@ -250,24 +248,23 @@ static void attempt(struct workers *workers, const struct task_kind *kind, struc
         packed_field_u64(task, "attempt") > 1 ? 50 : 15; /* so that some tasks use up their tries */
     struct buffer answer = {0};
     struct slice code, message, data;
-    pack_map(out, 4);
+    const struct pack_fields fields = pack_fields(out);
     for (size_t i = 0; i < sizeof copied / sizeof *copied; i++) {
         const struct slice value = packed_field(task, copied[i]);
-        pack_name(out, copied[i]);
-        buffer_append(out, value.data, value.size);
+        pack_put_packed(fields, copied[i], value);
     }
     if (misbehaves(workers, percent)) {
-        pack_error(out, slice_text("UNAVAILABLE"), slice_text("a simulated worker failed without an effect"),
-                   (struct slice){0}, true, prng_below(&workers->prng, 4) > 0);
+        pack_error(pack_put(fields, "error"), slice_text("UNAVAILABLE"),
+                   slice_text("a simulated worker failed without an effect"), (struct slice){0}, true,
+                   prng_below(&workers->prng, 4) > 0);
     } else if (!perform(workers, kind, task, &answer)) {
         CHECK(error_unpack(buffer_slice(&answer), &code, &message, &data) == STATUS_OK);
-        pack_error(out, code, message, data, true, false);
+        pack_error(pack_put(fields, "error"), code, message, data, true, false);
     } else if (misbehaves(workers, percent)) {
-        pack_error(out, slice_text("FAILED"), slice_text("a simulated worker failed after its effect"),
-                   (struct slice){0}, false, true);
+        pack_error(pack_put(fields, "error"), slice_text("FAILED"),
+                   slice_text("a simulated worker failed after its effect"), (struct slice){0}, false, true);
     } else {
-        pack_name(out, "result");
-        buffer_append(out, answer.data, answer.size);
+        pack_put_packed(fields, "result", buffer_slice(&answer));
     }
     buffer_close(&answer);
 }
