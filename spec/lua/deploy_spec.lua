@@ -60,6 +60,13 @@ describe('a deploy', function()
     assert.truthy(m:query('tidelock.code', 't'):find('return "two"', 1, true))
   end)
 
+  it('is listed by mount, in whatever order the mounts were deployed', function()
+    for _, mount in ipairs { 'b', 'z', 'a' } do assert(deploy(m, mount, module(1))) end
+    local mounts = {}
+    for i, one in ipairs(m:query('tidelock.code')) do mounts[i] = one.mount end
+    assert.same({ 'a', 'b', 't', 'z' }, mounts)
+  end)
+
   it('keeps the rows, and has commands and queries that are new and none that are gone', function()
     m:call('t.put', 'k', 'v')
     assert(deploy(m, 't', (module(2):gsub('put', 'set'):gsub('rows:set', 'rows:put'))))

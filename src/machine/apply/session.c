@@ -416,20 +416,12 @@ static void add_mount(void *context, const char *mount, const char *module, doub
     names->list[names->count++] = mount;
 }
 
-static int by_name(const void *left, const void *right)
-{
-    return strcmp(*(const char *const *)left, *(const char *const *)right);
-}
-
-/* Runs on_session_end of all mounts, by their names: the order in which they were mounted is nothing that a state
- * keeps. */
+/* Runs on_session_end of all mounts, in the order of their names. */
 static enum vm_outcome tell_mounts(struct machine *machine, struct slice session)
 {
     struct mount_names names = {0};
     enum vm_outcome outcome = VM_OK;
     vm_mounts(machine->vm, add_mount, &names);
-    if (names.count > 0)
-        qsort(names.list, names.count, sizeof *names.list, by_name);
     for (size_t i = 0; i < names.count && outcome == VM_OK; i++) {
         const struct ending ending = {.mount = slice_text(names.list[i]), .session = session};
         char what[100];

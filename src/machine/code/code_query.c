@@ -1,5 +1,4 @@
 /* machine/code/code_query.c - answers queries about the deployed code. See machine/code/deploy.h. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -140,11 +139,6 @@ static void add(void *context, const char *mount, const char *module, double ver
     services->list[services->count++] = service;
 }
 
-static int by_mount(const void *left, const void *right)
-{
-    return strcmp(((const struct openapi_service *)left)->mount, ((const struct openapi_service *)right)->mount);
-}
-
 static void close_services(struct services *services)
 {
     for (size_t i = 0; i < services->count; i++)
@@ -157,8 +151,6 @@ enum vm_outcome deploy_list_commands(const struct machine *machine, struct buffe
     struct services services = {
         .vm = machine->vm, .visible = machine->visible, .user = machine->user, .claims = machine->claims};
     vm_mounts(machine->vm, add, &services);
-    if (services.count > 1)
-        qsort(services.list, services.count, sizeof *services.list, by_mount);
     pack_map(result, (uint32_t)services.count);
     for (size_t i = 0; i < services.count; i++) {
         pack_name(result, services.list[i].mount);
@@ -173,8 +165,6 @@ enum vm_outcome deploy_describe_services(const struct machine *machine, struct b
     struct services services = {.vm = machine->vm, .visible = machine->visible};
     struct buffer text = {0};
     vm_mounts(machine->vm, add, &services);
-    if (services.count > 1) /* so that all nodes give the same operation ids */
-        qsort(services.list, services.count, sizeof *services.list, by_mount);
     openapi_write(&text, TIDELOCK_VERSION, services.list, services.count);
     pack_text(result, buffer_slice(&text));
     close_services(&services);

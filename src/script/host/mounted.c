@@ -242,13 +242,28 @@ void vm_names(const struct vm *vm, void (*each)(void *context, const char *name,
     }
 }
 
+static int by_mount_name(const void *left, const void *right)
+{
+    return strcmp((*(const struct vm_mount *const *)left)->name, (*(const struct vm_mount *const *)right)->name);
+}
+
+/* The list is in the order of loading, which differs between nodes and after a restart, so no caller may see that order. */
 void vm_mounts(const struct vm *vm,
                void (*each)(void *context, const char *mount, const char *module, double version,
                             struct hash128 hash),
                void *context)
 {
-    for (const struct vm_mount *mount = vm->mounts; mount != NULL; mount = mount->next)
-        each(context, mount->name, mount->module, mount->version, mount->hash);
+    const struct vm_mount **list = NULL;
+    size_t count = 0, capacity = 0;
+    for (const struct vm_mount *mount = vm->mounts; mount != NULL; mount = mount->next) {
+        MEM_RESERVE(list, capacity, count + 1);
+        list[count++] = mount;
+    }
+    if (count > 1)
+        qsort(list, count, sizeof *list, by_mount_name);
+    for (size_t i = 0; i < count; i++)
+        each(context, list[i]->name, list[i]->module, list[i]->version, list[i]->hash);
+    mem_free(list);
 }
 
 void vm_mount_free(struct vm_mount *mount)

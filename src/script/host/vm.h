@@ -282,7 +282,7 @@ size_t vm_lua_bytes(const struct vm *vm);
 /* Calls `each` for every name of every mount: "kv.set", or "raw.*" for one that dispatches itself. */
 void vm_names(const struct vm *vm, void (*each)(void *context, const char *name, enum vm_kind kind), void *context);
 
-/* Calls `each` for every mount. */
+/* Calls `each` for every mount, in the order of their names. */
 void vm_mounts(const struct vm *vm,
                void (*each)(void *context, const char *mount, const char *module, double version,
                             struct hash128 hash),
