@@ -170,18 +170,17 @@ end
 
 -- Connects to the current server, if there is no connection. The time of the name lookup does not count towards `seconds`; it is added to
 -- self.looked_up (ms). self.distrusts: this side does not trust the server's certificate. self.reached: some server has taken a connection.
--- -> true; nil, why
+-- self.reason: why the transport failed since, if it did: 'refused', 'timeout', 'tls', 'lookup' or 'other'. -> true; nil, why
 function client:connect(seconds)
+  self.reason = nil
   if self.socket and not self.left and not is_goodbye(self.input) and self.socket:is_open() then return true end
   self:close()
   local address = self.list[self.at]
-  local socket, why, looked_up, distrusts = self.dial(address.host, address.port, seconds)
-  self.distrusts = distrusts
+  local socket, why, looked_up, reason, distrusts = self.dial(address.host, address.port, seconds)
+  self.reason, self.distrusts = reason, distrusts
   self.looked_up = (self.looked_up or 0) + looked_up * 1000
-  self.absent_since = not socket and not why:find('timed out', 1, true) and (self.absent_since or self.now()) or nil
-  if not socket then
-    return nil, why:find(address.host .. ':', 1, true) == 1 and why or address.name .. ': ' .. why
-  end
+  self.absent_since = not socket and reason ~= 'timeout' and (self.absent_since or self.now()) or nil
+  if not socket then return nil, reason == 'lookup' and why or address.name .. ': ' .. why end
   self.socket, self.input, self.sign_at, self.left, self.reached = socket, '', nil, nil, true
   if not self.token then return discover(self, seconds) end
   local id = self:post('tidelock.auth', wire.pack { self.token }, { timeout_ms = math.ceil(seconds * 1000) }, seconds * 1000)
@@ -218,8 +217,8 @@ end
 local function read_until(self, deadline)
   local notice = self.notice
   if not notice or notice.at >= deadline then return self.await(self.socket, deadline - self.now()) end
-  local bytes, why = self.await(self.socket, math.max(1, notice.at - self.now()))
-  if bytes or why ~= 'timeout' then return bytes, why end
+  local bytes, why, reason = self.await(self.socket, math.max(1, notice.at - self.now()))
+  if bytes or why ~= 'timeout' then return bytes, why, reason end
   self:remind()
   return self.await(self.socket, math.max(1, deadline - self.now()))
 end
@@ -249,7 +248,8 @@ function client:receive(id, deadline)
       end
     else
       if self.now() >= deadline then return nil, 'timeout' end
-      local bytes, why = read_until(self, deadline)
+      local bytes, why, reason = read_until(self, deadline)
+      self.reason = reason
       if not bytes then return nil, why end
       if bytes == '' then return nil, 'the connection was closed' end
       self.input, self.sign_at = self.input .. bytes, self.now()
@@ -268,7 +268,7 @@ function client:look(ms, wants_leader, denied)
   local got, err, value = nil, nil, nil
   if sent then got, err, value = self:receive(id, began + ms) end
   if not got and (self.sign_at or 0) > began then return true end -- a long answer is arriving
-  if not got then return nil, self.list[self.at].name .. (tostring(err):find '^TLS: ' and ': ' .. err or ' does not answer') end
+  if not got then return nil, self.list[self.at].name .. (self.reason == 'tls' and ': ' .. err or ' does not answer') end
   local _, refused = wire.unpack(err or '')
   if err and refused.code == 'DENIED' then
     -- The next request may be allowed. Or the server accepts no such connection, and closes it.
@@ -400,7 +400,7 @@ function client:raw(name, args, options, is_query)
       self:close()
     elseif how == 'unreached' then
       last = refused or failure('NO_LEADER', err, true)
-      if err:find(': TLS: ', 1, true) then refused = last end -- the last attempt has little time, and its time-out would hide this
+      if self.reason == 'tls' then refused = last end -- the last attempt has little time, and its time-out would hide this
     else
       last = failure(how == 'timeout' and 'TIMEOUT' or 'LOST', 'no answer: ' .. tostring(err), is_query == true)
       if how ~= 'unsent' and not again then return nil, last end

@@ -1,7 +1,7 @@
 -- tidelock/transport.lua: how tidelock.client reaches a node, by the sockets of the binary, plain or with TLS.
 --
 --   local dial, why = transport.dialer{ ca = 'cluster.crt' }
---   local socket, why, looked_up = dial('127.0.0.1', 7301, 0.5)      within seconds; looked_up: how long it took to find the address
+--   local socket, why, looked_up, reason = dial('127.0.0.1', 7301, 0.5)      within seconds; looked_up: how long it took to find the address
 --
 -- The client for plain Lua has another file of this name, src/package/client/tidelock/transport.lua. Its sockets have the same methods: send,
 -- receive, is_open, close.

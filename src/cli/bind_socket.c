@@ -1,4 +1,6 @@
-/* cli/bind_socket.c - the sockets of tidelock.sys, plain or with TLS. Functions return nil, why on failure. See cli/bind.h. */
+/* cli/bind_socket.c - the sockets of tidelock.sys, plain or with TLS. See cli/bind.h.
+ *
+ * A function that fails returns nil, a message, and a reason for code to test: "refused", "timeout", "tls", "lookup" or "other". */
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
@@ -28,7 +30,11 @@ static int fail(lua_State *L, const char *what, const struct stream *stream)
     const char *problem = stream != NULL && stream->tls != NULL ? tls_problem(stream->tls) : "";
     lua_pushnil(L);
     lua_pushfstring(L, "%s: %s", problem[0] != 0 ? "TLS" : what, problem[0] != 0 ? problem : strerror(error));
-    return 2;
+    lua_pushstring(L, problem[0] != 0         ? "tls"
+                      : error == ECONNREFUSED ? "refused"
+                      : error == ETIMEDOUT    ? "timeout"
+                                              : "other");
+    return 3;
 }
 
 struct stream *bind_check_socket(lua_State *L, int at)
@@ -107,7 +113,7 @@ static bool agree(struct stream *stream, double seconds)
 }
 
 /* connect(host, port, seconds, tls or nil) -> socket, nil, seconds of the lookup; or nil, why, seconds of the lookup,
- * true if this side does not trust the other's certificate. Tries all addresses of the host in order, each for `seconds`. */
+ * the reason, true if this side does not trust the other's certificate. Tries all addresses of the host in order, each for `seconds`. */
 static int sys_connect(lua_State *L)
 {
     const char *host = luaL_checkstring(L, 1);
@@ -135,6 +141,7 @@ static int sys_connect(lua_State *L)
         stream->tls = context != NULL ? tls_dial(*context, fd, host) : NULL;
         if (agree(stream, seconds)) {
             lua_pushnil(L);
+            lua_pushnil(L);
         } else {
             distrusts = stream->tls != NULL && tls_distrusts(stream->tls);
             (void)fail(L, "connect", stream);
@@ -145,10 +152,12 @@ static int sys_connect(lua_State *L)
     } else {
         lua_pushnil(L);
         lua_pushfstring(L, "%s: %s", host, gai_strerror(error));
+        lua_pushliteral(L, "lookup");
     }
     lua_pushnumber(L, looked_up);
+    lua_insert(L, -2);
     lua_pushboolean(L, distrusts);
-    return 4;
+    return 5;
 }
 
 static const char *path_field(lua_State *L, const char *name)

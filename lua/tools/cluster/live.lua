@@ -31,11 +31,11 @@ own.__index = own
 
 function own.await(socket, ms)
   local got = tasks.wait(driver.now() + ms, function()
-    local bytes, why = socket:receive(-1)
-    return (bytes or why ~= 'timeout') and { bytes, why }
+    local bytes, why, reason = socket:receive(-1)
+    return (bytes or why ~= 'timeout') and { bytes, why, reason }
   end, socket)
   if not got then return nil, 'timeout' end
-  return got[1], got[2]
+  return got[1], got[2], got[3]
 end
 
 local function new_client(addresses, timeout)

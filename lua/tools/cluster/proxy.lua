@@ -122,9 +122,9 @@ end
 local function accept(door)
   local near = door.socket:accept()
   if not near then return end
-  local far, why = sys.connect('127.0.0.1', door.port, 1)
+  local far, _, _, reason = sys.connect('127.0.0.1', door.port, 1)
   if not far then
-    if why:find('refused') then
+    if reason == 'refused' then
       door.socket:close()
       door.socket = nil
     end

@@ -1,7 +1,7 @@
 -- tidelock/transport.lua: how tidelock.client reaches a node in plain Lua: by LuaSocket, by OpenResty's cosockets, or by sockets of the caller.
 --
 --   local dial, why = transport.dialer{ connect = f }         f(host, port, seconds) -> a connected socket; nil, why
---   local socket, why, looked_up = dial('127.0.0.1', 7301, 0.5)
+--   local socket, why, looked_up, reason = dial('127.0.0.1', 7301, 0.5)
 --
 -- A caller's socket has the methods that both libraries share: send(bytes), receive(count), settimeout(time), close(). They return nil, why on
 -- failure. A socket with the method `setkeepalive`, like those of OpenResty, counts its time-outs in ms, any other in seconds. If it has
@@ -136,7 +136,7 @@ function transport.dialer(options)
   local now = options.now or function() return transport.now() * 1000 end
   return function(host, port, seconds)
     local new, why = connect(host, port, math.max(seconds, 0.001))
-    if not new then return nil, 'connect: ' .. (timeouts[why] and 'timed out' or tostring(why)), 0 end
+    if not new then return nil, 'connect: ' .. (timeouts[why] and 'timed out' or tostring(why)), 0, timeouts[why] and 'timeout' or 'other' end
     return setmetatable({ socket = new, now = now, counts_ms = new.setkeepalive ~= nil, early = '' }, stream), nil, 0
   end
 end
