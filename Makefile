@@ -367,8 +367,8 @@ released: $(RELEASED:%=build/released/%/tidelock)
 golden: test-deps all ## rewrite the expected transcripts of spec/scenario; review the diff
 	@GOLDEN=rewrite $(RUN_SPEC) spec/scenario
 
-types: test-deps all ## rewrite the editor types of ctx, lua/tidelock/types.lua, from src/script/host/ctx.h
-	@GOLDEN=rewrite $(RUN_SPEC) spec/cli/ctx_table_spec.lua
+types: test-deps all ## rewrite the editor types, lua/tidelock/types.lua, from the tables of ctx and maps
+	@GOLDEN=rewrite $(RUN_SPEC) spec/cli/api_table_spec.lua
 
 sim: test-deps all ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(RUN_SPEC) spec/sim

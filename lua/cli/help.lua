@@ -1,8 +1,9 @@
--- cli/help.lua: prints the list of commands, the help of one command, and the pages of the manual.
+-- cli/help.lua: prints the list of commands, the help of one command or function, and the pages of the manual.
 local pages, page, manual = require 'tidelock.pages', require 'cli.page', require 'cli.manual'
 
 local help = { summary = 'list commands and topics, or explain one', raw = true, part = 'Reference', pages = 'tutorial',
-  usage = 'tidelock help [COMMAND|TOPIC]\ntidelock help --all    describe every command and topic, and list the exit codes' }
+  usage = 'tidelock help [COMMAND|TOPIC]\ntidelock help --all      describe every command and topic, and list the exit codes\n'
+    .. 'tidelock help map:put    describe a method of maps, or a member of ctx or flow: ctx.emit' }
 
 local WIDTH, TITLE_WIDTH = 80, 17
 
@@ -104,6 +105,31 @@ local function pages_about(word)
   return found[1] and table.concat(lines, ', ')
 end
 
+local SEPARATORS = { ctx = '.', flow = '.', map = ':' }
+
+-- Describes a member of the service API, such as map:put or ctx.emit, or exits with a suggestion. nil: the word names no such object.
+---@param word string
+---@return string?
+local function member_text(word, cli)
+  local object, separator, name = word:match '^([%w_.]+)([.:])([%w_]*)$'
+  object = SEPARATORS[object] and object or separator == ':' and 'map' -- rows:put, ctx.db.rows:put
+  if not object then return nil end
+  local prefix, topic, names = object .. SEPARATORS[object], object == 'flow' and 'flows' or 'api', {}
+  for i, member in ipairs(require 'tidelock.api'[object]) do
+    if member.name == name then
+      local signature = (': ' .. require 'internal.service_types'.of_member(member)):gsub('^: fun%(', '(')
+      local notes = (member.kind == 'INDEXED' and ' Only a map with indexes has it.' or '')
+        .. (member.places.query and '' or ' Queries cannot use it.')
+      return ('%s\n\n%s\nIt exists from runtime %d.%s\n\nsee also:\n%s'):format(prefix .. name .. signature, member.help, member.runtime, notes,
+        described({ topic }, topic_summary, 'tidelock help '))
+    end
+    names[i] = member.name
+  end
+  local near = (require 'tools.check.host'.meant[object] or {})[name] or cli.nearest(name, names)
+  cli.stop(2, 'there is no ', word, '; ', near and 'did you mean ' .. prefix .. near .. '?' or object .. ' has ' .. table.concat(names, ' '),
+    ' (tidelock help ', topic, ')')
+end
+
 function help.run(words, cli)
   if words[1] == nil or words[1] == '--all' then
     io.stdout:write(help.text(words[1] ~= nil))
@@ -113,6 +139,11 @@ function help.run(words, cli)
   local text = pages.text(words[1])
   if manual.is_command(words[1]) then
     io.stdout:write(help.of(words[1], text and words[1]), text and '\n' .. page.text(text) or '')
+    return 0
+  end
+  local member = member_text(words[1], cli)
+  if member then
+    io.stdout:write(member)
     return 0
   end
   local mount = words[1]:match('^([a-z][a-z0-9_]*)%.[a-z][a-z0-9_]*$')

@@ -3,7 +3,7 @@
 --
 --   local line, why = words.read { '--json', 'kv.set', 'colour', 'teal', '--nx' }    reads up to the name; keeps the rest
 --   if words.asks(line) then ... end                                                the command's declaration is needed
---   local given, why = words.place(line, require 'tools.check.args'.parse 'key value:any [nx:flag]')
+--   local given, why = words.place(line, require 'internal.schema'.arguments 'key value:any [nx:flag]')
 --
 -- Before the name, a word that begins with -- is an option of tidelock. After the name, it is an option of the command if the command declares
 -- it, or otherwise an option of tidelock. Any other option is refused. Words that do not have the form of an option (a certificate, for
@@ -221,7 +221,7 @@ local function misplaced(line, given, declared)
   end
 end
 
--- Assigns every word. declared: the command's arguments (tools/check/args.lua, with the `word` of each), or nil if it declares none. near(name,
+-- Assigns every word. declared: the command's arguments (internal/schema.lua), or nil if it declares none. near(name,
 -- declared): suggests the argument that was probably meant. -> the given arguments; nil, why
 ---@param line cli.Line
 ---@return cli.Given?, string?

@@ -129,7 +129,7 @@ function readers.key(text)
 end
 
 --- The readers by the name of their type.
----@type table<string, fun(text: string, style: cell.Style, field: lint.arg): any, string?>
+---@type table<string, fun(text: string, style: cell.Style, field: schema.Field): any, string?>
 cell.readers = readers
 
 local WRITTEN = { commas = true }
@@ -155,7 +155,7 @@ end
 
 --- Returns the CSV cell for a value; nil: no cell of this type is read as this value.
 ---@param value tidelock.value
----@param field lint.arg|{ type: string }
+---@param field schema.Field
 ---@return string?
 function cell.write(value, field)
   local kind, declared = type(value), field.type

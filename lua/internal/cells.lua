@@ -1,6 +1,6 @@
 -- internal/cells.lua: converts the records of a file (internal/records.lua) to rows of a map, and rows to records. lua/help/data.md has the
 -- rules; internal/cell.lua converts single cells.
-local args, cell, rows, wire = require 'tools.check.args', require 'internal.cell', require 'tools.check.rows', require 'tidelock.wire'
+local cell, schemas, wire = require 'internal.cell', require 'internal.schema', require 'tidelock.wire'
 local escape, new_table = require 'internal.escape', require 'table.new'
 
 local cells = {}
@@ -44,7 +44,7 @@ end
 ---@class cells.Column
 ---@field name string
 ---@field at? integer its place in a CSV record
----@field field lint.arg
+---@field field schema.Field
 ---@field slot? string its name in a row; nil: the row does not hold it
 ---@field key? integer its place in the key
 
@@ -187,17 +187,16 @@ function cells.importer(schema, reader, options)
   local keys = { default = not options.key or split_type(options.key) == 'key' }
   for word in (options.key or 'key'):gmatch '[^,]+' do keys[#keys + 1] = word end
   if not keys[1] then fail(nil, nil, '--key needs the name of a column') end
-  return converter(schema and rows.parse(schema) or OPEN, reader, options, keys)
+  return converter(schema and schemas.row(schema) or OPEN, reader, options, keys)
 end
 
 --- Works like `importer`, but the function returns the packed arguments of a command. Without `args`, the record is the only argument.
 ---@param declaration? string the `args` of the command
 ---@return fun(record: any, line: integer): string
 function cells.caller(declaration, reader, options)
-  local list, row = args.parse(declaration or ''), declaration and { type = 'map', fields = {} } or OPEN
+  local list, row = schemas.arguments(declaration or ''), declaration and { type = 'map', fields = {} } or OPEN
   for _, arg in ipairs(list) do
     row.fields[arg.name] = arg.rest and { name = arg.name, type = 'list', of = arg.type, optional = true } or arg
-    arg.optional = arg.optional or arg.absent
   end
   local convert_record = converter(row, reader, options, {})
   return function(record, line)
@@ -260,7 +259,7 @@ end
 ---@param each_row fun(f: fun(key: tidelock.key, value: tidelock.value, expires: integer?)) is called twice
 ---@param put fun(text: string) gets the file in pieces
 function cells.export(schema, each_row, put)
-  local row = schema and rows.parse(schema) or OPEN
+  local row = schema and schemas.row(schema) or OPEN
   local key_title, names, expiring = survey(row, each_row)
   local header, columns, whole = plan_header(row, key_title, names, expiring)
   if not header then header, columns, whole = plan_header(row, key_title, nil, expiring) end

@@ -5,7 +5,7 @@
 --   kv.commands.set.args                  'key value:any [nx:flag] [ttl:ms]'; nil where it declares nothing
 --
 -- It is read from the code in force, so it works with nodes of every version.
-local args, deploy, wire = require 'tools.check.args', require 'internal.deploy', require 'tidelock.wire'
+local deploy, schema, wire = require 'internal.deploy', require 'internal.schema', require 'tidelock.wire'
 local words = require 'tools.check.words'
 
 local interface = {}
@@ -36,18 +36,10 @@ local function rows(state)
   return out
 end
 
--- Returns the arguments of a command or query: a list as in tools/check/args.lua, with the `word` that declares each. nil: it declares nothing,
--- or does not exist.
+-- Returns the arguments of a command or query; nil: it declares nothing, or does not exist.
 ---@param offer? tidelock.Offer
-function interface.arguments(offer)
-  if not offer or not offer.args then return nil end
-  local list, at = args.parse(offer.args), 0
-  for word in offer.args:gmatch('%S+') do
-    at = at + 1
-    list[at].word = word
-  end
-  return list
-end
+---@return schema.Field[]?
+function interface.arguments(offer) return offer and offer.args and schema.arguments(offer.args) or nil end
 
 -- Finds the topics in source files, from calls ctx.emit('topic', ...). nil: a file uses `emit` in another way, so the topics are unknown.
 ---@param files { [1]: string, [2]: string }[] name and source
@@ -78,7 +70,8 @@ local function public_interface(client, mount, read)
         list[i] = (arg.rest and '%s:%s%s...' or arg.optional and '[%s:%s%s]' or '%s:%s%s'):format(arg.name, arg.enum and 'text' or arg.type,
           arg.list and '[]' or '')
       end
-      offer.args = offer.args and table.concat(list, ' ')
+      local text = table.concat(list, ' ')
+      offer.args = offer.args and pcall(schema.arguments, text) and text or nil -- a newer node may know more types
     end
   end
   return found and { name = mount, version = found.version, commands = found.commands, queries = found.queries, schedule = {}, rows = {} }

@@ -1,7 +1,7 @@
 -- internal/service_types.lua: writes the LuaCATS types of a service: its rows as it declares them, its maps and its ctx.
 --
 --   local text = require 'internal.service_types'.write('stock', { counts = 'map', users = 'name age:int [email]' })
-local deploy, rows = require 'internal.deploy', require 'tools.check.rows'
+local api, deploy, schema = require 'tidelock.api', require 'internal.deploy', require 'internal.schema'
 
 local service_types = {}
 
@@ -53,22 +53,30 @@ function service_types.class(map, class, out)
   out[#out + 1] = table.concat(lines, '\n')
 end
 
--- The methods of a map whose rows are known, with the types that they take and give. ROW: the type of a row.
-local METHODS = [[
----@class CLASS: tidelock.map
----@field get fun(self: CLASS, key: tidelock.key): ROW?
----@field put fun(self: CLASS, key: tidelock.key, row: ROW, opts?: { ttl?: integer, expires?: integer })
----@field take fun(self: CLASS, key: tidelock.key): ROW?
----@field need fun(self: CLASS, key: tidelock.key, code?: string, message?: string): ROW
----@field insert fun(self: CLASS, key: tidelock.key, row: ROW, opts?: { ttl?: integer, expires?: integer }): tidelock.key
----@field patch fun(self: CLASS, key: tidelock.key, fields: table<string, tidelock.value>, opts?: { remove?: string|string[] }): ROW
----@field update fun(self: CLASS, key: tidelock.key, f: fun(copy?: ROW): ROW?): ROW?
----@field first fun(self: CLASS, prefix?: tidelock.key): tidelock.key?, ROW?
----@field last fun(self: CLASS, prefix?: tidelock.key): tidelock.key?, ROW?
----@field pairs fun(self: CLASS, prefix?: tidelock.key, opts?: tidelock.opts): fun(): tidelock.key, ROW, integer?
----@field range fun(self: CLASS, lo?: tidelock.key, hi?: tidelock.key, opts?: tidelock.opts): fun(): tidelock.key, ROW, integer?
----@field by fun(self: CLASS, index: string, keys?: tidelock.selector, opts?: tidelock.opts): fun(): tidelock.key, ROW, integer?
----@field one fun(self: CLASS, index: string, keys?: tidelock.selector): tidelock.key?, ROW?]]
+--- Returns the LuaCATS type of a member of tidelock.api.
+---@param member { type: string }
+---@param row? string the type of the map's rows, if it declares them
+---@return string
+function service_types.of_member(member, row)
+  return (member.type:gsub('%u+', { ROW = row or 'tidelock.value', RECORD = row or 'table' }))
+end
+
+--- Returns the annotations of the members of an object. With `row`, it returns only those that depend on it.
+---@param object 'ctx'|'flow'|'map'
+---@param class string
+---@param row? string
+---@return string
+function service_types.members(object, class, row)
+  local lines = {}
+  for _, member in ipairs(api[object]) do
+    local text = service_types.of_member(member, row)
+    if not row or text ~= member.type then
+      if object == 'map' then text = 'fun(self: ' .. class .. (text:find '^fun%(%)' and '' or ', ') .. text:sub(#'fun(' + 1) end
+      lines[#lines + 1] = ('--- %s\n---@field %s %s'):format(member.help, member.name, text)
+    end
+  end
+  return table.concat(lines, '\n')
+end
 
 --- Writes the types of a service. state: the schema of the rows of each map; anything but a text: it has none
 ---@param service string
@@ -79,8 +87,8 @@ function service_types.write(service, state)
   for _, map in ipairs(sorted(state)) do
     local class = service .. '.' .. map
     if type(state[map]) == 'string' then
-      local row = type_of(rows.parse(state[map]), class .. '.row', out)
-      out[#out + 1] = (METHODS:gsub('%u%u%u+', { CLASS = class, ROW = row }))
+      local row = type_of(schema.row(state[map]), class .. '.row', out)
+      out[#out + 1] = ('---@class %s: tidelock.map\n%s'):format(class, service_types.members('map', class, row))
     end
     db[#db + 1] = ('---@field %s %s'):format(map, type(state[map]) == 'string' and class or 'tidelock.map')
   end

@@ -7,76 +7,57 @@
 ---@alias tidelock.value string|number|boolean|table text, a number, a boolean, a list, a map with text keys
 ---@alias tidelock.where fun(key: tidelock.key, row: tidelock.value): any whether to keep the row; it only reads
 ---@alias tidelock.opts { limit?: integer, reverse?: boolean, after?: tidelock.key, where?: tidelock.where }
+---@alias tidelock.index_options { limit?: integer, reverse?: boolean, where?: tidelock.where }
+---@alias tidelock.expiry { ttl?: integer, expires?: integer } ms until the row expires; or the time when it does, as loops return it
+
+-- `make types` writes the fields of tidelock.map, tidelock.ctx and tidelock.flow from src/script/host/map_methods.h and ctx.h.
 
 --- An ordered map of the mount. You get copies of rows: put a changed one back.
 ---@class tidelock.map
-local map = {}
----@param key tidelock.key
----@return tidelock.value? copy nil: no such row
-function map:get(key) end
----@param key tidelock.key
----@return boolean
-function map:has(key) end
----@param key tidelock.key
----@param value tidelock.value
----@param opts? { ttl?: integer, expires?: integer } ms until the row expires; or the time when it does, as loops return it
-function map:put(key, value, opts) end
----@param key tidelock.key
----@return boolean there_was_one
-function map:del(key) end
----@param key tidelock.key
----@return tidelock.value? old the row, which is removed
-function map:take(key) end
----@param key tidelock.key
----@param n number
----@param field? string 'balance', 'address.number': a field of a row that exists; without it, the row is a number, and 0 if it is missing
----@param opts? { ttl?: integer, expires?: integer } may come third; without them the row keeps its expiry
----@return number new
-function map:add(key, n, field, opts) end
---- As get, but refuses the call if there is no such row.
----@param key tidelock.key
----@param code? string 'NOT_FOUND' if it is missing
----@param message? string
----@return tidelock.value copy
-function map:need(key, code, message) end
---- As put, but refuses the call as EXISTS if there is such a row.
----@param key tidelock.key
----@param value tidelock.value
----@param opts? { ttl?: integer, expires?: integer }
----@return tidelock.key key
-function map:insert(key, value, opts) end
---- Sets some fields of a row, and leaves the others. Refuses the call as NOT_FOUND if there is no such row.
----@param key tidelock.key
----@param fields table<string, tidelock.value>
----@param opts? { remove?: string|string[] } fields to remove first; `field = nil` in `fields` does nothing
----@return table copy
-function map:patch(key, fields, opts) end
----@param key tidelock.key
----@param f fun(copy?: tidelock.value): tidelock.value? gives the new row; nil removes it
----@return tidelock.value? new
-function map:update(key, f) end
----@param prefix? tidelock.key
----@param opts? { limit?: integer } removes at most `limit` rows, from the first key on
----@return integer count
-function map:clear(prefix, opts) end
----@param prefix? tidelock.key
----@return integer count
-function map:len(prefix) end
----@param prefix? tidelock.key
----@return tidelock.key? key, tidelock.value? value
-function map:first(prefix) end
----@param prefix? tidelock.key
----@return tidelock.key? key, tidelock.value? value
-function map:last(prefix) end
----@param prefix? tidelock.key a list matches keys that begin with its elements, a text matches texts that begin with it
----@param opts? tidelock.opts
----@return fun(): tidelock.key, tidelock.value, integer? expires of a row with a ttl: cluster time
-function map:pairs(prefix, opts) end
----@param lo? tidelock.key
----@param hi? tidelock.key excluded
----@param opts? tidelock.opts
----@return fun(): tidelock.key, tidelock.value, integer? expires of a row with a ttl: cluster time
-function map:range(lo, hi, opts) end
+--- Returns a copy of the row, or nil.
+---@field get fun(self: tidelock.map, key: tidelock.key): tidelock.value?
+--- Returns whether the row exists.
+---@field has fun(self: tidelock.map, key: tidelock.key): boolean
+--- Stores the row. It expires only if `expiry` is given: { ttl = ms } or { expires = time }.
+---@field put fun(self: tidelock.map, key: tidelock.key, value: tidelock.value, expiry?: tidelock.expiry)
+--- Deletes the row, and returns whether it existed.
+---@field del fun(self: tidelock.map, key: tidelock.key): boolean
+--- Deletes the row, and returns it, or nil.
+---@field take fun(self: tidelock.map, key: tidelock.key): tidelock.value?
+--- Adds to a row that is a number (0 if it is missing), or to a field of an existing row, such as 'stock.free'. Returns the sum.
+---@field add fun(self: tidelock.map, key: tidelock.key, n: number, field?: string|tidelock.expiry, expiry?: tidelock.expiry): number
+--- Stores and returns the result of f. If that is nil, it deletes the row.
+---@field update fun(self: tidelock.map, key: tidelock.key, f: (fun(copy?: tidelock.value): tidelock.value?)): tidelock.value?
+--- Deletes the rows with the prefix, or the first `limit` of them, and returns their number.
+---@field clear fun(self: tidelock.map, prefix?: tidelock.key, options?: { limit?: integer }): integer
+--- Returns the number of rows with the prefix.
+---@field len fun(self: tidelock.map, prefix?: tidelock.key): integer
+--- Returns the first key with the prefix and its row, or nil.
+---@field first fun(self: tidelock.map, prefix?: tidelock.key): tidelock.key?, tidelock.value?
+--- Returns the last key with the prefix and its row, or nil.
+---@field last fun(self: tidelock.map, prefix?: tidelock.key): tidelock.key?, tidelock.value?
+--- Iterates in key order over key, row and expiry time. The prefix 'ann' also matches 'anna'; the prefix { 'ann' } does not.
+---@field pairs fun(self: tidelock.map, prefix?: tidelock.key, options?: tidelock.opts): fun(): tidelock.key, tidelock.value, integer?
+--- Iterates over key, row and expiry time, from `low` up to, but excluding, `high`.
+---@field range fun(self: tidelock.map, low?: tidelock.key, high?: tidelock.key, options?: tidelock.opts): fun(): tidelock.key, tidelock.value, integer?
+--- Returns { rows, next }: some rows, and the token for the next ones.
+---@field page fun(self: tidelock.map, options?: tidelock.page_options): tidelock.page
+--- Returns a list of the rows, without their keys.
+---@field list fun(self: tidelock.map, options?: tidelock.row_options): tidelock.value[]
+--- Returns the sum of the rows, or of their `field`. It visits each row, as a loop does.
+---@field sum fun(self: tidelock.map, options?: tidelock.sum_options): number
+--- Returns a copy of the row, or fails with `code`, by default NOT_FOUND.
+---@field need fun(self: tidelock.map, key: tidelock.key, code?: string, message?: string): tidelock.value
+--- Stores the row and returns the key, or fails with EXISTS.
+---@field insert fun(self: tidelock.map, key: tidelock.key, value: tidelock.value, expiry?: tidelock.expiry): tidelock.key
+--- Removes the fields in `remove`, sets `fields` and returns the new row, or fails with NOT_FOUND. A nil in `fields` removes nothing.
+---@field patch fun(self: tidelock.map, key: tidelock.key, fields: table<string, tidelock.value>, options?: { remove?: string|string[] }): table
+--- Iterates in the order of an index over key, row and expiry time.
+---@field by fun(self: tidelock.map, index: string, keys?: tidelock.selector, options?: tidelock.index_options): fun(): tidelock.key, tidelock.value, integer?
+--- Returns the number of keys in an index, without reading rows.
+---@field count fun(self: tidelock.map, index: string, keys?: tidelock.selector): integer
+--- Returns the key and the row that come first in an index, or nil.
+---@field one fun(self: tidelock.map, index: string, keys?: tidelock.selector): tidelock.key?, tidelock.value?
 
 --- Chooses keys of an index: those that begin with the elements of a key, or those in a range.
 ---@alias tidelock.selector tidelock.key|{ from?: tidelock.key, to?: tidelock.key, prefix?: tidelock.key }
@@ -95,10 +76,6 @@ function map:range(lo, hi, opts) end
 ---@field where? tidelock.where
 ---@field reverse? boolean
 
----@param opts? tidelock.page_options
----@return tidelock.page
-function map:page(opts) end
-
 --- The options of list and sum, as those of a page; after: a row's own key, without `by`.
 ---@class tidelock.list_options
 ---@field limit? integer
@@ -113,32 +90,6 @@ function map:page(opts) end
 
 ---@class tidelock.sum_options: tidelock.list_options
 ---@field field? string of rows that are no numbers; a row without it counts as 0
-
---- The rows themselves, without their keys.
----@param opts? tidelock.row_options
----@return tidelock.value[]
-function map:list(opts) end
---- Visits each of the rows, as a loop does.
----@param opts? tidelock.sum_options
----@return number
-function map:sum(opts) end
-
---- The next three exist for maps that declare an index.
----@param index string
----@param keys? tidelock.selector
----@param opts? { limit?: integer, reverse?: boolean, where?: tidelock.where }
----@return fun(): tidelock.key, tidelock.value, integer? expires of a row with a ttl: cluster time
-function map:by(index, keys, opts) end
----@param index string
----@param keys? tidelock.selector
----@return integer count
-function map:count(index, keys) end
----@param index string
----@param keys? tidelock.selector
----@return tidelock.key? key, tidelock.value? value
-function map:one(index, keys) end
-
--- `make types` writes the fields of this class from src/script/host/ctx.h.
 
 --- The first argument of a command, query or timer. Call its functions with a dot. It is valid only during the entry.
 ---@class tidelock.ctx
@@ -159,7 +110,7 @@ function map:one(index, keys) end
 --- Cancels a timer, and returns true if it was pending.
 ---@field cancel fun(id: integer?): boolean
 --- Sends an event to watching clients, unless the command fails.
----@field emit fun(topic: string, key?: tidelock.key, data?: tidelock.value)
+---@field emit fun(topic: string, key?: string, data?: tidelock.value)
 --- Throws an error: the command has no effect.
 ---@field fail fun(code: string, message?: string, data?: tidelock.value)
 --- Runs 'mount.command' in the same entry.
@@ -289,12 +240,18 @@ function utf8.offset(text, n, i) end
 
 --- The first argument of a flow. Call its functions with a dot. Each of them is a step, whose result is saved.
 ---@class tidelock.flow
+--- The id under which the flow was started.
 ---@field id string
----@field version integer of the service when the flow began
----@field step fun(name: string, f: (fun(ctx: tidelock.ctx): any)): any runs f once, and returns its result
----@field task fun(name: string, input?: tidelock.value): any, tidelock.task_error? orders a task, and returns its result, or nil and the error
+--- The version of the service when the flow began.
+---@field version integer
+--- Runs f once and atomically, and returns its result.
+---@field step fun(name: string, f: (fun(ctx: tidelock.ctx): any)): any
+--- Orders a task, and returns its result, or nil and the error.
+---@field task fun(name: string, input?: tidelock.value): any, tidelock.task_error?
+--- Waits for a time in ms, or one like '1h'.
 ---@field sleep fun(duration: integer|string)
----@field wait fun(signal: string, timeout?: integer|string): any returns the signal's value, or nil at the timeout
+--- Waits for a signal, and returns its value, or nil at the timeout.
+---@field wait fun(signal: string, timeout?: integer|string): any
 
 ---@alias tidelock.flow_function fun(flow: tidelock.flow, input: any): any
 

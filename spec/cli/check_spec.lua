@@ -114,22 +114,13 @@ return m
     assert.is_true((tonumber(well) or 0) > 500 and tonumber(found) > 20, said)
   end)
 
-  it('knows the methods of maps, and no others', function()
-    write('probe.lua', "return { name = 'probe', version = 1, state = { rows = 'map', items = { unique = { 'iban' } } }, commands = {\n"
-      .. '  map = function(ctx) ctx.db.rows:nothing() end,\n'
-      .. '  indexed = function(ctx) ctx.db.items:nothing() end } }\n')
-    local status, said = sh(("%s run %s 2>&1"):format(BIN, write('probe_run.lua', ([[
-      local h = require 'tidelock.test'.host '%s/probe.lua'
-      local known = { select(2, require 'tools.check.host'.names()) }
-      for i, name in ipairs { 'map', 'indexed' } do
-        local _, err = h:call(name)
-        for word in err.message:match 'there are (.*)':gmatch '%%l+' do
-          assert(known[i][word], 'unknown: ' .. word)
-          known[i][word] = nil
-        end
-        assert(next(known[i]) == nil, 'not there: ' .. tostring(next(known[i])))
-      end]]):format(dir))))
-    assert.same({ 0, '' }, { status, said })
+  it('lets a service call an iterator', function()
+    local status, said = check(write('calls.lua', [[
+return { name = 'calls', version = 1, state = { rows = 'map' }, queries = {
+  list = function() return ipairs {} ({ 'a' }, 0) end,
+  map = function(ctx) return (ctx.db.rows:pairs()()) end } }]]))
+    os.remove(dir .. '/calls.lua')
+    assert.equal(0, status, said)
   end)
 
   it('knows the indexes that a map declares', function()

@@ -1,9 +1,14 @@
 -- Which words of `tidelock call` are options of tidelock, options of the service, and arguments (lua/cli/words.lua).
-local args, words = require 'tools.check.args', require 'cli.words'
+local core, machine, words = require 'spec.support.core', require 'spec.support.machine', require 'cli.words'
+local C = core.load 'script/module/args.h'
 
 local function declared(text)
   if not text then return nil end
-  local list, at = args.parse(text), 0
+  local parsed, out = core.ffi.new 'struct args *[1]', core.buffer()
+  assert(C.args_parse(core.slice(text), C.RUNTIME_NEWEST, parsed, out) == 0, core.buffer_text(out))
+  C.args_describe(parsed[0], out)
+  C.args_free(parsed[0])
+  local list, at = machine.unpack(core.buffer_text(out)), 0
   for word in text:gmatch('%S+') do at, list[at + 1].word = at + 1, word end
   return list
 end

@@ -3,7 +3,6 @@
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local seeds = require 'spec.support.seeds'
-local declared = require 'tools.check.args'
 
 -- A service whose command c takes this, and answers with what its function got.
 local function module(args, version)
@@ -140,15 +139,16 @@ describe('arguments with bounds, lists and maps', function()
 end)
 
 describe('a declaration', function()
-  it('is read the same by tools', function()
+  it('is described to tools', function()
+    local m = machine.new { m = module 'x:number(.5...75) tags:text(1..)[](0..5) limit:int(1..100)=20 [ttl:ms(1..1m)] v:json={"...":[1]} more...' }
     assert.same({
-      { name = 'limit', type = 'int', least = 1, most = 100, optional = true, absent = false, rest = false },
-      { name = 'ttl', type = 'ms', least = 1, most = 60000, optional = true, absent = true, rest = false },
-      { name = 'x', type = 'number', least = 0.5, most = 0.75, optional = false, absent = false, rest = false },
-      { name = 'tags', type = 'list', of = 'text', least = 1, least_count = 0, most_count = 5, optional = false, absent = false, rest = false },
-      { name = 'v', type = 'json', optional = true, absent = false, rest = false },
-      { name = 'more', type = 'any', optional = false, absent = false, rest = true },
-    }, declared.parse 'limit:int(1..100)=20 [ttl:ms(1..1m)] x:number(.5...75) tags:text(1..)[](0..5) v:json={"...":[1]} more...')
+      { name = 'x', type = 'number', least = 0.5, most = 0.75 },
+      { name = 'tags', type = 'text', list = true, least = 1, least_count = 0, most_count = 5 },
+      { name = 'limit', type = 'int', least = 1, most = 100, optional = true, default = '20' },
+      { name = 'ttl', type = 'ms', least = 1, most = 60000, optional = true },
+      { name = 'v', type = 'json', optional = true, default = '{"...":[1]}' },
+      { name = 'more', type = 'any', rest = true },
+    }, m:query('tidelock.code', 'm', 'interface').commands.c.args)
   end)
 
   it('has calls made up that it takes', function()
@@ -172,18 +172,7 @@ describe('declarations at random', function()
     '(', ')', '..', '...', '.', '1', '5', '-2', '1s',
     '[', ']', '[]', '=', 'x', ' ', '(1..5)', '(..9)', ':int(1..)', '[](2..)', ':number(.5..1)' }
 
-  -- Returns the arguments as tools read them from tidelock.code.
-  local function told(list)
-    local out = {}
-    for i, one in ipairs(list) do
-      out[i] = { name = one.name, type = one.of or one.type, list = one.type == 'list' or nil, rest = one.rest or nil,
-        least = one.least, most = one.most, least_count = one.least_count, most_count = one.most_count,
-        optional = (one.optional or one.type == 'flag') or nil }
-    end
-    return out
-  end
-
-  it('are refused with a reason, or read the same by tidelock and by tools', function()
+  it('are refused with a reason, or described with one argument for each word', function()
     math.randomseed(11)
     local taken = 0
     for _ = 1, seeds.some(800) do
@@ -193,8 +182,7 @@ describe('declarations at random', function()
       local bundle, why = machine.bundle('m', module(args))
       if bundle then
         local of = machine.new { m = module(args) }:query('tidelock.code', 'm', 'interface').commands.c.args
-        for _, one in ipairs(of) do one.default = nil end
-        assert.same(of, told(declared.parse(args)), args)
+        assert.equal(select(2, args:gsub('%S+', '')), #of, args)
         taken = taken + 1
       else assert.truthy(why:find('commands.c: args: "', 1, true), args .. ': ' .. why) end
     end

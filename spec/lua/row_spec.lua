@@ -3,7 +3,6 @@
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local seeds = require 'spec.support.seeds'
-local declared, schemas = require 'tools.check.args', require 'tools.check.rows'
 
 local function module(row, version, more)
   return ([[
@@ -174,12 +173,18 @@ end)
 -- --- random schemas and rows, against a model -------------------------------------------------------------------------------------------
 
 local types = { '', ':int', ':int(0..5)', ':number(..1)', ':bool', ':any', ':map', '[]', ':int(1..)[](..2)', ':text(1..2)', ':ms' }
+local meanings = {
+  [''] = { type = 'text' }, [':int'] = { type = 'int' }, [':int(0..5)'] = { type = 'int', least = 0, most = 5 },
+  [':number(..1)'] = { type = 'number', most = 1 }, [':bool'] = { type = 'bool' }, [':any'] = { type = 'any' }, [':map'] = { type = 'map' },
+  ['[]'] = { type = 'list', of = 'text' }, [':int(1..)[](..2)'] = { type = 'list', of = 'int', least = 1, most_count = 2 },
+  [':text(1..2)'] = { type = 'text', least = 1, most = 2 }, [':ms'] = { type = 'ms' },
+}
 local names = { 'a', 'b', 'c', 'in.a', 'in.b', 'l[].x', 'l[].y', 'B', 'a1' }
 
 -- A value; most are of the type.
 local function value_of(random, kind)
   if random(12) == 1 then return ({ 1, 'x', true, { 1 }, { k = 1 }, -0.5, {} })[random(7)] end
-  local one = declared.type(kind, 'text')
+  local one = meanings[kind]
   if one.type == 'list' then
     local list = {}
     for i = 1, random(4) - 1 do list[i] = one.of == 'int' and random(4) - 1 or 'x' end
@@ -220,20 +225,20 @@ local function fits_map(row, fields)
       for _, one in ipairs(value) do if not fits_map(one, field.inside) then return false end end
     elseif field.inside then
       if not fits_map(value, field.inside) then return false end
-    elseif not fits_type(value, declared.type(field.kind, 'text')) then return false end
+    elseif not fits_type(value, meanings[field.kind]) then return false end
   end
   return true
 end
 
--- Returns a field of a schema as tools (lua/tools/check/rows.lua) read it from tidelock.code.
-local function told(field)
-  local out = { name = field.name, type = field.of or field.type, list = field.type == 'list' or nil, optional = field.optional or nil,
-    open = field.open or nil, least = field.least, most = field.most, least_count = field.least_count, most_count = field.most_count }
-  if field.fields then
-    out.fields = {}
-    for _, one in pairs(field.fields) do table.insert(out.fields, told(one)) end
-    table.sort(out.fields, function(a, b) return a.name < b.name end)
+-- Returns the fields of the model as tidelock.code describes them.
+local function told(fields)
+  local out = {}
+  for name, field in pairs(fields) do
+    local one = meanings[field.kind or ':map']
+    out[#out + 1] = { name = name, type = one.of or one.type, list = field.list or one.type == 'list' or nil, optional = field.optional or nil,
+      least = one.least, most = one.most, most_count = one.most_count, fields = field.inside and told(field.inside) }
   end
+  table.sort(out, function(a, b) return a.name < b.name end)
   return out
 end
 
@@ -257,7 +262,7 @@ describe('schemas at random', function()
     if #list == 0 then return 0, 0 end
     local text, good, bad = table.concat(list, ' '), 0, 0
     local m = machine.new { m = module(text) }
-    assert.same(told(schemas.parse(text)), m:query('tidelock.code', 'm', 'interface').maps.users.row)
+    assert.same({ type = 'map', fields = told(fields) }, m:query('tidelock.code', 'm', 'interface').maps.users.row)
     local function make(from)
       local row, sorted = {}, {}
       for name in pairs(from) do sorted[#sorted + 1] = name end

@@ -1,5 +1,5 @@
 /* cli/bind.h - the C functions for the Lua files in lua/, as the tables `tidelock.sys`, `.wire`, `.node`, `.files`,
- * `.checker`, `.sim_script`, `.text_file`, `.command`, `.pages`, `.cluster_key`, `.load`, `.terminal`.
+ * `.checker`, `.sim_script`, `.text_file`, `.command`, `.pages`, `.cluster_key`, `.load`, `.terminal`, `.api`.
  *
  * Each opening function pushes a table of functions [-0, +1]. Lua files get it by require.
  */
@@ -44,6 +44,9 @@ int bind_text(struct lua_State *L);
 
 /* Line editing and Ctrl-C, for the console. */
 int bind_terminal(struct lua_State *L);
+
+/* The members of ctx, flow and maps, and the parsers of declarations. */
+int bind_api(struct lua_State *L);
 
 /* The pages of the manual. */
 int bind_pages(struct lua_State *L);

@@ -196,9 +196,13 @@ static void push_host(lua_State *S, struct sim_script *sim_script)
     static const luaL_Reg functions[] = {
         {"write", host_write},       {"write_file", host_write_file}, {"read", host_read}, {"load", host_load},
         {"embedded", host_embedded}, {"describe", describe},          {"rest", host_rest}, {NULL, NULL}};
-    static const luaL_Reg modules[] = {{"tidelock.wire", bind_wire}, {"tidelock.checker", bind_history},
-                                       {"tidelock.node", bind_node}, {"tidelock.pages", bind_pages},
-                                       {"ffi", luaopen_ffi},         {NULL, NULL}};
+    static const luaL_Reg modules[] = {{"tidelock.wire", bind_wire},
+                                       {"tidelock.checker", bind_history},
+                                       {"tidelock.node", bind_node},
+                                       {"tidelock.pages", bind_pages},
+                                       {"tidelock.api", bind_api},
+                                       {"ffi", luaopen_ffi},
+                                       {NULL, NULL}};
     lua_newtable(S);
     luaL_register(S, NULL, functions);
     lua_pushlightuserdata(S, sim_script);

@@ -83,6 +83,8 @@ static void add_loader(lua_State *L)
     lua_setfield(L, -2, "tidelock.text_file");
     lua_pushcfunction(L, bind_cluster_key);
     lua_setfield(L, -2, "tidelock.cluster_key");
+    lua_pushcfunction(L, bind_api);
+    lua_setfield(L, -2, "tidelock.api");
     lua_pushcfunction(L, bind_pages);
     lua_setfield(L, -2, "tidelock.pages");
     lua_pushcfunction(L, bind_terminal);

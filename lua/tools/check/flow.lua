@@ -6,8 +6,7 @@
 local bytecode, host = require 'tools.check.bytecode', require 'tools.check.host'
 local module_of, value = require 'tools.check.module', require 'tools.check.value'
 local library, parameters = require 'tools.check.library', require 'tools.check.parameters'
-local schemas, stored = require 'tools.check.rows', require 'tools.check.stored'
-local environment, patch = require 'tools.check.environment', require 'tools.check.patch'
+local environment, patch, stored = require 'tools.check.environment', require 'tools.check.patch', require 'tools.check.stored'
 
 local flow = {}
 
@@ -280,7 +279,7 @@ end
 
 -- Returns a copy of a row of the map.
 function walk:copy_of(map)
-  return schemas.of(self.run.module, map and map.name) and map.of ~= 'migrate' and value.row(map.name) or value.copy
+  return stored.schema(self.run.module, map and map.name) and map.of ~= 'migrate' and value.row(map.name) or value.copy
 end
 
 -- Checks the function for `map:update`: if it never returns anything, its changes are lost.
@@ -326,9 +325,6 @@ function walk:note_added(at, map, field)
   self:note_put(at, map, type(name) == 'string' and value.made({ [name:match '^[^.]*'] = value.number }, 'add ' .. name) or nil)
 end
 
-local gives_key = { one = true, first = true, last = true } -- methods that give a key and its row
-local puts = { put = true, insert = true, patch = true } -- methods that are given fields of a row
-
 function walk:call_host(at, f, args, open, sure)
   local say = sure and self:sayer(at) or function() end
   local got = host.call(self.run.module, say, f, args, open)
@@ -336,7 +332,7 @@ function walk:call_host(at, f, args, open, sure)
     local name = args[1] and value.is(args[1])
     self.result.calls[type(name) == 'string' and name or '?'] = true
   end
-  if f.what == 'method' and puts[f.name] then self:note_put(at, args[1], args[3]) end
+  if f.what == 'method' and host.method(f.name).stores then self:note_put(at, args[1], args[3]) end
   local mistake = f.what == 'method' and f.name == 'patch' and patch.mistake(self.run.module, self.code.file, self.code.lines[at] or 0)
   if mistake then say(mistake) end
   if f.what == 'method' and f.name == 'add' then self:note_added(at, args[1], args[4]) end
@@ -345,7 +341,7 @@ function walk:call_host(at, f, args, open, sure)
   else self:hand_over(args, 1) end
   if f.what == 'method' then self:look_at_where(args[1], args[#args]) end
   if f.what == 'method' and f.name == 'list' then self:look_at_row(args[1], args[2]) end
-  if f.what == 'method' and gives_key[f.name] then return { any, self:copy_of(args[1]) }, true end
+  if f.what == 'method' and host.method(f.name).gives_key then return { any, self:copy_of(args[1]) }, true end
   return got and { got } or nil, true
 end
 

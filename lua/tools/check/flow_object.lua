@@ -1,18 +1,12 @@
--- tools/check/flow_object.lua: the `flow` argument of a function in `flows`: its fields, and the rules for calling its functions.
+-- tools/check/flow_object.lua: the `flow` argument of a function in `flows`, and its fields.
 local value, words = require 'tools.check.value', require 'tools.check.words'
 
 local flow_object = {}
 
---- The rules of its functions, in the form that tools/check/host.lua uses for ctx.
-flow_object.functions = {
-  step = { 2, 2, takes = 'name step' },
-  task = { 1, 2, takes = 'task value' },
-  sleep = { 1, 1, takes = 'span' },
-  wait = { 1, 2, takes = 'name span' },
-}
-
-local members = { id = value.text, version = value.number }
-for name in pairs(flow_object.functions) do members[name] = true end
+local members = {}
+for _, member in ipairs(require 'tidelock.api'.flow) do
+  members[member.name] = member.kind == 'FUNCTION' or ({ string = value.text, integer = value.number })[member.type] or value.any
+end
 
 --- Returns the value of `flow.name`.
 ---@param say fun(text: string) reports an error
@@ -21,7 +15,7 @@ for name in pairs(flow_object.functions) do members[name] = true end
 ---@param of_ctx table<string, true> the fields of ctx
 ---@return lint.value
 function flow_object.field(say, of, name, of_ctx)
-  if flow_object.functions[name] then
+  if members[name] == true then
     if of ~= 'step' then return value.host('flow_function', name, of) end
     say(('flow.%s: a step cannot contain another step; call it after flow.step has returned'):format(name))
   elseif members[name] then

@@ -1,50 +1,43 @@
 -- tools/check/host.lua: the host's API for modules: the fields of ctx, the methods of maps, and the rules for calling them.
-local declared, parameters = require 'tools.check.args', require 'tools.check.parameters'
-local flow_object = require 'tools.check.flow_object'
-local schemas, value, words = require 'tools.check.rows', require 'tools.check.value', require 'tools.check.words'
+local api, declared, flow_object = require 'tidelock.api', require 'internal.schema', require 'tools.check.flow_object'
+local parameters, stored = require 'tools.check.parameters', require 'tools.check.stored'
+local value, words = require 'tools.check.value', require 'tools.check.words'
 
 local host = {}
 
-local results = { integer = value.number, number = value.number, string = value.text, boolean = value.boolean }
+local rows = value.host('loop', 'rows', '')
+local results = { integer = value.number, number = value.number, string = value.text, boolean = value.boolean, ROW = value.copy,
+  ['ROW?'] = value.copy, RECORD = value.copy, ['fun(): tidelock.key, ROW, integer?'] = rows }
 
--- Makes the rule for calling a function of ctx. A rule has the least and the most arguments, their kinds (`takes`, see parameters.lua), the
--- result (`gives`), and whether the function changes anything. optional: the required arguments may be nil.
-local function rule_of(member, arguments, result)
+-- Makes the rule for calling a member of tidelock.api; nil: it is no function. A rule has the least and the most arguments, their kinds
+-- (`takes`, see parameters.lua), the result (`gives`), and whether the function changes anything. optional: the required arguments may be nil.
+-- stores: the second argument holds fields of a row. gives_key: the results are a key and its row.
+local function rule_of(member)
+  local arguments, result = member.type:match '^fun(%b()):? ?(.*)$'
+  if not arguments then return nil end
+  arguments = arguments:sub(2, -2):gsub('%b{}', ''):gsub('%b()', '')
   local least, most = select(2, arguments:gsub('%w:', '')), select(2, arguments:gsub(':', ''))
+  local second = member.checks:match '^key (%S+)'
   return { least, not arguments:find '%.%.%.$' and most or nil, takes = member.checks, gives = results[result],
-    writes = not member.places.query, optional = arguments:find '%?%f[,%z]' ~= nil }
+    writes = not member.places.query, optional = arguments:find '%?%f[,%z]' ~= nil,
+    stores = second == 'value' or second == 'fields', gives_key = result == 'tidelock.key?, ROW?' }
 end
 
--- From src/script/host/ctx.h: the type of each member of ctx, the rules of its functions, and its members in each kind of call.
+-- The type of each member of ctx, the rules of its functions, and its members in each kind of call.
 local types, functions, fields_of = {}, {}, { command = {}, policy = {}, workload = {} }
-for _, member in ipairs(require 'tidelock.node'.ctx_members()) do
-  local arguments, result = member.type:match '^fun%((.*)%):? ?(.*)$'
-  types[member.name], functions[member.name] = member.type, arguments and rule_of(member, arguments, result)
+for _, member in ipairs(api.ctx) do
+  types[member.name], functions[member.name] = member.type, rule_of(member)
   for place, set in pairs(fields_of) do set[member.name] = member.places[place] or nil end
 end
 
-local rows = value.host('loop', 'rows', '')
+local of_flow, methods, of_indexes = {}, {}, {}
+for _, member in ipairs(api.flow) do of_flow[member.name] = rule_of(member) end
+for _, member in ipairs(api.map) do (member.kind == 'INDEXED' and of_indexes or methods)[member.name] = rule_of(member) end
+methods.put.gives = value.nothing
 
-local methods = {
-  get = { 1, 1, takes = 'key', gives = value.copy }, has = { 1, 1, takes = 'key', gives = value.boolean },
-  put = { 2, 3, takes = 'key value put_options', gives = value.nothing, writes = true },
-  del = { 1, 1, takes = 'key', gives = value.boolean, writes = true }, take = { 1, 1, takes = 'key', gives = value.copy, writes = true },
-  add = { 2, 4, takes = 'key number add_field put_options', gives = value.number, writes = true },
-  insert = { 2, 3, takes = 'key value put_options', writes = true }, need = { 1, 3, takes = 'key code message', gives = value.copy },
-  patch = { 2, 3, takes = 'key fields patch_options', gives = value.copy, writes = true },
-  update = { 2, 2, takes = 'key change', gives = value.copy, writes = true },
-  clear = { 0, 2, takes = 'prefix clear_options', gives = value.number, writes = true },
-  len = { 0, 1, takes = 'prefix', gives = value.number },
-  first = { 0, 1, takes = 'prefix' }, last = { 0, 1, takes = 'prefix' }, pairs = { 0, 2, takes = 'prefix loop_options', gives = rows },
-  range = { 0, 3, takes = 'key key loop_options', gives = rows }, page = { 0, 1, takes = 'page_options' },
-  list = { 0, 1, takes = 'list_options' }, sum = { 0, 1, takes = 'sum_options', gives = value.number },
-}
-
--- The methods that only a map with indexes has.
-local of_indexes = {
-  by = { 1, 3, takes = 'name selector by_options', gives = rows }, count = { 1, 2, takes = 'name selector', gives = value.number },
-  one = { 1, 2, takes = 'name selector' },
-}
+--- Returns the rule for calling a method of a map.
+---@param name string
+function host.method(name) return methods[name] or of_indexes[name] end
 
 -- Returns the names of the indexes that a map declares, { name = true }; nil: none.
 local function indexes(module, map)
@@ -58,20 +51,14 @@ end
 
 -- Names in other systems, and the function here that does the same.
 local meant = {
-  method = { remove = 'del', delete = 'del', set = 'put', save = 'put', merge = 'patch', count = 'len', size = 'len', exists = 'has',
+  map = { remove = 'del', delete = 'del', set = 'put', save = 'put', merge = 'patch', count = 'len', size = 'len', exists = 'has',
     contains = 'has', incr = 'add', increment = 'add', each = 'pairs', ipairs = 'pairs', iterate = 'pairs', pop = 'take', find = 'get' },
   ctx = { time = 'now', error = 'fail', rand = 'random', state = 'db', maps = 'db', timer = 'after', publish = 'emit', event = 'emit',
     guid = 'uuid', print = 'log' },
 }
+host.meant = meant
 
 local function fields(of) return fields_of[of] or fields_of.command end
-
--- Returns the names that lint knows, of ctx, of maps, and of maps with indexes. A spec compares the methods with the host's errors.
-function host.names()
-  local indexed = {}
-  for _, list in ipairs { methods, of_indexes } do for name in pairs(list) do indexed[name] = true end end
-  return fields 'command', methods, indexed
-end
 
 -- Kinds of calls that change nothing, and where to do it instead.
 local readers = { query = 'a query', invariant = 'an invariant', where = 'where' }
@@ -103,10 +90,10 @@ end
 
 local function method_of_map(module, say, map, name)
   if methods[name] or (of_indexes[name] and indexes(module, map.name)) then return value.host('method', name, map.of) end
-  if name == 'by' or name == 'one' then
+  if of_indexes[name] and not meant.map[name] then
     say(no_index(map))
   else
-    say(("the map '%s' has no method '%s'; %s"):format(map.name, name, words.likely(name, methods, meant.method)
+    say(("the map '%s' has no method '%s'; %s"):format(map.name, name, words.likely(name, methods, meant.map)
       or ("the row '%s' is ctx.db.%s:get('%s')"):format(name, map.name, name)))
   end
   return value.any
@@ -177,10 +164,10 @@ end
 local function check_given(say, name, to, args)
   local last = args[#args] and value.type_of(args[#args])
   if type(to) ~= 'table' or type(to.args) ~= 'string' or last == nil or last == 'table' then return end
-  local list, count = declared.parse(to.args), #args - 1
+  local list, count = declared.arguments(to.args), #args - 1
   for i, one in ipairs(list) do
     if one.rest then return end
-    if i > count and not one.optional and one.type ~= 'flag' then
+    if i > count and not one.optional then
       return say(("ctx.call: '%s' wants %s, too; it takes %s"):format(name, one.name, to.args))
     end
   end
@@ -233,9 +220,9 @@ end
 local function check_field(module, say, f, map, args)
   local options = f.name == 'sum' and args[2]
   local one = options and value.fields(options).field or f.name == 'add' and args[4]
-  local field, schema = one and value.is(one), map and map.name and schemas.of(module, map.name)
+  local field, schema = one and value.is(one), map and map.name and stored.schema(module, map.name)
   if type(field) ~= 'string' or not schema or (f.name == 'sum' and f.of == 'migrate') then return end
-  local name, there = schemas.missing(schema, field)
+  local name, there = stored.missing(schema, field)
   if name and (f.name == 'sum' or there ~= schema.fields) then
     say(("%s: the schema of the map '%s' has no field '%s'; %s"):format(f.name, map.name, field, words.instead(name, there)))
   end
@@ -243,7 +230,7 @@ end
 
 -- Returns what a method gives. Rows of a map with a schema are known by its name. In migrate they may be as an earlier version left them.
 local function given(module, f, rule, map, options)
-  if not map or not map.name or f.of == 'migrate' or not schemas.of(module, map.name) then return rule.gives or value.any end
+  if not map or not map.name or f.of == 'migrate' or not stored.schema(module, map.name) then return rule.gives or value.any end
   if rule.gives == value.copy then return value.row(map.name) end
   if f.name == 'list' and not (options and value.fields(options).row) then return value.rows(map.name) end
   return rule.gives == rows and value.host('loop', 'rows', map.name) or rule.gives or value.any
@@ -258,7 +245,7 @@ function host.call(module, say, f, args, open)
   end
   if f.what == 'function' or f.what == 'flow_function' then
     local owner = f.what == 'function' and 'ctx' or 'flow'
-    local what, rule = owner .. '.' .. f.name, (owner == 'ctx' and functions or flow_object.functions)[f.name]
+    local what, rule = owner .. '.' .. f.name, (owner == 'ctx' and functions or of_flow)[f.name]
     if args[1] and args[1].what == owner then
       say(('%s: call it with a dot, %s(...), not with a colon'):format(what, what))
     elseif check_count(say, what, rule, args, 1, open) then
@@ -268,12 +255,13 @@ function host.call(module, say, f, args, open)
     if f.name == 'fail' then return nil end
     return rule.gives or value.any
   end
+  if f.what == 'loop' then return value.any end
   if f.what ~= 'method' then
     say(('%s is no function%s'):format(parameters.describe(f),
       f.what == 'map' and ('; ctx.db.%s:get(key) gives a row, and ctx.db.%s:pairs() goes through all'):format(f.name, f.name) or ''))
     return value.any
   end
-  local rule, map = methods[f.name] or of_indexes[f.name], args[1]
+  local rule, map = host.method(f.name), args[1]
   local few, kind = not open and #args <= rule[1], map and value.type_of(map)
   if map and kind ~= 'map' and (few or kind) then
     say(('call %s of a map with a colon: map:%s(...), not map.%s(...)'):format(f.name, f.name, f.name))

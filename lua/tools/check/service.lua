@@ -1,5 +1,5 @@
 -- tools/check/service.lua: checks a service that tidelock accepts: follows every function that the host calls (tools/check/flow.lua).
-local args, flow, variables = require 'tools.check.args', require 'tools.check.flow', require 'tools.check.variables'
+local schema, flow, variables = require 'internal.schema', require 'tools.check.flow', require 'tools.check.variables'
 local escape, parameters = require 'internal.escape', require 'tools.check.parameters'
 local stored, value = require 'tools.check.stored', require 'tools.check.value'
 
@@ -22,12 +22,12 @@ local types = { text = 'string', chars = 'string', int = 'number', number = 'num
 
 -- Returns the arguments that the host passes to a command with declared `args`: each has its type, and further ones are nil.
 local function declared(where, text, params)
-  local list = args.parse(text)
+  local list = schema.arguments(text)
   local out = {}
   for i, arg in ipairs(list) do
     if arg.rest then return out, true end
     out[i] = types[arg.type] and value.typed(types[arg.type], arg.name) or any
-    if arg.absent then out[i] = value.join(out[i], value.known(nil)) end
+    if arg.optional and not arg.default then out[i] = value.join(out[i], value.known(nil)) end
   end
   for i = #list + 1, params do
     out[i] = value.missing(("%s takes an argument %d, and its args declare %d; declare it, too"):format(where, i, #list))

@@ -1,6 +1,6 @@
 -- tools/check/stored.lua: finds indexes of fields that no row has, and fields that the schema of a map lacks. Collects what a module puts into
 -- its maps and reads from their rows, and compares it with `state`.
-local schemas, value, words = require 'tools.check.rows', require 'tools.check.value', require 'tools.check.words'
+local declarations, value, words = require 'internal.schema', require 'tools.check.value', require 'tools.check.words'
 
 local stored = {}
 
@@ -28,6 +28,31 @@ local stored = {}
 
 ---@return lint.stored
 function stored.new() return { maps = {}, names = {}, put = {}, read = {}, written = {}, unknown = false, lost = false } end
+
+--- Returns the schema of a map's rows; nil: it has none, or its rows have no fields.
+---@param module lint.module
+---@param map? string
+---@return schema.Field?
+function stored.schema(module, map)
+  local state = type(module.table.state) == 'table' and module.table.state[map]
+  if type(state) ~= 'table' or type(state.row) ~= 'string' then return nil end
+  module.rows = module.rows or {}
+  module.rows[map] = module.rows[map] or declarations.row(state.row)
+  return module.rows[map].fields and module.rows[map] or nil
+end
+
+--- Looks for a field in a schema: 'address.zip', or 'lines.sku' for 'lines[].sku'.
+---@param row schema.Field
+---@param path string
+---@return string? name the first part of the path that no row has; nil: the field may exist
+---@return table<string, schema.Field>? fields those that exist in its place
+function stored.missing(row, path)
+  for name in path:gmatch '[^.]+' do
+    if row.open or not row.fields then return nil end
+    if not row.fields[name] then return name, row.fields end
+    row = row.fields[name]
+  end
+end
 
 -- Notes that a line names a field.
 local function note(list, map, name, file, line)
@@ -120,15 +145,15 @@ end
 function stored.look_at_fields(all, module)
   local found = {}
   local function look(one, text)
-    local schema = schemas.of(module, one.map)
-    local name, fields = schemas.missing(schema or {}, one.name)
+    local schema = stored.schema(module, one.map)
+    local name, fields = stored.missing(schema or {}, one.name)
     if not name then return end
     text = text:format(one.map, one.name, words.instead(name, fields))
     found[#found + 1] = { key = text .. one.file .. one.line, file = one.file, line = one.line, text = text }
   end
   for _, one in pairs(all.put) do look(one, "put: the schema of the map '%s' has no field '%s'; %s") end
   for _, one in pairs(all.unknown and {} or all.read) do
-    local name, fields = schemas.missing(schemas.of(module, one.map) or {}, one.name)
+    local name, fields = stored.missing(stored.schema(module, one.map) or {}, one.name)
     if name and not all.written[name] and (module.version == 1 or words.nearest(name, fields)) then
       look(one, "the schema of the map '%s' has no field '%s'; %s")
     end

@@ -1,7 +1,7 @@
 -- tools/check/trial.lua: calls a service with generated arguments, and reports crashes, lost changes and schedules that fail.
 --
 -- Only a counterexample fails a service. Generated calls cannot guess a password or a date, so a command without a successful call is a note.
-local args, bytecode, service = require 'tools.check.args', require 'tools.check.bytecode', require 'tools.check.service'
+local schema, bytecode, service = require 'internal.schema', require 'tools.check.bytecode', require 'tools.check.service'
 local clients, generated = require 'tools.native.random_calls', require 'tools.test.random_calls'
 local machine, test, wire = require 'tools.native.machine', require 'tidelock.test', require 'tidelock.wire'
 local literal = require 'tidelock.determinism'.literal
@@ -56,7 +56,7 @@ local function is_valid(is, step)
   local one = declaration_of(is, step.name)
   if not one or not clients.is_plain(step.args) then return false end
   if type(one) ~= 'table' or not one.args then return step.list.n == 0 end
-  for _, arg in ipairs(args.parse(one.args)) do if OPEN_TYPES[arg.of or arg.type] then return false end end
+  for _, arg in ipairs(schema.arguments(one.args)) do if OPEN_TYPES[arg.of or arg.type] then return false end end
   return true
 end
 

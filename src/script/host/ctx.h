@@ -1,4 +1,5 @@
-/* script/host/ctx.h - the table of the members of ctx. The host, its error texts, `tidelock check` and the editor types derive from it.
+/* script/host/ctx.h - the table of the members of ctx. The host, its error texts, `tidelock check`, `tidelock help` and the editor
+ * types derive from it.
  *
  * To add a function NAME:
  *   1. Add a row below, with RUNTIME_NEWEST's number as its runtime. Released runtimes are frozen (script/language/runtime.h).
@@ -45,7 +46,7 @@ enum ctx_place {
     X(after, FUNCTION, 1, CTX_COMMAND, "fun(ms: integer, timer: string, ...): integer", "duration timer", \
       "Schedules one of the module's timers after a delay, and returns an id.") \
     X(cancel, FUNCTION, 1, CTX_COMMAND, "fun(id: integer?): boolean", "id", "Cancels a timer, and returns true if it was pending.") \
-    X(emit, FUNCTION, 1, CTX_COMMAND, "fun(topic: string, key?: tidelock.key, data?: tidelock.value)", "topic event_key data", \
+    X(emit, FUNCTION, 1, CTX_COMMAND, "fun(topic: string, key?: string, data?: tidelock.value)", "topic event_key data", \
       "Sends an event to watching clients, unless the command fails.") \
     X(fail, FUNCTION, 1, CTX_SERVICE | CTX_WORKLOAD, "fun(code: string, message?: string, data?: tidelock.value)", "code message data", \
       "Throws an error: the command has no effect.") \
@@ -67,6 +68,18 @@ enum ctx_place {
     X(map, FUNCTION, 1, CTX_SERVICE | CTX_WORKLOAD, "fun(): table", "", "Returns an empty map value; {} is a list.") \
     X(db, TABLE, 1, CTX_SERVICE | CTX_POLICY, "table<string, tidelock.map>", "", "The maps that the module's `state` declares.") \
     X(client, FIELD, 1, CTX_WORKLOAD, "integer?", "", "The number of the simulated client.")
+
+/* What a flow gets instead of ctx. script/work/flows.lua builds that object, so these rows only describe it. */
+#define FLOW_MEMBERS(X) \
+    X(id, FIELD, 3, CTX_COMMAND, "string", "", "The id under which the flow was started.") \
+    X(version, FIELD, 3, CTX_COMMAND, "integer", "", "The version of the service when the flow began.") \
+    X(step, FUNCTION, 3, CTX_COMMAND, "fun(name: string, f: (fun(ctx: tidelock.ctx): any)): any", "name step", \
+      "Runs f once and atomically, and returns its result.") \
+    X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): any, tidelock.task_error?", "task value", \
+      "Orders a task, and returns its result, or nil and the error.") \
+    X(sleep, FUNCTION, 3, CTX_COMMAND, "fun(duration: integer|string)", "span", "Waits for a time in ms, or one like '1h'.") \
+    X(wait, FUNCTION, 3, CTX_COMMAND, "fun(signal: string, timeout?: integer|string): any", "name span", \
+      "Waits for a signal, and returns its value, or nil at the timeout.")
 /* clang-format on */
 
 struct ctx_member {

@@ -22,7 +22,7 @@ enum { READS = 0, WRITES = 1 };
 
 /* --- one row ---------------------------------------------------------------------------------------------------------------- */
 
-static int map_get(lua_State *L)
+int map_get(lua_State *L)
 {
     struct use use = map_use(L, "get", READS, 1);
     struct slice value;
@@ -40,7 +40,7 @@ static int map_get(lua_State *L)
     return 1 + map_push_expires(L, use.vm, deadline_ms);
 }
 
-static int map_has(lua_State *L)
+int map_has(lua_State *L)
 {
     struct use use = map_use(L, "has", READS, 1);
     struct slice value;
@@ -141,7 +141,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
         deadline_arm_row(vm->tree, key, deadline_ms);
 }
 
-static int map_put(lua_State *L)
+int map_put(lua_State *L)
 {
     struct use use = map_use(L, "put", WRITES, 3);
     if (lua_isnoneornil(L, 3))
@@ -152,7 +152,7 @@ static int map_put(lua_State *L)
     return 0;
 }
 
-static int map_del(lua_State *L)
+int map_del(lua_State *L)
 {
     struct use use = map_use(L, "del", WRITES, 1);
     map_charge(L, use.vm, 0);
@@ -161,7 +161,7 @@ static int map_del(lua_State *L)
     return 1;
 }
 
-static int map_take(lua_State *L)
+int map_take(lua_State *L)
 {
     struct use use = map_use(L, "take", WRITES, 1);
     struct slice value;
@@ -179,7 +179,7 @@ static int map_take(lua_State *L)
     return 1;
 }
 
-static int map_update(lua_State *L)
+int map_update(lua_State *L)
 {
     struct use use = map_use(L, "update", WRITES, 2);
     if (!lua_isfunction(L, 3))
@@ -216,7 +216,7 @@ static int map_update(lua_State *L)
 /* --- many rows ---------------------------------------------------------------------------------------------------------------- */
 
 /* map:clear([prefix][, { limit = n }]). Without a limit, the whole range is charged before any row is removed. */
-static int map_clear(lua_State *L)
+int map_clear(lua_State *L)
 {
     static const char *const names[] = {"limit", NULL};
     static const char advice[] =
@@ -257,7 +257,7 @@ static int map_clear(lua_State *L)
     return 1;
 }
 
-static int map_len(lua_State *L)
+int map_len(lua_State *L)
 {
     struct use use = map_use(L, "len", READS, 1);
     struct vm *vm = use.vm;
@@ -296,17 +296,12 @@ static int one_end(lua_State *L, const char *method, bool reverse)
     return 2 + map_push_expires(L, use.vm, deadline_ms);
 }
 
-static int map_first(lua_State *L)
+int map_first(lua_State *L)
 {
     return one_end(L, "first", false);
 }
 
-static int map_last(lua_State *L)
+int map_last(lua_State *L)
 {
     return one_end(L, "last", true);
 }
-
-const luaL_Reg map_methods[] = {{"get", map_get},     {"has", map_has},   {"put", map_put},
-                                {"del", map_del},     {"take", map_take}, {"update", map_update},
-                                {"clear", map_clear}, {"len", map_len},   {"first", map_first},
-                                {"last", map_last},   {NULL, NULL}};

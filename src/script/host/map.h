@@ -1,10 +1,10 @@
-/* script/host/map.h - what the files of maps share. map_type.c says which methods there are, map.c has the first of them. Private to
- * script/. */
+/* script/host/map.h - what the files of maps share. script/host/map_methods.h lists their methods. Private to script/. */
 #ifndef SCRIPT_HOST_MAP_H
 #define SCRIPT_HOST_MAP_H
 
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
+#include "script/host/map_methods.h"
 #include "script/host/vm_private.h"
 
 #define MAP_TYPE     "tidelock.map"
@@ -114,12 +114,12 @@ void map_check_options(lua_State *L, const struct use *use, int at, const char *
 /* The one option `name` of the table at `at`, a number, which is left at the top [-0, +1]. */
 double map_only_option(lua_State *L, const struct use *use, int at, const char *name);
 
-/* map.c: the methods for one row, and for many without a loop; add is in map_change.c. */
-extern const luaL_Reg map_methods[];
+#define MAP_DECLARE(name, ...) int map_##name(lua_State *L);
+MAP_METHODS(MAP_DECLARE)
 
 /* map_type.c: makes a metatable `type` for userdata that are a struct map, with these methods; `missing` answers other names [-0,
  * +0]. */
-void map_make_type(lua_State *L, const char *type, const luaL_Reg *methods, lua_CFunction missing);
+void map_make_type(lua_State *L, const char *type, const luaL_Reg *functions, lua_CFunction missing);
 
 /* Pushes a map of such a type [-0, +1]. */
 void map_push_typed(lua_State *L, const char *type, uint32_t number, const char *name);
@@ -129,25 +129,12 @@ void map_push_headed(lua_State *L, const char *type, struct slice head, const ch
 
 /* map_iterator.c: two buffers for bounds, that Lua frees [-0, +1]. */
 struct buffer *map_push_bounds(lua_State *L);
-int map_pairs(lua_State *L);
-int map_range(lua_State *L);
 void map_iterator_setup(lua_State *L);
 
 /* Begins a loop over the rows between the bounds, with the options at `options`; `index`: over the rows of its entries
  * between them; `repeats`: a row may have several of these. Returns 1: the iterator is pushed. */
 int map_start_loop(lua_State *L, const struct use *use, struct buffer *bounds, int options,
                    const struct vm_index *index, bool repeats);
-
-/* map_page.c, map_list.c */
-int map_page(lua_State *L);
-int map_list(lua_State *L);
-int map_sum(lua_State *L);
-
-/* map_change.c */
-int map_add(lua_State *L);
-int map_need(lua_State *L);
-int map_insert(lua_State *L);
-int map_patch(lua_State *L);
 
 /* Refuses a sum in which not every number can be told. */
 void map_check_sum(lua_State *L, const struct use *use, double was, double n);
@@ -166,10 +153,5 @@ const struct vm_index *map_find_index(lua_State *L, const struct use *use, int a
  * key: those that begin with its elements; { from =, to = } and { prefix = }. True: a row may have several of them. */
 bool map_choose(lua_State *L, const struct use *use, const struct vm_index *index, int at, struct buffer *lo,
                 struct buffer *hi);
-
-/* The methods of maps with indexes. */
-int map_by(lua_State *L);
-int map_count(lua_State *L);
-int map_one(lua_State *L);
 
 #endif

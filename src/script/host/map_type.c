@@ -1,5 +1,7 @@
 /* script/host/map_type.c - the types of maps: which methods each has, and what is said of others. See
  * script/host/map.h. */
+#include <stdio.h>
+
 #include "base/check.h"
 #include "script/host/map.h"
 #include "script/language/runtime.h"
@@ -9,108 +11,123 @@ static int map_new_field(lua_State *L)
     return luaL_error(L, "a map has no fields; use map:put(key, value)");
 }
 
-static int refuse_method(lua_State *L, const char *more)
+enum method_kind { METHOD_FUNCTION, METHOD_INDEXED };
+
+#define ROW(name, kind, runtime, ...) {#name, METHOD_##kind, runtime, map_##name},
+static const struct method {
+    const char *name;
+    enum method_kind kind;
+    unsigned runtime;
+    lua_CFunction function;
+} methods[] = {MAP_METHODS(ROW){0}};
+
+enum { RUNTIME_OF_INDEXES = 2, NAMES_BYTES = 1024 };
+
+static bool exists(const struct method *method, bool indexed, uint64_t runtime)
 {
-    if (lua_type(L, 2) != LUA_TSTRING && runtime_version(L) >= 2)
-        return luaL_error(L, "a row of a map is not its field; write map:get(%s)",
-                          lua_type(L, 2) == LUA_TNUMBER ? lua_tostring(L, 2) : "key");
-    return luaL_error(
-        L, "a map has no method '%s'; there are get has put del take add update clear len first last pairs range%s",
-        lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : luaL_typename(L, 2), more);
+    const uint64_t least = indexed ? RUNTIME_OF_INDEXES : RUNTIME_FIRST;
+    return (indexed || method->kind != METHOD_INDEXED) && method->runtime <= (runtime > least ? runtime : least);
 }
 
-/* Refuses a name that a map without indexes does not have. */
+static int refuse_method(lua_State *L, bool indexed)
+{
+    const uint64_t runtime = runtime_version(L);
+    const char *name = lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : luaL_typename(L, 2);
+    char list[NAMES_BYTES] = "";
+    size_t size = 0;
+    if (lua_type(L, 2) != LUA_TSTRING && runtime >= 2)
+        return luaL_error(L, "a row of a map is not its field; write map:get(%s)",
+                          lua_type(L, 2) == LUA_TNUMBER ? lua_tostring(L, 2) : "key");
+    for (const struct method *method = methods; method->name != NULL && size < sizeof list; method++)
+        if (exists(method, indexed, runtime))
+            size += (size_t)snprintf(list + size, sizeof list - size, " %s", method->name);
+        else if (method->runtime <= runtime && strcmp(method->name, name) == 0)
+            return luaL_error(
+                L, "this map has no index for '%s'; declare one: state = { NAME = { index = { ... } } }", name);
+    return luaL_error(L, "a map has no method '%s'; there are%s", name, list);
+}
+
 static int map_no_method(lua_State *L)
 {
-    static const char *const of_indexes[] = {"by", "count", "one"};
-    for (size_t i = 0; i < 3 && runtime_version(L) >= 2; i++)
-        if (lua_type(L, 2) == LUA_TSTRING && strcmp(lua_tostring(L, 2), of_indexes[i]) == 0)
-            return luaL_error(L,
-                              "this map has no index for '%s'; declare one: state = { NAME = { index = { ... } } }",
-                              of_indexes[i]);
-    return refuse_method(L, runtime_version(L) >= 2 ? " page list sum need insert patch" : "");
+    return refuse_method(L, false);
 }
 
 static int indexed_no_method(lua_State *L)
 {
-    return refuse_method(L, " page list sum need insert patch by count one");
+    return refuse_method(L, true);
 }
 
-/* Adds the methods to the table at the top, each with the metatable below it. */
-static void add_methods(lua_State *L, const luaL_Reg *methods)
+/* Adds a method to the table at the top, which has the metatable of its maps below it. */
+static void add_method(lua_State *L, const char *name, lua_CFunction function)
 {
-    for (const luaL_Reg *method = methods; method->name != NULL; method++) {
-        lua_pushvalue(L, -2);
-        lua_pushcclosure(L, method->func, 1); /* each knows a map by its metatable */
-        lua_setfield(L, -2, method->name);
-    }
+    lua_pushvalue(L, -2);
+    lua_pushcclosure(L, function, 1); /* each knows a map by its metatable */
+    lua_setfield(L, -2, name);
 }
 
-/* Adds methods to those of a type. */
-static void extend(lua_State *L, const char *type, const luaL_Reg *methods)
+/* Makes a type of maps, and sets offers[runtime][its metatable] to the methods of each runtime. `offers` is at the top. */
+static void make_offers(lua_State *L, bool indexed)
 {
+    const char *type = indexed ? INDEXED_TYPE : MAP_TYPE;
+    const int offers = lua_gettop(L), metatable = offers + 1, all = offers + 2;
+    map_make_type(L, type, (const luaL_Reg[]){{NULL, NULL}}, indexed ? indexed_no_method : map_no_method);
     luaL_getmetatable(L, type);
-    lua_getfield(L, -1, "__index");
-    add_methods(L, methods);
-    lua_pop(L, 2);
-}
-
-/* Keeps the methods that maps without indexes have so far for the rules of 0.1.0, and gives them a copy to be extended. */
-static void keep_first_methods(lua_State *L)
-{
-    struct vm *vm = vm_of(L);
-    luaL_getmetatable(L, MAP_TYPE);
-    lua_newtable(L);
-    lua_getfield(L, -2, "__index");
-    const int first = lua_gettop(L);
-    const int copy = first - 1;
-    for (lua_pushnil(L); lua_next(L, first) != 0; lua_rawset(L, copy)) {
-        lua_pushvalue(L, -2); /* lua_next needs the key, too */
-        lua_insert(L, -2);
+    lua_getfield(L, metatable, "__index");
+    for (const struct method *method = methods; method->name != NULL; method++) {
+        /* `pairs` visits functions by age, and released versions create add just before pairs. */
+        if (method->function == map_pairs)
+            add_method(L, "add", map_add);
+        add_method(L, method->name, method->function);
     }
-    lua_getmetatable(L, first);
-    lua_setmetatable(L, copy);
-    vm->map_methods_refs[false] = luaL_ref(L, LUA_REGISTRYINDEX);
-    lua_pushvalue(L, -1);
-    vm->map_methods_refs[true] = luaL_ref(L, LUA_REGISTRYINDEX);
-    lua_setfield(L, -2, "__index");
-    vm->map_type_ref = luaL_ref(L, LUA_REGISTRYINDEX);
-    vm->maps_have_later = true;
+    for (unsigned runtime = RUNTIME_FIRST; runtime <= RUNTIME_NEWEST; runtime++) {
+        lua_rawgeti(L, offers, (int)runtime);
+        lua_pushvalue(L, metatable);
+        lua_newtable(L);
+        for (const struct method *method = methods; method->name != NULL; method++)
+            if (exists(method, indexed, runtime)) {
+                lua_getfield(L, all, method->name);
+                lua_setfield(L, -2, method->name);
+            }
+        lua_getmetatable(L, all);
+        lua_setmetatable(L, -2);
+        lua_rawset(L, -3);
+        lua_pop(L, 1);
+    }
+    lua_settop(L, offers);
 }
 
-/* Nothing is allocated: the metatable has the name, and LuaJIT keeps it. */
-void map_offer_methods(struct vm *vm, bool later)
+/* Nothing is allocated: the metatables have the name, and LuaJIT keeps it. */
+void map_offer_methods(struct vm *vm)
 {
-    vm->maps_have_later = later;
-    lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->map_type_ref);
-    lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->map_methods_refs[later]);
-    lua_setfield(vm->L, -2, "__index");
-    lua_pop(vm->L, 1);
+    const uint64_t runtime = vm->runtime < RUNTIME_NEWEST ? vm->runtime : RUNTIME_NEWEST;
+    vm->map_runtime = vm->runtime;
+    lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->map_offers_ref);
+    lua_rawgeti(vm->L, -1, runtime > RUNTIME_FIRST ? (int)runtime : RUNTIME_FIRST);
+    for (lua_pushnil(vm->L); lua_next(vm->L, -2) != 0;)
+        lua_setfield(vm->L, -2, "__index");
+    lua_pop(vm->L, 2);
 }
 
 void map_setup(lua_State *L)
 {
-    static const luaL_Reg first[] = {{"add", map_add}, {"pairs", map_pairs}, {"range", map_range}, {NULL, NULL}};
-    static const luaL_Reg later[] = {{"page", map_page}, {"list", map_list},     {"sum", map_sum},
-                                     {"need", map_need}, {"insert", map_insert}, {"patch", map_patch},
-                                     {NULL, NULL}};
-    static const luaL_Reg of_indexes[] = {{"by", map_by}, {"count", map_count}, {"one", map_one}, {NULL, NULL}};
-    map_make_type(L, MAP_TYPE, map_methods, map_no_method);
-    extend(L, MAP_TYPE, first);
-    keep_first_methods(L);
-    extend(L, MAP_TYPE, later);
-    map_make_type(L, INDEXED_TYPE, map_methods, indexed_no_method);
-    extend(L, INDEXED_TYPE, first);
-    extend(L, INDEXED_TYPE, later);
-    extend(L, INDEXED_TYPE, of_indexes);
+    lua_newtable(L);
+    for (int runtime = RUNTIME_FIRST; runtime <= RUNTIME_NEWEST; runtime++) {
+        lua_newtable(L);
+        lua_rawseti(L, -2, runtime);
+    }
+    make_offers(L, false);
+    make_offers(L, true);
+    vm_of(L)->map_offers_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    map_offer_methods(vm_of(L));
     map_iterator_setup(L);
 }
 
-void map_make_type(lua_State *L, const char *type, const luaL_Reg *methods, lua_CFunction missing)
+void map_make_type(lua_State *L, const char *type, const luaL_Reg *functions, lua_CFunction missing)
 {
     luaL_newmetatable(L, type);
     lua_newtable(L);
-    add_methods(L, methods);
+    for (; functions->name != NULL; functions++)
+        add_method(L, functions->name, functions->func);
     lua_createtable(L, 0, 1);
     lua_pushcfunction(L, missing);
     lua_setfield(L, -2, "__index");

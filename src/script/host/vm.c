@@ -296,8 +296,8 @@ void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limit
     vm->gave_large = false;
     vm->serial++;
     vm->objects_made = IDENTITY_CALL;
-    if (vm->maps_have_later != (vm->runtime >= 2))
-        map_offer_methods(vm, vm->runtime >= 2);
+    if (vm->map_runtime != vm->runtime)
+        map_offer_methods(vm);
     heavy_begin(vm);
     budget_begin(vm->L, &vm->budget, (int64_t)limits->budget, (uint32_t)limits->depth);
     if (vm->lent > 0 && vm->lent < limits->budget)

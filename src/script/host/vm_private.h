@@ -168,8 +168,8 @@ enum vm_outcome vm_run_hook(struct vm *vm, struct vm_mount *mount, int ref, stru
 /* Prepares a state. */
 void map_setup(lua_State *L);
 
-/* Gives maps without indexes the methods that came with runtime 2, or takes them away. Raises nothing. */
-void map_offer_methods(struct vm *vm, bool later);
+/* Gives all maps the methods of vm.runtime. Raises nothing. */
+void map_offer_methods(struct vm *vm);
 
 /* Pushes a map [-0, +1]; one of the mount's own, with its indexes. */
 void map_push(lua_State *L, uint32_t number, const char *name);

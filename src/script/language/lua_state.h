@@ -149,9 +149,8 @@ struct vm {
     int pcall_handler_ref;         /* message handler of pcall: fail_handle */
     int stale_ref;                 /* ctx.c: the metatable of a ctx whose entry has ended */
     struct vm_work work;           /* vm_work, without the tree's steps */
-    int map_type_ref;              /* map_type.c: the metatable of maps without indexes */
-    int map_methods_refs[2];       /* its __index: without the methods that came with runtime 2; with them */
-    bool maps_have_later;          /* which of the two it is */
+    int map_offers_ref;            /* map_type.c: for each runtime, the methods of each type of map */
+    uint64_t map_runtime;          /* the runtime whose methods maps have now */
     int where_ref;                 /* map_iterator.c: the latest function `where` */
     int index_task_ref;            /* index.c: index_run_task as a Lua function */
     struct index_work *index_work; /* index.c: scratch; NULL: not needed yet */

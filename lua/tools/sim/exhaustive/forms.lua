@@ -4,7 +4,7 @@
 --
 --   form   name, slots; lenient, single: as of a call (tools/sim/exhaustive/world.lua)
 --   slot   values: packed; sources: the answers whose ids it takes, too (tools/sim/exhaustive/answers.lua); name, kind: where it is declared
-local args, clients = require 'tools.check.args', require 'tools.native.random_calls'
+local schema, clients = require 'internal.schema', require 'tools.native.random_calls'
 local packed, sorted, wire = require 'tools.packed', require 'tools.check.words'.sorted, require 'tidelock.wire'
 if jit then jit.off(true, true) end
 
@@ -80,8 +80,8 @@ local function slot_of(arg)
     for at = 1, math.min(math.max(arg.least_count or 1, 1), arg.most_count or math.huge, TEXT_BYTES) do values[i][at] = value end
   end
   for i, value in ipairs(values) do values[i] = wire.pack(value) end
-  local optional = arg.optional or arg.rest or arg.type == 'flag'
-  if optional then values = { NIL, (arg.absent or arg.rest or arg.type ~= 'ms') and values[1] or nil } end
+  local optional = arg.optional or arg.rest
+  if optional then values = { NIL, (not arg.default or arg.type ~= 'ms') and values[1] or nil } end
   local switch = arg.type == 'flag' or arg.type == 'bool' or arg.type == 'ms'
   return { name = arg.name, kind = arg.type, values = values, sources = {}, rank = switch and 1 or optional and 3 or 2 }
 end
@@ -102,7 +102,7 @@ function forms.declared(mount, bundle, shape, offers)
   for _, kind in ipairs { 'commands', 'queries' } do
     for _, name in ipairs(sorted(shape[kind] or {})) do
       local form, text = { name = mount .. '.' .. name, slots = {}, declared = true }, shape[kind][name]
-      for i, arg in ipairs(args.parse(text or '')) do
+      for i, arg in ipairs(schema.arguments(text or '')) do
         form.slots[i] = slot_of(arg)
         form.lenient = form.lenient or (arg.of or arg.type) == 'map' or (arg.of or arg.type) == 'json'
       end

@@ -1,0 +1,40 @@
+-- internal/schema.lua: the declarations `args` and `row` of a service, as the node's own parsers read them.
+local api, wire = require 'tidelock.api', require 'tidelock.wire'
+
+local schema = {}
+
+--- An argument, a row or a field of a row. The members that are not listed here are those of type_pack_field (src/script/module/type.h).
+---@class schema.Field
+---@field type string any text int number bool ms flag json map chars list
+---@field of? string the type of a list's elements
+---@field fields? table<string, schema.Field> of a map, or of each map in a list; nil: it may have any
+---@field word? string the declaration of an argument: '[ttl:ms]'
+---@field [string] any
+
+-- Gives lists a type of their own, and indexes fields by name.
+---@return schema.Field
+local function arrange(field)
+  if field.list then field.type, field.of = 'list', field.type end
+  local list = field.fields or field.open and {}
+  field.fields = list and {}
+  for _, one in ipairs(list or {}) do field.fields[one.name] = arrange(one) end
+  return field
+end
+
+local function describe(kind, text) return (select(2, wire.unpack(assert(api.describe(kind, text))))) end
+
+--- Raises an error if the declaration is invalid.
+---@param text string 'key [n:int=1] more...'
+---@return schema.Field[]
+function schema.arguments(text)
+  local list, words = describe('args', text), text:gmatch '[^ ]+'
+  for _, one in ipairs(list) do arrange(one).word = words() end
+  return list
+end
+
+--- Raises an error if the declaration is invalid.
+---@param text string 'name age:int [email] lines[].sku'
+---@return schema.Field
+function schema.row(text) return arrange(describe('row', text)) end
+
+return schema
