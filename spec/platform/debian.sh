@@ -3,16 +3,8 @@
 # Leaves build/debian/tidelock and build/debian/released, which run on this machine with the libraries of ROOT.
 set -eu
 root=$(realpath -m "$1") suite=$2 released=build/released/$3/tidelock out=build/debian
-[ "$(id -u)" = 0 ] || { echo "building in another Debian needs root, for debootstrap and chroot"; exit 2; }
+sh spec/platform/bootstrap.sh "$root" "$suite"
 mkdir -p $out/build
-
-# debootstrap removes its own folder when it has succeeded.
-if [ ! -e "$root/etc/debian_version" ] || [ -d "$root/debootstrap" ]; then
-  echo "BOOTSTRAP $root"
-  debootstrap --variant=minbase --include=git,make,gcc "$suite" "$root" > $out/bootstrap.log 2>&1 || { tail $out/bootstrap.log; exit 1; }
-fi
-grep -q "=$suite" "$root/etc/os-release" || { echo "$root is not Debian $suite"; exit 2; }
-
 rm -f $out/build/.build-deps # the last build may have used another root
 mkdir -p "$root/tidelock"
 # The mounts end with the namespace, so removing ROOT can never reach the working tree.

@@ -1,5 +1,5 @@
 # Builds for other platforms, and their specs. They compile everything again, so `make test` leaves them out.
-.PHONY: test-posix arm64 test-arm64 debian test-debian
+.PHONY: test-posix arm64 test-arm64 debian test-debian test-fresh release-check
 
 POSIX_SPECS := spec/unit/storage_spec.lua spec/unit/snapshot_file_spec.lua spec/unit/memory_spec.lua spec/fault
 
@@ -37,3 +37,11 @@ debian: build/.debian-deps ## as root, build build/debian/tidelock on the other 
 
 test-debian: test-deps all build/released/$(RELEASE_0_3)/tidelock debian ## Debian 12 and 13: replays, a mixed cluster, rolling upgrades
 	@$(RUN_SPEC) spec/platform/debian.lua
+
+SUITE ?= trixie
+
+test-fresh: build/.debian-deps ## as root, `make demo` and `make test` in a clone on a minimal Debian (SUITE=bookworm|trixie, FRESH_ROOT=an existing root)
+	@sh spec/platform/fresh.sh $(SUITE) '$(FRESH_ROOT)'
+
+release-check: ## the long tests of a release, in stages that resume (STAGES="NAME ...": only those; STAGES=list)
+	@sh spec/support/release_check.sh $(STAGES)

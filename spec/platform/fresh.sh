@@ -1,0 +1,24 @@
+#!/bin/sh
+# fresh.sh SUITE [ROOT [COMMAND]]: runs the README's two commands in a fresh clone of HEAD, on a minimal Debian.
+# Without ROOT it bootstraps a new one, because packages from an earlier run would hide a missing dependency.
+set -eu
+suite=$1 root=${2:-} command=${3:-make demo && make test}
+[ -n "$root" ] || { root=build/fresh/$suite; rm -rf --one-file-system "$root"; }
+root=$(realpath -m "$root")
+sh spec/platform/bootstrap.sh "$root" "$suite"
+
+rm -rf "$root/fresh"
+git clone --quiet --no-hardlinks . "$root/fresh"
+
+# The root shares this machine's network, so it needs the same names and local certificate authorities, and must start no servers.
+cp --parents --dereference --recursive /etc/hosts /etc/resolv.conf $(ls -d /usr/local/share/ca-certificates 2> /dev/null) "$root"
+printf '#!/bin/sh\nexit 101\n' > "$root/usr/sbin/policy-rc.d"
+chmod +x "$root/usr/sbin/policy-rc.d"
+
+# Linux refuses user namespaces after chroot, but not after pivot_root, and many specs need them. All mounts and processes end with
+# the namespaces.
+exec unshare --mount --pid --fork --kill-child env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin sh -ec '
+  mount --bind "$0" "$0"; cd "$0"
+  mount -t proc proc proc; mount --rbind /dev dev; mount --rbind /sys sys
+  pivot_root . mnt; umount --lazy /mnt
+  cd /fresh; sh -c "$1"; exit' "$root" "$command"

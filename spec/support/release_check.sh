@@ -1,0 +1,48 @@
+#!/bin/sh
+# release_check.sh [list | STAGE...]: runs the stages of `make release-check` that have not yet passed at this commit.
+set -u
+# Each stage is a name and the arguments of make. The short ones come first.
+TABLE="browser test-page
+damage damage
+storms storm
+fuzzers fuzz
+mutants bugs
+mixed-debians test-debian
+full test FULL=1
+debian12 test-fresh SUITE=bookworm FRESH_ROOT=${DEBIAN12_ROOT:-}
+debian13 test-fresh SUITE=trixie FRESH_ROOT=${DEBIAN13_ROOT:-}"
+all=$(echo "$TABLE" | cut -d' ' -f1)
+commit=$(git rev-parse HEAD) || exit 2
+results=build/release-check/$commit
+trap 'exit 130' INT TERM
+unset MAKEFLAGS MAKELEVEL MAKEOVERRIDES # a stage runs as if it were typed
+
+arguments() { echo "$TABLE" | sed -n "s/^$1 //p"; }
+passed() { grep -qs ^passed "$results/$1.result"; }
+row() { printf '%-14s %-16s %s\n' "$1" "$(cat "$results/$1.result" 2> /dev/null || echo 'not run')" "make $(arguments "$1")"; }
+report() { echo "commit $commit, logs in $results"; for stage in $all; do row "$stage"; done; }
+
+check_tree() {
+  [ -z "$(git status --porcelain)" ] && [ "$(git rev-parse HEAD)" = "$commit" ] && return
+  echo "the working tree differs from commit $commit: commit or stash the changes, then run this again"; exit 2; }
+
+[ "$*" != list ] || { report; exit; }
+[ $# != 0 ] || set -- $all
+for stage; do
+  echo "$all" | grep -qxF -e "$stage" || { echo "there is no stage $stage; the stages are:" $all; exit 2; }
+done
+check_tree
+mkdir -p "$results"
+
+status=0
+for stage; do
+  passed "$stage" && continue
+  echo "running $stage: $results/$stage.log"
+  rm -f "$results/$stage.result"
+  began=$(date +%s) outcome=passed
+  ${MAKE:-make} $(arguments "$stage") > "$results/$stage.log" 2>&1 < /dev/null || { outcome=FAILED status=1; tail -n 20 "$results/$stage.log"; }
+  check_tree
+  echo "$outcome $(($(date +%s) - began)) s" > "$results/$stage.result"
+done
+report
+exit $status
