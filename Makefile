@@ -51,7 +51,7 @@ TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-ch
                lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket zip:zip openssl:openssl flake8:flake8 mypy:mypy \
                $(WHEEL_NEEDS) $(call debian_python,pip websockets jwt cryptography msgpack) \
                /etc/ssl/certs/ca-certificates.crt:ca-certificates \
-               $(filter-out clang:clang,$(LAB_NEEDS)) node:nodejs
+               $(filter-out clang:clang,$(LAB_NEEDS)) node:nodejs npm:npm /usr/sbin/ip:iproute2
 
 # --- libraries: each has NAME_CFLAGS and NAME_LIBS that can be overridden ---------------------------------------------
 # pkg-config is asked once, when a recipe first needs the answer: only then is it sure to be installed.
@@ -95,7 +95,7 @@ OPT_cov     := -O0 -g --coverage
 # Objects that tell libFuzzer where they have been: for `make fuzz`, with clang. (An empty slice is NULL and 0: that is no fault.)
 OPT_fuzz    := -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize=pointer-overflow \
                -fno-sanitize-recover=undefined
-# Specs of these two modes spend their time in libcore.so, so optimizing the other layers would cost more than it saves.
+# Specs of these two modes spend most of their time in libcore.so, so optimizing the other layers would cost more than it saves.
 ifneq (,$(filter asan checked,$(MODE)))
 $(BUILD)/net/%.o: CFLAGS += -O0
 $(BUILD)/node/%.o: CFLAGS += -O0

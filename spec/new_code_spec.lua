@@ -30,8 +30,7 @@ describe('new code', function()
   end)
 
   it('in JavaScript passes ESLint and, unless it is a test, the type check', function()
-    local tools = npm(P.sh, 'lint')
-    if not tools then return pending 'npm is not installed' end
+    local tools = npm()
     -- A file with one mistake for each checker shows that both have run.
     p:write('canary.js', 'let unused;\nexport const half = (n) => n / 2;\n')
     p:write('eslint.config.mjs', [[import js from '@eslint/js'; import globals from 'globals';

@@ -76,8 +76,7 @@ assert seats.SeatsHoldResult.__required_keys__ == {'user', 'state'}
   end)
 
   it('compile in TypeScript, whatever the names and help texts are #long', function()
-    local modules = npm(P.sh, 'lint')
-    if not modules then return pending 'npm is not installed' end
+    local modules = npm()
     generate('ts', 'seats.ts')
     p:write('use.ts', [[import type { Services } from './seats'
       type Commands = Services['seats']['commands']

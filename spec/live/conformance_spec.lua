@@ -10,13 +10,12 @@ local MACHINE = '--machine ' .. HERE .. 'service.lua'
 local TIMES = '--heartbeat 50 --election 300'
 local LAGS = os.getenv 'LAG_MS'
 
--- Each returns the command of its driver, or nil if this machine cannot run it.
+-- Each returns the command of its driver.
 local DRIVERS = {
   lua = function() return P.BIN .. ' run ' .. HERE .. 'driver.lua' end,
   python = function() return 'env PYTHONPATH=src/package/python /usr/bin/python3 -B ' .. HERE .. 'driver.py' end,
   javascript = function(directory)
-    local modules = npm(P.sh, 'ws')
-    if not modules then return nil end
+    local modules = npm()
     assert(P.sh(('cp src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(directory, modules, directory)) == 0)
     return ('node %sdriver.mjs %s/client.mjs'):format(HERE, directory)
   end,
@@ -24,7 +23,7 @@ local DRIVERS = {
 
 describe('every client', function()
   local p, proxy, addresses, token
-  local drivers, programs, missing, case = {}, {}, {}, 0
+  local drivers, programs, case = {}, {}, 0
 
   -- Starts a program that answers JSON lines. If it ends, `cat` takes its place, so that writing to it raises no SIGPIPE.
   local function spawn(name, command)
@@ -151,8 +150,7 @@ describe('every client', function()
     proxy = spawn('proxy', '/usr/bin/python3 ' .. HERE .. 'proxy.py ' .. table.concat(routes, ' '))
     for name, command_of in pairs(DRIVERS) do
       if (os.getenv 'DRIVERS' or name):find(name, 1, true) then
-        local command = command_of(p.dir)
-        table.insert(command and drivers or missing, command and spawn(name, command) or name)
+        table.insert(drivers, spawn(name, command_of(p.dir)))
       end
     end
   end)
@@ -461,6 +459,5 @@ describe('every client', function()
 
   it('was tested', function()
     assert(drivers[1], 'DRIVERS names no driver')
-    if missing[1] then pending('this machine cannot run the driver for ' .. table.concat(missing, ', ')) end
   end)
 end)

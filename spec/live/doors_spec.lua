@@ -65,13 +65,15 @@ local clients = {
 for name in ('lua5.1 lua5.2 lua5.3 lua5.4 luajit'):gmatch '%S+' do
   if P.sh('command -v ' .. name .. ' > /dev/null') == 0 then
     clients[name] = { P.BIN .. ' run spec/live/doors/own.lua PORT FILE.lines ' .. name, { by_rpc }, either_time_out }
+  else
+    it('the same service answers alike to ' .. name, function() pending(name .. ' is not installed') end)
   end
 end
 
 describe('the same service answers alike', function()
   local p, modules
   setup(function()
-    modules = npm(P.sh)
+    modules = npm()
     p = P.new(3)
     assert.equal(0, P.sh(('cc -O1 -o %s spec/live/doors/hiredis.c -lhiredis'):format(p:path 'hiredis')))
     -- Node 1 is elected by the help of the others alone, and leads on for long without them.
@@ -110,7 +112,6 @@ describe('the same service answers alike', function()
 
   for name, client in pairs(clients) do
     it('to ' .. name, function()
-      if name == 'npm' and not modules then pending('npm is not installed') return end
       write('usual', steps.usual)
       compare(client, steps.usual, select(2, P.sh(command(client, 'usual'))))
     end)
@@ -123,7 +124,7 @@ describe('the same service answers alike', function()
       write('alone' .. i, { step })
       for name, client in pairs(clients) do
         -- One of each protocol is enough for the read.
-        if (name ~= 'npm' or modules) and (i == 1 or name == 'own' or name == 'curl' or name == 'redis_cli') then
+        if i == 1 or name == 'own' or name == 'curl' or name == 'redis_cli' then
           local kind = client[1]:match 'FILE(%.%l+)'
           jobs[#jobs + 1] = { FD = #jobs + 10, PIPE = p:path(name .. i .. kind), TEXT = p:path('alone' .. i .. kind),
             COMMAND = command(client, name .. i), SAID = p:path(name .. i .. '.said'), client = client, step = step }

@@ -320,8 +320,7 @@ print(count, put.summary, table.concat(put.requestBody.content['application/json
   end)
 
   it('describes them in a document that a validator of OpenAPI accepts', function()
-    local modules = npm(P.sh)
-    if not modules then pending 'npm is not installed' return end
+    local modules = npm()
     p:write('all.json', select(2, curl('', '/v1/openapi.json', 3)))
     p:write('check.mjs', "import { Validator } from '" .. modules .. "/node_modules/@seriousme/openapi-schema-validator/index.js'\n"
       .. 'const found = await new Validator().validate(process.argv[2])\nconsole.log(found.valid, found.errors ?? 0)\n')

@@ -3,8 +3,7 @@ local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
 
 describe('the JavaScript client of an end user', function()
-  local modules = npm(P.sh, 'ws')
-  if not modules then return it('can be run', function() pending 'npm is not installed' end) end
+  local modules = npm()
   local p
 
   lazy_setup(function()

@@ -1,8 +1,8 @@
 -- The package of `make npm`, installed outside the checkout.
 local P = require 'spec.support.processes'
+local npm = require 'spec.support.npm'
 
 describe('the npm package', function()
-  if P.sh 'command -v npm > /dev/null' ~= 0 then return it('can be installed', function() pending 'npm is not installed' end) end
   local p
   local function inside(command) return P.sh(('cd %s && %s 2>&1'):format(p.dir, command)) end
 
@@ -11,7 +11,8 @@ describe('the npm package', function()
     local status, said = P.sh(('sh src/package/npm.sh 1.2.3 %s 2>&1'):format(p:path 'packed'))
     assert.equal(0, status, said)
     p:write('package.json', '{"type": "module"}')
-    status, said = inside 'npm install --no-audit --no-fund --prefer-offline ./packed/tidelock-1.2.3.tgz ws@8 typescript@5'
+    status, said = inside(('npm install --no-audit --no-fund --offline ./packed/tidelock-1.2.3.tgz && ln -s %s/node_modules/ws node_modules')
+      :format(npm()))
     assert.equal(0, status, said)
     p:write('seats.lua', [[return { name = 'seats', version = 1,
       commands = { hold = { args = 'seat:int', returns = 'seat:int holder',
@@ -53,7 +54,7 @@ db.seets
 await db.work('a.b', (input, task) => { throw new TaskError(input.code, task.key, { retry: task.signal.aborted }) }).stop()
 db.work('a.b', (_, task) => task.kee)
 ]])
-    local _, said = inside 'node_modules/.bin/tsc --noEmit --strict --target es2022 --module nodenext main.ts'
+    local _, said = inside(npm() .. '/node_modules/.bin/tsc --noEmit --strict --target es2022 --module nodenext main.ts')
     local places = {}
     for file, line in said:gmatch '(%S+)%((%d+),%d+%): error' do places[#places + 1] = file .. ':' .. line end
     assert.equal('main.ts:8 main.ts:9 main.ts:10 main.ts:11 main.ts:12 main.ts:13 main.ts:15', table.concat(places, ' '), said)

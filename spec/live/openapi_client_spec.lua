@@ -39,8 +39,7 @@ describe('a client generated from OpenAPI', function()
   end)
 
   it('compiles, sends every type of argument, and keeps a session for more than 1,000 commands #long', function()
-    local modules = npm(P.sh, 'typescript')
-    if not modules then pending 'npm is not installed' return end
+    local modules = npm()
     assert.equal(0, (P.sh(('cp spec/live/openapi/client.mts %s && ln -s %s/node_modules %s'):format(p.dir, modules, p.dir))))
     for _, command in ipairs {
       'node_modules/.bin/openapi-typescript api.json -o api.ts',

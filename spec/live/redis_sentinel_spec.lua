@@ -41,8 +41,7 @@ describe('a Redis client with Sentinel discovery', function()
   it('continues with redis-py', function() survives '/usr/bin/python3 spec/live/redis/failover.py' end)
 
   it('continues with ioredis', function()
-    local modules = npm(P.sh)
-    if not modules then return pending 'npm is not installed' end
+    local modules = npm()
     survives('node spec/live/redis/failover.mjs ' .. modules)
   end)
 

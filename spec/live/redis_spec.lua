@@ -266,8 +266,7 @@ python ["pmessage","kv.expired","1"]
   end)
 
   it('may be one of npm', function()
-    local modules = npm(P.sh)
-    if not modules then pending('npm is not installed') return end
+    local modules = npm()
     local expected = {}
     for i, who in ipairs { 'redis2', 'redis3', 'ioredis' } do expected[i] = same:gsub('%%s', who) end
     assert.equal(table.concat(expected), select(2, P.sh(('node spec/live/redis/client.mjs %d %s 2>&1'):format(p.ports[1], modules))))

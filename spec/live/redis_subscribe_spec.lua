@@ -8,14 +8,13 @@ describe('a Redis subscriber at a node that is cut off', function()
     finally(function() p:close() end)
     for id = 1, 2 do p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
     p:ready()
-    local modules = npm(P.sh)
-    local clients = modules and { 'python', 'redis2', 'redis3', 'ioredis2', 'ioredis3' } or { 'python' }
+    local clients = { 'python', 'redis2', 'redis3', 'ioredis2', 'ioredis3' }
     local function begin(name, command)
       p:background('run ' .. p:write(name .. '.lua', ('os.execute %q'):format(('exec %s >> %s 2>&1'):format(command, p:path 'heard'))), name)
     end
     p:write('heard', '')
     begin('python', '/usr/bin/python3 spec/live/redis/subscriber.py ' .. p.ports[1])
-    if modules then begin('node', ('node spec/live/redis/subscriber.mjs %d %s'):format(p.ports[1], modules)) end
+    begin('node', ('node spec/live/redis/subscriber.mjs %d %s'):format(p.ports[1], npm()))
 
     local function all_said(what, times)
       local heard = '\n' .. p:read 'heard'
@@ -38,6 +37,5 @@ describe('a Redis subscriber at a node that is cut off', function()
     p:wait('the end of each subscription, and a refusal of the next', function() return all_said('lost', 2) end)
     p:start(2, 'n2')
     all_hear 'after'
-    if not modules then pending('npm is not installed, so only python3-redis was tried') end
   end)
 end)

@@ -121,8 +121,7 @@ with tidelock.connect(%q, discover=False) as db:
   end)
 
   it('get the context from the JavaScript client', function()
-    local modules, traceparent = npm(P.sh, 'ws'), new_traceparent()
-    if not modules then return pending 'needs Node and the package ws' end
+    local modules, traceparent = npm(), new_traceparent()
     P.sh(('cp src/web/client.js %s && ln -s %s/node_modules %s'):format(p:path 'client.mjs', modules, p.dir))
     local script = p:write('main.mjs', ([[
       import { connect } from './client.mjs'

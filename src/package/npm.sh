@@ -5,6 +5,7 @@
 set -e
 
 version=$1 out=$2
+tools=$(sh spec/support/npm/install.sh) || { echo "$tools"; exit 1; }
 umask 022
 rm -rf "$out" && mkdir -p "$out/package"
 cp src/web/client.js LICENSE "$out/package"
@@ -25,7 +26,6 @@ cat > package.json <<END
   "peerDependenciesMeta": { "ws": { "optional": true } }
 }
 END
-npm exec --yes --prefer-offline --package typescript@5 -- \
-  tsc client.js --allowJs --declaration --emitDeclarationOnly --strict --skipLibCheck --target es2022 --module nodenext
+"$tools/node_modules/.bin/tsc" client.js --allowJs --declaration --emitDeclarationOnly --strict --skipLibCheck --target es2022 --module nodenext
 name=$(npm pack --silent --pack-destination ..)
 echo "made $out/$name"
