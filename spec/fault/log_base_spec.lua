@@ -125,7 +125,8 @@ describe('a log that is compacted and reset', function()
           end
         end
       end
-      assert.is_true(refused > some(100) or seeds.step() > 5, 'refused ' .. refused) -- a few steps need not show it
+      if seeds.step() > 5 then return pending(seeds.TOO_FEW) end
+      assert.is_true(refused > some(100), 'refused ' .. refused)
     end)
   end
 
@@ -139,7 +140,8 @@ describe('a log that is compacted and reset', function()
       local _, _, no = run(function() end, n, 'flip ' .. which, function(disk) C.sim_disk_flip(disk, which) end)
       refused = refused + (no and 1 or 0)
     end
-    assert.is_true(refused > some(50) or seeds.step() > 5, 'refused ' .. refused) -- a few steps need not show it
+    if seeds.step() > 5 then return pending(seeds.TOO_FEW) end
+    assert.is_true(refused > some(50), 'refused ' .. refused)
   end)
 
   -- Files are used again here, so a torn frame has old bytes behind it: it is whole as soon as these are zeros. `second`: where the start

@@ -5,7 +5,11 @@ local P = require 'spec.support.processes'
 -- How each is started: a name, and the words of a shell
 local luas = {}
 for name in ('lua5.1 lua5.2 lua5.3 lua5.4 luajit'):gmatch '%S+' do
-  if P.sh('command -v ' .. name .. ' > /dev/null') == 0 then luas[#luas + 1] = { name, name } end
+  if P.sh('command -v ' .. name .. ' > /dev/null') == 0 then
+    luas[#luas + 1] = { name, name }
+  else
+    it('the client works in ' .. name, function() pending(name .. ' is not installed') end)
+  end
 end
 
 -- The environment of such a command: it finds the rock's modules, and no others of tidelock.

@@ -97,7 +97,8 @@ describe('three nodes with 256 MiB each', function()
 
   -- `scale`: the part of the load that the suite runs; nil: none. `allowed`: the outcomes that clients may see, of which the first must occur.
   local function try(title, trial, scale, allowed)
-    if not (FULL or scale) or FULL and ONLY and not ONLY:find('%f[%w_]' .. trial .. '%f[^%w_]') then return end
+    if FULL and ONLY and not ONLY:find('%f[%w_]' .. trial .. '%f[^%w_]') then return end
+    if not (FULL or scale) then return it(title, function() pending 'only `make overload` runs it' end) end
     it(title, function()
       local counts = run(trial, scale)
       assert.is_true(counts[allowed:match '%S+'] ~= nil, 'no outcome was ' .. allowed:match '%S+')

@@ -120,7 +120,7 @@ describe('a command that the loop begins', function()
   end)
 
   it('leaves to the thread the wait for a huge page, once for each', function()
-    if core.preloaded ~= '' then return end -- under a sanitizer a pool has no slabs
+    if core.preloaded ~= '' then return pending 'under a sanitizer a pool has no slabs' end
     local m, left = machine.new { m = [[return { name = 'm', version = 1, state = { rows = 'map' },
       commands = { put = function(ctx, n) for i = 1, 4 do ctx.db.rows:put(4 * n + i, ('x'):rep(450)) end end } }]] }, 0
     for at = 1, 2500 do -- 5 MB: small slabs, and two huge pages

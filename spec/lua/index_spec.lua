@@ -459,6 +459,7 @@ describe('an index', function()
       end
     end)
     machine.C.machine_sweep_rows = machine.C.MACHINE_SWEEP_ROWS
-    for _, way in ipairs { 'waits', 'done', 'aborted', 'failed' } do assert(seeds.some(20) < 10 or (ways[way] or 0) > 1, way) end
+    if seeds.some(20) < 10 then return pending(seeds.TOO_FEW) end
+    for _, way in ipairs { 'waits', 'done', 'aborted', 'failed' } do assert((ways[way] or 0) > 1, way) end
   end)
 end)

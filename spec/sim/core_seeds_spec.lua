@@ -5,7 +5,8 @@ local ffi = core.ffi
 local C = core.load('cli/native.h', 'spec/support/sim/core_world.h')
 local members, stepper = require 'spec.support.members', require 'tools.native.stepper'
 
-local FIRST, LAST = require('spec.support.seeds').range(30)
+local seeds = require 'spec.support.seeds'
+local FIRST, LAST, ENOUGH = seeds.covering(30)
 
 -- -> { w = the world, s = its stepper, nodes = how many, parked = the ids of those that cannot lead }
 local function open(options)
@@ -196,7 +197,7 @@ describe('cores under faults', function()
       local _, snapshots, changes = swarm(seed)
       taken, changed = taken + snapshots, changed + changes
     end
-    if LAST - FIRST < 20 then return end -- some seeds alone need not show everything
+    if not ENOUGH then return pending(seeds.TOO_FEW) end
     assert(taken > 0, 'no snapshot was taken: these seeds show nothing of them')
     assert(changed > 0, 'no change of members was made: these seeds show nothing of them')
   end)

@@ -15,7 +15,7 @@ for script, facts in pairs {
   run = { 25, 'done refused aborted undeployed counted gone rang paid formats policies snapshots restored tolled joined followed' },
   indexes = { 15, 'done failed ended waited resumed snapshots restored refused' },
 } do
-  local first, last = seeds.range(facts[1])
+  local first, last, enough = seeds.covering(facts[1])
   describe('deploys in any company: ' .. script, function()
     it(('come out as the model says, seeds %s to %s, and end in every way that there is'):format(first, last), function()
       local ways = {}
@@ -24,7 +24,7 @@ for script, facts in pairs {
         assert.equal(0, status, said)
         for way, count in said:gmatch('(%a+) (%d+)') do ways[way] = (ways[way] or 0) + tonumber(count) end
       end
-      if last - first + 1 < facts[1] then return end -- some seeds alone need not show everything
+      if not enough then return pending(seeds.TOO_FEW) end
       for way in facts[2]:gmatch('%a+') do assert.is_true((ways[way] or 0) > 0, way) end
     end)
   end)

@@ -1,7 +1,7 @@
 -- Seeds of the simulator with one kind of fault alone, and what must have come of it: a net that catches nothing would be quiet, too.
 local core = require 'spec.support.core'
 local swarm = require 'spec.support.swarm'
-local some = require('spec.support.seeds').some
+local some, TOO_FEW = require('spec.support.seeds').some, require('spec.support.seeds').TOO_FEW
 
 describe('a swarm', function()
   it('deploys versions of every sort in mid-seed, and hears what becomes of each', function()
@@ -17,7 +17,7 @@ describe('a swarm', function()
         end
       end
     end
-    if is_share then return end
+    if is_share then return pending(TOO_FEW) end
     for text, count in pairs(heard) do assert.is_true(count > 1, text) end
   end)
 
@@ -52,7 +52,8 @@ describe('a swarm', function()
       for _ in told:gmatch('"kind":"parked"') do parked = parked + 1 end
       for _ in told:gmatch('"message":"Rebuild"') do rebuilt = rebuilt + 1 end
     end
-    assert.is_true(is_share or parked > 1 and rebuilt > 0, ('%d parked, %d messages of rebuilding'):format(parked, rebuilt))
+    if is_share then return pending(TOO_FEW) end
+    assert.is_true(parked > 1 and rebuilt > 0, ('%d parked, %d messages of rebuilding'):format(parked, rebuilt))
   end)
 
   -- In this seed of five nodes one stands still, and the leader that is told to end writes a snapshot first.

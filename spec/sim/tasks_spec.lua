@@ -82,7 +82,7 @@ describe('tasks and flows in the simulator', function()
     local first, last = seeds.range(SEEDS)
     local seen = {}
     for seed = first, last do run(seed, seen) end
-    if last - first + 1 < SEEDS / 2 then return end -- a few seeds need not show everything
+    if last - first + 1 < SEEDS / 2 then return pending(seeds.TOO_FEW) end
     for name in ('paid declined unclear flow_paid flow_declined flow_unclear cancelled deployed refused installed'):gmatch '%S+' do
       assert(seen[name], 'no seed has shown: ' .. name)
     end

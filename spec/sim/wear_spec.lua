@@ -2,7 +2,8 @@
 -- (tools/sim/swarm/worn_logs.c), and outages erase the last writes (outages.c). In every fourth one members come and go.
 -- SEEDS=A..B runs others, and lists all that fail.
 local swarm = require 'spec.support.swarm'
-local FIRST, LAST = require 'spec.support.seeds'.range(14)
+local seeds = require 'spec.support.seeds'
+local FIRST, LAST, ENOUGH = seeds.covering(14)
 
 describe('a swarm with worn disks', function()
   it(('loses nothing, and heals while an intact copy is within reach, seeds %s to %s'):format(FIRST, LAST), function()
@@ -16,8 +17,8 @@ describe('a swarm with worn disks', function()
       .. ('files were put back on %d nodes that refused to start, and on all nodes in %d seeds'):format(sums.refusals, sums.rescues)
     if os.getenv('SEEDS') then print(summary) end
     if #failures > 0 then error(table.concat(failures, '\n'), 0) end
-    local seeds = LAST - FIRST + 1
-    if seeds < 14 then return end
-    assert.is_true(sums.worn > seeds and sums.erased > seeds and sums.rotted > 0 and sums.rescues * 3 < seeds, summary)
+    if not ENOUGH then return pending(seeds.TOO_FEW) end
+    local count = LAST - FIRST + 1
+    assert.is_true(sums.worn > count and sums.erased > count and sums.rotted > 0 and sums.rescues * 3 < count, summary)
   end)
 end)

@@ -23,4 +23,14 @@ function seeds.range(count)
   return 1, seeds.some(count)
 end
 
+-- Like `range`, for a spec that checks that its seeds reached every rare event, which takes all of them. A share of a half (FULL=1) runs all.
+-- -> the first seed, the last, and whether they are enough. If not, the case ends with `pending(seeds.TOO_FEW)`.
+function seeds.covering(count)
+  local first, last = seeds.range(count)
+  if SHARE >= 0.5 and not os.getenv 'SEEDS' then last = count end
+  return first, last, last - first + 1 >= count
+end
+
+seeds.TOO_FEW = 'its seeds passed, but are too few to check that they reach every event: FULL=1 does'
+
 return seeds

@@ -30,7 +30,7 @@ describe('a pool', function()
   end
 
   it('grows into huge pages, and gives them back', function()
-    if core.preloaded ~= '' then return end
+    if core.preloaded ~= '' then return pending 'under a sanitizer a pool has no slabs' end
     -- The bytes of all mappings that ask for huge pages; nil where Linux has none.
     local function huge_bytes()
       local there = io.open('/sys/kernel/mm/transparent_hugepage/enabled')
@@ -57,7 +57,7 @@ describe('a pool', function()
   end)
 
   it('gives a freed block again', function()
-    if core.preloaded ~= '' then return end -- under a sanitizer each block is an allocation of its own
+    if core.preloaded ~= '' then return pending 'under a sanitizer a pool has no slabs' end
     local pool = new()
     local first = C.pool_alloc(pool, 100)
     C.pool_free(pool, first, 100)
