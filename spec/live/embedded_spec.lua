@@ -25,7 +25,9 @@ describe('libtidelock', function()
     installed = P.new(0)
     sh('env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES make -s install-library PREFIX=' .. installed.dir)
     sh('cp examples/embed/counter.c examples/embed/failover.c examples/kv.lua spec/live/embedded/cases.c ' .. installed.dir)
-    compile 'gcc -Wall -Werror -pthread -o cases cases.c $(pkg-config --cflags --libs tidelock)'
+    -- An RPATH, unlike a RUNPATH, takes precedence over LD_LIBRARY_PATH.
+    local sanitized = ('-fsanitize=address,undefined -Wl,--disable-new-dtags,-rpath,%s'):format(sh('realpath ' .. P.NODE_BUILD):match '[^\n]+')
+    compile(('gcc -Wall -Werror -pthread %s -o cases cases.c $(pkg-config --cflags --libs tidelock)'):format(P.SANITIZED and sanitized or ''))
   end)
   teardown(function() installed:close() end)
   before_each(function() p = P.new(3) end)

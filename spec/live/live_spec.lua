@@ -3,8 +3,8 @@ local CLOSED = '127.0.0.1:' .. require 'spec.support.closed_port'()
 local tidelock = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 
 -- No command asks the default ports, where another program may have nodes.
-local function run(words)
-  local pipe = assert(io.popen('TIDELOCK_TO=' .. CLOSED .. ' timeout 600 ' .. tidelock .. ' ' .. words .. ' 2>&1; echo "exit $?"'))
+local function run(words, binary)
+  local pipe = assert(io.popen('TIDELOCK_TO=' .. CLOSED .. ' timeout 600 ' .. (binary or tidelock) .. ' ' .. words .. ' 2>&1; echo "exit $?"'))
   local text = pipe:read('*a')
   pipe:close()
   return tonumber(text:match('exit (%d+)%s*$')), text
@@ -46,7 +46,7 @@ describe('three real nodes', function()
   end)
 
   it('survive thousands of random and mutated frames', function()
-    local code, text = run('run spec/live/garbage.lua 3000')
+    local code, text = run('run spec/live/garbage.lua 3000', require 'spec.support.processes'.NODE_BUILD .. '/tidelock')
     assert.equal(0, code, text)
   end)
 

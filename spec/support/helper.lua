@@ -45,5 +45,24 @@ if progress then
   end
 end
 
+-- busted's --exclude-tags drops cases without a trace. With SPEC_SKIP_LONG the #long ones become pending, so the suite counts them.
+if os.getenv 'SPEC_SKIP_LONG' then
+  local busted, depth = require 'busted', 0 -- the number of #long groups that are open
+  for event, step in next, { start = 1, ['end'] = -1 } do
+    busted.subscribe({ 'describe', event }, function(group)
+      if group.name:find '#long' then depth = depth + step end
+      return nil, true
+    end)
+  end
+  busted.subscribe({ 'register', 'it' }, function(name, _, trace)
+    if depth == 0 and not name:find '#long' then return nil, true end
+    busted.publish({ 'register', 'pending' }, name, function() end, trace)
+    return nil, false
+  end, { priority = 1 })
+  for hook in ('setup teardown strict_setup strict_teardown'):gmatch '%S+' do
+    busted.subscribe({ 'register', hook }, function() return nil, depth == 0 end, { priority = 1 })
+  end
+end
+
 -- The heaps of specs are small, so the collector may wait until one has grown fourfold.
 collectgarbage('setpause', 400)

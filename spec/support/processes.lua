@@ -3,6 +3,8 @@ local ffi = require 'ffi'
 local closed_port = require 'spec.support.closed_port'
 local sh = require 'spec.support.sh'
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
+-- The build that runs as a node. `make test` names the one with sanitizers here, and keeps the release for commands, which start faster.
+local NODE_BUILD = os.getenv 'TIDELOCK_NODE_BUILD' or os.getenv 'TIDELOCK_BUILD' or 'build/release'
 
 ffi.cdef [[
 int open(const char *path, int flags, ...);
@@ -12,7 +14,7 @@ int fcntl(int fd, int command, ...);
 void (*signal(int number, void (*handler)(int)))(int);
 ]]
 
-local P = { BIN = BIN, sh = sh }
+local P = { BIN = BIN, NODE_BUILD = NODE_BUILD, SANITIZED = NODE_BUILD:find 'asan' ~= nil, sh = sh }
 P.__index = P
 
 -- Waits until a file exists. A loop in the shell would start a process for each pause. -> its contents
@@ -97,8 +99,9 @@ function P:start(id, name, words)
   os.remove(pid)
   os.remove(ended)
   io.open(self:path(name .. '.log'), 'a'):close() -- there before anybody reads it
+  local binary = self.binary:gsub(BIN:gsub('%p', '%%%0') .. '$', NODE_BUILD .. '/tidelock')
   sh(('(%s start --id %d --data %s --listen 127.0.0.1:%d %s %s 2>> %s & echo $! > %s; wait $!; echo $? > %s) '
-    .. '> /dev/null 2>&1 & true'):format(self.binary, id, self:path(name), self.ports[id], self.times,
+    .. '> /dev/null 2>&1 & true'):format(binary, id, self:path(name), self.ports[id], self.times,
     words or '', self:path(name .. '.log'), pid, ended))
   self.pids[id] = { pid = await_number(pid), ended = ended, has_status = true }
 end

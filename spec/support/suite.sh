@@ -8,8 +8,8 @@
 # took longest in the last run. A job that dies early, hangs or runs nothing counts as a failure.
 set -u
 gcc=${GCC:-gcc}; clang=${CLANG:-clang}; make=${MAKE:-make}; busted=$(command -v busted)
-passed=0; failed=0; reports=build/suite.failed # what failed, with its output: shown again at the end
-skipped=build/suite.skipped # the specs that this machine cannot try, and why
+passed=0; failed=0; skipped=0; reports=build/suite.failed # what failed, with its output: shown again at the end
+skips=build/suite.skipped # each skipped case, and why
 cores=$(nproc)
 full=${FULL:-}
 patience=${PATIENCE:-$([ -n "$full" ] && echo 900 || echo 120)} # seconds without progress, after which a job counts as hung
@@ -25,11 +25,14 @@ release:cli/test asan:sim/cluster_script release:cli/check checked:sim/deploys a
 asan:sim/replica_snapshot checked:sim/async_raft release:cli/deploy checked:sim/cluster_script release:cli/install asan:sim/swarm
 asan:fault/restore asan:sim/replica_slow asan:sim/deploys checked:fault/log_base checked:sim/swarm_members checked:lua/index
 asan:sim/replica_gate asan:sim/replica_room release:cli/random_calls asan:lua/load asan:unit/readers release:cli/command_line
-release:cli/saved_files asan:lua/large release:live/conformance release:live/http_late release:live/live release:live/status release:live/network
-tsan:live/snapshots.lua release:live/redis release:live/limits release:live/manual release:live/members
-release:live/restore release:live/tls release:live/machines'
+release:cli/saved_files asan:lua/large release:live/conformance release:live/http_late nodes:live/live release:live/status release:live/network
+tsan:live/snapshots.lua nodes:live/redis release:live/limits release:live/manual release:live/members
+release:live/restore nodes:live/tls release:live/machines'
 # The random simulations of whole clusters. They reach most of the replica's code, so they also run under ASan.
 SWARM_SPECS=(spec/sim/{swarm,swarm_faults,service}_spec.lua)
+# The specs that feed a node bytes from outside, or embed one. Their nodes come from the asan build, and their commands from the release.
+NODE_SPECS=(spec/live/{rpc,http,http_standard,http_files,websocket,redis,redis_subscribe,tls,login,doors,streams,live_query}_spec.lua
+  spec/live/{leaving_clients,live,embedded}_spec.lua)
 # With FULL=1, clang compiles the checked build, and the release build runs these too, so that two compilers must agree.
 COMPILER_SPECS=(spec/{unit,scenario}/*_spec.lua spec/lua/{behaviour,library,pattern}_spec.lua spec/sim/{swarm,service,cluster_script}_spec.lua)
 checked=build/checked${full:+-clang}
@@ -56,13 +59,16 @@ add_jobs_of() { # add_jobs_of RUN
       [ -z "$full" ] || specs+=("${COMPILER_SPECS[@]}")
       add computes "${specs[@]/#/release:}"
       add computes release:spec/tsan/{ring,worker,relief}.c # each includes the code that it tests
+      [ -n "$full" ] || mapfile -t live < <(printf '%s\n' "${live[@]}" | grep -vxF "${NODE_SPECS[@]/#/-e}")
       add waits "${live[@]/#/release:}" ;;
     asan)
       [ -n "$full" ] || sim=("${SWARM_SPECS[@]}")
       add computes "${specs[@]/#/asan:}" "${sim[@]/#/asan:}"
+      add waits "${NODE_SPECS[@]/#/nodes:}"
       [ -z "$full" ] || add waits 'asan:spec/live/divergence.lua' ;;
     checked)
-      [ -n "$full" ] || mapfile -t specs < <(grep -l spec.support.seeds spec/fault/*_spec.lua) # they get more seeds here
+      # The first get more seeds here. The second have cases that cannot run under a sanitizer.
+      [ -n "$full" ] || mapfile -t specs < <(grep -l spec.support.seeds spec/fault/*_spec.lua; grep -l "pending 'under a sanitizer" "${specs[@]}")
       add computes "${specs[@]/#/checked:}" "${sim[@]/#/checked:}"
       add waits 'checked:spec/live/divergence.lua' ;; # only builds with invariants can corrupt their own state
     tsan)
@@ -95,12 +101,12 @@ reusable() { # reusable MODE
   local checks='DEBUG_INVARIANTS|TREE_NODE_BYTES'
   case $1 in
     checked) unaffected_by "$checks" ;;
-    asan) unaffected_by "$checks|ADDRESS_SANITIZER" | grep -E '^src/(tools|cli|net|node)/' ;; # its specs hardly run these
+    asan) unaffected_by "$checks|ADDRESS_SANITIZER" | grep -E '^src/(tools|cli)/' ;; # a node hardly runs these
   esac | paste -sd ' '; }
 
 # Takes the place of this shell. A job in the background is deaf to Ctrl-C, and so would be all that it starts: that is set right.
 run() { # run JOB NICENESS
-  local kind=${1%%:*} what=${1#*:} dir=build/release preload= words
+  local kind=${1%%:*} what=${1#*:} dir=build/release preload= words report=$PWD/$logs/${1//[:\/ ]/.}.report
   export ASAN_OPTIONS=detect_leaks=0:quarantine_size_mb=64:malloc_context_size=2:allocator_release_to_os_interval_ms=-1
   export UBSAN_OPTIONS=print_stacktrace=1
   export SPEC_PROGRESS=$PWD/$logs/${1//[:\/ ]/.}.progress
@@ -108,16 +114,20 @@ run() { # run JOB NICENESS
   case $kind in
     asan) export SEEDS_SHARE=0.05; dir=build/asan; preload=$($gcc -print-file-name=libasan.so) ;;
     release) export SEEDS_SHARE=0.1; [ -n "$full" ] || export LINT_CHANGES=1 ;;
+    # Reports go to files, so that one fails the job even if the spec never looks at that node again. With gcc, UBSan ignores log_path,
+    # so it aborts and ASan reports the abort.
+    nodes) export SEEDS_SHARE=0.1 TIDELOCK_NODE_BUILD=build/asan
+      ASAN_OPTIONS+=:handle_abort=1:log_path=$report; UBSAN_OPTIONS+=:abort_on_error=1:log_path=$report ;;
     checked) export SEEDS_SHARE=0.1; [ -z "$full" ] || SEEDS_SHARE=0.5; dir=$checked ;;
     # A node that is told to end while it reads its log leaves that thread behind, as after a crash.
-    tsan) dir=build/tsan; export TSAN_OPTIONS="report_thread_leaks=0 log_path=$PWD/$logs/${1//[:\/ ]/.}.race exitcode=66" ;;
+    tsan) dir=build/tsan; export TSAN_OPTIONS="report_thread_leaks=0 log_path=$report exitcode=66" ;;
   esac
   if [ "$1" = build:checked ] && [ -n "$full" ]; then words=($HUGE_PAGES $make -s CC="$clang" MODE=checked all)
   elif [ "$kind" = build ]; then words=($HUGE_PAGES $make -s CC="$gcc" MODE="$what" FROM_RELEASE="$([ -n "$full" ] || reusable "$what")" all)
   elif [[ $what == *_spec.lua ]]; then
     words=(TIDELOCK_BUILD=$dir ${preload:+LD_PRELOAD="$preload"} timeout 1800 luajit -joff "$busted" '--lpath=./?.lua;./lua/?.lua'
       --helper=spec/support/helper.lua -o plainTerminal "$what")
-    [ -n "$full" ] || words+=(--exclude-tags=long)
+    [ -n "$full" ] || export SPEC_SKIP_LONG=1
   elif [[ $what == *.c ]]; then words=(timeout 900 bash -c "$COMPILED" "$what" "$gcc" "$dir")
   else read -r -a words <<< "timeout 900 $dir/tidelock run $what"; fi
   exec nice -n "$2" env --default-signal=INT,QUIT "${words[@]}"; }
@@ -130,18 +140,20 @@ $1 -std=c11 -D_GNU_SOURCE -O1 -g -fsanitize=thread -Isrc -o "$name" "$0" src/bas
 # Adds what a job did; what a failed one wrote is shown.
 count() { # count JOB STATUS
   local log=$logs/${1//[:\/ ]/.} line ok=0 bad=0 pending=0
+  if compgen -G "$log.report.*" > /dev/null; then fail "$1: a sanitizer reported a fault"; head -qn 40 "$log".report.* | show; fi
   if [[ $1 == build:* ]]; then
     if [ "$2" = 0 ]; then add_jobs_of "${1#*:}"; else fail "${1#*:}: does not build"; tail -n 30 "$log" | show; fi
     return
-  elif [[ $1 != *_spec.lua ]]; then # nodes whose threads race say so in a report of their own
-    if [ "$2" = 0 ] && ! ls "$log".race* > /dev/null 2>&1; then pass
-    else fail "$1 failed (status $2)"; { tail -n 30 "$log"; head -qn 40 "$log".race* 2> /dev/null; } | show; fi
+  elif [[ $1 != *_spec.lua ]]; then
+    if [ "$2" = 0 ]; then pass; else fail "$1 failed (status $2)"; tail -n 30 "$log" | show; fi
     return
   fi
   line=$(grep -aE '^[0-9]+ success(es)? / [0-9]+ failures? / [0-9]+ errors?' "$log" | tail -n 1)
   read -r ok bad pending <<< "$(awk '{ print $1 + 0, $4 + $7, $10 + 0 }' <<< "$line")"
-  passed=$((passed + ok)); failed=$((failed + bad))
-  [ "${pending:-0}" = 0 ] || sed -n '/^Pending -> /{n;N;s/\n[^ ]*:[0-9]*: /: /;p}' "$log" >> "$skipped"
+  passed=$((passed + ok)); failed=$((failed + bad)); skipped=$((skipped + pending))
+  # busted prints a heading, the case, and the reason if the case has run.
+  awk -v RS= -F '\n' -v job="$1" '/^Pending -> / { why = NF > 2 ? $3 : "#long: FULL=1 runs it"; sub(/^[^ ]*:[0-9]+: /, "", why)
+    print why "\t" job "\t" $2 }' "$log" >> "$skips"
   if [ -z "$line" ] || [ "$((ok + bad + pending))" = 0 ] || { [ "$2" != 0 ] && [ "$bad" = 0 ]; }; then
     fail "$1 died (status $2), or ran nothing"; tail -n 15 "$log" | show
   elif [ "$bad" != 0 ]; then { say "$1"; cat "$log"; } | show; fi; }
@@ -212,7 +224,9 @@ run_all() {
 
 # --- what there is to do ---------------------------------------------------------------------------------------------------------------
 
-rm -rf "$logs" "$costs" "$reports" "$skipped"; mkdir -p "$logs" "$times"
+rm -rf "$logs" "$costs" "$reports" "$skips"; mkdir -p "$logs" "$times"
+# FULL=1 compiles with more checks, which make cannot tell from the objects' times.
+[ "$(cat build/asan/full 2> /dev/null)" = "$full" ] || { rm -rf build/asan; mkdir build/asan; echo "$full" > build/asan/full; }
 add computes build:asan build:checked ${full:+build:tsan}
 say 'builds the release, and the released versions that upgrades begin with'
 env $HUGE_PAGES $make -s -k -j"$cores" CC="$gcc" MODE=release all released > "$logs/build.release" 2>&1
@@ -225,8 +239,8 @@ for what in swarm.hashes swarm.transcripts service.transcripts ${full:+script.ou
     then pass; else fail "$what: a simulated seed differs between the builds checked and $dir"; fi
   done
 done
-if [ -s "$skipped" ]; then say 'skipped on this machine:'; sort -u "$skipped" | sed 's/^/   /'; fi
+if [ -s "$skips" ]; then say "skipped, and why ($skips has the cases):"; cut -f 1 "$skips" | sort | uniq -c; fi
 if [ -s "$reports" ]; then say 'what failed, once more:'; tail -n 200 "$reports"; fi
 say "done, with $(($(computed) / 100)) s of CPU"
-echo "$passed passed, $failed failed"
+echo "$passed passed, $failed failed, $skipped skipped"
 [ "$failed" = 0 ]
