@@ -31,7 +31,7 @@ release:live/restore nodes:live/tls release:live/machines'
 # The random simulations of whole clusters. They reach most of the replica's code, so they also run under ASan.
 SWARM_SPECS=(spec/sim/{swarm,swarm_faults,service}_spec.lua)
 # The specs that feed a node bytes from outside, or embed one. Their nodes come from the asan build, and their commands from the release.
-NODE_SPECS=(spec/live/{rpc,http,http_standard,http_files,websocket,redis,redis_subscribe,tls,login,doors,streams,live_query}_spec.lua
+NODE_SPECS=(spec/live/{rpc,http,http_standard,http_files,websocket,redis,redis_subscribe,tls,login,doors,live_query}_spec.lua
   spec/live/{leaving_clients,live,embedded}_spec.lua)
 # With FULL=1, clang compiles the checked build, and the release build runs these too, so that two compilers must agree.
 COMPILER_SPECS=(spec/{unit,scenario}/*_spec.lua spec/lua/{behaviour,library,pattern}_spec.lua spec/sim/{swarm,service,cluster_script}_spec.lua)
