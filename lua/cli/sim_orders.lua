@@ -2,7 +2,7 @@
 local escape, sys, text_file, wire = require 'internal.escape', require 'tidelock.sys', require 'tidelock.text_file', require 'tidelock.wire'
 local order, search, spaces = require 'tools.sim.exhaustive.order', require 'tools.sim.exhaustive.search', require 'tools.sim.exhaustive.space'
 local answers, machine, packed = require 'tools.sim.exhaustive.answers', require 'tools.native.machine', require 'tools.packed'
-local cli, shell, sorted = require 'cli.cli', require 'internal.shell', require 'tools.check.words'.sorted
+local cli, shell, sorted = require 'cli.cli', require 'internal.shell', require 'internal.names'.sorted
 
 local sim_orders = {}
 

@@ -6,7 +6,7 @@
 --
 -- It is read from the code in force, so it works with nodes of every version.
 local deploy, schema, wire = require 'internal.deploy', require 'internal.schema', require 'tidelock.wire'
-local words = require 'tools.check.words'
+local nearest = require 'internal.names'.nearest
 
 local interface = {}
 
@@ -32,7 +32,7 @@ end
 
 local function rows(state)
   local out = {}
-  for map, schema in pairs(state or {}) do out[map] = schema or nil end
+  for map, text in pairs(state or {}) do out[map] = text or nil end
   return out
 end
 
@@ -108,7 +108,7 @@ function interface.instead(client, name)
     local all = {}
     for _, kind in ipairs { 'commands', 'queries' } do for other in pairs(found[kind]) do all[other] = kind end end
     if all[command] then return nil end
-    local near = words.nearest(command, all)
+    local near = nearest(command, all)
     return ('%stidelock code %s lists what there is'):format(near and ('did you mean %s %s.%s? '):format(
       all[near] == 'queries' and 'query' or 'call', mount, near) or '', mount)
   end
@@ -116,7 +116,7 @@ function interface.instead(client, name)
   if not list then return nil end
   local mounts = {}
   for _, one in ipairs(list) do if one.kind == 'machine' then mounts[one.mount] = true end end
-  local near = words.nearest(mount, mounts)
+  local near = nearest(mount, mounts)
   return ('there is no mount %s; %stidelock code lists them'):format(mount, near and 'did you mean ' .. near .. '? ' or '')
 end
 

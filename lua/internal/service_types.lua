@@ -2,6 +2,7 @@
 --
 --   local text = require 'internal.service_types'.write('stock', { counts = 'map', users = 'name age:int [email]' })
 local api, deploy, schema = require 'tidelock.api', require 'internal.deploy', require 'internal.schema'
+local sorted = require 'internal.names'.sorted
 
 local service_types = {}
 
@@ -9,13 +10,6 @@ local HEAD = '-- `tidelock types` has written this: types of the service' -- wha
 
 local names = { text = 'string', chars = 'string', int = 'integer', number = 'number', bool = 'boolean', ms = 'integer',
   map = 'table<string, tidelock.value>', any = 'tidelock.value' }
-
-local function sorted(all)
-  local list = {}
-  for name in pairs(all) do list[#list + 1] = name end
-  table.sort(list)
-  return list
-end
 
 -- Says the bounds of a field for people: 'from 1 to 80 bytes'.
 local function bounds(field)

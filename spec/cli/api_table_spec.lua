@@ -131,7 +131,7 @@ describe('the service API', function()
         if name:find '^ctx%.' or name:find '^map:' then found[name] = found[name] or tonumber(head:match '%[(%d)%]$' or of_section or 1) end
       end
     end
-    assert.same(wanted, found)
+    assert.same(wanted, found, 'lua/help/api.md must list each member, marked with its runtime')
     for _, member in ipairs(api.flow) do assert.matches('flow%.' .. member.name .. '%f[^%w_]', read 'lua/help/flows.md') end
   end)
 

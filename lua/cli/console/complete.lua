@@ -4,7 +4,7 @@
 -- like those. A source gets what is known of the line, and adds the words that may stand there.
 local escape, interface, wire = require 'internal.escape', require 'internal.interface', require 'tidelock.wire'
 local request, rows = require 'cli.console.request', require 'cli.console.rows'
-local show, split, sorted = require 'cli.console.show', require 'cli.console.split', require 'tools.check.words'.sorted
+local show, split, sorted = require 'cli.console.show', require 'cli.console.split', require 'internal.names'.sorted
 
 local complete = {}
 

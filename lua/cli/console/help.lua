@@ -1,6 +1,6 @@
 -- cli/console/help.lua: the words `help`, `services` and `quit`, and the hint at the right margin.
 local cli, escape, offers = require 'cli.cli', require 'internal.escape', require 'cli.offers'
-local show, split, sorted = require 'cli.console.show', require 'cli.console.split', require 'tools.check.words'.sorted
+local show, split, sorted = require 'cli.console.show', require 'cli.console.split', require 'internal.names'.sorted
 
 local help = {}
 

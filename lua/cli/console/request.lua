@@ -1,7 +1,7 @@
 -- cli/console/request.lua: runs a line that names a command or a query. Its words are those of `tidelock call`.
 local call, pack_args, words = require 'cli.call', require 'cli.pack_args', require 'cli.words'
 local escape, interface, wire = require 'internal.escape', require 'internal.interface', require 'tidelock.wire'
-local cli, nearest, show = require 'cli.cli', require 'tools.check.words'.nearest, require 'cli.console.show'
+local cli, nearest, show = require 'cli.cli', require 'internal.names'.nearest, require 'cli.console.show'
 
 local request = {}
 

@@ -1,6 +1,6 @@
 -- cli/console/rows.lua: the words `row`, `rows` and `more`, which read a map by tidelock.rows.
 local cli, pack_args, wire = require 'cli.cli', require 'cli.pack_args', require 'tidelock.wire'
-local nearest, show, split = require 'tools.check.words'.nearest, require 'cli.console.show', require 'cli.console.split'
+local nearest, show, split = require 'internal.names'.nearest, require 'cli.console.show', require 'cli.console.split'
 
 local rows = {}
 

@@ -1,6 +1,6 @@
 -- cli/console/sources.lua: the files of the services in force: their lines, and on which of those a breakpoint can be.
 local cli, deploy, escape = require 'cli.cli', require 'internal.deploy', require 'internal.escape'
-local sorted, util = require 'tools.check.words'.sorted, require 'jit.util'
+local sorted, util = require 'internal.names'.sorted, require 'jit.util'
 local source_names = require 'internal.source_names'
 
 local sources = {}

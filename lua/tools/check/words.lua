@@ -1,27 +1,9 @@
 -- tools/check/words.lua: valid names, and suggestions for mistyped ones.
-local distance, wire = require 'tidelock.node'.distance, require 'tidelock.wire'
+local names, wire = require 'internal.names', require 'tidelock.wire'
 
-local words = {}
+local words = { sorted = names.sorted, nearest = names.nearest }
 
 local MESSAGE_NAMES = 12 -- list no more names than this
-
--- Returns the names of a set as text, sorted.
-function words.sorted(set)
-  local list = {}
-  for name in pairs(set) do list[#list + 1] = tostring(name) end
-  table.sort(list)
-  return list
-end
-
--- Returns the name most similar to the word, if one is similar enough. set: { name = anything }.
-function words.nearest(word, set)
-  local nearest, least = nil, #word < 4 and 2 or 3
-  for _, name in ipairs(words.sorted(set)) do
-    local far = distance(word:lower(), name:lower())
-    if far < least then nearest, least = name, far end
-  end
-  return nearest
-end
 
 -- Returns "did you mean put?"; nil: no name is similar. meant: { word = name } for words of other systems.
 function words.likely(word, set, meant)

@@ -4,7 +4,7 @@
 -- what earlier calls took and answered. Here time passes between them, sessions come and go, and now and then an argument is an edge case.
 -- Workers answer the tasks, so that `done` and flows run too.
 local clients, test, wire = require 'tools.native.random_calls', require 'tidelock.test', require 'tidelock.wire'
-local node, words = require 'tidelock.node', require 'tools.check.words'
+local node, sorted = require 'tidelock.node', require 'internal.names'.sorted
 local is_end_user = require 'tools.native.machine'.is_end_user
 
 local made_up = { SPINS_MAX = 4 }
@@ -41,7 +41,7 @@ local function makers_of(bundles, prng, examples)
   for _, mount in ipairs(mounts) do
     local maker, wrong = clients.new(bundles[mount], prng, examples)
     makers[#makers + 1], why = maker, why or wrong
-    if maker then maker.mount, maker.tasks = mount, words.sorted(select(2, wire.unpack(node.describe(bundles[mount]))).tasks) end
+    if maker then maker.mount, maker.tasks = mount, sorted(select(2, wire.unpack(node.describe(bundles[mount]))).tasks) end
   end
   if #makers == 0 then error(why, 0) end
   return makers

@@ -5,7 +5,7 @@
 --   form   name, slots; lenient, single: as of a call (tools/sim/exhaustive/world.lua)
 --   slot   values: packed; sources: the answers whose ids it takes, too (tools/sim/exhaustive/answers.lua); name, kind: where it is declared
 local schema, clients = require 'internal.schema', require 'tools.native.random_calls'
-local packed, sorted, wire = require 'tools.packed', require 'tools.check.words'.sorted, require 'tidelock.wire'
+local packed, sorted, wire = require 'tools.packed', require 'internal.names'.sorted, require 'tidelock.wire'
 if jit then jit.off(true, true) end
 
 local forms = { EACH = 8 } -- made-up or drawn calls of one command
