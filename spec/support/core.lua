@@ -40,6 +40,8 @@ end
 
 local core = { ffi = ffi, build = os.getenv('TIDELOCK_BUILD') or 'build/release' }
 core.C = ffi.load(core.build .. '/libcore.so')
+-- busted forgets this module after each file. The library must stay loaded, because finalizers of that file's buffers point into it.
+debug.getregistry()[core.C] = true
 
 core.preloaded = require 'spec.support.preloaded'
 
