@@ -57,7 +57,7 @@ void metrics_sample(struct buffer *out, const char *name, const struct metrics_l
     if (labels_count > 0)
         buffer_append_byte(out, '}');
     const bool whole = value >= 0 && value <= 9007199254740992.0 && (double)(uint64_t)value == value;
-    const int size = snprintf(number, sizeof number, whole ? " %.0f\n" : " %.9g\n", value);
+    const int size = snprintf(number, sizeof number, whole ? " %.0f\n" : " %.15g\n", value);
     buffer_append(out, number, (size_t)size);
 }
 
