@@ -55,6 +55,7 @@ struct snapshot_writer {
     uint64_t stamp_ms;   /* cluster time at its index */
     uint32_t failures;   /* failed attempts in a row */
     bool disk_was_full;  /* the last file did not fit on the disk */
+    uint64_t bad_format; /* identifies the snapshot format, if that made the last attempt fail; otherwise 0 */
     uint64_t not_before; /* boot_ms when the backoff after a failure expires */
 };
 

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "base/checksum.h"
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
@@ -90,6 +91,12 @@ static void become_idle(struct snapshot_writer *writer)
     writer->cancelled = false;
 }
 
+static uint64_t active_format(const struct replica *replica)
+{
+    const struct slice format = pack_field_of(buffer_slice(&replica->applier.info), "format");
+    return hash64(format.data, format.size);
+}
+
 static void fail(struct replica *replica, enum error_code code, const char *why)
 {
     struct snapshots *snapshots = &replica->snapshots;
@@ -97,6 +104,7 @@ static void fail(struct replica *replica, enum error_code code, const char *why)
     const uint64_t wait = (uint64_t)BACKOFF_MS << doublings(writer);
     become_idle(writer);
     writer->failures++;
+    writer->bad_format = code == ERROR_SCRIPT_ERROR ? active_format(replica) : 0;
     writer->cancel_error = NULL;
     writer->not_before = replica->now.boot_ms + wait + random_below(replica, wait / 4 + 1);
     snapshot_policy_attempt_failed(replica);
@@ -121,7 +129,10 @@ void snapshot_writer_review_failure(struct replica *replica)
     /* If a snapshot is due, the next attempt shows whether there is space. */
     const bool has_space = snapshots->writer.disk_was_full && observed->available >= observed->reserve &&
                            snapshot_policy_reason(replica) == SNAPSHOT_NOT_DUE;
-    if (snapshots->why_fetched != 0 ? replica->applier.applied >= snapshots->why_fetched : has_space)
+    const bool has_new_format =
+        snapshots->writer.bad_format != 0 && snapshots->writer.bad_format != active_format(replica);
+    if (snapshots->why_fetched != 0 ? replica->applier.applied >= snapshots->why_fetched
+                                    : has_space || has_new_format)
         snapshots->why[0] = 0;
 }
 
