@@ -1,7 +1,7 @@
 -- cli/dev.lua: runs a cluster on this machine, in a temporary directory, until Ctrl-C.
 local sys, client, deploy = require 'tidelock.sys', require 'tidelock.client', require 'internal.deploy'
 local cells, removed_rows = require 'internal.cells', require 'cli.removed_rows'
-local check, status_text, text_file = require 'cli.check', require 'cli.status_text', require 'tidelock.text_file'
+local check, text_file = require 'cli.check', require 'tidelock.text_file'
 local dev_trials, dev_workers, http_files = require 'cli.dev_trials', require 'cli.dev_workers', require 'cli.http_files'
 local audience, dev_script, setting = require 'cli.audience', require 'cli.dev_script', require 'tools.cluster.script_options'
 local quote, source_names, users = require 'internal.shell'.quote, require 'internal.source_names', require 'cli.users'
@@ -134,7 +134,9 @@ local function status_watcher(cluster, on_work, cli)
     if sys.now() < next_at then return end
     local status = c:status()
     for _, failure in ipairs(status and status.service.failures or {}) do
-      if told[failure.what] ~= failure.entry then cli.say(status_text.failure(failure)) end
+      if told[failure.what] ~= failure.entry then
+        cli.say(('%s FAILED at entry %.0f: %s: %s'):format(failure.what, failure.entry, failure.code, failure.message))
+      end
       told[failure.what] = failure.entry
     end
     if status then on_work(status.work or {}) end

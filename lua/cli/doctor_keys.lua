@@ -1,4 +1,4 @@
--- cli/doctor_keys.lua: finds trouble with the keys and certificates of nodes, for tidelock doctor.
+-- cli/doctor_keys.lua: compares the keys of nodes, for tidelock doctor.
 local sys, hash, base64 = require 'tidelock.sys', require 'tidelock.hash', require 'tidelock.base64'
 local transport = require 'tidelock.transport'
 
@@ -16,17 +16,7 @@ local function ago(seconds)
 end
 
 -- libtidelock handles no signals, so SIGHUP would end the program around an embedded node.
-keys.RELOAD = 'send the node SIGHUP (never an embedded node: reopen that)'
-
--- Checks what one node says in its metrics. say: takes the trouble, and what to do
-function keys.check(_, metrics, say)
-  if metrics.tidelock_keys_not_read == 1 then
-    say('it could not read its keys again, and goes on with the older ones', 'its log names the file: correct it, and ' .. keys.RELOAD)
-  end
-  if metrics.tidelock_keys_exposed == 1 then
-    say('the mode of its key file lets every user read it', 'chmod o= FILE for the files of --key and --tls-key, and ' .. keys.RELOAD)
-  end
-end
+keys.RELOAD = 'send the node SIGHUP (reopen an embedded node instead)'
 
 -- Returns why TLS fails on a node's link to a member; nil: it does not, or the node does not say.
 function keys.tls_error(said, member)

@@ -11,50 +11,47 @@ end
 -- True if the node takes no more entries, or will take none after the next write. (Older nodes tell only `full`.)
 local function takes_none(node) return node.full or node.nearly_full or false end
 
--- True if the node cannot put a removed file back, and room would not help.
-function overview.copy_fails(node) return node.removed ~= nil and node.removed.copy_fails end
+-- True if free space would let the node accept entries again.
+function overview.lacks_room(node) return takes_none(node) and not (node.removed and node.removed.copy_fails) end
 
--- True if the node takes no more entries because its disk is nearly full.
-function overview.lacks_room(node) return takes_none(node) and not overview.copy_fails(node) end
+---@class cli.problem an element of `problems` in a node's status (src/wire/problems.c)
+---@field code string
+---@field severity 'critical'|'warning'|'notice'
+---@field scope 'node'|'cluster'
+---@field message string may quote a user's text
+---@field advice string
+---@field subject string[]
 
--- Says what to do about a node that lacks room.
-function overview.room_advice(node)
-  local volume = node.volume
-  if not volume or volume.needed == 0 then return 'free some space there' end
-  return ('the state has outgrown its volume of %.0f MiB; enlarge that to %.0f MiB or more')
-    :format(volume.bytes / 2^20, math.floor(volume.needed / 2^20) + 1)
-end
+--- Returns a node's problems, the most severe first.
+---@param node table its status
+---@param metrics string? needed only for a node of an older release
+---@return cli.problem[]
+function overview.problems(node, metrics) return node.problems or node.down and {} or require 'tools.native.problems'(node, metrics) end
 
--- Explains a node that would lose a removed file if it ended. -> the problem, what to do about it; nil: it would lose none
-function overview.why_holds(node)
-  if node.holds_removed then
-    return 'holds a removed file that it cannot put back' .. (node.removed and (' (%s)'):format(node.removed.why) or ''),
-      ('do not stop it, or the file is lost; %s (tidelock help disks)')
-        :format(overview.copy_fails(node) and 'remove the cause of that error' or 'make room on its disk')
-  elseif node.removed and node.removed.up_to > 0 then
-    return ('has no snapshot yet of removed files of its log, with entries up to %.0f'):format(node.removed.up_to),
-      'do not stop it until it has one; if this lasts, see why its snapshots fail (tidelock help disks)'
+--- Returns the node's first problem with one of the codes.
+---@param node table
+---@param ... string
+---@return cli.problem?
+function overview.find(node, ...)
+  for _, problem in ipairs(overview.problems(node)) do
+    for _, code in ipairs { ... } do if problem.code == code then return problem end end
   end
 end
 
--- Explains a node that is at its limit of clients. -> the problem, what to do about it; nil: it is not
-function overview.why_refuses_clients(node)
-  if not node.at_client_limit then return nil end
-  return ('has %.0f clients, and refuses more'):format(node.at_client_limit),
-    'close idle connections, or use the other nodes; tidelock help limits says what decides that number'
-end
+--- Returns the problem because of which the node would lose a removed file if it stopped.
+---@param node table
+---@return cli.problem?
+function overview.removed_file(node) return overview.find(node, 'removed_file_held', 'removed_log_held') end
 
--- Explains a cluster time that differs from the voters' clocks by a minute or more. -> the problem, what to do about it; nil: it does not
-function overview.why_time_differs(list)
+--- Returns the node that has applied most, which knows the replicated state best; nil: none has a state.
+---@param list table[] the statuses of all nodes
+---@return table?
+function overview.most_advanced(list)
+  local best
   for _, node in ipairs(list) do
-    local seconds = math.abs(node.clock_offset_ms or 0) / 1000
-    if seconds >= 60 then
-      local span = seconds >= 172800 and ('%.0f days'):format(seconds / 86400)
-        or seconds >= 7200 and ('%.0f hours'):format(seconds / 3600) or ('%.0f seconds'):format(seconds)
-      return ("cluster time is %s %s the nodes' clocks"):format(span, node.clock_offset_ms > 0 and 'ahead of' or 'behind'),
-        'correct the clocks if they are wrong; if they are right, run tidelock call tidelock.sync_time (tidelock help consistency)'
-    end
+    if node.service and node.service.mounts and (not best or node.applied > best.applied) then best = node end
   end
+  return best
 end
 
 -- Counts the voters, those that answer, and of these the ones that accept entries. A write needs a majority of the last group.
@@ -100,16 +97,10 @@ end
 
 local function lost_snapshot(node) return node.parked_for == 'snapshot' end
 
--- Version 0.1.0 tells no cause, so its text counts.
-local function lacks_memory(node) return node.parked_for == 'memory' or not node.parked_for and node.parked_why == 'out of memory' end
-
--- True if the node is parked because the cluster needs another version. A rebuild would not help.
-function overview.is_too_old(node) return (node.parked_why or ''):find('version of tidelock', 1, true) ~= nil end
-
 --- Whether a parked node can get the leader's state: a majority of the voters must confirm the snapshot.
 ---@param list table[] the statuses of all nodes
 ---@return boolean
-function overview.can_rebuild(list)
+local function can_rebuild(list)
   local leads, margin = false, 0
   for _, node in ipairs(list) do
     leads = leads or node.role == 'leader' and node.parked_at == 0
@@ -118,30 +109,30 @@ function overview.can_rebuild(list)
   return leads and margin > 0
 end
 
--- Finds the problem of one node, up or down. -> the problem, what to do about it; nil: none
-local function trouble_of(node, list)
+local CURED_BY_REBUILD = { parked = true, parked_memory = true, parked_crash = true }
+
+--- Returns what to do about a node's problem. Only a comparison of the nodes shows whether a rebuild can work.
+---@param problem cli.problem
+---@param node table
+---@param list table[] the statuses of all nodes
+---@return string
+function overview.advice(problem, node, list)
+  if not (CURED_BY_REBUILD[problem.code] and can_rebuild(list)) then return problem.advice end
+  return ("run tidelock rebuild %.0f to give it the leader's state"):format(node.id)
+end
+
+-- Explains why a node is unavailable although it reports no problem, or cannot. -> the reason, what to do about it; nil: it is available
+local function why_away(node)
   if node.down then return overview.why_down(node) end
   if node.ending then return 'is ending' end
-  if overview.why_holds(node) then return overview.why_holds(node) end
-  if node.role == 'mending' then return 'mends its damaged log, and does not vote', 'its row says what it waits for (tidelock help disks)' end
-  if node.waits then return 'waits: ' .. node.parked_why end
-  if (node.parked_at or 0) > 0 then
-    if overview.is_too_old(node) then return ('is parked at entry %.0f'):format(node.parked_at), 'upgrade it (tidelock help upgrading)' end
-    if node.parked_for == 'dialect' then
-      return "waits for the leader's state, because its old log is ambiguous", 'upgrade no further node yet. If this lasts, copy its '
-        .. 'directory, and restart it with --written-on and the system on which the old version ran (tidelock help upgrading)'
-    end
-    if overview.can_rebuild(list) then
-      return ('is parked at entry %.0f'):format(node.parked_at), lost_snapshot(node) and "it takes the leader's state by itself"
-        or ('tidelock rebuild %.0f gives it the state of the others'):format(node.id)
-    end
-    local page = lost_snapshot(node) and 'disks' or 'consistency'
-    return ('is parked at entry %.0f'):format(node.parked_at), ('its row says why (tidelock help %s)'):format(page)
-  end
   if (node.catching_up_to or 0) > 0 then
-    return ('catches up: it has applied %.0f of %.0f entries'):format(node.caught_up_to, node.catching_up_to)
+    return ('is catching up: it has applied %.0f of %.0f entries'):format(node.caught_up_to, node.catching_up_to)
   end
-  if overview.lacks_room(node) then return 'has a disk that is nearly full', overview.room_advice(node) end
+end
+
+local function critical(node)
+  local first = overview.problems(node)[1]
+  return first and first.severity == 'critical' and first.message or nil
 end
 
 local function lacks_link(node, id)
@@ -152,8 +143,8 @@ local function lacks_link(node, id)
 end
 
 -- True if there is a leader, and the node's only problem is that it knows none or has no link to it.
-local function is_cut_off(node, list, leader)
-  if leader == 0 or node.role ~= 'follower' and node.role ~= 'candidate' or trouble_of(node, list) then return false end
+local function is_cut_off(node, leader)
+  if leader == 0 or node.role ~= 'follower' and node.role ~= 'candidate' or why_away(node) or critical(node) then return false end
   return node.leader == 0 or lacks_link(node, leader)
 end
 
@@ -164,7 +155,7 @@ function overview.will_pass(list, confirmed)
   local voters, up = count_voters(list)
   local forms = false
   for _, node in ipairs(list) do
-    if is_cut_off(node, list, leader) and not lacks_link(node, leader) then return true end
+    if is_cut_off(node, leader) and not lacks_link(node, leader) then return true end
     forms = forms or node.role == 'forming'
   end
   return leader == 0 and (up == voters or not forms and up * 2 > voters)
@@ -176,25 +167,22 @@ local function whole_to(node)
   return (node.parked_at or 0) == 0 and node.last or 0
 end
 
--- True if the node mends its log because that begins after its newest snapshot.
-function overview.misses_file(node) return node.mending ~= nil and node.mending.misses_file end
-
 -- Names the way out if nodes mend their logs, nobody leads, all answer, and none fetches a snapshot; nil: that is not the case.
 local function way_out(list)
   local mends, misses, best = false, false, list[1]
   for _, node in ipairs(list) do
     if node.down or node.mending and node.mending.lender > 0 then return nil end
-    mends, misses = mends or node.role == 'mending', misses or overview.misses_file(node)
+    mends, misses = mends or node.role == 'mending', misses or node.mending and node.mending.misses_file
     if whole_to(node) > whole_to(best) then best = node end
   end
   if misses and whole_to(best) == 0 then
-    return 'if this lasts, the nodes cannot heal each other: put a missing file snapshot-* or log-* back and restart its node, or make a new '
+    return 'if this lasts, the nodes cannot repair each other: put a missing snapshot-* or log-* file back and restart its node, or make a new '
       .. 'cluster from a backup with tidelock restore (tidelock help disks)'
   end
   if not mends or whole_to(best) == 0 then return nil end
-  return ('if this lasts, the nodes cannot heal each other: put an intact file back and restart its node; or stop all nodes, and run '
-    .. 'tidelock recover --data DIR --force-new-cluster on node %.0f, whose log is whole furthest, up to entry %.0f. That gives up all later '
-    .. 'entries, also acknowledged ones (tidelock help disks)'):format(best.id, whole_to(best))
+  return ('if this lasts, the nodes cannot repair each other: put an intact file back and restart its node; or stop all nodes, and run '
+    .. 'tidelock recover --data DIR --force-new-cluster on node %.0f, which has the longest intact log, up to entry %.0f. That discards '
+    .. 'all later entries, even acknowledged ones (tidelock help disks)'):format(best.id, whole_to(best))
 end
 
 -- Names the way out if every voter is parked for a damaged snapshot; nil: that is not the case.
@@ -206,8 +194,8 @@ local function no_state(list)
   end
   -- The only voter of a cluster would refuse to start, so this one has lost the list of members with its snapshot.
   if voters == 1 then return 'without its snapshot it does not know the other members: start them, and name them all with --to' end
-  return voters > 0 and 'no voter has a whole snapshot, so they cannot heal each other: keep their directories; put an intact file back on one '
-    .. 'and restart it, or make a new cluster from a backup with tidelock restore (tidelock help disks)' or nil
+  return voters > 0 and 'no voter has an intact snapshot, so they cannot repair each other: keep their directories; put an intact file back '
+    .. 'on one and restart it, or make a new cluster from a backup with tidelock restore (tidelock help disks)' or nil
 end
 
 -- Names the ways out if every node that answers is parked for lack of memory; nil: that is not the case.
@@ -215,13 +203,13 @@ local function no_memory(list)
   local at, same = nil, true
   for _, node in ipairs(list) do
     if not node.down then
-      if not lacks_memory(node) then return nil end
+      if not overview.find(node, 'parked_memory') then return nil end
       at = at or node.parked_at
       same = same and node.parked_at == at
     end
   end
   return at and ('Lua has too little memory on all nodes that answer: start them with a larger TIDELOCK_LUA_BYTES_MAX%s '
-    .. '(tidelock help consistency)'):format(same and (', or give the entry up with tidelock skip %.0f'):format(at) or '')
+    .. '(tidelock help consistency)'):format(same and (', or discard the entry with tidelock skip %.0f'):format(at) or '')
 end
 
 --- Names the ways out if nodes are parked after a crash, and cannot be rebuilt.
@@ -231,10 +219,10 @@ end
 function overview.why_crashed(list)
   local crashed, all = nil, true
   for _, node in ipairs(list) do crashed = crashed or node.parked_for == 'crash' and node end
-  if not crashed or overview.can_rebuild(list) then return nil end
+  if not crashed or can_rebuild(list) then return nil end
   for _, node in ipairs(list) do all = all and (node.down or node.parked_at == crashed.parked_at) end
   local voters, up = count_voters(list)
-  local step = all and up * 2 > voters and ('give it up with tidelock skip %.0f, then deploy a fix'):format(crashed.parked_at)
+  local step = all and up * 2 > voters and ('discard it with tidelock skip %.0f, then deploy a fix'):format(crashed.parked_at)
     or 'start each node that is down; the entry can be skipped once all have parked there'
   if all and up * 2 > voters and up < voters then
     step = 'start each node that is down, because it may have applied and acknowledged the entry; if you cannot, ' .. step
@@ -304,7 +292,7 @@ local function nodes_up(list, leader, writes)
   local voters, _, taking = count_voters(list)
   local answer = 0
   for _, node in ipairs(list) do
-    local cut_off = is_cut_off(node, list, leader)
+    local cut_off = is_cut_off(node, leader)
     if cut_off and node.voter then taking = taking - 1 end
     answer = answer + ((node.down or cut_off or (node.catching_up_to or 0) > 0) and 0 or 1)
   end
@@ -335,7 +323,7 @@ local function why_no_queries(list, leader)
     full = full or node.voter and overview.lacks_room(node)
   end
   return stalled and stopped and ('QUERIES AND BACKUPS STOP, too: node %.0f must first commit its log, and a majority %s (tidelock help disks)')
-    :format(leader, full and 'has no room for that; make room on the full disks' or 'takes no entries; do what the lines above say') or nil
+    :format(leader, full and 'has no space for that; free space on the full disks' or 'takes no entries; do what the lines above say') or nil
 end
 
 -- list: the result of status.gather. confirmed: true if a majority confirmed a read, in case the list left it open. -> { leader = its id, or 0,
@@ -345,19 +333,19 @@ function overview.of(list, confirmed)
   local absent, says, missing = {}, {}, {}
   for _, node in ipairs(list) do
     if node.voter and node.down and not node.starting and not node.refuses then absent[#absent + 1] = name(node) end
-    local why, advice = trouble_of(node, list)
-    if is_cut_off(node, list, leader) then
+    local why, advice = why_away(node)
+    if is_cut_off(node, leader) then
       why, advice = ('does not reach the leader, node %.0f'):format(leader), 'check firewalls and routes; tidelock doctor lists broken links'
     end
-    if why then
-      missing[#missing + 1] = { id = node.id, address = node.address, why = why }
-      says[#says + 1] = ('%s %s%s'):format(name(node), why, advice and ': ' .. advice or '')
+    if why then says[#says + 1] = ('%s %s%s'):format(name(node), why, advice and ': ' .. advice or '') end
+    why = critical(node) or why
+    missing[#missing + 1] = why and { id = node.id, address = node.address, why = why }
+    for _, problem in ipairs(overview.problems(node)) do
+      if problem.scope == 'node' and problem.severity ~= 'notice' then
+        says[#says + 1] = ('%s: %s; %s'):format(name(node), problem.message, overview.advice(problem, node, list))
+      end
     end
-    local full, remedy = overview.why_refuses_clients(node)
-    if full then says[#says + 1] = ('%s %s: %s'):format(name(node), full, remedy) end
   end
-  local time, time_advice = overview.why_time_differs(list)
-  says[#says + 1] = time and time .. ': ' .. time_advice
   says[#says + 1] = no_state(list) or no_memory(list)
   local crash, crash_advice = overview.why_crashed(list)
   says[#says + 1] = crash and crash .. ': ' .. crash_advice

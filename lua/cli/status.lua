@@ -1,15 +1,15 @@
 -- cli/status.lua: asks every member for its status, and can wait until the cluster is healthy.
 local wire, client, sys = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.sys'
 local call, overview, text = require 'cli.call', require 'cli.overview', require 'cli.status_text'
-local shell = require 'internal.shell'
+local shell, work = require 'internal.shell', require 'cli.work_text'
 
 local status = {
   summary = 'show the leader, missing nodes, and what to do', part = 'Start', pages = 'running status snapshots',
   usage = [[
 tidelock status [--wait] [--up all|any|ID,...]
 
-Prints first which node leads, or that writes stop; then which nodes are missing, and what to do; then the state of each member. During
-an election it waits for the result, at most half of --timeout.
+Prints first which node leads, or that writes stop; then the problems of nodes, and what to do; then the state of each member, and the
+services with their problems. During an election it waits for the result, at most half of --timeout.
 
   --to H:P,...    any node (or TIDELOCK_TO)
   --wait          wait until there is a leader, all members are up, each has applied the log as it was when you asked, and none
@@ -28,6 +28,9 @@ exit codes: 0 writes are served; 3 they are not, no node answers, or a member th
 -- How long --wait goes on while the nodes deny access: a follower may not have heard of a new token yet.
 local DENIED_S = 2
 
+-- The transport's reasons that a stopped node explains.
+local MAY_BE_DOWN = { refused = true, timeout = true, other = true }
+
 -- Reads from a refusal how far a starting node is; nil: it is another refusal.
 local function starting(err)
   local ok, what = wire.unpack(err or '')
@@ -37,11 +40,11 @@ end
 -- Returns why a node that runs does not serve this client: it wants a key, a token, or others, it cannot check a token, or a certificate
 -- has ended; nil: there is another reason. The second result is true if the node denies access.
 local function refusal(c, why)
-  if c.unreached and (c.denials or 0) > 0 then return c.unreached:sub(#c.list[1].name + 3), true end
-  if c.unreached then return c.unreached:match 'TLS: .*' end
+  local denied = (c.denials or 0) > 0
+  if c.unreached then return (denied or c.reason == 'tls') and c.unreached:sub(#c.list[1].name + 3) or nil, denied end
   if why == nil then return nil end
   local ok, err = wire.unpack(why)
-  if not ok or type(err) ~= 'table' then return why:match '^TLS: .*' end
+  if not ok or type(err) ~= 'table' then return c.reason == 'tls' and why or nil end
   if err.code == 'NO_LEADER' and not starting(why) then
     return ('it cannot check tokens yet, but takes --cluster-key if the cluster has a key (%s)'):format(err.message)
   end
@@ -49,14 +52,15 @@ local function refusal(c, why)
 end
 
 -- Asks all addresses at the same time, each once, so that a dead or hanging node delays nothing. -> the first answer; or nil, the progress of
--- a node that is starting, and for each address that cannot be asked, why; `denial` in that list is the reason of one that denies access
+-- a node that is starting, and for each address that cannot be asked, { why, reason }, with the transport's reason if that failed;
+-- `denial` in that list is the message of one that denies access
 local function ask(addresses, timeout)
   local asked, first, unreached = {}, nil, {}
   for address in addresses:gmatch('[^,]+') do
     local c = client.new(address, { timeout = timeout })
     if c then
       c:begin_status()
-      asked[#asked + 1], unreached[#unreached + 1] = c, c.unreached
+      asked[#asked + 1], unreached[#unreached + 1] = c, c.unreached and { why = c.unreached, reason = c.reason }
     end
   end
   local deadline, waiting, begins = sys.now() + timeout / 1000, asked, nil
@@ -67,7 +71,7 @@ local function ask(addresses, timeout)
       if not first then first, why = c:end_status(0) end
       local refused, denied = refusal(c, why)
       if why == 'timeout' then still[#still + 1] = c
-      elseif refused and not c.unreached then unreached[#unreached + 1] = c.list[1].name .. ': ' .. refused end
+      elseif refused and not c.unreached then unreached[#unreached + 1] = { why = c.list[1].name .. ': ' .. refused, reason = c.reason } end
       if denied then unreached.denial = c.list[1].name .. ': ' .. refused end
       begins = begins or starting(why)
     end
@@ -103,7 +107,7 @@ local function ask_members(node, timeout, told)
       local answer, err = c:end_status(deadline)
       told[member.address] = answer or { down = true, starting = starting(err), refuses = (refusal(c, err)) }
       -- Outside of a container network, the names of members that run are often unknown.
-      if member.linked and (c.unreached or ''):find(c.list[1].host .. ': ', 1, true) == 1 then
+      if member.linked and c.reason == 'lookup' then
         told[member.address].refuses = 'this machine cannot look up ' .. c.unreached
       end
       c:close()
@@ -157,7 +161,7 @@ end
 function status.nobody(addresses, begins, unreached)
   if unreached.denial then return 'no node can be asked: ' .. unreached.denial, 7 end
   if begins then return ('no node serves yet; one is starting, and %s'):format(begins), 3 end
-  for _, why in ipairs(unreached) do if not why:find(': %l+: ') then return 'no node can be asked: ' .. why, 3 end end
+  for _, one in ipairs(unreached) do if not MAY_BE_DOWN[one.reason] then return 'no node can be asked: ' .. one.why, 3 end end
   return ('no node answers at %s: start the nodes (tidelock help running), or name others with --to or TIDELOCK_TO'):format(addresses), 3
 end
 
@@ -186,10 +190,10 @@ end
 local function why_absent(addresses, unreached)
   if unreached.denial then return 'no node can be asked: ' .. unreached.denial end
   local others = {}
-  for _, why in ipairs(unreached) do
-    if why:find('TLS: ', 1, true) then return 'no node can be asked: ' .. why end
-    if why:find('timed out', 1, true) then return nil end
-    if not why:find('Connection refused', 1, true) then others[#others + 1] = why end
+  for _, one in ipairs(unreached) do
+    if one.reason == 'tls' then return 'no node can be asked: ' .. one.why end
+    if one.reason == 'timeout' then return nil end
+    if one.reason ~= 'refused' then others[#others + 1] = one.why end
   end
   if #unreached < select(2, addresses:gsub('[^,]+', '')) then return nil end
   return ('no node %s; start one, or name the nodes with --to or TIDELOCK_TO'):format(
@@ -257,11 +261,11 @@ function status.has_settled(list, goal, needed, counts)
   local leader, digests, missing = find_leader(list), {}, {}
   if leader then goal.index = math.min(goal.index or leader.last, leader.last) else missing[1] = 'no leader' end
   for _, node in ipairs(list) do
-    local why
+    local why, held = nil, overview.removed_file(node)
     if node.down then
       why = needed(node.id) and overview.why_down(node)
     elseif node.ending and (not counts or counts(node.id)) then why = 'is ending'
-    elseif overview.why_holds(node) and (not counts or counts(node.id)) then why = table.concat({ overview.why_holds(node) }, ': ')
+    elseif held and (not counts or counts(node.id)) then why = ('is not safe to stop: %s; %s'):format(held.message, held.advice)
     elseif leader and (not counts or counts(node.id)) then
       if node.full and node.applied < goal.index then
         why = needed(node.id) and 'takes no more entries: its disk is nearly full'
@@ -306,13 +310,31 @@ local function wait(addresses, deadline, goal, needed, counts, ids)
   end
 end
 
+---@alias cli.finding { node: integer, what: string, todo: string, code: string?, severity: string? } node 0 is the cluster
+
+--- Lists the problems of one scope. All nodes report those of the cluster, so they come from the node that has applied most.
+---@param list table[] the statuses of all nodes
+---@param scope 'node'|'cluster'
+---@return cli.finding[]
+function status.findings(list, scope)
+  local findings = {}
+  for _, node in ipairs(scope == 'node' and list or { overview.most_advanced(list) }) do
+    for _, problem in ipairs(overview.problems(node)) do
+      findings[#findings + 1] = problem.scope == scope and { node = scope == 'node' and node.id or 0, code = problem.code,
+        severity = problem.severity, what = problem.message .. work.name_failed(node, problem),
+        todo = shell.complete(overview.advice(problem, node, list)) } or nil
+    end
+  end
+  return findings
+end
+
 local function print_json(list, sum)
   sum.says = shell.complete(table.concat(sum.says, '\n'))
   io.stdout:write(wire.pack_json(wire.pack({ nodes = list, summary = sum })), '\n')
 end
 
 function status.run(options, rest, cli)
-  if rest[1] then cli.stop(2, 'status takes no words') end
+  if rest[1] then cli.stop(2, 'status takes no arguments') end
   local timeout = cli.number(options, 'timeout', 1, 600000) or 5000
   local needed, counts, ids = must_be_up(options, cli)
   local addresses, late = call.addresses(options), nil
@@ -332,7 +354,7 @@ function status.run(options, rest, cli)
     print_json(list, sum)
   elseif not late then
     for _, line in ipairs(text.of(list, sum.says)) do io.stdout:write(line, '\n') end
-    for _, one in ipairs(require 'cli.work_text'.troubles(list)) do io.stdout:write(text.trouble(one), '\n') end
+    for _, one in ipairs(status.findings(list, 'cluster')) do io.stdout:write(text.finding(one), '\n') end
   end
   if late then cli.say('tidelock: not settled in time: ', late) end
   if odd then cli.say('tidelock: --up: ', odd) end

@@ -33,12 +33,8 @@ local function may_pass(err) return err.code == 'CONFLICT' and (err.message or '
 local function explain(err, addresses, cli)
   local id = err.code == 'CONFLICT' and tonumber((err.message or ''):match '^node (%d+) did not take over')
   for _, node in ipairs(id and status.gather(addresses, STATUS_MS) or {}) do
-    if node.id == id and node.holds_removed then
-      cli.say(('tidelock: node %.0f (%s) %s, and takes no entries: %s'):format(id, node.address, overview.why_holds(node)))
-    elseif node.id == id and not node.down and overview.lacks_room(node) then
-      cli.say(('tidelock: node %.0f (%s) has a disk that is nearly full, and takes no entries: %s')
-        :format(id, node.address, overview.room_advice(node)))
-    end
+    local problem = node.id == id and overview.find(node, 'removed_file_held', 'disk_full')
+    if problem then cli.say(('tidelock: node %.0f (%s): %s; %s'):format(id, node.address, problem.message, problem.advice)) end
   end
 end
 

@@ -53,14 +53,16 @@ function work.row(row)
   return table.concat(parts, '  ')
 end
 
---- Names the first failed tasks or flows with their errors. That needs a leader and the role deploy; otherwise the result is empty.
+--- Names the first failed tasks or flows of a problem, with their errors. That needs a leader and the role deploy; otherwise, and for
+--- other problems, the result is empty.
 ---@param node table a node's status
----@param mount string
----@param filter table<string, any>
+---@param problem cli.problem
 ---@return string
-local function name_failed(node, mount, filter)
-  local c = node.leader ~= 0 and client.new(node.address, { timeout = NAMING_MS })
-  if not c then return '' end
+function work.name_failed(node, problem)
+  local mount, name = unpack(problem.subject)
+  local filter = ({ tasks_failed = { name = name }, flows_failed = { flows = true } })[problem.code] ---@type table<string, any>?
+  local c = filter and node.leader ~= 0 and client.new(node.address, { timeout = NAMING_MS })
+  if not (filter and c) then return '' end
   filter.state, filter.limit = 'failed', NAMED_MAX
   local page, named = c:query(mount .. '.tasks.list', filter), ''
   c:close()
@@ -69,37 +71,6 @@ local function name_failed(node, mount, filter)
     named = ('%s; %s %s: %s: %s'):format(named, filter.flows and 'flow' or 'task', id, row.error.code, row.error.message or '')
   end
   return named
-end
-
---- Finds work that waits for an operator, as the node that has applied most reports it.
----@param nodes table[] the status of each member
----@return { what: string, todo: string }[] troubles `what` may quote a service's errors
-function work.troubles(nodes)
-  local troubles, node = {}, nil ---@type { what: string, todo: string }[], table?
-  for _, one in ipairs(nodes) do
-    if one.work and (not node or one.applied > node.applied) then node = one end
-  end
-  for _, mount in ipairs(sorted_keys(node and node.work or {})) do
-    local counts = assert(node).work[mount] ---@type cli.work_counts
-    ---@param count integer
-    ---@param what string
-    ---@param filter table<string, any>
-    local function add_failed(count, what, filter)
-      if count == 0 then return end
-      troubles[#troubles + 1] = { what = ('%s: %.0f FAILED%s'):format(what, count, name_failed(assert(node), mount, filter)),
-        todo = ('correct the cause, then deploy or use --retry: tidelock tasks %s%s --state failed'):format(mount,
-          filter.flows and ' --flows' or '') }
-    end
-    if counts.held then
-      troubles[#troubles + 1] = { what = ('tasks of %s: HELD since a restore, because the old cluster may have run them'):format(mount),
-        todo = ('cancel those that must not run again, then run tidelock tasks %s --release'):format(mount) }
-    end
-    for _, name in ipairs(sorted_keys(counts.tasks)) do
-      add_failed(counts.tasks[name].failed, ('tasks %s.%s'):format(mount, name), { name = name })
-    end
-    add_failed(counts.flows.failed, 'flows of ' .. mount, { flows = true })
-  end
-  return troubles
 end
 
 --- Counts the tasks and the flows that have not ended.

@@ -13,7 +13,7 @@ local function has(id, ...)
 end
 for id = 1, 3 do
   nodes[id] = { id = id, address = 'h' .. id .. ':7301', version = '0.2.0', parked_at = 0, agreed = {}, commit = 9, applied = 9,
-    snapshot = { failed = '' }, members = {} }
+    snapshot = { failed = '' }, service = { mounts = {} }, leader = 0, members = {} }
   for other = 1, 3 do nodes[id].members[other] = { id = other, linked = true, address = 'h' .. other .. ':7301' } end
   said[id] = { differs = 3600000, took = 2, metrics = { tidelock_log_sync_duration_seconds_count = 100, process_open_fds = 20,
     tidelock_log_sync_duration_seconds_sum = 0.1, tidelock_log_room_bytes = 2^40, process_max_fds = 20000, tidelock_clients_max = 10000,
@@ -21,6 +21,11 @@ for id = 1, 3 do
 end
 ]] .. change .. [[
 
+for id, one in pairs(said) do
+  local lines = { ('\ntidelock_time_seconds %.0f'):format(sys.wall()) }
+  for name, value in pairs(one.metrics) do lines[#lines + 1] = name .. ' ' .. value end
+  nodes[id].problems = require 'cli.overview'.problems(nodes[id], table.concat(lines, '\n'))
+end
 for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.what) end
 ]])
     return select(2, p:run('run ' .. p:path 'facts.lua'))
@@ -32,27 +37,38 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
     for change, wanted in pairs {
       [''] = '',
       ['said[2].differs = said[2].differs - 1500'] = '2\tits clock is 1.5 s slow\n',
-      ['said[1].metrics.tidelock_log_sync_duration_seconds_sum = 5'] = '1\tits disk takes 50 ms to make a write durable\n',
-      ['said[3].metrics.tidelock_log_room_bytes = 2^20'] = '3\tits log has room for 1.0 MiB more\n',
-      ['nodes[3].volume = { needed = 0, reserve = 2^40 - 2^21 }'] = '3\tits log has room for 2.0 MiB more\n',
-      ['nodes[3].full = true'] = '3\tit takes no more entries: its disk has too little room for them and the next snapshot\n',
-      ['said[1].metrics.process_open_fds = 19000'] = '1\tit has 19000 files open, and may open 20000\n',
+      ['said[1].metrics.tidelock_log_sync_duration_seconds_sum = 5'] = '1\tthe disk takes 50 ms to make a write durable\n',
+      ['said[3].metrics.tidelock_log_room_bytes = 2^20'] = '3\tthe disk has only 1 MiB left for the log\n',
+      ['nodes[3].volume = { needed = 0, reserve = 2^40 - 2^21 }'] = '3\tthe disk has only 2 MiB left for the log\n',
+      ['nodes[3].full = true'] = '3\tthe disk is nearly full, so the node accepts no entries\n',
+      ['said[1].metrics.process_open_fds = 19000'] = '1\tthe process has 19000 files open, and its limit is 20000\n',
       ['said[1].metrics.tidelock_clients_max, said[1].metrics.process_max_fds = 300, 460'] =
-        '1\tit takes at most 300 clients, for it may open only 460 files\n',
+        '1\tthe node accepts at most 300 clients, because it may open only 460 files\n',
       ['said[1].metrics.tidelock_clients_max = 2100'] = '', -- memory limits them, not files
-      ['said[1].metrics.process_resident_memory_bytes = 2^33.5'] = '1\tit uses 11.3 GiB of the 16.0 GiB of memory that it may use\n',
-      ['local m = said[1].metrics m.tidelock_state_memory_bytes, m.tidelock_state_memory_limit_bytes = 9 * 2^20, 10 * 2^20'] =
-        '1\tthe state takes 9.0 MiB of the 10.0 MiB of memory that the limit state_bytes allows\n',
-      ['said[1].metrics.tidelock_certificate_end_seconds = sys.wall() + 86400 * 3.2'] = '1\tits certificate ends in 3 days\n',
-      ['said[2].metrics.tidelock_keys_not_read = 1'] = '2\tit could not read its keys again, and goes on with the older ones\n',
-      ['said[2].metrics.tidelock_keys_exposed = 1'] = '2\tthe mode of its key file lets every user read it\n',
+      ['said[1].metrics.process_resident_memory_bytes = 2^33.5'] =
+        '1\tthe process uses 11585 of its 16384 MiB of memory, and a snapshot needs more\n',
+      ['for _, n in ipairs(nodes) do n.memory, n.service.limits = { state = 9 }, { state_bytes = 10 } end'] =
+        '0\tthe state takes 90% of the limit state_bytes; at 100%, commands that add data are refused\n',
+      ['local m = said[1].metrics m.tidelock_log_sync_duration_seconds_sum, m.tidelock_log_sync_recent_seconds = 5, 0.001'] = '',
+      ['nodes[3].applied, nodes[3].service.refused = 10, { a = "x", b = "y" }'] =
+        '0\tthe code of mount a was REFUSED: x\n0\tthe code of mount b was REFUSED: y\n',
+      ['nodes[3].service.refused = { a = "x" } nodes[3].applied = 8'] = '', -- it has yet to apply the deploy that repairs it
+      ['nodes[1].members[2].complaint = "odd"'] = '',
+      ['nodes[1].members[2].complaint, nodes[1].members[2].linked = "odd", false'] = '1\tthe link to node 2 is refused: odd\n',
+      ['nodes[1].foreign_files = "catalog-1, notes"'] = '',
+      ['nodes[1].problems = { { code = "new", scope = "node", message = "of a later version", advice = "", subject = {} } }'] =
+        '1\tof a later version\n',
+      ['said[1].metrics.tidelock_certificate_end_seconds = sys.wall() - 3 * 3600'] = '1\tthe certificate expired 3 hours ago\n',
+      ['said[1].metrics.tidelock_certificate_end_seconds = sys.wall() + 86400 * 3.2'] = '1\tthe certificate expires in 3 days\n',
+      ['said[2].metrics.tidelock_keys_not_read = 1'] = '2\tthe node could not reload its keys, and still uses the previous ones\n',
+      ['said[2].metrics.tidelock_keys_exposed = 1'] = "2\tevery user can read the node's key file\n",
       ['nodes[3].down, nodes[3].refuses, said[3] = true, "TLS: odd", nil'] = '3\tit runs, and cannot be asked: TLS: odd\n',
       ['nodes[2].version = "0.3.0"'] = '2\tit runs version 0.3.0, and node 1 0.2.0\n',
       ['nodes[2].members[3].linked = false'] = '2\tit does not reach node 3 at h3:7301, which runs\n',
       ['nodes[1].role, nodes[2].role, nodes[1].members[2].linked = "forming", "forming", false'] = '',
       ['sum = { writes = false, says = { "NOBODY LEADS" } } nodes[2].agreed.differs = true'] =
-        '0\tNOBODY LEADS\n2\tits state differs from that of the others\n',
-      ['nodes[2].agreed.differs = true'] = '2\tits state differs from that of the others\n',
+        "0\tNOBODY LEADS\n2\tthe node's state differs from the majority's\n",
+      ['nodes[2].agreed.differs = true'] = "2\tthe node's state differs from the majority's\n",
       ['nodes[2] = { id = 2, down = true } said[2] = nil nodes[1].members[2].linked = false'] = '2\tit does not answer\n',
     } do
       assert.equal(wanted, find(p, change), change)
@@ -97,7 +113,7 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
     p:start(2, 'n2', '--machine examples/kv.lua --cluster ' .. p.line)
     p:ready()
     local code, said = p:run 'doctor'
-    assert.truthy(code == 0 and said == '2 nodes, and nothing to do\n' or code == 1 and said:find('its disk takes', 1, true), said)
+    assert.truthy(code == 0 and said == '2 nodes, and nothing to do\n' or code == 1 and said:find('the disk takes', 1, true), said)
     p:stop(2)
     assert.equal(1, p:says('doctor', 1, 'node 2: it does not answer'):find('NOBODY LEADS: writes stop. 1 of 2 voters is up', 1, true))
     p:stop(1)

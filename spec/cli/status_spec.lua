@@ -1,5 +1,8 @@
 -- The first line of `tidelock status`, and when `--wait` has waited enough: from answers of nodes, without nodes (lua/cli/overview.lua).
+-- These answers have no list of problems, like those of older releases, so the real table derives it.
 package.path = './lua/?.lua;' .. package.path
+require('spec.support.core').load 'wire/problems.h'
+package.loaded['tidelock.wire'] = package.loaded['tidelock.wire'] or dofile 'src/package/client/tidelock/wire.lua'
 local overview, text = require 'cli.overview', require 'cli.status_text'
 
 -- Returns the status of node `id`: it follows node 1, unless `more` says otherwise.
@@ -15,6 +18,8 @@ local function down(id, more)
   return one
 end
 
+local FULL, FREE = 'the disk is nearly full, so the node accepts no entries', 'free some space on the volume of --data, or enlarge it'
+
 local function lost(id) return node(id, { role = 'candidate', leader = 0 }) end
 
 local function says(list, confirmed) return overview.of(list, confirmed).says end
@@ -23,10 +28,10 @@ describe('the advice of status about disks', function()
   it('names the node to recover, which need not be a damaged one', function()
     local function mends(id) return node(id, { role = 'mending', leader = 0, mending = { whole_to = 56, lender = 0 } }) end
     local lines = says { mends(1), mends(2), node(3, { role = 'candidate', leader = 0, last = 86 }) }
-    assert.matches('on node 3, whose log is whole furthest, up to entry 86', lines[#lines], 1, true)
-    assert.matches('gives up all later entries, also acknowledged ones', lines[#lines], 1, true)
+    assert.matches('on node 3, which has the longest intact log, up to entry 86', lines[#lines], 1, true)
+    assert.matches('discards all later entries, even acknowledged ones', lines[#lines], 1, true)
     assert.falsy(table.concat(says { mends(1), mends(2), down(3) }):find('recover'))
-    assert.matches('on node 1, whose log is whole furthest, up to entry 56', table.concat(says { mends(1), mends(2) }), 1, true)
+    assert.matches('on node 1, which has the longest intact log, up to entry 56', table.concat(says { mends(1), mends(2) }), 1, true)
   end)
 
   it('advises no recovery while a node fetches a snapshot', function()
@@ -48,10 +53,10 @@ describe('the advice of status about disks', function()
 
   it('asks for room only where the copy of a removed file lacks it', function()
     local function holds(id, fails) return node(id, { full = true, holds_removed = true, removed = { copy_fails = fails, why = 'why' } }) end
-    assert.matches('put back %(why%): do not stop it.*make room', says { node(1), holds(2, false), node(3) }[2])
+    assert.matches('put back %(why%); do not stop it.*Free disk space', says { node(1), holds(2, false), node(3) }[2])
     local all = table.concat(says { node(1, { uncommitted_term = true }), holds(2, true), holds(3, true) }, '\n')
-    assert.matches('WRITES STOP: 1 of 3.*put back %(why%): do not stop it.*remove the cause.*QUERIES AND BACKUPS STOP', all)
-    assert.falsy(all:find 'room' or all:find 'full')
+    assert.matches('WRITES STOP: 1 of 3.*put back %(why%); do not stop it.*Remove the cause.*QUERIES AND BACKUPS STOP', all)
+    assert.falsy(all:find 'space' or all:find 'full')
   end)
 
   it('advises no rebuild for a node that takes the state by itself', function()
@@ -78,7 +83,7 @@ describe('the first line of status', function()
   it('does not count a node as up that has yet to apply its log, and says how far it is', function()
     local late = node(2, { catching_up_to = 6397, caught_up_to = 3847 })
     assert.same({ 'node 1 leads; 2 of 3 nodes are up',
-      'node 2 (h:2) catches up: it has applied 3847 of 6397 entries' }, says { node(1), late, node(3) })
+      'node 2 (h:2) is catching up: it has applied 3847 of 6397 entries' }, says { node(1), late, node(3) })
   end)
 
   it('names a node that does not reach the leader, and still says that writes are served', function()
@@ -112,7 +117,7 @@ describe('the first line of status', function()
     local sum = overview.of { node(1), node(2, full), down(3) }
     assert.is_false(sum.writes)
     assert.same({ 'node 1 leads, and WRITES STOP: 1 of 3 voters takes entries, and 2 are needed; 2 of 3 nodes are up',
-      'node 2 (h:2) has a disk that is nearly full: free some space there',
+      'node 2 (h:2): ' .. FULL .. '; ' .. FREE,
       'node 3 (h:3) does not answer: start it again, or see its log' }, sum.says)
     assert.is_false(overview.of({ node(1), node(2, full), node(3, full) }).writes)
     local seen = { nearly_full = true } -- others have filled the disk of an idle node
@@ -127,7 +132,7 @@ describe('the first line of status', function()
 
   it('tells a state that has outgrown its volume, and queries that full disks stop', function()
     local outgrown = { full = true, volume = { bytes = 48 * 2^20, needed = 89.5 * 2^20 } }
-    assert.equal('node 2 (h:2) has a disk that is nearly full: the state has outgrown its volume of 48 MiB; enlarge that to 90 MiB or more',
+    assert.equal('node 2 (h:2): ' .. FULL .. '; the state has outgrown its volume of 48 MiB: enlarge it to at least 90 MiB',
       says { node(1), node(2, outgrown), node(3) }[2])
     local new = node(1, { uncommitted_term = true })
     assert.truthy(says { new, node(2, outgrown), node(3, outgrown) }[4]:find('^QUERIES AND BACKUPS STOP, too: node 1 must first commit'))
@@ -182,12 +187,14 @@ describe('the first line of status', function()
   end)
 
   it('is followed by who is in trouble, and the way out', function()
-    assert.equal('node 2 (h:2) is parked at entry 7: tidelock rebuild 2 gives it the state of the others',
-      says { node(1), node(2, { parked_at = 7 }), node(3) }[2])
+    assert.equal("node 2 (h:2): the node is parked at entry 7: odd; run tidelock rebuild 2 to give it the leader's state",
+      says { node(1), node(2, { parked_at = 7, parked_why = 'odd' }), node(3) }[2])
     assert.not_matches('rebuild', says { node(1), node(2, { parked_at = 7 }), node(3, { parked_at = 7 }) }[2])
+    local too_old = node(2, { parked_at = 7, parked_for = 'other', parked_why = 'from here on a newer version of tidelock is needed' })
+    assert.matches('; upgrade it', says { node(1), too_old, node(3) }[2])
     assert.matches('--written-on', says { node(1), node(2, { parked_at = 7, parked_for = 'dialect' }), node(3) }[2], 1, true)
     assert.equal('node 2 (h:2) is refused: an older copy', says { node(1), down(2, { why = 'an older copy' }) }[2])
-    assert.equal('node 2 (h:2) has a disk that is nearly full: free some space there', says { node(1), node(2, { full = true }) }[2])
+    assert.equal('node 2 (h:2): ' .. FULL .. '; ' .. FREE, says { node(1), node(2, { full = true }) }[2])
   end)
 
   it('offers a skip only if all nodes that answer lack memory for the same entry', function()

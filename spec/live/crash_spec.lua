@@ -62,7 +62,7 @@ describe('a crash', function()
 
   local function skip(what, option)
     local at = await_status 'tidelock skip (%d+)'
-    p:says('status', 3, ('PARKED at entry %s: it crashed in %s'):format(at, what))
+    p:says('status', 3, 'PARKED at entry ' .. at, ('parked at entry %s: it crashed in %s'):format(at, what))
     p:wait('the skip', function() return p:run('skip ' .. at .. (option or '')) == 0 or not select(2, p:run 'status'):find 'PARKED' end)
     p:ready()
   end

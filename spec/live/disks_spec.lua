@@ -33,18 +33,6 @@ local function last_line(id, text)
   return line
 end
 
--- -> the troubles that the page of node 1 shows, one a line
-local function troubles()
-  p:write('status.json', select(2, p:run 'status --json'))
-  P.sh('cp src/web/troubles.js ' .. p:path 'troubles.mjs')
-  local status, said = P.sh(('node %s 2>&1'):format(p:write('show.mjs', [[
-    import { readFileSync } from 'node:fs'
-    import { troublesOf } from './troubles.mjs'
-    console.log(troublesOf(JSON.parse(readFileSync(new URL('status.json', import.meta.url))).nodes[0]).join('\n'))]])))
-  assert.equal(0, status, said)
-  return said
-end
-
 -- -> the exit status
 local function stop(id)
   p:stop(id)
@@ -115,7 +103,7 @@ describe('a damaged snapshot', function()
     cut_logs '--past-bytes off'
     for id = 1, 3 do spoil(newest(id), 50000) end
     for id = 1, 3 do start(id) end
-    p:wait('status says so', function() return select(2, p:run 'status --timeout 1000'):find('no voter has a whole snapshot', 1, true) end)
+    p:wait('status says so', function() return select(2, p:run 'status --timeout 1000'):find('no voter has an intact snapshot', 1, true) end)
   end)
 
   it('leaves a node unable to check tokens, which status does not take for a node that is down', function()
@@ -151,7 +139,7 @@ describe('a damaged snapshot', function()
     local line = p:read('n3.log'):match 'cannot go on[^\n]*'
     assert.matches('it lacks entry %d+, or a snapshot that includes it .*: put the missing file back.*tidelock restore', line)
     assert.falsy(line:find 'damaged' or line:find 'are down', line)
-    status_shows 'put a missing file snapshot-* or log-* back'
+    status_shows 'put a missing snapshot-* or log-* file back'
     assert.falsy(p:says('doctor', 1, 'put the missing file back'):find 'are down')
     p:stop(1) -- its log is behind, so it cannot be elected
     P.sh(('cd %s && mv kept/* n1'):format(p.dir))
@@ -261,7 +249,7 @@ describe('a node whose log is removed', function()
     assert.matches('file log%-00000001 was removed[^\n]* cannot be put back[^\n]*\n$', p:read 'n1.log')
   end)
 
-  it('says in status, in doctor and on its page that it must not be stopped, while it cannot put a file back', function()
+  it('says in status and in doctor that it must not be stopped, while it cannot put a file back', function()
     p = P.new(1)
     start(1)
     p:ready()
@@ -270,15 +258,13 @@ describe('a node whose log is removed', function()
     logs(1, 'do not stop the node')
     local function warns() return select(2, p:run 'status'):find('do not stop', 1, true) end
     p:wait('status says so', warns)
-    local holds = 'holds a removed file that it cannot put back (file log-00000001: its copy log-packing: open: File exists)'
-    local advice = 'do not stop it, or the file is lost; remove the cause of that error'
-    local said = p:says('status', 3, ') ' .. holds .. ': ' .. advice, 'HOLDS A REMOVED FILE: do not stop it')
-      .. p:says('doctor', 1, 'node 1: it ' .. holds .. '\n    ' .. advice)
+    local holds = 'the node holds a removed file that it cannot put back (file log-00000001: its copy log-packing: open: File exists)'
+    local advice = 'do not stop it, or the file is lost. Remove the cause of that error'
+    local said = p:says('status', 3, '): ' .. holds .. '; ' .. advice, 'HOLDS A REMOVED FILE: do not stop it')
+      .. p:says('doctor', 1, 'node 1: ' .. holds .. '\n    ' .. advice)
       .. p:says('members', 0, 'holds a removed file')
-    assert.equal(('This node %s. Do not stop it, or the file is lost. Remove the cause of that error.\n'):format(holds), troubles())
     P.sh('rmdir ' .. p:path 'n1/log-packing')
     p:wait('status says so no more', function() return not warns() end)
-    assert.equal('\n', troubles())
     said = (said .. p:read 'n1.log'):lower()
     assert.is_nil(said:find 'full' or said:find 'room', said)
   end)
@@ -292,7 +278,7 @@ describe('a node whose log is removed', function()
     p:sealed()
     P.sh(('cd %s && mkdir log-packing && rm log-00000001'):format(p:path 'n1'))
     p:wait('status says so', function() return select(2, p:run 'status'):find('do not stop', 1, true) end)
-    waits_in_vain 'node 1 holds a removed file[^;]*: do not stop it'
+    waits_in_vain 'node 1 is not safe to stop: the node holds a removed file[^;]*; do not stop it'
     p:says('status --wait --timeout 60000 --up 2,3', 0)
     P.sh('rmdir ' .. p:path 'n1/log-packing')
     p:ready()
@@ -307,8 +293,7 @@ describe('a node whose log is removed', function()
     p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
     P.sh(('cd %s && mkdir snapshot.new && rm log-00000001'):format(p:path 'n1')) -- a snapshot needs that name
     logs(1, 'it keeps its state by a snapshot')
-    waits_in_vain 'node 1 has no snapshot yet of removed files[^;]*: do not stop it'
-    assert.matches('no snapshot yet of removed files.*Do not stop it', troubles())
+    waits_in_vain 'node 1 is not safe to stop: the node has no snapshot yet of removed files[^;]*; do not stop it'
     P.sh('rmdir ' .. p:path 'n1/snapshot.new')
     p:ready()
     p:stop(1, 'KILL')

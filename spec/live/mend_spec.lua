@@ -107,9 +107,9 @@ describe('real nodes with damaged logs', function()
       for index in status:gmatch('its own log is whole up to entry (%d+)') do whole[#whole + 1] = tonumber(index) end
       return #whole == 3 and whole[2] == whole[1] and whole[3] == whole[1]
     end)
-    assert.matches('mending .* DAMAGED LOG: entry %d+ is damaged %(file log%-%x+, offset %d+%)', status)
+    assert.matches('does not vote: entry %d+ is damaged %(file log%-%x+, offset %d+%).*mending .* DAMAGED LOG', status)
     assert.matches('mends its damaged log', (select(2, P.sh(('curl -s -m 5 127.0.0.1:%d/readyz'):format(p.ports[3])))))
-    assert.matches('recover --data DIR --force-new-cluster on node 1, whose log is whole furthest', status, 1, true)
+    assert.matches('recover --data DIR --force-new-cluster on node 1, which has the longest intact log', status, 1, true)
     stop_all()
     p:says('log verify ' .. p:path 'node3', 1, ('the log is whole up to entry %d, '):format(whole[3]), 'tidelock help disks')
     p:says('recover --force-new-cluster --drop-damaged --data ' .. p:path 'node3', 0, ('DROPS ENTRIES %d to '):format(whole[3] + 1),

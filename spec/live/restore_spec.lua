@@ -84,7 +84,7 @@ describe('a backup', function()
     form('--machine examples/kv.lua --format ' .. p:path('lossy.lua'))
     p:says('call kv.set colour teal', 0)
     p:says('backup ' .. p:path('file'), 1, 'the format lossy 1 does not give back what it was given: kv.rows key "colour" is lost')
-    p:says('status', 0, '  no snapshot, log after 0; failed: the format lossy 1 does not give back ')
+    p:says('status', 0, 'until one succeeds: the format lossy 1 does not give back ')
     assert.is_nil(io.open(p:path('file')))
   end)
 

@@ -19,7 +19,7 @@ local status = require 'tidelock.json'.decode(io.open(arg[1]):read '*a')
 for _, object in ipairs { status.summary, unpack(status.nodes) } do
   for name, value in pairs(object) do
     print(name)
-    local inner = type(value) == 'table' and (value[1] or value)
+    local inner = type(value) == 'table' and name ~= 'problems' and (value[1] or value)
     for field in pairs(type(inner) == 'table' and inner or {}) do print(name .. '.' .. field) end
   end
 end]]
@@ -102,18 +102,18 @@ describe('a leader without a majority that takes entries', function()
     p:ready()
     p:write('fill', '')
     -- A node looks for room also while nothing is written.
-    p:wait('its disk is full', function() return select(2, p:run 'status'):find('has a disk that is nearly full', 1, true) end)
+    p:wait('its disk is full', function() return select(2, p:run 'status'):find('the disk is nearly full', 1, true) end)
     p:wait('it has refused an entry', function()
       p:says('call kv.set a 1', 0)
       return select(2, p:run 'status --json'):find('"full":true', 1, true)
     end)
     p:says('call kv.set a 1', 0)
-    p:says('transfer 3', 6, 'CONFLICT: node 3 did not take over', ('node 3 (127.0.0.1:%d) has a disk that is nearly full'):format(p.ports[3]))
+    p:says('transfer 3', 6, 'CONFLICT: node 3 did not take over', ('node 3 (127.0.0.1:%d): the disk is nearly full'):format(p.ports[3]))
     p:stop(2, 'KILL')
     p:wait('a refusal with the reason', function()
       local said = select(2, p:run 'call kv.set a 1 --timeout 1500')
       return said:find(('^BUSY: [^\n]+\ntidelock: node 1 leads, and WRITES STOP: 1 of 3 voters takes entries, and 2 are needed; '
-        .. '2 of 3 nodes are up; node 2 %(127.0.0.1:%d+%) does not answer: [^\n]+; node 3 %(127.0.0.1:%d+%) has a disk that is nearly full'))
+        .. '2 of 3 nodes are up; node 2 %(127.0.0.1:%d+%) does not answer: [^\n]+; node 3 %(127.0.0.1:%d+%): the disk is nearly full'))
     end)
   end)
 end)
@@ -134,7 +134,7 @@ describe('a node that has to apply its log again', function()
     p:wait('it says how far it is, and gets further', function()
       local said = select(2, p:run('status'))
       local at = said:find(' leads; 2 of 3 nodes are up', 1, true)
-        and said:match('node 3 %(.-%) catches up: it has applied (%d+) of %d+ entries\n')
+        and said:match('node 3 %(.-%) is catching up: it has applied (%d+) of %d+ entries\n')
       if at and not seen[at] then seen[at], count = true, count + 1 end
       return count == 3
     end)

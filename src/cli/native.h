@@ -29,5 +29,6 @@
 #include "tools/sim/workload/service.h"
 #include "wire/log_seal.h"
 #include "wire/pack.h"
+#include "wire/problems.h"
 
 #endif

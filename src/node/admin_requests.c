@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "base/check.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
 #include "node/visible.h"
@@ -11,6 +10,7 @@
 #include "wire/admin.h"
 #include "wire/error.h"
 #include "wire/pack.h"
+#include "wire/problems.h"
 
 /* Sends the answer, and frees `value`. */
 static void reply(struct node *node, uint64_t call, struct buffer *value)
@@ -77,15 +77,31 @@ static void take_live(struct node *node, uint64_t call, const struct request *re
     replica_live(node->replica, call, request, node_time());
 }
 
+/* Packs the status without its problems. They derive from what the client may see, so they reveal no other service. */
+static struct pack_fields pack_status(struct node *node, const struct request *request, struct buffer *empty)
+{
+    const struct pack_fields status = {.out = empty};
+    replica_pack_status(node->replica, empty);
+    visible_filter_status(replica_visible(node->replica, request), empty);
+    if (node_places_taken(node) >= node->door.clients_max)
+        pack_put_u64(status, "at_client_limit", node->door.clients_max);
+    return status;
+}
+
 static void take_metrics(struct node *node, uint64_t call, const struct request *request)
 {
-    struct buffer text = {0};
-    struct buffer value = {0};
+    struct buffer status = {0}, problems = {0}, text = {0}, value = {0};
+    (void)pack_status(node, request, &status);
     metrics_write(node, &text);
+    problems_write_metric(buffer_slice(&status), buffer_slice(&text), &problems);
+    buffer_append(&text, problems.data, problems.size);
+    metrics_write_requests(node->metrics, &text);
     visible_filter_metrics(replica_visible(node->replica, request), &text);
     pack_text(&value, buffer_slice(&text));
     reply(node, call, &value);
     buffer_close(&text);
+    buffer_close(&problems);
+    buffer_close(&status);
 }
 
 static void take_notable(struct node *node, uint64_t call, const struct request *request)
@@ -139,23 +155,16 @@ static void take_ready(struct node *node, uint64_t call, const struct request *r
     replica_request_ready(node->replica, call, request, node_time());
 }
 
-/* A node that takes no more clients adds their number to the replica's map. */
 static void take_status(struct node *node, uint64_t call, const struct request *request)
 {
-    struct buffer status = {0};
-    struct buffer value = {0};
-    uint32_t pairs = 0;
-    replica_pack_status(node->replica, &status);
-    visible_filter_status(replica_visible(node->replica, request), &status);
-    struct pack_reader fields = pack_reader_make(buffer_slice(&status));
-    CHECK(pack_read_map(&fields, &pairs) == STATUS_OK);
-    const bool full = node_places_taken(node) >= node->door.clients_max;
-    pack_map(&value, pairs + (full ? 1 : 0));
-    if (full)
-        pack_field_u64(&value, "at_client_limit", node->door.clients_max);
-    buffer_append(&value, pack_rest(&fields).data, pack_rest(&fields).size);
+    struct buffer value = {0}, metrics = {0}, problems = {0};
+    const struct pack_fields status = pack_status(node, request, &value);
+    metrics_write(node, &metrics);
+    problems_pack(buffer_slice(&value), buffer_slice(&metrics), &problems);
+    pack_put_packed(status, "problems", buffer_slice(&problems));
     reply(node, call, &value);
-    buffer_close(&status);
+    buffer_close(&metrics);
+    buffer_close(&problems);
 }
 
 /* tidelock.recorded: all that the recorder has; with any argument only the time of its clock */

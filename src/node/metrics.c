@@ -96,14 +96,14 @@ static void notable_add(struct notable *notable, struct slice name, uint64_t too
                                                    &code, &message, &data) == STATUS_OK;
     struct buffer *out = &notable->requests[notable->count++ % NOTABLE_MAX];
     buffer_clear(out);
-    pack_map(out, error ? 6 : 4);
-    pack_field_u64(out, "at", wall_ms());
-    pack_field_text(out, "command", name);
-    pack_field_text(out, "result", slice_text(answer->ok ? "ok" : answer->definite ? "refused" : "unknown"));
-    pack_field_u64(out, "took_us", took_us);
+    const struct pack_fields map = pack_fields(out);
+    pack_put_u64(map, "at", wall_ms());
+    pack_put_text(map, "command", name);
+    pack_put_string(map, "result", answer->ok ? "ok" : answer->definite ? "refused" : "unknown");
+    pack_put_u64(map, "took_us", took_us);
     if (error) {
-        pack_field_text(out, "code", code);
-        pack_field_text(out, "message", cut(message));
+        pack_put_text(map, "code", code);
+        pack_put_text(map, "message", cut(message));
     }
 }
 
@@ -133,6 +133,10 @@ struct metrics {
     uint16_t places[PLACES];          /* open addressing by name: a number in `commands`; 0: free */
     uint64_t errors[ERROR_CODES + 1]; /* the last: codes of services */
     struct metrics_histogram log_sync;
+    double recent_sync_us; /* a moving average over about `recent_syncs` writes */
+    uint32_t recent_syncs;
+    double open_files;
+    uint64_t recount_files_us; /* when `open_files` is too old */
     struct notable notable;
     uint64_t refused_tokens;
     uint64_t refused_members;
@@ -259,13 +263,16 @@ void metrics_pack_notable(const struct metrics *metrics, struct buffer *out)
 void metrics_logged(struct metrics *metrics, const struct log_job *job)
 {
     metrics_time_passes(metrics);
-    if (job->type == LOG_JOB_WRITE && (job->write.records_count > 0 || job->write.vote))
-        metrics_observe(&metrics->log_sync, job->took_us);
+    if (job->type != LOG_JOB_WRITE || (job->write.records_count == 0 && !job->write.vote))
+        return;
+    metrics_observe(&metrics->log_sync, job->took_us);
+    metrics->recent_syncs += metrics->recent_syncs < 256;
+    metrics->recent_sync_us += ((double)job->took_us - metrics->recent_sync_us) / metrics->recent_syncs;
 }
 
 /* --- writing ----------------------------------------------------------------------------------------------------------- */
 
-static void write_requests(const struct metrics *metrics, struct buffer *out)
+void metrics_write_requests(const struct metrics *metrics, struct buffer *out)
 {
     static const char total[] = "tidelock_requests_total";
     static const char duration[] = "tidelock_request_duration_seconds";
@@ -396,16 +403,21 @@ static void write_machine(struct buffer *out)
 }
 
 /* By the names that all programs have for Prometheus. */
-static void write_process(const struct metrics *metrics, struct buffer *out)
+static void write_process(struct metrics *metrics, struct buffer *out)
 {
     struct timespec cpu = {0};
     struct rlimit files = {0};
     (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
     (void)getrlimit(RLIMIT_NOFILE, &files);
+    /* Counting takes milliseconds with many clients, and each of them may ask for the status. */
+    if (now_us(metrics) >= metrics->recount_files_us) {
+        metrics->open_files = open_files();
+        metrics->recount_files_us = now_us(metrics) + 100 * (uint64_t)metrics->open_files;
+    }
     metrics_counter(out, "process_cpu_seconds_total", "CPU time of all threads.",
                     (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
     metrics_gauge(out, "process_resident_memory_bytes", "Memory in use.", (double)platform_resident_bytes());
-    metrics_gauge(out, "process_open_fds", "Open files.", open_files());
+    metrics_gauge(out, "process_open_fds", "Open files.", metrics->open_files);
     metrics_gauge(out, "process_max_fds", "Files that the process may open.", (double)files.rlim_cur);
     metrics_gauge(out, "tidelock_backup_success_seconds",
                   "When a backup from this process last succeeded, since the Unix epoch; 0: none has.",
@@ -435,6 +447,8 @@ void metrics_write(const struct node *node, struct buffer *out)
     metrics_head(out, "tidelock_log_sync_duration_seconds", "histogram",
                  "Time to write entries or a vote, and make them durable.");
     metrics_histogram(out, "tidelock_log_sync_duration_seconds", NULL, &node->metrics->log_sync);
+    metrics_gauge(out, "tidelock_log_sync_recent_seconds", "Mean time of about the last 256 writes of the log.",
+                  node->metrics->recent_sync_us / 1e6);
     metrics_counter(out, "tidelock_log_loop_writes_total", "Writes of the log that needed no thread.",
                     (double)log_appends_counts(node->appends).all);
     metrics_counter(out, "tidelock_log_overlapped_writes_total", "Writes of the log that began beside another.",
@@ -442,7 +456,6 @@ void metrics_write(const struct node *node, struct buffer *out)
     metrics_counter(out, "tidelock_trace_spans_dropped_total",
                     "Spans that exceeded a limit, or could not be written.",
                     (double)span_file_dropped(node->span_file));
-    write_requests(node->metrics, out);
     write_clients(node, out);
     write_keys(node, out);
     write_tls_errors(node, out);

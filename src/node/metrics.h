@@ -45,7 +45,8 @@ void metrics_logged(struct metrics *metrics, const struct log_job *job);
 /* Appends the last requests that were refused or slow (tidelock.notable). */
 void metrics_pack_notable(const struct metrics *metrics, struct buffer *out);
 
-/* Appends all metrics, in the text format of Prometheus. */
+/* Append metrics in the text format of Prometheus. Those of requests are separate: they are many, and no problem depends on them. */
 void metrics_write(const struct node *node, struct buffer *out);
+void metrics_write_requests(const struct metrics *metrics, struct buffer *out);
 
 #endif

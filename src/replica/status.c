@@ -36,18 +36,18 @@ static void pack_members(const struct replica *replica, struct buffer *out, cons
     pack_array(out, (uint32_t)count);
     for (size_t i = 0; i < count; i++) {
         const struct peer *peer = list[i];
-        pack_map(out, 6);
-        pack_field_text(out, "address", slice_text(peer->member.address));
+        const struct pack_fields map = pack_fields(out);
+        pack_put_string(map, "address", peer->member.address);
         /* why it was refused here, or refused this node */
-        pack_field_text(out, "complaint", slice_text(peer->contact.complaint));
-        pack_field_u64(out, "id", peer->member.id);
-        pack_field_boolean(out, "linked", peer->contact.out != NULL || peer->member.id == replica->identity.id);
+        pack_put_string(map, "complaint", peer->contact.complaint);
+        pack_put_u64(map, "id", peer->member.id);
+        pack_put_boolean(map, "linked", peer->contact.out != NULL || peer->member.id == replica->identity.id);
         raft_index match = peer->member.id == replica->identity.id ? raft->durable_index : 0;
         for (size_t p = 0; p < raft->peers_count; p++)
             if (raft->peers[p].id == peer->member.id)
                 match = raft->peers[p].match_index;
-        pack_field_u64(out, "match", match);
-        pack_field_boolean(out, "voter", members_votes(peer) || members_now(replica) == NULL);
+        pack_put_u64(map, "match", match);
+        pack_put_boolean(map, "voter", members_votes(peer) || members_now(replica) == NULL);
     }
 }
 
@@ -134,17 +134,17 @@ static void pack_snapshot(const struct replica *replica, struct buffer *out)
     struct replica_snapshot_status status;
     const uint64_t stamp = replica->snapshots.stamp_ms;
     replica_get_snapshots(replica, &status);
-    pack_map(out, 9);
+    const struct pack_fields map = pack_fields(out);
     /* ms of cluster time; 0: there is no file, or its head is damaged */
-    pack_field_u64(out, "age", stamp != 0 && replica->now.wall_ms > stamp ? replica->now.wall_ms - stamp : 0);
-    pack_field_u64(out, "bytes", status.bytes);
-    pack_field_u64(out, "damaged", replica->snapshots.check.found); /* files, in this life */
-    pack_field_text(out, "doing", slice_text(status.doing));
-    pack_field_text(out, "failed", slice_text(status.why)); /* why the last attempt did */
-    pack_field_u64(out, "index", status.index);
-    pack_field_u64(out, "percent", status.percent);
-    pack_field_u64(out, "scrubbed", replica->snapshots.check.passes); /* passes that found a file whole */
-    pack_field_u64(out, "taken", status.taken);
+    pack_put_u64(map, "age", stamp != 0 && replica->now.wall_ms > stamp ? replica->now.wall_ms - stamp : 0);
+    pack_put_u64(map, "bytes", status.bytes);
+    pack_put_u64(map, "damaged", replica->snapshots.check.found); /* files, in this life */
+    pack_put_string(map, "doing", status.doing);
+    pack_put_string(map, "failed", status.why); /* why the last attempt did */
+    pack_put_u64(map, "index", status.index);
+    pack_put_u64(map, "percent", status.percent);
+    pack_put_u64(map, "scrubbed", replica->snapshots.check.passes); /* passes that found a file whole */
+    pack_put_u64(map, "taken", status.taken);
 }
 
 /* Digests that were compared: the last index on which a majority agreed, and who had another. */
@@ -153,26 +153,25 @@ static void pack_agreement(const struct replica *replica, struct buffer *out)
     uint32_t count = 0;
     for (size_t i = 0; i < replica->peers.count; i++)
         count += replica->peers.list[i].digests.differs;
-    pack_map(out, 4);
-    pack_field_boolean(out, "differs", replica->agreement.differs); /* this node's was not the majority's */
-    pack_field_u64(out, "index", replica->agreement.agreed.index);
-    pack_name(out, "others"); /* of a leader: the nodes whose digest was not */
-    pack_array(out, count);
+    const struct pack_fields map = pack_fields(out);
+    pack_put_boolean(map, "differs", replica->agreement.differs); /* this node's was not the majority's */
+    pack_put_u64(map, "index", replica->agreement.agreed.index);
+    pack_array(pack_put(map, "others"), count); /* of a leader: the nodes whose digest was not */
     for (size_t i = 0; i < replica->peers.count; i++)
         if (replica->peers.list[i].digests.differs)
             pack_u64(out, replica->peers.list[i].member.id);
-    pack_field_boolean(out, "sealing", seals_are_pending(replica));
+    pack_put_boolean(map, "sealing", seals_are_pending(replica));
 }
 
 /* The volume of the data directory, in bytes; all 0 until it is measured. */
 static void pack_volume(const struct replica *replica, struct buffer *out)
 {
     const struct space_budget *seen = &replica->disk_space.observed;
-    pack_map(out, 4);
-    pack_field_u64(out, "archive", seen->archive_allowed);
-    pack_field_u64(out, "bytes", seen->volume);
-    pack_field_u64(out, "needed", disk_space_volume_needed(replica)); /* not 0: the state has outgrown it */
-    pack_field_u64(out, "reserve", seen->reserve);                    /* that the log leaves to the next snapshot */
+    const struct pack_fields map = pack_fields(out);
+    pack_put_u64(map, "archive", seen->archive_allowed);
+    pack_put_u64(map, "bytes", seen->volume);
+    pack_put_u64(map, "needed", disk_space_volume_needed(replica)); /* not 0: the state has outgrown it */
+    pack_put_u64(map, "reserve", seen->reserve);                    /* that the log leaves to the next snapshot */
 }
 
 /* The facts in `damage` of a node with the role mending, for programs. */
@@ -180,14 +179,14 @@ static void pack_mending(const struct replica *replica, struct buffer *out)
 {
     const struct mend_state *state = replica_repair_state(replica);
     const bool waits = state != NULL && (state->wanted != 0 || !state->end_known);
-    pack_map(out, 3);
-    pack_field_u64(out, "lender",
-                   state != NULL ? repair_snapshot_source(replica) : 0); /* whose snapshot it fetches */
-    pack_field_boolean(out, "misses_file", repair_misses_file(replica));
-    pack_field_u64(out, "whole_to", waits ? state->whole : 0); /* its own log is whole up to this entry */
+    const struct pack_fields map = pack_fields(out);
+    pack_put_u64(map, "lender",
+                 state != NULL ? repair_snapshot_source(replica) : 0); /* whose snapshot it fetches */
+    pack_put_boolean(map, "misses_file", repair_misses_file(replica));
+    pack_put_u64(map, "whole_to", waits ? state->whole : 0); /* its own log is whole up to this entry */
 }
 
-static void pack_parked(const struct replica *replica, struct buffer *out)
+static void pack_parked(const struct replica *replica, struct pack_fields map)
 {
     static const char *const causes[] = {[PARKED_FOR_OTHER] = "other",
                                          [PARKED_FOR_MEMORY] = "memory",
@@ -195,23 +194,23 @@ static void pack_parked(const struct replica *replica, struct buffer *out)
                                          [PARKED_FOR_SNAPSHOT] = "snapshot"};
     raft_index parked_at = 0;
     const char *parked = replica_parked(replica, &parked_at);
-    pack_field_u64(out, "parked_at", parked != NULL ? parked_at : 0);
+    pack_put_u64(map, "parked_at", parked != NULL ? parked_at : 0);
     const bool is_ambiguous = replica->rebuild.lost && replica->machine.parked_for == PARKED_FOR_OTHER;
-    pack_field_text(out, "parked_for",
-                    slice_text(parked == NULL ? ""
-                               : is_ambiguous ? "dialect"
-                                              : causes[replica->machine.parked_for]));
-    pack_field_text(out, "parked_why", slice_text(parked != NULL ? parked : ""));
+    pack_put_string(map, "parked_for",
+                    parked == NULL ? ""
+                    : is_ambiguous ? "dialect"
+                                   : causes[replica->machine.parked_for]);
+    pack_put_string(map, "parked_why", parked != NULL ? parked : "");
 }
 
 /* Files that somebody has removed (storage/repair/removed.h). */
 static void pack_removed(const struct replica *replica, struct buffer *out)
 {
     const bool holds = disk_space_restore_error(replica) != STATUS_OK;
-    pack_map(out, 3);
-    pack_field_boolean(out, "copy_fails", disk_space_copy_fails(replica)); /* then `full` is not about room */
-    pack_field_u64(out, "up_to", repair_uncovered(replica)); /* of earlier files that no snapshot covers yet */
-    pack_field_text(out, "why", slice_text(holds ? replica->disk_space.restore_why : ""));
+    const struct pack_fields map = pack_fields(out);
+    pack_put_boolean(map, "copy_fails", disk_space_copy_fails(replica)); /* then `full` is not about room */
+    pack_put_u64(map, "up_to", repair_uncovered(replica)); /* of earlier files that no snapshot covers yet */
+    pack_put_string(map, "why", holds ? replica->disk_space.restore_why : "");
 }
 
 /* A lone voter's never ends. */
@@ -242,11 +241,10 @@ static const char *role_of(const struct replica *replica, const struct raft_stat
 static void pack_memory(const struct replica *replica, struct buffer *out)
 {
     const struct memory_limit limit = memory_budget();
-    pack_name(out, "memory");
-    pack_map(out, 3);
-    pack_field_u64(out, "limit", limit.bytes);
-    pack_field_text(out, "source", slice_text(limit.bytes > 0 ? limit.source : ""));
-    pack_field_u64(out, "state", replica->machine.footprint);
+    const struct pack_fields map = pack_fields(out);
+    pack_put_u64(map, "limit", limit.bytes);
+    pack_put_string(map, "source", limit.bytes > 0 ? limit.source : "");
+    pack_put_u64(map, "state", replica->machine.footprint);
 }
 
 void replica_pack_status(const struct replica *replica, struct buffer *out)
@@ -255,76 +253,67 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     char text[REPAIR_TEXT_BYTES];
     if (replica->core.raft != NULL)
         raft_get_status(replica->core.raft, &raft);
-    pack_map(out, 46);
-    pack_name(out, "agreed");
-    pack_agreement(replica, out);
-    pack_field_u64(out, "applied", replica->applier.applied);
-    pack_field_u64(out, "awaited_voter", leadership_awaited(replica));
-    pack_field_u64(out, "base", raft.base_index); /* the log begins after it */
-    pack_field_u64(out, "bytes", replica->machine.bytes);
+    const struct pack_fields map = pack_fields(out);
+    pack_agreement(replica, pack_put(map, "agreed"));
+    pack_put_u64(map, "applied", replica->applier.applied);
+    pack_put_u64(map, "awaited_voter", leadership_awaited(replica));
+    pack_put_u64(map, "base", raft.base_index); /* the log begins after it */
+    pack_put_u64(map, "bytes", replica->machine.bytes);
     /* the entry that it has to reach, if that takes long, and the one that it has reached; 0: neither */
     const raft_index goal = catching_up_to(replica);
-    pack_field_u64(out, "catching_up_to", goal);
-    pack_field_u64(out, "caught_up_to", goal != 0 ? catching_up_at(replica) : 0);
-    pack_name(out, "clock_offset_ms"); /* of a leader: cluster time minus the voters' clocks */
-    pack_i64(out, replica_leads(replica) ? clock_offset(replica) : 0);
+    pack_put_u64(map, "catching_up_to", goal);
+    pack_put_u64(map, "caught_up_to", goal != 0 ? catching_up_at(replica) : 0);
+    /* of a leader: cluster time minus the voters' clocks */
+    pack_i64(pack_put(map, "clock_offset_ms"), replica_leads(replica) ? clock_offset(replica) : 0);
     snprintf(text, sizeof text, "%016llx", (unsigned long long)replica->identity.cluster_id);
-    pack_field_text(out, "cluster", slice_text(text));
-    pack_field_u64(out, "commit", raft.commit_index);
+    pack_put_string(map, "cluster", text);
+    pack_put_u64(map, "commit", raft.commit_index);
     repair_describe(replica, text);
-    pack_field_text(out, "damage", slice_text(text));
+    pack_put_string(map, "damage", text);
     hash128_text(replica->machine.digest, text);
-    pack_field_text(out, "digest", slice_text(text));
+    pack_put_string(map, "digest", text);
     /* it takes no more requests */
-    pack_field_boolean(out, "ending", replica->shutdown.stopping);
-    pack_field_text(out, "foreign_files", slice_text(replica->disk_space.foreign_files));
+    pack_put_boolean(map, "ending", replica->shutdown.stopping);
+    pack_put_string(map, "foreign_files", replica->disk_space.foreign_files);
     /* its disk nearly is: it takes no more entries */
     const bool tells_full = replica->core.raft != NULL;
-    pack_field_boolean(out, "full", tells_full && disk_space_refuses(replica));
+    pack_put_boolean(map, "full", tells_full && disk_space_refuses(replica));
     /* a file that it cannot put back (storage/repair/removed.h): it must not be stopped */
-    pack_field_boolean(out, "holds_removed", disk_space_restore_error(replica) != STATUS_OK);
-    pack_field_u64(out, "id", replica->identity.id);
-    pack_field_u64(out, "last", raft.last_log_index);
-    pack_field_u64(out, "leader", raft.leader);
-    pack_field_u64(out, "lease_ms", lease_left(replica, &raft)); /* time left for reads by lease */
-    pack_name(out, "members");
-    pack_members(replica, out, &raft);
-    pack_memory(replica, out);
-    pack_field_u64(out, "mended", replica->identity.mended); /* how often its log was */
-    pack_name(out, "mending");
-    pack_mending(replica, out);
+    pack_put_boolean(map, "holds_removed", disk_space_restore_error(replica) != STATUS_OK);
+    pack_put_u64(map, "id", replica->identity.id);
+    pack_put_u64(map, "last", raft.last_log_index);
+    pack_put_u64(map, "leader", raft.leader);
+    pack_put_u64(map, "lease_ms", lease_left(replica, &raft)); /* time left for reads by lease */
+    pack_members(replica, pack_put(map, "members"), &raft);
+    pack_memory(replica, pack_put(map, "memory"));
+    pack_put_u64(map, "mended", replica->identity.mended); /* how often its log was */
+    pack_mending(replica, pack_put(map, "mending"));
     /* `full`, or others have filled the disk since this node last wrote: it will take no more */
-    pack_field_boolean(out, "nearly_full", tells_full && disk_space_looks_full(replica));
-    pack_field_u64(out, "now", replica->machine.now_ms);
-    pack_parked(replica, out);
-    pack_field_u64(out, "quota_bytes", replica->machine.quota_bytes); /* of what the limit quota bounds */
-    pack_name(out, "removed");
-    pack_removed(replica, out);
-    pack_field_text(out, "role", slice_text(role_of(replica, &raft)));
-    pack_field_u64(out, "rows", replica->machine.rows);
-    pack_field_u64(out, "scrubbed", replica_scrubbed(replica)); /* passes over the whole state, in this life */
-    pack_name(out, "service");
-    if (replica->applier.info.size > 0)
-        buffer_append(out, replica->applier.info.data, replica->applier.info.size);
-    else
-        pack_map(out, 0);
+    pack_put_boolean(map, "nearly_full", tells_full && disk_space_looks_full(replica));
+    pack_put_boolean(map, "needs_upgrade", replica->machine.parked_too_old);
+    pack_put_u64(map, "now", replica->machine.now_ms);
+    pack_parked(replica, map);
+    pack_put_u64(map, "quota_bytes", replica->machine.quota_bytes); /* of what the limit quota bounds */
+    pack_removed(replica, pack_put(map, "removed"));
+    pack_put_string(map, "role", role_of(replica, &raft));
+    pack_put_u64(map, "rows", replica->machine.rows);
+    pack_put_u64(map, "scrubbed", replica_scrubbed(replica)); /* passes over the whole state, in this life */
+    const struct slice info = buffer_slice(&replica->applier.info);
+    pack_put_packed(map, "service", info.size > 0 ? info : slice_text("\x80")); /* an empty map */
     /* of `rows`, those that are not the host's own */
-    pack_field_u64(out, "service_rows", replica->machine.service_rows);
-    pack_field_u64(out, "sessions", replica->machine.sessions);
-    pack_name(out, "snapshot");
-    pack_snapshot(replica, out);
-    pack_field_u64(out, "term", raft.current_term);
-    pack_field_u64(out, "timers", replica->machine.timers);
-    pack_field_u64(out, "timers_failed", replica->machine.timers_failed);
+    pack_put_u64(map, "service_rows", replica->machine.service_rows);
+    pack_put_u64(map, "sessions", replica->machine.sessions);
+    pack_snapshot(replica, pack_put(map, "snapshot"));
+    pack_put_u64(map, "term", raft.current_term);
+    pack_put_u64(map, "timers", replica->machine.timers);
+    pack_put_u64(map, "timers_failed", replica->machine.timers_failed);
     /* the leader has committed no entry of its term, so it answers no query */
-    pack_field_boolean(out, "uncommitted_term", replica_term_is_uncommitted(replica));
-    pack_field_text(out, "version", slice_text(TIDELOCK_VERSION));
-    pack_name(out, "volume");
-    pack_volume(replica, out);
+    pack_put_boolean(map, "uncommitted_term", replica_term_is_uncommitted(replica));
+    pack_put_string(map, "version", TIDELOCK_VERSION);
+    pack_volume(replica, pack_put(map, "volume"));
     /* for the leader's runtime: it stores and votes, and has nothing to mend */
-    pack_field_boolean(out, "waits", waits_for_runtime(replica));
-    pack_name(out, "work"); /* by mount, the counts of tasks and flows */
-    buffer_append(out, work_counts(replica).data, work_counts(replica).size);
+    pack_put_boolean(map, "waits", waits_for_runtime(replica));
+    pack_put_packed(map, "work", work_counts(replica)); /* by mount, the counts of tasks and flows */
 }
 
 uint64_t replica_user_rate(const struct replica *replica)

@@ -1,7 +1,6 @@
 // Shows who leads, the members, and this node.
 import { Chart } from './chart.js'
 import { make, setText } from './dom.js'
-import { troublesOf } from './troubles.js'
 
 const $ = id => document.getElementById(id)
 const number = value => value.toLocaleString('en')
@@ -101,6 +100,15 @@ function showFacts(facts) {
   Object.values(facts).forEach((text, i) => setText(list.children[2 * i + 1], text))
 }
 
+// Replaces the list only when it changes, so that a reader can select its text.
+function showProblems({ problems, service }) {
+  const items = (problems ?? [{ severity: 'notice', message: 'this older node lists no problems', advice: 'run tidelock doctor' }])
+    .map(({ severity, message, advice }) => make('li', { class: severity }, make('b', {}, severity), ` ${message} `, make('small', {}, advice)))
+  const failed = service.migration?.failed
+  if (failed) items.push(make('li', {}, `The last migration of ${failed.mount} failed and was undone: ${failed.code}: ${failed.message}`))
+  if (items.map(item => item.textContent).join('') !== $('problems').textContent) $('problems').replaceChildren(...items)
+}
+
 export function showCluster(status, members) {
   const now = performance.now()
   if (last) chart.add(Math.max(0, status.applied - last.applied) * 1000 / (now - last.now))
@@ -108,9 +116,7 @@ export function showCluster(status, members) {
   document.body.classList.remove('silent')
   document.title = `${status.leader === 0 ? '✕ ' : ''}tidelock node ${status.id}`
   showHeadline(headlineOf(status))
-  const troubles = troublesOf(status)
-  if (troubles.join('\n') !== [...$('troubles').children].map(item => item.textContent).join('\n'))
-    $('troubles').replaceChildren(...troubles.map(text => make('li', {}, text)))
+  showProblems(status)
   setText($('node-title'), `Node ${status.id}`)
   showMembers(status, members)
   showFacts(factsOf(status))

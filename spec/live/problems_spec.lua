@@ -1,0 +1,66 @@
+-- A real node's problems (src/wire/problems.c): status, doctor, the metric and the manual agree, and a repair ends a problem.
+local P = require 'spec.support.processes'
+
+local SERVICE = [[
+local s = { name = 'shop', version = 1, state = { m = 'map' }, commands = {}, flows = {} }
+function s.commands.begin(ctx) ctx.start('order', 'a') end
+function s.commands.repair(ctx) ctx.db.m:put('price', { n = 1 }) end
+function s.flows.order() error 'a bug in the flow' end
+s.timers = { billing = { every = '100ms', run = function(ctx) return ctx.db.m:get('price').n end } }
+return s]]
+local POLICY = "return { name = 'p', version = %d, every = 100, review = function() %s end }"
+local FORMAT = "return { name = 'f', version = 1, write = function() error 'a bug in the format' end, read = function() end }"
+
+describe('the problems of a node', function()
+  local p
+  setup(function()
+    p = P.new(1)
+    p:start(1, 'n1', ('--machine %s --cluster %s'):format(p:write('shop.lua', SERVICE), p.line))
+    p:ready()
+  end)
+  teardown(function() p:close() end)
+
+  local function metrics() return (select(2, P.sh(('curl -s 127.0.0.1:%d/metrics'):format(p.ports[1])))) end
+  local function count(code) return tonumber(metrics():match('\ntidelock_problems{code="' .. code .. '",[^}]*} (%d+)')) end
+
+  -- Checks that each view shows the problem, then repairs it, and checks that none does.
+  local function lasts_until(code, text, repair)
+    p:wait(code .. ' begins', function() return count(code) == 1 end)
+    p:says('status', 0, text)
+    p:says('doctor', 1, text)
+    p:says('doctor --json', 1, ('"code":"%s"'):format(code))
+    p:says(repair, 0)
+    p:wait(code .. ' ends', function() return count(code) == 0 end)
+    for _, command in ipairs { 'status', 'doctor' } do assert.not_matches(text, (select(2, p:run(command))), 1, true) end
+  end
+
+  it('are those of the manual, in its order', function()
+    local real, documented = {}, {}
+    for code, scope, severity in metrics():gmatch '\ntidelock_problems{code="(.-)",scope="(.-)",severity="(.-)"}' do
+      real[#real + 1] = ('`%s` | %s | %s'):format(code, severity, scope)
+    end
+    for row in io.open('lua/help/status.md'):read '*a':gmatch '\n| (`[%l_]+` | %l+ | %l+) |' do documented[#documented + 1] = row end
+    assert.same(real, documented)
+    assert.matches('^[^|]*| critical .*| warning .*| notice | %l+$', table.concat(real, '\n'))
+    assert.not_matches('| [wn]%l+ | .*| critical |', table.concat(real, '\n')) -- commands expect critical problems first
+  end)
+
+  it('include a timer, until it succeeds', function() lasts_until('timer_failed', 'shop.billing FAILED', 'call shop.repair') end)
+
+  it('include a flow, until it is cancelled', function()
+    p:says('call shop.begin', 0)
+    lasts_until('flows_failed', 'a bug in the flow', 'tasks shop --flows --cancel a')
+    assert.not_matches('shop.order', (select(2, p:run 'doctor')))
+  end)
+
+  it('include a policy, until another is deployed', function()
+    p:says('deploy --yes --policy ' .. p:write('bad.lua', POLICY:format(1, "error 'a bug in the policy'")), 0)
+    lasts_until('policy_failed', 'a bug in the policy', 'deploy --yes --policy ' .. p:write('good.lua', POLICY:format(2, '')))
+  end)
+
+  it('include a snapshot format, until it is replaced', function()
+    p:says('deploy --yes --format ' .. p:write('format.lua', FORMAT), 0)
+    p:run 'snapshot'
+    lasts_until('snapshot_failed', 'a bug in the format', 'deploy --yes --format default')
+  end)
+end)

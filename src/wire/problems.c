@@ -1,0 +1,335 @@
+/* wire/problems.c - see wire/problems.h. */
+#include "wire/problems.h"
+
+#include <math.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/platform.h"
+#include "wire/metrics_write.h"
+#include "wire/pack.h"
+
+/* Each row has a code, a severity, a scope, `each`, a condition, a message (what is wrong) and advice (what to do).
+ *
+ *   severity   critical: the node does not serve, or data is at risk; warning: it needs an operator; notice: it may cause trouble later
+ *   scope      node; or cluster, if the problem is in the replicated state, so that all nodes report it
+ *   each       a path in the status. The row is tried for each element that `*` matches, and a path that begins with "." is
+ *              relative to that element. KEY(n) is the map key that the n-th `*` matched.
+ *
+ * Message and advice are arguments of printf. Text from users belongs in the message: commands complete the advice with their options. */
+/* clang-format off */
+#define PROBLEMS(X) \
+    X(removed_file_held, critical, node, "", HAS("holds_removed"), \
+      ("the node holds a removed file that it cannot put back (%.*s)", TEXT("removed.why")), \
+      ("do not stop it, or the file is lost. %s" DISKS, HAS("removed.copy_fails") ? "Remove the cause of that error" : "Free disk space")) \
+    X(removed_log_held, critical, node, "", HAS("removed.up_to"), \
+      ("the node has no snapshot yet of removed files of its log, with entries up to %.0f", NUMBER("removed.up_to")), \
+      ("do not stop it until it has one. If this lasts, find out why its snapshots fail" DISKS)) \
+    X(log_damaged, critical, node, "", IS("role", "mending"), \
+      ("the node is repairing its log, and does not vote: %.*s", TEXT("damage")), \
+      ("%s" DISKS, HAS("mending.misses_file") ? "if all members are up and this lasts, put the missing file back and restart the node" \
+                                              : "start all members, so that it can fetch the missing entries from them")) \
+    X(runtime_differs, critical, node, "", HAS("waits"), \
+      ("the node applies no entries: %.*s", TEXT("parked_why")), ("run the same version and build of tidelock on all nodes")) \
+    X(parked_version, critical, node, "", HAS("needs_upgrade"), PARKED, ("upgrade it (tidelock help upgrading)")) \
+    X(parked_dialect, critical, node, "", PARKED_FOR("dialect"), \
+      ("the node is waiting for the leader's state, because its old log is ambiguous"), \
+      ("upgrade no further node yet. If this lasts, copy its directory, and restart it with --written-on and the system on which " \
+       "the old version ran (tidelock help upgrading)")) \
+    X(parked_snapshot, critical, node, "", PARKED_FOR("snapshot"), PARKED, \
+      ("it takes the leader's state by itself. If this lasts, start all voters" DISKS)) \
+    X(parked_memory, critical, node, "", PARKED_FOR("memory"), PARKED, \
+      ("restart it with more memory, or a larger TIDELOCK_LUA_BYTES_MAX" CONSISTENCY)) \
+    X(parked_crash, critical, node, "", PARKED_FOR("crash"), PARKED, ("check whether the entry also crashes the other nodes" CONSISTENCY)) \
+    X(parked, critical, node, "", PARKED_FOR("other"), PARKED, ("keep its data directory, and check the other nodes" CONSISTENCY)) \
+    X(state_differs, critical, node, "", HAS("agreed.differs"), \
+      ("the node's state differs from the majority's"), ("run tidelock rebuild %.0f" CONSISTENCY, NUMBER("id"))) \
+    X(disk_full, critical, node, "", IS_FULL && !HAS("removed.copy_fails"), \
+      ("the disk is nearly full, so the node accepts no entries"), ("%s", space_advice(f).text)) \
+    X(disk_low, warning, node, "", !IS_FULL && LOG_SPACE < fmax(1024 * MIB, NUMBER("volume.reserve")), \
+      ("the disk has only %.0f MiB left for the log", fmax(0, LOG_SPACE) / MIB), ("%s", space_advice(f).text)) \
+    X(log_tail_lost, warning, node, "", HAS("damage") && !IS("role", "mending"), \
+      ("the node has lost the end of its log"), ("start all members, so that a leader can send the entries again" DISKS)) \
+    X(snapshot_failed, warning, node, "", HAS("snapshot.failed"), \
+      ("the last snapshot failed, and the log grows until one succeeds: %.*s", TEXT("snapshot.failed")), \
+      ("if the error names your format, deploy a corrected one. Otherwise correct the cause, and run tidelock snapshot")) \
+    X(link_refused, warning, node, "members.*", HAS(".complaint") && (!HAS(".linked") || IS("role", "forming")), \
+      ("the link to node %.0f is refused: %.*s", NUMBER(".id"), TEXT(".complaint")), ("read the logs of both nodes")) \
+    X(apply_lag, warning, node, "", NUMBER("commit") - NUMBER("applied") > 10000 && !HAS("parked_at"), \
+      ("the node has yet to apply %.0f committed entries", NUMBER("commit") - NUMBER("applied")), \
+      ("wait. If the number grows, reduce the load, or use a faster machine")) \
+    X(cluster_time, warning, node, "", fabs(NUMBER("clock_offset_ms")) >= 60000, \
+      ("cluster time is %s %s the nodes' clocks", duration(NUMBER("clock_offset_ms") / 1000).text, \
+       NUMBER("clock_offset_ms") > 0 ? "ahead of" : "behind"), \
+      ("correct the clocks if they are wrong. If they are right, run tidelock call tidelock.sync_time" CONSISTENCY)) \
+    X(client_limit, warning, node, "", HAS("at_client_limit"), \
+      ("the node has %.0f clients, and refuses more", NUMBER("at_client_limit")), \
+      ("close idle connections, or use the other nodes (tidelock help limits)")) \
+    X(open_files, warning, node, "", METRIC("process_open_fds") > 0.8 * FILES_MAX, \
+      ("the process has %.0f files open, and its limit is %.0f", METRIC("process_open_fds"), FILES_MAX), \
+      ("raise the limit of open files (ulimit -n, LimitNOFILE)")) \
+    X(certificate_expiry, warning, node, "", METRIC("tidelock_certificate_end_seconds") > 0 && CERTIFICATE_LEFT < 30 * 86400, \
+      (CERTIFICATE_LEFT > 0 ? "the certificate expires in %s" : "the certificate expired %s ago", duration(CERTIFICATE_LEFT).text), \
+      ("put a new one into the file of --tls-cert, and " RELOAD)) \
+    X(keys_not_reloaded, warning, node, "", METRIC("tidelock_keys_not_read") == 1, \
+      ("the node could not reload its keys, and still uses the previous ones"), ("correct the file that its log names, and " RELOAD)) \
+    X(state_near_limit, warning, cluster, "", STATE_MAX > 0 && NUMBER("memory.state") > 0.8 * STATE_MAX, \
+      ("the state takes %.0f%% of the limit state_bytes; at 100%%, commands that add data are refused", \
+       100 * NUMBER("memory.state") / STATE_MAX), ("delete rows, or give every voter more memory (tidelock help limits)")) \
+    X(service_refused, warning, cluster, "service.refused.*", true, \
+      ("the code of mount %.*s was REFUSED: %.*s", KEY(0), TEXT(".")), ("correct the module, and deploy it")) \
+    X(policy_failed, warning, cluster, "service.policy", HAS(".alarm"), \
+      ("the membership policy %.*s FAILED, so only operators change the members: %.*s", TEXT(".name"), TEXT(".alarm")), \
+      ("correct the policy, and deploy it (tidelock help policies)")) \
+    /* The state keeps such a row for a flow or a task, too, even after it is cancelled. The next two problems cover those. */ \
+    X(timer_failed, warning, cluster, "service.failures.*", !BEGINS(".what", "the flow ") && !BEGINS(".what", "done of the task "), \
+      ("%.*s FAILED at entry %.0f, %s: %.*s: %.*s", TEXT(".what"), NUMBER(".entry"), date(NUMBER(".at")).text, TEXT(".code"), \
+       TEXT(".message")), ("correct the cause. The problem ends with the next successful run, or when you deploy new code")) \
+    X(tasks_failed, warning, cluster, "work.*.tasks.*", HAS(".failed"), \
+      ("tasks %.*s.%.*s: %.0f FAILED", KEY(0), KEY(1), NUMBER(".failed")), \
+      ("correct the cause, then deploy or use --retry: tidelock tasks %.*s --state failed", KEY(0))) \
+    X(flows_failed, warning, cluster, "work.*", HAS(".flows.failed"), \
+      ("flows of %.*s: %.0f FAILED", KEY(0), NUMBER(".flows.failed")), \
+      ("correct the cause, then deploy or use --retry: tidelock tasks %.*s --flows --state failed", KEY(0))) \
+    X(tasks_held, warning, cluster, "work.*", HAS(".held"), \
+      ("tasks of %.*s: HELD since a restore, because the old cluster may have run them", KEY(0)), \
+      ("cancel those that must not run again, then run tidelock tasks %.*s --release", KEY(0))) \
+    X(disk_slow, notice, node, "", SYNCS >= 20 && SYNC_MS > 20, \
+      ("the disk takes %.0f ms to make a write durable", SYNC_MS), ("put --data on a local SSD, or move other writers off this disk")) \
+    X(memory_high, notice, node, "", RESIDENT_MIB > MEMORY_MIB / 2, \
+      ("the process uses %.0f of its %.0f MiB of memory, and a snapshot needs more", RESIDENT_MIB, MEMORY_MIB), \
+      ("add memory, or bound the state with tidelock limits quota")) \
+    /* The numbers are those of door_open: they tell whether files limit the clients, or memory does. */ \
+    X(file_limit_low, notice, node, "", CLIENTS_MAX < 10000 && FILES_MAX <= fmax(320, CLIENTS_MAX + 160), \
+      ("the node accepts at most %.0f clients, because it may open only %.0f files", CLIENTS_MAX, FILES_MAX), \
+      ("raise the limit of open files (ulimit -Hn, LimitNOFILE) to 11000")) \
+    X(keys_exposed, notice, node, "", METRIC("tidelock_keys_exposed") == 1, \
+      ("every user can read the node's key file"), ("run chmod o= on the files of --key and --tls-key, and " RELOAD)) \
+    X(foreign_files, notice, node, "", IS_FOREIGN("log-") || IS_FOREIGN("snapshot") || IS_FOREIGN("past-"), \
+      ("the data directory has foreign files, and some resemble the node's own: %.*s", TEXT("foreign_files")), \
+      ("move them to another directory" DISKS))
+
+#define NUMBER(path)     number_at(f, path)
+#define HAS(path)        (NUMBER(path) != 0)
+#define IS(path, word)   slice_equal(text_at(f, path), slice_text(word))
+#define BEGINS(path, s)  (find(text_at(f, path), s) == text_at(f, path).data)
+#define TEXT(path)       (int)text_at(f, path).size, (const char *)text_at(f, path).data
+#define KEY(n)           (int)f->keys[n].size, (const char *)f->keys[n].data
+#define METRIC(name)     metric(f, "\n" name " ")
+
+#define IS_FULL          (HAS("full") || HAS("nearly_full"))
+#define IS_FOREIGN(name) (BEGINS("foreign_files", name) || find(text_at(f, "foreign_files"), ", " name) != NULL)
+#define PARKED_FOR(why)  (IS("parked_for", why) && !HAS("waits") && !HAS("needs_upgrade"))
+#define LOG_SPACE        (METRIC("tidelock_log_room_bytes") - NUMBER("volume.reserve"))
+#define STATE_MAX        NUMBER("service.limits.state_bytes")
+#define FILES_MAX        METRIC("process_max_fds")
+#define CLIENTS_MAX      METRIC("tidelock_clients_max")
+#define RESIDENT_MIB     (METRIC("process_resident_memory_bytes") / MIB)
+#define MEMORY_MIB       (METRIC("tidelock_machine_memory_bytes") / MIB)
+#define CERTIFICATE_LEFT (METRIC("tidelock_certificate_end_seconds") - METRIC("tidelock_time_seconds"))
+#define SYNCS            METRIC("tidelock_log_sync_duration_seconds_count")
+#define RECENT_SYNC      METRIC("tidelock_log_sync_recent_seconds") /* older releases lack it */
+#define SYNC_MS          (1000 * (isnan(RECENT_SYNC) ? METRIC("tidelock_log_sync_duration_seconds_sum") / SYNCS : RECENT_SYNC))
+
+#define MIB              1048576.0
+#define PARKED           ("the node is parked at entry %.0f: %.*s", NUMBER("parked_at"), TEXT("parked_why"))
+#define DISKS            " (tidelock help disks)"
+#define CONSISTENCY      " (tidelock help consistency)"
+#define RELOAD           "send the node SIGHUP (reopen an embedded node instead)"
+/* clang-format on */
+
+struct facts {
+    struct slice status, metrics;
+    struct slice element; /* what the row's `each` has matched */
+    struct slice keys[2];
+    uint32_t keys_count;
+};
+
+struct phrase {
+    char text[120];
+};
+
+/* Follows a path of field names, up to its end or its first `*`. Returns an empty slice if a field is absent. */
+static struct slice follow(struct slice value, const char *path)
+{
+    for (path += *path == '.'; *path != 0 && *path != '*'; path += *path == '.') {
+        const size_t size = strcspn(path, ".");
+        value = pack_find(value, slice_make(path, size));
+        path += size;
+    }
+    return value;
+}
+
+static struct pack_item item_at(const struct facts *f, const char *path)
+{
+    const struct slice value = follow(path[0] == '.' ? f->element : f->status, path);
+    struct pack_reader reader = pack_reader_make(value.size > 0 ? value : slice_text(""));
+    struct pack_item item = {0};
+    return pack_read(&reader, &item) == STATUS_OK ? item : (struct pack_item){.type = PACK_NIL};
+}
+
+static struct slice text_at(const struct facts *f, const char *path)
+{
+    const struct pack_item item = item_at(f, path);
+    return item.type == PACK_STR || item.type == PACK_BIN ? item.bytes : slice_text("");
+}
+
+/* A boolean counts as 0 or 1, a string as its length, and an absent field as 0. */
+static double number_at(const struct facts *f, const char *path)
+{
+    const struct pack_item item = item_at(f, path);
+    return item.type == PACK_INT       ? (double)item.integer
+           : item.type == PACK_FLOAT   ? item.number
+           : item.type == PACK_BOOLEAN ? item.boolean
+                                       : (double)text_at(f, path).size;
+}
+
+static const uint8_t *find(struct slice text, const char *part)
+{
+    return platform_memmem(text.data, text.size, part, strlen(part));
+}
+
+/* Returns NAN for an absent metric, so that a comparison with it is false. */
+static double metric(const struct facts *f, const char *start)
+{
+    char digits[40];
+    const uint8_t *line = find(f->metrics, start);
+    if (line == NULL)
+        return NAN;
+    const size_t left = f->metrics.size - (size_t)(line - f->metrics.data) - strlen(start);
+    const size_t size = left < sizeof digits ? left : sizeof digits - 1;
+    memcpy(digits, line + strlen(start), size);
+    digits[size] = 0;
+    return strtod(digits, NULL);
+}
+
+static struct phrase duration(double signed_seconds)
+{
+    const double seconds = fabs(signed_seconds);
+    const double unit = seconds >= 2 * 86400 ? 86400 : seconds >= 2 * 3600 ? 3600 : 1;
+    struct phrase phrase;
+    snprintf(phrase.text, sizeof phrase.text, "%.0f %s", seconds / unit,
+             unit > 3600 ? "days"
+             : unit > 1  ? "hours"
+                         : "seconds");
+    return phrase;
+}
+
+static struct phrase date(double ms)
+{
+    const time_t seconds = (time_t)(ms / 1000);
+    struct phrase phrase = {""};
+    struct tm parts;
+    if (gmtime_r(&seconds, &parts) != NULL)
+        (void)strftime(phrase.text, sizeof phrase.text, "%Y-%m-%d %H:%M:%S UTC", &parts);
+    return phrase;
+}
+
+static struct phrase space_advice(const struct facts *f)
+{
+    struct phrase phrase = {"free some space on the volume of --data, or enlarge it"};
+    if (HAS("volume.needed"))
+        snprintf(phrase.text, sizeof phrase.text,
+                 "the state has outgrown its volume of %.0f MiB: enlarge it to at least %.0f MiB",
+                 NUMBER("volume.bytes") / MIB, floor(NUMBER("volume.needed") / MIB) + 1);
+    return phrase;
+}
+
+static __attribute__((format(printf, 2, 3))) void print(struct buffer *out, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    const size_t size = (size_t)vsnprintf(NULL, 0, format, arguments);
+    va_end(arguments);
+    va_start(arguments, format);
+    (void)vsnprintf((char *)buffer_reserve(out, size + 1), size + 1, format, arguments);
+    va_end(arguments);
+    out->size += size;
+}
+
+#define ARGUMENTS(...) __VA_ARGS__
+#define CHECKER(code, severity, scope, each, condition, message, advice)                                           \
+    static bool check_##code(const struct facts *f, struct buffer texts[2])                                        \
+    {                                                                                                              \
+        if (!(condition))                                                                                          \
+            return false;                                                                                          \
+        print(&texts[0], ARGUMENTS message);                                                                       \
+        print(&texts[1], ARGUMENTS advice);                                                                        \
+        return true;                                                                                               \
+    }
+PROBLEMS(CHECKER)
+
+#define ROW(code, severity, scope, each, ...) {#code, #severity, #scope, each, check_##code},
+static const struct row {
+    const char *code, *severity, *scope, *each;
+    bool (*check)(const struct facts *f,
+                  struct buffer texts[2]); /* writes the message and the advice, if the problem exists */
+} rows[] = {PROBLEMS(ROW)};
+
+static bool pack_problem(const struct row *row, const struct facts *f, struct buffer *out)
+{
+    struct buffer texts[2] = {0};
+    if (!row->check(f, texts))
+        return false;
+    const struct pack_fields problem = pack_fields(out);
+    pack_put_text(problem, "advice", buffer_slice(&texts[1]));
+    pack_put_string(problem, "code", row->code);
+    pack_put_text(problem, "message", buffer_slice(&texts[0]));
+    pack_put_string(problem, "scope", row->scope);
+    pack_put_string(problem, "severity", row->severity);
+    pack_array(pack_put(problem, "subject"), f->keys_count);
+    for (uint32_t i = 0; i < f->keys_count; i++)
+        pack_text(out, f->keys[i]);
+    buffer_close(&texts[0]);
+    buffer_close(&texts[1]);
+    return true;
+}
+
+/* Appends the row's problems for all that `path` matches within f.element, and returns their number. */
+static uint32_t pack_matches(const struct row *row, struct facts f, const char *path, struct buffer *out)
+{
+    const char *star = strchr(path, '*');
+    f.element = follow(f.element, path);
+    if (star == NULL || f.element.size == 0)
+        return f.element.size > 0 && pack_problem(row, &f, out);
+    struct pack_reader reader = pack_reader_make(f.element);
+    struct pack_item head = {0};
+    uint32_t count = 0;
+    if (pack_read(&reader, &head) != STATUS_OK)
+        return 0;
+    struct slice *key = head.type == PACK_MAP ? &f.keys[f.keys_count++] : NULL;
+    while ((key == NULL || pack_read_text(&reader, key) == STATUS_OK) &&
+           pack_skip(&reader, PACK_DEPTH_MAX, &f.element) == STATUS_OK)
+        count += pack_matches(row, f, star + 1, out);
+    return count;
+}
+
+void problems_pack(struct slice status, struct slice metrics, struct buffer *out)
+{
+    const struct facts facts = {.status = status, .metrics = metrics, .element = status};
+    struct buffer found = {0};
+    uint32_t count = 0;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        count += pack_matches(&rows[i], facts, rows[i].each, &found);
+    pack_array(out, count);
+    buffer_append(out, found.data, found.size);
+    buffer_close(&found);
+}
+
+void problems_write_metric(struct slice status, struct slice metrics, struct buffer *out)
+{
+    const struct facts facts = {.status = status, .metrics = metrics, .element = status};
+    struct buffer unused = {0};
+    metrics_head(out, "tidelock_problems", "gauge",
+                 "Problems that this node has now; tidelock doctor describes them.");
+    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+        const struct metrics_label labels[] = {{"code", slice_text(row->code)},
+                                               {"scope", slice_text(row->scope)},
+                                               {"severity", slice_text(row->severity)}};
+        metrics_sample(out, "tidelock_problems", labels, 3, pack_matches(row, facts, row->each, &unused));
+    }
+    buffer_close(&unused);
+}

@@ -1,0 +1,17 @@
+/* wire/problems.h - diagnoses a node from what it publishes: its status and its metrics.
+ *
+ * The table in wire/problems.c is the only place that defines a problem of one node. A node applies it to itself, and the commands
+ * apply it to nodes of older releases. `status` is a packed map, and `metrics` is text for Prometheus. Either may lack any fact.
+ */
+#ifndef WIRE_PROBLEMS_H
+#define WIRE_PROBLEMS_H
+
+#include "base/slice.h"
+
+/* Appends a packed list of {advice, code, message, scope, severity, subject}, the most severe first. */
+void problems_pack(struct slice status, struct slice metrics, struct buffer *out);
+
+/* Appends the metric tidelock_problems, with one series for each row of the table. `metrics` must not point into `out`. */
+void problems_write_metric(struct slice status, struct slice metrics, struct buffer *out);
+
+#endif
