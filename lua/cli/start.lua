@@ -5,61 +5,28 @@ local join, text_file, wire = require 'cli.join', require 'tidelock.text_file', 
 local http_files, data_files = require 'cli.http_files', require 'tidelock.files'
 
 local start = {
-  summary = 'run one node', part = 'Start', pages = 'running security members',
+  summary = 'run one node', part = 'Start', pages = 'configuration running security members',
   usage = [[
 tidelock start --id N --data DIR --listen H:P [--cluster 1=H:P,2=H:P,... --machine [NAME=]FILE | --join H:P]
 
 The first start of every node needs the same --cluster and --machine: the nodes find each other and form the cluster. Later
 starts need neither: the code is in the log. Directories that tidelock restore made need --cluster alone. A node that joins a cluster
 needs --join instead: it becomes a learner when an operator (tidelock members add) or the policy lets it in.
-
-  --id N                 this node, a whole number from 1
-  --data DIR             its data directory; created if it does not exist (the parent must exist)
-  --listen H:P           the address where it listens, for members and clients
-  --join H:P,...         members that it asks to let it join; later, members that it tells its new address. With --cluster, too, one line fits
-                         every start: a new directory joins if the cluster has formed already, and forms it otherwise
-  --token-file FILE      with --join: an admin token (or TIDELOCK_TOKEN), if the cluster has no key and limits clients without a token
-  --advertise H:P        the address where other nodes reach it, if that is not --listen (behind a proxy or NAT); --cluster has it, too
-  --zone Z   --tag K=V   its location and other facts, for policies; --tag may be given more than once
-  --priority N (0)       0 to 100; the voter with the highest priority that has caught up leads
-  --cluster LINE         all members: 1=127.0.0.1:7301,2=127.0.0.1:7302,...; again only after all have moved to new addresses
-  --machine [NAME=]FILE  a service; may be given more than once
-  --format FILE          the snapshot format, on a first start: a Lua module (default: rows as MessagePack)
-  --policy FILE          the membership policy, on a first start: a Lua module (default: manual, operators decide)
-  --config FILE          a Lua file that returns a table with the same keys; options on the command line win. SIGHUP reads log_level again
-  --heartbeat MS (100)   --election MS (1000; each time a random value up to twice that)
-  --snapshot-bytes N|off (67108864)   take a snapshot after so many bytes of log, but not less than the last one had; sooner on a small disk
-  --snapshot-entries N|off (off)   --snapshot-every MS|off (off)   take one after so many entries, or after so long
-  --snapshot-keep ENTRIES (100000)   log entries kept before a snapshot, at most 512 MiB and a quarter of the disk:
-                                     a node that lags by fewer needs no snapshot
-  --snapshot-chunk BYTES (262144)   size of the pieces of a snapshot, on disk and on the network
-  --snapshot-rate BYTES/S (no limit)   speed at which snapshots are sent   --snapshot-zstd   compress snapshots
-  --past-bytes N|off (536870912, or four snapshots if that is more)   old log and snapshots that are kept for tidelock why and at;
-                                     they hold deleted rows, and go first when the disk fills (tidelock help rewind)
-  --scrub-rate BYTES/S|off (1048576)   speed at which memory and the log are checked for corruption; snapshot files at half of it
-  --max-clients N (10000)   client connections, up to 100000, as far as memory and `ulimit -Hn` allow (tidelock help limits)
-  --written-on debian12|debian13   the system on which 0.3.0 or older wrote the log, if the node asks for it (tidelock help upgrading)
-  --log-level error|warn|info|debug|trace   --log-format text|json
-  --record FILE          append role changes and other events as JSON lines; the recording of a scripted cluster reads them
-  --trace FILE           append the spans of sampled requests, for an OpenTelemetry collector (tidelock help tracing)
-  --resp MOUNT|off (kv)  the service that GET, SET and other commands of Redis clients mean; off refuses such clients (tidelock help redis)
-  --http-host NAME       another name by which browsers may call this node: of a proxy, or in a name server; more than once
-  --http-origin ORIGIN   pages of this site may call this node, as in https://shop.example; * stands for all sites; more than once
-  --http-files PATH      a folder, or a file, that browsers get below /files/; SIGHUP reads it again (tidelock help http)
-  --key FILE             the cluster's key (tidelock key): connections are encrypted, and members prove to each other that they have it
-  --tls-cert FILE   --tls-key FILE   a certificate for clients, with its key, in place of the node's own
-  --tls-ca FILE          without --key: who signed the certificates of the members
-  --allow-plain          take connections without encryption, too: while a running cluster gets its key; beyond loopback with --insecure
-  --insecure             listen beyond loopback without a key: anybody who reaches the port may do everything]],
-  options = { id = 'value', data = 'value', listen = 'value', advertise = 'value', cluster = 'value', machine = 'many', config = 'value',
-    heartbeat = 'value', election = 'value', format = 'value', policy = 'value', join = 'value', zone = 'value', tag = 'many',
-    priority = 'value', ['token-file'] = 'value', ['snapshot-bytes'] = 'value', ['snapshot-entries'] = 'value',
-    ['snapshot-every'] = 'value', ['snapshot-keep'] = 'value', ['snapshot-chunk'] = 'value', ['snapshot-rate'] = 'value',
-    ['snapshot-zstd'] = 'flag', ['scrub-rate'] = 'value', ['log-level'] = 'value', ['log-format'] = 'value', resp = 'value',
-    insecure = 'flag', key = 'value', ['tls-cert'] = 'value', ['tls-key'] = 'value', ['tls-ca'] = 'value', ['allow-plain'] = 'flag',
-    ['http-host'] = 'many', ['http-origin'] = 'many', ['http-files'] = 'value', ['past-bytes'] = 'value', record = 'value',
-    ['max-clients'] = 'value', trace = 'value', ['written-on'] = 'value' },
+]],
+  options = {},
+  rows = node.options(), ---@type { name: string, argument: string, help: string, values: string, variable: string, traits: integer }[]
 }
+
+local MANY, RELOADS = 2, 4 -- traits of src/library/options.h
+
+for _, row in ipairs(start.rows) do
+  local many, notes = bit.band(row.traits, MANY) ~= 0, {}
+  for _, note in ipairs { row.values, many and 'repeatable' or '', (row.variable:gsub('^.', 'or %0')),
+    bit.band(row.traits, RELOADS) ~= 0 and 'SIGHUP reloads it' or '' } do notes[#notes + 1] = note ~= '' and note or nil end
+  row.text = row.help .. (notes[1] and ' [' .. table.concat(notes, '; ') .. ']' or '')
+  start.options[row.name] = many and 'many' or row.argument == '' and 'flag' or 'value'
+  start.usage = ('%s\n  --%-21s  %s'):format(start.usage, row.name .. ' ' .. row.argument, row.text)
+end
 
 -- Formats a remark about a service or a file in the style of the node's log.
 local function warn_in(format)
@@ -107,6 +74,7 @@ local function read_config(path, options, cli)
       elseif kind == 'flag' then
         if type(value) ~= 'boolean' then cli.stop(78, '--config ', path, ': ', tostring(key), ' must be true or false') end
         options[name] = value or nil
+      elseif type(value) == 'number' and value % 1 == 0 then options[name] = ('%.0f'):format(value)
       elseif type(value) == 'string' or type(value) == 'number' then options[name] = tostring(value)
       else cli.stop(78, '--config ', path, ': ', tostring(key), ' must be text or a number, as its flag takes it') end
     end
@@ -159,42 +127,22 @@ local function bundles_of(options, cli)
   return {}
 end
 
--- Reads the node's zone, tags and priority. nil: none was given.
-local function self_of(options, id, cli)
-  local self = { id = id, data = options.data, listen = options.listen, advertise = options.advertise, insecure = options.insecure,
-    key = options.key, tls_cert = options['tls-cert'], tls_key = options['tls-key'], tls_ca = options['tls-ca'],
-    allow_plain = options['allow-plain'], zone = options.zone, priority = cli.number(options, 'priority', 0, 100) }
-  if self.zone and (#self.zone > 63 or self.zone:find('%c')) then cli.stop(2, '--zone: text of at most 63 bytes') end
-  for _, word in ipairs(options.tag or {}) do
-    local key, value = word:match('^([^=]+)=(.*)$')
-    if not key then cli.stop(2, '--tag ', word, ': write it as KEY=VALUE') end
-    self.tags = self.tags or {}
-    self.tags[key] = value
-  end
-  local packed = self.tags and wire.pack(self.tags)
-  if packed and (#packed > 256 or #options.tag > 8) then cli.stop(2, '--tag: at most 8 of them, and 256 bytes in all') end
-  self.tags_packed = packed
-  return self
+-- Returns the options with what cli/join.lua tells the cluster: id and priority as numbers, and tags as a map.
+local function self_of(options)
+  local self = { id = tonumber(options.id), priority = tonumber(options.priority), tags = options.tag and {} }
+  for _, word in ipairs(options.tag or {}) do self.tags[word:match '^[^=]+'] = word:match '=(.*)' end
+  return setmetatable(self, { __index = options })
 end
 
--- Reads a threshold that can be off. 0: off; nil: not given.
-local function threshold(options, name, low, cli)
-  local text = options[name]
-  if text == 'off' then return 0 end
-  if text and not tonumber(text) then cli.stop(2, '--', name, ' ', text, ': wants a whole number, or off') end
-  return cli.number(options, name, low, 2^50)
-end
-
--- Reads a size from the environment. -> bytes; nil: it is not set, empty or 0
-local function bytes_from_environment(name, low, cli)
-  local text, high = os.getenv(name) or '', 2^50
-  local n = tonumber(text)
-  if n == 0 then return nil end
-  if text ~= '' and not (n and n % 1 == 0 and n >= low and n <= high) then
-    cli.stop(2, ('%s=%s: wants a whole number of bytes from %.0f to %.0f; without it, the node finds a size itself')
-      :format(name, text, low, high))
+-- Adds the options that the environment sets, and ends the command unless all options are valid.
+local function validate(options, cli)
+  local variables = {}
+  for _, row in ipairs(start.rows) do
+    local value = os.getenv(row.variable) or ''
+    if not options[row.name] and value ~= '' and tonumber(value) ~= 0 then options[row.name], variables[row.name] = value, row.variable .. '=' end
   end
-  return n
+  local valid, code, why = node.check(options)
+  if not valid then cli.stop(code, (why:gsub('^%-%-(%S+) ', variables))) end
 end
 
 -- Returns a function for a running node that reads again what can change: the log level of --config, which a flag on the command line
@@ -208,13 +156,6 @@ local function reload(options, cli)
     if path and not files then return nil end
     return level or fresh['log-level'] or 'info', files
   end
-end
-
--- Refuses options for keys that do not go together.
-local function check_keys(options, cli)
-  local why = node.keys_objection { key = options.key, tls_cert = options['tls-cert'], tls_key = options['tls-key'], tls_ca = options['tls-ca'],
-    allow_plain = options['allow-plain'] }
-  if why then cli.stop(2, why) end
 end
 
 -- With --cluster and --join, one line fits every start of a node. A new directory joins the cluster if that has formed: the node has lost its
@@ -237,48 +178,19 @@ local function stop_missing(options, cli, option, line)
 end
 
 function start.run(options, rest, cli)
-  if rest[1] then cli.stop(2, 'start takes no words, only options: not ', rest[1]) end
+  if rest[1] then cli.stop(2, 'start takes only options, not the argument ', rest[1]) end
   local read_again = reload(options, cli)
   if options.config then read_config(options.config, options, cli) end
   if options.cluster then options.cluster = options.cluster:gsub('%s*,%s*', ','):match('^%s*(.-)%s*$') end
-  local id = cli.number(options, 'id', 1, 2^53)
-  if not id then stop_missing(options, cli, '--id N', 'id = N') end
+  validate(options, cli)
+  if not options.id then stop_missing(options, cli, '--id N', 'id = N') end
   if not options.data then stop_missing(options, cli, '--data DIR', "data = 'DIR'") end
   if not options.listen then stop_missing(options, cli, '--listen HOST:PORT', "listen = 'HOST:PORT'") end
-  if not options.listen:find(':', 1, true) then
-    local port = options.listen:find('^%d+$')
-    cli.stop(2, '--listen ', options.listen, ': write HOST:PORT, like ', port and '127.0.0.1:' or '', options.listen, port and '' or ':7301')
-  end
-  if options.advertise and not options.advertise:find(':', 1, true) then
-    cli.stop(2, '--advertise ', options.advertise, ': write HOST:PORT')
-  end
-  for _, name in ipairs(options['http-host'] or {}) do
-    if not name:find('^[%w.-]+$') then cli.stop(2, '--http-host ', name, ': write a host name without port, like db.example') end
-  end
-  for _, origin in ipairs(options['http-origin'] or {}) do
-    if origin ~= '*' and not origin:find('^%a+://[%w.:%[%]-]+$') then
-      cli.stop(2, '--http-origin ', origin, ': write it as browsers do, without a path: https://shop.example')
-    end
-  end
-  local heartbeat = cli.number(options, 'heartbeat', 1, 60000) or 100
-  local election = cli.number(options, 'election', 2, 600000) or 1000
-  if heartbeat * 2 > election then cli.stop(2, '--election must be at least twice --heartbeat') end
-  local level, format = options['log-level'] or 'info', options['log-format'] or 'text'
-  if not ({ error = 1, warn = 1, info = 1, debug = 1, trace = 1 })[level] then
-    cli.stop(2, '--log-level ', level, ': there are error warn info debug trace')
-  end
-  if format ~= 'text' and format ~= 'json' then cli.stop(2, '--log-format ', format, ': there are text and json') end
   if options.join and not options.cluster and (options.machine or options.format or options.policy) then
     cli.stop(2, '--join goes without --machine, --format and --policy: the cluster has them. With --cluster, too, this node joins only if the '
       .. 'cluster has formed without its directory')
   end
-  if options.resp and not options.resp:match('^[a-z][a-z0-9_]*$') then
-    cli.stop(2, '--resp ', options.resp, ': wants the name of a mount, like kv, or off')
-  end
-  local shown, lua_bytes = http_files.of(options, cli), bytes_from_environment('TIDELOCK_LUA_BYTES_MAX', 2^20, cli)
-  local memory_bytes = bytes_from_environment('TIDELOCK_MEMORY_BYTES', 2^26, cli)
-  local written_on = cli.written_on(options)
-  check_keys(options, cli)
+  local shown, told = http_files.of(options, cli), false
   sys.end_with_parent()
   if options.join then
     -- With --tls-cert alone, the members show certificates of an authority that this machine trusts.
@@ -287,34 +199,14 @@ function start.run(options, rest, cli)
     cli.use_token(options)
     shell.remember { to = options.join, ['cluster-key'] = options.key, ['tls-ca'] = trusted, ['token-file'] = options['token-file'],
       ['tls-cert'] = options['tls-ca'] and options['tls-cert'], ['tls-key'] = options['tls-ca'] and options['tls-key'] }
-    if options.cluster then choose_way(options, id, cli) end
+    if options.cluster then choose_way(options, tonumber(options.id), cli) end
   end
-  local self, told = self_of(options, id, cli), false
   if options.join then
     local code
-    code, told = join.enter(self, options.join, cli)
+    code, told = join.enter(self_of(options), options.join, cli)
     if code ~= 0 then return code end
   end
-  local code, why = node.run {
-    id = id, data = options.data, listen = options.listen, advertise = options.advertise, cluster = options.cluster, heartbeat = heartbeat,
-    election = election, log_level = level, log_format = format, insecure = options.insecure, record = options.record, trace = options.trace,
-    key = self.key, tls_cert = self.tls_cert, tls_key = self.tls_key, tls_ca = self.tls_ca, allow_plain = self.allow_plain,
-    resp = options.resp ~= 'off' and (options.resp or 'kv') or nil,
-    http_hosts = options['http-host'] and table.concat(options['http-host'], ','),
-    http_origins = options['http-origin'] and table.concat(options['http-origin'], ','), http_files = shown,
-    lua_bytes_max = lua_bytes, memory_bytes = memory_bytes, clients_max = cli.number(options, 'max-clients', 1, 100000),
-    snapshot_bytes = threshold(options, 'snapshot-bytes', 4096, cli),
-    snapshot_entries = threshold(options, 'snapshot-entries', 1, cli),
-    snapshot_every = threshold(options, 'snapshot-every', 100, cli),
-    snapshot_keep = cli.number(options, 'snapshot-keep', 0, 2^50),
-    snapshot_chunk = cli.number(options, 'snapshot-chunk', 4096, 16 * 1024 * 1024) or 0,
-    snapshot_rate = cli.number(options, 'snapshot-rate', 1024, 2^50) or 0,
-    snapshot_zstd = options['snapshot-zstd'],
-    past_bytes = threshold(options, 'past-bytes', 4096, cli),
-    scrub_rate = threshold(options, 'scrub-rate', 1024, cli),
-    bundles = bundles_of(options, cli), zone = self.zone, priority = self.priority, tags_packed = self.tags_packed,
-    joins = told, reload = read_again, written_on = written_on,
-  }
+  local _, code, why = node.run(options, { bundles = bundles_of(options, cli), http_files = shown, joins = told, reload = read_again })
   if code ~= 0 and why ~= '' then sys.say('tidelock: ' .. why .. '\n') end
   return code
 end

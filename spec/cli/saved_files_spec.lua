@@ -57,7 +57,7 @@ local kinds = {
   { 'script.lua', "-- a script of the café\nprint('Grüße')\n\nprint(2)\n", 'run FILE', 0, 'Grüße\n2\n' },
   { 'story.lua', "-- a script of the café\nprint('Grüße')\n\nprint(2)\n", 'sim FILE', 0, 'Grüße\n2\n' },
   { 'history.txt', history, 'history check FILE', 0, 'linearizable: 3 operations, keys: 2' },
-  { 'node.lua', config, 'start --config FILE', 2, '--log-level Zürich: there are error' },
+  { 'node.lua', config, 'start --config FILE', 2, '--log-level Zürich: expects one of error' },
 }
 
 describe('a file as it is saved', function()

@@ -16,11 +16,11 @@ local OLD, NEW = SERVICE:format(1, 'ctx.db.rows:get(key)'), SERVICE:format(3, "'
 describe('TIDELOCK_LUA_BYTES_MAX', function()
   it('is refused unless it is a number in its range, before the node makes its directory', function()
     p = P.new(1)
-    for _, value in ipairs { '1024', '1048575', '32M', 'abc', '-5', '2000000.5', 'nan', '1e30' } do
+    for _, value in ipairs { '1024', '1048575', '32K', 'abc', '-5', '2000000.5', 'nan', '1e30' } do
       local status, said = P.sh(('TIDELOCK_LUA_BYTES_MAX=%s timeout 10 %s start --id 1 --listen 127.0.0.1:%d --data %s --cluster %s %s 2>&1')
         :format(value, P.BIN, p.ports[1], p:path 'n1', p.line, '--machine examples/kv.lua'))
       assert.equal(2, status, said)
-      assert.matches(('TIDELOCK_LUA_BYTES_MAX=%s: wants a whole number of bytes from 1048576 to '):format(value), said, 1, true)
+      assert.matches(('TIDELOCK_LUA_BYTES_MAX=%s: expects a size from 1MiB to '):format(value), said, 1, true)
     end
     assert.not_equal(0, (P.sh('test -e ' .. p:path 'n1')))
   end)

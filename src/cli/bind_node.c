@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "base/quantity.h"
 #include "cli/bind.h"
+#include "library/options.h"
 #include "library/settings.h"
 #include "cli/serve.h"
 #include "machine/code/deploy.h"
@@ -25,8 +26,6 @@
 #include "storage/snapshot/snapshot_file.h"
 #include "storage/storage.h"
 #include "wire/message.h"
-
-enum { MOUNTS_MAX = 64 };
 
 /* Whether the path is a directory's, and no module's without its .lua. */
 static bool names_directory(const char *path)
@@ -121,72 +120,78 @@ static int node_hash(lua_State *L)
     return 1;
 }
 
-static const char *text_field(lua_State *L, const char *name)
+/* options() -> the rows of library/options.c, a list of { name, argument, help, variable, traits, values } */
+static int node_option_rows(lua_State *L)
 {
-    lua_getfield(L, 1, name);
-    return lua_tostring(L, -1); /* the value stays on the stack, so the text stays valid */
+    struct buffer text = {0};
+    lua_newtable(L);
+    for (const struct option_row *row = option_rows; row->name != NULL; row++) {
+        lua_newtable(L);
+        bind_set_slice(L, "name", slice_text(row->name));
+        bind_set_slice(L, "argument", slice_text(row->argument));
+        bind_set_slice(L, "help", slice_text(row->help));
+        bind_set_slice(L, "variable", slice_text(row->variable != NULL ? row->variable : ""));
+        bind_set_number(L, "traits", row->traits);
+        buffer_clear(&text);
+        options_describe(row, &text);
+        bind_set_slice(L, "values", buffer_slice(&text));
+        lua_rawseti(L, -2, (int)(row - option_rows) + 1);
+    }
+    buffer_close(&text);
+    return 1;
 }
 
-static double number_field(lua_State *L, const char *name)
+/* Reads the table at 1, which has a string, a number, true or a list for each given option. Returns NULL after filling `why`. */
+static struct settings *read_settings(lua_State *L, struct buffer *why)
 {
-    lua_getfield(L, 1, name);
-    double value = lua_tonumber(L, -1);
-    lua_pop(L, 1);
-    return value;
+    luaL_checktype(L, 1, LUA_TTABLE);
+    struct settings *settings = options_new();
+    const int top = lua_gettop(L);
+    bool valid = true;
+    for (const struct option_row *row = option_rows; valid && row->name != NULL; row++, lua_settop(L, top)) {
+        lua_getfield(L, 1, row->name);
+        const bool is_list = lua_istable(L, -1);
+        const int count = is_list ? (int)lua_objlen(L, -1) : lua_toboolean(L, -1);
+        for (int i = 1; valid && i <= count; i++, lua_settop(L, top + 1)) {
+            char number[32];
+            if (is_list)
+                lua_rawgeti(L, -1, i);
+            snprintf(number, sizeof number, "%.0f", lua_tonumber(L, -1)); /* lua_tostring would round a large id */
+            valid = options_set(settings, slice_text(row->name),
+                                lua_type(L, -1) == LUA_TNUMBER ? number : lua_tostring(L, -1), why);
+        }
+    }
+    const char *wrong = valid ? options_finish(settings) : "";
+    if (wrong == NULL)
+        return settings;
+    buffer_append_text(why, wrong);
+    settings_free(settings);
+    return NULL;
 }
 
-/* Replaces a default by the field, if that is given. Returns whether it is. */
-static bool override(lua_State *L, const char *name, uint64_t *value)
+/* Frees the settings and `why`. Returns to Lua whether the exit code is 0, the code, and the sentence. */
+static int finish(lua_State *L, struct settings *settings, int exit_code, struct buffer *why)
 {
-    lua_getfield(L, 1, name);
-    const bool given = !lua_isnil(L, -1);
-    *value = given ? (uint64_t)lua_tonumber(L, -1) : *value;
-    lua_pop(L, 1);
-    return given;
+    lua_pushboolean(L, exit_code == NODE_EXIT_OK);
+    lua_pushinteger(L, exit_code);
+    lua_pushlstring(L, (const char *)why->data, why->size);
+    settings_free(settings);
+    buffer_close(why);
+    return 3;
 }
 
-/* Changes the defaults in `snapshots`. 0 means off. */
-static void snapshot_fields(lua_State *L, struct replica_snapshots *snapshots)
+/* check(options) -> whether they are valid, exit code, sentence */
+static int node_check(lua_State *L)
 {
-    if (override(L, "snapshot_bytes", &snapshots->bytes) && snapshots->bytes == 0)
-        snapshots->work = snapshots->padded = 0;
-    if (override(L, "past_bytes", &snapshots->past_bytes))
-        snapshots->past_snapshots = 0;
-    if (snapshots->bytes == 0 || snapshots->bytes > NODE_SNAPSHOT_BYTES || snapshots->past_bytes == 0)
-        snapshots->past_entries = 0;
-    (void) override(L, "snapshot_keep", &snapshots->keep);
-    snapshots->entries = (uint64_t)number_field(L, "snapshot_entries");
-    snapshots->every_ms = (uint64_t)number_field(L, "snapshot_every");
-    snapshots->chunk_bytes = (uint32_t)number_field(L, "snapshot_chunk");
-    snapshots->rate = (uint64_t)number_field(L, "snapshot_rate");
-    lua_getfield(L, 1, "snapshot_zstd");
-    snapshots->zstd = lua_toboolean(L, -1) != 0;
-    lua_pop(L, 1);
+    struct buffer why = {0};
+    struct settings *settings = read_settings(L, &why);
+    return finish(L, settings, settings != NULL ? NODE_EXIT_OK : NODE_EXIT_USAGE, &why);
 }
 
-/* Reads zone, priority and tags = { key = value }; each is optional. */
-static void self_fields(lua_State *L, struct replica_self *self)
-{
-    const char *zone = text_field(L, "zone");
-    self->zone_given = zone != NULL;
-    if (zone != NULL)
-        snprintf(self->zone, sizeof self->zone, "%s", zone);
-    lua_getfield(L, 1, "priority");
-    self->priority_given = !lua_isnil(L, -1);
-    self->priority = (uint8_t)lua_tonumber(L, -1);
-    size_t size = 0;
-    const char *tags = (lua_getfield(L, 1, "tags_packed"), lua_tolstring(L, -1, &size));
-    self->tags_given = tags != NULL;
-    if (tags == NULL || size > sizeof self->tags)
-        return;
-    self->tags_bytes = (uint32_t)size;
-    memcpy(self->tags, tags, size);
-}
-
-/* Reads http_files = { { name, bytes }, ... }. The list is kept in the options of run, like the texts that it borrows. */
+/* Reads http_files = { { name, bytes }, ... }. The list is kept in the second argument of run, like the texts that it borrows. */
 static void files_field(lua_State *L, struct operator_files *files)
 {
-    lua_getfield(L, 1, "http_files");
+    lua_getfield(L, 2, "http_files");
     const int table = lua_gettop(L);
     files->count = lua_istable(L, table) ? lua_objlen(L, table) : 0;
     struct operator_file *list = lua_newuserdata(L, (files->count + 1) * sizeof *list);
@@ -199,49 +204,28 @@ static void files_field(lua_State *L, struct operator_files *files)
         lua_pop(L, 3);
     }
     files->list = list;
-    lua_setfield(L, 1, "http_files_list");
+    lua_setfield(L, 2, "http_files_list");
     lua_pop(L, 1);
-}
-
-static void key_fields(lua_State *L, struct node_keys *keys)
-{
-    keys->cluster_key = text_field(L, "key");
-    keys->certificate = text_field(L, "tls_cert");
-    keys->private_key = text_field(L, "tls_key");
-    keys->trusted = text_field(L, "tls_ca");
-    lua_getfield(L, 1, "allow_plain");
-    keys->allow_plain = lua_toboolean(L, -1) != 0;
-    lua_pop(L, 1);
-}
-
-/* keys_objection{ key, tls_cert, ... } -> why these options do not go together; or nil */
-static int node_keys_objection(lua_State *L)
-{
-    struct node_keys keys;
-    luaL_checktype(L, 1, LUA_TTABLE);
-    key_fields(L, &keys);
-    lua_pushstring(L, secure_objection(&keys));
-    return 1;
 }
 
 struct started {
-    lua_State *L; /* the options of run are at 1 */
+    lua_State *L; /* the arguments of run are on its stack */
     struct node_options *options;
 };
 
-/* Calls the function `reload` in the options of run. It returns the name of a log level, or nil, and http_files. */
+/* Calls the function `reload` in the second argument of run. It returns the name of a log level, or nil, and http_files. */
 static bool reload(void *context, enum log_level *level)
 {
     const struct started *started = context;
     lua_State *L = started->L;
-    lua_getfield(L, 1, "reload");
+    lua_getfield(L, 2, "reload");
     if (lua_pcall(L, 0, 2, 0) != 0) {
         lua_pop(L, 1);
         return false;
     }
     const bool good = lua_isstring(L, -2) && log_level_parse(lua_tostring(L, -2), level);
     if (good) {
-        lua_setfield(L, 1, "http_files");
+        lua_setfield(L, 2, "http_files");
         files_field(L, &started->options->http_files);
     }
     lua_pop(L, good ? 1 : 2);
@@ -256,86 +240,31 @@ static void forget_start(lua_State *L)
     embed_give_back();
 }
 
-/* run{ id, data, listen, cluster, bundles = { bytes... }, ... } -> exit code, sentence */
+/* run(options, { bundles = { bytes... }, http_files, joins, reload }) -> like check */
 static int run_node(lua_State *L)
 {
-    struct slice bundles[MOUNTS_MAX];
-    struct node_options options = {0};
-    luaL_checktype(L, 1, LUA_TTABLE);
-    settings_defaults(&options);
-    options.id = (node_id)number_field(L, "id");
-    options.data = text_field(L, "data");
-    options.listen = text_field(L, "listen");
-    options.advertise = text_field(L, "advertise");
-    options.cluster = text_field(L, "cluster");
-    options.heartbeat_ms = (uint32_t)number_field(L, "heartbeat");
-    options.election_ms = (uint32_t)number_field(L, "election");
-    options.memory_bytes = (uint64_t)number_field(L, "memory_bytes");
-    options.lua_bytes_max = (size_t)number_field(L, "lua_bytes_max");
-    options.clients_max = (size_t)number_field(L, "clients_max");
-    snapshot_fields(L, &options.snapshots);
-    self_fields(L, &options.self);
-    lua_getfield(L, 1, "joins");
-    options.joins = lua_toboolean(L, -1) != 0;
-    (void) override(L, "scrub_rate", &options.scrub_rate);
-    const char *level = text_field(L, "log_level");
-    if (level != NULL && !log_level_parse(level, &options.log_level))
-        return luaL_error(L, "log level");
-    const char *format = text_field(L, "log_format");
-    const enum log_format log_format = format != NULL && strcmp(format, "json") == 0 ? LOG_JSON : LOG_TEXT;
-    options.written_on = dialect_parse(text_field(L, "written_on"));
-    options.record = text_field(L, "record");
-    options.trace = text_field(L, "trace");
-    options.resp_mount = text_field(L, "resp");
-    options.http_hosts = text_field(L, "http_hosts");
-    options.http_origins = text_field(L, "http_origins");
-    files_field(L, &options.http_files);
-    key_fields(L, &options.keys);
-    lua_getfield(L, 1, "insecure");
-    options.insecure = lua_toboolean(L, -1) != 0;
-    lua_getfield(L, 1, "bundles");
-    int list = lua_gettop(L);
-    for (; lua_istable(L, list) && options.bundles_count < MOUNTS_MAX; options.bundles_count++) {
-        struct slice *bundle = &bundles[options.bundles_count];
-        lua_rawgeti(L, list, (int)options.bundles_count + 1);
-        if (lua_isnil(L, -1))
-            break;
-        bundle->data = (const uint8_t *)lua_tolstring(L, -1, &bundle->size);
-    }
-    options.bundles = bundles;
-    lua_getfield(L, 1, "reload");
-    options.reload = lua_isfunction(L, -1) ? reload : NULL;
-    struct started started = {.L = L, .options = &options};
-    options.reload_context = &started;
     struct buffer why = {0};
+    luaL_checktype(L, 2, LUA_TTABLE);
+    struct settings *settings = read_settings(L, &why);
+    if (settings == NULL)
+        return finish(L, NULL, NODE_EXIT_USAGE, &why);
+    struct node_options *options = &settings->node;
+    struct started started = {.L = L, .options = options};
+    lua_getfield(L, 2, "bundles");
+    for (int i = 1; i <= (int)lua_objlen(L, -1); i++, lua_pop(L, 1)) {
+        struct slice bundle;
+        lua_rawgeti(L, -1, i);
+        bundle.data = (const uint8_t *)lua_tolstring(L, -1, &bundle.size);
+        settings_add_bundle(settings, bundle);
+    }
+    files_field(L, &options->http_files);
+    lua_getfield(L, 2, "joins");
+    options->joins = lua_toboolean(L, -1) != 0;
+    lua_getfield(L, 2, "reload");
+    options->reload = lua_isfunction(L, -1) ? reload : NULL;
+    options->reload_context = &started;
     forget_start(L);
-    int exit_code = serve_node(&options, log_format, &why);
-    lua_pushinteger(L, exit_code);
-    lua_pushlstring(L, (const char *)why.data, why.size);
-    buffer_close(&why);
-    return 2;
-}
-
-/* Reads the options of a joining node. */
-static void join_options(lua_State *L, struct node_options *options)
-{
-    luaL_checktype(L, 1, LUA_TTABLE);
-    options->id = (node_id)number_field(L, "id");
-    options->data = text_field(L, "data");
-    options->listen = text_field(L, "listen");
-    options->advertise = text_field(L, "advertise");
-    key_fields(L, &options->keys);
-    lua_getfield(L, 1, "insecure");
-    options->insecure = lua_toboolean(L, -1) != 0;
-}
-
-static int join_refused(lua_State *L, int exit_code, struct buffer *why)
-{
-    lua_pushnil(L);
-    lua_pushinteger(L, exit_code);
-    lua_pushlstring(L, (const char *)why->data, why->size);
-    buffer_close(why);
-    return 3;
+    return finish(L, settings, serve_node(options, settings->log_format, &why), &why);
 }
 
 /* Pushes the last starts of its directory, in the form for tidelock.join (wire/lives.h). */
@@ -350,18 +279,16 @@ static void push_lives(lua_State *L, const struct lives *lives)
     }
 }
 
-/* join_begin{ id, data, listen, ... } -> incarnation, the cluster that accepted the node before or false, its last
- * starts; or nil, exit code, sentence */
+/* join_begin(options) -> incarnation, the cluster that accepted the node before or false, its last starts; or fails like check */
 static int node_begin_join(lua_State *L)
 {
-    struct node_options options = {0};
     struct buffer why = {0};
     struct identity identity = {0};
-    join_options(L, &options);
-    int exit_code = node_join_begin(&options, &identity, &why);
+    struct settings *settings = read_settings(L, &why);
+    const int exit_code = settings != NULL ? node_join_begin(&settings->node, &identity, &why) : NODE_EXIT_USAGE;
+    const int results = finish(L, settings, exit_code, &why);
     if (exit_code != NODE_EXIT_OK)
-        return join_refused(L, exit_code, &why);
-    buffer_close(&why);
+        return results;
     lua_pushnumber(L, (double)identity.incarnation);
     char text[17];
     snprintf(text, sizeof text, "%016llx", (unsigned long long)identity.cluster_id);
@@ -373,19 +300,14 @@ static int node_begin_join(lua_State *L)
     return 3;
 }
 
-/* join_end({ data }, the cluster's id from status) -> true; or nil, exit code, sentence */
+/* join_end(options, the cluster's id from status) -> like check */
 static int node_end_join(lua_State *L)
 {
-    struct node_options options = {0};
     struct buffer why = {0};
-    join_options(L, &options);
-    uint64_t cluster_id = strtoull(luaL_checkstring(L, 2), NULL, 16);
-    int exit_code = node_join_end(&options, cluster_id, &why);
-    if (exit_code != NODE_EXIT_OK)
-        return join_refused(L, exit_code, &why);
-    buffer_close(&why);
-    lua_pushboolean(L, true);
-    return 1;
+    const uint64_t cluster_id = strtoull(luaL_checkstring(L, 2), NULL, 16);
+    struct settings *settings = read_settings(L, &why);
+    return finish(L, settings,
+                  settings != NULL ? node_join_end(&settings->node, cluster_id, &why) : NODE_EXIT_USAGE, &why);
 }
 
 /* ctx_members() -> the rows of script/host/ctx.h, a list of { name, runtime, type, checks, help, places = { query = true, ... } } */
@@ -457,7 +379,8 @@ int bind_node(lua_State *L)
                                          {"refusal", node_refusal},
                                          {"hash", node_hash},
                                          {"plain", node_plain},
-                                         {"keys_objection", node_keys_objection},
+                                         {"options", node_option_rows},
+                                         {"check", node_check},
                                          {"luajit_objection", node_luajit_objection},
                                          {"quantity", node_quantity},
                                          {"distance", node_distance},

@@ -8,12 +8,13 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "library/options.h"
 #include "library/program_disk.h"
 #include "node/thread.h"
 #include "replica/shared/formation.h"
 #include "script/host/vm.h"
 
-enum { READ_BYTES = 65536, STRUCT_BYTES_MAX = 4096, TIMING_MS_MAX = 600 * 1000, MEMORY_BYTES_LEAST = 64 << 20 };
+enum { READ_BYTES = 65536, STRUCT_BYTES_MAX = 4096 };
 
 /* A member needs an address, even if it has no port. The domain .invalid never resolves. */
 static const char no_address[] = "embedded.invalid:1";
@@ -44,24 +45,6 @@ const char *settings_copy_disk(struct tidelock_disk *table, const struct tideloc
                           table->list != NULL;
     return complete ? NULL
                     : "`disk` lacks a function; set all but `sync_directory` and `space`, which are optional";
-}
-
-void settings_defaults(struct node_options *options)
-{
-    options->snapshots = (struct replica_snapshots){.bytes = NODE_SNAPSHOT_BYTES,
-                                                    .work = NODE_SNAPSHOT_WORK,
-                                                    .rest_ms = NODE_SNAPSHOT_REST_MS,
-                                                    .padded = NODE_SNAPSHOT_PADDED,
-                                                    .keep = 100000,
-                                                    .keep_bytes = NODE_SNAPSHOT_KEEP_BYTES,
-                                                    .packs = true,
-                                                    .tends_past = true,
-                                                    .past_bytes = NODE_PAST_BYTES,
-                                                    .past_snapshots = NODE_PAST_SNAPSHOTS,
-                                                    .past_entries = NODE_PAST_ENTRIES};
-    options->scrub_rate = 1024 * 1024;
-    options->resp_mount = "kv";
-    options->log_level = LOG_INFO;
 }
 
 /* --- services ------------------------------------------------------------------------------------------------- */
@@ -120,15 +103,35 @@ static void *own(struct settings *settings, void *block)
     return block;
 }
 
-static void add_service(struct settings *settings, const struct tidelock_service *service)
+void settings_add_bundle(struct settings *settings, struct slice bundle)
+{
+    buffer_append(&settings->bundles, &bundle, sizeof bundle);
+    settings->node.bundles = (const struct slice *)(void *)settings->bundles.data;
+    settings->node.bundles_count++;
+}
+
+static void add_module(struct settings *settings, enum bundle_kind kind, struct tidelock_service module)
 {
     struct buffer bundle = {0};
-    if (settings->unbuilt.size == 0 &&
-        settings_bundle(BUNDLE_ANY, service, &bundle, &settings->unbuilt) == STATUS_OK)
-        settings->bundles[settings->node.bundles_count++] = buffer_slice(&bundle);
+    if (settings->unbuilt.size == 0 && settings_bundle(kind, &module, &bundle, &settings->unbuilt) == STATUS_OK)
+        settings_add_bundle(settings, buffer_slice(&bundle));
     else
         settings->node.bundles_count = 0;
     own(settings, bundle.data);
+}
+
+/* `word` is "[NAME=]FILE". */
+static void add_machine(struct settings *settings, const char *word)
+{
+    const size_t length = strcspn(word, "=/");
+    struct tidelock_service service = {.path = word};
+    if (word[length] == '=') {
+        char *mount = mem_zalloc(length + 1, 1);
+        service.mount = memcpy(mount, word, length);
+        own(settings, mount);
+        service.path += length + 1;
+    }
+    add_module(settings, BUNDLE_MACHINE, service);
 }
 
 /* Runs on a thread of its own, because loading a module needs a known stack size, locale and rounding mode. */
@@ -138,9 +141,15 @@ static void *build_services(void *argument)
     if (vm_layout_error() != NULL) /* the node refuses to start, and says why */
         return NULL;
     if (settings->program.service != NULL)
-        add_service(settings, &(struct tidelock_service){.path = settings->program.service});
+        add_module(settings, BUNDLE_ANY, (struct tidelock_service){.path = settings->program.service});
     for (size_t i = 0; i < settings->program.services_count; i++)
-        add_service(settings, &settings->program.services[i]);
+        add_module(settings, BUNDLE_ANY, settings->program.services[i]);
+    for (size_t i = 0; i < settings->machines.size / sizeof(char *); i++)
+        add_machine(settings, ((const char **)(void *)settings->machines.data)[i]);
+    if (settings->format != NULL)
+        add_module(settings, BUNDLE_FORMAT, (struct tidelock_service){.path = settings->format});
+    if (settings->policy != NULL)
+        add_module(settings, BUNDLE_POLICY, (struct tidelock_service){.path = settings->policy});
     while (settings->unbuilt.size > 0 && settings->unbuilt.data[settings->unbuilt.size - 1] == '\n')
         settings->unbuilt.size--;
     return NULL;
@@ -148,21 +157,28 @@ static void *build_services(void *argument)
 
 /* --- options -------------------------------------------------------------------------------------------------- */
 
-static const char *copy(struct settings *settings, const char *string)
+const char *settings_join(struct settings *settings, const char *first, const char *separator, const char *last)
 {
-    return string != NULL ? memcpy(own(settings, mem_alloc(strlen(string) + 1)), string, strlen(string) + 1) : NULL;
+    if (first == NULL)
+        first = separator = "";
+    const size_t size = strlen(first) + strlen(separator) + strlen(last) + 1;
+    char *joined = own(settings, mem_alloc(size));
+    snprintf(joined, size, "%s%s%s", first, separator, last);
+    return joined;
 }
 
-/* The node opens its files again later, when the program may have changed its working directory. */
-static const char *copy_path(struct settings *settings, const char *path)
+static const char *copy(struct settings *settings, const char *string)
+{
+    return string != NULL ? settings_join(settings, NULL, "", string) : NULL;
+}
+
+const char *settings_path(struct settings *settings, const char *path)
 {
     char directory[PATH_MAX];
-    if (path == NULL || path[0] == 0 || path[0] == '/' || getcwd(directory, sizeof directory) == NULL)
+    if (!settings->embedded || path == NULL || path[0] == 0 || path[0] == '/' ||
+        getcwd(directory, sizeof directory) == NULL)
         return copy(settings, path);
-    const size_t size = strlen(directory) + strlen(path) + 2;
-    char *absolute = own(settings, mem_alloc(size));
-    snprintf(absolute, size, "%s/%s", directory[1] != 0 ? directory : "", path);
-    return absolute;
+    return settings_join(settings, directory[1] != 0 ? directory : "", "/", path);
 }
 
 static int refuse(struct buffer *why, int exit_code, const char *sentence)
@@ -196,66 +212,83 @@ static int complete_addresses(struct settings *settings, struct buffer *why)
     return *address != NULL ? NODE_EXIT_OK : refuse(why, NODE_EXIT_USAGE, "`id` must be a member of `cluster`");
 }
 
-/* Returns NULL, or what is wrong. */
-static const char *objection(const struct tidelock_options *given, const struct node_options *node)
+/* Sets the options that have a field in the program's struct, and then those of its list. New options get no field. */
+static bool set_options(struct settings *settings, const struct tidelock_options *given, struct buffer *why)
 {
-    if (node->data == NULL || node->data[0] == 0)
+    const uint64_t memory_max = (uint64_t)1 << 50;
+    const struct {
+        const char *name, *text;
+        uint64_t number;
+    } fields[] = {{"id", .number = given->id != 0 ? given->id : 1},
+                  {"data", .text = given->disk == NULL ? given->data : NULL},
+                  {"cluster", .text = given->cluster},
+                  {"listen", .text = given->listen},
+                  {"advertise", .text = given->advertise},
+                  {"key", .text = given->key},
+                  {"tls-cert", .text = given->tls_cert},
+                  {"tls-key", .text = given->tls_key},
+                  {"tls-ca", .text = given->tls_ca},
+                  {"allow-plain", .text = given->allow_plain ? "true" : NULL},
+                  {"insecure", .text = given->insecure ? "true" : NULL},
+                  {"heartbeat", .number = given->heartbeat_ms},
+                  {"election", .number = given->election_ms},
+                  {"trace", .text = given->trace},
+                  {"memory-bytes", .number = given->memory_bytes < memory_max ? given->memory_bytes : memory_max}};
+    const struct number_mode mode = number_mode_reset();
+    bool valid = true;
+    for (size_t i = 0; valid && i < sizeof fields / sizeof fields[0]; i++) {
+        char number[24];
+        snprintf(number, sizeof number, "%llu", (unsigned long long)fields[i].number);
+        const char *value = fields[i].number != 0 ? number : fields[i].text;
+        valid = value == NULL || options_set(settings, slice_text(fields[i].name), value, why);
+    }
+    for (const char *const *one = given->settings; valid && one != NULL && *one != NULL; one++) {
+        const size_t length = strcspn(*one, "=");
+        valid =
+            options_set(settings, slice_make(*one, length), (*one)[length] != 0 ? *one + length + 1 : NULL, why);
+    }
+    number_mode_restore(&mode);
+    return valid;
+}
+
+/* Returns NULL, or what is wrong. */
+static const char *objection(struct settings *settings, const struct tidelock_options *given)
+{
+    if (settings->node.data == NULL || settings->node.data[0] == 0)
         return "`data` must name the node's data directory";
-    if (given->id > (uint64_t)1 << 53)
-        return "`id` must be at most 2^53";
-    if (given->services_count >= SETTINGS_BUNDLES_MAX || (given->services_count > 0 && given->services == NULL))
-        return "`services` must point to `services_count` services, and at most 63";
-    if (node->election_ms > TIMING_MS_MAX || node->heartbeat_ms > node->election_ms / 2)
-        return "`election_ms` must be at least twice `heartbeat_ms`, and at most 600000";
-    if (given->memory_bytes != 0 && given->memory_bytes < MEMORY_BYTES_LEAST)
-        return "`memory_bytes` must be at least 64 MiB";
-    if (given->log_level < 0 || given->log_level > TIDELOCK_LOG_DEBUG)
+    if (given->services_count > 0 && given->services == NULL)
+        return "`services` must point to `services_count` services";
+    if (given->log_level < 0 || given->log_level > TIDELOCK_LOG_TRACE)
         return "`log_level` must be an enum tidelock_log_level";
     if (given->http_host != NULL && strpbrk(given->http_host, ":/ ") != NULL)
         return "`http_host` must be host names without ports, such as \"db.example,db\"";
-    return secure_objection(&node->keys);
+    const char *wrong = given->disk != NULL ? settings_copy_disk(&settings->disk, given->disk) : NULL;
+    return wrong != NULL ? wrong : options_finish(settings);
 }
 
 int settings_make(const struct tidelock_options *options, struct settings **made, struct buffer *why)
 {
-    struct settings *settings = *made = mem_zalloc(1, sizeof *settings);
+    struct settings *settings = *made = options_new();
     const struct tidelock_options *given = &settings->program;
     struct node_options *node = &settings->node;
     if (options == NULL || !settings_copy_sized(&settings->program, sizeof settings->program, options))
         return refuse(why, NODE_EXIT_USAGE, settings_wrong_size);
-    settings_defaults(node);
-    node->id = given->id != 0 ? given->id : 1;
-    node->data = given->disk == NULL ? copy_path(settings, given->data)
-                                     : copy(settings, given->data != NULL ? given->data : "the program's disk");
-    node->cluster = copy(settings, given->cluster);
-    node->listen = copy(settings, given->listen);
-    node->advertise = copy(settings, given->advertise);
-    node->trace = copy_path(settings, given->trace);
-    node->program = copy_path(settings, given->binary);
-    node->bundles = settings->bundles;
-    node->keys = (struct node_keys){.cluster_key = copy_path(settings, given->key),
-                                    .certificate = copy_path(settings, given->tls_cert),
-                                    .private_key = copy_path(settings, given->tls_key),
-                                    .trusted = copy_path(settings, given->tls_ca),
-                                    .allow_plain = given->allow_plain};
+    settings->embedded = true;
+    if (given->disk != NULL)
+        node->data = copy(settings, given->data != NULL ? given->data : "the program's disk");
+    if (given->log_level > 0)
+        node->log_level = (enum log_level)(given->log_level - TIDELOCK_LOG_ERROR + LOG_ERROR);
+    node->program = settings_path(settings, given->binary);
     node->http_hosts = copy(settings, given->http_host);
     node->http_origins = copy(settings, given->http_origin);
-    node->insecure = given->insecure;
-    node->election_ms = given->election_ms != 0 ? given->election_ms : NODE_ELECTION_MS;
-    node->heartbeat_ms = given->heartbeat_ms != 0 ? given->heartbeat_ms : (node->election_ms + 9) / 10;
-    node->memory_bytes = given->memory_bytes;
     node->open_disk = given->disk != NULL ? program_disk_open : NULL;
     node->disk_context = &settings->disk;
     node->dial = given->dial;
     node->dial_context = given->context;
-    const char *wrong = objection(given, node);
-    if (wrong == NULL && given->disk != NULL)
-        wrong = settings_copy_disk(&settings->disk, given->disk);
-    if (wrong != NULL)
-        return refuse(why, NODE_EXIT_USAGE, wrong);
-    if (given->log_level != 0)
-        node->log_level = (enum log_level)(given->log_level - TIDELOCK_LOG_ERROR + LOG_ERROR);
-    const int exit_code = complete_addresses(settings, why);
+    if (!set_options(settings, given, why))
+        return NODE_EXIT_USAGE;
+    const char *wrong = objection(settings, given);
+    const int exit_code = wrong != NULL ? refuse(why, NODE_EXIT_USAGE, wrong) : complete_addresses(settings, why);
     if (exit_code == NODE_EXIT_OK)
         CHECK_EQ(pthread_join(thread_start("tidelock-build", build_services, settings), NULL), 0);
     return exit_code;
@@ -268,6 +301,8 @@ void settings_free(struct settings *settings)
     for (size_t i = 0; i < settings->blocks.size / sizeof(void *); i++)
         mem_free(((void **)(void *)settings->blocks.data)[i]);
     buffer_close(&settings->blocks);
+    buffer_close(&settings->machines);
+    buffer_close(&settings->bundles);
     buffer_close(&settings->unbuilt);
     mem_free(settings);
 }

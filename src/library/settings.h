@@ -1,5 +1,4 @@
-/* library/settings.h - turns the program's options into those of a node: the defaults, copies of the strings, and the bundles
- * of the services. */
+/* library/settings.h - a node's options with the memory that they point to, and how a program's struct becomes them. */
 #ifndef LIBRARY_SETTINGS_H
 #define LIBRARY_SETTINGS_H
 
@@ -7,13 +6,16 @@
 #include "node/node.h"
 #include "script/extension/bundle_build.h"
 
-enum { SETTINGS_BUNDLES_MAX = 64 };
-
 struct settings {
     struct node_options node;
-    struct tidelock_options program; /* its strings are valid only during tidelock_open */
+    bool embedded;
+    enum log_format log_format;
+    const char *format, *policy;           /* files */
+    struct buffer machines;                /* of const char *: "[NAME=]FILE" */
+    const char *tags[MEMBER_TAGS_MAX + 1]; /* "KEY=VALUE", and then NULL */
+    struct tidelock_options program;       /* its strings are valid only during tidelock_open */
     struct tidelock_disk disk;
-    struct slice bundles[SETTINGS_BUNDLES_MAX];
+    struct buffer bundles; /* of struct slice */
     struct buffer unbuilt; /* why a service could not be built; the node then gets none */
     struct buffer blocks;  /* pointers to what the settings own */
 };
@@ -22,8 +24,14 @@ struct settings {
 int settings_make(const struct tidelock_options *options, struct settings **settings, struct buffer *why);
 void settings_free(struct settings *settings);
 
-/* Sets the options whose default is not zero, as `tidelock start` without flags has them. */
-void settings_defaults(struct node_options *options);
+/* Returns `first`, `separator` and `last` as one string that the settings own; if `first` is NULL, only `last`. */
+const char *settings_join(struct settings *settings, const char *first, const char *separator, const char *last);
+
+/* Returns a copy of a path that stays valid if an embedding program changes its working directory. */
+const char *settings_path(struct settings *settings, const char *path);
+
+/* Gives the node a bundle for its first start. The bytes are borrowed. */
+void settings_add_bundle(struct settings *settings, struct slice bundle);
 
 /* Like bundle_build, from a file or a string. */
 enum status settings_bundle(enum bundle_kind kind, const struct tidelock_service *service, struct buffer *bundle,

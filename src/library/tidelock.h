@@ -47,6 +47,7 @@ enum tidelock_log_level {
     TIDELOCK_LOG_WARN,
     TIDELOCK_LOG_INFO,
     TIDELOCK_LOG_DEBUG,
+    TIDELOCK_LOG_TRACE,
 };
 
 struct tidelock_service {
@@ -74,7 +75,7 @@ struct tidelock_options {
     const char *key, *tls_cert, *tls_key, *tls_ca;
     bool allow_plain, insecure;
 
-    uint32_t heartbeat_ms; /* default: a tenth of election_ms */
+    uint32_t heartbeat_ms; /* default: a tenth of election_ms, and at most 100 */
     uint32_t election_ms;  /* default 1000 */
     uint64_t memory_bytes; /* what the node sizes its buffers for; default: the memory of the process */
 
@@ -108,6 +109,10 @@ struct tidelock_options {
     /* The path of a tidelock binary of this version, which the request tidelock.why runs as a child process. Without it,
      * that request is refused, and the library never starts a process. */
     const char *binary;
+
+    /* Any options of `tidelock help configuration`, as "NAME=VALUE" or a flag's "NAME", and then NULL:
+     * {"zone=a", "snapshot-every=1h", "snapshot-zstd", NULL}. They override the fields above, or add to a list. */
+    const char *const *settings;
 };
 
 /* A function for the option `log`, which writes each line to stderr. */

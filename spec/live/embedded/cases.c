@@ -200,7 +200,12 @@ static void refusals(void)
     expect_refusal((struct tidelock_options){.data = "data"}, TIDELOCK_USAGE, "`size`");
     REFUSES(TIDELOCK_USAGE, "`data`", .service = options.service);
     REFUSES(TIDELOCK_USAGE, "`id`", .data = "data", .id = 4, .cluster = cluster);
-    REFUSES(TIDELOCK_USAGE, "`election_ms`", .data = "data", .heartbeat_ms = 600);
+    REFUSES(TIDELOCK_USAGE, "twice --heartbeat", .data = "data", .heartbeat_ms = 600);
+    REFUSES(TIDELOCK_USAGE, "no option `zome`", .data = "data", .settings = (const char *[]){"zome=a", NULL});
+    REFUSES(TIDELOCK_USAGE, "write zone=NAME", .data = "data", .settings = (const char *[]){"zone", NULL});
+    REFUSES(TIDELOCK_USAGE, "only tidelock start", .data = "data", .settings = (const char *[]){"join=a:1", NULL});
+    REFUSES(TIDELOCK_USAGE, "--past-bytes 1h: expects a size", .data = "data",
+            .settings = (const char *[]){"snapshot-zstd", "past_bytes=1h", NULL});
     REFUSES(TIDELOCK_USAGE, "go together", .data = "data", .service = options.service, .tls_cert = "cert.pem");
     REFUSES(TIDELOCK_CONFIG, "first start", .data = "data");
     REFUSES(TIDELOCK_CONFIG, "none.lua: cannot be read", .data = "data", .service = "none.lua");

@@ -75,6 +75,25 @@ it('says why it does not open', function()
   assert.matches('none.lua', select(2, tidelock.open { data = 'other', service = 'none.lua' }).message)
 end)
 
+it('takes the options of --config', function()
+  local file = assert(io.open('small.lua', 'w'))
+  file:write "return { name = 's', version = 1, commands = { one = function() return 1 end } }"
+  file:close()
+  local machines = {}
+  for i = 1, 65 do machines['s' .. i] = 'small.lua' end
+  local other = assert(tidelock.open { data = 'configured', machine = machines, zone = 'b', priority = 7, election = '0.2s', timeout = 60000,
+    tag = { ['a-b'] = 'y', a = 1 }, memory_bytes = '1G', snapshot_entries = 5, snapshot_zstd = true, http_host = { 'db.example' } })
+  finally(function() other:close() end)
+  for i = 1, 65 do assert.equal(1, (other:call('s' .. i .. '.one'))) end
+  local member
+  for _ = 1, 6000 do
+    member = assert(other:query 'tidelock.members').members[1]
+    if member.zone == 'b' then break end
+    other:poll(10)
+  end
+  assert.same({ 'b', 7, { a = '1', ['a-b'] = 'y' } }, { member.zone, member.priority, member.tags })
+end)
+
 it('works in hot loops and in coroutines', function()
   assert.is_true((jit.status()))
   jit.opt.start 'hotloop=1'

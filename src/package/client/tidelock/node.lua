@@ -21,8 +21,8 @@ node.__index = node
 local function failure(code, message) return wire.error { code = code, message = message, definite = true } end
 
 --- Starts a node, and returns without waiting for an election.
----@param options table those of struct tidelock_options, with `services` as { FILE, MOUNT = FILE }, and `log` as a level; also
---- `timeout`, in ms (5000)
+---@param options table those of --config and of struct tidelock_options, with `services` as { FILE, MOUNT = FILE }, and `log` as a
+--- level; also `timeout`, in ms (5000)
 ---@return tidelock.node? node
 ---@return tidelock.error? error its code is USAGE, CONFIG, LATER or FAILED
 function node.open(options)

@@ -12,7 +12,8 @@ struct tidelock_options { size_t size; const char *data; uint64_t id; const char
   const char *key, *tls_cert, *tls_key, *tls_ca; bool allow_plain, insecure; uint32_t heartbeat_ms; uint32_t election_ms;
   uint64_t memory_bytes; void *context; void (*on_stop)(void *context, const struct tidelock_error *reason);
   void (*log)(void *context, int level, const char *line); int log_level; const struct tidelock_disk *disk;
-  int (*dial)(void *context, uint64_t id, const char *address); const char *trace; const char *http_host, *http_origin; };
+  int (*dial)(void *context, uint64_t id, const char *address); const char *trace; const char *http_host, *http_origin;
+  const char *binary; const char *const *settings; };
 struct tidelock_request_options { size_t size; uint32_t timeout_ms; int read; bool msgpack; size_t args_size;
   const char *session; uint64_t seq, done_below; const char *from; const char *prefix; const char *traceparent; };
 struct tidelock_answer { uint64_t id; const char *code; const char *message; const char *value; size_t size; uint64_t index;
@@ -38,11 +39,13 @@ local CLOCK_MONOTONIC = 1
 
 local CODES = { 'FAILED', 'USAGE', [75] = 'LATER', [78] = 'CONFIG' }
 local READS = { linearizable = 0, lease = 1, stale = 2 }
-local LEVELS = { error = 1, warn = 2, info = 3, debug = 4 }
+local LEVELS = { error = 1, warn = 2, info = 3, debug = 4, trace = 5 }
+-- The fields of the struct. The library parses all other options, from `settings`.
 local OPTIONS = { data = 'string', id = 'number', cluster = 'string', service = 'string', services = 'table', listen = 'string',
   advertise = 'string', key = 'string', tls_cert = 'string', tls_key = 'string', tls_ca = 'string', allow_plain = 'boolean',
   insecure = 'boolean', heartbeat_ms = 'number', election_ms = 'number', memory_bytes = 'number', timeout = 'number',
-  log = 'string', trace = 'string', http_host = 'string', http_origin = 'string' }
+  log = 'string', trace = 'string', http_host = 'string', http_origin = 'string', binary = 'string' }
+local ALSO = { memory_bytes = 'string', http_host = 'table', http_origin = 'table' } -- as in --config
 
 ---@class tidelock.node_handle
 ---@field pointer ffi.cdata*
@@ -99,15 +102,26 @@ end
 
 local native = {}
 
---- Copies the options to their struct, which borrows the strings. Returns what is wrong, if anything.
+--- Appends "NAME=VALUE" for a value, or for each entry of a list or a map, as --config reads them.
+local function add_setting(settings, name, value)
+  local list = {}
+  for key, one in pairs(type(value) == 'table' and value or { value }) do
+    local text = type(one) == 'number' and one % 1 == 0 and ('%.0f'):format(one) or tostring(one)
+    list[#list + 1] = ('%s=%s%s'):format(name, type(key) == 'string' and key .. '=' or '', text)
+  end
+  table.sort(list)
+  for _, setting in ipairs(list) do settings[#settings + 1] = setting end
+end
+
+--- Copies the options to their struct, which borrows the strings, or to `settings`. Returns what is wrong, if anything.
 ---@return string?
-local function fill(struct, options)
+local function fill(struct, options, settings)
   if type(options) ~= 'table' then return "open takes a table, such as { data = 'data', service = 'kv.lua' }" end
   for name, value in pairs(options) do
-    if not OPTIONS[name] then return ('there is no option `%s` (tidelock help embedding)'):format(name) end
-    if type(value) ~= OPTIONS[name] then return ('`%s` must be a %s'):format(name, OPTIONS[name]) end
-    if name == 'log' then -- the node's threads write the log, and they cannot call Lua
-      if not LEVELS[value] then return "`log` must be 'error', 'warn', 'info' or 'debug'" end
+    if not OPTIONS[name] or type(value) == ALSO[name] then add_setting(settings, name, value)
+    elseif type(value) ~= OPTIONS[name] then return ('`%s` must be a %s'):format(name, OPTIONS[name])
+    elseif name == 'log' then -- the node's threads write the log, and they cannot call Lua
+      if not LEVELS[value] then return "`log` must be 'error', 'warn', 'info', 'debug' or 'trace'" end
       struct.log, struct.log_level = C.tidelock_log_stderr, LEVELS[value]
     elseif name ~= 'services' and name ~= 'timeout' then
       struct[name] = value
@@ -122,16 +136,18 @@ end
 ---@return string? message
 function native.open(options)
   opened = opened + 1
-  local handle, services = { context = ffi.cast('void *', opened), answers = {} }, {}
+  local handle, services, settings = { context = ffi.cast('void *', opened), answers = {} }, {}, {}
   local struct = ffi.new('struct tidelock_options', { context = handle.context, on_stop = callbacks.stop })
-  local wrong = fill(struct, options)
+  local wrong = fill(struct, options, settings)
   if wrong then return nil, 'USAGE', wrong end
   for mount, path in pairs(options.services or {}) do
     if type(path) ~= 'string' then return nil, 'USAGE', "`services` must have files, such as { 'kv.lua', jobs = 'queue.lua' }" end
     services[#services + 1] = { mount = type(mount) == 'string' and mount or nil, path = path }
   end
   local array = ffi.new('struct tidelock_service[?]', #services, services)
-  struct.size, struct.services, struct.services_count = ffi.sizeof(struct), array, #services
+  local strings = ffi.new('const char *[?]', #settings + 1)
+  for i, setting in ipairs(settings) do strings[i - 1] = setting end
+  struct.size, struct.services, struct.services_count, struct.settings = ffi.sizeof(struct), array, #services, strings
   local err = ffi.new 'struct tidelock_error'
   local pointer = C.tidelock_open(struct, err)
   if pointer == nil then return nil, CODES[err.code], ffi.string(err.message) end
