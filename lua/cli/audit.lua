@@ -9,7 +9,6 @@ tidelock audit
 
 Prints the latest changes, oldest first: cluster time, log index, who, action and detail. It needs the role admin.
 
-  --to H:P,...    nodes to ask (or TIDELOCK_TO)
   --timeout TIME  give up after this long (5s)
   --json          {"ok":[{action, detail, index, time_ms, who}, ...],"index":n} or {"error":{...}}]],
   options = { to = 'value', timeout = 'value', json = 'flag' },

@@ -33,7 +33,7 @@ end
 local function add_options(found, command)
   local seen = {}
   local text = command.usage:gsub('\n  tidelock [^\n]*', '') .. ' --help' -- without the examples
-  if (command.options or {}).to then text = text .. ' --cluster-key --tls-ca --tls-cert --tls-key --token-file' end
+  if (command.options or {}).to then text = text .. ' --to --cluster-key --tls-ca --tls-cert --tls-key --token-file' end
   for name in text:gmatch '%f[%S%[]%-%-(%l[%l%-]*)' do
     if not seen[name] then seen[name], found[#found + 1] = true, { '--' .. name, '' } end
   end

@@ -9,7 +9,7 @@ tidelock deploy [MOUNT=]FILE
 
   tidelock deploy kv=examples/kv_v2.lua
   tidelock deploy kv=examples/kv_v2.lua --dry-run    say what would change, and change nothing
-  tidelock deploy kv=examples/kv_v2.lua --shadow 10m run it beside the deployed code, say what differs, and change nothing
+  tidelock deploy kv=examples/kv_v2.lua --shadow 10m  run it beside the deployed code, say what differs, and change nothing
   tidelock deploy --format jsonl.lua                 write snapshots in this format
   tidelock deploy --format default                   write snapshots as rows again
   tidelock deploy --policy autopilot.lua             let this policy decide about members
@@ -33,7 +33,6 @@ time, one of you gets a CONFLICT. A policy keeps the memory that it still declar
   --format FILE      deploy a snapshot format in place of a service; default: rows
   --policy FILE      deploy a membership policy in place of a service; manual: operators decide
   --yes              do not ask for confirmation (without a terminal, deploy never asks)
-  --to H:P,...       nodes to ask (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
   --timeout TIME     give up after this long. Without it: after 60s without an answer, or without progress of a migration
   --json             print {"ok":value,"index":n} or {"error":{...}}]],
   options = { ['dry-run'] = 'flag', budget = 'value', yes = 'flag', to = 'value', timeout = 'value', json = 'flag', format = 'value',

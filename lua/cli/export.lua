@@ -17,7 +17,6 @@ Writes the rows of one consistent state, which tidelock import reads back.
   --output FILE        or -o FILE: write this file instead of standard output
   --format csv|jsonl   by default csv if FILE ends with .csv, else jsonl
   --at MOMENT          a past state: an index, 10:32, "5m ago" or 2026-12-25T10:00:00Z. The map need not exist now
-  --to H:P,...         nodes to ask (or TIDELOCK_TO)
   --timeout TIME       as in tidelock backup]],
   options = { output = 'value', format = 'value', at = 'value', to = 'value', timeout = 'value' },
   short = { ['-o'] = '--output' },

@@ -57,12 +57,25 @@ function help.text(all)
     .. (all and 'a page.\n\n' .. EXIT_CODES or 'a page. `tidelock help --all` describes every command and topic.\n')
 end
 
+--- Returns the usage of a command, with the lines that many commands share.
+---@param command { usage: string, options?: table }
+---@return string
+function help.usage_of(command)
+  local text = command.usage
+  if (command.options or {}).to and not text:find '  %-%-to H' then
+    local column = #(text:match '.*\n(  %-%-.-   *)' or '  --to H:P,...  ')
+    text = ('%s\n%-' .. column - 2 .. 's  nodes to ask (or TIDELOCK_TO; default 127.0.0.1:7301..7303)'):format(text, '  --to H:P,...')
+  end
+  local has_units = text:find '%l TIME ' or text:find '%l SIZE '
+  return has_units and text .. '\n\nA TIME is like 250ms, 5s or 1h, and a SIZE like 64MiB (tidelock help configuration).' or text
+end
+
 -- Returns the help of a command, with the pages that explain it. shown: leaves out this page
 function help.of(name, shown)
   local command, topics = require('cli.' .. name), {}
   for _, topic in ipairs(manual.pages_of(name)) do if topic ~= shown then topics[#topics + 1] = topic end end
   local more = topics[1] and '\nsee also:\n' .. described(topics, topic_summary, 'tidelock help ') or ''
-  return command.summary .. '\n\n' .. command.usage .. '\n' .. more
+  return page.fit(command.summary .. '\n\n' .. help.usage_of(command) .. '\n' .. more)
 end
 
 -- Returns the page that a word names in another number: `service` is of the page services, `policy` of policies; nil: none.

@@ -21,7 +21,6 @@ did not answer. It needs no leader, and the role admin. The files hold all rows:
 
   --from WHEN      begin no earlier: '5m ago', a time like 10:32 or 2026-12-25T10:32:00Z, or the index of an entry
   --until WHEN     end there (now)
-  --to H:P,...     any node (or TIDELOCK_TO)
   --timeout TIME   how long a node may take for an answer (2s)
   --json           print one object: script, files, began, ms, limit, first, last, commands, failed, silent, notes, timeline, sums
 

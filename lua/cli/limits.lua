@@ -13,7 +13,6 @@ tidelock limits [NAME [VALUE]]
 
 A change is an entry of the log, and applies to all nodes. If a value is out of range, the error names the range.
 
-  --to H:P,...    nodes to ask (or TIDELOCK_TO)
   --timeout TIME  give up after this long (5s)
   --json          {"ok":value,"index":n} or {"error":{...}}; of a change, value is the old one]=],
   options = { to = 'value', timeout = 'value', json = 'flag' },

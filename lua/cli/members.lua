@@ -27,7 +27,6 @@ change. --force skips the policy, and lets a node vote that has not caught up; t
   --no-wait       wait neither for a node that has yet to join, nor until the change is done
   --force         skip the policy, and the check that a node has caught up
   --read LEVEL    of a list or the history: linearizable (default), lease, or stale, which needs no leader
-  --to H:P,...    nodes to ask (or TIDELOCK_TO)
   --timeout TIME  give up after this long (30s; a list or the history: 5s)
   --json          {"ok":value,"index":n} or {"error":{...}}; of a list: the members as the log has them]],
   options = { to = 'value', timeout = 'value', json = 'flag', force = 'flag', why = 'value', expect = 'value', read = 'value',

@@ -1,7 +1,8 @@
 -- cli/page.lua: formats a page of the manual (Markdown) as plain text for a terminal.
 local page = {}
 
-local WIDTH = 110 -- columns; the pages' source is wrapped at 100
+local WIDTH = tonumber(os.getenv 'COLUMNS' or '') or require 'tidelock.sys'.isatty(1) and require 'tidelock.terminal'.columns() or 110
+WIDTH = math.max(40, math.min(WIDTH, 110))
 
 -- Removes the marks of Markdown, except those of code. Links to pages become the command that prints the page.
 local function plain(text)
@@ -26,6 +27,41 @@ local function wrap(text, width)
   end
   lines[#lines + 1] = line or ''
   return lines
+end
+
+-- Wraps a line and its continuations, unless they fit. The text keeps its column: after a bullet, or after the gap that follows a
+-- flag or an example. If that column is far to the right, the text begins on the next line.
+local function reflow(block, out)
+  local fits, text = true, table.concat(block, ' ')
+  for _, line in ipairs(block) do fits = fits and wide(line) <= WIDTH end
+  if fits then out[#out + 1] = table.concat(block, '\n') return end
+  local head = block[1]:match '^ *[-*] ' or block[1]:match '^%d+%. ' or block[1]:match '^ *%S.-   *' or block[1]:match '^ *'
+  text = text:sub(#head + 1)
+  if wide(head) > WIDTH / 2 then
+    reflow({ head:match '^(.-) *$' }, out)
+    head = (' '):rep(8)
+  end
+  out[#out + 1] = head .. table.concat(wrap(text, WIDTH - wide(head)), '\n' .. (' '):rep(wide(head)))
+end
+
+--- Wraps the help of a command, or the prose of a page, to the width of the terminal.
+---@param text string ends with a newline
+---@return string
+function page.fit(text)
+  local out, block = {}, {}
+  for line in (text .. '\n'):gmatch '([^\n]*)\n' do
+    local first, indent = block[1] or '', #line:match '^ *'
+    local is_item = first:find '^ *[-*] ' or first:find '^%d+%. '
+    local is_prose = indent == 0 and first:find '^%S' and not is_item and not first:find '^tidelock %l+ [%u[-]'
+      and not line:find '^[-*=] ' and not line:find '^%d+%. ' and not line:find '^tidelock %l+ [%u[-]'
+    local continues = first ~= '' and line ~= '' and (is_prose or indent > (is_item and 0 or 6) and not line:find '^ *[-*] ')
+    if block[1] and not continues then
+      reflow(block, out)
+      block = {}
+    end
+    block[#block + 1] = line
+  end
+  return table.concat(out, '\n') .. '\n'
 end
 
 local function cells_of(row)
@@ -75,21 +111,23 @@ end
 ---@param markdown string
 ---@return string
 function page.text(markdown)
-  local out, rows, code = {}, {}, false
+  local out, rows, prose, code = {}, {}, {}, false
   local function flush()
     if #rows > 0 then table_text(rows, out) end
-    rows = {}
+    if #prose > 0 then out[#out + 1] = page.fit(table.concat(prose, '\n') .. '\n'):sub(1, -2) end
+    rows, prose = {}, {}
   end
   for line in markdown:gmatch('([^\n]*)\n') do
+    if #prose > 0 and line:find '^[`|#]' and not line:find '^`[^`]' or #rows > 0 and not line:find '^|' then flush() end
     if line:find('^```') then code = not code
     elseif code then out[#out + 1] = line == '' and '' or '    ' .. line
     elseif line:find('^|') then
       if not line:find('^|[%s|:-]+$') then rows[#rows + 1] = cells_of(line) end
+    elseif not line:find '^#+ ' then prose[#prose + 1] = plain(line)
     else
-      flush()
       local level, title = line:match('^(#+) (.*)')
-      out[#out + 1] = plain(title or line)
-      if title then out[#out + 1] = (level == '#' and '=' or '-'):rep(wide(out[#out])) end
+      out[#out + 1] = plain(title)
+      out[#out + 1] = (level == '#' and '=' or '-'):rep(wide(out[#out]))
     end
   end
   flush()

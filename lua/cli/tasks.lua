@@ -18,10 +18,9 @@ With a MOUNT, the command needs the role deploy for it.
   --state STATE   tasks: ready, delayed, running, finishing or failed; flows: open, failed or ended
   --limit N       list at most this many (100)
   --retry ID      run a failed done or flow again, give a failed task new tries, or end a backoff
-  --cancel ID     end a task or flow with the error CANCELLED, or discard a failed one
+  --cancel ID     end a task or flow with the error CANCELLED, or discard a failed one.
                   An ID of digits names a task, unless you add --flows. Any other ID names a flow
   --release       let workers take tasks again after a restore
-  --to H:P,...    nodes to ask (or TIDELOCK_TO)
   --timeout TIME  give up after this long (5s)
   --json          {"ok":value,"index":n} or {"error":{...}}; of a list, value has counts, rows and more]=],
   options = { flows = 'flag', state = 'value', limit = 'value', retry = 'value', cancel = 'value', release = 'flag', to = 'value',

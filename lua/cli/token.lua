@@ -16,7 +16,6 @@ tidelock token revoke NAME              it is refused from here on
 
   --role [MOUNT=]ROLE   read, write, deploy or work, in one service or in all; admin: everything; backup: take backups. Repeatable
   --days TIME           how long the token is valid (no end; a bare number is days)
-  --to H:P,...          nodes to ask (or TIDELOCK_TO)
   --timeout TIME        give up after this long (5s)
   --json                {"ok":value,"index":n} or {"error":{...}}
 

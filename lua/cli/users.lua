@@ -16,7 +16,6 @@ tidelock users distrust ISSUER                                    refuse its cre
   --keys FILE         the provider's public keys, as a JSON Web Key Set: the document at its jwks_uri
   --claims NAME,...   the claims that services see in ctx.claims; they are written to the log (none)
   --role-claim NAME   the claim that becomes ctx.claims.role, such as groups or realm_access.roles
-  --to H:P,...        nodes to ask (or TIDELOCK_TO)
   --timeout TIME      give up after this long (5s)
   --json              {"ok":value,"index":n} or {"error":{...}}]],
   options = { issuer = 'value', audience = 'value', keys = 'value', claims = 'value', ['role-claim'] = 'value', to = 'value',

@@ -20,7 +20,6 @@ log and snapshots from one node, and applies them here. It ends by saying how fa
   --limit N          show so many entries (20), at most 100000
   --before MOMENT    only entries before this index or time: 4711, 10:32, "5m ago", 2026-12-25T10:00:00Z
   --text             take the words of the key as text. Without it they are read as for tidelock call, and 4711 finds "4711", too
-  --to H:P,...       nodes to ask (or TIDELOCK_TO)
   --data DIR         read this directory instead; its last entries may never have been committed
   --timeout TIME     give up if a node does not answer for so long (5s)
   --json             one JSON object a line for each entry, with whole values; the last line is {"searched":{...}}

@@ -1,5 +1,5 @@
 -- internal/cell.lua: one cell of a table, as a value of a declared type and back. `write` returns only what `read` turns into the same value.
-local wire = require 'tidelock.wire'
+local quantity, wire = require 'tidelock.node'.quantity, require 'tidelock.wire'
 
 local cell = {}
 local find, byte = string.find, string.byte
@@ -12,7 +12,6 @@ local find, byte = string.find, string.byte
 
 local BOOLEANS = { ['true'] = true, yes = true, y = true, t = true, ['1'] = true, wahr = true, vrai = true,
   ['false'] = false, no = false, n = false, f = false, ['0'] = false, falsch = false, faux = false }
-local UNITS = { ms = 1, s = 1000, m = 60000, h = 3600000, d = 86400000 }
 local APOSTROPHE, NINE, BRACKET, BRACE = byte("'9[{", 1, 4)
 
 -- Each reader takes the text, the style and the declared field. It returns the value; or nil, what is wrong, and true if that is an ambiguity.
@@ -66,8 +65,8 @@ function readers.int(text, style)
 end
 
 function readers.ms(text, style)
-  local digits, unit = text:match '^%s*(%d+)(%l+)%s*$'
-  if UNITS[unit] then return tonumber(digits) * UNITS[unit] end
+  local ms = quantity('ms', text:match '^%s*(%d+[mshd]s?)%s*$' or '')
+  if ms then return ms end
   return readers.int(text, style)
 end
 

@@ -166,7 +166,7 @@ describe('the manual', function()
         flags.help = nil
         io.write('\1', name)
         for flag in pairs(flags) do io.write(' ', flag) end
-        io.write('\n', command.usage, '\n')
+        io.write('\n', require 'cli.help'.usage_of(command), '\n')
       end]]):format(keys('lua/cli/words.lua', 'own'), keys('lua/cli/run.lua', 'options'))
     local list = select(2, sh(P.BIN .. ' help --all')):match '^(.-)\nManual: ' -- a page can have the name of a command
     local status, all = sh(("%s run -e '%s' 2>&1"):format(P.BIN, (script:gsub("'", "'\\''"))))

@@ -75,17 +75,12 @@ local function commands_page(dir)
   for _, name in ipairs(cli.commands()) do
     local command = require('cli.' .. name)
     add(macro('SS', 'tidelock ' .. name), escape(command.summary) .. '.')
-    add_usage(out, command.usage)
+    add_usage(out, require 'cli.help'.usage_of(command))
     local also = {}
     for i, topic in ipairs(manual.pages_of(name)) do also[i] = bold('tidelock-' .. topic) .. '(7)' end
     add('.PP', 'See also ' .. table.concat(also, ', ') .. '.')
   end
-  add('.SH "ENVIRONMENT"')
-  for _, row in ipairs {
-    { 'TIDELOCK_TO', 'the nodes that commands ask: HOST:PORT,...' }, { 'TIDELOCK_TOKEN', 'the token that clients show' },
-    { 'TIDELOCK_TLS_CA', 'a file with the certificates of the cluster' }, { 'TIDELOCK_KEY', 'the file of the cluster\'s key, for operators' },
-    { 'TIDELOCK_CLUSTER_KEY', 'the same, and it comes first; watch sets it for its command' },
-  } do add('.TP', bold(row[1]), escape(row[2])) end
+  add('.SH "ENVIRONMENT"', bold 'tidelock-configuration' .. '(7) lists the variables, such as ' .. bold 'TIDELOCK_TO' .. '.')
   add('.SH "EXIT STATUS"', '0 done, 1 the service refused, 2 usage, 3 no leader (not done), 4 outcome unknown, 5 not found, 6 conflict or',
     'exists, 7 not allowed, 70 bug, 75 try again later, 78 configuration, 130 interrupted.', '.SH "SEE ALSO"')
   local also = {}

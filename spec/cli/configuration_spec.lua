@@ -1,0 +1,41 @@
+-- The table of node options (src/library/options.c), its page in the manual, and the width of help.
+local P = require 'spec.support.processes'
+
+local page = select(2, P.sh 'cat lua/help/configuration.md')
+
+describe('the configuration page', function()
+  it('has the rows of the table of options', function()
+    local status, rows = P.sh(P.BIN .. [[ run -e 'for _, row in ipairs(require "cli.start".rows) do
+      local flag = ("--" .. row.name .. " " .. row.argument):gsub(" $", ""):gsub("|", "\\|")
+      print(("| `%s` | %s |"):format(flag, row.text)) end']])
+    assert.equal(0, status, rows)
+    local written = page:match '| Option | Meaning |\n|%-%-%-|%-%-%-|\n(.-\n)\n'
+    assert.is_true(rows == written, 'lua/help/configuration.md should have these rows:\n' .. rows)
+  end)
+
+  it('has an example that starts a node, here with 65 services', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    local small = p:write('s.lua', "return { name = 's', version = 1, queries = { one = function() return 1 end } }")
+    local words = ('--cluster %s --config %s'):format(p.line, p:write('node.lua', page:match '```lua\n(.-)```'))
+    for i = 1, 65 do words = ('%s --machine s%d=%s'):format(words, i, small) end
+    p:start(1, 'n1', words)
+    p:says('query s65.one --timeout 1m', 0, '1')
+    p:wait('its zone and tag', function() return (select(2, p:run 'members')):find('zone a rack=7', 1, true) end)
+  end)
+end)
+
+describe('help', function()
+  it('fits the terminal, and loses no word', function()
+    local function help(columns)
+      local status, text = P.sh(('COLUMNS=%d %s run -e \'%s\''):format(columns, P.BIN, [[
+        for _, name in ipairs(require "cli.manual".commands()) do io.write(require "cli.help".of(name)) end
+        io.write(require "cli.page".text((require "tidelock.pages".text "configuration":gsub("```.-```", ""):gsub("\n|[^\n]*", ""))))]]))
+      assert.equal(0, status, text)
+      return text
+    end
+    local narrow = help(80)
+    for line in narrow:gmatch '[^\n]+' do assert.is_true(#line:gsub('[\128-\191]', '') <= 80, line) end
+    assert.is_true(help(110):gsub('%s+', ' ') == narrow:gsub('%s+', ' '))
+  end)
+end)
