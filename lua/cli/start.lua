@@ -139,7 +139,9 @@ local function validate(options, cli)
   local variables = {}
   for _, row in ipairs(start.rows) do
     local value = os.getenv(row.variable) or ''
-    if not options[row.name] and value ~= '' and tonumber(value) ~= 0 then options[row.name], variables[row.name] = value, row.variable .. '=' end
+    if not options[row.name] and value ~= '' and tonumber(value) ~= 0 then
+      options[row.name], variables[row.name] = value, row.variable .. '='
+    end
   end
   local valid, code, why = node.check(options)
   if not valid then cli.stop(code, (why:gsub('^%-%-(%S+) ', variables))) end

@@ -13,7 +13,6 @@
 #include "base/memory.h"
 #include "base/quantity.h"
 #include "cli/bind.h"
-#include "library/options.h"
 #include "library/settings.h"
 #include "cli/serve.h"
 #include "machine/code/deploy.h"

@@ -1,15 +1,41 @@
 /* library/options.c - see library/options.h. */
 #include "library/options.h"
 
+#include <limits.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/memory.h"
-#include "library/settings.h"
 #include "storage/snapshot/snapshot_file.h"
 #include "wire/pack.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz"
 #define ALNUM LOWER "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
+void *options_own(struct settings *settings, void *block)
+{
+    buffer_append(&settings->blocks, &block, sizeof block);
+    return block;
+}
+
+const char *options_join(struct settings *settings, const char *first, const char *separator, const char *last)
+{
+    if (first == NULL)
+        first = separator = "";
+    const size_t size = strlen(first) + strlen(separator) + strlen(last) + 1;
+    char *joined = options_own(settings, mem_alloc(size));
+    snprintf(joined, size, "%s%s%s", first, separator, last);
+    return joined;
+}
+
+const char *options_path(struct settings *settings, const char *path)
+{
+    char directory[PATH_MAX];
+    if (!settings->embedded || path == NULL || path[0] == 0 || path[0] == '/' ||
+        getcwd(directory, sizeof directory) == NULL)
+        return path != NULL ? options_join(settings, NULL, "", path) : NULL;
+    return options_join(settings, directory[1] != 0 ? directory : "", "/", path);
+}
 
 static bool consists_of(const char *text, const char *characters)
 {
@@ -81,14 +107,14 @@ static const char *take_resp(struct settings *settings, const char *value)
 
 static const char *take_http_host(struct settings *settings, const char *value)
 {
-    settings->node.http_hosts = settings_join(settings, settings->node.http_hosts, ",", value);
+    settings->node.http_hosts = options_join(settings, settings->node.http_hosts, ",", value);
     return consists_of(value, ALNUM ".-") ? NULL : "write a host name without port, like db.example";
 }
 
 static const char *take_http_origin(struct settings *settings, const char *value)
 {
     const char *rest = value + strspn(value, ALNUM);
-    settings->node.http_origins = settings_join(settings, settings->node.http_origins, ",", value);
+    settings->node.http_origins = options_join(settings, settings->node.http_origins, ",", value);
     const bool valid = rest != value && strncmp(rest, "://", 3) == 0 && consists_of(rest + 3, ALNUM ".:[]-");
     return valid || strcmp(value, "*") == 0 ? NULL
                                             : "write it as browsers do, without a path: https://shop.example";
@@ -256,8 +282,7 @@ static bool store(struct settings *settings, const struct option_row *row, const
     if (settings->embedded && (row->traits & OPTION_START_ONLY) != 0) {
         wrong = "only tidelock start has this option, not an embedded node (tidelock help embedding)";
     } else if (row->type >= OPTION_TEXT) {
-        value =
-            row->type == OPTION_PATH ? settings_path(settings, value) : settings_join(settings, NULL, "", value);
+        value = row->type == OPTION_PATH ? options_path(settings, value) : options_join(settings, NULL, "", value);
         memcpy((char *)settings + row->offset, &value, row->size);
     } else if (parse(row, value, &number, why)) {
         store_number(settings, row, number);

@@ -4,8 +4,23 @@
 #define LIBRARY_OPTIONS_H
 
 #include "base/quantity.h"
+#include "library/tidelock.h"
+#include "node/node.h"
 
-struct settings;
+/* The options of one node, and the memory that they point to. */
+struct settings {
+    struct node_options node;
+    bool embedded;
+    enum log_format log_format;
+    const char *format, *policy;           /* files */
+    struct buffer machines;                /* of const char *: "[NAME=]FILE" */
+    const char *tags[MEMBER_TAGS_MAX + 1]; /* "KEY=VALUE", and then NULL */
+    struct tidelock_options program;       /* its strings are valid only during tidelock_open */
+    struct tidelock_disk disk;
+    struct buffer bundles; /* of struct slice */
+    struct buffer unbuilt; /* why a service could not be built; the node then gets none */
+    struct buffer blocks;  /* pointers to what the settings own */
+};
 
 enum option_type {
     OPTION_COUNT = QUANTITY_COUNT, /* these three fill an unsigned integer of any width */
@@ -51,5 +66,14 @@ bool options_set(struct settings *settings, struct slice name, const char *value
 
 /* Derives the defaults that depend on other options. Returns NULL, or why the options do not go together. */
 const char *options_finish(struct settings *settings);
+
+/* Frees `block` with the settings, and returns it. */
+void *options_own(struct settings *settings, void *block);
+
+/* Returns `first`, `separator` and `last` as one string that the settings own; if `first` is NULL, only `last`. */
+const char *options_join(struct settings *settings, const char *first, const char *separator, const char *last);
+
+/* Returns a copy of a path that stays valid if an embedding program changes its working directory. */
+const char *options_path(struct settings *settings, const char *path);
 
 #endif

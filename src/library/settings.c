@@ -4,11 +4,9 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "library/options.h"
 #include "library/program_disk.h"
 #include "node/thread.h"
 #include "replica/shared/formation.h"
@@ -97,12 +95,6 @@ enum status settings_bundle(enum bundle_kind kind, const struct tidelock_service
     return bundle_build(kind, named.mount != NULL ? named.mount : "", named.path, read_source, &named, bundle, why);
 }
 
-static void *own(struct settings *settings, void *block)
-{
-    buffer_append(&settings->blocks, &block, sizeof block);
-    return block;
-}
-
 void settings_add_bundle(struct settings *settings, struct slice bundle)
 {
     buffer_append(&settings->bundles, &bundle, sizeof bundle);
@@ -117,7 +109,7 @@ static void add_module(struct settings *settings, enum bundle_kind kind, struct 
         settings_add_bundle(settings, buffer_slice(&bundle));
     else
         settings->node.bundles_count = 0;
-    own(settings, bundle.data);
+    options_own(settings, bundle.data);
 }
 
 /* `word` is "[NAME=]FILE". */
@@ -128,7 +120,7 @@ static void add_machine(struct settings *settings, const char *word)
     if (word[length] == '=') {
         char *mount = mem_zalloc(length + 1, 1);
         service.mount = memcpy(mount, word, length);
-        own(settings, mount);
+        options_own(settings, mount);
         service.path += length + 1;
     }
     add_module(settings, BUNDLE_MACHINE, service);
@@ -157,28 +149,9 @@ static void *build_services(void *argument)
 
 /* --- options -------------------------------------------------------------------------------------------------- */
 
-const char *settings_join(struct settings *settings, const char *first, const char *separator, const char *last)
-{
-    if (first == NULL)
-        first = separator = "";
-    const size_t size = strlen(first) + strlen(separator) + strlen(last) + 1;
-    char *joined = own(settings, mem_alloc(size));
-    snprintf(joined, size, "%s%s%s", first, separator, last);
-    return joined;
-}
-
 static const char *copy(struct settings *settings, const char *string)
 {
-    return string != NULL ? settings_join(settings, NULL, "", string) : NULL;
-}
-
-const char *settings_path(struct settings *settings, const char *path)
-{
-    char directory[PATH_MAX];
-    if (!settings->embedded || path == NULL || path[0] == 0 || path[0] == '/' ||
-        getcwd(directory, sizeof directory) == NULL)
-        return copy(settings, path);
-    return settings_join(settings, directory[1] != 0 ? directory : "", "/", path);
+    return string != NULL ? options_join(settings, NULL, "", string) : NULL;
 }
 
 static int refuse(struct buffer *why, int exit_code, const char *sentence)
@@ -278,7 +251,7 @@ int settings_make(const struct tidelock_options *options, struct settings **made
         node->data = copy(settings, given->data != NULL ? given->data : "the program's disk");
     if (given->log_level > 0)
         node->log_level = (enum log_level)(given->log_level - TIDELOCK_LOG_ERROR + LOG_ERROR);
-    node->program = settings_path(settings, given->binary);
+    node->program = options_path(settings, given->binary);
     node->http_hosts = copy(settings, given->http_host);
     node->http_origins = copy(settings, given->http_origin);
     node->open_disk = given->disk != NULL ? program_disk_open : NULL;
