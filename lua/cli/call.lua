@@ -105,6 +105,7 @@ function call.client(options, cli, timeout, to)
   to = to or call.addresses(options)
   local c, wrong = client.new(to, { timeout = timeout })
   if not c then cli.stop(2, address.text(to) and '' or '--to: ', wrong) end
+  options.client = c
   local ends = c.now() + timeout
   if options.json or timeout <= TELL_MS then return c end
   c.notice = { at = c.now() + TELL_MS, tell = function()
@@ -153,8 +154,7 @@ end
 -- Prints why a list could not be read, and how to read it without a leader. -> exit status
 function call.refused_list(options, err, cli)
   local code = call.refused(options, err, cli, true)
-  if not options.json and not options.read and (err.code == 'NO_LEADER' or err.code == 'TIMEOUT') and
-    not err.message:find('connect: ', 1, true) then
+  if not options.json and not options.read and (err.code == 'NO_LEADER' or err.code == 'TIMEOUT') and options.client.reached then
     cli.say('tidelock: with --read stale, the asked node tells what it knows')
   end
   return code

@@ -1,10 +1,10 @@
 -- cli/check.lua: reports modules that tidelock would refuse, and calls that can only fail.
-local files, service = require 'tools.check.files', require 'tools.check.service'
+local files, service, reasons = require 'tools.check.files', require 'tools.check.service', require 'internal.reasons'
 local escape, node = require 'internal.escape', require 'tidelock.node'
 
 -- Explains why a file is refused, and adds what to do if tidelock's own text does not.
 local function advised(why)
-  return why:find 'a module returns a table, not nothing$' and why .. '; end the file with `return` and the name of its table' or why
+  return reasons.match(why, 'returns_nothing') and why .. '; end the file with `return` and the name of its table' or why
 end
 
 -- Calls the commands and queries of a service in which static analysis found nothing, and reports crashes and notes.

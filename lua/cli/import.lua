@@ -51,11 +51,11 @@ end
 local function report(err, job, path, options, cli)
   local place = err.line and ('line %.0f%s: '):format(err.line, err.column and ', column ' .. err.column or '') or ''
   local code = err.exit or err.code and call.exit_code(err) or 2
-  if err.line or not err.code and not err.message:find '^cannot open' then
+  if err.line or not err.code and not err.names_file then
     err.message = ('%s: %s%s'):format(path == '-' and 'standard input' or path, place, err.message or '')
   end
   if err.code or options.json then
-    err.code, err.command, err.exit = err.code or 'BAD_INPUT', nil, nil
+    err.code, err.command, err.exit, err.names_file = err.code or 'BAD_INPUT', nil, nil, nil
     call.print_error(options, err, cli, nil, not (job.calls and err.line))
   else cli.say('tidelock: ', err.message) end
   if options.json or job.dry_run or not job.sent or job.differs or options.temporary then return code end

@@ -125,7 +125,7 @@ function join.enter(options, addresses, cli)
   if not ok then
     cli.say('tidelock: ', addresses, unheard and ' could not be asked' or (' does not let node %.0f in'):format(options.id), ': ',
       err.message)
-    if err.code == 'DENIED' and err.message:find('(tidelock help security)', 1, true) then
+    if err.code == 'DENIED' and (err.index or 0) == 0 then -- a refusal by the policy has an index
       cli.say("tidelock: to join, start needs the cluster's key (--key FILE), or in a cluster without a key an admin token (--token-file FILE)")
     end
     return call.exit_code(err, true)

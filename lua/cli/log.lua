@@ -45,8 +45,8 @@ function log.line(text) return escape.line(log.cut(text)) end
 function log.packed_json(packed) return escape.json(wire.pack_json(packed)) end
 function log.json(value) return log.packed_json(wire.pack(value)) end
 
--- Reads all files, and prints the entries if `what` is 'cat'. -> { wrong: a sentence, torn: the place of a last write that is not whole,
--- lines: of the report }
+-- Reads all files, and prints the entries if `what` is 'cat'. -> { wrong: a sentence, damaged: the kind of file, if a node may repair it,
+-- torn: the place of an incomplete last write, lines: of the report }
 local function walk(dir, what, options)
   local records, frames, ends = 0, 0, nil
   local function record(file, offset, index, term, stamp, kind, payload)
@@ -83,15 +83,15 @@ local function walk(dir, what, options)
     end
     return true
   end
-  local ok, walked
+  local ok, walked, reason
   if what == 'cat' then
-    ok, walked = log_walk.run(dir, function(_, ...) return record(...) end, frame)
+    ok, walked, reason = log_walk.run(dir, function(_, ...) return record(...) end, frame)
   else
-    ok, walked = node.walk_log(dir, record, frame)
+    ok, walked, reason = node.walk_log(dir, record, frame)
   end
-  if not ok then return { wrong = walked } end
+  if not ok then return { wrong = walked, damaged = reason ~= 'empty' and reason } end
   if (ends or 0) < walked.committed then
-    return { wrong = ('%s: the log ends with entry %.0f, and file committed says that it had entry %.0f')
+    return { damaged = 'log', wrong = ('%s: the log ends with entry %.0f, and file committed says that it had entry %.0f')
       :format(walked.place, ends or 0, walked.committed) }
   end
   local snapshots, why = node.snapshots(dir)
@@ -110,6 +110,7 @@ local function walk(dir, what, options)
       :format(base, newest)
   end
   if walked.bad_identity then wrong = wrong or 'file identity: one of its two copies is damaged' end
+  local damaged = wrong and 'other'
   local lines = { ('%d entries in %d frames, all whole; term %.0f, voted for %.0f; up to entry %.0f')
     :format(records, frames, walked.term, walked.voted, ends or 0) }
   if walked.unbegun then lines[1] = 'no log yet: the first start of a node in this directory makes it' end
@@ -121,7 +122,7 @@ local function walk(dir, what, options)
     lines[#lines + 1] = 'file committed is damaged, so nothing shows whether the log has lost its last writes; '
       .. 'a node starts without that file, and writes it anew'
   end
-  return { wrong = wrong, torn = walked.torn and walked.place, lines = lines }
+  return { wrong = wrong, damaged = damaged, torn = walked.torn and walked.place, lines = lines }
 end
 
 -- A running node writes and removes files while they are read, and that can look like damage. Damage stays where it is: so a finding
@@ -145,25 +146,22 @@ local function verify(dir)
   return { wrong = 'the files change faster than they can be read, so nothing was verified: try again under less load, or stop the node' }
 end
 
--- Says how far a damaged log is whole, as status and recover count: behind damaged headers, too, and with the snapshot and the file fetched.
-local function tell_whole(dir, cli)
+-- Says how far a damaged log is intact, as status and recover count: behind damaged headers, too, and with the snapshot and the file fetched.
+local function tell_intact(dir, cli)
   local newest = (node.snapshots(dir) or {})[1]
   local upto, last = node.whole_up_to(dir, newest and not newest.damaged and newest.index or 0)
   if not upto then return end
   cli.say(('the log is whole up to entry %.0f'):format(upto), last > upto and (', and has had entries up to %.0f'):format(last) or '')
 end
 
--- Says what is wrong. If that is damage, it adds how far the log is whole, and where the manual says what to do.
+-- Says what is wrong, and what to do about damage that a node may repair. Other errors include their advice.
 local function tell_wrong(found, dir, cli)
   cli.say('tidelock: ', found.wrong)
-  if found.wrong:find('^file log%-') then tell_whole(dir, cli) end
-  if found.wrong:find('this node cannot know', 1, true) then
-    cli.say('a node does not start with this, and cannot heal it: tidelock members replace brings in a new one (tidelock help disks)')
-  elseif found.wrong:find('^file ') or found.wrong:find('^the log begins') then
-    cli.say('keep this directory; a node heals most damage when it starts beside the other members (tidelock help disks)')
-    cli.say('if the node still runs, its memory may hold the only intact copy: run tidelock backup FILE first, and tidelock snapshot '
-      .. '--to H:P for each damaged node. Then restart one node at a time, with tidelock status --wait after each')
-  end
+  if found.damaged == 'log' then tell_intact(dir, cli) end
+  if not found.damaged then return end
+  cli.say('keep this directory; a node repairs most damage when it starts while the other members run (tidelock help disks)')
+  cli.say('if the node still runs, its memory may hold the only intact copy: run tidelock backup FILE first, and tidelock snapshot '
+    .. '--to H:P for each damaged node. Then restart one node at a time, with tidelock status --wait after each')
 end
 
 local command = {

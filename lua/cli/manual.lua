@@ -1,7 +1,7 @@
 -- cli/manual.lua: the table of contents: every command and every page of the manual (lua/help), grouped by reader.
 --
 -- The dispatch of commands, `tidelock help`, COMMAND --help, completion and the man pages (src/package/manual.lua) all derive from it.
-local pages = require 'tidelock.pages'
+local pages, reasons = require 'tidelock.pages', require 'internal.reasons'
 
 local manual = {}
 
@@ -99,7 +99,7 @@ local errors = { BUDGET = 'limits', DEPTH = 'limits', QUOTA = 'limits', TOO_LARG
 
 -- Returns the name of the page that explains an error; nil: the error says all.
 function manual.page_of_error(err)
-  if (err.message or ''):find('upgrade_row', 1, true) then return 'deploy' end
+  if reasons.match(err.message, 'row_upgrade') then return 'deploy' end
   return errors[err.code] or err.definite == false and 'errors' or nil
 end
 

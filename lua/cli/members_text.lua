@@ -1,5 +1,5 @@
 -- cli/members_text.lua: reads the words of `tidelock members` as changes, and formats members as lines for people. Sends no requests.
-local addresses, lacks_room = require 'tidelock.address', require 'cli.overview'.lacks_room
+local addresses, lacks_room, reasons = require 'tidelock.address', require 'cli.overview'.lacks_room, require 'internal.reasons'
 local quote = require 'internal.shell'.quote
 
 local text = {}
@@ -209,8 +209,7 @@ function text.moved(changes, was, all, given, done)
 end
 
 -- Says what to do about a learner that cannot vote yet. all: the last result of tidelock.members, or nil
-local function advice_on_learner(message, all)
-  local id = tonumber(message:match('^node (%d+)'))
+local function advice_on_learner(id, all)
   for _, m in ipairs(all and all.members or {}) do
     if m.id == id and m.silent_ms > 0 then
       return ('node %.0f does not answer, for %s now: start it again, then promote it; --force lets it vote all the same'):format(id,
@@ -234,15 +233,14 @@ end
 -- Says what to type after a refusal; nil: the error text already does. all: the last result of tidelock.members, or nil; changes: what was
 -- refused, or nil
 function text.advice(err, all, changes)
-  local message = err.message or ''
-  local stranger = tonumber(message:match('^node (%d+) is no member'))
-  local id, with = message:match('^replace (%d+): node (%d+) is to take its place, and is no learner')
+  local stranger, lagging = reasons.match(err.message, 'not_member'), reasons.match(err.message, 'not_caught_up')
+  local id, with = reasons.match(err.message, 'not_learner')
   if err.code == 'CONFIG_PENDING' then
     return 'see what is under way: tidelock members; --force puts this in its place, if that only waits'
-  elseif stranger then return advice_on_stranger(stranger, changes)
+  elseif stranger then return advice_on_stranger(tonumber(stranger), changes)
   elseif err.code == 'STALE_CONFIG' then return 'see who is a member now: tidelock members'
   elseif err.code == 'DENIED' and err.index ~= 0 then return 'the policy refused; --force skips it, and the history records that'
-  elseif err.code == 'CONFLICT' and message:find('has not caught up', 1, true) then return advice_on_learner(message, all)
+  elseif err.code == 'CONFLICT' and lagging then return advice_on_learner(tonumber(lagging), all)
   elseif id and id ~= with then
     return ('node %s votes already, so node %s can go without a replacement: tidelock members remove %s'):format(with, id, id)
   elseif err.code == 'TIMEOUT' or err.code == 'LOST' then return 'see what came of it: tidelock members history' end

@@ -1,5 +1,5 @@
 -- cli/query.lua: works like call.lua, but refuses commands. With --live, it prints the answer again whenever that has changed.
-local call = require 'cli.call'
+local call, reasons = require 'cli.call', require 'internal.reasons'
 
 local query = {
   summary = 'run a read-only query of a service', part = 'Start', pages = 'calling consistency sessions',
@@ -18,15 +18,6 @@ times. It ends if the arguments are not those that the query declares. The other
   run = function(words, cli) return call.go(words, cli, true) end,
 }
 
--- How tidelock refuses arguments that are not those declared (src/script/module/args_push.c).
-local REFUSALS = { "^argument '[%w_]+': ", '^argument %d+: ', "^there is no argument '", '^too many arguments: at most %d+$' }
-
--- True if tidelock refused the arguments, and not the service, whose state may change.
-local function refuses_arguments(err)
-  for _, text in ipairs(err.code == 'BAD_ARGS' and REFUSALS or {}) do if (err.message or ''):find(text) then return true end end
-  return false
-end
-
 -- Prints the answers of a live query. -> exit status, once it cannot go on, or if its arguments are refused at once
 function query.follow(c, name, packed, options, cli)
   c.read = options.read
@@ -39,7 +30,8 @@ function query.follow(c, name, packed, options, cli)
     answer, err = live:next()
     if not answer then break end
     err = answer.error
-    if err and is_first and refuses_arguments(err) then break end
+    -- A refusal by the service may end when its state changes, but one by the declaration will not.
+    if err and is_first and err.code == 'BAD_ARGS' and reasons.match(err.message, 'undeclared_arguments') then break end
     if err then call.print_error(options, err, cli) else call.print_answer(options, answer.packed, answer.index) end
     io.stdout:flush()
   end

@@ -1,5 +1,5 @@
 -- cli/rebuild.lua: makes a node drop its state and take the leader's.
-local call, snapshot, status = require 'cli.call', require 'cli.snapshot', require 'cli.status'
+local call, snapshot, status, reasons = require 'cli.call', require 'cli.snapshot', require 'cli.status', require 'internal.reasons'
 
 local rebuild = {
   summary = "replace the state of a parked node with the leader's", part = 'Operate', pages = 'consistency',
@@ -19,9 +19,7 @@ own log from there. Its log, its vote and its snapshots stay. Prints {"index":n}
 local OTHERS_MS, LOOK_MS = 5000, 200
 
 -- True if the leader refused because too few other nodes can confirm a snapshot just then (src/replica/state/rebuild.c).
-local function may_pass(err)
-  return err.code == 'CONFLICT' and (err.message or ''):find('without this node no majority can agree', 1, true) ~= nil
-end
+local function may_pass(err) return err.code == 'CONFLICT' and reasons.match(err.message, 'rebuild_lacks_majority') end
 
 -- Asks the node, and asks again while the refusal may pass. -> as snapshot.take
 local function ask(c, other, timeout, cli)

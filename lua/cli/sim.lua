@@ -1,5 +1,5 @@
 -- cli/sim.lua: the simulator: runs seeds of a service, a script on virtual time, or a scenario of a few cores.
-local node, sys, wire = require 'tidelock.node', require 'tidelock.sys', require 'tidelock.wire'
+local node, sys, wire, reasons = require 'tidelock.node', require 'tidelock.sys', require 'tidelock.wire', require 'internal.reasons'
 local sim, shrink, swarm = require 'tidelock.sim', require 'tools.test.shrink', require 'tools.native.swarm'
 local calls, check, sim_script = require 'cli.sim_calls', require 'cli.check', require 'cli.sim_script'
 local deploy, shell = require 'internal.deploy', require 'internal.shell'
@@ -376,9 +376,9 @@ exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usa
     local source = sim_script.read(file) or ''
     local prints = source:find '%f[%w_]print%f[^%w_]' and not source:find '%f[%w_]version%s*=' -- every module declares a version
     -- A script that ran to its end without any effect is a module whose last line, the return, is missing.
-    if not prints and why:find 'a module returns a table, not nothing$' then cli.stop(78, cli.lines(check.advised(why))) end
+    if not prints and reasons.match(why, 'returns_nothing') then cli.stop(78, cli.lines(check.advised(why))) end
     -- It is no script: node.bundle refuses `require 'tidelock.cluster'` before it runs anything.
-    if not prints and why:find('is spent while the module is loaded', 1, true) then cli.stop(78, cli.lines(why)) end
+    if not prints and reasons.match(why, 'slow_load') then cli.stop(78, cli.lines(why)) end
     not_for_this(options, { 'faults', 'shrink', 'json', 'strict', 'exhaustive', 'examples' }, cli, 78, why)
     return run_script(file, why, options, cli)
   end,

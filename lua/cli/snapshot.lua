@@ -45,7 +45,7 @@ end
 -- Chooses the node to ask. Of several, it is the one that has applied most, preferably one that knows a leader: a node with a full disk
 -- answers, but lags. -> a client of it, a second client to ask for progress, its address
 function snapshot.connect(addresses, cli)
-  local why, several, best, most, found = nil, addresses:find(',', 1, true), nil, -1, nil
+  local why, reason, several, best, most, found = nil, nil, addresses:find(',', 1, true), nil, -1, nil
   for address in addresses:gmatch('[^,]+') do
     local c, bad = client.new(address)
     if not c then cli.stop(2, '--to: ', bad) end
@@ -56,11 +56,11 @@ function snapshot.connect(addresses, cli)
       if best then best:close() end
       best, most, found = c, applied, address
     else c:close() end
-    why = problem or why
+    if problem then why, reason = problem, c.reason end
   end
   if not best then
     local _, _, unreached = require 'cli.status'.gather(addresses, ANSWER_MS)
-    local refusal = unreached and unreached.denial or why:find('TLS: ', 1, true) and why
+    local refusal = unreached and unreached.denial or reason == 'tls' and why
     if refusal then cli.stop(unreached and unreached.denial and 7 or 3, 'no node can be asked: ', refusal) end
     cli.stop(3, why, '; start a node there (tidelock help running), or name another with --to or TIDELOCK_TO')
   end

@@ -40,8 +40,8 @@ function log_walk.run(dir, record, frame)
     return frame(file, offset, kind, first, ends)
   end
   for _ = 1, log_walk.WALKS_MAX do
-    local ok, walked = node.walk_log(dir, on_record, on_frame)
-    if ok or walked == before then return ok, walked end
+    local ok, walked, reason = node.walk_log(dir, on_record, on_frame)
+    if ok or walked == before then return ok, walked, reason end
     before = walked
   end
   return nil, log_walk.RESTLESS

@@ -3,7 +3,7 @@
 --
 -- Operators often start a node and promote it at the same time. So this waits until an invited new voter has joined and caught up. A node
 -- without an invitation is refused at once. A learner that does not answer is refused after some seconds.
-local client = require 'tidelock.client'
+local client, reasons = require 'tidelock.client', require 'internal.reasons'
 
 local members = {}
 
@@ -66,7 +66,7 @@ end
 -- joining; patient: as above
 local function may_pass(err, joins, patient)
   if err.code == 'CONFIG_PENDING' then return joins end
-  return (joins or patient) and err.code == 'CONFLICT' and (err.message or ''):find('has not caught up', 1, true) ~= nil
+  return (joins or patient) and err.code == 'CONFLICT' and reasons.match(err.message, 'not_caught_up') ~= nil
 end
 
 -- --- the change ---

@@ -166,7 +166,7 @@ describe('log verify', function()
       local status, said = log('verify DIR', change)
       assert.equal(1, status, said)
       assert.matches(text .. '.*members replace', said)
-      assert.falsy(said:find('keep this directory') or said:find('heals most'), said)
+      assert.falsy(said:find('keep this directory') or said:find('repairs most'), said)
     end
   end)
 

@@ -94,6 +94,7 @@ struct walked {
     bool bad_identity;    /* the file `identity` is damaged, but one copy is intact */
     bool unbegun;         /* the first start has yet to make log and vote */
     bool restored;        /* it will begin with a snapshot */
+    const char *reason;   /* of a failure: "empty", "log" (it is damaged), "vote" (one of its copies is); or NULL */
 };
 
 static enum status walk_directory(struct disk *disk, const struct log_visitor *visitor, struct walked *walked,
@@ -108,8 +109,10 @@ static enum status walk_directory(struct disk *disk, const struct log_visitor *v
         walked->unbegun = walked->restored = true;
         return STATUS_OK;
     }
-    if (status == STATUS_NOT_FOUND)
+    if (status == STATUS_NOT_FOUND) {
         buffer_append_text(why, "no node's data is here (no file identity)");
+        walked->reason = "empty";
+    }
     if (status != STATUS_OK)
         return status;
     walked->bad_identity = storage_file_is_damaged(disk, "identity");
@@ -120,21 +123,27 @@ static enum status walk_directory(struct disk *disk, const struct log_visitor *v
     walked->bad_note = noted.term == 0 && committed_is_damaged(disk);
     if (status == STATUS_OK)
         status = log_scan(disk, visitor, &walked->end, why);
+    walked->reason = status == STATUS_CORRUPT ? "log" : NULL;
     if (status != STATUS_OK)
         return status;
-    if (walked->end.segment != 0)
-        return storage_check_vote(disk, &walked->vote, why);
+    if (walked->end.segment != 0) {
+        status = storage_check_vote(disk, &walked->vote, why);
+        walked->reason = walked->vote.term > 0 ? "vote" : NULL;
+        return status;
+    }
     walked->unbegun = !formed;
     walked->restored = identity.restored != 0;
     if (!formed)
         return STATUS_OK;
     buffer_append_text(why, walked->end.headless ? "file log-00000001 is empty" : "file log-00000001 is missing");
     buffer_append_text(why, ": this directory was part of a cluster, and its whole log is gone");
+    walked->reason = "log";
     return STATUS_CORRUPT;
 }
 
 /* walk_log(dir, record function, frame function) -> true, {place: "file F, offset N" where the log ends, torn, term,
- * voted, committed, bad_note, bad_identity, unbegun, restored} (struct walked); or nil, why. The functions return true to continue. */
+ * voted, committed, bad_note, bad_identity, unbegun, restored} (struct walked); or nil, why, reason.
+ * The functions return true to continue. */
 static int node_walk_log(lua_State *L)
 {
     struct buffer why = {0};
@@ -157,8 +166,9 @@ static int node_walk_log(lua_State *L)
     if (status != STATUS_OK) {
         lua_pushnil(L);
         lua_pushlstring(L, (const char *)why.data, why.size);
+        lua_pushstring(L, walked.reason);
         buffer_close(&why);
-        return 2;
+        return 3;
     }
     char file[DISK_NAME_MAX];
     segment_name(file, walked.end.segment);

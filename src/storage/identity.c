@@ -240,9 +240,8 @@ enum status identity_check_place(struct disk *disk, struct buffer *why)
 static enum status judge_missing(const struct beside *beside, struct buffer *why)
 {
     if (beside->log)
-        say(why,
-            "file identity is missing beside a log or vote: this node cannot know who it is; put the file back, or "
-            "set the directory aside and let the node join anew");
+        say(why, "file identity is missing beside a log or vote: this node does not know its id and cluster; put "
+                 "the file back, or set the directory aside and replace the node (tidelock members replace)");
     else if (beside->snapshot && !beside->restored)
         say(why, "there is a snapshot here, but no identity and no log: a restore was interrupted, or the identity "
                  "was lost; restore again, or start with an empty directory");
@@ -316,8 +315,8 @@ enum status identity_load(struct disk *disk, struct identity *identity, struct b
         status = read_content(buffer_slice(&content), identity, why);
     }
     if (status == STATUS_CORRUPT && why->size == 0)
-        say(why, "file identity is damaged: this node cannot know who it is; set the directory aside and let the "
-                 "node join anew");
+        say(why, "file identity is damaged: this node does not know its id and cluster; set the directory aside "
+                 "and replace the node (tidelock members replace)");
     else if (status == STATUS_IO)
         say(why, disk->error(disk));
     buffer_close(&content);

@@ -84,15 +84,15 @@ static enum status repair_slots(struct disk *disk, struct vote_file *vote, const
 
 static enum status both_damaged(struct buffer *why)
 {
-    buffer_append_text(why, "file vote, offset 0: both slots are damaged, so this node cannot know what it "
-                            "promised: set the directory aside and let the node join anew");
+    buffer_append_text(why, "file vote, offset 0: both slots are damaged, so this node cannot know how it has "
+                            "voted: set the directory aside and replace the node (tidelock members replace)");
     return STATUS_CORRUPT;
 }
 
 static enum status missing(struct buffer *why)
 {
-    buffer_append_text(why, "file vote is missing beside a log, so this node cannot know what it promised: set the "
-                            "directory aside and let the node join anew");
+    buffer_append_text(why, "file vote is missing beside a log, so this node cannot know how it has voted: set the "
+                            "directory aside and replace the node (tidelock members replace)");
     return STATUS_CORRUPT;
 }
 

@@ -2,6 +2,7 @@
 --
 -- To go back it builds the state anew (tools/replay/past.lua). It applies the last entry of each move by itself, to see what that does.
 local call, cli, past, sys = require 'cli.call', require 'cli.cli', require 'tools.replay.past', require 'tidelock.sys'
+local reasons = require 'internal.reasons'
 local changes, debugger = require 'tools.native.changes', require 'tools.native.debugger'
 local escape, terminal, wire = require 'internal.escape', require 'tidelock.terminal', require 'tidelock.wire'
 local debug, show, travel = require 'cli.console.debug', require 'cli.console.show', require 'cli.console.travel'
@@ -20,18 +21,18 @@ local CHANGES_WITH_ARGUMENTS = { ['tidelock.limits'] = true, ['tidelock.tokens']
 
 -- Calls a method of the source, which Ctrl-C may end. -> its results
 function replay:try(method, ...)
-  local ended, first, second = terminal.interruptible(self.source[method], self.source, ...)
-  if ended then return first, second end
+  local ended, first, second, reason = terminal.interruptible(self.source[method], self.source, ...)
+  if ended then return first, second, reason end
   if self.remote then self.remote:close() end
   cli.stop(130, 'interrupted')
 end
 
 -- Calls a method of the source; if that fails, so does the line.
 function replay:ask(method, ...)
-  local first, second = self:try(method, ...)
+  local first, second, reason = self:try(method, ...)
   if first ~= nil then return first, second end
   local err = self.source:error()
-  cli.stop(err and call.exit_code(err, true) or second:find 'too long ago' and 5 or 1, second)
+  cli.stop(err and call.exit_code(err, true) or reason == 'expired' and 5 or 1, second)
 end
 
 -- Returns `index`, if its state can be made; else the line fails.
@@ -192,7 +193,7 @@ local function answer(self, name, args, flags)
   end
   if ok then return value, nil, self.index end
   local _, err = wire.unpack(wire.rough(value))
-  if not flags.dry_run and (name == 'tidelock.batch' or err.code == 'UNKNOWN_COMMAND' and err.message:find ' is a command') then
+  if not flags.dry_run and (name == 'tidelock.batch' or err.code == 'UNKNOWN_COMMAND' and reasons.match(err.message, 'not_query')) then
     return refusal('the past cannot be changed: with --dry-run, ' .. name .. ' says what it would have done')
   end
   err.definite = true

@@ -47,7 +47,7 @@ end
 return function(path, encoding, progress)
   local file, why = io.stdin, nil ---@type file*?, string?
   if path ~= '-' then file, why = io.open(path, 'rb') end
-  if not file then error({ message = 'cannot open ' .. why }, 0) end
+  if not file then error({ message = 'cannot open ' .. why, names_file = true }, 0) end
   local start = file:seek()
   if start then progress.size = file:seek 'end' file:seek('set', start) end
   local function read(size)

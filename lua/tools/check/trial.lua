@@ -2,6 +2,7 @@
 --
 -- Only a counterexample fails a service. Generated calls cannot guess a password or a date, so a command without a successful call is a note.
 local schema, bytecode, service = require 'internal.schema', require 'tools.check.bytecode', require 'tools.check.service'
+local reasons = require 'internal.reasons'
 local clients, generated = require 'tools.native.random_calls', require 'tools.test.random_calls'
 local machine, test, wire = require 'tools.native.machine', require 'tidelock.test', require 'tidelock.wire'
 local literal = require 'tidelock.determinism'.literal
@@ -66,15 +67,14 @@ local function suits_undeclared(is, step)
   local run = function_of(one)
   if type(run) ~= 'function' or type(one) == 'table' and one.args or not clients.is_plain(step.args) then return false end
   for i = 1, debug.getinfo(run, 'u').nparams do
-    if step.err.message:find(("local '%s'"):format(debug.getlocal(run, i)), 1, true) then return false end
+    if reasons.match(step.err.message, 'bad_local') == debug.getlocal(run, i) then return false end
   end
   return service.takes_plain_values(is, run)
 end
 
 -- True if real clients and states may not cause this error: an argument names a map, an index or a page, or a migration creates the rows.
 local function is_artificial(is, message)
-  return message:find ': there is no ' or message:find ':page: the page token ' or message:find ' has no code: '
-    or is.table.migrate and message:find 'a nil value'
+  return reasons.match(message, 'unknown_name') or is.table.migrate and reasons.match(message, 'nil_value')
 end
 
 -- Applies steps to a new host, and then `last`. Returns true if that ends with the same error as before.

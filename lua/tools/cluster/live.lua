@@ -2,7 +2,7 @@
 --
 -- A proxy process connects them. It can cut their links, slow them down and lose frames (tools/cluster/proxy.lua). cluster{ direct = true }
 -- leaves it out. Only the simulator can cause faults of disks and clocks: here they are refused with an error that names it.
-local sys, client, tasks = require 'tidelock.sys', require 'tidelock.client', require 'tools.cluster.tasks'
+local sys, client, tasks, reasons = require 'tidelock.sys', require 'tidelock.client', require 'tools.cluster.tasks', require 'internal.reasons'
 local world, proxy = require 'tools.native.world', require 'tools.cluster.proxy'
 
 local live, node = {}, {}
@@ -187,7 +187,7 @@ end
 -- Explains why the process ended by itself. nil: it did not, or the cluster removed the node (then it has `left`).
 function node:failed()
   if not self.wanted or self:alive() then return nil end
-  if self.exit == 78 and self:said():find('was removed from the cluster', 1, true) then
+  if self.exit == 78 and reasons.match(self:said(), 'removed') then
     self.left, self.wanted = true, nil
     return nil
   end

@@ -2,6 +2,7 @@
 --
 -- Only one world is open at a time, and the script's clock is the world's. Scripts get here through lua/tools/cluster/prelude.lua.
 local world, wire, machines = require 'tools.native.world', require 'tidelock.wire', require 'tidelock.node'
+local reasons = require 'internal.reasons'
 local client, tasks, setting = require 'tidelock.client', require 'tools.cluster.tasks', require 'tools.cluster.script_options'
 
 local virtual, node = {}, {}
@@ -307,7 +308,7 @@ function node:said() return self.world:last_words(self.id) or '' end
 function node:failed()
   if self.refused then return ('node %d may not join: %s'):format(self.id, self.refused) end
   if not self.wanted and not self.let_in or self:alive() then return nil end
-  if self:said():find('was removed from the cluster', 1, true) then
+  if reasons.match(self:said(), 'removed') then
     self.left, self.wanted, self.let_in = true, nil, nil
     return nil
   end

@@ -190,8 +190,8 @@ end
 -- Says why a directory has no log. Returns nil if no node has been there.
 local function why_no_log(path)
   local function go_on() return true end
-  local ok, walked = require 'tidelock.node'.walk_log(path, go_on, go_on)
-  if not ok then return not walked:find "^no node's data" and walked or nil end
+  local ok, walked, reason = require 'tidelock.node'.walk_log(path, go_on, go_on)
+  if not ok then return reason ~= 'empty' and walked or nil end
   return walked.restored and 'tidelock restore or recover made this directory, and it has no log yet: start its node, then ask again'
     or "this node has no log yet: it begins one when its cluster forms"
 end

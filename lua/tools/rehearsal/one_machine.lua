@@ -1,5 +1,5 @@
 -- tools/rehearsal/one_machine.lua: deploys a new version on one machine that has a backup's state, with the entries of a real deploy.
-local native, sys, wire = require 'tools.native.rehearsal', require 'tidelock.sys', require 'tidelock.wire'
+local native, sys, wire, reasons = require 'tools.native.rehearsal', require 'tidelock.sys', require 'tidelock.wire', require 'internal.reasons'
 
 local one_machine = {}
 
@@ -71,7 +71,7 @@ function one_machine.deploy(m, head, before, built, how)
   local facts = { kind = 'machine', mount = built.mount, expect = before.hash, budget = how.budget }
   if apply(m, head, run, 'deploy', wire.pack(facts) .. built.bundle) then see_through(m, head, run, how.tell) end
   if run.error then
-    local names_row = run.error.message:find '^the row .* cannot be indexed'
+    local names_row = reasons.match(run.error.message, 'row_not_indexed')
     run.row = not of_no_row[run.error.code] and not names_row and native.row(m, run.key) or nil
     return run
   end

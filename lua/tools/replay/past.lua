@@ -5,7 +5,8 @@
 --
 -- A source fetches a snapshot and the records after it, and applies them in this process. It checks the crc and the chain of each record,
 -- and holds the digest against the node's where that still knows it. Which rows an entry changed: tools/native/changes.lua.
--- All functions return nil, why when they fail; source:error() is then the error of the cluster, if it gave one.
+-- All functions return nil, why when they fail; source:error() is then the error of the cluster, if it gave one. A third result,
+-- 'expired', means that the archive no longer reaches back so far.
 local native, node_files = require 'tools.native.past', require 'tools.replay.past_node'
 local machine, stamp_search = require 'tools.native.machine', require 'tools.replay.stamp_search'
 local dialect = require 'tools.replay.dialect'
@@ -98,7 +99,7 @@ function methods:index_at(ms)
   local found, failure = stamp_search(function(index) return self:stamp_of(index) end, ms, reach.first, reach.last, reach.last_ms)
   if found or failure then return found, failure end
   return nil, ('%s is too long ago: the past begins at %s, with entry %.0f (tidelock help rewind)'):format(past.time_text(math.max(ms, 0)),
-    past.time_text(reach.first_ms), reach.first)
+    past.time_text(reach.first_ms), reach.first), 'expired'
 end
 
 -- Returns whole records from index `from` on, about 1 MiB at most, and the last index in them. If there are none yet, waits up to wait_ms;
@@ -236,7 +237,7 @@ function methods:machine_at(index, options)
   end
   if not m then
     return nil, why or ('entry %.0f is too long ago: the past begins with entry %.0f (tidelock help rewind)')
-      :format(index, self.starts[#self.starts].index)
+      :format(index, self.starts[#self.starts].index), not why and 'expired' or nil
   end
   local verified
   ok, why = machine.silently(self.advance, self, m, index)

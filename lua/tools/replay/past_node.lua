@@ -1,12 +1,11 @@
 -- tools/replay/past_node.lua: reads the past from a running node, for tools/replay/past.lua. tools/native/past.lua does the same for a
 -- directory.
-local wire, native = require 'tidelock.wire', require 'tools.native.past'
+local wire, native, reasons = require 'tidelock.wire', require 'tools.native.past', require 'internal.reasons'
 
 local past_node, methods = {}, {}
 methods.__index = methods
 
 local PIECE_BYTES, READY_MS = 1024 * 1024, 1000
-local ELSEWHERE = '; another node may have it$' -- a node ends with this if a file with entries is damaged or missing
 
 -- True if the client's node has all that was acknowledged. One whose disk is full is ready, too: the leader answers for it.
 local function is_current(client)
@@ -82,7 +81,7 @@ local function tell_move(self, lack, lacking)
   local list, at = self.client.list, self.client.at
   if self.tell and (lack or at ~= self.at) then
     self.tell(('%s: %s; going on with %s'):format(list[lack and lacking or self.at].name,
-      lack and lack.message:gsub(ELSEWHERE, '') or 'it does not serve now', list[at].name))
+      lack and (reasons.match(lack.message, 'archived_elsewhere') or lack.message) or 'it does not serve now', list[at].name))
   end
   self.at = at
 end
@@ -91,7 +90,7 @@ end
 local function ask(self, name, args)
   local client, packed = self.client, wire.pack(args)
   local value, err, index = client:raw(name, packed, {}, true)
-  local lacks, asked = err and err.code == 'NOT_FOUND' and (err.message or ''):find(ELSEWHERE), client.at
+  local lacks, asked = err and err.code == 'NOT_FOUND' and reasons.match(err.message, 'archived_elsewhere'), client.at
   if lacks then value, index = ask_others(client, packed) end
   self.error = not value and err or nil
   if value then
