@@ -326,7 +326,7 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
       ["examples/kv.lua --faults ''"] = "--faults: there is no fault ''",
       ['examples/kv.lua --faults none,crash'] = "there is no fault 'none'",
       ['examples/kv.lua --seed 9007199254740992'] = 'expects a whole number from 0 to 9007199254740991',
-      ['examples/kv.lua --seeds 1..9007199254740992'] = 'expects A..B',
+      ['examples/kv.lua --seeds 1..9007199254740992'] = 'wants A..B',
       ['examples/kv.lua --seeds 9'] = '--seeds 9: wants A..B, like 1..1000',
       ['examples/kv.lua --seeds 9..1'] = '--seeds 9..1: wants A..B',
       ['examples/kv.lua --seed 1 --seeds 1..2'] = 'say one of them',
