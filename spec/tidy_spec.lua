@@ -201,14 +201,12 @@ describe('the source', function()
   end)
 
   it('counts the fields of no map by hand', function()
-    -- Remove a file from this list when it uses pack_fields; never add one.
-    local exempt = { ['src/replica/status.c'] = true, ['src/node/metrics.c'] = true, ['src/node/admin_requests.c'] = true }
     local wrong = {}
     each_line(function(path, number, line)
       local call = line:find('pack_map(', 1, true) and line:match('%f[%w_]pack_map%(.*')
       local count = call and (call:gsub('%(uint32_t%)', ''):match(', ([^,]*)%);') or '')
       -- 0 is the empty map; a variable or field holds the size of a collection.
-      if count and not exempt[path] and not path:find('^src/wire/pack%.') and count ~= '0'
+      if count and not path:find('^src/wire/pack%.') and count ~= '0'
         and not count:gsub('%->', '.'):find('^%l[%l_.]*$') then
         wrong[#wrong + 1] = ('%s:%d: use pack_fields'):format(path, number)
       end

@@ -73,24 +73,20 @@ static bool pack_arguments(struct buffer *out, const char *args, const struct ti
 
 static void pack_options(struct buffer *out, enum call_kind kind, const struct tidelock_request_options *options)
 {
-    const size_t head = out->size;
-    uint8_t count = 1;
-    pack_map(out, count);
-    if (kind == CALL_QUERY && count++)
-        pack_field_boolean(out, "query", true);
-    if (options->read != TIDELOCK_LINEARIZABLE && count++)
-        pack_field_text(out, "read", slice_text(request_read_name((enum request_read)options->read)));
-    if (options->session != NULL && count++)
-        pack_field_text(out, "session", slice_text(options->session));
-    if (options->seq != 0 && count++)
-        pack_field_u64(out, "seq", options->seq);
-    if (options->done_below != 0 && count++)
-        pack_field_u64(out, "done_below", options->done_below);
-    if (options->traceparent != NULL && count++)
-        pack_field_text(out, "traceparent", slice_text(options->traceparent));
-    pack_name(out, "timeout_ms");
-    pack_placeholder(out);
-    out->data[head] += (uint8_t)(count - 1);
+    const struct pack_fields map = pack_fields(out);
+    if (kind == CALL_QUERY)
+        pack_put_boolean(map, "query", true);
+    if (options->read != TIDELOCK_LINEARIZABLE)
+        pack_put_string(map, "read", request_read_name((enum request_read)options->read));
+    if (options->session != NULL)
+        pack_put_string(map, "session", options->session);
+    if (options->seq != 0)
+        pack_put_u64(map, "seq", options->seq);
+    if (options->done_below != 0)
+        pack_put_u64(map, "done_below", options->done_below);
+    if (options->traceparent != NULL)
+        pack_put_string(map, "traceparent", options->traceparent);
+    pack_placeholder(pack_put(map, "timeout_ms"));
 }
 
 bool codec_request(struct buffer *out, enum call_kind kind, const char *name, const char *args,

@@ -130,15 +130,14 @@ static void take_ping(struct node *node, uint64_t call, const struct request *re
     if (cluster_id == 0 || !replica_members(replica, &members, &pending))
         members.count = 0;
     snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)cluster_id);
-    pack_map(&value, 5);
-    pack_name(&value, "addresses");
-    pack_array(&value, (uint32_t)members.count);
+    const struct pack_fields ping = pack_fields(&value);
+    pack_array(pack_put(ping, "addresses"), (uint32_t)members.count);
     for (size_t i = 0; i < members.count; i++)
         pack_text(&value, slice_text(members.list[i].address));
-    pack_field_text(&value, "cluster", slice_text(cluster));
-    pack_field_boolean(&value, "current", replica != NULL && replica_is_current(replica));
-    pack_field_u64(&value, "leader", replica != NULL ? replica_leader(replica) : 0);
-    pack_field_u64(&value, "node", replica != NULL ? replica_identity(replica)->id : node->reading.id);
+    pack_put_string(ping, "cluster", cluster);
+    pack_put_boolean(ping, "current", replica != NULL && replica_is_current(replica));
+    pack_put_u64(ping, "leader", replica != NULL ? replica_leader(replica) : 0);
+    pack_put_u64(ping, "node", replica != NULL ? replica_identity(replica)->id : node->reading.id);
     reply(node, call, &value);
 }
 

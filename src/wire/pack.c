@@ -144,24 +144,6 @@ void pack_name(struct buffer *out, const char *name)
     pack_text(out, slice_text(name));
 }
 
-void pack_field_boolean(struct buffer *out, const char *name, bool value)
-{
-    pack_name(out, name);
-    pack_boolean(out, value);
-}
-
-void pack_field_u64(struct buffer *out, const char *name, uint64_t value)
-{
-    pack_name(out, name);
-    pack_u64(out, value);
-}
-
-void pack_field_text(struct buffer *out, const char *name, struct slice text)
-{
-    pack_name(out, name);
-    pack_text(out, text);
-}
-
 void pack_bin(struct buffer *out, struct slice bytes)
 {
     CHECK(bytes.size <= UINT32_MAX);

@@ -182,11 +182,6 @@ void pack_set_head(struct buffer *out, size_t start, size_t size, void (*pack)(s
 /* Appends a string as a value. The name of a field needs pack_put, which counts it. */
 void pack_name(struct buffer *out, const char *name);
 
-/* Each function appends a field of a map: its name, and its value. */
-void pack_field_boolean(struct buffer *out, const char *name, bool value);
-void pack_field_u64(struct buffer *out, const char *name, uint64_t value);
-void pack_field_text(struct buffer *out, const char *name, struct slice text);
-
 /* True for valid UTF-8 (no surrogates, no overlong forms). */
 bool pack_is_utf8(struct slice text);
 
