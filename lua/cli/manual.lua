@@ -53,6 +53,7 @@ local TOOLS = { title = 'Tools',
   'bench       measuring throughput and latency' }
 local REFERENCE = { title = 'Reference',
   'api         module fields, ctx, maps, the Lua dialect, libraries',
+  'configuration  the options of a node, and environment variables',
   'status      the fields of tidelock status --json',
   'errors      error codes and exit codes',
   'limits      limits on sizes, counts and times',

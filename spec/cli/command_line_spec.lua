@@ -399,7 +399,9 @@ end)
 
 describe('a duration or a size', function()
   it('takes a unit in every command', function()
-    for _, words in ipairs { 'status', 'members', 'call kv.set u 1', 'limits', 'repl -e "kv.get u"' } do says(words .. ' --timeout 1.5m', 0, '') end
+    for _, words in ipairs { 'status', 'members', 'call kv.set u 1', 'limits', 'repl -e "kv.get u"' } do
+      says(words .. ' --timeout 1.5m', 0, '')
+    end
     says('limits quota 1.5GiB', 0, 'and is 1610612736 from')
     says('limits quota 0', 0, 'quota was 1610612736')
     says('limits quota 1h', 2, 'limits quota 1h: expects a size (units: KiB')

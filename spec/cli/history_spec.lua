@@ -70,7 +70,8 @@ describe('tidelock history check', function()
   end)
 
   it('says how it is used', function()
-    for words, text in pairs { [''] = 'check which file?', ['--timeout 0 x'] = 'a bare number is seconds', ['--timeout x x'] = 'a bare number is seconds' } do
+    for words, text in pairs { [''] = 'check which file?', ['--timeout 0 x'] = 'a bare number is seconds',
+      ['--timeout x x'] = 'a bare number is seconds' } do
       local status, said = check(words)
       assert.equal(2, status)
       assert.truthy(said:find(text, 1, true), said)

@@ -14,7 +14,8 @@ local SOURCES = {
   archived_elsewhere = { { 'storage/archive/past_read.c', 'file %s: entry %llu is damaged; another node may have it"', 'log-1', 7 } },
   not_query = { { 'machine/query.c', '%.*s is a command: call it"', 'kv.set' } },
   undeclared_arguments = {
-    { 'script/module/args_push.c', "argument '%s': %s", 'key', 'is missing' }, { 'script/module/args_push.c', 'argument %u: %s', 1, 'is no value' },
+    { 'script/module/args_push.c', "argument '%s': %s", 'key', 'is missing' },
+    { 'script/module/args_push.c', 'argument %u: %s', 1, 'is no value' },
     { 'script/module/args_push.c', "there is no argument '%.*s'", 'x' }, { 'script/module/args_push.c', 'too many arguments: at most %zu"', 2 },
   },
   returns_nothing = { { 'script/module/validate.c', 'a module returns a table, not %s"', 'nothing' } },

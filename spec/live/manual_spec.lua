@@ -111,7 +111,7 @@ describe('the manual', function()
     local wrong, count = {}, 0
     for path in select(2, sh "find src lua -name '*.c' -o -name '*.lua'"):gmatch '%S+' do
       local text = read(path):gsub('"%s*\n%s*"', ''):gsub("'%s*\n%s*%.%. '", '')
-      for at, topic in text:gmatch '()tidelock help (%l+)' do
+      for at, topic in text:gmatch '()tidelock help (%l+)%f[^%l:]' do
         local before = text:sub(math.max(at - 5, 1), at - 1):match '[^\n]*$'
         count = count + 1
         if not pages[topic] and not pcall(read, 'lua/cli/' .. topic .. '.lua') or before:lower():find 'see:? $' then
@@ -213,8 +213,8 @@ describe('the manual', function()
     local p, files = P.new(0), {}
     for name, text in pairs(pages) do
       for at, block in ipairs(blocks(text, 'lua')) do
-        local is_plan = block:find "require 'tidelock.sim'"
-        if ('\n' .. block):find '\nreturn ' and not is_plan then files[#files + 1] = p:write(name .. at .. '.lua', block .. '\n') end
+        local is_other = block:find "require 'tidelock.sim'" or block:find '^%-%- tidelock start %-%-config'
+        if ('\n' .. block):find '\nreturn ' and not is_other then files[#files + 1] = p:write(name .. at .. '.lua', block .. '\n') end
       end
     end
     assert.truthy(#files >= 7, #files)

@@ -49,7 +49,7 @@ describe('a cluster of small nodes', function()
       from = from + 8000
       assert.is_true(from < 256000, 'the state has no bound')
     until status ~= 0
-    p:says('status', 0, 'of its memory (the limit state_bytes)')
+    p:says('status', 0, '% of the limit state_bytes')
     p:says('call tidelock.status --json', 0, '"limit":268435456,"source":"ulimit -v"')
     for id = 1, 3 do p:stop(id, 'KILL') end
     for id = 1, 3 do start(id) end

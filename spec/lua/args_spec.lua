@@ -140,7 +140,8 @@ end)
 
 describe('a declaration', function()
   it('is described to tools', function()
-    local m = machine.new { m = module 'x:number(.5...75) tags:text(1..)[](0..5) limit:int(1..100)=20 [ttl:ms(1..1m)] v:json={"...":[1]} more...' }
+    local m = machine.new {
+      m = module 'x:number(.5...75) tags:text(1..)[](0..5) limit:int(1..100)=20 [ttl:ms(1..1m)] v:json={"...":[1]} more...' }
     assert.same({
       { name = 'x', type = 'number', least = 0.5, most = 0.75 },
       { name = 'tags', type = 'text', list = true, least = 1, least_count = 0, most_count = 5 },

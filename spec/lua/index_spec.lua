@@ -178,7 +178,8 @@ local function check(m, where, names)
   local rows = m:query('m.all')
   local function same(name, value, fits)
     if not names[name] then return end
-    local got = m:query('m.by', name, value)
+    local got, err = m:query('m.by', name, value)
+    assert(got, err and err.message)
     local all = found(rows, name, fits)
     local want = expected(all)
     local what = ('%s: by(%s, %s)'):format(where, name, machine.pack(value))
@@ -403,7 +404,7 @@ describe('an index', function()
             if i == 1 and random(3) == 1 then both[1] = renew(disk, both[1], where) end
             finish(both[i])
           end
-          if both[1]:query('tidelock.code')[1].version == version then names, upgrades = wanted, lazy end
+          if both[1]:query('tidelock.code')[2].version == version then names, upgrades = wanted, lazy end
           check(both[1], where, names)
           assert.equal(both[1]:digest(), both[2]:digest())
         end
@@ -441,7 +442,7 @@ describe('an index', function()
             else step(both) end
             assert.equal(both[1]:digest(), both[2]:digest(), where)
           end
-          local there = good and both[1]:query('tidelock.code')[1].version == version
+          local there = good and both[1]:query('tidelock.code')[2].version == version -- 'far' is first
           local how = not good and 'refused' or there and 'done' or aborted and 'aborted' or 'failed'
           ways[how] = (ways[how] or 0) + 1
           if how == 'done' then names, upgrades = wanted, lazy
