@@ -238,15 +238,21 @@ describe('a flow', function()
   end)
 
   it('gets every error that a worker may report', function()
-    local m = started "return flow.task('job')"
-    local task, data = take(m)[1], 1
-    for _ = 1, 40 do data = { data } end
-    while not m:call('m.job.report', { { id = task.id, key = task.key, attempt = 1, error = { code = 'NO', data = data, retry = false } } }) do
-      data = data[1]
+    local m, data, kept = started "return flow.task('job')", 1, 0
+    for depth = 1, 28 do
+      data = { data }
+      call(m, 'start', 'f' .. depth)
     end
-    settle(m)
-    assert.same({ 'ended', data }, { flow(m).state, (flow(m).error or {}).data })
-    assert.equal('NO', m:query('m.tasks.list', { flows = true }).rows[1].error.code)
+    report(m, take(m)[1], true)
+    for depth = 1, 28 do
+      report(m, take(m)[1], nil, { code = 'NO', data = data, retry = false })
+      local ended = flow(m, 'f' .. depth)
+      assert.same({ 'ended', 'NO' }, { ended.state, ended.error.code })
+      if ended.error.data then assert.same(data, ended.error.data) else assert.matches('data was dropped', ended.error.message) end
+      data, kept = data[1], kept + (ended.error.data and 1 or 0)
+    end
+    assert.equal(26, kept)
+    assert.equal(29, #m:query('m.tasks.list', { flows = true }).rows)
   end)
 
   it('shortens the message of a refusal between characters', function()
@@ -268,13 +274,12 @@ describe('a flow', function()
     assert.is_nil(flow(m))
     local before = rows(m)
     call(m, 'start', 'a', 1, 'g')
-    call(m, 'signal', 'a', 'unused')
     call(m, 'signal', 'a', 'go')
-    assert.equal(before + 3, rows(m)) -- the row, and two for its deadline
+    assert.equal(before + 4, rows(m)) -- the row, two for its deadline, and the count of endings of `g`
     settle(m, 7 * DAY - 1)
     assert.equal('ended', flow(m).state)
     settle(m, 1)
-    assert.equal(before, rows(m))
+    assert.equal(before + 1, rows(m))
   end)
 
   it('gives each of its tasks another key', function()
@@ -315,7 +320,7 @@ describe('a flow', function()
     assert.equal(7, flow(m).result)
   end)
 
-  it('can end in a full state, but neither start nor save large values', function()
+  it('can end beyond the quota, but not start', function()
     local m = started("flow.wait('go') return #flow.step('x', function() return ('x'):rep(input) end)", 10)
     call(m, 'start', 'b', 1000)
     assert(m:limit('quota', 1))
@@ -323,7 +328,7 @@ describe('a flow', function()
     assert.equal('QUOTA', code(m:call('m.signal', 'a', 'early')))
     call(m, 'signal', 'a', 'go')
     call(m, 'signal', 'b', 'go')
-    assert.same({ 10, 'failed', 'QUOTA' }, { flow(m).result, flow(m, 'b').state, flow(m, 'b').error.code })
+    assert.same({ 10, 1000 }, { flow(m).result, flow(m, 'b').result })
   end)
 
   it('is declared as a function, or as run and keep', function()
@@ -336,7 +341,7 @@ describe('a flow', function()
 
   it('runs as the manual shows it', function()
     local file = assert(io.open 'lua/help/flows.md')
-    local source, change = file:read '*a':match '```lua\n(.-)```.-```lua\n(.-)```'
+    local source, change = file:read '*a':match '```lua\n(.-)```.*```lua\n(.-)```'
     file:close()
     local m = machine.new { m = source }
     local function work(name, result)

@@ -396,6 +396,8 @@ static bool call_with_savepoint(lua_State *L)
     int entered_ref = vm->entered_ref;
     const char *index_runs = vm->index_runs;
     struct map_loop *filter = vm->filter;
+    const bool paused = budget_of(L)->paused;
+    const bool undoes = !vm->replaying; /* in a flow's function only finished steps change rows, and they stay */
     int status = lua_pcall(L, lua_gettop(L) - 2, LUA_MULTRET, 1);
     if (status == 0) {
         budget_rethrow(L);
@@ -410,14 +412,16 @@ static bool call_with_savepoint(lua_State *L)
     vm->entered_ref = entered_ref;
     vm->index_runs = index_runs;
     vm->filter = filter;
+    budget_pause(L, paused);
     if (status == LUA_ERRERR)
         budget_end_stack(L);
     if (status == LUA_ERRMEM)
         vm->budget.fault = BUDGET_MEMORY;
     budget_rethrow(L);
     map_close_loops(vm, mark.rows, false);
-    vm_rollback(vm, mark);
-    if (vm->test_hooks != NULL)
+    if (undoes)
+        vm_rollback(vm, mark);
+    if (undoes && vm->test_hooks != NULL)
         vm->test_hooks->undo(vm, tested);
     if (ctx_copy_from_limited(L, raiser) != NULL)
         lua_replace(L, -2); /* the reason becomes the error */

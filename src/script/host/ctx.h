@@ -59,24 +59,24 @@ enum ctx_place {
     X(uuid, FUNCTION, 2, CTX_COMMAND, "fun(): string", "", "Returns a random UUID (version 4), the same on every replica. It is no secret.") \
     X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): integer", "task value", \
       "Orders one of the module's tasks, unless the command fails, and returns its id.") \
-    X(start, FUNCTION, 3, CTX_COMMAND, "fun(name: string, id: string, input?: tidelock.value)", "flow flow_id value", \
+    X(start, FUNCTION, 3, CTX_COMMAND, "fun(name: string, id: string, input?: tidelock.value, options?: { replace?: boolean })", "flow flow_id value", \
       "Starts one of the module's flows under an id that no other flow of the mount has.") \
     X(signal, FUNCTION, 3, CTX_COMMAND, "fun(id: string, name: string, value?: tidelock.value): boolean", "flow_id name value", \
       "Sends a signal to a flow, and returns whether the flow is open.") \
     X(flow, FUNCTION, 3, CTX_SERVICE, "fun(id: string): table?", "flow_id", \
-      "Returns { name, state, step, result, error } of a flow, or nil.") \
+      "Returns { name, state, step, result, error, unhandled } of a flow, or nil.") \
     X(map, FUNCTION, 1, CTX_SERVICE | CTX_WORKLOAD, "fun(): table", "", "Returns an empty map value; {} is a list.") \
     X(db, TABLE, 1, CTX_SERVICE | CTX_POLICY, "table<string, tidelock.map>", "", "The maps that the module's `state` declares.") \
     X(client, FIELD, 1, CTX_WORKLOAD, "integer?", "", "The number of the simulated client.")
 
-/* What a flow gets instead of ctx. script/work/flows.lua builds that object, so these rows only describe it. */
+/* What a flow gets instead of ctx. script/work/replay.lua builds that object, so these rows only describe it. */
 #define FLOW_MEMBERS(X) \
     X(id, FIELD, 3, CTX_COMMAND, "string", "", "The id under which the flow was started.") \
     X(version, FIELD, 3, CTX_COMMAND, "integer", "", "The version of the service when the flow began.") \
     X(step, FUNCTION, 3, CTX_COMMAND, "fun(name: string, f: (fun(ctx: tidelock.ctx): any)): any", "name step", \
       "Runs f once and atomically, and returns its result.") \
-    X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): any, tidelock.task_error?", "task value", \
-      "Orders a task, and returns its result, or nil and the error.") \
+    X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): any, tidelock.task_error?, string?", "task value", \
+      "Orders a task, and returns its result, or nil, the error and the key.") \
     X(sleep, FUNCTION, 3, CTX_COMMAND, "fun(duration: integer|string)", "span", "Waits for a time in ms, or one like '1h'.") \
     X(wait, FUNCTION, 3, CTX_COMMAND, "fun(signal: string, timeout?: integer|string): any", "name span", \
       "Waits for a signal, and returns its value, or nil at the timeout.")

@@ -89,7 +89,7 @@ static int arm(lua_State *L, const char *function, double deadline_ms)
     const struct slice what = buffer_slice(&vm->value);
     const uint64_t id = vm->arm_timer != NULL ? vm->arm_timer(vm->arm_context, (uint64_t)deadline_ms, what)
                                               : deadline_arm_timer(vm->tree, (uint64_t)deadline_ms, what);
-    state_limit_check(L, vm);
+    state_limit_check(L, vm, STATE_ROWS);
     lua_pushnumber(L, (double)id);
     return 1;
 }

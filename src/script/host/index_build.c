@@ -105,7 +105,7 @@ static void add_row(lua_State *L, const struct vm_map *indexed, struct slice key
     const struct use use = {.vm = vm_of(L), .map = &map, .method = INDEX_BUILDS};
     snprintf(map.name, sizeof map.name, "%s", indexed->name);
     index_add(L, &use, key, value);
-    state_limit_check(L, use.vm);
+    state_limit_check(L, use.vm, STATE_ROWS);
 }
 
 /* Adds the rows of one map behind the position. False: as much as may be was done before its end. */

@@ -131,7 +131,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
              use->map->name, use->method, (double)before, (double)after, (double)vm->limits.quota);
     }
     if (limited)
-        state_limit_check(L, vm);
+        state_limit_check(L, vm, STATE_ROWS);
     const uint64_t old_ms = had ? deadline_of(old) : DEADLINE_NEVER;
     if (in_place && old_ms == deadline_ms)
         return;

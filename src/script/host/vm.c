@@ -258,6 +258,8 @@ void vm_free(struct vm *vm)
     buffer_close(&vm->value);
     buffer_close(&vm->scratch.packed);
     buffer_close(&vm->scratch.text);
+    buffer_close(&vm->parent.ordered);
+    pristine_free(NULL, vm->step_copy);
     index_work_free(vm->index_work);
     pool_close(&vm->pool);
     mem_free(vm);
@@ -499,6 +501,7 @@ static __attribute__((noinline)) enum vm_outcome undo(struct vm *vm, struct call
     vm->index_runs = NULL;
     vm->filter = NULL;
     vm->querying = false;
+    budget_pause(vm->L, false);
     map_close_loops(vm, mark.rows, false);
     vm_rollback(vm, mark);
     const enum vm_outcome outcome = refuse(vm, calling, status);

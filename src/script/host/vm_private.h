@@ -44,7 +44,6 @@ struct vm_timer {
 };
 
 struct vm_index;
-struct pristine;
 struct row_schema;
 
 /* A map of the module: on_expire is told of its rows. */
@@ -90,6 +89,9 @@ struct vm_mount {
     size_t work_maps_count; /* internal maps, which follow the module's own in `maps` (script/host/work.h) */
     struct vm_timer *work;  /* internal timers and hooks; NULL: the module has neither tasks nor flows */
     size_t work_count;
+    uint32_t
+        tasks_map; /* the numbers of the maps whose rows reserve space (script/host/state_limit.h); 0: none do */
+    uint32_t flows_map;
     char work_step
         [104]; /* host.step: the step that the last internal timer has begun, for the hook that follows its failure */
     struct buffer error_codes; /* error_codes_pack */

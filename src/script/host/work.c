@@ -22,7 +22,9 @@ enum {
     PAYLOAD_BYTES = 256 * 1024,
     PAYLOAD_DEPTH = VALUE_DEPTH_MAX - 4, /* it must still be a value inside the answers of take and list */
     CHARGE_TIMER = 100,
-    CHARGE_KEY = 20
+    CHARGE_KEY = 20,
+    STEPS_SHARE = 16,  /* of the budget, after which a replay runs no further step */
+    STEP_FIELDS = 1000 /* that a step may reach and still run inside a replay */
 };
 
 struct slice work_string(lua_State *L, int at)
@@ -61,6 +63,10 @@ static int host_map(lua_State *L)
     struct vm_map *map = &mount->maps[mount->maps_count + mount->work_maps_count++];
     snprintf(map->name, sizeof map->name, "%c%s", INTERNAL_MARK, luaL_checkstring(L, 1));
     map->number = loading->map_number(loading->context, slice_text(mount->name), slice_text(map->name));
+    if (vm_of(L)->load_rules >= 4 && strcmp(map->name + 1, "tasks") == 0)
+        mount->tasks_map = map->number;
+    if (strcmp(map->name + 1, "flows") == 0)
+        mount->flows_map = map->number;
     map_push_declared(L, mount, map);
     return 1;
 }
@@ -157,15 +163,54 @@ static int host_fail(lua_State *L)
     return fail(L, luaL_checkstring(L, 1), "%s", luaL_checkstring(L, 2));
 }
 
-/* host.admit(): refuses new work if the state is full. Internal maps do not check this, so that open work can end. */
+/* host.admit([is_new_work]): refuses what a command has added if the state is full. Internal maps do not check this. */
 static int host_admit(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     if (vm->limits.quota > 0 && tree_user_bytes(vm->tree) > vm->limits.quota)
         fail(L, "QUOTA", "with this work the state would have %.0f bytes; the quota is %.0f",
              (double)tree_user_bytes(vm->tree), (double)vm->limits.quota);
-    state_limit_check(L, vm);
+    state_limit_check(L, vm, lua_toboolean(L, 1) ? STATE_NEW_WORK : STATE_ROWS);
     return 0;
+}
+
+/* host.fit(): refuses what open work has added if the state is full. The limit `quota` does not apply, so that the work can end. */
+static int host_fit(lua_State *L)
+{
+    state_limit_check(L, vm_of(L), STATE_OPEN_WORK);
+    return 0;
+}
+
+/* host.room([is_needed]) -> the bytes that are left for new work, or for what open work needs */
+static int host_room(lua_State *L)
+{
+    lua_pushnumber(L, (double)state_limit_room(vm_of(L), lua_toboolean(L, 1) ? STATE_OPEN_WORK : STATE_NEW_WORK));
+    return 1;
+}
+
+/* Charges the service, also while the budget is paused. */
+static void charge_service(lua_State *L, uint64_t units)
+{
+    const bool paused = budget_of(L)->paused;
+    if (paused && units == 0)
+        return;
+    budget_pause(L, false);
+    budget_charge(L, units);
+    budget_pause(L, paused);
+}
+
+/* host.charge(units) */
+static int host_charge(lua_State *L)
+{
+    charge_service(L, (uint64_t)luaL_checknumber(L, 1));
+    return 0;
+}
+
+/* host.operation(units, f) -> a function for the host or the service, which costs these units instead of the instructions of f */
+static int host_operation(lua_State *L)
+{
+    lua_pushcclosure(L, budget_call_paused, 2);
+    return 1;
 }
 
 /* host.pack(value, what) -> its MessagePack. `what` names the value in errors. */
@@ -174,6 +219,8 @@ static int host_pack(lua_State *L)
     struct vm *vm = vm_of(L);
     const char *what = luaL_checkstring(L, 2);
     size_t size = 0;
+    const bool paused = vm->budget.paused;
+    budget_pause(L, false); /* the value is the service's, and may take any time */
     if (vm->test_hooks != NULL)
         vm->test_hooks->note_use(L, 1);
     buffer_clear(&vm->value);
@@ -187,6 +234,7 @@ static int host_pack(lua_State *L)
     if (size > PAYLOAD_DEPTH && pack_skip(&reader, PAYLOAD_DEPTH, NULL) != STATUS_OK)
         fail(L, "TOO_LARGE", "%s is nested deeper than %d levels", what, PAYLOAD_DEPTH);
     vm_charge(L, vm, size / MAP_CHARGE_BYTES);
+    budget_pause(L, paused);
     lua_pushlstring(L, (const char *)vm->value.data, size);
     return 1;
 }
@@ -194,15 +242,43 @@ static int host_pack(lua_State *L)
 static int host_unpack(lua_State *L)
 {
     const struct slice packed = work_string(L, 1);
-    budget_charge(L, packed.size / MAP_CHARGE_BYTES);
+    charge_service(L, packed.size / MAP_CHARGE_BYTES);
     value_push_row(L, packed);
     return 1;
 }
 
-/* host.key(salt) -> a UUID. The seed stands for the cluster and the entry. The time separates a cluster from a copy of its files. */
+/* Returns how many tasks of this name the parent has ordered, including this one. */
+static uint64_t count_order(struct vm_parent *parent, uint64_t name)
+{
+    uint64_t *pairs = (uint64_t *)parent->ordered.data;
+    for (size_t i = 0; i < parent->ordered.size / sizeof *pairs; i += 2)
+        if (pairs[i] == name)
+            return ++pairs[i + 1];
+    buffer_append(&parent->ordered, (uint64_t[]){name, 1}, 2 * sizeof *pairs);
+    return 1;
+}
+
+/* A restored cluster derives the same key: from the parent, and the id of a flow or the name and ordinal of a task. */
+static int push_child_key(lua_State *L, struct vm *vm)
+{
+    const bool is_task = lua_type(L, 1) == LUA_TNUMBER;
+    const struct slice what = work_string(L, is_task && lua_gettop(L) > 1 ? 2 : 1);
+    const uint64_t name =
+        hash64_of_two(hash64(vm->current->name, strlen(vm->current->name)), hash64(what.data, what.size));
+    const uint64_t parts[] = {vm->parent.key.hi, vm->parent.key.lo, name,
+                              is_task ? count_order(&vm->parent, name) : 0};
+    ctx_push_uuid(L, hash128(parts, sizeof parts, 0));
+    lua_pushboolean(L, vm->parent.uncertain);
+    return 2;
+}
+
+/* host.key(id[, task]) -> a UUID for a new task or flow, and whether its parent is uncertain. Without a parent, the seed stands for the
+ * cluster and the entry, and the time separates a cluster from a copy of its files. */
 static int host_key_of(lua_State *L)
 {
-    const struct vm *vm = vm_of(L);
+    struct vm *vm = vm_of(L);
+    if (vm->parent.serial == vm->serial)
+        return push_child_key(L, vm);
     struct slice salt = {0};
     const uint64_t number = lua_type(L, 1) == LUA_TNUMBER ? (uint64_t)lua_tonumber(L, 1) : 0;
     if (number == 0)
@@ -236,6 +312,23 @@ static int host_limits(lua_State *L)
     return push_number(L, vm_of(L)->limits.answer_bytes) + push_number(L, vm_of(L)->limits.budget);
 }
 
+/* host.call(key, uncertain, f, ...) -> the results of the service's function f, which runs on the service's budget. The string `key`
+ * identifies the work that f belongs to. */
+static int host_call(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
+    const struct slice key = work_string(L, 1);
+    vm->parent.serial = vm->serial;
+    vm->parent.key = hash128(key.data, key.size, 0);
+    vm->parent.uncertain = lua_toboolean(L, 2);
+    buffer_clear(&vm->parent.ordered);
+    budget_pause(L, false);
+    lua_call(L, lua_gettop(L) - 3, LUA_MULTRET);
+    budget_rethrow(L);
+    budget_pause(L, true);
+    return lua_gettop(L) - 2;
+}
+
 /* --- flows ------------------------------------------------------------------------------------------------------------ */
 
 /* host.replay(f, ...) -> true and the results of f, false and its error, or nothing if it was suspended. f has no time or
@@ -245,13 +338,17 @@ static int host_replay(lua_State *L)
     struct vm *vm = vm_of(L);
     vm_push_ref(L, vm, vm->pcall_handler_ref);
     lua_insert(L, 1);
+    const bool paused = vm->budget.paused;
+    budget_pause(L, false);
     vm->replaying = true;
     const int status = lua_pcall(L, lua_gettop(L) - 2, LUA_MULTRET, 1);
+    const bool suspended = vm->budget.fault == BUDGET_STOPPED;
     vm->replaying = false;
-    if (vm->budget.fault == BUDGET_STOPPED) {
+    if (suspended)
         vm->budget.fault = BUDGET_OK;
+    budget_pause(L, paused);
+    if (suspended)
         return 0;
-    }
     if (status == LUA_ERRERR)
         budget_end_stack(L);
     if (status == LUA_ERRMEM)
@@ -272,6 +369,26 @@ static int host_suspend(lua_State *L)
     vm->budget.fault = BUDGET_STOPPED;
     lua_pushnil(L);
     return lua_error(L);
+}
+
+/* host.enter_step(f) -> a value for host.leave_step, or nil if the step must wait for an advance of its own. In between, f can run
+ * inside the replay. A later replay would not see what f assigns to outer variables, so leave_step undoes that. */
+static int host_enter_step(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
+    const int64_t spent = (int64_t)vm->limits.budget - vm->budget.other.left;
+    if (spent > (int64_t)vm->limits.budget / STEPS_SHARE || lua_iscfunction(L, 1) ||
+        !pristine_take_function(L, 1, STEP_FIELDS, &vm->step_copy))
+        return 0;
+    vm->replaying = false;
+    return 1;
+}
+
+static int host_leave_step(lua_State *L)
+{
+    pristine_undo(L, vm_of(L)->step_copy);
+    vm_of(L)->replaying = true;
+    return 0;
 }
 
 /* host.step([name]) -> the name that this timer, or the one whose failure is handled, has last passed, or nil. No rollback undoes it. */
@@ -331,6 +448,13 @@ static const luaL_Reg host_functions[] = {{"map", host_map},
                                           {"now", host_now},
                                           {"fail", host_fail},
                                           {"admit", host_admit},
+                                          {"fit", host_fit},
+                                          {"room", host_room},
+                                          {"charge", host_charge},
+                                          {"operation", host_operation},
+                                          {"call", host_call},
+                                          {"enter_step", host_enter_step},
+                                          {"leave_step", host_leave_step},
                                           {"pack", host_pack},
                                           {"unpack", host_unpack},
                                           {"key", host_key_of},
@@ -363,6 +487,37 @@ static void push_file(lua_State *L, int env, const char *path)
     require_compile(L, env, slice_make(file->data, file->size), PLACE_INTERNAL);
 }
 
+static void load_runtime_3(lua_State *L, int env, int host, int module)
+{
+    push_file(L, env, "src/script/work/runtime3/flows.lua");
+    lua_pushvalue(L, host);
+    lua_pushvalue(L, module);
+    push_file(L, env, "src/script/work/runtime3/tasks.lua");
+    lua_pushvalue(L, host);
+    lua_pushvalue(L, module);
+    lua_call(L, 2, 1);
+    lua_call(L, 3, 0);
+}
+
+/* Each file gets `host`, the module, and a table `work` in which it leaves what later files need. */
+static void load_library(lua_State *L, int env, int host, int module)
+{
+    static const char *const paths[] = {"src/script/work/common.lua",  "src/script/work/tasks.lua",
+                                        "src/script/work/workers.lua", "src/script/work/replay.lua",
+                                        "src/script/work/flows.lua",   "src/script/work/operators.lua"};
+    budget_pause(L, true);
+    lua_newtable(L);
+    const int work = lua_gettop(L);
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        push_file(L, env, paths[i]);
+        lua_pushvalue(L, host);
+        lua_pushvalue(L, module);
+        lua_pushvalue(L, work);
+        lua_call(L, 3, 0);
+    }
+    budget_pause(L, false);
+}
+
 void work_load(lua_State *L, struct vm_mount *mount, int module,
                uint32_t (*map_number)(void *context, struct slice mount, struct slice map), void *context)
 {
@@ -382,13 +537,9 @@ void work_load(lua_State *L, struct vm_mount *mount, int module,
     lua_setfield(L, host, "version");
     environment_get(L, module - 1, ENVIRONMENT_MAIN);
     lua_setfield(L, host, "main");
-    push_file(L, env, "src/script/work/flows.lua");
-    lua_pushvalue(L, host);
-    lua_pushvalue(L, module);
-    push_file(L, env, "src/script/work/tasks.lua");
-    lua_pushvalue(L, host);
-    lua_pushvalue(L, module);
-    lua_call(L, 2, 1);
-    lua_call(L, 3, 0);
+    if (vm_of(L)->load_rules >= 4)
+        load_library(L, env, host, module);
+    else
+        load_runtime_3(L, env, host, module);
     lua_settop(L, env - 1);
 }

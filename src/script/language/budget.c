@@ -28,6 +28,9 @@ enum { STEP_LEAST = 12 };
  * Reserved bytes count eightfold, because LuaJIT builds a string in a buffer of up to twice its size. */
 enum { UNIT_BYTES = 256, RESERVED_UNIT_BYTES = UNIT_BYTES / 8 };
 
+/* Paused code gets this many times the budget, and its hook is rare, because it samples nothing that counts. */
+enum { PAUSED_FACTOR = 8, PAUSED_STEP = 10000 };
+
 struct budget *budget_of(lua_State *L)
 {
     struct vm *vm = vm_of(L);
@@ -190,7 +193,42 @@ void budget_begin(lua_State *L, struct budget *budget, int64_t instructions, uin
     budget->where[0] = budget->text[0] = 0;
     budget->mean = BUDGET_STEP;
     budget->drawn = 0;
+    budget->paused = false;
+    budget->other.slow_left_ns = 0;
     set_step(L, budget, BUDGET_STEP);
+}
+
+void budget_pause(lua_State *L, bool paused)
+{
+    struct budget *budget = budget_of(L);
+    if (budget->paused == paused)
+        return;
+    struct budget_counts next = budget->other;
+    budget->other = (struct budget_counts){budget->left, budget->slow_left_ns, budget->measure_at, budget->drawn};
+    budget->paused = paused;
+    if (paused && next.slow_left_ns == 0) { /* the first time in this entry */
+        const int64_t units = budget->left < INT32_MAX ? budget->left : INT32_MAX;
+        next = (struct budget_counts){PAUSED_FACTOR * (units + BUDGET_INSTRUCTIONS), INT64_MAX, INT64_MIN, 0};
+    }
+    budget->left = next.left;
+    budget->slow_left_ns = next.slow_left_ns;
+    budget->drawn = next.drawn;
+    budget_plan(budget, budget->kept, next.measure_at);
+    /* A fixed step would never sample a loop that pauses more often than that. */
+    const uint32_t drawn = (uint32_t)((uint64_t)next.left * UINT64_C(0x9E3779B97F4A7C15) >> 33);
+    if (budget->fault == BUDGET_OK)
+        set_step(L, budget, paused ? PAUSED_STEP : 1 + drawn % (2 * budget->mean - 1));
+}
+
+int budget_call_paused(lua_State *L)
+{
+    vm_charge(L, vm_of(L), (uint64_t)lua_tonumber(L, lua_upvalueindex(1)));
+    budget_pause(L, true);
+    lua_pushvalue(L, lua_upvalueindex(2));
+    lua_insert(L, 1);
+    lua_call(L, lua_gettop(L) - 1, LUA_MULTRET);
+    budget_pause(L, false);
+    return lua_gettop(L);
 }
 
 void budget_look_closer(lua_State *L, size_t bytes)

@@ -12,6 +12,9 @@
  *
  * From runtime 4 on, a call may also hold only so much memory (script/language/held.h). A unit can allocate only a few
  * hundred bytes, so the memory is measured each time a certain number of units is spent, and before large allocations.
+ *
+ * From runtime 4 on, the budget is paused while the library of tasks and flows runs. The library charges stated amounts instead,
+ * so its instructions are no part of a runtime.
  */
 #ifndef SCRIPT_LANGUAGE_BUDGET_H
 #define SCRIPT_LANGUAGE_BUDGET_H
@@ -41,6 +44,14 @@ enum budget_fault {
     BUDGET_MEMORY    /* the allocator's limit: parks, never a result */
 };
 
+/* The fields of a budget that count. */
+struct budget_counts {
+    int64_t left;
+    int64_t slow_left_ns;
+    int64_t measure_at;
+    uint64_t drawn;
+};
+
 struct budget {
     int64_t left;
     int64_t slow_left_ns;
@@ -49,12 +60,14 @@ struct budget {
     int64_t check_at;   /* the larger of these two, so that a charge needs one comparison */
     size_t compact_at;  /* the size of the heap at which the hook calls held_compact */
     uint32_t depth_max;
-    enum budget_fault fault; /* sticky until budget_begin */
-    bool lines;              /* test_hooks.note_line hears of each line */
-    uint32_t step;           /* instructions from the hook's last call to its next */
-    uint32_t mean;           /* of the steps */
-    uint64_t drawn;          /* they are drawn from this, each entry's alike */
-    char where[96];          /* "kv.lua:12: ", where the fault began */
+    enum budget_fault fault;    /* sticky until budget_begin */
+    bool paused;                /* `other` has the service's counts */
+    bool lines;                 /* test_hooks.note_line hears of each line */
+    uint32_t step;              /* instructions from the hook's last call to its next */
+    uint32_t mean;              /* of the steps */
+    uint64_t drawn;             /* they are drawn from this, each entry's alike */
+    struct budget_counts other; /* the counts that are not in use; see budget_pause */
+    char where[96];             /* "kv.lua:12: ", where the fault began */
     /* For budget_text, if there is more to say than usual. */
     char text[BUDGET_TEXT_BYTES];
 };
@@ -62,6 +75,14 @@ struct budget {
 /* Starts an entry: full budget, no fault, counting from the start. The hook stays where it is when the entry ends:
  * putting it in and out makes LuaJIT rebuild its dispatch table each time. */
 void budget_begin(struct lua_State *L, struct budget *budget, int64_t instructions, uint32_t depth_max);
+
+/* Pauses the budget, or resumes it. Paused code uses a much larger budget of its own, which only stops a runaway. Code that
+ * catches an error must return to the setting that it had. Raises nothing. */
+void budget_pause(struct lua_State *L, bool paused);
+
+/* The body of a closure whose upvalues are a number of units and a function. It charges the units, and calls the function with
+ * the budget paused. */
+int budget_call_paused(struct lua_State *L);
 
 /* The budget of this state (kept where it is found in a few instructions). Outside an entry: one that never ends. */
 struct budget *budget_of(struct lua_State *L);

@@ -8,6 +8,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "base/checksum.h"
 #include "base/pool.h"
 #include "base/prng.h"
 #include "rows/visible_rows.h"
@@ -23,6 +24,7 @@
 struct calling;
 struct debugger;
 struct index_work;
+struct pristine;
 struct test_hooks;
 struct vm_aside;
 struct map_loop;
@@ -30,6 +32,14 @@ struct vm_function;
 struct vm_mount;
 
 enum { VM_CALLS_MAX = 64 }; /* nesting of ctx.call */
+
+/* The task or flow whose `done` or step runs. The work that it orders derives its keys from it (script/host/work.c). */
+struct vm_parent {
+    uint64_t serial; /* the fields are valid while this is vm.serial */
+    struct hash128 key;
+    bool uncertain;        /* the cluster that a backup came from may have run it too */
+    struct buffer ordered; /* for each name of a task, how many it has ordered */
+};
 
 struct vm {
     lua_State *L;
@@ -89,6 +99,8 @@ struct vm {
     /* --- the call in progress --- */
 
     uint64_t footprint_allowed; /* the state may be this large even beyond the limit state_bytes */
+    struct vm_parent parent;
+    struct pristine *step_copy; /* what the step that runs inside a replay can change; NULL: not needed yet */
 
     uint32_t calls_open; /* nesting of vm_call and ctx.call */
     int entered_ref;     /* the function that it began with */

@@ -30,7 +30,8 @@ void place_push(lua_State *L, int level)
         return;
     }
     lua_rawgeti(L, LUA_REGISTRYINDEX, vm->entered_ref);
+    const bool is_library = lua_tocfunction(L, -1) == budget_call_paused;
     lua_getinfo(L, ">S", &frame);
-    lua_pushfstring(L, strcmp(frame.source, "=" PLACE_INTERNAL) != 0 ? "%s:%d: " : "", frame.short_src,
-                    frame.linedefined);
+    lua_pushfstring(L, !is_library && strcmp(frame.source, "=" PLACE_INTERNAL) != 0 ? "%s:%d: " : "",
+                    frame.short_src, frame.linedefined);
 }

@@ -31,6 +31,7 @@
  *   4   version 0.4.0, which is not released yet, so new rules go here:
  *       results and costs follow from the source alone, whichever LuaJIT is linked (script/language/dialect.h)
  *       the limit call_bytes (script/language/held.h)
+ *       tasks and flows charge stated amounts, reserve space in the state, and keep late results (script/work/)
  *
  * While a module loads, runtime_version is 1, because a node that restarts loads it again, long after the entry that
  * brought it. The language itself follows the state's rules (runtime_by_contents, runtime_ordinary). Code is compiled for

@@ -79,7 +79,23 @@ struct walk {
     int reached; /* value, or the address of an upvalue -> enum reach */
     int queue;   /* the tables and functions to visit */
     int queued;
+    int64_t left; /* how many more fields it may reach; it stops below 0 */
 };
+
+enum { FUNCTION_FIELDS = 20 }; /* what a Lua function counts as */
+
+/* Counts the value at the top, which the walk reaches for the first time. */
+static void count_reached(struct walk *walk)
+{
+    lua_State *L = walk->L;
+    const int top = lua_gettop(L);
+    if (lua_istable(L, top))
+        for (lua_pushnil(L); walk->left >= 0 && lua_next(L, top) != 0; lua_pop(L, 1))
+            walk->left--;
+    else if (lua_isfunction(L, top) && !lua_iscfunction(L, top))
+        walk->left -= FUNCTION_FIELDS;
+    lua_settop(L, top);
+}
 
 /* Records that code can reach the value at the top [-1, +0]. */
 static void reach(struct walk *walk, enum reach how)
@@ -93,6 +109,8 @@ static void reach(struct walk *walk, enum reach how)
     lua_rawget(L, walk->reached);
     if (type >= LUA_TSTRING && lua_tonumber(L, -1) < how) {
         lua_pushvalue(L, top);
+        if (walk->left != INT64_MAX && lua_isnil(L, -2))
+            count_reached(walk);
         lua_pushnumber(L, how);
         lua_rawset(L, walk->reached);
         if (type == LUA_TTABLE || type == LUA_TFUNCTION) {
@@ -124,7 +142,8 @@ static void copy_upvalue(struct walk *walk, int function, int number)
     lua_State *L = walk->L;
     struct pristine *pristine = walk->pristine;
     const uint64_t *slot = stack_upvalue(L, function, number);
-    CHECK(*slot == stack_value(L, -1));
+    const uint64_t value = stack_value(L, -1);
+    CHECK(*slot == value || walk->left != INT64_MAX); /* during a call the upvalue may be open */
     lua_pushnumber(L, (double)(uintptr_t)slot);
     lua_rawget(L, walk->reached);
     const bool copied = !lua_isnil(L, -1); /* closures share upvalues, and each may assign to them many times */
@@ -136,7 +155,7 @@ static void copy_upvalue(struct walk *walk, int function, int number)
     lua_rawset(L, walk->reached);
     MEM_RESERVE(pristine->upvalues, pristine->upvalues_capacity, pristine->upvalues_count + 1);
     pristine->upvalues[pristine->upvalues_count++] =
-        (struct upvalue_copy){slot, *slot, stack_value(L, function), number};
+        (struct upvalue_copy){slot, value, stack_value(L, function), number};
 }
 
 static void visit_lua_function(struct walk *walk, int function)
@@ -168,6 +187,8 @@ static void visit_lua_function(struct walk *walk, int function)
 /* An iterator such as that of pairs or gmatch keeps its position in an upvalue. */
 static void visit_c_function(struct walk *walk, int function)
 {
+    if (lua_tocfunction(walk->L, function) == budget_call_paused)
+        return; /* the library of flows guards its own state */
     for (int number = 1; lua_getupvalue(walk->L, function, number) != NULL; number++) {
         if (lua_type(walk->L, -1) == LUA_TNUMBER)
             copy_upvalue(walk, function, number);
@@ -211,7 +232,7 @@ static void visit_queued(struct walk *walk, int *visited)
 {
     lua_State *L = walk->L;
     const int top = lua_gettop(L);
-    for (; *visited < walk->queued; ++*visited, lua_settop(L, top)) {
+    for (; *visited < walk->queued && walk->left >= 0; ++*visited, lua_settop(L, top)) {
         lua_rawgeti(L, walk->queue, *visited + 1);
         if (lua_istable(L, -1))
             visit_table(walk, top + 1);
@@ -238,7 +259,21 @@ void pristine_begin(lua_State *L)
     lua_setfield(L, LUA_REGISTRYINDEX, PRISTINE_ROOTS);
 }
 
-/* Records the functions of pristine_ref, and what Lua may call without a mention in the code. */
+/* Records what Lua may call without a mention in the code. */
+static void reach_implicit(struct walk *walk, int env)
+{
+    lua_State *L = walk->L;
+    const int top = lua_gettop(L);
+    environment_get(L, env, ENVIRONMENT_STRING);
+    reach(walk, INDEXED);
+    if (environment_get_metatable(L, walk->globals) && !lua_isnil(L, -1)) {
+        lua_pushvalue(L, walk->globals);
+        reach(walk, HELD);
+    }
+    lua_settop(L, top);
+}
+
+/* Records the functions of pristine_ref. */
 static void reach_roots(struct walk *walk, int env)
 {
     lua_State *L = walk->L;
@@ -250,12 +285,7 @@ static void reach_roots(struct walk *walk, int env)
     }
     lua_pop(L, 1);
     pristine_begin(L);
-    environment_get(L, env, ENVIRONMENT_STRING);
-    reach(walk, INDEXED);
-    if (!environment_get_metatable(L, walk->globals) || lua_isnil(L, -1))
-        return;
-    lua_pushvalue(L, walk->globals);
-    reach(walk, HELD);
+    reach_implicit(walk, env);
 }
 
 void pristine_take(lua_State *L, int env, struct pristine **pristine)
@@ -264,7 +294,7 @@ void pristine_take(lua_State *L, int env, struct pristine **pristine)
     int visited = 0;
     *pristine = mem_zalloc(1, sizeof **pristine);
     (*pristine)->reached_ref = LUA_NOREF;
-    struct walk walk = {L, *pristine, top + 1, top + 2, top + 3, 0};
+    struct walk walk = {L, *pristine, top + 1, top + 2, top + 3, 0, INT64_MAX};
     luaL_checkstack(L, 32, "too deep");
     environment_get(L, env, ENVIRONMENT_GLOBALS);
     lua_newtable(L);
@@ -284,6 +314,30 @@ void pristine_take(lua_State *L, int env, struct pristine **pristine)
     buffer_close(&(*pristine)->dump);
     buffer_close(&(*pristine)->mentions);
     lua_settop(L, top);
+}
+
+bool pristine_take_function(lua_State *L, int function, int limit, struct pristine **pristine)
+{
+    const int env = lua_gettop(L) + 1;
+    int visited = 0;
+    pristine_free(NULL, *pristine);
+    *pristine = mem_zalloc(1, sizeof **pristine);
+    struct walk walk = {L, *pristine, env + 1, env + 2, env + 3, 0, limit};
+    luaL_checkstack(L, 32, "too deep");
+    lua_getfenv(L, function);
+    environment_get(L, env, ENVIRONMENT_GLOBALS);
+    lua_newtable(L);
+    lua_newtable(L);
+    lua_pushvalue(L, function);
+    reach(&walk, HELD);
+    reach_implicit(&walk, env);
+    environment_get(L, env, ENVIRONMENT_NUMBERS);
+    reach(&walk, HELD);
+    visit_queued(&walk, &visited);
+    lua_settop(L, walk.reached);
+    lua_replace(L, env);
+    lua_settop(L, env);
+    return walk.left >= 0;
 }
 
 void pristine_free(lua_State *L, struct pristine *pristine)
@@ -408,4 +462,12 @@ void pristine_restore(lua_State *L, struct pristine *pristine)
     for (size_t i = 0; i < pristine->tables_count; i++)
         if (!has_same_slots(&pristine->tables[i]))
             restore_table(L, &pristine->tables[i]);
+}
+
+void pristine_undo(lua_State *L, struct pristine *pristine)
+{
+    for (size_t i = 0; i < pristine->upvalues_count; i++)
+        restore_upvalue(L, &pristine->upvalues[i]); /* the slot of an open upvalue tells nothing */
+    pristine->upvalues_count = 0;
+    pristine_restore(L, pristine);
 }

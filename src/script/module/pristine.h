@@ -26,6 +26,14 @@ int pristine_ref(struct lua_State *L);
  * *pristine in either case [-0, +0]. */
 void pristine_take(struct lua_State *L, int env, struct pristine **pristine);
 
+/* Copies what the Lua function at `function` can change, during a call. Pushes a table that must stay alive until
+ * pristine_undo. Returns false if the function can reach more than `limit` fields, which depends on contents alone. *pristine
+ * is NULL or an earlier such copy, which is freed; the caller frees the last [-0, +1]. */
+bool pristine_take_function(struct lua_State *L, int function, int limit, struct pristine **pristine);
+
+/* Restores what pristine_take_function has copied. Raises nothing. */
+void pristine_undo(struct lua_State *L, struct pristine *pristine);
+
 /* `L` is NULL if the Lua state is closed. Accepts a NULL copy. */
 void pristine_free(struct lua_State *L, struct pristine *pristine);
 

@@ -1,25 +1,29 @@
--- Flows: functions whose steps are saved. It runs after tasks.lua, under the same rules.
+-- The life of a flow: a function whose steps are saved. common.lua has the rules for this code.
 --
 -- An advance is an internal timer. It replays the function up to its first new step, suspends it there, and performs that one step.
 -- The host restores the module between timers, so a replay never sees what an earlier replay or step wrote to a global.
--- An open flow always has either a timer or a task, unless it waits for a signal without a timeout. An advance therefore runs only
+-- An open flow always has either a timer or tasks, unless it waits for a signal without a timeout. An advance therefore runs only
 -- when all saved steps have finished.
+--
+-- One replay for each step takes quadratic time. So a long flow runs consecutive calls of flow.step inside one replay.
 local host, module, work = ...
 local at, now, fail, pack, unpack = host.at, host.now, host.fail, host.pack, host.unpack
+local COST, check_string, task_life, counters, steps = work.COST, work.check_string, work.tasks, work.counters, work.steps
 
 local OPEN_MAX, STEPS_MAX, SIGNALS_MAX = 1000000, 1000, 100
 local ID_BYTES, NAME_BYTES, SMALL_BYTES = 200, 100, 256
-local PORTION, DAY = 100, 86400000
-local STATES = { 'failed', 'open', 'ended' }
+local LONG_FROM, STEPS_AT_ONCE, PORTION, DAY = 16, 32, 100, 86400000
+local UNCERTAIN = 0 -- differs from every host.restored()
 
 -- { state, id } -> { name, since, step }, and further fields by state:
---   open, failed  version, key (random), restored, steps (their number), traceparent (of ctx.start, if sampled)
---   open          timer and due, task, awaits (the name of a signal)
+--   open, failed  version, key, restored, steps (their number), traceparent (of ctx.start), restarts,
+--                 cancelled (the number of steps before `cancel` took over)
+--   open          timer and due, tasks (for the last steps, the ids of their tasks, or false once they have ended),
+--                 awaits (names of signals), careful (the next steps get an advance each)
 --   failed        error (packed)
---   ended         result or error (packed)
-local flows = host.map('flows')
--- { id, 0 } -> the packed input. { id, position } -> { kind, name[, result][, error] }; the last two are packed.
-local steps = host.map('steps')
+--   ended         result or error (packed), unhandled (a list of { name, value }, each value packed or its size)
+-- { 'error', id } and { 'unhandled', id } -> true, as long as an ended flow with that trouble is kept.
+local flows = work.flows_map
 -- { id, name, serial } -> the packed value of a signal that the flow has not yet waited for.
 local signals = host.map('signals')
 -- name -> the number of open and failed flows, unless that is 0. machine/code/open_work.c reads this map, too.
@@ -28,6 +32,8 @@ local unfinished = host.map('unfinished')
 -- Declarations -----------------------------------------------------------------------------------------------------------------------
 
 local declared, names = {}, {}
+local flow_life = { declared = declared, names = names, signals = signals, ID_BYTES = ID_BYTES }
+work.flows = flow_life
 
 ---@param name any
 ---@param given any
@@ -41,102 +47,35 @@ local function declare(name, given)
     if field == 'keep' then
       keep = work.duration(value) or 0
       if keep < 1 or keep > 3660 * DAY then refuse("keep must be a duration from 1 ms to 10 years, like '7d'") end
+    elseif field == 'cancel' then
+      if type(value) ~= 'function' then refuse('cancel must be a function(flow, input, steps)') end
+      host.keep(value)
     elseif field ~= 'run' then
-      refuse(("there is no field '%s'; there are run keep"):format(tostring(field):sub(1, 64)))
+      refuse(("there is no field '%s'; there are run keep cancel"):format(tostring(field):sub(1, 64)))
     end
   end
   host.keep(run)
-  declared[name], names[#names + 1] = { run = run, keep = keep, timer = 'flow.' .. name }, name
+  declared[name], names[#names + 1] = { run = run, cancel = rawget(given, 'cancel'), keep = keep, timer = 'flow.' .. name }, name
 end
 
 local declarations = rawget(module, 'flows')
 if declarations ~= nil and type(declarations) ~= 'table' then work.refuse('flows must be a table of functions') end
 for name, given in next, declarations or {} do declare(name, given) end
 
----Raises an error unless `value` is a UTF-8 string of 1 to `most` bytes.
----@param code string BAD_ARGS for what a client may have sent; SCRIPT_ERROR inside a flow, which a refusal would end
-local function check_string(value, most, what, code)
-  if type(value) ~= 'string' then fail('SCRIPT_ERROR', ('%s must be a string, got %s'):format(what, type(value))) end
-  if value == '' or #value > most or not utf8.len(value) then -- luacheck: read globals utf8
-    fail(code, ('%s must be 1 to %d bytes of UTF-8'):format(what, most))
-  end
-end
-
-local function check_duration(value, what)
-  return work.duration(value) or fail('SCRIPT_ERROR', what .. " must be whole milliseconds, or a string like '5s'")
-end
-
--- Replay -----------------------------------------------------------------------------------------------------------------------------
-
-local function describe_step(kind, name)
-  return kind == 'sleep' and 'flow.sleep' or ("flow.%s('%s')"):format(kind, name)
-end
-
----Returns the `flow` that the function receives. Its methods check their arguments first, so that a misuse has no position.
----@param reach fun(kind: string, name: string, argument: any): any, any
-local function make_handle(id, version, reach)
-  return {
-    id = id,
-    version = version,
-    step = function(name, f)
-      check_string(name, NAME_BYTES, 'flow.step: the name', 'SCRIPT_ERROR')
-      if type(f) ~= 'function' then fail('SCRIPT_ERROR', 'flow.step: takes a name and a function') end
-      local result, err = reach('step', name, f)
-      if err then error(err) end
-      return result
-    end,
-    task = function(name, input)
-      check_string(name, NAME_BYTES, 'flow.task: the name', 'SCRIPT_ERROR')
-      return reach('task', name, input)
-    end,
-    sleep = function(duration) reach('sleep', 'sleep', check_duration(duration, 'flow.sleep: the duration')) end,
-    wait = function(name, timeout)
-      check_string(name, NAME_BYTES, 'flow.wait: the signal', 'SCRIPT_ERROR')
-      return (reach('wait', name, timeout ~= nil and check_duration(timeout, 'flow.wait: the timeout')))
-    end,
-  }
-end
-
----Runs a flow's function from its top, and raises SCRIPT_ERROR if that does not repeat the saved steps.
----@param checking? boolean stop at the last saved step
----@return table? step the first new one, { kind, name, argument }
----@return boolean? ok if there is no new step: whether the function returned
----@return any result its first result, or its error
----@return any err its second result
-local function replay(id, row, checking)
-  local position, stop, mismatch, over = 0, nil, nil, false
-  local function reach(kind, name, argument)
-    if over then fail('SCRIPT_ERROR', ('flow.%s cannot be called inside a step'):format(kind)) end
-    position = position + 1
-    local saved = steps:get({ id, position })
-    if saved and (saved.kind ~= kind or saved.name ~= name) then mismatch = 'calls ' .. describe_step(kind, name) end
-    if not saved or mismatch or checking and position == row.steps then
-      stop = { kind = kind, name = name, argument = argument }
-      host.suspend()
-    end
-    if saved.error then return nil, unpack(saved.error) end
-    return saved.result and unpack(saved.result)
-  end
-  local ok, result, err = host.replay(declared[row.name].run, make_handle(id, row.version, reach), unpack(steps:get({ id, 0 })))
-  over = true
-  if not stop and position < row.steps then
-    position = position + 1
-    mismatch = ok and 'returns' or ('raises "%s"'):format(tostring(result):sub(1, 300))
-  end
-  if not mismatch then return stop, ok, result, err end
-  local saved = steps:get({ id, position })
-  error({ code = 'SCRIPT_ERROR', message = ('step %d of %s was %s, but version %d %s there'):format(position, row.name,
-    describe_step(saved.kind, saved.name), host.version, mismatch) })
-end
-
 -- The life of a flow -----------------------------------------------------------------------------------------------------------------
 
 ---Returns the row and state of a flow that has not ended.
-local function find(id)
+---@param id string
+---@return table?, string
+function flow_life.find(id)
   local row = flows:get({ 'open', id })
-  if row then return row, 'open' end
-  return flows:get({ 'failed', id }), 'failed'
+  if not row then return flows:get({ 'failed', id }), 'failed' end
+  -- Runtime 3 stored one task and one signal.
+  if row.task then row.tasks, row.task = { row.task }, nil end
+  if type(row.awaits) == 'string' then row.awaits = { row.awaits } end
+  return row, 'open'
 end
+local find = flow_life.find
 
 ---Stores an open flow, which advances after `ms`. If that is false, a task or signal must wake it.
 local function store(id, row, ms)
@@ -150,30 +89,78 @@ end
 
 local function stop_waiting(row)
   if row.timer then host.cancel(row.due, row.timer) end
-  row.timer, row.due, row.task, row.awaits = nil, nil, nil, nil
+  row.timer, row.due, row.awaits = nil, nil, nil
 end
 
----Small values are kept even in a full state, so that open flows can end.
-local function admit(packed)
-  if packed and #packed > SMALL_BYTES then host.admit() end
+local function replay(id, row, run_step)
+  local flow = declared[row.name]
+  return work.replay(id, row, row.cancelled and (flow.cancel or function() end) or flow.run, run_step)
 end
 
----Saves the outcome of the flow's last step, and lets the flow advance.
-local function complete(id, row, kind, result, err)
-  steps:put({ id, row.steps }, { kind = kind, name = row.step, result = result, error = err })
+---Appends a step without an outcome, and returns its row.
+local function add_step(id, row, kind, name)
+  if row.steps >= STEPS_MAX then
+    fail('QUOTA', 'the flow has 1,000 steps, which is the limit; let it start over with flow.restart(input)')
+  end
+  host.charge(COST.item)
+  host.step(work.shorten(name, NAME_BYTES))
+  row.steps, row.step = row.steps + 1, name
+  local saved = { kind = kind, name = name, at = now() }
+  steps:put({ id, row.steps }, saved)
+  return saved
+end
+
+local function save_outcome(id, position, result, err, signal)
+  local saved = steps:get({ id, position })
+  saved.result, saved.error, saved.signal = result, err, signal
+  steps:put({ id, position }, saved)
+end
+
+local function receive(id, row, name, packed)
+  save_outcome(id, row.steps, packed, nil, row.step ~= name and name or nil)
   stop_waiting(row)
   store(id, row, 0)
 end
 
-local function finish(id, row, state, result, err)
+---Removes the signals that a flow has not waited for, and returns them.
+local function take_unhandled(id)
+  local list
+  for key, packed in signals:pairs({ id }) do
+    list = list or {}
+    list[#list + 1] = { name = key[2], value = #packed <= SMALL_BYTES and packed or #packed }
+  end
+  if list then signals:clear({ id }) end
+  return list
+end
+
+---@param how 'ok'|'error'|'cancelled'
+---@param packed string the result, or else the error
+local function finish(id, row, state, how, packed)
+  local kept = { ttl = declared[row.name].keep }
+  local ended = { name = row.name, since = now(), step = row.step, unhandled = take_unhandled(id) }
+  ended[how == 'ok' and 'result' or 'error'] = packed
   stop_waiting(row)
   flows:del({ state, id })
   steps:clear({ id })
-  signals:clear({ id })
   if unfinished:add(row.name, -1) == 0 then unfinished:del(row.name) end
-  flows:put({ 'ended', id }, { name = row.name, since = now(), step = row.step, result = result, error = err },
-    { ttl = declared[row.name].keep })
-  admit(result or err)
+  flows:put({ 'ended', id }, ended, kept)
+  counters:add({ row.name, 'ended', how }, 1)
+  if ended.unhandled then flows:put({ 'unhandled', id }, true, kept) end
+  if how ~= 'error' then return end
+  local err = unpack(packed)
+  flows:put({ 'error', id }, true, kept)
+  counters:put('last_error', { id = id, name = row.name, at = now(), code = work.shorten(err.code, 64),
+    message = work.shorten(err.message or '', SMALL_BYTES) })
+end
+
+local function finish_cancelled(id, row, state)
+  finish(id, row, state, 'cancelled', pack({ code = 'CANCELLED', message = 'the flow was cancelled' }, 'the error'))
+end
+
+local function put_failed(id, row, err)
+  flows:del({ 'open', id })
+  row.timer, row.due, row.awaits, row.careful, row.since, row.error = nil, nil, nil, nil, now(), pack(err, 'the error')
+  flows:put({ 'failed', id }, row)
 end
 
 ---Packs a refusal, or the error of a task. Raises any other error again, which makes the flow fail.
@@ -190,66 +177,119 @@ local function raise_returned(result, err)
   error(type(err) == 'table' and err or { code = 'FAILED', message = tostring(err) })
 end
 
--- These begin a new step, which is already saved without an outcome.
-local begin = {}
+local function is_uncertain(row) return row.restored ~= host.restored() end
 
-function begin.step(ctx, id, row, f)
-  store(id, row, 0) -- first, because `f` may read or signal its own flow
-  local saved = { kind = 'step', name = row.step }
-  local ok, value = pcall(function() return raise_returned(f(ctx)) end)
+---Runs the function of the flow's last step, and saves its outcome. The row must be stored, because `f` may read or signal its own flow.
+local function run_step(ctx, id, row, saved, f)
+  local key = ('%s %d %s'):format(row.key, row.steps, row.step)
+  local ok, value = pcall(function() return raise_returned(host.call(key, is_uncertain(row), f, ctx)) end)
   if ok then saved.result = pack(value, 'the result of the step ' .. row.step) else saved.error = pack_refusal(value) end
   steps:put({ id, row.steps }, saved)
-  admit(saved.result or saved.error)
 end
 
--- A cluster that is restored from a backup derives the same key. It may take another branch, so the key includes the task's name.
-function begin.task(_, id, row, input)
-  local key = host.derive_key(('%s %d %s'):format(row.key, row.steps, row.step))
-  row.task = work.order(row.step, input, id, key, row.restored ~= host.restored())
+-- These begin the step at which a replay has stopped.
+local begin = {}
+
+function begin.step(ctx, id, row, step)
+  local saved = add_step(id, row, 'step', step.name)
+  store(id, row, 0)
+  run_step(ctx, id, row, saved, step.argument)
+end
+
+function begin.task(_, id, row, step)
+  row.tasks = {}
+  for i = step.more, #step.argument do
+    local order = step.argument[i]
+    add_step(id, row, 'task', order.name)
+    host.charge(COST.order)
+    table.insert(row.tasks, (task_life.order(order.name, order.input, id, work.task_key(row, row.steps, order.name), is_uncertain(row))))
+  end
   store(id, row, false)
 end
 
-function begin.sleep(_, id, row, ms) store(id, row, ms) end
+function begin.sleep(_, id, row, step)
+  add_step(id, row, 'sleep', step.name)
+  store(id, row, step.argument)
+end
 
-function begin.wait(_, id, row, timeout)
-  local key, value = signals:first({ id, row.step })
-  if not key then
-    row.awaits = row.step
-    return store(id, row, timeout)
+function begin.wait(_, id, row, step)
+  local first, value
+  add_step(id, row, 'wait', step.name)
+  for _, name in ipairs(step.argument) do
+    local key, packed = signals:first({ id, name })
+    if key and (not first or key[3] < first[3]) then first, value = key, packed end
   end
-  signals:del(key)
-  complete(id, row, 'wait', value)
+  if first then
+    signals:del(first)
+    return receive(id, row, first[2], value)
+  end
+  row.awaits = step.argument
+  store(id, row, step.more)
+end
+
+function begin.restart(_, id, row, step)
+  if row.steps == 0 then fail('SCRIPT_ERROR', 'flow.restart: the flow has made no step since it started, so it would loop forever') end
+  steps:clear({ id })
+  steps:put({ id, 0 }, pack(step.argument, 'flow.restart: the input'))
+  row.key, row.version, row.restarts = host.derive_key(row.key .. ' restart'), host.version, (row.restarts or 0) + 1
+  row.steps, row.step = 0, nil
+  store(id, row, 0)
+end
+
+---A write that breaks a schema is a refusal, which a flow may catch. If it does not, that is a bug, and a deploy repeats the step.
+local function is_uncaught_schema_error(id, row, err)
+  local saved = row.steps > (row.cancelled or 0) and steps:get({ id, row.steps })
+  local own = saved and saved.kind == 'step' and work.unpack(saved.error)
+  return own and own.code == 'BAD_ARGS' and type(own.data) == 'table' and own.data.map and own.data.field
+    and type(err) == 'table' and rawget(err, 'code') == own.code and own
+end
+
+---Handles a function that has returned or raised.
+local function conclude(id, row, ok, result, err)
+  local bug = not ok and is_uncaught_schema_error(id, row, result)
+  if bug then
+    steps:del({ id, row.steps })
+    row.steps = row.steps - 1
+    return put_failed(id, row, bug)
+  end
+  if ok then ok, result = pcall(raise_returned, result, err) end
+  if not ok then return finish(id, row, 'open', 'error', pack_refusal(result)) end
+  if row.cancelled then return finish_cancelled(id, row, 'open') end
+  finish(id, row, 'open', 'ok', pack(result, 'the result of the flow'))
 end
 
 local function advance(ctx, id)
-  local row = flows:get({ 'open', id })
+  local row = assert(find(id))
+  local most = row.steps >= LONG_FROM and not row.careful and math.min(row.steps + STEPS_AT_ONCE, STEPS_MAX) or 0
   row.timer, row.due, row.awaits = nil, nil, nil
   if row.traceparent then host.continue_trace(row.traceparent) end
-  local step, ok, result, err = replay(id, row)
-  if not step then
-    if ok then ok, result = pcall(raise_returned, result, err) end
-    if ok then return finish(id, row, 'open', pack(result, 'the result of the flow')) end
-    return finish(id, row, 'open', nil, pack_refusal(result))
-  end
-  if row.steps >= STEPS_MAX then
-    fail('QUOTA', 'the flow has 1,000 steps, which is the limit; let a step start a new flow that continues the work')
-  end
-  host.step(step.name)
-  row.steps, row.step = row.steps + 1, step.name
-  steps:put({ id, row.steps }, { kind = step.kind, name = step.name })
-  begin[step.kind](ctx, id, row, step.argument)
+  local step, ok, result, err = replay(id, row, function(name, f)
+    local copy = row.steps < most and host.enter_step(f)
+    if not copy then return nil end
+    local saved = add_step(id, row, 'step', name)
+    store(id, row, false)
+    local ran, failure = pcall(run_step, ctx, id, row, saved, f)
+    host.leave_step(copy)
+    return ran and saved or error(failure, 0)
+  end)
+  if step and step.kind ~= 'step' then row.careful = nil end
+  if step then begin[step.kind](ctx, id, row, step) else conclude(id, row, ok, result, err) end
+  host.fit()
 end
 
-local function keep_failed(_, err, id)
-  local row = flows:take({ 'open', id })
-  row.timer, row.due, row.awaits, row.since, row.error = nil, nil, nil, now(), pack(err, 'the error')
+local function keep_failed(err, id)
+  local row = assert(find(id))
+  if row.steps >= LONG_FROM and not row.careful and err.code ~= 'SKIPPED' then
+    row.careful = true -- the failure may have undone sound steps of the same advance, or may come from their sum
+    return store(id, row, 0)
+  end
   if err.code ~= 'SKIPPED' then row.step = host.step() or row.step end -- a skipped timer has not reset host.step
-  flows:put({ 'failed', id }, row)
+  put_failed(id, row, err)
 end
 
 -- Each flow has a timer of its own name, so that failures and `tidelock why` name the flow.
 for _, name in ipairs(names) do
-  host.on(declared[name].timer, advance)
+  work.on(declared[name].timer, advance, COST.call + COST.item)
   work.failed[declared[name].timer] = keep_failed
 end
 
@@ -261,93 +301,85 @@ end
 
 -- ctx.start, ctx.signal, ctx.flow ----------------------------------------------------------------------------------------------------
 
-host.on('start', function(_, name, id, input)
+work.on('start', function(_, name, id, input, options)
   if not declared[name] then
     fail('SCRIPT_ERROR', ("ctx.start: there is no flow '%s'; the module declares %s"):format(tostring(name):sub(1, 64),
       names[1] and table.concat(names, ' ') or 'none'))
   end
   check_string(id, ID_BYTES, 'ctx.start: the id', 'BAD_ARGS')
-  if find(id) or flows:has({ 'ended', id }) then fail('EXISTS', ("ctx.start: a flow with the id '%s' exists"):format(id)) end
+  if find(id) then fail('EXISTS', ("ctx.start: a flow with the id '%s' exists"):format(id)) end
+  if flows:has({ 'ended', id }) then
+    if type(options) ~= 'table' or not rawget(options, 'replace') then
+      fail('EXISTS', ("ctx.start: a flow with the id '%s' exists; it has ended, so { replace = true } may replace it"):format(id))
+    end
+    for _, state in ipairs({ 'ended', 'error', 'unhandled' }) do flows:del({ state, id }) end
+  end
   if flows:len({ 'open' }) + flows:len({ 'failed' }) >= OPEN_MAX then
     fail('QUOTA', 'the service has 1,000,000 open flows, which is the limit; wait until some end, or cancel them (tidelock tasks)')
   end
   steps:put({ id, 0 }, pack(input, 'ctx.start: the input'))
   unfinished:add(name, 1)
-  store(id, { name = name, version = host.version, key = host.key(id), restored = work.restored(), steps = 0,
+  local key, uncertain = host.key(id)
+  store(id, { name = name, version = host.version, key = key, restored = uncertain and UNCERTAIN or counters:get('restored'), steps = 0,
     traceparent = host.traceparent() }, 0)
-  host.admit()
-end)
+  host.admit(true)
+end, COST.order)
 
-host.on('signal', function(_, id, name, value)
+work.on('signal', function(_, id, name, value)
   check_string(id, ID_BYTES, 'ctx.signal: the id', 'BAD_ARGS')
   check_string(name, NAME_BYTES, 'ctx.signal: the name', 'BAD_ARGS')
   local packed, row = pack(value == nil or value, 'ctx.signal: the value'), find(id)
   if not row then return false end
-  if row.awaits == name then
-    complete(id, row, 'wait', packed)
-    admit(packed)
-    return true
+  for _, awaited in ipairs(row.awaits or {}) do
+    if awaited == name then
+      receive(id, row, name, packed)
+      host.fit()
+      return true
+    end
   end
   if signals:len({ id }) >= SIGNALS_MAX then
     fail('QUOTA', ("ctx.signal: the flow '%s' has %d signals that it has not waited for, which is the limit"):format(id, SIGNALS_MAX))
   end
-  local last = signals:last({ id, name })
-  signals:put({ id, name, last and last[3] + 1 or 1 }, packed)
+  local last = signals:last({ id, name }) -- runtime 3 counted each name alone
+  signals:put({ id, name, math.max(last and last[3] + 1 or 0, counters:add('signals', 1)) }, packed)
   host.admit()
   return true
-end)
+end, COST.order)
 
-host.on('flow', function(_, id)
+---@param row table of an ended flow
+---@return { name: string, value: any }[]?
+function flow_life.unhandled(row)
+  local list = row.unhandled and {}
+  for i, signal in ipairs(row.unhandled or {}) do list[i] = { name = signal.name, value = work.preview(signal.value) } end
+  return list
+end
+
+work.on('flow', function(_, id)
   check_string(id, ID_BYTES, 'ctx.flow: the id', 'BAD_ARGS')
   local row, state = find(id)
   if not row then row, state = flows:get({ 'ended', id }), 'ended' end
-  return row and { name = row.name, state = state, step = row.step, result = row.result and unpack(row.result),
-    error = row.error and unpack(row.error) }
+  return row and { name = row.name, state = state, step = row.step, result = work.unpack(row.result), error = work.unpack(row.error),
+    unhandled = flow_life.unhandled(row) }
 end)
 
--- What tasks.lua calls ---------------------------------------------------------------------------------------------------------------
+-- What tasks and operators ask for -----------------------------------------------------------------------------------------------------
 
-work.flows = {}
-
-function work.flows.task_ended(_, id, task, result, err)
-  local row = flows:get({ 'open', id })
-  if not row or row.task ~= task then return end -- the flow was cancelled
-  complete(id, row, 'task', pack(result, 'the result'), err and pack(err, 'the error'))
-end
-
-function work.flows.counts() return { open = flows:len({ 'open' }), failed = flows:len({ 'failed' }) } end
-
-local function describe(state, id, row)
-  local shown = { id = id, name = row.name, state = state, since = row.since, step = row.step, error = row.error and unpack(row.error) }
-  if row.result then shown.result = work.preview(row.result) end
-  if shown.error and shown.error.data ~= nil then shown.error.data = work.preview(pack(shown.error.data, 'the data')) end
-  return shown
-end
-
--- The order is that of STATES, then by id. A page ends early if the rows that it has read would exhaust the budget.
-function work.flows.list(state, name, page, limit)
-  local function index_of(wanted, message)
-    for i, one in ipairs(STATES) do
-      if one == wanted then return i end
+---@param id string
+---@param task integer
+---@param result string|false packed
+---@param err? table
+function flow_life.task_ended(id, task, result, err)
+  local row, is_waiting, found = find(id), false, false
+  if not row or not row.tasks then return end -- the flow was cancelled
+  for i, one in ipairs(row.tasks) do
+    if one == task then
+      row.tasks[i], found = false, true
+      save_outcome(id, row.steps - #row.tasks + i, result or nil, err and pack(err, 'the error'))
     end
-    fail('BAD_ARGS', message)
+    is_waiting = is_waiting or row.tasks[i]
   end
-  local first, after = state and index_of(state, 'state must be one of open failed ended') or 1, nil
-  if name and not declared[name] then fail('NOT_FOUND', ("there is no flow '%s'"):format(name)) end
-  if page then
-    local page_state, id = page:match('^(%l+)%.(.+)$')
-    if #page > ID_BYTES + 10 or state and state ~= page_state then page_state = nil end
-    first, after = index_of(page_state, 'page must be the `next` of an earlier answer'), { page_state, id }
-  end
-  local rows, units, last = {}, select(2, host.limits()) / 2, {}
-  for i = first, state and first or #STATES do
-    for key, row in flows:pairs({ STATES[i] }, { after = i == first and after or nil }) do
-      if #rows == limit or units < 0 then return { rows = rows, next = last[1] .. '.' .. last[2] } end
-      last, units = key, units - 500 - #(row.result or row.error or '')
-      if not name or row.name == name then rows[#rows + 1] = describe(key[1], key[2], row) end
-    end
-  end
-  return { rows = rows }
+  if not is_waiting then row.tasks = nil end
+  if found then store(id, row, not is_waiting and 0) end
 end
 
 local function need(id)
@@ -357,17 +389,33 @@ local function need(id)
   return row, state
 end
 
-function work.flows.retry(_, id)
+---@param id string
+---@return boolean retried
+function flow_life.retry(id)
   local row, state = need(id)
   if state == 'failed' then reopen(id, row) end
   return state == 'failed'
 end
 
-function work.flows.cancel(_, id)
+---Ends a flow. If it declares `cancel`, that runs first, once the outcomes of its tasks are known.
+---@param id string
+---@param force? boolean end it without `cancel`
+---@return boolean cancelled false if `cancel` has already taken over
+function flow_life.cancel(id, force)
   local row, state = need(id)
-  local task = row.task
-  finish(id, row, state, nil, pack({ code = 'CANCELLED', message = 'the flow was cancelled' }, 'the error'))
-  if task then work.cancel(task) end
+  local compensates = (declared[row.name].cancel or row.cancelled) and not force
+  if compensates and row.cancelled then return false end
+  if compensates then
+    stop_waiting(row)
+    flows:del({ state, id })
+    row.cancelled, row.error = row.steps, nil
+    store(id, row, not row.tasks and 0)
+  else
+    finish_cancelled(id, row, state)
+  end
+  for _, task in ipairs(row.tasks or {}) do
+    if task then task_life.cancel(task, compensates) end
+  end
   return true
 end
 
@@ -379,31 +427,33 @@ local function refuse_dropped(kind, name)
 end
 
 -- Checks the open flow `id`, or the declarations if that is ''. Returns the id of the next open flow.
-host.on('check', function(_, id)
+work.on('check', function(_, id)
   if id == '' then
     for name in unfinished:pairs() do
       if not declared[name] then refuse_dropped('flow', name) end
     end
-    for _, name in ipairs(work.open_names()) do
-      if not work.tasks[name] then refuse_dropped('task', name) end
+    local key = work.tasks_map:first()
+    while key do
+      if not task_life.declared[key[1]] then refuse_dropped('task', key[1]) end
+      key = work.tasks_map:range({ key[1], '~' }, nil, { limit = 1 })()
     end
   end
   local row = flows:get({ 'open', id })
-  if row and row.steps > 0 then replay(id, row, true) end
+  if row and row.steps > (row.cancelled or 0) then replay(id, row) end
   local key = flows:pairs({ 'open' }, { after = { 'open', id }, limit = 1 })()
   return key and key[2]
-end)
+end, COST.call + 2 * COST.item)
 
 -- Each portion is a timer. `after` only grows, so a flow that fails again is not repeated.
-host.on('reopen', function(_, after)
+work.on('reopen', function(_, after, code)
   local last
-  for key, row in flows:pairs({ 'failed' }, { after = { 'failed', after }, limit = PORTION }) do
+  for key, row in flows:pairs({ 'failed' }, { after = { 'failed', after }, limit = work.may_rerun(code) and PORTION or 0 }) do
     last = key[2]
-    reopen(last, row)
+    if not code or unpack(row.error).code == code then reopen(last, row) end
   end
-  if last then at(now(), 'reopen', last) end
+  if last then at(now(), 'reopen', last, code) end
 end)
 
-function work.flows.deployed()
-  if flows:first({ 'failed' }) then at(now(), 'reopen', '') end
-end
+table.insert(work.reruns, function(code)
+  if flows:first({ 'failed' }) then at(now(), 'reopen', '', code) end
+end)
