@@ -128,11 +128,11 @@
 --- Orders one of the module's tasks, unless the command fails, and returns its id.
 ---@field task fun(name: string, input?: tidelock.value): integer
 --- Starts one of the module's flows under an id that no other flow of the mount has.
----@field start fun(name: string, id: string, input?: tidelock.value)
+---@field start fun(name: string, id: string, input?: tidelock.value, options?: { replace?: boolean })
 --- Sends a signal to a flow, and returns whether the flow is open.
 ---@field signal fun(id: string, name: string, value?: tidelock.value): boolean
---- Returns { name, state, step, result, error } of a flow, or nil.
----@field flow fun(id: string): table?
+--- Returns { name, state, step, result, error, unhandled } of a flow, or nil.
+---@field flow fun(id: string): tidelock.flow_status?
 --- Returns an empty map value; {} is a list.
 ---@field map fun(): table
 --- The maps that the module's `state` declares.
@@ -235,7 +235,8 @@ function utf8.offset(text, n, i) end
 ---@field timeout? integer|string of one attempt; '1m' by default
 ---@field lease? integer|string how long a silent worker keeps an attempt; '10s' by default
 ---@field backoff? integer|string before the second attempt, and doubling from there; '1s' by default
----@field done? fun(ctx: tidelock.ctx, input: any, result: any, err?: tidelock.task_error) takes effect exactly once
+---@field keep? integer|string how long an unknown outcome or a late result stays visible; '1d' by default
+---@field done? fun(ctx: tidelock.ctx, input: any, result: any, err: tidelock.task_error?, key: string) takes effect exactly once
 ---@field simulate? fun(ctx: tidelock.ctx, input: any): any the answer of a simulated worker; ctx is that of `workload`
 
 --- The first argument of a flow. Call its functions with a dot. Each of them is a step, whose result is saved.
@@ -246,14 +247,32 @@ function utf8.offset(text, n, i) end
 ---@field version integer
 --- Runs f once and atomically, and returns its result.
 ---@field step fun(name: string, f: (fun(ctx: tidelock.ctx): any)): any
---- Orders a task, and returns its result, or nil and the error.
----@field task fun(name: string, input?: tidelock.value): any, tidelock.task_error?
+--- Orders a task, and returns its result, or nil, the error and the key.
+---@field task fun(name: string, input?: tidelock.value): any, tidelock.task_error?, string?
+--- Runs tasks side by side, each given as { name, input }. Returns their results, and if some fail, their errors and keys.
+---@field tasks fun(tasks: table<any, { [1]: string, [2]: any }>): table, table<any, tidelock.task_error>?, table?
 --- Waits for a time in ms, or one like '1h'.
----@field sleep fun(duration: integer|string)
---- Waits for a signal, and returns its value, or nil at the timeout.
----@field wait fun(signal: string, timeout?: integer|string): any
+---@field sleep fun(duration: number|string)
+--- Waits for a signal, and returns its value, or nil at the timeout. From runtime 4, it takes a list, and also returns the name.
+---@field wait fun(signal: string|string[], timeout?: number|string): any, string?
+--- Starts the flow over with an empty history, and does not return. The flow keeps its id and its buffered signals.
+---@field restart fun(input?: tidelock.value)
 
 ---@alias tidelock.flow_function fun(flow: tidelock.flow, input: any): any
+---@alias tidelock.finished_step { kind: 'step'|'task', name: string, result: any, error?: tidelock.task_error }
+
+---@class tidelock.flow_declaration
+---@field run tidelock.flow_function
+---@field keep? integer|string how long an ended flow is kept; '1d' by default
+---@field cancel? fun(flow: tidelock.flow, input: any, steps: tidelock.finished_step[]) undoes the steps of a cancelled flow
+
+---@class tidelock.flow_status
+---@field name string
+---@field state 'open'|'failed'|'ended'
+---@field step? string the last step that it started
+---@field result any
+---@field error? { code: string, message?: string, data?: tidelock.value, definite?: boolean }
+---@field unhandled? { name: string, value: any }[] the signals that an ended flow never waited for
 
 ---@class tidelock.module
 ---@field name string
@@ -265,7 +284,7 @@ function utf8.offset(text, n, i) end
 ---@field timers? table<string, tidelock.call|tidelock.scheduled_timer>
 ---@field schedule? table<string, tidelock.schedule> by the name of a timer that is a function; it gets only ctx
 ---@field tasks? table<string, tidelock.task>
----@field flows? table<string, tidelock.flow_function|{ run: tidelock.flow_function, keep?: integer|string }>
+---@field flows? table<string, tidelock.flow_function|tidelock.flow_declaration>
 ---@field on_expire? fun(ctx: tidelock.ctx, map: string, key: tidelock.key, value: tidelock.value)
 ---@field on_session_end? fun(ctx: tidelock.ctx, session: string)
 ---@field apply? fun(ctx: tidelock.ctx, name: string, ...): any

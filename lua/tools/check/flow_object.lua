@@ -10,12 +10,14 @@ end
 
 --- Returns the value of `flow.name`.
 ---@param say fun(text: string) reports an error
----@param of string 'step' inside the function of a step
+---@param of string 'step' inside the function of a step, 'cancel' inside a flow's `cancel`
 ---@param name string
 ---@param of_ctx table<string, true> the fields of ctx
 ---@return lint.value
 function flow_object.field(say, of, name, of_ctx)
-  if members[name] == true then
+  if name == 'restart' and of == 'cancel' then
+    say 'flow.restart: a cancelled flow cannot start over; start another flow in a step'
+  elseif members[name] == true then
     if of ~= 'step' then return value.host('flow_function', name, of) end
     say(('flow.%s: a step cannot contain another step; call it after flow.step has returned'):format(name))
   elseif members[name] then

@@ -252,7 +252,7 @@ function host.call(module, say, f, args, open)
       check_kinds(module, say, what, rule, args, 1)
       if f.name == 'call' then check_call(module, say, args, open, f.of) end
     end
-    if f.name == 'fail' then return nil end
+    if f.name == 'fail' or f.name == 'restart' then return nil end
     return rule.gives or value.any
   end
   if f.what == 'loop' then return value.any end

@@ -207,9 +207,10 @@ local function place(walk, at) return value.number_of(walk.code) .. ':' .. at en
 function ops.TNEW(walk, state, i, at) set(walk, state, i.a, value.made({}, place(walk, at))) end
 
 function ops.TDUP(walk, state, i, at)
-  local fields = {}
+  local fields, items = {}, {}
   for key, item in pairs(walk.code.constants[i.d].fields) do fields[key] = #item > 0 and known(item[1]) or any end
-  set(walk, state, i.a, value.made(fields, place(walk, at)))
+  for n, item in ipairs(walk.code.constants[i.d].list) do items[n - 1] = n > 1 and (#item > 0 and known(item[1]) or any) or nil end
+  set(walk, state, i.a, value.made(fields, place(walk, at), items))
 end
 
 -- --- numbers and text ---------------------------------------------------------------------------------------------------------------------
@@ -299,13 +300,14 @@ function ops.TSETV(walk, state, i, at)
 end
 
 function ops.TSETS(walk, state, i, at)
+  local given = get(state, i.a) -- before `store` forgets its items
   store(walk, state, i, at)
   local object = get(state, i.b)
   stored.write(walk.run.stored, walk.code.constants[i.c], object.kind == 'made')
   if object.kind ~= 'made' or is_shared(state, i.b, object) then return let_go(state, object) end
-  local fields = { [walk.code.constants[i.c]] = get(state, i.a) }
+  local fields = { [walk.code.constants[i.c]] = given }
   for name, one in pairs(object.fields) do fields[name] = fields[name] or one end
-  set(walk, state, i.b, value.made(fields, object.place))
+  set(walk, state, i.b, value.made(fields, object.place, object.items))
 end
 
 function ops.TSETM(walk, state, i, at) walk:write(at, get(state, i.a - 1), i.a - 1) end

@@ -133,6 +133,7 @@ local options = {
   clear = { example = '{ limit = 1000 }', limit = is_whole },
   sum = { field = is_text },
   patch = { example = "{ remove = 'note' }", remove = field_names },
+  start = { example = '{ replace = true }', replace = is_order },
   selector = { example = '{ from = 1, to = 10 }', from = key, to = key, prefix = key },
 }
 
@@ -213,6 +214,34 @@ local function declared_in(field, noun, example)
   end
 end
 
+local task_name = declared_in('tasks', 'task', 'tasks = { %s = {} }')
+
+-- Returns the known values of a table, in a fixed order.
+local function elements(one)
+  local given, list = value.fields(one), {}
+  for i, item in ipairs(one.items or {}) do list[i] = item end
+  for _, key_text in ipairs(words.sorted(given)) do list[#list + 1] = given[key_text] or given[tonumber(key_text)] end
+  return list
+end
+
+-- Checks the argument of flow.tasks.
+local function orders(one, what, module)
+  for _, order in ipairs(elements(one)) do
+    local why = of_type('table', "a list like { 'book', input }")(order, 'each task')
+      or task_name((order.items or value.fields(order))[1] or value.any, 'the task', module)
+    if why then return why end
+  end
+  return of_type('table', "a table like { room = { 'book', input }, car = { 'rent' } }")(one, what)
+end
+
+-- Checks the first argument of flow.wait.
+local function signals(one, what)
+  if name_in(one) then return "the signals are a list without names, like { 'paid', 'cancel' }; a timeout is the second argument" end
+  for _, signal in ipairs(value.type_of(one) == 'table' and elements(one) or { one }) do
+    if is_text(signal, what) then return is_text(signal, what) end
+  end
+end
+
 -- Checks the third argument of map:add: a field, or the options.
 local function add_field(one)
   if value.type_of(one) == 'table' then return checked_options 'put'(one) end
@@ -235,9 +264,9 @@ local kinds = {
   page_options = { checked_options 'page' }, list_options = { checked_options 'list' }, sum_options = { checked_options 'sum' },
   add_field = { add_field }, fields = { fields, 'the fields' }, patch_options = { checked_options 'patch' }, selector = { selector, 'the key' },
   code = { code }, topic = { topic }, event_key = { event_key }, timer = { timer },
-  task = { declared_in('tasks', 'task', 'tasks = { %s = {} }'), 'the task' }, span = { span, 'the duration' },
+  task = { task_name, 'the task' }, orders = { orders, 'the tasks' }, signals = { signals, 'the signal' }, span = { span, 'the duration' },
   flow = { declared_in('flows', 'flow', 'function flows.%s(flow, input)'), 'the flow' },
-  flow_id = { of_type('string', 'text', 'text'), 'the id' },
+  flow_id = { of_type('string', 'text', 'text'), 'the id' }, start_options = { checked_options 'start' },
   step = { of_type('function', 'a function that gets ctx'), 'the step' },
 }
 

@@ -53,12 +53,14 @@ local function entries(is)
   end
   for name, one in pairs(is.timers) do add('timers.' .. name, type(one) == 'table' and one.run or one, 'timer', nil, true) end
   for name, task in pairs(is.tasks) do
-    add(('tasks.%s.done'):format(name), task.done, 'command', { any, any, any })
+    add(('tasks.%s.done'):format(name), task.done, 'command', { any, any, any, value.text })
     add(('tasks.%s.simulate'):format(name), task.simulate, 'workload', { any })
   end
   for name, one in pairs(is.flows) do
     out[#out + 1] = { where = 'flows.' .. name, run = type(one) == 'table' and one.run or one, open = false, answers = true,
       args = { value.host('flow', 'flow', 'flow'), any } }
+    out[#out + 1] = type(one) == 'table' and one.cancel and { where = ('flows.%s.cancel'):format(name), run = one.cancel, open = false,
+      args = { value.host('flow', 'flow', 'cancel'), any, value.table } } or nil
   end
   add('init', t.init, 'command')
   add('apply', t.apply, 'command', nil, true)

@@ -12,6 +12,7 @@ local value = {}
 ---@field path string? for kind copy: the field of the row that it was in
 ---@field rows_of string? for kind copy: it is a list of rows of this map
 ---@field argument string? for kind typed: the name of the declared argument
+---@field items lint.value[]? of a created table: the list elements that its constructor has
 
 local SOME_MAX = 12 -- with more, the value counts as unknown
 
@@ -96,12 +97,13 @@ function value.type_of(one)
   return host_types[one.what]
 end
 
--- Reduces a value that is put into a table: an inner table becomes an unknown table, so that values do not grow without end.
+-- Reduces a value that is put into a table: an inner table keeps only its items, so that values do not grow without end.
 local function field_of(one)
   local kind = value.type_of(one)
   if kind == nil then return value.any end
   if one.kind == 'missing' or one.kind == 'typed' then return one end
   if one.kind == 'known' and kind ~= 'table' and kind ~= 'function' then return one end
+  if one.kind == 'made' and one.items and one.items[1] then return intern('list ' .. one.place, { kind = 'typed', type = 'table', items = one.items }) end
   return value.typed(kind)
 end
 
@@ -116,14 +118,14 @@ local function is_small(one)
 end
 
 -- Makes a table that the running function created. fields: its certain fields, { name = value }. place: identifies it.
-function value.made(fields, place)
+function value.made(fields, place, items)
   local list, kept = {}, {}
   for name, one in pairs(fields) do
     kept[name] = (name == 'where' or name == 'row') and is_small(one) and one or field_of(one) -- tools/check/flow.lua looks at these
     list[#list + 1] = tostring(name) .. '=' .. kept[name].key
   end
   table.sort(list)
-  return intern(('made %s %s'):format(place, table.concat(list, '\0')), { kind = 'made', fields = kept, place = place })
+  return intern(('made %s %s'):format(place, table.concat(list, '\0')), { kind = 'made', fields = kept, place = place, items = items })
 end
 
 -- Returns the known fields of a table and their values, for a created table and for one of the module.

@@ -59,11 +59,12 @@ enum ctx_place {
     X(uuid, FUNCTION, 2, CTX_COMMAND, "fun(): string", "", "Returns a random UUID (version 4), the same on every replica. It is no secret.") \
     X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): integer", "task value", \
       "Orders one of the module's tasks, unless the command fails, and returns its id.") \
-    X(start, FUNCTION, 3, CTX_COMMAND, "fun(name: string, id: string, input?: tidelock.value, options?: { replace?: boolean })", "flow flow_id value", \
+    X(start, FUNCTION, 3, CTX_COMMAND, "fun(name: string, id: string, input?: tidelock.value, options?: { replace?: boolean })", \
+      "flow flow_id value start_options", \
       "Starts one of the module's flows under an id that no other flow of the mount has.") \
     X(signal, FUNCTION, 3, CTX_COMMAND, "fun(id: string, name: string, value?: tidelock.value): boolean", "flow_id name value", \
       "Sends a signal to a flow, and returns whether the flow is open.") \
-    X(flow, FUNCTION, 3, CTX_SERVICE, "fun(id: string): table?", "flow_id", \
+    X(flow, FUNCTION, 3, CTX_SERVICE, "fun(id: string): tidelock.flow_status?", "flow_id", \
       "Returns { name, state, step, result, error, unhandled } of a flow, or nil.") \
     X(map, FUNCTION, 1, CTX_SERVICE | CTX_WORKLOAD, "fun(): table", "", "Returns an empty map value; {} is a list.") \
     X(db, TABLE, 1, CTX_SERVICE | CTX_POLICY, "table<string, tidelock.map>", "", "The maps that the module's `state` declares.") \
@@ -77,9 +78,13 @@ enum ctx_place {
       "Runs f once and atomically, and returns its result.") \
     X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): any, tidelock.task_error?, string?", "task value", \
       "Orders a task, and returns its result, or nil, the error and the key.") \
-    X(sleep, FUNCTION, 3, CTX_COMMAND, "fun(duration: integer|string)", "span", "Waits for a time in ms, or one like '1h'.") \
-    X(wait, FUNCTION, 3, CTX_COMMAND, "fun(signal: string, timeout?: integer|string): any", "name span", \
-      "Waits for a signal, and returns its value, or nil at the timeout.")
+    X(tasks, FUNCTION, 4, CTX_COMMAND, "fun(tasks: table<any, { [1]: string, [2]: any }>): table, table<any, tidelock.task_error>?, table?", \
+      "orders", "Runs tasks side by side, each given as { name, input }. Returns their results, and if some fail, their errors and keys.") \
+    X(sleep, FUNCTION, 3, CTX_COMMAND, "fun(duration: number|string)", "span", "Waits for a time in ms, or one like '1h'.") \
+    X(wait, FUNCTION, 3, CTX_COMMAND, "fun(signal: string|string[], timeout?: number|string): any, string?", "signals span", \
+      "Waits for a signal, and returns its value, or nil at the timeout. From runtime 4, it takes a list, and also returns the name.") \
+    X(restart, FUNCTION, 4, CTX_COMMAND, "fun(input?: tidelock.value)", "value", \
+      "Starts the flow over with an empty history, and does not return. The flow keeps its id and its buffered signals.")
 /* clang-format on */
 
 struct ctx_member {
