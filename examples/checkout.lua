@@ -4,7 +4,7 @@
 --   tidelock call shop.restock lamp 10
 --   tidelock call shop.order o1 lamp 1950 5s
 --   tidelock query shop.state o1
-local shop = { name = 'shop', version = 1, commands = {}, queries = {}, flows = {}, state = {
+local shop = { name = 'shop', version = 2, commands = {}, queries = {}, flows = {}, state = {
   stock = { row = 'free:int(0..) total:int' },
   orders = { row = 'item state:enum(open|shipped|declined|refunded|unclear)', index = { item = { 'item', 'state' } } },
   ended = { row = ':int' }, -- the number of orders in each final state
@@ -59,7 +59,11 @@ shop.commands.order = {
   run = function(ctx, id, item, cents, hold) ctx.start('checkout', id, { item = item, cents = cents, hold = hold }) end,
 }
 
-shop.commands.cancel = { args = 'id', help = 'ask for a refund', run = function(ctx, id) return ctx.signal(id, 'cancel') end }
+shop.commands.cancel = { args = 'id', help = 'ask for a refund; false if it is too late', run = function(ctx, id)
+  -- An open flow accepts any signal, also one that it no longer waits for.
+  local step = (ctx.flow(id) or {}).step
+  return step ~= 'ship' and step ~= 'finish' and ctx.signal(id, 'cancel')
+end }
 
 shop.queries.state = { args = 'id', help = "the state of an order's flow", run = function(ctx, id) return ctx.flow(id) end }
 shop.queries.free = { args = 'item', help = 'how many can be ordered', run = function(ctx, item) return ctx.db.stock:need(item).free end }
