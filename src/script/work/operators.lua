@@ -34,7 +34,7 @@ local function count_endings(ctx)
 end
 
 work.query('tasks.counts', '', function(ctx)
-  local counts, outcomes, ready_since = ctx.map(), ctx.map(), ctx.map()
+  local counts, outcomes, ready_since, room = ctx.map(), ctx.map(), ctx.map(), host.room()
   host.charge(COST.item * (#task_life.names + #flow_life.names))
   for _, name in ipairs(task_life.names) do
     counts[name] = {}
@@ -44,7 +44,7 @@ work.query('tasks.counts', '', function(ctx)
     ready_since[name] = row and row[SINCE]
   end
   return { held = task_life.is_held(), tasks = counts, outcomes = outcomes, ready_since = ready_since, stalled = counters:get('stalled'),
-    flows = { open = flows:len({ 'open' }), failed = flows:len({ 'failed' }) }, endings = count_endings(ctx) }
+    room = room < 2 ^ 53 and room or nil, flows = { open = flows:len({ 'open' }), failed = flows:len({ 'failed' }) }, endings = count_endings(ctx) }
 end)
 
 -- Lists. A page token is the key of the last row that was read. ----------------------------------------------------------------------
@@ -83,6 +83,10 @@ local function describe_flow(state, id, row, bytes)
   local shown = { id = id, name = row.name, state = state, since = row.since, step = row.step, error = describe_error(row.error, bytes),
     unhandled = flow_life.unhandled(row), cancelled = row.cancelled and true, awaits = row.awaits, due = row.due }
   if type(shown.awaits) == 'string' then shown.awaits = { row.awaits } end
+  for _, task in ipairs(row.tasks or { row.task }) do
+    shown.tasks = shown.tasks or {}
+    shown.tasks[#shown.tasks + 1] = task or nil
+  end
   if row.result then shown.result = preview(row.result, bytes) end
   return shown
 end
@@ -107,7 +111,7 @@ local function list_flows(state, name, page, limit)
       last, units = key, units - 500 - size
       if not name or row.name == name then
         rows[#rows + 1] = describe_flow(i > FLOW_STATES_LISTED and 'ended' or key[1], key[2], row)
-        bytes = bytes - math.min(size, 2048) - #(row.unhandled or '') * 400
+        bytes = bytes - math.min(size, 2048) - #(row.unhandled or '') * 400 - #(row.step or '') * 2 - #(row.tasks or '') * 9
       end
     end
   end
@@ -169,7 +173,7 @@ end)
 -- Changes ----------------------------------------------------------------------------------------------------------------------------
 
 local function found(id, changed)
-  if changed == nil then fail('NOT_FOUND', ('there is no task %s'):format(id)) end
+  if changed == nil then fail('NOT_FOUND', ('there is no open or failed task %s'):format(id)) end
   return changed
 end
 
