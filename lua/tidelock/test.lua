@@ -421,15 +421,43 @@ local function list_work(self, name, flows)
   return rows
 end
 
--- Lists the open and failed tasks, or those of one name: { id, name, state, key, attempts, since, input, error, flow }.
+-- Lists the open, failed and late tasks, or those of one name: { id, name, state, key, attempts, since, input, result, error, flow }.
 ---@param name? string
 ---@return table[]
 function host:tasks(name) return from_spec(function() return list_work(self, name, false) end) end
 
--- Lists the flows, or those of one name: { id, name, state, since, step, error, result }.
+-- Lists the flows, or those of one name: { id, name, state, since, step, awaits, due, tasks, error, result, unhandled }.
 ---@param name? string
 ---@return table[]
 function host:flows(name) return from_spec(function() return list_work(self, name, true) end) end
+
+-- Makes an operator's call for one task or flow, and runs what follows from it.
+local function operate(self, op, action, id, options)
+  return from_spec(function()
+    local mount = options.service or self.mount or error("the host has several services; add the options { service = 'shop' }", 0)
+    local value = work_call(self, op, ('%s.tasks.%s'):format(mount, action), id, unpack { options.force })
+    advance(self, 0)
+    return value
+  end)
+end
+
+-- Returns one task, also with an unknown outcome, or one flow with its history and its buffered signals.
+---@param id integer|string of a task or a flow
+---@param options? { service?: string }
+---@return table
+function host:show(id, options) return operate(self, 'query', 'show', id, options or {}) end
+
+-- Runs a failed task or flow again. Returns whether that has changed anything.
+---@param id integer|string
+---@param options? { service?: string }
+---@return boolean
+function host:retry(id, options) return operate(self, 'call', 'retry', id, options or {}) end
+
+-- Cancels a task or flow. With `force`, the flow's `cancel` does not run. Returns whether that has changed anything.
+---@param id integer|string
+---@param options? { service?: string, force?: boolean }
+---@return boolean
+function host:cancel(id, options) return operate(self, 'call', 'cancel', id, options or {}) end
 
 ---@class tidelock.test.attempt
 ---@field id integer

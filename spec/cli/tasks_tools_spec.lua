@@ -19,7 +19,7 @@ local function expect(wanted_status, text, status, said)
 end
 
 describe('tidelock test', function()
-  it('lets specs answer tasks', function() expect(0, '7 passed, 0 failed', run 'test spec/cli/tester/tasks.lua') end)
+  it('lets specs answer tasks', function() expect(0, '12 passed, 0 failed', run 'test spec/cli/tester/tasks.lua') end)
 end)
 
 describe('tidelock check', function()
@@ -31,6 +31,13 @@ describe('tidelock check', function()
     { "flow.task('ship'", "flow.task('mail'", "flow.task: there is no task 'mail'; there are charge ship" },
     { "flow.sleep '1h'", "flow.slep '1h'", "flow has no field 'slep'; did you mean sleep?" },
     { "flow.sleep '1h'", "flow.sleep '1 hour'", "flow.sleep: the duration must be a number of milliseconds, or a string like '5s'" },
+    { "flow.sleep '1h'", "flow.tasks { a = { 'ship' }, b = { 'charg', order } }", "flow.tasks: there is no task 'charg'; did you mean charge?" },
+    { "flow.sleep '1h'", "flow.tasks { 'ship', order }", "flow.tasks: each task must be a list like { 'book', input }, and is text" },
+    { "flow.sleep '1h'", "flow.tasks 'ship'", 'flow.tasks: the tasks must be a table like' },
+    { "flow.sleep '1h'", "flow.wait { 'a', timeout = 5 }", 'flow.wait: the signals are a list without names' },
+    { "flow.sleep '1h'", "flow.wait { 'a', 5000 }", 'flow.wait: the signal must be text, and is a number' },
+    { "flow.sleep '1h'", 'flow.restart(print)', 'flow.restart: the value is a function' },
+    { 'order, order)', 'order, order, { replce = true })', "ctx.start: there is no option 'replce'; did you mean replace?" },
     { "flow.sleep '1h'", "flow:sleep '1h'", 'flow.sleep: call it with a dot' },
     { "flow.sleep '1h'", "flow.db.orders:del(order)", 'a flow gets `flow` instead of ctx; use ctx.db in a step' },
     { "flow.sleep '1h'", "ctx.db.orders:del(order)", "there is no variable 'ctx'; a flow has ctx only in a step" },
@@ -45,6 +52,15 @@ describe('tidelock check', function()
       expect(1, ('m.lua:%d: %s'):format(line, case[3]), checker.check(path))
     end)
   end
+
+  it('accepts parallel tasks, a restart and a compensation', function() assert.same({ 0, '' }, { checker.check 'spec/cli/tester/trip.lua' }) end)
+
+  it("checks a flow's cancel as a flow", function()
+    for to, said in pairs { ["flow.task('undo'"] = "flow.task: there is no task 'undo'", ['flow.restart(steps) print(1'] = 'cannot start over' } do
+      local text = checker.change(checker.read 'spec/cli/tester/trip.lua', "flow.task('unbook'", to)
+      expect(1, said, checker.check(checker.write('m.lua', text)))
+    end
+  end)
 
   it('runs done and flows with the results of simulate', function()
     expect(0, 'note: m.lua:5: done of the task charge failed here', checker.check((changed('{ receipt = 1 }', '{}'))))

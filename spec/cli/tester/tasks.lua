@@ -61,3 +61,67 @@ describe('a spec', function()
     assert.matches("there is no task 'charg'", select(2, pcall(h.take, h, 'charg')))
   end)
 end)
+
+describe('a spec of a flow with parallel tasks', function()
+  local h
+  before_each(function()
+    h = test.host 'trip.lua'
+    h:call('plan', 'ann')
+  end)
+
+  it('answers them in any order, and sees the flow start over', function()
+    local room, car = h:take 'book', h:take 'rent'
+    car:succeed 'c1'
+    assert.same({ room.id }, h:flows()[1].tasks)
+    room:succeed 'r1'
+    assert.same({ 'again', 'stop' }, h:show 'ann'.awaits)
+    h:call('tell', 'ann', 'again')
+    assert.equal(2031, h:take 'book'.input)
+  end)
+
+  it('cancels it, and answers the compensation', function()
+    h:take 'book':succeed 'r1'
+    assert.is_true(h:cancel 'ann')
+    assert.is_false(h:cancel 'ann')
+    local undo = h:take 'unbook'
+    assert.equal('r1', undo.input)
+    undo:fail()
+    assert.is_true(h:retry(undo.id))
+    h:take 'unbook':succeed()
+    assert.equal('CANCELLED', h:show 'ann'.error.code)
+  end)
+
+  it('cancels it by force', function()
+    h:take 'book':succeed 'r1'
+    assert.is_true(h:cancel('ann', { force = true, service = 'trip' }))
+    assert.same({ 'ended', {} }, { h:show 'ann'.state, h:tasks() })
+    assert.matches("tasks.lua:%d+: NOT_FOUND: there is no flow 'bob'", select(2, pcall(function() h:show 'bob' end)))
+  end)
+
+  it('reports a late result', function()
+    local room = h:take 'book'
+    room:abandon()
+    assert.equal('unknown', h:show(room.id).state)
+    assert.holds(h, 'keys', { [room.key] = 'LEASE_EXPIRED' })
+    assert.is_false(room:succeed 'r1')
+    assert.same({ 'late', 'r1' }, { h:tasks 'book'[1].state, h:tasks 'book'[1].result })
+    h:advance(7200000)
+    assert.same({}, h:tasks 'book')
+  end)
+end)
+
+describe('the checkout example', function()
+  it('accepts a cancellation only until the order ships', function()
+    local h = test.host 'examples/checkout.lua'
+    h:call('restock', 'lamp', 2)
+    for _, id in ipairs { 'early', 'late' } do
+      h:call('order', id, 'lamp', 100, '5s')
+      h:take 'charge':succeed { receipt = id }
+    end
+    h:advance(4999)
+    assert.is_true(h:call('cancel', 'early'))
+    h:advance(1)
+    assert.is_false(h:call('cancel', 'late'))
+    assert.same({ 'early', 'late' }, { h:take 'refund'.input.receipt, h:take 'ship'.input.id })
+  end)
+end)
