@@ -6,10 +6,14 @@ import { lineOf } from './rows.js'
 import { askForToken } from './token.js'
 
 /** @typedef {{ id: number | string, name: string, state: string, since: number, [detail: string]: any }} Row a flow's id is a string */
-/** @typedef {{ held: boolean, tasks: Record<string, Record<string, number>>, flows: Record<string, number> }} Counts */
+/** @typedef {Record<string, number>} ByState */
+/** @typedef {{ held: boolean, tasks: Record<string, ByState>, flows: ByState, outcomes?: Record<string, ByState>, endings?: ByState }} Counts */
 
 const PAGE_ROWS = 10
-const TASK_STATES = ['ready', 'delayed', 'running', 'finishing', 'failed'], FLOW_STATES = ['open', 'failed']
+const TASK_STATES = ['ready', 'delayed', 'running', 'finishing', 'failed', 'late', 'unknown']
+const FLOW_STATES = ['open', 'failed', 'error', 'unhandled']
+/** @type {Record<string, string>} The states that exist from runtime 4 on. */
+const NEWER_LABELS = { late: 'late results', unknown: 'unknown outcomes', error: 'ended with an error', unhandled: 'unhandled signals' }
 
 /** @type {(id: string) => any} */
 const $ = id => document.getElementById(`tasks-${id}`)
@@ -30,7 +34,8 @@ let requests = 0 // only the answer to the latest request is shown
 const filters = [undefined, ...TASK_STATES, ...FLOW_STATES].map((state, i) => {
   const own = { state, flows: i > TASK_STATES.length || undefined }
   const click = () => { filter = own; turnTo([]) }
-  return { ...own, button: make('button', { type: 'button', click }, `${state ?? 'all'} ${own.flows ? 'flows' : 'tasks'} `, make('small')) }
+  const label = NEWER_LABELS[state ?? ''] ?? `${state ?? 'all'} ${own.flows ? 'flows' : 'tasks'}`
+  return { ...own, button: make('button', { type: 'button', click }, `${label} `, make('small')) }
 })
 
 /**
@@ -53,21 +58,25 @@ function makeRow(mount, row) {
   /** @type {(action: string, label: string) => HTMLElement} */
   const button = (action, label) => make('button', { type: 'button', 'aria-label': `${label} ${what}`,
     click: () => act(mount, action, `${label} the ${what} (${row.name}) of ${mount}?`, row.id) }, label)
-  const details = ['step', 'attempts', 'flow', 'input', 'result', 'key'].filter(name => row[name] !== undefined)
+  const details = [row.awaits ? 'awaits' : 'step', 'tasks', 'unhandled', 'attempts', 'flow', 'input', 'result', 'key']
+    .filter(name => row[name] !== undefined)
     .map(name => make('span', {}, make('small', {}, name), ' ', make('code', {}, lineOf(row[name])), ' '))
+  if (row.due > row.since) details.push(make('span', {}, make('small', {}, 'until'), ` ${new Date(row.due).toLocaleString()}`))
   return make('tr', { class: row.state },
     make('th', { scope: 'row' }, make('code', {}, lineOf(row.id))), make('td', {}, row.name),
     make('td', {}, make('b', {}, row.state), make('small', {}, new Date(row.since).toLocaleString())),
     make('td', {}, row.error && make('p', {}, `${row.error.code}: `, make('code', {}, lineOf(row.error.message ?? ''))), ...details),
     make('td', {}, ['failed', 'delayed'].includes(row.state) ? button('retry', 'Retry') : undefined, ' ',
-      ['finishing', 'ended'].includes(row.state) ? undefined : button('cancel', 'Cancel')))
+      ['finishing', 'ended', 'unknown'].includes(row.state) ? undefined : button('cancel', row.state === 'late' ? 'Discard' : 'Cancel')))
 }
 
 function showCounts() {
-  const { held, tasks, flows } = counts[$('mount').value]
+  const { held, tasks, flows, outcomes, endings } = counts[$('mount').value]
   for (const { state, flows: ofFlows, button } of filters) {
-    const numbers = ofFlows ? [flows[state ?? ''] ?? 0]
-      : Object.values(tasks).flatMap(one => TASK_STATES.filter(each => each === (state ?? each)).map(each => one[each] ?? 0))
+    const states = state ? [state] : TASK_STATES.filter(each => each !== 'unknown') // as in the list
+    const numbers = (ofFlows ? [flows, endings ?? {}] : [tasks, outcomes ?? {}].flatMap(Object.values))
+      .flatMap(one => states.map(each => one[each] ?? 0))
+    button.hidden = !outcomes && (state ?? '') in NEWER_LABELS
     setText(button.lastChild, numbers.reduce((sum, n) => sum + n, 0).toLocaleString('en'))
     button.setAttribute('aria-pressed', `${state === filter.state && ofFlows === filter.flows}`)
   }

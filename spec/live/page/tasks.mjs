@@ -58,9 +58,18 @@ await browser.step('it retries and cancels tasks, but only after a confirmation'
   await shows(/running tasks 0 .*Actions \d+ charge failed .*CANCELLED(?!.*ready)/)
 }, page)
 
+await browser.step('it keeps the unknown outcome of a discarded task, and then its late result', async () => {
+  await click(`Cancel task ${running.id}`)
+  await click('unknown outcomes')
+  await shows(/all tasks 11 .*unknown outcomes 1 .*charge unknown /)
+  await work('report', [{ ...running, input: undefined, result: 'receipt 7' }])
+  await click('late results')
+  await shows(/late results 1 unknown outcomes 0 .*charge late .*"receipt 7".*Discard/)
+}, page)
+
 await browser.step('it lists open and failed flows', async () => {
   await click('open flows')
-  await shows(/"order-7" checkout open .*paid/)
+  await shows(/"order-7" checkout open .*awaits \["paid"\]/)
   await click('failed flows')
   await shows(/"8" checkout failed .*there is no <b>item/)
 }, page)
