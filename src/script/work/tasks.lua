@@ -21,7 +21,7 @@ local counters = work.counters
 -- The fields of a row, which script/host/task_rows.c reads, too. INPUT and RESULT are packed values, or their sizes if they are in
 -- `payloads`; RESULT is false until there is one. NOTES is a map that the common case does not need:
 --   flow     the id of the flow that waits for it       error     of the last attempt
---   unsure   an attempt may have had an effect          restored  its parent may have ordered it in the cluster of a backup, too
+--   unsure   an attempt may have had an effect          restored  the cluster of a backup may have run it, too
 --   failure  the error of `done`                        spent     attempts before the last retry by an operator
 --   lost     leases that it has lost in a row           last      its flow is being cancelled, so it gets no further attempt
 --   traceparent  of the call that ordered the task
@@ -88,15 +88,19 @@ local function fetch(id, row, field)
   return type(row[field]) == 'number' and payloads:get({ id, field }) or row[field]
 end
 
----Completes the removal of a task whose row was taken. If its outcome is unknown, a record stays for a late result.
+---Completes the removal of a task whose row was taken, and returns its packed input and result. If its outcome is unknown, a record
+---stays for a late result.
 local function discard(name, id, row)
-  if type(row[INPUT]) == 'number' then payloads:del({ id, INPUT }) end
-  if type(row[RESULT]) == 'number' then payloads:del({ id, RESULT }) end
-  if row[RESULT] or row[NOTES].error.definite then return end
+  local input, result = row[INPUT], row[RESULT]
+  if type(input) == 'number' then input = payloads:take({ id, INPUT }) end
+  if type(result) == 'number' then result = payloads:take({ id, RESULT }) end
+  if result then return input, result end
+  if row[NOTES].error.definite then return input end
   local err = { code = row[NOTES].error.code, message = row[NOTES].error.message, definite = false }
   work.abridge(err)
   counters:put({ name, 'unknown', id }, { row[KEY], row[INPUT], now(), row[ATTEMPTS], false, { error = err, flow = row[NOTES].flow } },
     { ttl = declared[name].keep })
+  return input
 end
 
 local function note(row, field, value)
@@ -120,10 +124,10 @@ end
 ---@return boolean held after a restore, until an operator releases the service
 function task_life.is_held() return counters:get('restored') ~= host.restored() end
 
----Whether the cluster that a backup came from may have run this task.
-local function is_restored(id, notes)
+---@return number id the highest of the tasks that the cluster of a backup may have run
+function task_life.restored_up_to()
   local restored = host.restored()
-  return notes.restored or restored and (counters:get('restored') ~= restored or id <= (counters:get('released') or 0)) or false
+  return not restored and 0 or counters:get('restored') ~= restored and math.huge or counters:get('released') or 0
 end
 
 -- The life of a task. These functions take a row that the caller has removed from its old state. --------------------------------------
@@ -159,6 +163,7 @@ end
 ---Ends a task that has its result, or its last error.
 local function finish(name, id, row)
   local task = declared[name]
+  if id <= task_life.restored_up_to() then note(row, 'restored', true) end
   if task.done or (row[NOTES] or NO_NOTES).flow then
     put(name, 'finishing', id, row)
     at(row[SINCE], task.timer, id)
@@ -171,7 +176,7 @@ end
 
 local function give_up(name, id, row, err)
   local notes = row[NOTES] or NO_NOTES
-  err.definite = not (notes.unsure or is_restored(id, notes))
+  err.definite = not (notes.unsure or notes.restored or id <= task_life.restored_up_to())
   note(row, 'error', err)
   finish(name, id, row)
 end
@@ -267,13 +272,12 @@ local function run_done(ctx, name, id)
   if not row then return end
   local done, notes = declared[name].done, row[NOTES] or NO_NOTES
   if not (done or notes.flow) then return finish(name, id, row) end -- a deploy has removed `done`
-  local input, result, err = fetch(id, row, INPUT), fetch(id, row, RESULT), nil
-  discard(name, id, row) -- first, so that `done` can use the space in a full state
-  if not result then err = notes.error end
+  local input, result = discard(name, id, row) -- first, so that `done` can use the space in a full state
+  local err = not result and notes.error or nil
   if notes.traceparent then host.continue_trace(notes.traceparent) end
   if notes.flow then work.flows.task_ended(notes.flow, id, result, err) end -- before `done` can change `err`
   if notes.flow or err then host.fit() end
-  if done then return host.call(row[KEY], is_restored(id, notes), done, ctx, host.unpack(input), work.unpack(result), err, row[KEY]) end
+  if done then return host.call(row[KEY], notes.restored, done, ctx, host.unpack(input), result and host.unpack(result), err, row[KEY]) end
 end
 
 local function keep_failed(name, id, err)
@@ -349,8 +353,7 @@ function task_life.cancel(id, gently)
   end
   tasks:del({ name, state, id })
   if state == 'failed' then
-    local result, notes = fetch(id, row, RESULT), row[NOTES]
-    discard(name, id, row)
+    local notes, _, result = row[NOTES], discard(name, id, row)
     if notes.flow then work.flows.task_ended(notes.flow, id, result, notes.error) end
     return true
   end

@@ -1,7 +1,7 @@
 -- The protocol of workers: ready, take, renew and report. common.lua has the rules for this code.
 local host, _, work = ...
 local ipairs, type, min, max, floor = ipairs, type, math.min, math.max, math.floor
-local at, now, fail, take_row, finish_row = host.at, host.now, host.fail, host.take_row, host.finish_row
+local at, now, fail, pack, take_row, finish_row = host.at, host.now, host.fail, host.pack, host.take_row, host.finish_row
 local COST, task_life, tasks, payloads, counters = work.COST, work.tasks, work.tasks_map, work.payloads, work.counters
 local declared, is_held, INLINE_BYTES = task_life.declared, task_life.is_held, task_life.INLINE_BYTES
 
@@ -97,10 +97,10 @@ work.on('lease', function(ctx, name, lease)
   end
 end)
 
----@param ended integer[] gets the id if the caller must arm the timer of `done`
+---@param ended integer[]|false gets the id if the caller must arm the timer of `done`. false: the task needs more than that
 local function report_result(name, id, item, ended)
-  local packed = host.pack(item.result == nil or item.result, 'the result')
-  if declared[name].done and #packed <= INLINE_BYTES and finish_row(tasks, name, 'running', id, item.key, packed) then
+  local packed = pack(item.result == nil or item.result, 'the result')
+  if ended and #packed <= INLINE_BYTES and finish_row(tasks, name, 'running', id, item.key, packed) then
     ended[#ended + 1] = id
     return true
   end
@@ -118,7 +118,7 @@ local function report_error(ctx, name, id, item)
   local err = { code = given.code, message = work.shorten(given.message or ''), data = given.data, definite = given.definite == true }
   local size = #err.message
   if err.data ~= nil then
-    local ok, packed = pcall(host.pack, { err.data }, 'the error') -- as deep as a flow will store it
+    local ok, packed = pcall(pack, { err.data }, 'the error') -- as deep as a flow will store it
     if ok and #packed - 1 <= ERROR_DATA_BYTES then
       size = size + #packed
     else
@@ -135,12 +135,13 @@ local function report(ctx, name, items)
   if type(items) ~= 'table' or items[1] == nil and next(items) then fail('BAD_ARGS', 'reports must be a list') end
   if items[portion() + 1] ~= nil then fail('TOO_LARGE', 'too many reports for one call; send fewer at a time') end
   host.charge(COST.item * #items)
+  local plain_above = declared[name].done and task_life.restored_up_to() or math.huge
   for i, item in ipairs(items) do
     if type(item) ~= 'table' or type(item.id) ~= 'number' or type(item.key) ~= 'string' or type(item.attempt) ~= 'number' then
       fail('BAD_ARGS', 'a report is { id, key, attempt, result } or { id, key, attempt, error }')
     end
     if item.error == nil then
-      counted[i] = report_result(name, item.id, item, ended)
+      counted[i] = report_result(name, item.id, item, item.id > plain_above and ended)
     else
       counted[i] = report_error(ctx, name, item.id, item)
     end
