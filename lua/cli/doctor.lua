@@ -103,7 +103,12 @@ function doctor.find(nodes, said, own_keys, sum)
   local function add(node, what, todo)
     findings[#findings + 1] = { node = node.id, what = shell.complete(what), todo = shell.complete(todo) }
   end
-  if not sum.writes then add({ id = 0 }, sum.says[1], 'until then no command runs; tidelock status shows each member') end
+  local lacks_voter = false
+  for _, node in ipairs(nodes) do lacks_voter = lacks_voter or node.voter and node.down end
+  if lacks_voter or not sum.writes then
+    add({ id = 0 }, sum.says[1], sum.writes and 'bring back each missing voter, or replace it (tidelock help members)'
+      or 'until then no command runs; tidelock status shows each member')
+  end
   for _, node in ipairs(nodes) do
     local own = said[node.id]
     if node.down then

@@ -68,6 +68,8 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
       ['nodes[1].role, nodes[2].role, nodes[1].members[2].linked = "forming", "forming", false'] = '',
       ['sum = { writes = false, says = { "NOBODY LEADS" } } nodes[2].agreed.differs = true'] =
         "0\tNOBODY LEADS\n2\tthe node's state differs from the majority's\n",
+      ['nodes[2] = { id = 2, down = true, voter = true } said[2] = nil sum.says = { "WRITES STOP IF ONE MORE IS LOST" }'] =
+        '0\tWRITES STOP IF ONE MORE IS LOST\n2\tit does not answer\n',
       ['nodes[2].agreed.differs = true'] = "2\tthe node's state differs from the majority's\n",
       ['nodes[2] = { id = 2, down = true } said[2] = nil nodes[1].members[2].linked = false'] = '2\tit does not answer\n',
     } do

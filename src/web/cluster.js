@@ -7,14 +7,15 @@ const number = value => value.toLocaleString('en')
 const count = (value, what) => `${number(value)} ${what}${value === 1 ? '' : 's'}`
 const rows = new Map() // of the table of members, by id
 const chart = new Chart($('chart'), 'Entries a second')
+const ADVICE = 'Start the nodes that are down; if all are running, run tidelock doctor.'
 let last // what the node said last, and when
 
 function headlineOf(status) {
   const missing = status.members.filter(member => !member.linked && member.id !== status.id).map(member => member.id)
   if (status.parked_at > 0) return ['bad', `Node ${status.id} is parked: it applies no entries and answers nothing.`]
-  if (status.leader === 0) return ['bad', `No node leads, as far as node ${status.id} knows. Commands wait for a leader.`]
+  if (status.leader === 0) return ['bad', `No node leads, as far as node ${status.id} knows. Commands wait for a leader. ${ADVICE}`]
   const leads = `Node ${status.leader} leads in term ${status.term}.`
-  if (missing.length > 0) return ['bad', `${leads} Node ${status.id} does not reach node ${missing.join(' and ')}.`]
+  if (missing.length > 0) return ['bad', `${leads} Node ${status.id} does not reach node ${missing.join(' and ')}. ${ADVICE}`]
   const members = status.members.length
   return ['good', `${leads} ${members === 1 ? 'It is the only member.' : `All ${members} members are connected.`}`]
 }
@@ -126,5 +127,5 @@ export function showSilence(refusal) {
   document.body.classList.add('silent')
   document.title = '✕ tidelock'
   showHeadline(['bad', last ? `Node ${last.id} does not answer. Below is what it said last; the other nodes have pages, too.`
-    : `The node does not say how it is: ${refusal.message}.`])
+    : `The node cannot report its status: it may be down, or the cluster may have no leader. ${ADVICE} (${refusal.message})`])
 }

@@ -269,8 +269,8 @@ static bool refuse_as_behind(const struct replica *replica, struct replica_refus
         : replica->rebuild.lost
             ? "this node is parked: its snapshot is damaged, and it waits for the state of another node: ask "
               "another, or see tidelock status"
-            : "this node does not know yet who may do this, as it has not caught up with a leader: try again, or "
-              "ask another");
+            : "this node cannot check permissions until it has caught up with a leader: try again, or ask "
+              "another node");
     return false;
 }
 
