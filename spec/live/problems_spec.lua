@@ -63,4 +63,13 @@ describe('the problems of a node', function()
     p:run 'snapshot'
     lasts_until('snapshot_failed', 'a bug in the format', 'deploy --yes --format default')
   end)
+
+  it('include an election timeout that lacks its unit', function()
+    assert.equal(0, count 'election_short')
+    p:stop(1)
+    p.times = '--election 2'
+    p:start(1, 'n1', '')
+    p:wait('the node reports it', function() return count 'election_short' == 1 end)
+    p:says('doctor', 1, 'only 2 ms', '--election')
+  end)
 end)

@@ -272,6 +272,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_put_string(map, "damage", text);
     hash128_text(replica->machine.digest, text);
     pack_put_string(map, "digest", text);
+    pack_put_u64(map, "election_ms", replica->core.options.election_timeout_ms);
     /* it takes no more requests */
     pack_put_boolean(map, "ending", replica->shutdown.stopping);
     pack_put_string(map, "foreign_files", replica->disk_space.foreign_files);

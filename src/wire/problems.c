@@ -56,6 +56,9 @@
     X(snapshot_failed, warning, node, "", HAS("snapshot.failed"), \
       ("the last snapshot failed, and the log grows until one succeeds: %.*s", TEXT("snapshot.failed")), \
       ("if the error names your format, deploy a corrected one. Otherwise correct the cause, and run tidelock snapshot")) \
+    X(election_short, warning, node, "", HAS("election_ms") && NUMBER("election_ms") < 50, \
+      ("the election timeout is only %.0f ms, so elections may never end", NUMBER("election_ms")), \
+      ("restart the node with a longer --election, such as 1s; a bare number is milliseconds")) \
     X(link_refused, warning, node, "members.*", HAS(".complaint") && (!HAS(".linked") || IS("role", "forming")), \
       ("the link to node %.0f is refused: %.*s", NUMBER(".id"), TEXT(".complaint")), ("read the logs of both nodes")) \
     X(apply_lag, warning, node, "", NUMBER("commit") - NUMBER("applied") > 10000 && !HAS("parked_at"), \
@@ -90,10 +93,12 @@
        TEXT(".message")), ("correct the cause. The problem ends with the next successful run, or when you deploy new code")) \
     X(tasks_failed, warning, cluster, "work.*.tasks.*", HAS(".failed"), \
       ("tasks %.*s.%.*s: %.0f FAILED", KEY(0), KEY(1), NUMBER(".failed")), \
-      ("correct the cause, then deploy or use --retry: tidelock tasks %.*s --state failed", KEY(0))) \
+      ("list them with tidelock tasks %.*s --state failed; correct the cause, then run for each: tidelock tasks %.*s --retry ID", \
+       KEY(0), KEY(0))) \
     X(flows_failed, warning, cluster, "work.*", HAS(".flows.failed"), \
       ("flows of %.*s: %.0f FAILED", KEY(0), NUMBER(".flows.failed")), \
-      ("correct the cause, then deploy or use --retry: tidelock tasks %.*s --flows --state failed", KEY(0))) \
+      ("list them with tidelock tasks %.*s --flows --state failed; deploy corrected code, or correct the cause and run for each: " \
+       "tidelock tasks %.*s --flows --retry ID", KEY(0), KEY(0))) \
     X(tasks_held, warning, cluster, "work.*", HAS(".held"), \
       ("tasks of %.*s: HELD since a restore, because the old cluster may have run them", KEY(0)), \
       ("cancel those that must not run again, then run tidelock tasks %.*s --release", KEY(0))) \
