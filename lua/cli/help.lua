@@ -104,7 +104,7 @@ local function pages_about(word)
   local found, wanted = {}, word:lower()
   if #wanted < 3 then return nil end
   for _, topic in ipairs(pages.topics()) do
-    local weight = 0
+    local weight = topic == 'configuration' and require 'cli.start'.options[wanted:gsub('_', '-')] and 1e6 or 0
     for line in pages.text(topic):lower():gmatch '[^\n]+' do
       for one in line:gmatch '[%w_]+' do
         if one == wanted then weight = weight + (line:sub(1, 1) == '#' and 1000 or 1) end

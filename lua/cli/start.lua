@@ -19,12 +19,14 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
 
 local MANY, RELOADS = 2, 4 -- traits of src/library/options.h
 
+local config_keys = {} ---@type string[]
 for _, row in ipairs(start.rows) do
   local many, notes = bit.band(row.traits, MANY) ~= 0, {}
   for _, note in ipairs { row.values, many and 'repeatable' or '', (row.variable:gsub('^.', 'or %0')),
     bit.band(row.traits, RELOADS) ~= 0 and 'SIGHUP reloads it' or '' } do notes[#notes + 1] = note ~= '' and note or nil end
   row.text = row.help .. (notes[1] and ' [' .. table.concat(notes, '; ') .. ']' or '')
   start.options[row.name] = many and 'many' or row.argument == '' and 'flag' or 'value'
+  if row.name ~= 'config' then config_keys[#config_keys + 1] = row.name:gsub('-', '_') end
   start.usage = ('%s\n  --%-21s  %s'):format(start.usage, row.name .. ' ' .. row.argument, row.text)
 end
 
@@ -62,7 +64,11 @@ local function read_config(path, options, cli)
   for key, value in pairs(config) do
     local name = tostring(key):gsub('_', '-')
     local kind = start.options[name]
-    if not kind or name == 'config' then cli.stop(78, '--config ', path, ': unknown key ', tostring(key)) end
+    if not kind or name == 'config' then
+      local near = cli.nearest(tostring(key), config_keys)
+      cli.stop(78, '--config ', path, ': unknown key ', tostring(key), near and '; did you mean ' .. near .. '?' or '',
+        ' (tidelock help configuration)')
+    end
     if options[name] == nil then
       if kind == 'many' and type(value) == 'table' then
         local list = {}
@@ -145,6 +151,10 @@ local function validate(options, cli)
   end
   local valid, code, why = node.check(options)
   if not valid then cli.stop(code, (why:gsub('^%-%-(%S+) ', variables))) end
+  if (tonumber(options.election) or math.huge) < 50 then -- the bound of the problem election_short
+    warn_in(options['log-format'])(('--election %s is in milliseconds, so elections may never end; for seconds, write %ss')
+      :format(options.election, options.election))
+  end
 end
 
 -- Returns a function for a running node that reads again what can change: the log level of --config, which a flag on the command line

@@ -13,6 +13,18 @@ return { name = 'kv', version = %d, state = { rows = 'map' },
 ]]
 local OLD, NEW = SERVICE:format(1, 'ctx.db.rows:get(key)'), SERVICE:format(3, "'new'")
 
+describe('a mistake in the options', function()
+  it('is explained', function()
+    p = P.new(1)
+    local function says(config, status, ...) p:says('start --config ' .. p:write('node.lua', 'return ' .. config), status, ...) end
+    says('{ electon = 1 }', 78, 'unknown key electon; did you mean election?')
+    says('{ snapshot_evry = 1 }', 78, 'did you mean snapshot_every?')
+    says("{ snapshot_every = '1h30m' }", 2, 'from 100ms upward', 'only one, as in 90m')
+    says('{ election = 2 }', 2, 'for seconds, write 2s', 'start needs --id')
+    p:says('help snapshot-every', 2, 'tidelock help configuration')
+  end)
+end)
+
 describe('TIDELOCK_LUA_BYTES_MAX', function()
   it('is refused unless it is a number in its range, before the node makes its directory', function()
     p = P.new(1)
@@ -20,7 +32,7 @@ describe('TIDELOCK_LUA_BYTES_MAX', function()
       local status, said = P.sh(('TIDELOCK_LUA_BYTES_MAX=%s timeout 10 %s start --id 1 --listen 127.0.0.1:%d --data %s --cluster %s %s 2>&1')
         :format(value, P.BIN, p.ports[1], p:path 'n1', p.line, '--machine examples/kv.lua'))
       assert.equal(2, status, said)
-      assert.matches(('TIDELOCK_LUA_BYTES_MAX=%s: expects a size from 1MiB to '):format(value), said, 1, true)
+      assert.matches(('TIDELOCK_LUA_BYTES_MAX=%s: expects a size from 1MiB '):format(value), said, 1, true)
     end
     assert.not_equal(0, (P.sh('test -e ' .. p:path 'n1')))
   end)

@@ -36,16 +36,16 @@ static const struct {
     uint64_t bare; /* the factor of a number without a unit */
     const char *syntax;
 } kinds[] = {
-    [QUANTITY_COUNT] = {"expects a whole number from ", no_units, 1, ""},
+    [QUANTITY_COUNT] = {"expects a whole number", no_units, 1, ""},
     [QUANTITY_SIZE] =
-        {"expects a size from ", sizes, 1,
+        {"expects a size", sizes, 1,
          " (units: KiB, MiB, GiB, TiB, or K, M, G, T; decimal kB, MB, GB, TB; a bare number is bytes)"},
-    [QUANTITY_MS] = {"expects a duration from ", durations, 1,
-                     " (units: ms, s, m, h, d; a bare number is milliseconds)"},
-    [QUANTITY_SECONDS] = {"expects a duration from ", durations, 1000,
-                          " (units: ms, s, m, h, d; a bare number is seconds)"},
-    [QUANTITY_DAYS] = {"expects a duration from ", durations, 86400000,
-                       " (units: ms, s, m, h, d; a bare number is days)"},
+    [QUANTITY_MS] = {"expects a duration", durations, 1,
+                     " (units: ms, s, m, h, d; only one, as in 90m; a bare number is milliseconds)"},
+    [QUANTITY_SECONDS] = {"expects a duration", durations, 1000,
+                          " (units: ms, s, m, h, d; only one, as in 90m; a bare number is seconds)"},
+    [QUANTITY_DAYS] = {"expects a duration", durations, 86400000,
+                       " (units: ms, s, m, h, d; only one, as in 90m; a bare number is days)"},
 };
 
 /* Returns NAN if the text is not of this kind. */
@@ -86,9 +86,15 @@ bool quantity_parse(enum quantity kind, const char *text, uint64_t low, uint64_t
         return true;
     }
     buffer_append_text(why, kinds[kind].expects);
-    quantity_format(kind, low, why);
-    buffer_append_text(why, " to ");
-    quantity_format(kind, high, why);
+    /* A bound that only prevents overflow is of no interest, unless the value exceeds it. */
+    const bool shows_high = high < 1ULL << 50 || number > (double)high;
+    if (shows_high || low > 0) {
+        buffer_append_text(why, " from ");
+        quantity_format(kind, low, why);
+        buffer_append_text(why, shows_high ? " to " : " upward");
+    }
+    if (shows_high)
+        quantity_format(kind, high, why);
     buffer_append_text(why, kinds[kind].syntax);
     return false;
 }
