@@ -19,7 +19,6 @@
 #include "node/node.h"
 #include "script/extension/bundle_build.h"
 #include "script/language/runtime.h"
-#include "script/host/ctx.h"
 #include "script/host/vm.h"
 #include "script/module/nearest.h"
 #include "storage/snapshot/snapshot_file.h"
@@ -309,29 +308,6 @@ static int node_end_join(lua_State *L)
                   settings != NULL ? node_join_end(&settings->node, cluster_id, &why) : NODE_EXIT_USAGE, &why);
 }
 
-/* ctx_members() -> the rows of script/host/ctx.h, a list of { name, runtime, type, checks, help, places = { query = true, ... } } */
-static int node_ctx_members(lua_State *L)
-{
-    static const char *const places[] = {"command", "query", "policy", "workload"}; /* the bits of enum ctx_place */
-    lua_newtable(L);
-    for (int i = 0; ctx_members[i].name != NULL; i++) {
-        lua_newtable(L);
-        bind_set_slice(L, "name", slice_text(ctx_members[i].name));
-        bind_set_number(L, "runtime", ctx_members[i].runtime);
-        bind_set_slice(L, "type", slice_text(ctx_members[i].type));
-        bind_set_slice(L, "checks", slice_text(ctx_members[i].checks));
-        bind_set_slice(L, "help", slice_text(ctx_members[i].help));
-        lua_newtable(L);
-        for (unsigned bit = 0; bit < sizeof places / sizeof places[0]; bit++) {
-            lua_pushboolean(L, (ctx_members[i].places & 1U << bit) != 0);
-            lua_setfield(L, -2, places[bit]);
-        }
-        lua_setfield(L, -2, "places");
-        lua_rawseti(L, -2, i + 1);
-    }
-    return 1;
-}
-
 /* luajit_objection() -> why services cannot run on this LuaJIT, or nil */
 static int node_luajit_objection(lua_State *L)
 {
@@ -387,7 +363,6 @@ int bind_node(lua_State *L)
                                          {"run", run_node},
                                          {"join_begin", node_begin_join},
                                          {"join_end", node_end_join},
-                                         {"ctx_members", node_ctx_members},
                                          {NULL, NULL}};
     lua_newtable(L);
     luaL_register(L, NULL, functions);

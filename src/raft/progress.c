@@ -81,7 +81,6 @@ void progress_catch_up(struct progress *progress, raft_index last_log_index, raf
     if (progress->match_index < progress->catch_target)
         return;
     progress->caught_up = now - progress->catch_began < limit_ms;
-    progress->catch_rounds++;
     progress->catch_target = last_log_index;
     progress->catch_began = now;
 }

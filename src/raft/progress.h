@@ -50,7 +50,6 @@ struct progress {
     raft_time promise_until; /* it helps no other server to lead before (leases) */
     bool leaving;            /* no member any more: it is still told so */
     bool caught_up;          /* its last round of catching up was short (thesis §4.2.1) */
-    uint32_t catch_rounds;   /* that it has done */
     raft_index catch_target; /* the round is done when it has this */
     raft_time catch_began;
     uint32_t window; /* messages that may be in flight now */

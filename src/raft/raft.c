@@ -493,7 +493,6 @@ void raft_get_status(const struct raft *raft, struct raft_status *status)
             .active = raft->now - peer->contact < raft->options.election_timeout_ms,
             .voter = membership_votes(&raft->configuration, peer->id),
             .caught_up = peers_caught_up(raft, peer->id),
-            .catch_up_rounds = peer->catch_rounds,
             .inflight_messages = (uint32_t)peer->inflight_count,
             .inflight_bytes = (uint32_t)peer->inflight_bytes,
             .window_messages = peer->window,

@@ -302,7 +302,6 @@ struct raft_peer_status {
     bool active;      /* heard from within the last check-quorum period */
     bool voter;       /* of either set of a joint configuration */
     bool caught_up;   /* may become a voter */
-    uint32_t catch_up_rounds;
     uint32_t inflight_messages;
     uint32_t inflight_bytes;
     uint32_t window_messages; /* now: shrinks on loss, grows on acks */

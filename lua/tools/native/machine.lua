@@ -196,8 +196,6 @@ function methods:spent()
   return tonumber(status.spent)
 end
 
-function methods:row_count() return tonumber(status_of(self).rows) end
-
 -- Returns when a timer, a row or a session is due, in ms; nil: none is.
 function methods:next_due()
   local due = status_of(self).next_due_ms

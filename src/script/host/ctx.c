@@ -629,8 +629,14 @@ static void check_call(lua_State *L, const char *name, unsigned places)
     }
 CTX_MEMBERS(ENTER)
 
-#define ROW(name, kind, ...) {#name, CTX_##kind, __VA_ARGS__, enter_##name},
-const struct ctx_member ctx_members[] = {CTX_MEMBERS(ROW){0}};
+#define ROW(name, kind, runtime, places, ...) {#name, CTX_##kind, runtime, places, enter_##name},
+static const struct ctx_member {
+    const char *name;
+    enum ctx_kind kind;
+    unsigned runtime;
+    unsigned places;
+    lua_CFunction function;
+} ctx_members[] = {CTX_MEMBERS(ROW){0}};
 
 /* True if ctx_make stores the member in the fixed table. That table outlives a change of the runtime, so later functions cannot be in it. */
 static bool is_fixed(const struct ctx_member *member)

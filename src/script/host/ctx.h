@@ -82,20 +82,6 @@ enum ctx_place {
       "Waits for a signal, and returns its value, or nil at the timeout.")
 /* clang-format on */
 
-struct ctx_member {
-    const char *name;
-    enum ctx_kind kind;
-    unsigned runtime;
-    unsigned places;
-    const char *type;
-    const char *checks;
-    const char *help;
-    lua_CFunction function;
-};
-
-/* The rows, followed by one whose name is NULL. */
-extern const struct ctx_member ctx_members[];
-
 #define CTX_DECLARE(name, ...) int ctx_##name(lua_State *L);
 CTX_MEMBERS(CTX_DECLARE)
 
