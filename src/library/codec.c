@@ -167,14 +167,6 @@ void codec_refusal(struct buffer *out, uint32_t slot, struct slice error, bool d
 
 /* --- answers -------------------------------------------------------------------------------------------------- */
 
-/* The node in this process wrote these bytes, so a malformed message is a broken invariant. */
-static struct slice next_value(struct pack_reader *reader)
-{
-    struct slice value;
-    CHECK(pack_skip(reader, PACK_SKIP_DEPTH, &value) == STATUS_OK);
-    return value;
-}
-
 /* Reads a scalar, or the head of a list or map. */
 static struct pack_item next_item(struct pack_reader *reader)
 {
@@ -192,19 +184,6 @@ static struct pack_item item_of(struct slice value)
     return next_item(&reader);
 }
 
-/* Returns an empty slice if the map lacks the field. */
-static struct slice field_of(struct slice map, const char *name)
-{
-    struct pack_reader reader = pack_reader_make(map);
-    for (uint32_t count = next_item(&reader).count; count > 0; count--) {
-        const struct slice key = next_item(&reader).bytes;
-        const struct slice value = next_value(&reader);
-        if (slice_equal(key, slice_text(name)))
-            return value;
-    }
-    return (struct slice){0};
-}
-
 static struct incoming read_notification(struct slice method, struct slice params)
 {
     struct incoming message = {.kind = INCOMING_NOTIFICATION, .value = params};
@@ -212,16 +191,16 @@ static struct incoming read_notification(struct slice method, struct slice param
     uint32_t count = next_item(&reader).count;
     if (slice_equal(method, slice_text("tidelock.goodbye")))
         return (struct incoming){.kind = INCOMING_GOODBYE};
-    const struct slice first = next_value(&reader);
+    const struct slice first = pack_own_next(&reader);
     struct slice slot = first;
     message.ends = slice_equal(method, slice_text("tidelock.live_end"));
     if (message.ends || slice_equal(method, slice_text("tidelock.live"))) {
-        slot = field_of(first, "live");
+        slot = pack_own_field(first, "live");
         message.value = first;
-        message.error = field_of(first, "error");
+        message.error = pack_own_field(first, "error");
     } else {
         while (--count > 0) /* the tag of a watch is the last parameter */
-            slot = next_value(&reader);
+            slot = pack_own_next(&reader);
         message.ends = slice_equal(method, slice_text("tidelock.watch_end"));
         message.error = message.ends ? first : message.error;
     }
@@ -241,10 +220,10 @@ struct incoming codec_read(struct slice bytes)
         return (struct incoming){.kind = INCOMING_UNWATCHED, .slot = message.slot - UNWATCH_IDS, .ends = true};
     message.ends = *reader.at != packed_nil;
     if (message.ends)
-        message.error = next_value(&reader);
+        message.error = pack_own_next(&reader);
     else
         reader.at++;
-    message.value = next_value(&reader);
+    message.value = pack_own_next(&reader);
     message.index = (uint64_t)item_of(pack_rest(&reader)).integer;
     return message;
 }
@@ -269,31 +248,31 @@ struct tidelock_answer codec_answer(const struct incoming *message, const struct
         error.size = value.size = 0;
         answer.definite = true;
     } else if (call->kind == CALL_LIVE && !answer.last) {
-        position = field_of(value, "id");
-        answer.index = (uint64_t)item_of(field_of(value, "index")).integer;
-        answer.unchanged = field_of(value, "known").size > 0;
-        error = field_of(value, "error");
-        value = field_of(value, "value");
+        position = pack_own_field(value, "id");
+        answer.index = (uint64_t)item_of(pack_own_field(value, "index")).integer;
+        answer.unchanged = pack_own_field(value, "known").size > 0;
+        error = pack_own_field(value, "error");
+        value = pack_own_field(value, "value");
     } else if (call->kind == CALL_WATCH && !answer.last && message->kind == INCOMING_RESPONSE) {
-        position = field_of(value, "from");
+        position = pack_own_field(value, "from");
         value.size = 0;
     } else if (call->kind == CALL_WATCH && !answer.last) {
         struct pack_reader reader = pack_reader_make(value);
         (void)next_item(&reader);
-        position = next_value(&reader);
+        position = pack_own_next(&reader);
         pack_array(&event, 3);
         for (int i = 0; i < 3; i++) {
-            value = next_value(&reader);
+            value = pack_own_next(&reader);
             buffer_append(&event, value.data, value.size);
         }
         value = buffer_slice(&event);
     }
     if (error.size > 0) {
-        code = item_of(field_of(error, "code")).bytes;
-        sentence = item_of(field_of(error, "message")).bytes;
-        value = field_of(error, "data");
-        answer.command = (uint32_t)item_of(field_of(error, "command")).integer;
-        answer.definite = call->kind != CALL_COMMAND || item_of(field_of(error, "definite")).boolean;
+        code = item_of(pack_own_field(error, "code")).bytes;
+        sentence = item_of(pack_own_field(error, "message")).bytes;
+        value = pack_own_field(error, "data");
+        answer.command = (uint32_t)item_of(pack_own_field(error, "command")).integer;
+        answer.definite = call->kind != CALL_COMMAND || item_of(pack_own_field(error, "definite")).boolean;
     }
     if (value.size == 0)
         value = slice_make(&packed_nil, 1);

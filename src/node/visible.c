@@ -8,45 +8,13 @@
 #include "rows/roles.h"
 #include "wire/pack.h"
 
-/* The node itself has packed all values that this file reads. */
-static struct slice next_value(struct pack_reader *reader)
-{
-    struct slice value;
-    CHECK(pack_skip(reader, PACK_SKIP_DEPTH, &value) == STATUS_OK);
-    return value;
-}
-
-/* Returns the string in a packed value; empty: it is none. */
-static struct slice string_of(struct slice value)
-{
-    struct pack_reader reader = pack_reader_make(value);
-    struct slice text;
-    return pack_read_text(&reader, &text) == STATUS_OK ? text : (struct slice){0};
-}
-
-/* Returns the packed value of a field; empty: `map` is no map, or lacks the field. */
-static struct slice field_of(struct slice map, const char *name)
-{
-    struct pack_reader reader = pack_reader_make(map);
-    uint32_t count = 0;
-    if (pack_read_map(&reader, &count) != STATUS_OK)
-        return (struct slice){0};
-    for (uint32_t i = 0; i < count; i++) {
-        const struct slice key = string_of(next_value(&reader));
-        const struct slice value = next_value(&reader);
-        if (slice_equal(key, slice_text(name)))
-            return value;
-    }
-    return (struct slice){0};
-}
-
 /* Whether the client may see a migration, a deploy error, or the failure of a timer. The `what` of a failure ends with MOUNT or MOUNT.NAME. */
 static bool shows_item(struct slice roles, struct slice item)
 {
-    const struct slice what = string_of(field_of(item, "what"));
-    struct slice mount = string_of(field_of(item, "mount"));
+    const struct slice what = pack_text_of(pack_own_field(item, "what"));
+    struct slice mount = pack_text_of(pack_own_field(item, "mount"));
     if (mount.size == 0)
-        mount = string_of(field_of(field_of(item, "failed"), "mount"));
+        mount = pack_text_of(pack_own_field(pack_own_field(item, "failed"), "mount"));
     if (what.size > 0) {
         size_t at = what.size;
         while (at > 0 && what.data[at - 1] != ' ')
@@ -65,9 +33,9 @@ static void filter_items(struct slice roles, struct slice all, bool is_map, stru
     uint32_t kept_count = 0;
     CHECK((is_map ? pack_read_map(&reader, &count) : pack_read_array(&reader, &count)) == STATUS_OK);
     for (uint32_t i = 0; i < count; i++) {
-        const struct slice first = next_value(&reader);
-        const size_t size = first.size + (is_map ? next_value(&reader).size : 0);
-        if (!(is_map ? roles_show(roles, string_of(first)) : shows_item(roles, first)))
+        const struct slice first = pack_own_next(&reader);
+        const size_t size = first.size + (is_map ? pack_own_next(&reader).size : 0);
+        if (!(is_map ? roles_show(roles, pack_text_of(first)) : shows_item(roles, first)))
             continue;
         buffer_append(&kept, first.data, size);
         kept_count++;
@@ -88,8 +56,8 @@ static void filter_service(struct slice roles, struct slice service, struct buff
     CHECK(pack_read_map(&reader, &count) == STATUS_OK);
     pack_map(out, count);
     for (uint32_t i = 0; i < count; i++) {
-        const struct slice key = string_of(next_value(&reader));
-        const struct slice value = next_value(&reader);
+        const struct slice key = pack_text_of(pack_own_next(&reader));
+        const struct slice value = pack_own_next(&reader);
         pack_text(out, key);
         if (slice_equal(key, slice_text("mounts")) || slice_equal(key, slice_text("refused")))
             filter_items(roles, value, true, out);
@@ -111,7 +79,7 @@ static void filter_work(struct slice roles, struct slice work, struct buffer *ou
 static void filter_field(struct slice roles, struct buffer *status, const char *name,
                          void (*filter)(struct slice roles, struct slice value, struct buffer *out))
 {
-    const struct slice value = field_of(buffer_slice(status), name);
+    const struct slice value = pack_own_field(buffer_slice(status), name);
     const size_t before = (size_t)(value.data - status->data);
     struct buffer filtered = {0};
     buffer_append(&filtered, status->data, before);

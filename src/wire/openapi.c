@@ -44,14 +44,6 @@ static void visit(struct slice value, void (*each)(void *context, struct slice n
     }
 }
 
-static struct slice field_text(struct slice map, const char *name)
-{
-    const struct slice value = pack_field_of(map, name);
-    struct pack_reader reader = pack_reader_make(value);
-    struct slice found;
-    return value.size > 0 && pack_read_text(&reader, &found) == STATUS_OK ? found : (struct slice){0};
-}
-
 static bool has(struct slice map, const char *name)
 {
     return pack_field_of(map, name).size > 0;
@@ -59,7 +51,7 @@ static bool has(struct slice map, const char *name)
 
 static bool is_of(struct slice arg, const char *type)
 {
-    return slice_equal(field_text(arg, "type"), slice_text(type));
+    return slice_equal(pack_field_text(arg, "type"), slice_text(type));
 }
 
 /* --- schemas ----------------------------------------------------------------------------------------------------------- */
@@ -98,7 +90,7 @@ static void property(void *context, struct slice ignored, struct slice arg)
         return;
     if (properties->count++ > 0)
         text(properties->out, ",");
-    quoted(properties->out, field_text(arg, "name"));
+    quoted(properties->out, pack_field_text(arg, "name"));
     if (properties->required)
         return;
     text(properties->out, ":");
@@ -120,7 +112,7 @@ static void object(struct buffer *out, struct slice list, bool open)
 /* The interface has a default as the string that declares it. */
 static void default_value(struct buffer *out, struct slice arg)
 {
-    const struct pack_item word = {.type = PACK_STR, .bytes = field_text(arg, "default")};
+    const struct pack_item word = {.type = PACK_STR, .bytes = pack_field_text(arg, "default")};
     struct buffer packed = {0};
     double number = 0;
     if (!has(arg, "default") || is_of(arg, "json"))
@@ -247,7 +239,7 @@ struct signature {
 static void note_argument(void *context, struct slice ignored, struct slice arg)
 {
     struct signature *signature = context;
-    const struct slice name = field_text(arg, "name");
+    const struct slice name = pack_field_text(arg, "name");
     (void)ignored;
     signature->rest |= has(arg, "rest");
     signature->typed |= has(arg, "list") || !(is_of(arg, "any") || is_of(arg, "json") || is_of(arg, "map"));
@@ -269,7 +261,7 @@ static void parameter(void *context, struct slice ignored, struct slice arg)
     const bool json = list || is_of(arg, "json") || is_of(arg, "map");
     (void)ignored;
     text(out, ",{\"in\":\"query\",\"name\":");
-    quoted(out, field_text(arg, "name"));
+    quoted(out, pack_field_text(arg, "name"));
     text(out, is_required(arg) ? ",\"required\":true," : ",");
     text(out, json ? "\"content\":{\"application/json\":{\"schema\":" : "\"schema\":");
     if (!list && is_of(arg, "json"))
@@ -385,7 +377,7 @@ static void end_operation(const struct writer *writer, struct slice function)
     struct buffer *out = writer->out;
     if (has(function, "help")) {
         text(out, ",\"summary\":");
-        quoted(out, field_text(function, "help"));
+        quoted(out, pack_field_text(function, "help"));
     }
     if (has(function, "allow")) {
         text(out, ",\"x-tidelock-allow\":");

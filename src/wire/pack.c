@@ -585,7 +585,7 @@ static inline bool read_unsigned(struct pack_reader *reader, uint64_t *value)
     return true;
 }
 
-struct slice pack_find(struct slice map, struct slice name)
+static struct slice find_field(struct slice map, struct slice name, uint32_t depth_max)
 {
     struct pack_reader reader = pack_reader_make(map);
     struct slice key, value;
@@ -593,7 +593,7 @@ struct slice pack_find(struct slice map, struct slice name)
     if (map.size == 0 || pack_read_map(&reader, &count) != STATUS_OK)
         return (struct slice){0};
     for (; count > 0; count--) {
-        if (pack_read_text(&reader, &key) != STATUS_OK || pack_skip(&reader, PACK_DEPTH_MAX, &value) != STATUS_OK)
+        if (pack_read_text(&reader, &key) != STATUS_OK || pack_skip(&reader, depth_max, &value) != STATUS_OK)
             break;
         if (slice_equal(key, name))
             return value;
@@ -601,9 +601,38 @@ struct slice pack_find(struct slice map, struct slice name)
     return (struct slice){0};
 }
 
+struct slice pack_find(struct slice map, struct slice name)
+{
+    return find_field(map, name, PACK_DEPTH_MAX);
+}
+
 struct slice pack_field_of(struct slice map, const char *name)
 {
     return pack_find(map, slice_text(name));
+}
+
+struct slice pack_text_of(struct slice value)
+{
+    struct pack_reader reader = pack_reader_make(value);
+    struct slice text;
+    return value.size > 0 && pack_read_text(&reader, &text) == STATUS_OK ? text : (struct slice){0};
+}
+
+struct slice pack_field_text(struct slice map, const char *name)
+{
+    return pack_text_of(pack_field_of(map, name));
+}
+
+struct slice pack_own_next(struct pack_reader *reader)
+{
+    struct slice value;
+    CHECK(pack_skip(reader, PACK_SKIP_DEPTH, &value) == STATUS_OK);
+    return value;
+}
+
+struct slice pack_own_field(struct slice map, const char *name)
+{
+    return find_field(map, slice_text(name), PACK_SKIP_DEPTH);
 }
 
 enum status pack_read_u64(struct pack_reader *reader, uint64_t *value)

@@ -110,6 +110,15 @@ enum status pack_check(struct slice bytes) MUST_USE;
 struct slice pack_find(struct slice map, struct slice name);
 struct slice pack_field_of(struct slice map, const char *name);
 
+/* Return the string in a packed value, or in a map's field. Empty: it is absent, or no string. */
+struct slice pack_text_of(struct slice value);
+struct slice pack_field_text(struct slice map, const char *name);
+
+/* For answers that this process packed. They wrap a service's values, so they may be deeper than PACK_DEPTH_MAX.
+ * pack_own_next returns the next value, which must exist (checked); pack_own_field is like pack_field_of. */
+struct slice pack_own_next(struct pack_reader *reader);
+struct slice pack_own_field(struct slice map, const char *name);
+
 /* Typed reads. INVALID if the next item has another type. pack_read_u64 accepts any whole number >= 0. */
 enum status pack_read_map(struct pack_reader *reader, uint32_t *count) MUST_USE;
 enum status pack_read_u64(struct pack_reader *reader, uint64_t *value) MUST_USE;

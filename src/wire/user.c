@@ -63,10 +63,7 @@ static bool has_position(struct slice text)
 /* Returns the map of which the data of an error names a row, as those of map:need and map:insert do; empty: none. */
 static struct slice map_named_by(struct slice data)
 {
-    struct pack_reader map = pack_reader_make(pack_field_of(data, "map"));
-    struct slice name;
-    return pack_field_of(data, "key").size > 0 && pack_read_text(&map, &name) == STATUS_OK ? name
-                                                                                           : (struct slice){0};
+    return pack_field_of(data, "key").size > 0 ? pack_field_text(data, "map") : (struct slice){0};
 }
 
 static bool is_fault(struct slice code)

@@ -72,13 +72,6 @@ static struct http_head http_head_of(struct client *client, const struct client_
 
 /* --- server-sent events --------------------------------------------------------------------------------------- */
 
-static struct slice text_in(struct slice value)
-{
-    struct pack_reader reader = pack_reader_make(value);
-    struct slice text;
-    return value.size > 0 && pack_read_text(&reader, &text) == STATUS_OK ? text : (struct slice){0};
-}
-
 static void write_id(struct buffer *out, struct slice id)
 {
     buffer_append_text(out, "id: ");
@@ -90,7 +83,7 @@ static void write_id(struct buffer *out, struct slice id)
  * So it is if the value is too long as JSON. Of an answer that the client has already there is the id alone. */
 static void write_live(struct buffer *out, struct slice answer)
 {
-    const struct slice id = text_in(pack_field_of(answer, "id"));
+    const struct slice id = pack_text_of(pack_field_of(answer, "id"));
     const struct slice value = pack_field_of(answer, "value");
     const struct slice error = pack_field_of(answer, "error");
     if (value.size == 0 && error.size == 0) {
@@ -125,7 +118,7 @@ static void http_stream_begin(struct client *client, const struct client_call *c
     if (state->flows && (call->flags & CALL_KIND_BITS) == KIND_LIVE)
         write_live(out, answer->value);
     else if (state->flows)
-        write_id(out, text_in(pack_field_of(answer->value, "from")));
+        write_id(out, pack_text_of(pack_field_of(answer->value, "from")));
     http_written(client, call->id, false);
     if (state->flows)
         client_streams(client);
@@ -171,7 +164,7 @@ static void write_last_event(struct client *client, struct buffer *out, struct s
 {
     struct http_client *state = client_state(client);
     const bool parked =
-        slice_equal(text_in(pack_field_of(error, "code")), slice_text(error_row(ERROR_PARKED)->name));
+        slice_equal(pack_text_of(pack_field_of(error, "code")), slice_text(error_row(ERROR_PARKED)->name));
     state->flows = false;
     if (http_is_temporary(http_status_of(error)) && !parked)
         write_retry(out, (struct slice){0}, error);
@@ -237,7 +230,7 @@ static void http_stream_tell(struct client *client, const struct client_notice *
         if (slice_equal(method, slice_text("tidelock.live")))
             write_live(out, told);
         else if (slice_equal(method, slice_text("tidelock.position")))
-            write_id(out, text_in(told));
+            write_id(out, pack_text_of(told));
         else
             write_last_event(client, out,
                              slice_equal(method, slice_text("tidelock.live_end")) ? pack_field_of(told, "error")

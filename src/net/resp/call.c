@@ -263,13 +263,6 @@ int resp_shown(struct slice word)
     return (int)(word.size < 128 ? word.size : 128);
 }
 
-struct slice resp_field_text(struct slice map, const char *name)
-{
-    struct pack_reader reader = pack_reader_make(pack_field_of(map, name));
-    struct slice text;
-    return pack_read_text(&reader, &text) == STATUS_OK ? text : (struct slice){0};
-}
-
 bool resp_field_is_set(struct slice map, const char *name)
 {
     struct pack_reader reader = pack_reader_make(pack_field_of(map, name));

@@ -185,8 +185,8 @@ static void add_tables(struct listing *listing)
 /* Appends an argument as people write it: key, [TTL ms], [NX] or key...; by_name: an optional one may be given so. */
 static void append_argument(struct buffer *words, struct slice arg, bool by_name)
 {
-    const struct slice name = resp_field_text(arg, "name");
-    const struct slice type = resp_field_text(arg, "type");
+    const struct slice name = pack_field_text(arg, "name");
+    const struct slice type = pack_field_text(arg, "type");
     if (words->size > 0)
         buffer_append_byte(words, ' ');
     if (resp_field_is_set(arg, "rest") || !resp_field_is_set(arg, "optional")) {
@@ -221,7 +221,7 @@ static void add_function(struct listing *listing, struct slice name, struct slic
     struct pack_reader args = pack_reader_make(pack_field_of(about, "args"));
     struct buffer words = {0};
     struct entry entry = {
-        .name = name, .summary = resp_field_text(about, "help"), .arity = -1, .flag = reads ? "readonly" : "write"};
+        .name = name, .summary = pack_field_text(about, "help"), .arity = -1, .flag = reads ? "readonly" : "write"};
     struct slice arg;
     uint32_t count = 0;
     if (pack_read_array(&args, &count) == STATUS_OK) {

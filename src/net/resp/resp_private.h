@@ -192,8 +192,7 @@ bool resp_take_integer(struct client *client, struct slice word, int64_t *number
 /* The precision with which a client's word is printed in an error: "%.*s". */
 int resp_shown(struct slice word);
 
-/* Read a field of a MessagePack map. A missing field is empty or false. */
-struct slice resp_field_text(struct slice map, const char *name);
+/* Reads a field of a MessagePack map. A missing field is false. */
 bool resp_field_is_set(struct slice map, const char *name);
 
 /* --- the others ---------------------------------------------------------------------------------------------------------- */

@@ -89,7 +89,7 @@ static struct cluster_view view_of(struct slice status, enum resp_version versio
     if (pack_read_array(&members, &count) != STATUS_OK)
         return view;
     for (uint32_t i = 0; i < count && pack_skip(&members, PACK_DEPTH_MAX, &member) == STATUS_OK; i++) {
-        const struct slice id = pack_field_of(member, "id"), address = resp_field_text(member, "address");
+        const struct slice id = pack_field_of(member, "id"), address = pack_field_text(member, "address");
         const bool linked = resp_field_is_set(member, "linked"), voter = resp_field_is_set(member, "voter");
         view.voters += voter;
         linked_voters += voter && linked;

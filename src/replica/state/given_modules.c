@@ -16,40 +16,18 @@
 #include "script/module/bundle.h"
 #include "wire/pack.h"
 
-enum { DEPTH = 8 };
-
-/* Returns the value that a map has under a name; empty: there is no such name. */
-static struct slice find(struct slice map, struct slice name)
-{
-    struct pack_reader reader = pack_reader_make(map);
-    struct slice key;
-    struct slice value;
-    uint32_t count = 0;
-    if (map.size == 0 || pack_read_map(&reader, &count) != STATUS_OK)
-        return (struct slice){0};
-    for (; count > 0; count--) {
-        if (pack_read_text(&reader, &key) != STATUS_OK || pack_skip(&reader, DEPTH, &value) != STATUS_OK)
-            break;
-        if (slice_equal(key, name))
-            return value;
-    }
-    return (struct slice){0};
-}
-
 /* Whether the code of this kind, for a service that of this mount, has the hash. */
 static bool is_in_force(const struct replica *replica, enum bundle_kind kind, struct slice mount,
                         struct hash128 hash)
 {
     static const char *const places[] = {
         [BUNDLE_MACHINE] = "mounts", [BUNDLE_FORMAT] = "format", [BUNDLE_POLICY] = "policy"};
-    struct slice code = find(buffer_slice(&replica->applier.info), slice_text(places[kind]));
+    struct slice code = pack_field_of(buffer_slice(&replica->applier.info), places[kind]);
     char wanted[HASH128_TEXT_BYTES];
-    struct slice text = {0};
     if (kind == BUNDLE_MACHINE)
-        code = find(code, mount);
-    struct pack_reader reader = pack_reader_make(find(code, slice_text("hash")));
+        code = pack_find(code, mount);
     hash128_text(hash, wanted);
-    return pack_read_text(&reader, &text) == STATUS_OK && slice_equal(text, slice_text(wanted));
+    return slice_equal(pack_field_text(code, "hash"), slice_text(wanted));
 }
 
 /* Whether these files are in force, however they were saved when version 0.1.0 took them. */

@@ -9,13 +9,6 @@
 #include "base/memory.h"
 #include "tools/sim/workload/service_private.h"
 
-struct slice packed_next(struct pack_reader *reader)
-{
-    struct slice value;
-    CHECK(pack_skip(reader, PACK_SKIP_DEPTH, &value) == STATUS_OK);
-    return value;
-}
-
 uint32_t packed_list(struct slice list, struct pack_reader *reader)
 {
     uint32_t count = 0;
@@ -23,24 +16,9 @@ uint32_t packed_list(struct slice list, struct pack_reader *reader)
     return pack_read_array(reader, &count) == STATUS_OK ? count : 0;
 }
 
-struct slice packed_field(struct slice map, const char *name)
-{
-    struct pack_reader reader = pack_reader_make(map);
-    struct slice key;
-    uint32_t count = 0;
-    if (map.size == 0 || pack_read_map(&reader, &count) != STATUS_OK)
-        return (struct slice){0};
-    for (; count > 0 && pack_read_text(&reader, &key) == STATUS_OK; count--) {
-        const struct slice value = packed_next(&reader);
-        if (slice_equal(key, slice_text(name)))
-            return value;
-    }
-    return (struct slice){0};
-}
-
 uint64_t packed_field_u64(struct slice map, const char *name)
 {
-    const struct slice field = packed_field(map, name);
+    const struct slice field = pack_own_field(map, name);
     uint64_t value = 0;
     if (field.size == 0)
         return 0;
@@ -80,7 +58,7 @@ static void save(struct task_ledger *ledger, const struct task_record *record)
 /* Returns the record of a task, which is a map with `id` and `key`, and checks the key. */
 static struct task_record load(struct task_ledger *ledger, size_t kind, struct slice task)
 {
-    const struct slice key = packed_field(task, "key");
+    const struct slice key = pack_own_field(task, "key");
     const uint64_t key_hash = hash64(key.data, key.size);
     struct task_record record = {.identity = {kind, packed_field_u64(task, "id")}, .key_hash = key_hash};
     struct slice found;
@@ -126,9 +104,9 @@ static void each_listed(struct task_ledger *ledger, struct machine *machine, siz
         results.count = results.bytes.size = 0;
         machine_query(machine, slice_text(name), buffer_slice(&args), 0, &results);
         const struct slice answer = buffer_slice(&results.bytes);
-        for (uint32_t i = results.list[0].ok ? packed_list(packed_field(answer, "rows"), &rows) : 0; i > 0; i--)
-            each(ledger, kind, packed_next(&rows), context);
-        page = packed_field(answer, "next");
+        for (uint32_t i = results.list[0].ok ? packed_list(pack_own_field(answer, "rows"), &rows) : 0; i > 0; i--)
+            each(ledger, kind, pack_own_next(&rows), context);
+        page = pack_own_field(answer, "next");
     } while (page.size > 0);
     buffer_close(&args);
     buffer_close(&results.bytes);
@@ -139,8 +117,8 @@ static void follow_take(struct task_ledger *ledger, size_t kind, struct slice le
 {
     const uint64_t lease_hash = hash64(lease.data, lease.size);
     struct pack_reader tasks;
-    for (uint32_t i = packed_list(packed_field(answer, "tasks"), &tasks); i > 0; i--) {
-        const struct slice task = packed_next(&tasks);
+    for (uint32_t i = packed_list(pack_own_field(answer, "tasks"), &tasks); i > 0; i--) {
+        const struct slice task = pack_own_next(&tasks);
         struct task_record record = load(ledger, kind, task);
         if (record.lease_hash != lease_hash || record.attempts != packed_field_u64(task, "attempt"))
             record.attempts++;
@@ -159,9 +137,9 @@ static void follow_report(struct task_ledger *ledger, size_t kind, struct slice 
     const uint32_t count = packed_list(list, &items);
     CHECK_EQ(packed_list(answer, &answers), count);
     for (uint32_t i = 0; i < count; i++) {
-        const struct slice item = packed_next(&items);
-        const bool counted = packed_is_true(packed_next(&answers));
-        if (packed_field(item, "error").size > 0)
+        const struct slice item = pack_own_next(&items);
+        const bool counted = packed_is_true(pack_own_next(&answers));
+        if (pack_own_field(item, "error").size > 0)
             continue;
         struct task_record record = load(ledger, kind, item);
         if (counted == (record.has_result || was_done(ledger, &record)))
@@ -178,8 +156,8 @@ static void check_definite(struct task_ledger *ledger, size_t kind, struct slice
     const struct task_record record = load(ledger, kind, row);
     struct slice result;
     (void)context;
-    if (packed_is_true(packed_field(packed_field(row, "error"), "definite")) &&
-        tree_get(ledger->effects, packed_field(row, "key"), &result))
+    if (packed_is_true(pack_own_field(pack_own_field(row, "error"), "definite")) &&
+        tree_get(ledger->effects, pack_own_field(row, "key"), &result))
         blame(ledger, &record, "ended in a definite error, but an attempt had an effect");
 }
 
@@ -206,14 +184,14 @@ void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, str
     struct slice name = {0};
     char whole[VM_NAME_MAX];
     if (call.size > 0 && pack_read_text(&reader, &name) == STATUS_OK)
-        (void)packed_list(packed_next(&reader), &args);
+        (void)packed_list(pack_own_next(&reader), &args);
     ledger->entries++;
     for (size_t kind = 0; kind < ledger->kinds_count; kind++) {
         each_listed(ledger, machine, kind, "finishing", note_finishing, NULL);
         if (slice_equal(name, slice_text(task_call_name(&ledger->kinds[kind], "take", whole))))
-            follow_take(ledger, kind, packed_next(&args), answer);
+            follow_take(ledger, kind, pack_own_next(&args), answer);
         else if (slice_equal(name, slice_text(task_call_name(&ledger->kinds[kind], "report", whole))))
-            follow_report(ledger, kind, packed_next(&args), answer);
+            follow_report(ledger, kind, pack_own_next(&args), answer);
     }
 }
 

@@ -45,14 +45,12 @@ void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, str
 /* Call it after the last entry. An open task is a finding if its state has not changed for `stuck_ms`. */
 void task_ledger_close(struct task_ledger *ledger, struct machine *machine, uint64_t stuck_ms);
 
-/* Return a field of a MessagePack map; if it has none, an empty slice or 0. */
-struct slice packed_field(struct slice map, const char *name);
+/* Returns a field of a MessagePack map; 0 if it has none. */
 uint64_t packed_field_u64(struct slice map, const char *name);
 
 bool packed_is_true(struct slice value);
 
-/* Sets `reader` to the elements of a list, and returns their number; packed_next returns them. */
+/* Sets `reader` to the elements of a list, and returns their number; pack_own_next returns them. */
 uint32_t packed_list(struct slice list, struct pack_reader *reader);
-struct slice packed_next(struct pack_reader *reader);
 
 #endif

@@ -73,7 +73,7 @@ struct workers {
 static uint32_t read_names(struct slice shape, const char *part, struct pack_reader *reader)
 {
     uint32_t count = 0;
-    *reader = pack_reader_make(packed_field(shape, part));
+    *reader = pack_reader_make(pack_own_field(shape, part));
     return pack_read_map(reader, &count) == STATUS_OK ? count : 0;
 }
 
@@ -90,12 +90,12 @@ static void add_service(struct workers *workers, struct slice bundle, struct sli
     for (; count > 0 && pack_read_text(&tasks, &name) == STATUS_OK; count--) {
         ledger->kinds = mem_realloc(ledger->kinds, (ledger->kinds_count + 1) * sizeof *ledger->kinds);
         struct task_kind *kind = &ledger->kinds[ledger->kinds_count++];
-        struct pack_reader tries = pack_reader_make(packed_next(&tasks));
+        struct pack_reader tries = pack_reader_make(pack_own_next(&tasks));
         snprintf(kind->mount, sizeof kind->mount, "%.*s", (int)mount.size, (const char *)mount.data);
         snprintf(kind->name, sizeof kind->name, "%.*s", (int)name.size, (const char *)name.data);
         if (pack_read_u64(&tries, &kind->tries) != STATUS_OK)
             kind->tries = TRIES_DEFAULT;
-        kind->has_done = packed_is_true(packed_field(packed_field(shape, "done_of_tasks"), kind->name));
+        kind->has_done = packed_is_true(pack_own_field(pack_own_field(shape, "done_of_tasks"), kind->name));
     }
 }
 
@@ -217,7 +217,7 @@ static void pack_error(struct buffer *out, struct slice code, struct slice messa
 /* Asks the outside world, which answers a repeated key with its first result. False: `answer` is its refusal. */
 static bool perform(struct workers *workers, const struct task_kind *kind, struct slice task, struct buffer *answer)
 {
-    const struct slice key = packed_field(task, "key");
+    const struct slice key = pack_own_field(task, "key");
     struct slice earlier, code, message, data;
     if (tree_get(workers->ledger.effects, key, &earlier)) {
         buffer_append(answer, earlier.data, earlier.size);
@@ -225,7 +225,7 @@ static bool perform(struct workers *workers, const struct task_kind *kind, struc
     }
     service_begin_call(workers->vm, workers->now, prng_next(&workers->prng), 1);
     const enum vm_outcome outcome =
-        vm_simulate(workers->vm, slice_text(kind->mount), kind->name, packed_field(task, "input"), answer);
+        vm_simulate(workers->vm, slice_text(kind->mount), kind->name, pack_own_field(task, "input"), answer);
     vm_end(workers->vm);
     if (outcome == VM_OK) {
         (void)tree_put(workers->ledger.effects, key, buffer_slice(answer));
@@ -250,7 +250,7 @@ static void attempt(struct workers *workers, const struct task_kind *kind, struc
     struct slice code, message, data;
     const struct pack_fields fields = pack_fields(out);
     for (size_t i = 0; i < sizeof copied / sizeof *copied; i++) {
-        const struct slice value = packed_field(task, copied[i]);
+        const struct slice value = pack_own_field(task, copied[i]);
         pack_put_packed(fields, copied[i], value);
     }
     if (misbehaves(workers, percent)) {
@@ -289,12 +289,12 @@ static void run_attempts(struct workers *workers, struct batch *batch)
     const struct task_kind *kind = &workers->ledger.kinds[batch->kind];
     char name[VM_NAME_MAX];
     struct pack_reader tasks;
-    const uint32_t count = packed_list(packed_field(buffer_slice(&batch->tasks), "tasks"), &tasks);
+    const uint32_t count = packed_list(pack_own_field(buffer_slice(&batch->tasks), "tasks"), &tasks);
     buffer_clear(&batch->args);
     pack_array(&batch->args, 1);
     pack_array(&batch->args, count);
     for (uint32_t i = 0; i < count && !(batch->dies && prng_below(&workers->prng, 2) == 0); i++)
-        attempt(workers, kind, packed_next(&tasks), &batch->args);
+        attempt(workers, kind, pack_own_next(&tasks), &batch->args);
     batch->phase = batch->dies ? GONE : REPORTING;
     if (!batch->dies && misbehaves(workers, 15)) /* a copy that arrives before `done` has run */
         (void)send(workers, task_call_name(kind, "report", name), buffer_slice(&batch->args));
@@ -322,7 +322,7 @@ static void step_batch(struct workers *workers, struct batch *batch)
             return;
         workers->listeners[batch->kind].taking = false;
         batch->phase = GONE;
-        if (packed_list(packed_field(answer, "tasks"), &tasks) > 0) {
+        if (packed_list(pack_own_field(answer, "tasks"), &tasks) > 0) {
             workers->listeners[batch->kind].wants = true;
             begin_running(workers, batch, answer);
         }
@@ -393,10 +393,10 @@ static bool has_open_work(const struct workers *workers, uint32_t node)
         char name[VM_NAME_MAX];
         snprintf(name, sizeof name, "%.*s.tasks.counts", (int)mount.size, (const char *)mount.data);
         count += !replica_world_peek(workers->world, node, slice_text(name), slice_make(no_args, 1), &counts);
-        count += packed_field_u64(packed_field(buffer_slice(&counts), "flows"), "open");
+        count += packed_field_u64(pack_own_field(buffer_slice(&counts), "flows"), "open");
         for (size_t i = 0; i < workers->ledger.kinds_count; i++) {
             const struct slice states =
-                packed_field(packed_field(buffer_slice(&counts), "tasks"), workers->ledger.kinds[i].name);
+                pack_own_field(pack_own_field(buffer_slice(&counts), "tasks"), workers->ledger.kinds[i].name);
             for (size_t k = 0; k < sizeof open / sizeof *open; k++)
                 count += packed_field_u64(states, open[k]);
         }
@@ -410,7 +410,7 @@ static bool lags_behind_clocks(const struct workers *workers, uint32_t leader)
     struct buffer status = {0};
     struct pack_item offset;
     replica_world_pack_status(workers->world, leader, &status);
-    struct pack_reader reader = pack_reader_make(packed_field(buffer_slice(&status), "clock_offset_ms"));
+    struct pack_reader reader = pack_reader_make(pack_own_field(buffer_slice(&status), "clock_offset_ms"));
     CHECK(pack_read(&reader, &offset) == STATUS_OK);
     buffer_close(&status);
     return offset.integer < -CLOCK_LAG_MS;
