@@ -7,6 +7,7 @@
 extern inline struct slice slice_make(const void *data, size_t size);
 extern inline struct slice slice_text(const char *text);
 extern inline bool slice_equal(struct slice left, struct slice right);
+extern inline bool slice_is(struct slice slice, const char *text);
 extern inline int slice_compare(struct slice left, struct slice right);
 extern inline struct slice buffer_slice(const struct buffer *buffer);
 extern inline uint8_t *buffer_reserve(struct buffer *buffer, size_t more);
@@ -14,6 +15,11 @@ extern inline void buffer_append(struct buffer *buffer, const void *data, size_t
 extern inline void buffer_append_text(struct buffer *buffer, const char *text);
 extern inline void buffer_append_byte(struct buffer *buffer, uint8_t byte);
 extern inline void buffer_clear(struct buffer *buffer);
+
+int slice_order(const void *left, const void *right)
+{
+    return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
+}
 
 void buffer_grow(struct buffer *buffer, size_t more)
 {

@@ -41,6 +41,12 @@ inline bool slice_equal(struct slice left, struct slice right)
     return left.size == right.size && (left.size == 0 || memcmp(left.data, right.data, left.size) == 0);
 }
 
+/* True when the slice holds this zero-terminated text. */
+inline bool slice_is(struct slice slice, const char *text)
+{
+    return slice_equal(slice, slice_text(text));
+}
+
 /* Orders by bytes; a prefix comes before the longer one: < 0, 0, > 0. */
 inline int slice_compare(struct slice left, struct slice right)
 {
@@ -50,6 +56,9 @@ inline int slice_compare(struct slice left, struct slice right)
         return order;
     return (left.size > right.size) - (left.size < right.size);
 }
+
+/* slice_compare for qsort. The elements are slices, or begin with one. */
+int slice_order(const void *left, const void *right);
 
 /* The bytes of a buffer, borrowed until it next changes. */
 inline struct slice buffer_slice(const struct buffer *buffer)

@@ -9,11 +9,6 @@
 
 enum { MESSAGE_TEXT_MAX = 1024 };
 
-static bool is(struct slice text, const char *word)
-{
-    return slice_equal(text, slice_text(word));
-}
-
 #define ERROR_ROW(name, definite, exit_code, http, resp) {#name, definite, exit_code, http, resp},
 static const struct error_row rows[ERROR_CODES] = {ERROR_MAP(ERROR_ROW)};
 #undef ERROR_ROW
@@ -68,11 +63,11 @@ enum status error_unpack(struct slice error, struct slice *code, struct slice *m
             pack_skip(&reader, PACK_DEPTH_MAX - 1, &value) != STATUS_OK)
             return STATUS_INVALID;
         struct pack_reader inside = pack_reader_make(value);
-        if (is(key, "data"))
+        if (slice_is(key, "data"))
             *data = value;
-        else if (is(key, "code") && pack_read_text(&inside, code) != STATUS_OK)
+        else if (slice_is(key, "code") && pack_read_text(&inside, code) != STATUS_OK)
             return STATUS_INVALID;
-        else if (is(key, "message") && pack_read_text(&inside, message) != STATUS_OK)
+        else if (slice_is(key, "message") && pack_read_text(&inside, message) != STATUS_OK)
             return STATUS_INVALID;
     }
     return code->size > 0 ? STATUS_OK : STATUS_INVALID;

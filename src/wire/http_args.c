@@ -8,11 +8,6 @@
 #include "wire/json_read.h"
 #include "wire/json_write.h"
 
-static bool is(struct slice text, const char *word)
-{
-    return slice_equal(text, slice_text(word));
-}
-
 static int hex(uint8_t digit)
 {
     return digit >= '0' && digit <= '9'   ? digit - '0'
@@ -63,7 +58,7 @@ bool http_find_pair(struct slice query, const char *name, struct slice *value)
 {
     struct slice other;
     while (http_next_pair(&query, &other, value))
-        if (is(other, name))
+        if (slice_is(other, name))
             return true;
     return false;
 }
@@ -76,7 +71,7 @@ bool http_query_is_live(struct slice query)
     bool live = false;
     while (!live && http_next_pair(&query, &name, &value)) {
         buffer_clear(&decoded);
-        live = value.data == NULL && http_decode(name, true, &decoded) && is(buffer_slice(&decoded), "live");
+        live = value.data == NULL && http_decode(name, true, &decoded) && slice_is(buffer_slice(&decoded), "live");
     }
     buffer_close(&decoded);
     return live;
@@ -103,7 +98,7 @@ static bool pack_number_word(struct slice word, struct buffer *out)
     char text[32] = {0};
     struct buffer printed = {0};
     const size_t start = out->size;
-    if (!looks_like_number(word) || is(word, "-0"))
+    if (!looks_like_number(word) || slice_is(word, "-0"))
         return false;
     memcpy(text, word.data, word.size);
     const size_t digits = word.size - (text[0] == '-');
@@ -123,7 +118,7 @@ static bool pack_number_word(struct slice word, struct buffer *out)
 
 void http_pack_word(struct slice word, struct buffer *out)
 {
-    if (is(word, "true") || is(word, "false"))
+    if (slice_is(word, "true") || slice_is(word, "false"))
         pack_boolean(out, word.size == 4);
     else if (!pack_number_word(word, out))
         pack_text(out, word);
@@ -182,7 +177,7 @@ static bool read_list(struct reading *reading, struct slice text, char why[HTTP_
 static bool read_mode(struct http_options *options, struct slice value)
 {
     for (enum request_read read = READ_LINEARIZABLE; read <= READ_STALE; read++)
-        if (is(value, request_read_name(read))) {
+        if (slice_is(value, request_read_name(read))) {
             options->read = read;
             options->has_read = true;
             return true;
@@ -214,11 +209,11 @@ static bool read_pair(struct reading *reading, struct slice name, struct slice v
     const bool bare = value.data == NULL;
     if (!decode_pair(reading, &name, &value))
         return wrong(why, name, "has a % that no two hex digits follow; write a % as %25");
-    if (is(name, "args") && value.size > 0 && value.data[0] == '[')
+    if (slice_is(name, "args") && value.size > 0 && value.data[0] == '[')
         return read_list(reading, value, why);
-    if ((is(name, "live") && bare) || (is(name, HTTP_TOKEN_NAME) && reading->options->live))
+    if ((slice_is(name, "live") && bare) || (slice_is(name, HTTP_TOKEN_NAME) && reading->options->live))
         return true;
-    if (is(name, "read") && read_mode(reading->options, value))
+    if (slice_is(name, "read") && read_mode(reading->options, value))
         return true;
     if (reading->listed)
         return wrong(why, slice_text("args"), "has all arguments: give none by name beside it");

@@ -228,11 +228,6 @@ static bool parse_list(struct json *json, struct buffer *out, int depth, struct 
     return good;
 }
 
-static int by_bytes(const void *left, const void *right)
-{
-    return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
 /* Ends the map at `start`, unless a name occurs twice. `members` has the size of each name with its value, and is overwritten. */
 static bool finish_map(struct json *json, struct buffer *out, size_t start, struct buffer *members)
 {
@@ -244,7 +239,7 @@ static bool finish_map(struct json *json, struct buffer *out, size_t start, stru
         CHECK(pack_read_text(&reader, &names[i]) == STATUS_OK);
     }
     if (count > 1)
-        qsort(names, count, sizeof *names, by_bytes);
+        qsort(names, count, sizeof *names, slice_order);
     for (size_t i = 1; i < count; i++)
         if (slice_equal(names[i - 1], names[i]))
             return wrong_at(json, json->at - 1, JSON_TWICE);

@@ -11,11 +11,6 @@ static const uint64_t seq_max = (uint64_t)1 << 53;
 
 static const struct request standard = {.timeout_ms = REQUEST_TIMEOUT_MS, .forward = true};
 
-static bool is(struct slice text, const char *word)
-{
-    return slice_equal(text, slice_text(word));
-}
-
 static const char *read_session(struct pack_reader *reader, struct request *request)
 {
     if (pack_read_text(reader, &request->session) != STATUS_OK || request->session.size == 0 ||
@@ -37,7 +32,7 @@ static const char *read_mode(struct pack_reader *reader, struct request *request
     struct slice value;
     if (pack_read_text(reader, &value) == STATUS_OK)
         for (size_t i = 0; i < sizeof read_names / sizeof read_names[0]; i++)
-            if (is(value, read_names[i])) {
+            if (slice_is(value, read_names[i])) {
                 request->read = (enum request_read)i;
                 return NULL;
             }
@@ -61,30 +56,30 @@ static const char *read_option(struct pack_reader *reader, struct request *reque
     uint64_t number = 0;
     if (pack_read_text(reader, &key) != STATUS_OK)
         return "an option's name must be text";
-    if (is(key, "timeout_ms")) {
+    if (slice_is(key, "timeout_ms")) {
         if (pack_read_u64(reader, &number) != STATUS_OK || number == 0 || number > REQUEST_TIMEOUT_MS_MAX)
             return "timeout_ms must be a whole number from 1 to 600000";
         request->timeout_ms = (uint32_t)number;
         return NULL;
     }
-    if (is(key, "read"))
+    if (slice_is(key, "read"))
         return read_mode(reader, request);
-    if (is(key, "forward"))
+    if (slice_is(key, "forward"))
         return pack_read_boolean(reader, &request->forward) == STATUS_OK ? NULL : "forward must be true or false";
-    if (is(key, "query"))
+    if (slice_is(key, "query"))
         return pack_read_boolean(reader, &request->query_only) == STATUS_OK ? NULL : "query must be true or false";
-    if (is(key, "dry_run"))
+    if (slice_is(key, "dry_run"))
         return pack_read_boolean(reader, &request->dry_run) == STATUS_OK ? NULL : "dry_run must be true or false";
-    if (is(key, "session"))
+    if (slice_is(key, "session"))
         return read_session(reader, request);
-    if (is(key, "seq"))
+    if (slice_is(key, "seq"))
         return pack_read_u64(reader, &request->seq) == STATUS_OK && request->seq > 0 && request->seq <= seq_max
                    ? NULL
                    : "seq must be a whole number from 1 to 2^53";
-    if (is(key, "done_below"))
+    if (slice_is(key, "done_below"))
         return pack_read_u64(reader, &request->done_below) == STATUS_OK ? NULL
                                                                         : "done_below must be a whole number";
-    if (is(key, "traceparent"))
+    if (slice_is(key, "traceparent"))
         return read_traceparent(reader, request);
     return "an option is not known; there are timeout_ms, read, forward, query, dry_run, session, seq, done_below, "
            "traceparent";

@@ -25,11 +25,6 @@ enum { PATIENCE_ELECTIONS = 20, STILL_ELECTIONS = 5 };
 
 /* --- what the machine says -------------------------------------------------------------------------------------------------- */
 
-static bool is_text(struct slice name, const char *text)
-{
-    return slice_equal(name, slice_text(text));
-}
-
 /* [[op, id, ...], ...]: of a transfer the only one. */
 static void read_changes(struct membership_change *all, struct slice value)
 {
@@ -40,7 +35,7 @@ static void read_changes(struct membership_change *all, struct slice value)
     CHECK(pack_read_array(&reader, &count) == STATUS_OK && count > 0);
     CHECK(pack_read_array(&reader, &fields) == STATUS_OK && fields > 1);
     CHECK(pack_read_text(&reader, &op) == STATUS_OK);
-    if (is_text(op, "transfer"))
+    if (slice_is(op, "transfer"))
         CHECK(pack_read_u64(&reader, &all->transfer_to) == STATUS_OK);
 }
 
@@ -71,15 +66,15 @@ static void read_decision(struct membership_change *all, struct slice value)
         CHECK(pack_read_text(&reader, &name) == STATUS_OK);
         CHECK(pack_skip(&reader, PACK_DEPTH_MAX, &part) == STATUS_OK);
         struct pack_reader inside = pack_reader_make(part);
-        if (is_text(name, "index"))
+        if (slice_is(name, "index"))
             CHECK(pack_read_u64(&inside, &all->decision) == STATUS_OK);
-        else if (is_text(name, "configuration"))
+        else if (slice_is(name, "configuration"))
             CHECK(pack_read_u64(&inside, &all->expected) == STATUS_OK);
-        else if (is_text(name, "force"))
+        else if (slice_is(name, "force"))
             CHECK(pack_read_boolean(&inside, &all->force) == STATUS_OK);
-        else if (is_text(name, "changes"))
+        else if (slice_is(name, "changes"))
             read_changes(all, part);
-        else if (is_text(name, "members"))
+        else if (slice_is(name, "members"))
             read_goal(all, part);
     }
     if (all->decision == before)
@@ -125,17 +120,17 @@ void change_heard(struct replica *replica, struct slice packed)
         struct pack_reader inside = pack_reader_make(value);
         struct slice text;
         uint32_t entries = 0;
-        if (is_text(name, "decision"))
+        if (slice_is(name, "decision"))
             read_decision(&replica->change, value);
-        else if (is_text(name, "observed"))
+        else if (slice_is(name, "observed"))
             read_observed(observer, value);
-        else if (is_text(name, "leader"))
+        else if (slice_is(name, "leader"))
             CHECK(pack_read_u64(&inside, &observer->source) == STATUS_OK);
-        else if (is_text(name, "policy"))
-            manual = pack_read_text(&inside, &text) == STATUS_OK && is_text(text, "manual");
-        else if (is_text(name, "invited"))
+        else if (slice_is(name, "policy"))
+            manual = pack_read_text(&inside, &text) == STATUS_OK && slice_is(text, "manual");
+        else if (slice_is(name, "invited"))
             invited = pack_read_array(&inside, &entries) == STATUS_OK && entries > 0;
-        else if (is_text(name, "handing"))
+        else if (slice_is(name, "handing"))
             CHECK(pack_read_boolean(&inside, &handing) == STATUS_OK);
     }
     observer->wanted = !manual || invited || handing;

@@ -104,11 +104,6 @@ static void narrow(struct buffer *bound, const struct buffer *key, int inward)
     buffer_append(bound, key->data, key->size);
 }
 
-static bool is(struct slice name, const char *word)
-{
-    return slice_equal(name, slice_text(word));
-}
-
 /* Reads an option that is a key. `after` gets that option, whose meaning depends on `reverse`. */
 static bool read_bound(struct pack_reader *reader, struct slice name, struct page *page, struct buffer *after)
 {
@@ -116,22 +111,23 @@ static bool read_bound(struct pack_reader *reader, struct slice name, struct pag
     struct pack_reader ahead = *reader;
     uint32_t count = 0;
     const bool is_list = pack_read_array(&ahead, &count) == STATUS_OK;
-    bool good = page->index != NULL && is(name, "after") ? read_entry(reader, page, &key)
-                                                         : read_key(reader, page, is(name, "prefix"), &key);
-    if (good && (is(name, "key") || is(name, "prefix"))) {
+    bool good = page->index != NULL && slice_is(name, "after")
+                    ? read_entry(reader, page, &key)
+                    : read_key(reader, page, slice_is(name, "prefix"), &key);
+    if (good && (slice_is(name, "key") || slice_is(name, "prefix"))) {
         narrow(&page->lo, &key, 1);
-        if (is(name, "key") && page->index == NULL)
+        if (slice_is(name, "key") && page->index == NULL)
             buffer_append_byte(&key, 0);
-        else if (is(name, "key") || is_list)
+        else if (slice_is(name, "key") || is_list)
             key_after_elements(&key);
         else
             key_after_prefix(&key);
         narrow(&page->hi, &key, -1);
-    } else if (is(name, "from")) {
+    } else if (slice_is(name, "from")) {
         narrow(&page->lo, &key, 1);
-    } else if (is(name, "before")) {
+    } else if (slice_is(name, "before")) {
         narrow(&page->hi, &key, -1);
-    } else if (is(name, "after")) {
+    } else if (slice_is(name, "after")) {
         buffer_clear(after);
         buffer_append(after, key.data, key.size);
     } else {
@@ -150,14 +146,14 @@ static bool read_options(struct pack_reader *reader, struct page *page)
         struct slice name;
         if (pack_read_text(reader, &name) != STATUS_OK)
             good = false;
-        else if (is(name, "limit"))
+        else if (slice_is(name, "limit"))
             good = pack_read_u64(reader, &page->limit) == STATUS_OK && page->limit >= 1 &&
                    page->limit <= BROWSE_ROWS_MAX;
-        else if (is(name, "reverse"))
+        else if (slice_is(name, "reverse"))
             good = pack_read_boolean(reader, &page->reverse) == STATUS_OK;
-        else if (is(name, "keys_only"))
+        else if (slice_is(name, "keys_only"))
             good = pack_read_boolean(reader, &page->keys_only) == STATUS_OK;
-        else if (is(name, "by"))
+        else if (slice_is(name, "by"))
             good = pack_read_text(reader, &name) == STATUS_OK; /* find_index has used it */
         else
             good = read_bound(reader, name, page, &after);
@@ -176,7 +172,7 @@ static bool find_map(const struct vm *vm, struct slice mount, struct slice map, 
 {
     page->mount = vm_mount_find(vm, mount);
     for (size_t i = 0; page->mount != NULL && i < page->mount->maps_count; i++) {
-        if (is(map, page->mount->maps[i].name)) {
+        if (slice_is(map, page->mount->maps[i].name)) {
             page->map = &page->mount->maps[i];
             return true;
         }
@@ -193,9 +189,9 @@ static bool find_index(struct pack_reader options, struct page *page)
     if (pack_read_map(&options, &count) != STATUS_OK)
         return true;
     for (; count > 0 && pack_read_text(&options, &name) == STATUS_OK; count--) {
-        if (is(name, "by") && pack_read_text(&options, &value) == STATUS_OK) {
+        if (slice_is(name, "by") && pack_read_text(&options, &value) == STATUS_OK) {
             for (size_t i = 0; i < page->map->indexes_count; i++)
-                if (is(value, page->map->indexes[i].declared.name) && page->map->indexes[i].ready)
+                if (slice_is(value, page->map->indexes[i].declared.name) && page->map->indexes[i].ready)
                     page->index = &page->map->indexes[i];
             return page->index != NULL;
         }

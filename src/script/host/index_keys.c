@@ -50,11 +50,6 @@ void index_keys_end(struct index_keys *keys)
     keys->list[keys->count++].size = keys->bytes.size - keys->begun; /* `bytes` may still move */
 }
 
-static int by_bytes(const void *left, const void *right)
-{
-    return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
 bool index_keys_sort(struct index_keys *keys)
 {
     const uint8_t *at = keys->bytes.data;
@@ -65,7 +60,7 @@ bool index_keys_sort(struct index_keys *keys)
     }
     if (keys->count < 2)
         return true;
-    qsort(keys->list, keys->count, sizeof keys->list[0], by_bytes);
+    qsort(keys->list, keys->count, sizeof keys->list[0], slice_order);
     for (size_t i = 0; i < keys->count; i++)
         if (kept == 0 || !slice_equal(keys->list[kept - 1], keys->list[i]))
             keys->list[kept++] = keys->list[i];

@@ -111,16 +111,11 @@ static bool pack_list(struct packer *packer, int at, int depth, uint32_t count)
     return true;
 }
 
-static int by_bytes(const void *left, const void *right)
-{
-    return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
 /* Sorts a few keys in place, and more by the library. */
 static void sort_keys(struct slice *keys, uint32_t count)
 {
     if (count > MAP_KEYS_INLINE) {
-        qsort(keys, count, sizeof *keys, by_bytes);
+        qsort(keys, count, sizeof *keys, slice_order);
         return;
     }
     for (uint32_t i = 1; i < count; i++) {

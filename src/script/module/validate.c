@@ -78,11 +78,6 @@ bool module_is_word(struct slice name)
 
 /* --- names ------------------------------------------------------------------------------------------------------------ */
 
-static int by_bytes(const void *left, const void *right)
-{
-    return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
 /* The text keys of the table at `table`, sorted, for the caller to free; other keys are said to be wrong. */
 static struct slice *names_of(struct shape *shape, int table, const char *where, size_t *count)
 {
@@ -102,7 +97,7 @@ static struct slice *names_of(struct shape *shape, int table, const char *where,
     }
     if (others)
         say(shape, 0, "%s: the names must be text", where);
-    qsort(names, *count, sizeof *names, by_bytes);
+    qsort(names, *count, sizeof *names, slice_order);
     return names;
 }
 

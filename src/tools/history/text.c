@@ -112,11 +112,6 @@ static bool split(struct history_text *lines, uint32_t number, struct slice line
     return true;
 }
 
-static bool is_word(struct slice word, const char *text)
-{
-    return slice_equal(word, slice_text(text));
-}
-
 static bool read_digits(struct slice *word, uint32_t most, uint64_t *number, uint32_t *digits)
 {
     *number = 0;
@@ -165,7 +160,7 @@ static bool read_call(struct history_text *lines, uint32_t line, const struct wo
     uint32_t kind = 0;
     if (words->count <= KEY)
         return wrong(lines, line, "inv has %u words; expected TIME CLIENT inv OPID OP KEY [ARG...]", words->count);
-    while (kind < HISTORY_KINDS && !is_word(words->word[OP], kinds[kind].name))
+    while (kind < HISTORY_KINDS && !slice_is(words->word[OP], kinds[kind].name))
         kind++;
     if (kind == HISTORY_KINDS)
         return wrong(lines, line, "there is no operation '%s'; expected get, put, append, cas, incr or del",
@@ -183,7 +178,7 @@ static bool read_call(struct history_text *lines, uint32_t line, const struct wo
         return true;
     struct slice old = words->word[ARG];
     call->value = words->word[ARG + 1];
-    call->has_old = !is_word(old, "nil");
+    call->has_old = !slice_is(old, "nil");
     if (call->has_old && old.data[0] != '=')
         return wrong(lines, line, "cas expects '%s'; OLD is nil, or = and the value, like =%s", show(old).text,
                      show(old).text);
@@ -262,7 +257,7 @@ static bool read_event(struct history_text *lines, const struct words *words, st
         return wrong(lines, event->line, "%u words; expected TIME CLIENT inv|ok|fail|info OPID ...", words->count);
     if (!read_time(lines, words->word[TIME], event) || !check_names(lines, event->line, words))
         return false;
-    while (which < 4 && !is_word(words->word[EVENT], ends[which].name))
+    while (which < 4 && !slice_is(words->word[EVENT], ends[which].name))
         which++;
     if (which == 4)
         return wrong(lines, event->line, "there is no event '%s'; expected inv, ok, fail or info",
@@ -272,7 +267,7 @@ static bool read_event(struct history_text *lines, const struct words *words, st
     event->end = (uint8_t)ends[which].end;
     if (event->end == HISTORY_OPEN)
         return read_call(lines, event->line, words, &call) && add_op(lines, event, &call);
-    event->has_result = words->count > RESULT && !is_word(words->word[RESULT], "?");
+    event->has_result = words->count > RESULT && !slice_is(words->word[RESULT], "?");
     if (words->count > RESULT + (event->end == HISTORY_OK ? 1u : 0u))
         return wrong(lines, event->line, "more words than expected: TIME CLIENT %s OPID%s", ends[which].name,
                      event->end == HISTORY_OK ? " [RESULT]" : "");
@@ -345,12 +340,12 @@ static bool read_result(struct history_text *lines, const struct event *event, s
         result->present = word.data[0] == '=';
         if (result->present)
             result->value = slice_make(word.data + 1, word.size - 1);
-        return result->present || is_word(word, "nil") ||
+        return result->present || slice_is(word, "nil") ||
                wrong(lines, event->line, "get gave '%s'; expected nil, or = and the value, or ?", show(word).text);
     case HISTORY_CAS:
     case HISTORY_DEL:
-        result->number = is_word(word, "1");
-        return result->number == 1 || is_word(word, "0") ||
+        result->number = slice_is(word, "1");
+        return result->number == 1 || slice_is(word, "0") ||
                wrong(lines, event->line, "%s gave '%s'; expected 0, 1 or ?",
                      kinds[lines->ops[event->op].call.kind].name, show(word).text);
     case HISTORY_INCR:
