@@ -122,6 +122,33 @@ void host_key(struct buffer *key, enum host_kind kind, struct slice first, struc
         key_append_text(key, second);
 }
 
+bool host_get(const struct tree *tree, enum host_kind kind, struct slice first, struct slice second,
+              struct slice *value)
+{
+    struct buffer key = {0};
+    host_key(&key, kind, first, second);
+    const bool found = tree_get(tree, buffer_slice(&key), value);
+    buffer_close(&key);
+    return found;
+}
+
+void host_put(struct tree *tree, enum host_kind kind, struct slice first, struct slice second, struct slice value)
+{
+    struct buffer key = {0};
+    host_key(&key, kind, first, second);
+    (void)tree_put(tree, buffer_slice(&key), value);
+    buffer_close(&key);
+}
+
+bool host_del(struct tree *tree, enum host_kind kind, struct slice first, struct slice second)
+{
+    struct buffer key = {0};
+    host_key(&key, kind, first, second);
+    const bool found = tree_del(tree, buffer_slice(&key));
+    buffer_close(&key);
+    return found;
+}
+
 bool host_texts(struct slice key, char first[HOST_TEXT_BYTES], char second[HOST_TEXT_BYTES])
 {
     char *const into[2] = {first, second};
@@ -161,11 +188,8 @@ uint64_t host_counter(const struct tree *tree, const char *name)
 
 void host_counter_set(struct tree *tree, const char *name, uint64_t number)
 {
-    struct buffer key = {0};
     struct buffer value = {0};
-    host_key(&key, HOST_COUNTERS, slice_text(name), slice_make(NULL, 0));
     pack_u64(&value, number);
-    (void)tree_put(tree, buffer_slice(&key), buffer_slice(&value));
-    buffer_close(&key);
+    host_put(tree, HOST_COUNTERS, slice_text(name), slice_make(NULL, 0), buffer_slice(&value));
     buffer_close(&value);
 }

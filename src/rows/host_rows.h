@@ -92,6 +92,12 @@ const char *host_name(uint32_t kind);
 /* Makes the key of a host row. If second.data is NULL, the key has one text. */
 void host_key(struct buffer *key, enum host_kind kind, struct slice first, struct slice second);
 
+/* tree_get, tree_put and tree_del for the row that host_key names. */
+bool host_get(const struct tree *tree, enum host_kind kind, struct slice first, struct slice second,
+              struct slice *value);
+void host_put(struct tree *tree, enum host_kind kind, struct slice first, struct slice second, struct slice value);
+bool host_del(struct tree *tree, enum host_kind kind, struct slice first, struct slice second);
+
 /* Gives the texts of a host row's key, zero-terminated; "" for a missing one. Returns false if the key is not of this
  * form. */
 bool host_texts(struct slice key, char first[HOST_TEXT_BYTES], char second[HOST_TEXT_BYTES]);

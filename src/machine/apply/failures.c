@@ -67,7 +67,6 @@ static void remove_oldest(struct machine *machine)
 
 void failures_note(struct machine *machine, const char *what, struct slice code, struct slice message)
 {
-    struct buffer key = {0};
     struct buffer value = {0};
     if (machine->limits.runtime < 2)
         return;
@@ -77,12 +76,10 @@ void failures_note(struct machine *machine, const char *what, struct slice code,
     const struct pack_fields fields = pack_fields(&value);
     pack_put_text(fields, "code", code);
     pack_put_text(fields, "message", message);
-    host_key(&key, HOST_COUNTERS, slice_text(FAILURE), slice_text(what));
-    (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
+    host_put(machine->tree, HOST_COUNTERS, slice_text(FAILURE), slice_text(what), buffer_slice(&value));
     if (row_count(machine->tree, HOST_COUNTERS, slice_text(FAILURE)) > FAILURES_MAX)
         remove_oldest(machine);
     machine->info_version++;
-    buffer_close(&key);
     buffer_close(&value);
 }
 

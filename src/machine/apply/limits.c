@@ -101,12 +101,9 @@ void limits_standard(struct vm_limits *limits)
 
 static void put_row(struct tree *tree, size_t which, uint64_t number)
 {
-    struct buffer key = {0};
     struct buffer value = {0};
-    host_key(&key, HOST_LIMITS, slice_text("limit"), slice_text(limit_rows[which].name));
     pack_u64(&value, number);
-    (void)tree_put(tree, buffer_slice(&key), buffer_slice(&value));
-    buffer_close(&key);
+    host_put(tree, HOST_LIMITS, slice_text("limit"), slice_text(limit_rows[which].name), buffer_slice(&value));
     buffer_close(&value);
 }
 

@@ -21,10 +21,7 @@ void refused_sentence(char *text, size_t size, struct slice mount, struct slice 
 /* Why the module for a mount was refused, if it was. */
 bool refused_find(const struct machine *machine, struct slice mount, struct slice *why)
 {
-    struct buffer key = {0};
-    host_key(&key, HOST_REFUSED, mount, slice_make(NULL, 0));
-    bool found = tree_get(machine->tree, buffer_slice(&key), why);
-    buffer_close(&key);
+    bool found = host_get(machine->tree, HOST_REFUSED, mount, slice_make(NULL, 0), why);
     struct pack_reader reader = pack_reader_make(found ? *why : slice_make(NULL, 0));
     return found && pack_read_text(&reader, why) == STATUS_OK;
 }
@@ -57,11 +54,9 @@ void refused_list(struct machine *machine, struct slice mount, struct slice pack
 
 void refused_forget(struct machine *machine, struct slice mount)
 {
-    struct buffer key = {0};
     struct buffer listed = {0};
     uint32_t count = machine->refused_count;
-    host_key(&key, HOST_REFUSED, mount, slice_make(NULL, 0));
-    machine->catalog_version += tree_del(machine->tree, buffer_slice(&key));
+    machine->catalog_version += host_del(machine->tree, HOST_REFUSED, mount, slice_make(NULL, 0));
     buffer_append(&listed, machine->refused.data, machine->refused.size);
     struct pack_reader reader = pack_reader_make(buffer_slice(&listed));
     buffer_clear(&machine->refused);
@@ -74,19 +69,15 @@ void refused_forget(struct machine *machine, struct slice mount)
             refused_list(machine, name, why);
     }
     buffer_close(&listed);
-    buffer_close(&key);
 }
 
 /* The refusal is part of the state, so that all nodes report the same, and the other modules keep running. */
 void refused_keep(struct machine *machine, struct slice mount, struct slice why)
 {
-    struct buffer key = {0};
     struct buffer value = {0};
-    host_key(&key, HOST_REFUSED, mount, slice_make(NULL, 0));
     pack_text(&value, slice_make(why.data, why.size < REFUSED_BYTES ? why.size : REFUSED_BYTES));
-    (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
+    host_put(machine->tree, HOST_REFUSED, mount, slice_make(NULL, 0), buffer_slice(&value));
     refused_list(machine, mount, buffer_slice(&value));
-    buffer_close(&key);
     buffer_close(&value);
     LOG(LOG_ERROR, "machine", "the module for mount %.*s was refused: %.*s", (int)mount.size,
         (const char *)mount.data, (int)why.size, (const char *)why.data);

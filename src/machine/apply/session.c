@@ -88,12 +88,8 @@ static void list_facts(struct session_facts *facts, uint64_t *list[FACTS])
 
 static bool load(const struct tree *tree, struct slice session, struct session_facts *facts)
 {
-    struct buffer key = {0};
     struct slice value;
-    host_key(&key, HOST_SESSIONS, session, slice_make(NULL, 0));
-    bool found = tree_get(tree, buffer_slice(&key), &value);
-    buffer_close(&key);
-    if (!found)
+    if (!host_get(tree, HOST_SESSIONS, session, slice_make(NULL, 0), &value))
         return false;
     struct pack_reader reader = pack_reader_make(value);
     uint64_t *list[FACTS];
@@ -108,16 +104,13 @@ static bool load(const struct tree *tree, struct slice session, struct session_f
 static void save(struct tree *tree, struct slice session, const struct session_facts *facts)
 {
     struct session_facts copy = *facts;
-    struct buffer key = {0};
     struct buffer value = {0};
     uint64_t *list[FACTS];
     list_facts(&copy, list);
     pack_array(&value, FACTS);
     for (size_t i = 0; i < FACTS; i++)
         pack_u64(&value, *list[i]);
-    host_key(&key, HOST_SESSIONS, session, slice_make(NULL, 0));
-    (void)tree_put(tree, buffer_slice(&key), buffer_slice(&value));
-    buffer_close(&key);
+    host_put(tree, HOST_SESSIONS, session, slice_make(NULL, 0), buffer_slice(&value));
     buffer_close(&value);
 }
 
@@ -437,17 +430,14 @@ static enum vm_outcome tell_mounts(struct machine *machine, struct slice session
 /* Takes a session away. `session` may lie in the rows that go. */
 static enum vm_outcome end(struct machine *machine, struct slice session, struct session_facts *facts, bool skipped)
 {
-    struct buffer key = {0};
     struct buffer text = {0};
     const struct deadline due = {.kind = DEADLINE_SESSION, .deadline_ms = facts->due_ms, .id = facts->id};
     buffer_append(&text, session.data, session.size);
     drop_answers(machine->tree, buffer_slice(&text), facts, 2 * DEADLINE_TIME_MAX);
-    host_key(&key, HOST_SESSIONS, buffer_slice(&text), slice_make(NULL, 0));
-    (void)tree_del(machine->tree, buffer_slice(&key));
+    (void)host_del(machine->tree, HOST_SESSIONS, buffer_slice(&text), slice_make(NULL, 0));
     bool waited = deadline_drop(machine->tree, &due);
     CHECK(waited);
     enum vm_outcome outcome = skipped ? VM_OK : tell_mounts(machine, buffer_slice(&text));
-    buffer_close(&key);
     buffer_close(&text);
     return outcome;
 }

@@ -55,16 +55,12 @@ static void each_old(struct tree *tree, bool (*each)(void *context, const struct
 void sweep_map(struct machine *machine, struct slice mount, struct slice map, uint32_t number, uint64_t until_ms)
 {
     char name[HOST_TEXT_BYTES];
-    struct buffer key = {0};
     struct buffer value = {0};
-    host_key(&key, HOST_MAPS, mount, map);
-    (void)tree_del(machine->tree, buffer_slice(&key));
+    (void)host_del(machine->tree, HOST_MAPS, mount, map);
     snprintf(name, sizeof name, "%.*s%c%u", (int)map.size, (const char *)map.data, OLD_MARK, (unsigned)number);
-    host_key(&key, HOST_MAPS, mount, slice_text(name));
     pack_u64(&value, number);
     pack_u64(&value, until_ms);
-    (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
-    buffer_close(&key);
+    host_put(machine->tree, HOST_MAPS, mount, slice_text(name), buffer_slice(&value));
     buffer_close(&value);
     machine->sweep.maps++;
 }
@@ -190,14 +186,11 @@ struct counting {
 static bool count_old(void *context, const struct old_map *old)
 {
     struct counting *counting = context;
-    struct buffer key = {0};
     const bool rows = row_count(counting->machine->tree, old->number, (struct slice){0}) > 0;
     counting->rows = counting->rows || rows;
     counting->machine->sweep.maps++;
     if (!rows && counting->first_ms > old->until_ms) {
-        host_key(&key, HOST_MAPS, slice_text(old->mount), slice_text(old->name));
-        (void)tree_del(counting->machine->tree, buffer_slice(&key));
-        buffer_close(&key);
+        (void)host_del(counting->machine->tree, HOST_MAPS, slice_text(old->mount), slice_text(old->name));
         counting->machine->sweep.maps--;
     }
     return true;
@@ -228,15 +221,12 @@ static bool add_old(void *context, const struct old_map *old)
 
 void sweep_load(struct machine *machine)
 {
-    struct buffer key = {0};
     struct slice value;
     machine->sweep = (struct machine_sweep){0};
-    host_key(&key, HOST_MIGRATION, slice_text("swept"), slice_make(NULL, 0));
-    if (tree_get(machine->tree, buffer_slice(&key), &value)) {
+    if (host_get(machine->tree, HOST_MIGRATION, slice_text("swept"), slice_make(NULL, 0), &value)) {
         struct pack_reader reader = pack_reader_make(value);
         CHECK(pack_read_u64(&reader, &machine->sweep.lines) == STATUS_OK);
     }
-    buffer_close(&key);
     machine->sweep.waits = machine->sweep.lines > 0;
     each_old(machine->tree, add_old, machine);
 }

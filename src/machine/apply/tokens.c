@@ -132,11 +132,8 @@ uint64_t tokens_count(const struct machine *machine)
 
 void tokens_drop(struct machine *machine, struct slice name)
 {
-    struct buffer key = {0};
-    host_key(&key, HOST_MEMBERSHIP, slice_text(TOKEN), name);
-    (void)tree_del(machine->tree, buffer_slice(&key));
+    (void)host_del(machine->tree, HOST_MEMBERSHIP, slice_text(TOKEN), name);
     tree_commit(machine->tree);
-    buffer_close(&key);
 }
 
 static enum vm_outcome put(struct machine *machine, const struct token *token, struct slice key,

@@ -45,11 +45,7 @@ static void tell_mount(void *context, const char *mount, const char *module, dou
 
 static bool find_format(const struct machine *machine, struct slice *bundle)
 {
-    struct buffer key = {0};
-    host_key(&key, HOST_FORMAT, slice_text("format"), slice_make(NULL, 0));
-    bool found = tree_get(machine->tree, buffer_slice(&key), bundle);
-    buffer_close(&key);
-    return found;
+    return host_get(machine->tree, HOST_FORMAT, slice_text("format"), slice_make(NULL, 0), bundle);
 }
 
 static enum vm_outcome tell_bundle(const struct machine *machine, struct slice mount, struct buffer *result)

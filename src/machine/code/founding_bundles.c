@@ -19,53 +19,40 @@
 
 uint32_t machine_find_map(const struct machine *machine, struct slice mount, struct slice map)
 {
-    struct buffer key = {0};
     struct slice value;
     uint64_t number = 0;
-    host_key(&key, HOST_MAPS, mount, map);
-    if (tree_get(machine->tree, buffer_slice(&key), &value)) {
+    if (host_get(machine->tree, HOST_MAPS, mount, map, &value)) {
         struct pack_reader reader = pack_reader_make(value);
         CHECK(pack_read_u64(&reader, &number) == STATUS_OK);
     }
-    buffer_close(&key);
     return (uint32_t)number;
 }
 
 uint32_t machine_number_map(void *context, struct slice mount, struct slice map)
 {
     struct machine *machine = context;
-    struct buffer key = {0};
     struct buffer value = {0};
     uint64_t number = machine_find_map(machine, mount, map);
     if (number == 0) {
-        host_key(&key, HOST_MAPS, mount, map);
         number = host_counter(machine->tree, "maps");
         if (number == 0)
             number = USER_MAPS_FIRST;
         host_counter_set(machine->tree, "maps", number + 1);
         pack_u64(&value, number);
-        (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
+        host_put(machine->tree, HOST_MAPS, mount, map, buffer_slice(&value));
     }
-    buffer_close(&key);
     buffer_close(&value);
     return (uint32_t)number;
 }
 
 bool machine_find_bundle(const struct machine *machine, struct slice mount, struct slice *bundle)
 {
-    struct buffer key = {0};
-    host_key(&key, HOST_BUNDLES, mount, slice_make(NULL, 0));
-    bool found = tree_get(machine->tree, buffer_slice(&key), bundle);
-    buffer_close(&key);
-    return found;
+    return host_get(machine->tree, HOST_BUNDLES, mount, slice_make(NULL, 0), bundle);
 }
 
 void machine_put_bundle(struct machine *machine, struct slice mount, struct slice bundle)
 {
-    struct buffer key = {0};
-    host_key(&key, HOST_BUNDLES, mount, slice_make(NULL, 0));
-    (void)tree_put(machine->tree, buffer_slice(&key), bundle);
-    buffer_close(&key);
+    host_put(machine->tree, HOST_BUNDLES, mount, slice_make(NULL, 0), bundle);
 }
 
 /* TIDELOCK_LUA_BYTES_MAX can raise call_bytes, and with it what format_try accepts, beyond this node's share. */
@@ -121,7 +108,6 @@ static enum vm_outcome mount_bundle(struct machine *machine, const struct entry 
 enum vm_outcome machine_take_format(struct machine *machine, struct slice bundle, struct buffer *result)
 {
     struct buffer why = {0};
-    struct buffer key = {0};
     enum vm_outcome outcome = VM_OK;
     enum status status = machine->limits.runtime < 2
                              ? STATUS_OK
@@ -134,15 +120,13 @@ enum vm_outcome machine_take_format(struct machine *machine, struct slice bundle
                  (const char *)why.data);
         outcome = VM_PARK;
     } else if (status == STATUS_OK) {
-        host_key(&key, HOST_FORMAT, slice_text("format"), slice_make(NULL, 0));
-        (void)tree_put(machine->tree, buffer_slice(&key), bundle);
+        host_put(machine->tree, HOST_FORMAT, slice_text("format"), slice_make(NULL, 0), bundle);
         pack_nil(result);
     } else {
         buffer_append_byte(&why, 0);
         error_pack(result, ERROR_SCRIPT_ERROR, (const char *)why.data);
         outcome = VM_REFUSED;
     }
-    buffer_close(&key);
     buffer_close(&why);
     return outcome;
 }

@@ -26,36 +26,30 @@ struct listed {
 /* Finds an index by its name, and `mark` behind it. The text is borrowed until the tree changes. */
 static struct listed find(const struct machine *machine, struct slice mount, const char *name, const char *mark)
 {
-    struct buffer key = {0};
     struct slice value;
     struct listed listed = {0};
     uint64_t number = 0;
     char whole[HOST_TEXT_BYTES];
     snprintf(whole, sizeof whole, "%s%s", name, mark);
-    host_key(&key, HOST_MAPS, mount, slice_text(whole));
-    if (tree_get(machine->tree, buffer_slice(&key), &value)) {
+    if (host_get(machine->tree, HOST_MAPS, mount, slice_text(whole), &value)) {
         struct pack_reader reader = pack_reader_make(value);
         if (pack_read_u64(&reader, &number) == STATUS_OK)
             listed.number = (uint32_t)number;
         if (pack_read_text(&reader, &listed.text) != STATUS_OK)
             listed.text = (struct slice){0};
     }
-    buffer_close(&key);
     return listed;
 }
 
 static void list(struct machine *machine, struct slice mount, const char *name, const char *mark, uint32_t number,
                  const struct buffer *definition)
 {
-    struct buffer key = {0};
     struct buffer value = {0};
     char whole[HOST_TEXT_BYTES];
     snprintf(whole, sizeof whole, "%s%s", name, mark);
-    host_key(&key, HOST_MAPS, mount, slice_text(whole));
     pack_u64(&value, number);
     pack_text(&value, buffer_slice(definition));
-    (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
-    buffer_close(&key);
+    host_put(machine->tree, HOST_MAPS, mount, slice_text(whole), buffer_slice(&value));
     buffer_close(&value);
 }
 
@@ -69,15 +63,12 @@ static bool take_built(struct machine *machine, struct slice mount, const struct
                        const struct buffer *definition)
 {
     const struct listed built = find(machine, mount, index->name, WAITING_MARK);
-    struct buffer key = {0};
     char whole[HOST_TEXT_BYTES];
     if (built.number == 0)
         return false;
     CHECK(slice_equal(built.text, buffer_slice(definition)));
     snprintf(whole, sizeof whole, "%s%s", index->name, WAITING_MARK);
-    host_key(&key, HOST_MAPS, mount, slice_text(whole));
-    (void)tree_del(machine->tree, buffer_slice(&key));
-    buffer_close(&key);
+    (void)host_del(machine->tree, HOST_MAPS, mount, slice_text(whole));
     list(machine, mount, index->name, "", built.number, definition);
     return true;
 }

@@ -290,19 +290,16 @@ enum vm_outcome journal_take_back(struct machine *machine, bool note, struct sli
 /* An entry MIGRATE, while a migration is being taken back. */
 bool journal_goes_back(struct machine *machine, enum vm_outcome *outcome)
 {
-    struct buffer key = {0};
     struct buffer copy = {0};
     struct slice value;
     bool note = false;
-    host_key(&key, HOST_MIGRATION, slice_text("back"), slice_make(NULL, 0));
-    const bool goes = tree_get(machine->tree, buffer_slice(&key), &value);
+    const bool goes = host_get(machine->tree, HOST_MIGRATION, slice_text("back"), slice_make(NULL, 0), &value);
     if (goes) {
         buffer_append(&copy, value.data, value.size);
         struct pack_reader reader = pack_reader_make(buffer_slice(&copy));
         CHECK(pack_read_boolean(&reader, &note) == STATUS_OK);
         *outcome = take_some_back(machine, note, pack_rest(&reader));
     }
-    buffer_close(&key);
     buffer_close(&copy);
     return goes;
 }

@@ -146,10 +146,7 @@ void migration_drop_maps(struct machine *machine, struct slice mount, bool told)
                       told ? machine->now_ms : 0);
             continue;
         }
-        struct buffer key = {0};
-        host_key(&key, HOST_MAPS, mount, slice_text(maps.list[i].name));
-        (void)tree_del(machine->tree, buffer_slice(&key));
-        buffer_close(&key);
+        (void)host_del(machine->tree, HOST_MAPS, mount, slice_text(maps.list[i].name));
         (void)sweep_rows(machine->tree, maps.list[i].number, 0, UINT64_MAX);
     }
     close_old(&maps);
@@ -159,15 +156,12 @@ void migration_drop_maps(struct machine *machine, struct slice mount, bool told)
 
 bool migration_load_upgrade(struct machine *machine, struct slice mount)
 {
-    struct buffer key = {0};
     struct slice value;
     uint64_t base = 0;
-    host_key(&key, HOST_UPGRADES, mount, slice_make(NULL, 0));
-    if (tree_get(machine->tree, buffer_slice(&key), &value)) {
+    if (host_get(machine->tree, HOST_UPGRADES, mount, slice_make(NULL, 0), &value)) {
         struct pack_reader reader = pack_reader_make(value);
         CHECK(pack_read_u64(&reader, &base) == STATUS_OK);
     }
-    buffer_close(&key);
     if (base > 0 && !vm_has_upgrade_row(machine->vm, mount))
         return false;
     vm_set_upgrade(machine->vm, mount, base);

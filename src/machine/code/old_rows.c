@@ -138,12 +138,9 @@ enum vm_outcome old_rows_note(struct machine *machine, const struct entry *entry
 
 void old_rows_pack(const struct machine *machine, struct slice mount, struct buffer *out)
 {
-    struct buffer key = {0};
     struct slice value;
-    host_key(&key, HOST_MEMBERSHIP, slice_text("removed"), mount);
-    if (tree_get(machine->tree, buffer_slice(&key), &value))
+    if (host_get(machine->tree, HOST_MEMBERSHIP, slice_text("removed"), mount, &value))
         buffer_append(out, value.data, value.size);
     else
         pack_nil(out);
-    buffer_close(&key);
 }

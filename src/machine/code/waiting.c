@@ -101,15 +101,12 @@ static uint32_t known_number(void *context, struct slice mount, struct slice map
 /* The version before which rows have no mark, as it will be once the module has the mount. */
 static uint64_t find_upgrade_base(const struct machine *machine, struct slice mount)
 {
-    struct buffer key = {0};
     struct slice value;
     uint64_t base = vm_has_upgrade_row(machine->vm, mount) ? machine->waiting.from_version : 0;
-    host_key(&key, HOST_UPGRADES, mount, slice_make(NULL, 0));
-    if (tree_get(machine->tree, buffer_slice(&key), &value)) {
+    if (host_get(machine->tree, HOST_UPGRADES, mount, slice_make(NULL, 0), &value)) {
         struct pack_reader reader = pack_reader_make(value);
         CHECK(pack_read_u64(&reader, &base) == STATUS_OK);
     }
-    buffer_close(&key);
     return base;
 }
 

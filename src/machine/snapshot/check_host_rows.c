@@ -318,14 +318,11 @@ bool service_row_is_sound(struct slice key, struct slice value)
 /* A row with a deadline: it stands there, with that deadline, and knows what waits for it. */
 static bool is_awaited(const struct tree *tree, const struct deadline *due, struct slice row)
 {
-    struct buffer key = {0};
     struct slice value;
     struct slice of;
     uint64_t id = 0;
-    host_key(&key, HOST_DUE_OF, row, slice_make(NULL, 0));
     bool good = tree_get(tree, row, &value) && deadline_split(&value) == due->deadline_ms &&
-                tree_get(tree, buffer_slice(&key), &of);
-    buffer_close(&key);
+                host_get(tree, HOST_DUE_OF, row, slice_make(NULL, 0), &of);
     struct pack_reader reader = pack_reader_make(good ? of : slice_make(NULL, 0));
     return good && pack_read_u64(&reader, &id) == STATUS_OK && id == due->id;
 }

@@ -362,15 +362,12 @@ void machine_pack_watched_rows(const struct machine *machine, struct buffer *out
 
 static void pack_place(const struct machine *machine, const struct write_place *place, struct pack_fields fields)
 {
-    struct buffer key = {0};
     struct slice bundle = {0};
     char text[200];
     pack_array(pack_put(fields, "lines"), place != NULL ? (uint32_t)place->count : 0);
     if (place == NULL || place->count == 0)
         return;
-    host_key(&key, HOST_BUNDLES, slice_text(place->mount), slice_make(NULL, 0));
-    (void)tree_get(machine->tree, buffer_slice(&key), &bundle);
-    buffer_close(&key);
+    (void)host_get(machine->tree, HOST_BUNDLES, slice_text(place->mount), slice_make(NULL, 0), &bundle);
     unsigned first = 0;
     const struct slice code = write_find_code(place, bundle, &first);
     for (size_t i = 0; i < place->count; i++) {
