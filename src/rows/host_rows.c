@@ -1,6 +1,7 @@
 /* rows/host_rows.c - see rows/host_rows.h. */
 #include "rows/host_rows.h"
 
+#include <math.h>
 #include <stdio.h>
 
 #include "base/check.h"
@@ -105,6 +106,39 @@ void row_key_pack(struct buffer *out, struct slice key)
     buffer_append(out, elements.data, elements.size);
     buffer_close(&elements);
     buffer_close(&reader.scratch);
+}
+
+/* `open_text`: a text is appended without its end, so that longer ones begin with it. */
+static bool append_element(struct buffer *key, const struct pack_item *item, bool open_text)
+{
+    const bool is_text = item->type == PACK_STR || item->type == PACK_BIN;
+    if (is_text && open_text)
+        key_append_text_prefix(key, item->bytes);
+    else if (is_text)
+        key_append_text(key, item->bytes);
+    else if (item->type == PACK_BOOLEAN)
+        key_append_boolean(key, item->boolean);
+    else if (item->type == PACK_INT)
+        key_append_number(key, (double)item->integer);
+    else if (item->type == PACK_FLOAT && isfinite(item->number))
+        key_append_number(key, item->number);
+    else
+        return false;
+    return true;
+}
+
+bool row_key_unpack(struct pack_reader *reader, bool is_prefix, struct buffer *key)
+{
+    struct pack_item item;
+    if (pack_read(reader, &item) != STATUS_OK)
+        return false;
+    if (item.type != PACK_ARRAY)
+        return append_element(key, &item, is_prefix);
+    const uint32_t count = item.count;
+    bool good = count >= 1 && count <= KEY_ELEMENTS_MAX;
+    for (uint32_t i = 0; good && i < count; i++)
+        good = pack_read(reader, &item) == STATUS_OK && append_element(key, &item, false);
+    return good;
 }
 
 const char *host_name(uint32_t kind)

@@ -86,6 +86,11 @@ struct slice row_key(struct slice key);
 /* Appends a key, without its number, as a MessagePack value: a single element as it is, others as a list. */
 void row_key_pack(struct buffer *out, struct slice key);
 
+/* The reverse: appends the elements of the next value to `key`, or returns false if it is no key. With `is_prefix`, a single
+ * string is left open, so that longer ones begin with it. */
+struct pack_reader;
+bool row_key_unpack(struct pack_reader *reader, bool is_prefix, struct buffer *key);
+
 /* Returns a word for a kind, "limits"; NULL: unknown kind. */
 const char *host_name(uint32_t kind);
 

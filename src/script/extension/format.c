@@ -275,21 +275,6 @@ static void format_guard(lua_State *L, const char *what, const char *there)
     lua_remove(L, -2);
 }
 
-/* Says what Lua raised: the value at the top. */
-static void say_error(lua_State *L, struct buffer *why)
-{
-    if (lua_istable(L, -1)) {
-        lua_getfield(L, -1, "code");
-        lua_getfield(L, -2, "message");
-        lua_pushfstring(L, "%s: %s", lua_isstring(L, -2) ? lua_tostring(L, -2) : "an error that is a table",
-                        lua_isstring(L, -1) ? lua_tostring(L, -1) : "no message");
-    }
-    struct slice text = slice_text("an error without text");
-    if (lua_type(L, -1) == LUA_TSTRING)
-        text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
-    buffer_append(why, text.data, text.size < MESSAGE_BYTES ? text.size : MESSAGE_BYTES);
-}
-
 /* Says which row it was at. */
 static void say_row(const struct format *format, struct buffer *why)
 {
@@ -327,7 +312,7 @@ static void say_failure(struct format *format, int status, size_t lua_bytes_max,
                         lua_bytes_max);
         buffer_append(why, text, (size_t)size);
     } else {
-        say_error(vm->L, why);
+        fail_describe(vm->L, MESSAGE_BYTES, why);
     }
     say_row(format, why);
 }

@@ -389,21 +389,6 @@ static int ask_protected(lua_State *L)
     return 0;
 }
 
-/* Says what Lua raised: the value at the top. */
-static void say_error(lua_State *L, struct buffer *why)
-{
-    if (lua_istable(L, -1)) {
-        lua_getfield(L, -1, "code");
-        lua_getfield(L, -2, "message");
-        lua_pushfstring(L, "%s: %s", lua_isstring(L, -2) ? lua_tostring(L, -2) : "an error that is a table",
-                        lua_isstring(L, -1) ? lua_tostring(L, -1) : "no message");
-    }
-    struct slice text = slice_text("an error without text");
-    if (lua_type(L, -1) == LUA_TSTRING)
-        text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
-    buffer_append(why, text.data, text.size < MESSAGE_BYTES ? text.size : MESSAGE_BYTES);
-}
-
 /* Why it failed, after lua_pcall's `status`. */
 static void say_failure(const struct asking *asking, int status, struct buffer *why)
 {
@@ -418,7 +403,7 @@ static void say_failure(const struct asking *asking, int status, struct buffer *
         size = snprintf(text, sizeof text, "it takes more memory than a policy has, %d bytes", POLICY_ROOM_BYTES);
     } else {
         vm->lua_bytes_max = SIZE_MAX; /* packing the error must not fail */
-        say_error(vm->L, why);
+        fail_describe(vm->L, MESSAGE_BYTES, why);
         return;
     }
     buffer_append(why, text, (size_t)size);

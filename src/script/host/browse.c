@@ -1,8 +1,6 @@
 /* script/host/browse.c - see script/host/browse.h. */
 #include "script/host/browse.h"
 
-#include <math.h>
-
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "script/host/index.h"
@@ -25,39 +23,6 @@ struct page {
 
 /* --- the request ------------------------------------------------------------------------------------------------------ */
 
-/* `open_text`: a text is appended without its end, so that longer ones begin with it. */
-static bool append_element(struct buffer *key, const struct pack_item *item, bool open_text)
-{
-    const bool is_text = item->type == PACK_STR || item->type == PACK_BIN;
-    if (is_text && open_text)
-        key_append_text_prefix(key, item->bytes);
-    else if (is_text)
-        key_append_text(key, item->bytes);
-    else if (item->type == PACK_BOOLEAN)
-        key_append_boolean(key, item->boolean);
-    else if (item->type == PACK_INT)
-        key_append_number(key, (double)item->integer);
-    else if (item->type == PACK_FLOAT && isfinite(item->number))
-        key_append_number(key, item->number);
-    else
-        return false;
-    return true;
-}
-
-static bool read_elements(struct pack_reader *reader, bool is_prefix, struct buffer *key)
-{
-    struct pack_item item;
-    if (pack_read(reader, &item) != STATUS_OK)
-        return false;
-    if (item.type != PACK_ARRAY)
-        return append_element(key, &item, is_prefix);
-    const uint32_t count = item.count;
-    bool good = count >= 1 && count <= KEY_ELEMENTS_MAX;
-    for (uint32_t i = 0; good && i < count; i++)
-        good = pack_read(reader, &item) == STATUS_OK && append_element(key, &item, false);
-    return good;
-}
-
 /* Writes the bytes that all keys of the page begin with. */
 static void begin_key(const struct page *page, struct buffer *key)
 {
@@ -74,7 +39,7 @@ static void begin_key(const struct page *page, struct buffer *key)
 static bool read_key(struct pack_reader *reader, const struct page *page, bool is_prefix, struct buffer *key)
 {
     struct buffer elements = {0};
-    const bool good = read_elements(reader, is_prefix, &elements);
+    const bool good = row_key_unpack(reader, is_prefix, &elements);
     begin_key(page, key);
     if (page->index != NULL)
         index_append_elements(key, buffer_slice(&elements));

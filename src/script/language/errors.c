@@ -365,3 +365,17 @@ void fail_take_back(struct vm *vm)
     lua_pushnil(L);
     lua_rawset(L, LUA_REGISTRYINDEX);
 }
+
+void fail_describe(lua_State *L, size_t bytes_max, struct buffer *why)
+{
+    if (lua_istable(L, -1)) {
+        lua_getfield(L, -1, "code");
+        lua_getfield(L, -2, "message");
+        lua_pushfstring(L, "%s: %s", lua_isstring(L, -2) ? lua_tostring(L, -2) : "an error that is a table",
+                        lua_isstring(L, -1) ? lua_tostring(L, -1) : "no message");
+    }
+    struct slice text = slice_text("an error without text");
+    if (lua_type(L, -1) == LUA_TSTRING)
+        text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
+    buffer_append(why, text.data, text.size < bytes_max ? text.size : bytes_max);
+}

@@ -7,8 +7,10 @@
 #define SCRIPT_LANGUAGE_ERRORS_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
+struct buffer;
 struct lua_State;
 struct vm;
 struct luaL_Reg;
@@ -31,6 +33,9 @@ int fail_handle_last(struct lua_State *L);
  * good one with data the vm's scratch `value` has these, packed. `charged`: as value_pack_within does it; not where
  * nothing can be raised. */
 const char *fail_check_table(struct lua_State *L, int at, bool charged);
+
+/* Appends the error at the top as a string, truncated to `bytes_max` [-0, +0 | +3]. */
+void fail_describe(struct lua_State *L, size_t bytes_max, struct buffer *why);
 
 /* Remembers that the function at the top is called `name` by services [-0, +0]. */
 void fail_name_function(struct lua_State *L, const char *name);

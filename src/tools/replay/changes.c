@@ -132,34 +132,6 @@ void machine_pack_maps(const struct machine *machine, struct buffer *out)
 
 /* --- watching --------------------------------------------------------------------------------------------------------------- */
 
-static bool append_element(struct buffer *key, const struct pack_item *item)
-{
-    if (item->type == PACK_BOOLEAN)
-        key_append_boolean(key, item->boolean);
-    else if (item->type == PACK_INT)
-        key_append_number(key, (double)item->integer);
-    else if (item->type == PACK_FLOAT && item->number - item->number == 0) /* finite */
-        key_append_number(key, item->number);
-    else if (item->type == PACK_STR || item->type == PACK_BIN)
-        key_append_text(key, item->bytes);
-    else
-        return false;
-    return true;
-}
-
-static bool read_key(struct pack_reader *reader, struct buffer *key)
-{
-    struct pack_item item;
-    if (pack_read(reader, &item) != STATUS_OK)
-        return false;
-    if (item.type != PACK_ARRAY)
-        return append_element(key, &item);
-    bool good = item.count > 0 && item.count <= KEY_ELEMENTS_MAX;
-    for (uint32_t left = item.count; good && left > 0; left--)
-        good = pack_read(reader, &item) == STATUS_OK && append_element(key, &item);
-    return good;
-}
-
 static void changes_free(struct machine *machine)
 {
     struct changes *changes = machine->changes;
@@ -546,7 +518,8 @@ bool machine_watch_changes(struct machine *machine, const struct changes_rows *r
     if (rows->keys.size == 0)
         return true;
     for (struct pack_reader reader = pack_reader_make(rows->keys); reader.at < reader.end;) {
-        if (changes->keys_count == CHANGES_KEYS_MAX || !read_key(&reader, &changes->keys[changes->keys_count++])) {
+        if (changes->keys_count == CHANGES_KEYS_MAX ||
+            !row_key_unpack(&reader, false, &changes->keys[changes->keys_count++])) {
             changes_free(machine);
             return false;
         }

@@ -410,16 +410,6 @@ void swarm_members_step(struct swarm *swarm)
 
 /* --- leaving ---------------------------------------------------------------------------------------------------------------- */
 
-/* Runs for `ms`; clients keep asking meanwhile. */
-static void run_on(struct swarm *swarm, uint64_t ms)
-{
-    const uint64_t until = swarm_now(swarm) + ms;
-    while (swarm_now(swarm) < until && swarm->report->broken == NULL) {
-        swarm_run_to(swarm, swarm_now(swarm) + 5);
-        swarm_step_clients(swarm, true);
-    }
-}
-
 /* Asks until the cluster is without it; false: that took too long. */
 static bool remove_still(struct swarm *swarm, node_id id)
 {
@@ -432,7 +422,7 @@ static bool remove_still(struct swarm *swarm, node_id id)
             return true;
         if (known)
             ask_change(swarm, "remove", id, 0, "", true);
-        run_on(swarm, STEP_MS);
+        swarm_run_load(swarm, STEP_MS);
     }
     return false;
 }
@@ -451,11 +441,11 @@ void swarm_leave(struct swarm *swarm)
         return;
     replica_world_pause(swarm->world, node, 2 * STILL_MS);
     const bool removed = remove_still(swarm, id);
-    run_on(swarm, prng_below(prng, 2 * swarm->election_ms));
+    swarm_run_load(swarm, prng_below(prng, 2 * swarm->election_ms));
     replica_world_resume(swarm->world, node);
     if (!removed)
         return;
-    run_on(swarm, LEAVE_ELECTIONS * swarm->election_ms + LEAVE_MS);
+    swarm_run_load(swarm, LEAVE_ELECTIONS * swarm->election_ms + LEAVE_MS);
     if (!swarm_is_up(swarm, node))
         return;
     snprintf(what, sizeof what, "node %u was removed while it stood still, and goes on", node + 1);

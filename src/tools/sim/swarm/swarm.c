@@ -580,7 +580,7 @@ static void liveness_phase(struct swarm *swarm)
     settle(swarm, true);
 }
 
-static void run_load(struct swarm *swarm, uint64_t ms)
+void swarm_run_load(struct swarm *swarm, uint64_t ms)
 {
     const uint64_t until = swarm_now(swarm) + ms;
     while (swarm_now(swarm) < until && swarm->report->broken == NULL) {
@@ -596,11 +596,11 @@ static void outage_phase(struct swarm *swarm)
     struct prng *prng = &swarm->wear_prng;
     bool recovered = true;
     for (uint32_t left = OUTAGES; left > 0 && swarm->report->broken == NULL; left--) {
-        run_load(swarm, prng_below(prng, recovered ? LOAD_MS : 3 * swarm->election_ms));
+        swarm_run_load(swarm, prng_below(prng, recovered ? LOAD_MS : 3 * swarm->election_ms));
         swarm_outage_begin(swarm);
-        run_load(swarm, prng_below(prng, LAG_MS));
+        swarm_run_load(swarm, prng_below(prng, LAG_MS));
         const bool evident = swarm_outage_strike(swarm, recovered);
-        run_load(swarm, evident ? ABSENT_ELECTIONS * (uint64_t)swarm->election_ms : 0);
+        swarm_run_load(swarm, evident ? ABSENT_ELECTIONS * (uint64_t)swarm->election_ms : 0);
         recovered = evident || left == 1 || prng_below(prng, 3) != 0;
         if (recovered)
             liveness_phase(swarm);

@@ -136,6 +136,8 @@ void swarm_broke(struct swarm *swarm, const char *what);
 void swarm_say_nodes(const struct swarm *swarm, const char *what, char text[SWARM_BROKEN_BYTES]);
 /* Until then, in virtual ms. */
 void swarm_run_to(struct swarm *swarm, uint64_t at);
+/* Runs for `ms`; clients keep asking meanwhile. */
+void swarm_run_load(struct swarm *swarm, uint64_t ms);
 /* Clients that are due. */
 void swarm_step_clients(struct swarm *swarm, bool may_begin);
 
