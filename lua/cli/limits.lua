@@ -1,6 +1,6 @@
 -- cli/limits.lua: shows or changes the replicated limits.
 local node, wire = require 'tidelock.node', require 'tidelock.wire'
-local call = require 'cli.call'
+local call, sorted = require 'cli.call', require 'internal.names'.sorted
 
 local limits = {
   summary = 'show or change the replicated limits', part = 'Operate', pages = 'limits',
@@ -27,10 +27,7 @@ end
 
 local function print_all(value)
   local _, all = wire.unpack(value)
-  local names = {}
-  for name in pairs(all) do names[#names + 1] = name end
-  table.sort(names)
-  for _, name in ipairs(names) do io.stdout:write(('%-16s %.0f\n'):format(name, all[name])) end
+  for _, name in ipairs(sorted(all)) do io.stdout:write(('%-16s %.0f\n'):format(name, all[name])) end
 end
 
 function limits.run(options, rest, cli)

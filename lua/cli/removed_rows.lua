@@ -1,5 +1,5 @@
 -- cli/removed_rows.lua: tells which rows a deploy or undeploy has removed, and how to get them back.
-local call, status, wire = require 'cli.call', require 'cli.status', require 'tidelock.wire'
+local call, sorted, status, wire = require 'cli.call', require 'internal.names'.sorted, require 'cli.status', require 'tidelock.wire'
 
 local removed_rows = {}
 
@@ -38,10 +38,7 @@ end
 ---@param cli table
 function removed_rows.tell(removed, mount, options, cli)
   if not removed then return end
-  local maps = {}
-  for map in pairs(removed.rows) do maps[#maps + 1] = map end
-  table.sort(maps)
-  for _, map in ipairs(maps) do
+  for _, map in ipairs(sorted(removed.rows)) do
     local name = mount .. '.' .. map
     cli.say(('removed %s with %s; to get them back, deploy a version that declares the map, and run as admin:'):format(name,
       cli.count(removed.rows[map], 'row')))

@@ -1,5 +1,6 @@
 -- cli/status_text.lua: formats the status of members as lines for people. Sends no requests.
 local clean, overview, shell = require 'internal.escape'.line, require 'cli.overview', require 'internal.shell'
+local sorted = require 'internal.names'.sorted
 
 local text = {}
 
@@ -40,13 +41,6 @@ local function add_nodes(lines, list)
   end
 end
 
-local function sorted_names(map)
-  local names = {}
-  for name in pairs(map or {}) do names[#names + 1] = name end
-  table.sort(names)
-  return names
-end
-
 --- Formats a finding as two lines: what is wrong, and what to do.
 ---@param one cli.finding
 ---@return string
@@ -62,7 +56,7 @@ local function add_service(lines, node)
     node.service_rows or node.rows,
     quota > 0 and (' (quota %.0f bytes)'):format(quota) or '', node.sessions, node.timers,
     node.timers_failed > 0 and (', %d failed'):format(node.timers_failed) or '')
-  for _, name in ipairs(sorted_names(service.mounts)) do
+  for _, name in ipairs(sorted(service.mounts or {})) do
     local mount = service.mounts[name]
     lines[#lines + 1] = ('mount %s: %s version %d, code %s'):format(name, mount.module, mount.version, mount.hash)
   end

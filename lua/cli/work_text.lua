@@ -1,5 +1,5 @@
 -- cli/work_text.lua: describes tasks and flows, for the commands tasks, status, doctor and undeploy. Callers escape the lines.
-local client, wire = require 'tidelock.client', require 'tidelock.wire'
+local client, sorted, wire = require 'tidelock.client', require 'internal.names'.sorted, require 'tidelock.wire'
 
 ---@class cli.work_counts the answer of MOUNT.tasks.counts
 ---@field held boolean
@@ -12,24 +12,15 @@ local STATES = { 'ready', 'delayed', 'running', 'finishing', 'failed' }
 local NAMED_MAX = 3 -- failed tasks, and failed flows, that status and doctor name for each service
 local NAMING_MS = 1000
 
----@param map table<string, any>
----@return string[]
-local function sorted_keys(map)
-  local keys = {} ---@type string[]
-  for key in pairs(map) do keys[#keys + 1] = key end
-  table.sort(keys)
-  return keys
-end
-
 --- Returns a line for each kind of task, and one for the flows of each service.
 ---@param all table<string, cli.work_counts> by mount
 ---@return string[]
 function work.counts(all)
   local lines = {} ---@type string[]
-  for _, mount in ipairs(sorted_keys(all)) do
+  for _, mount in ipairs(sorted(all)) do
     local counts = all[mount]
     if counts.held then lines[#lines + 1] = ('%s: HELD since a restore; workers get no tasks until --release'):format(mount) end
-    for _, name in ipairs(sorted_keys(counts.tasks)) do
+    for _, name in ipairs(sorted(counts.tasks)) do
       local parts = {} ---@type string[]
       for i, state in ipairs(STATES) do parts[i] = ('%.0f %s'):format(counts.tasks[name][state], state) end
       lines[#lines + 1] = ('%-24s %s'):format(mount .. '.' .. name, table.concat(parts, ', '))

@@ -35,10 +35,8 @@ end
 
 -- Returns what makes the calls of each mount, sorted by mount.
 local function makers_of(bundles, prng, examples)
-  local mounts, makers, why = {}, {}, nil
-  for mount in pairs(bundles) do mounts[#mounts + 1] = mount end
-  table.sort(mounts)
-  for _, mount in ipairs(mounts) do
+  local makers, why = {}, nil
+  for _, mount in ipairs(sorted(bundles)) do
     local maker, wrong = clients.new(bundles[mount], prng, examples)
     makers[#makers + 1], why = maker, why or wrong
     if maker then maker.mount, maker.tasks = mount, sorted(select(2, wire.unpack(node.describe(bundles[mount]))).tasks) end

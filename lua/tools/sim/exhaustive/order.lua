@@ -1,7 +1,7 @@
 -- tools/sim/exhaustive/order.lua: one order of steps (tools/sim/exhaustive/search.lua): plays it, tells it in words, and writes it as a script.
 local escape, packed, wire = require 'internal.escape', require 'tools.packed', require 'tidelock.wire'
 local spaces, world = require 'tools.sim.exhaustive.space', require 'tools.sim.exhaustive.world'
-local timer_title = require 'internal.timer_title'
+local sorted, timer_title = require 'internal.names'.sorted, require 'internal.timer_title'
 
 local order = {}
 
@@ -183,11 +183,6 @@ function order.script(space, steps, files, failure)
 end
 
 --- Returns the sorted names of the commands that must not take effect twice.
-function order.once(space)
-  local names = {}
-  for name in pairs(space.once) do names[#names + 1] = name end
-  table.sort(names)
-  return names
-end
+function order.once(space) return sorted(space.once) end
 
 return order
