@@ -1,15 +1,7 @@
 /* node/clock.c - the clocks of the machine that a node runs on. */
-#include <time.h>
-
+#include "base/clock.h"
 #include "base/platform.h"
 #include "node/node_private.h"
-
-static uint64_t clock_ms(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 struct replica_time node_time(void)
 {

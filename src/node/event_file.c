@@ -6,19 +6,17 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/uio.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "node/node_private.h"
 
 void event_file_append(void *node, const char *event)
 {
     const struct node_options *options = ((const struct node *)node)->options;
-    struct timespec now;
     char head[80], newline = '\n';
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    snprintf(head, sizeof head, "{\"at\":%" PRIu64 ",\"node\":%" PRIu64 ",",
-             (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000, options->id);
+    snprintf(head, sizeof head, "{\"at\":%" PRIu64 ",\"node\":%" PRIu64 ",", clock_ms(CLOCK_MONOTONIC),
+             options->id);
     const struct iovec parts[] = {
         {head, strlen(head)}, {(char *)(uintptr_t)(event + 1), strlen(event + 1)}, {&newline, 1}};
     const int fd = open(options->record, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0640);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/checksum.h"
+#include "base/clock.h"
 #include "base/escape.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
@@ -66,13 +67,6 @@ static bool is_of_a_service(struct slice name)
            slice_equal(name, slice_text("tidelock.batch"));
 }
 
-static uint64_t wall_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 /* Returns the beginning of a text, which ends with a whole character. */
 static struct slice cut(struct slice text)
 {
@@ -97,7 +91,7 @@ static void notable_add(struct notable *notable, struct slice name, uint64_t too
     struct buffer *out = &notable->requests[notable->count++ % NOTABLE_MAX];
     buffer_clear(out);
     const struct pack_fields map = pack_fields(out);
-    pack_put_u64(map, "at", wall_ms());
+    pack_put_u64(map, "at", clock_ms(CLOCK_REALTIME));
     pack_put_text(map, "command", name);
     pack_put_string(map, "result", answer->ok ? "ok" : answer->definite ? "refused" : "unknown");
     pack_put_u64(map, "took_us", took_us);
@@ -306,7 +300,7 @@ void metrics_count_refused_token(struct metrics *metrics, const char *from)
 
 void metrics_note_backup(struct metrics *metrics)
 {
-    metrics->backup_s = wall_ms() / 1000;
+    metrics->backup_s = clock_ms(CLOCK_REALTIME) / 1000;
 }
 
 void metrics_count_refused_member(struct metrics *metrics)

@@ -2,9 +2,9 @@
 #include "node/thread.h"
 
 #include <signal.h>
-#include <time.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
 #include "base/platform.h"
@@ -68,7 +68,5 @@ pthread_t thread_start(const char *name, void *(*run)(void *argument), void *arg
 
 uint64_t thread_clock_us(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    return clock_us(CLOCK_MONOTONIC);
 }

@@ -3,9 +3,9 @@
 
 #include <ev.h>
 #include <stddef.h>
-#include <time.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/memory.h"
 
 struct quiet_list {
@@ -15,16 +15,9 @@ struct quiet_list {
     struct quiet_stream *first, *last;
 };
 
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 static void append(struct quiet_list *list, struct quiet_stream *stream)
 {
-    stream->sent_ms = now_ms();
+    stream->sent_ms = clock_ms(CLOCK_MONOTONIC);
     stream->next = NULL;
     stream->previous = list->last;
     if (list->last != NULL)
@@ -55,7 +48,7 @@ static void arm(struct quiet_list *list, uint64_t wait_ms)
 static void on_timer(struct ev_loop *loop, ev_timer *watcher, int events)
 {
     struct quiet_list *list = watcher->data;
-    const uint64_t now = now_ms();
+    const uint64_t now = clock_ms(CLOCK_MONOTONIC);
     (void)loop;
     (void)events;
     for (int i = 0; i < QUIET_AT_ONCE && list->first->sent_ms + QUIET_MS <= now; i++) {

@@ -4,12 +4,12 @@
 #include <errno.h>
 #include <poll.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <ev.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/memory.h"
 #include "base/platform.h"
 
@@ -192,13 +192,6 @@ static size_t unacknowledged(const struct parting *parting)
     return output_pending(&parting->output) + stream_pending(&parting->stream) + (size_t)(queued > 0 ? queued : 0);
 }
 
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 /* Waits until a socket is ready, or LOOK_MS have passed. */
 static void wait_for_some(const struct partings *partings)
 {
@@ -213,10 +206,10 @@ static void wait_for_some(const struct partings *partings)
 
 void partings_finish(struct partings *partings)
 {
-    const uint64_t last = now_ms() + PARTINGS_FINISH_MS;
-    uint64_t until = now_ms() + PARTING_MS;
+    const uint64_t last = clock_ms(CLOCK_MONOTONIC) + PARTINGS_FINISH_MS;
+    uint64_t until = clock_ms(CLOCK_MONOTONIC) + PARTING_MS;
     size_t least = SIZE_MAX;
-    while (partings->first != NULL && now_ms() < until && now_ms() < last) {
+    while (partings->first != NULL && clock_ms(CLOCK_MONOTONIC) < until && clock_ms(CLOCK_MONOTONIC) < last) {
         struct parting *next = NULL;
         size_t left = 0;
         for (struct parting *at = partings->first; at != NULL; at = next) {
@@ -228,7 +221,7 @@ void partings_finish(struct partings *partings)
                 end(at);
         }
         if (left < least)
-            until = now_ms() + PARTING_MS;
+            until = clock_ms(CLOCK_MONOTONIC) + PARTING_MS;
         least = left < least ? left : least;
         if (partings->first != NULL)
             wait_for_some(partings);
