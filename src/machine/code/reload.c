@@ -11,7 +11,6 @@
 #include "wire/pack.h"
 
 struct reloading {
-    struct machine *machine;
     struct vm_aside **old;
     char (*names)[HOST_TEXT_BYTES];
     size_t count;
@@ -45,7 +44,7 @@ static bool load_again(struct machine *machine, struct slice mount)
 
 bool machine_reload(struct machine *machine, uint64_t rules)
 {
-    struct reloading reloading = {.machine = machine};
+    struct reloading reloading = {0};
     size_t done = 0;
     bool good = true;
     vm_forget_waiting(machine->vm); /* it is loaded by the new rules when it is needed */

@@ -97,10 +97,8 @@ void row_source_close(struct row_source *source)
 static enum status advance(struct row_source *source)
 {
     enum status status = snapshot_reader_next(source->reader, &source->section, &source->piece, &source->end);
-    if (status != STATUS_OK) {
+    if (status != STATUS_OK)
         snapshot_say(source->why, "%s", snapshot_reader_why(source->reader));
-        source->failed = status;
-    }
     return status;
 }
 

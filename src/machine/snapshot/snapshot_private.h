@@ -46,7 +46,6 @@ struct row_source {
     uint32_t section;     /* of `piece` */
     struct slice piece;   /* the chunk at hand */
     bool end;             /* there is no piece: the footer agreed */
-    enum status failed;   /* of the reader */
 };
 
 /* Opens a file and reads its head. `progress`, `why`, `row` and `context` must be set. OK, NOT_FOUND, CORRUPT,

@@ -18,11 +18,10 @@ enum { ROUNDS = 4, WRITES = 12, WRITE_MS = 20, ASK_SLACK_MS = 500, ELECTIONS = 1
 struct put_back {
     struct swarm *swarm;
     struct disk *copies[REPLICA_WORLD_NODES_MAX]; /* NULL: this node keeps its disk */
-    uint32_t count;
-    uint32_t keeper;  /* never set back */
-    uint32_t sleeper; /* down since the copies were made; REPLICA_WORLD_NOBODY: none */
-    uint64_t term;    /* the highest on a disk then: a vote in a later one is forgotten, and it may be led twice */
-    bool elected;     /* there was a later one */
+    uint32_t keeper;                              /* never set back */
+    uint32_t sleeper;                             /* down since the copies were made; REPLICA_WORLD_NOBODY: none */
+    uint64_t term; /* the highest on a disk then: a vote in a later one is forgotten, and it may be led twice */
+    bool elected;  /* there was a later one */
 };
 
 static void run(struct put_back *all, uint64_t ms)
@@ -54,7 +53,6 @@ static void copy_disks(struct put_back *all)
             continue;
         all->copies[node] = sim_disk_new(1);
         sim_disk_copy(all->copies[node], replica_world_disk(swarm->world, node));
-        all->count++;
     }
     if (prng_below(prng, 2) == 0) {
         all->sleeper = (all->keeper + 1) % nodes;
