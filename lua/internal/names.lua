@@ -1,6 +1,4 @@
 -- internal/names.lua: sets of names, { name = anything }.
-local distance = require 'tidelock.node'.distance
-
 local names = {}
 
 --- Returns the names as strings, sorted.
@@ -18,6 +16,7 @@ end
 ---@param set table
 ---@return string?
 function names.nearest(word, set)
+  local distance = require 'tidelock.node'.distance -- here, so that the rest of the module loads without the binary
   local nearest, least = nil, #word < 4 and 2 or 3
   for _, name in ipairs(names.sorted(set)) do
     local far = distance(word:lower(), name:lower())
