@@ -18,7 +18,7 @@ local next_version, out, pid = c.dir .. '/kv_next.lua', c.dir .. '/shadow.out', 
 local function said() return measure.output('cat ' .. out) end
 
 local function begin_shadow()
-  measure.output(("sed 's/version = 3/version = 4/' examples/kv.lua > %s"):format(next_version))
+  measure.output(("sed 's/version = 4/version = 5/' examples/kv.lua > %s"):format(next_version))
   pid = assert(sys.spawn({ sys.exe(), 'deploy', 'kv=' .. next_version, '--shadow', '1h', '--json', '--to', c.to }, out))
   measure.wait('a shadow', 120, function() return said():find 'runs beside' end)
 end

@@ -46,6 +46,13 @@ describe('kv_v2', function()
     end
   end)
 
+  it('keeps the cells of an earlier kv_v2, whose version is also that of kv.lua', function()
+    local m = machine.new { kv = v2:gsub('version = %d+', (v1:match 'version = %d+')) }
+    m:call('kv.set', 'colour', 'teal')
+    assert.is_false(deploy(m, v2).migrating)
+    assert.same({ value = 'teal', revision = 1 }, m:query('kv.cell', 'colour'))
+  end)
+
   it('counts revisions and compares by them', function()
     local m = migrated(1)
     assert.equal(2, m:call('kv.set', 'k00001', 'teal'))
