@@ -110,8 +110,8 @@ function join.enter(options, addresses, cli)
   local cluster = cluster_of(c)
   if own and cluster and own ~= cluster then
     c:close()
-    cli.say('tidelock: this directory is of cluster ', own, ', and ', addresses, ' is of cluster ', cluster,
-      ': a node that joins that one begins with an empty directory')
+    cli.say('tidelock: this directory belongs to cluster ', own, ', and ', addresses, ' to cluster ', cluster,
+      ': to join that cluster, start with an empty directory')
     return 78
   end
   local ok, err, unheard = ask(c, options, itself, own and KNOWN_MS or PATIENCE_MS, cli)

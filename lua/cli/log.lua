@@ -72,13 +72,13 @@ local function walk(dir, what, options)
     end
     frames = frames + 1
     if kind == 'gone' then
-      local text = ('the node has given back entries %.0f to %.0f meanwhile'):format(first, last)
+      local text = ('the node has compacted entries %.0f to %.0f meanwhile'):format(first, last)
       if options.json then require 'cli.cli'.say('note: ', text) else tell('gone: %s', text) end
     elseif kind == 'cut' then
       tell('cut: entries from %.0f on were dropped, the log ended at %.0f', first, last)
       base, ends = math.min(base, last), first - 1
     elseif kind == 'reset' then
-      tell('reset: all entries were dropped for a snapshot, the log goes on after %.0f', last)
+      tell('reset: all entries were dropped for a snapshot, the log continues after %.0f', last)
       base, ends = last, last
     end
     return true
@@ -100,7 +100,7 @@ local function walk(dir, what, options)
   end
   if not snapshots then return { wrong = why } end
   for _, snapshot in ipairs(snapshots) do
-    tell('snapshot: %s holds what entries up to %.0f made, %.0f bytes%s', snapshot.file, snapshot.index, snapshot.bytes,
+    tell('snapshot: %s holds the state at entry %.0f, %.0f bytes%s', snapshot.file, snapshot.index, snapshot.bytes,
       snapshot.damaged and '; it is damaged: ' .. snapshot.damaged or '')
   end
   local newest, wrong = snapshots[1] and snapshots[1].index or 0, nil
@@ -111,16 +111,16 @@ local function walk(dir, what, options)
   end
   if walked.bad_identity then wrong = wrong or 'file identity: one of its two copies is damaged' end
   local damaged = wrong and 'other'
-  local lines = { ('%d entries in %d frames, all whole; term %.0f, voted for %.0f; up to entry %.0f')
+  local lines = { ('%d entries in %d frames, all intact; term %.0f, voted for %.0f; up to entry %.0f')
     :format(records, frames, walked.term, walked.voted, ends or 0) }
   if walked.unbegun then lines[1] = 'no log yet: the first start of a node in this directory makes it' end
   if walked.unbegun and walked.restored and newest == 0 then
     wrong = 'tidelock restore or recover made this directory, and its snapshot is gone: put the file snapshot-* back, or restore again'
   end
-  if #snapshots > 0 then lines[2] = ('%d snapshots, all whole; the newest holds what entries up to %.0f made'):format(#snapshots, newest) end
+  if #snapshots > 0 then lines[2] = ('%d snapshots, all intact; the newest holds the state at entry %.0f'):format(#snapshots, newest) end
   if walked.bad_note then
     lines[#lines + 1] = 'file committed is damaged, so nothing shows whether the log has lost its last writes; '
-      .. 'a node starts without that file, and writes it anew'
+      .. 'a node starts without that file, and writes it again'
   end
   return { wrong = wrong, damaged = damaged, torn = walked.torn and walked.place, lines = lines }
 end
@@ -134,7 +134,7 @@ local function verify(dir)
     if found.wrong and found.wrong == before.wrong then return found end
     if not found.wrong and (not found.torn or before.torn) then
       if found.torn and found.torn == before.torn then
-        found.lines[1] = ('%s; %s: the last write is not whole: a crash cut it short, and it was never acknowledged, or it was damaged since')
+        found.lines[1] = ('%s; %s: the last write is incomplete: a crash interrupted it before it was acknowledged, or it was damaged since')
           :format(found.lines[1], found.torn)
       end
       local foreign = node.foreign_files(dir)
@@ -151,7 +151,7 @@ local function tell_intact(dir, cli)
   local newest = (node.snapshots(dir) or {})[1]
   local upto, last = node.whole_up_to(dir, newest and not newest.damaged and newest.index or 0)
   if not upto then return end
-  cli.say(('the log is whole up to entry %.0f'):format(upto), last > upto and (', and has had entries up to %.0f'):format(last) or '')
+  cli.say(('the log is intact up to entry %.0f'):format(upto), last > upto and (', and has had entries up to %.0f'):format(last) or '')
 end
 
 -- Says what is wrong, and what to do about damage that a node may repair. Other errors include their advice.

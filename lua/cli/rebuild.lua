@@ -6,7 +6,7 @@ local rebuild = {
   usage = [[
 tidelock rebuild ID [--to H:P,...]
 
-Node ID parks if it is not parked. It replaces its state with a snapshot of the leader, which takes a new one if necessary, and applies its
+Node ID parks, if it has not yet. It replaces its state with a snapshot of the leader, which takes a new one if necessary, and applies its
 own log from there. Its log, its vote and its snapshots stay. Prints {"index":n}, the last entry of that snapshot.
 
   --to H:P,...     any node (or TIDELOCK_TO)
@@ -35,7 +35,7 @@ end
 
 function rebuild.run(options, rest, cli)
   local id = tonumber(rest[1])
-  if not id or rest[2] then cli.stop(2, 'rebuild which node? like: tidelock rebuild 2') end
+  if not id or rest[2] then cli.stop(2, 'rebuild expects the id of one node, as in: tidelock rebuild 2') end
   local timeout = options.timeout or 600000
   local list = status.require(call.addresses(options), 1000, cli)
   local address

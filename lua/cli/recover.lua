@@ -7,23 +7,22 @@ local recover = {
   usage = [[
 tidelock recover --data DIR --force-new-cluster [--drop-damaged] [--listen H:P]
 
-Use this if a majority of the nodes is lost for good, with their disks. The node becomes a new cluster of one, with its snapshot and its
-whole log, also entries that the old cluster may never have committed. Entries that only other nodes had are lost. Choose the node whose
-log goes furthest (tidelock log verify). Never start another node of the old cluster again.
+Use this if a majority of the nodes is lost for good, with their disks. The node becomes a new cluster of one. It keeps its snapshot and its
+whole log, including entries that were never committed. Entries that only other nodes had are lost, so choose the node with the longest
+intact log (tidelock status, or tidelock log verify). Never start another node of the old cluster again.
 
-A damaged log needs no recover while another node has the entry: the node mends itself. If no node has it, choose the node whose log is
-whole furthest (tidelock status), and add --drop-damaged. That cuts at the first entry that this node neither holds intact nor has
-fetched, so let all nodes run together first (tidelock help disks). Without that option, recover says how far a damaged log is whole, and
-changes nothing.
+A node repairs a damaged log by itself if another node has the entry, so first let all nodes run together (tidelock help disks). If no node
+has the entry, add --drop-damaged, which discards the first damaged or missing entry and all later ones. Without that option, recover
+reports how far a damaged log is intact, and changes nothing.
 
 The old files stay, under names that begin with before-recover. After a crash, run the same command again.
 
   --data DIR             the directory of the stopped node
-  --force-new-cluster    required: confirms that the old cluster is given up
-  --drop-damaged         go on without the first entry that is lost here, and all after it
+  --force-new-cluster    required: confirms that you abandon the old cluster
+  --drop-damaged         discard the first damaged or missing entry, and all later ones
   --ignore-seals         accept a replay that differs from what the cluster acknowledged (tidelock help consistency)
   --written-on SYSTEM    debian12 or debian13: where 0.3.0 or older wrote the log, if recover asks (tidelock help upgrading)
-  --listen H:P           where the node will listen, if not where it did
+  --listen H:P           the node's new address, if it changes
   --yes                  do not ask for confirmation (without a terminal, recover never asks)
   --json                 what was recovered, as JSON]],
   options = { data = 'value', ['force-new-cluster'] = 'flag', ['drop-damaged'] = 'flag', listen = 'value', yes = 'flag', json = 'flag',
@@ -32,7 +31,7 @@ The old files stay, under names that begin with before-recover. After a crash, r
 
 local function confirm(cli)
   if not sys.isatty(0) or not sys.isatty(2) then return end
-  io.stderr:write('go on? [y/N] ')
+  io.stderr:write('continue? [y/N] ')
   local answer = io.stdin:read('*l') or ''
   if not answer:lower():match('^%s*y') then cli.stop(7, 'nothing was changed') end
 end
@@ -40,15 +39,15 @@ end
 -- Says which entries of a damaged log are dropped. foreseen: the report of files.recover.
 local function tell_dropped(foreseen, cli)
   local to = foreseen.drops_to > 0 and ('%.0f'):format(foreseen.drops_to) or 'the end of the log, which is lost'
-  cli.say(('THIS DROPS ENTRIES %.0f to %s, also acknowledged ones. Other nodes may hold intact copies of them: recover the node whose '
-    .. 'log is whole furthest (tidelock help disks). This one is whole up to entry %.0f'):format(foreseen.from + 1, to, foreseen.from))
+  cli.say(('THIS DROPS ENTRIES %.0f to %s, even acknowledged ones. Other nodes may have intact copies: recover the node with the '
+    .. 'longest intact log (tidelock help disks). This log is intact up to entry %.0f'):format(foreseen.from + 1, to, foreseen.from))
 end
 
 function recover.run(options, rest, cli)
-  if rest[1] then cli.stop(2, 'recover takes no words, only options') end
+  if rest[1] then cli.stop(2, 'recover takes no arguments') end
   if not options.data then cli.stop(2, 'recover needs --data DIR') end
   if not options['force-new-cluster'] then
-    cli.stop(2, 'recover needs --force-new-cluster: it makes a new cluster of what this node alone has (tidelock help recover)')
+    cli.stop(2, 'recover needs --force-new-cluster: it creates a new cluster from the data of this node alone (tidelock help recover)')
   end
   local function run(foresee)
     return files.recover(options.data, options.listen, options['drop-damaged'], foresee, options['ignore-seals'], cli.written_on(options))
@@ -58,7 +57,7 @@ function recover.run(options, rest, cli)
     cli.stop(restore.exit_codes[status] or 1, bad or '', status == 'NOT_FOUND' and bad == 'not found' and
       (': no node\'s data is in ' .. options.data) or '')
   end
-  if who.half then cli.say('a recover of ', options.data, ' was interrupted: this one completes it')
+  if who.half then cli.say('a recover of ', options.data, ' was interrupted; completing it')
   else
     local foreseen, why, code = run(true)
     if not foreseen then cli.stop(restore.exit_codes[code] or 1, why) end
@@ -69,7 +68,7 @@ function recover.run(options, rest, cli)
     if options['ignore-seals'] then cli.say('THE REPLAY IS NOT CHECKED: acknowledged writes may be lost or changed') end
     if foreseen.owes_after then
       cli.say(('THIS LOG HAS LOST ENTRIES after entry %.0f, perhaps acknowledged ones: it was damaged, and no leader has sent them again. '
-        .. 'Another node had them: recover that one if you can (tidelock help disks)'):format(foreseen.owes_after))
+        .. 'Recover a node that has them, if you can (tidelock help disks)'):format(foreseen.owes_after))
     end
     if not options.yes then confirm(cli) end
   end
@@ -82,18 +81,18 @@ function recover.run(options, rest, cli)
     return 0
   end
   if who.half then
-    io.stdout:write(('%s is of cluster %s now\n'):format(options.data, report.cluster))
+    io.stdout:write(('%s now belongs to cluster %s\n'):format(options.data, report.cluster))
   else
-    io.stdout:write(('%s is of cluster %s now: %.0f rows, digest %s, as of entry %.0f of the old cluster\n'):format(
+    io.stdout:write(('%s now belongs to cluster %s: %.0f rows, digest %s, as of entry %.0f of the old cluster\n'):format(
       options.data, report.cluster, report.rows, report.digest, report.from))
-    cli.say(('%.0f entries of the log after the last snapshot were applied; whether the last of them were ever committed '
-      .. 'cannot be known here'):format(report.replayed))
+    cli.say(('%.0f entries of the log after the last snapshot were applied; the last of them may never have been '
+      .. 'committed'):format(report.replayed))
   end
   if report.tokens > 0 then
     cli.say('a token whose revocation only other nodes had is valid again: check tidelock token list after the start')
   end
   restore.tell_hold(report, cli)
-  cli.say('start it as before, without --cluster; if it starts by --config, without the key cluster in that file. Leave out --join, too')
+  cli.say('start the node as before, but without --cluster and --join; if it uses --config, remove both keys from that file')
   return 0
 end
 

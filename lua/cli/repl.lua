@@ -43,7 +43,7 @@ end
 function repl.run(list, cli)
   local options, words = console.parse('repl', list, repl.options)
   if not options then return 0 end
-  if words[1] then cli.stop(2, "repl takes no words; a line goes behind -e: tidelock repl -e 'kv.get colour'") end
+  if words[1] then cli.stop(2, "repl takes no arguments; pass a line with -e: tidelock repl -e 'kv.get colour'") end
   local to = call.addresses(options)
   return console.new({
     client = connect(to, options.timeout, cli),

@@ -16,7 +16,7 @@ restore reads the whole file and compares its digest before it writes anything. 
 --machine. Nodes refuse each other if their directories come from different files. The new cluster has its own id, and its entries
 begin 4294967296 after those of the old one.
 
-The tokens in the file are valid again, also those that were revoked after the backup. restore lists them, and at a terminal it asks
+The tokens in the file are valid again, even those that were revoked after the backup. restore lists them, and at a terminal it asks
 whether to drop them. Make the same choice for every directory.
 
   --data DIR          an empty directory, or one that does not exist yet
@@ -73,8 +73,8 @@ end
 
 local function tell_tokens(found, cli)
   if #found.dropped > 0 then
-    cli.say('dropped tokens: ', table.concat(found.dropped, ', '), '. Drop the same ones in every directory. The key of the cluster makes '
-      .. 'new tokens; a cluster without a key may need one for that (tidelock help security)')
+    cli.say('dropped tokens: ', table.concat(found.dropped, ', '), '. Drop the same ones in every directory. Create new tokens with the '
+      .. 'cluster key; a cluster without a key may need one first (tidelock help security)')
   end
   if #found.kept > 0 then
     cli.say('these tokens are VALID AGAIN, even if they were revoked after the backup. To drop them, restore into an empty directory with '
@@ -94,7 +94,7 @@ end
 
 function restore.run(options, rest, cli)
   local path = rest[1]
-  if not path or rest[2] then cli.stop(2, 'restore which file, and where? like: tidelock restore FILE --data DIR') end
+  if not path or rest[2] then cli.stop(2, 'restore expects one file, as in: tidelock restore FILE --data DIR') end
   if not options.data then cli.stop(2, 'restore needs --data DIR') end
   if options['keep-tokens'] and (options['drop-tokens'] or options['drop-token']) then
     cli.stop(2, '--keep-tokens cannot be combined with --drop-tokens or --drop-token')

@@ -151,7 +151,7 @@ end
 
 function snapshot.run(options, rest, cli)
   if rest[1] == 'inspect' and not rest[3] then return inspect(options, rest[2], cli) end
-  if rest[1] then cli.stop(2, 'snapshot takes no words but inspect FILE') end
+  if rest[1] then cli.stop(2, 'snapshot takes no arguments, except inspect FILE') end
   local timeout = options.timeout or 600000
   local value, index = snapshot.take_somewhere(call.addresses(options), timeout, cli)
   return call.finish(options, value, index, cli)

@@ -4,7 +4,7 @@ return {
   usage = 'tidelock version [--json]\n\n  --json   {"commit":...,"luajit":...,"version":...}',
   options = { json = 'flag' },
   run = function(options, rest, cli)
-    if rest[1] then cli.stop(2, 'version takes no words') end
+    if rest[1] then cli.stop(2, 'version takes no arguments') end
     local version, commit = require('tidelock.node').version, require 'internal.commit'
     io.stdout:write(options.json and ('{"commit":"%s","luajit":"%s","version":"%s"}\n'):format(commit, jit.version, version)
       or ('tidelock %s (%s, commit %s)\n'):format(version, jit.version, commit))

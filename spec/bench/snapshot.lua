@@ -165,7 +165,7 @@ local function interrupted(victim, base)
     victim:start()
     wait('it goes on', 600, function() return lines_with(victim, 'continues to fetch the snapshot at entry') == i end)
     local from
-    for said in io.lines(victim.log) do from = said:match('goes on with .* from byte (%d+)') or from end
+    for said in io.lines(victim.log) do from = said:match('continues to fetch .* from byte (%d+)') or from end
     say('killed in mid-transfer, it went on from byte %s', from)
   end
   status_of(victim, 'it is installed', function(s) return s.base >= base end)

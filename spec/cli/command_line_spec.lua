@@ -444,7 +444,7 @@ describe('a snapshot', function()
   end)
 
   it('is refused in words', function()
-    says('snapshot now', 2, 'snapshot takes no words')
+    says('snapshot now', 2, 'snapshot takes no arguments')
     says('snapshot --to ' .. CLOSED, 3, CLOSED)
   end)
 end)
@@ -498,7 +498,7 @@ describe('a first start that is refused', function()
     sh(('mkdir %s/lib; echo 1 > %s/lib/main.c; echo 1 > %s/lib/log-in.lua'):format(dir, dir, dir))
     local before = listed()
     for _, how in ipairs { line, '--listen 127.0.0.1:1', '--listen 127.0.0.1:1 --join 127.0.0.1:' .. port } do
-      says(('start --id 1 --data %s/lib %s'):format(dir, how), 78, 'not empty: file main.c is there; give --data an empty directory')
+      says(('start --id 1 --data %s/lib %s'):format(dir, how), 78, 'not empty: file main.c exists; give --data a new or empty directory')
       assert.equal(before, listed())
     end
     -- A crash, a file system and whoever starts a node leave these: the start goes on, and ends at its port, which is taken.

@@ -368,7 +368,7 @@ describe('tidelock undeploy', function()
     says('code other', 5, 'there is no mount other; tidelock code lists them')
     says('code kv.set', 5, 'what kv takes: tidelock code kv')
     says('deploy kv=', 1, 'kv=: name a file behind it, like kv=kv.lua')
-    says('undeploy kv --abort', 5, 'no migration of this mount goes on')
+    says('undeploy kv --abort', 5, 'no migration to abort')
   end)
 end)
 

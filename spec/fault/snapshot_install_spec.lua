@@ -269,7 +269,7 @@ describe('the log beside a snapshot', function()
     local at = log.base_at(model, 15)
     local status, reset, why = settle(storage, { index = 15, term = at.term, chain = at.chain + 1 })
     assert.same({ CORRUPT, false }, { status, reset })
-    assert.truthy(why:find('file snapshot-000000000000000f ends with another entry 15 than the log in the files log-*', 1, true), why)
+    assert.truthy(why:find('file snapshot-000000000000000f and the files log-* differ at entry 15', 1, true), why)
     log.check(storage, model, 'refused')
   end)
 

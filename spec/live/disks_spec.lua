@@ -75,12 +75,12 @@ describe('a damaged snapshot', function()
     local held = P.hold(p:path(select(2, P.sh(('cd %s && ls n3/past-log-* | tail -n 1'):format(p.dir))):match '%S+'))
     for id = 1, 3 do start(id) end
     if held then
-      logs(3, 'this node is starting: it remakes its snapshot: entry 0 of')
+      logs(3, 'this node is starting: it is rebuilding its snapshot: entry 0 of')
       P.release(held)
     end
     p:ready()
     for id = 1, 3 do
-      logs(id, 'makes its state from its past and the log')
+      logs(id, 'rebuilds its state from its archive and the log')
       p:wait('its files are whole', function() return is_whole(id) end) -- a file without a head is replaced only after the start
       p:says('query kv.get colour' .. at(id), 0, 'teal')
     end
@@ -132,11 +132,11 @@ describe('a damaged snapshot', function()
     start(1)
     logs(1, 'start the members that are down')
     start(2)
-    logs(2, 'cannot go on')
+    logs(2, 'cannot continue')
     p.times = '--heartbeat 20 --election 400' -- node 3 has two seconds to link to the others
     start(3)
-    logs(3, 'cannot go on')
-    local line = p:read('n3.log'):match 'cannot go on[^\n]*'
+    logs(3, 'cannot continue')
+    local line = p:read('n3.log'):match 'cannot continue[^\n]*'
     assert.matches('it lacks entry %d+, or a snapshot that includes it .*: put the missing file back.*tidelock restore', line)
     assert.falsy(line:find 'damaged' or line:find 'are down', line)
     status_shows 'put a missing snapshot-* or log-* file back'
@@ -166,7 +166,7 @@ describe('a damaged snapshot', function()
     p:sealed()
     p:says('snapshot', 0)
     spoil(newest(1), 400)
-    p:says('log verify ' .. p:path 'n1', 1, 'does not agree with its hash')
+    p:says('log verify ' .. p:path 'n1', 1, 'does not match its hash')
     p:says('backup ' .. p:path 'first', 0, 'the snapshot of node 1 is damaged')
     p:says('snapshot inspect ' .. p:path 'first', 0)
     assert.is_true(is_whole(1))
@@ -192,7 +192,7 @@ describe('log verify', function()
     p:ready()
     p:background('bench kv.set one {value} --each --keys 600 --size 100000 --clients 1 --pipeline 1', 'load')
     repeat
-      assert.is_nil(p:says('log verify ' .. p:path 'n1', 0, 'all whole'):find('not whole', 1, true))
+      assert.is_nil(p:says('log verify ' .. p:path 'n1', 0, 'all intact'):find('incomplete', 1, true))
     until P.sh('test -s ' .. p:path 'load.status') == 0
   end)
 end)
@@ -266,7 +266,7 @@ describe('a node whose log is removed', function()
     P.sh('rmdir ' .. p:path 'n1/log-packing')
     p:wait('status says so no more', function() return not warns() end)
     said = (said .. p:read 'n1.log'):lower()
-    assert.is_nil(said:find 'full' or said:find 'room', said)
+    assert.is_nil(said:find 'full' or said:find 'space', said)
   end)
 
   it('lets status --wait wait until the file is back, though it lacks no entry', function()
@@ -292,7 +292,7 @@ describe('a node whose log is removed', function()
     p:ready()
     p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
     P.sh(('cd %s && mkdir snapshot.new && rm log-00000001'):format(p:path 'n1')) -- a snapshot needs that name
-    logs(1, 'it keeps its state by a snapshot')
+    logs(1, 'it saves its state in a snapshot')
     waits_in_vain 'node 1 is not safe to stop: the node has no snapshot yet of removed files[^;]*; do not stop it'
     P.sh('rmdir ' .. p:path 'n1/snapshot.new')
     p:ready()
@@ -309,7 +309,7 @@ describe('a node whose log is removed', function()
       p:ready()
       P.sh(('cd %s && mkdir log-packing && rm %s'):format(p:path 'n1', files))
       assert.equal(1, stop(1))
-      assert.matches('file vote was removed[^\n]*: its copy log%-packing: [^\n]*join anew %(tidelock members replace%)\n$', p:read 'n1.log')
+      assert.matches('file vote was removed[^\n]*: its copy log%-packing: [^\n]*%(tidelock members replace%)\n$', p:read 'n1.log')
     end
   end)
 
@@ -435,9 +435,9 @@ describe('a node whose identity is removed', function()
     p:ready()
     p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
     P.sh(('rm %s && kill %d'):format(p:path 'n1/log-00000001', p.pids[1].pid))
-    logs(1, 'it keeps its state by a snapshot')
+    logs(1, 'it saves its state in a snapshot')
     P.sh(('rm -f %s/*'):format(p:path 'n1'))
-    assert.matches('let the node join anew', last_line(1, ('data directory %s was removed'):format(p:path 'n1')))
+    assert.matches('replace the node', last_line(1, ('data directory %s was removed'):format(p:path 'n1')))
     assert.is_nil(io.open(p:path 'n1/identity'))
   end)
 
@@ -503,7 +503,7 @@ describe('a node ends with one clear line', function()
     p:transfer(2)
     P.sh(('cd %s && mkdir log-packing && rm vote'):format(p:path 'n1'))
     p:says('transfer 3' .. at(2), 0)
-    assert.matches('join anew %(tidelock members replace%)$', last_line(1, 'file vote was removed'))
+    assert.matches('replace the node %(tidelock members replace%)$', last_line(1, 'file vote was removed'))
   end)
 
   it('when its files are removed, and the directory stays', function()
@@ -522,7 +522,7 @@ describe('a node ends with one clear line', function()
     p:says('call kv.set colour teal', 0) -- so the node has saved its identity
     P.sh(('rm -f %s/*'):format(p:path 'n1'))
     assert.equal(78, stop(1))
-    assert.matches('was removed[^\n]* let the node join anew[^\n]*\n$', p:read 'n1.log')
+    assert.matches('was removed[^\n]* replace the node[^\n]*\n$', p:read 'n1.log')
   end)
 
   it('when its directory is removed, and does not start on a file system that is read-only', function()

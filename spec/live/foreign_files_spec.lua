@@ -62,7 +62,7 @@ end
 
 local function refuses_snapshot(from)
   local name = copy_snapshot(from)
-  start_refuses('file identity and file ' .. name .. ' are of different clusters', 'move it out of the directory')
+  start_refuses('file identity and file ' .. name .. ' belong to different clusters', 'move it out of the directory')
   sh('rm node/' .. name)
 end
 
@@ -127,7 +127,7 @@ describe('a start changes no file when it refuses', function()
   it('the log of another cluster', function()
     for _, from in ipairs { 'shorter', 'longer' } do
       sh(('cp %s/log-0* %s/committed node/'):format(from, from))
-      start_refuses 'file identity and file log-00000001 are of different clusters'
+      start_refuses 'file identity and file log-00000001 belong to different clusters'
     end
     sh 'cp own/log-0* own/committed node/'
     has 'in-own'
@@ -135,7 +135,7 @@ describe('a start changes no file when it refuses', function()
 
   it('the identity of another cluster', function()
     sh 'cp longer/identity node/'
-    start_refuses('are of different clusters', "put this node's own identity back")
+    start_refuses('belong to different clusters', "put this node's own identity back")
     sh 'cp own/identity node/'
     has 'in-own'
   end)
@@ -161,7 +161,7 @@ end)
 describe('a snapshot of another cluster', function()
   it('is refused by recover, which changes no file', function()
     local name = copy_snapshot 'longer'
-    refuses('recover --force-new-cluster --yes', 1, 'file identity and file ' .. name .. ' are of different clusters')
+    refuses('recover --force-new-cluster --yes', 1, 'file identity and file ' .. name .. ' belong to different clusters')
   end)
 
   it('does no harm among the files of the past', function()

@@ -65,7 +65,7 @@ describe('start --join', function()
     p:start(3, 'other', '--machine examples/kv.lua --cluster 3=' .. address(3))
     p:wait('node 3 leads', function() return (p:run('call kv.set x 1 --to ' .. address(3))) == 0 end)
     p:stop(3)
-    p:says(('start --id 3 --data %s --listen %s --join %s'):format(p:path('other'), address(3), address(1)), 78, 'this directory is of cluster')
+    p:says(('start --id 3 --data %s --listen %s --join %s'):format(p:path('other'), address(3), address(1)), 78, 'belongs to cluster')
   end)
 
   it('of a directory that was not let in yet says what is missing', function()

@@ -76,7 +76,7 @@ describe('real nodes with damaged logs', function()
       local said = ''
       p:wait('a reader has found the damage', function()
         said = said .. p:says(command:format(index), status, text)
-        return said:find('damaged', 1, true) or p:read('node1.log'):find('starts again, to mend its log', 1, true)
+        return said:find('damaged', 1, true) or p:read('node1.log'):find('restarts to repair its log', 1, true)
       end)
       assert.matches('note: ' .. first .. ': [^\n]*; going on with 127.0.0.1:', said)
       has_mended(1, round)
@@ -100,22 +100,22 @@ describe('real nodes with damaged logs', function()
     for id = 1, 3 do spoil(id, 'value-4') end
     spoil(3, 'value-2')
     start_all()
-    p:wait('it is stuck', function() return p:read('node3.log'):find('node 3 cannot go on: [^\n]*entry %d+ is damaged %(file log%-') end)
+    p:wait('it is stuck', function() return p:read('node3.log'):find('node 3 cannot continue: [^\n]*entry %d+ is damaged %(file log%-') end)
     local status, whole
     p:wait('node 3 has fetched value-2', function() -- it is stuck before that, too, if the others are late
       status, whole = select(2, p:run 'status'), {}
-      for index in status:gmatch('its own log is whole up to entry (%d+)') do whole[#whole + 1] = tonumber(index) end
+      for index in status:gmatch('its own log is intact up to entry (%d+)') do whole[#whole + 1] = tonumber(index) end
       return #whole == 3 and whole[2] == whole[1] and whole[3] == whole[1]
     end)
     assert.matches('does not vote: entry %d+ is damaged %(file log%-%x+, offset %d+%).*mending .* DAMAGED LOG', status)
-    assert.matches('mends its damaged log', (select(2, P.sh(('curl -s -m 5 127.0.0.1:%d/readyz'):format(p.ports[3])))))
+    assert.matches('is repairing its damaged log', (select(2, P.sh(('curl -s -m 5 127.0.0.1:%d/readyz'):format(p.ports[3])))))
     assert.matches('recover --data DIR --force-new-cluster on node 1, which has the longest intact log', status, 1, true)
     stop_all()
-    p:says('log verify ' .. p:path 'node3', 1, ('the log is whole up to entry %d, '):format(whole[3]), 'tidelock help disks')
+    p:says('log verify ' .. p:path 'node3', 1, ('the log is intact up to entry %d, '):format(whole[3]), 'tidelock help disks')
     p:says('recover --force-new-cluster --drop-damaged --data ' .. p:path 'node3', 0, ('DROPS ENTRIES %d to '):format(whole[3] + 1),
       ('as of entry %d of'):format(whole[3]))
     local recover = 'recover --force-new-cluster --yes --data ' .. p:path 'node1'
-    p:says(recover, 1, ('the log is whole up to entry %d.'):format(whole[1]), '--drop-damaged')
+    p:says(recover, 1, ('the log is intact up to entry %d.'):format(whole[1]), '--drop-damaged')
     assert.falsy(select(2, p:run(recover)):find('becomes a cluster'))
     p:says(recover .. ' --drop-damaged', 0)
     p:start(1, 'node1')
@@ -130,7 +130,7 @@ describe('real nodes with damaged logs', function()
     stop_all()
     spoil(1, 'value-2') -- mending it leaves a log that begins after the snapshot, so that node needs the file from then on
     p:start(1, 'node1')
-    p:wait('it has mended its log', function() return p:read('node1.log'):find('the log is mended') end)
+    p:wait('it has mended its log', function() return p:read('node1.log'):find('the log is repaired') end)
     p:stop(1)
     assert.equal(0, (P.sh(('truncate -s -100 %s/snapshot-0*'):format(p:path 'node1'))))
     spoil(2, 'value-3')
@@ -149,7 +149,7 @@ describe('real nodes with damaged logs', function()
     spoil(1, 'value-2')
     p.ports[1] = p.ports[2]
     p:start(1, 'node1')
-    p:wait('it has decided', function() return p:read('node1.log'):find('is registered at') or p:read('node1.log'):find('mends its log') end)
+    p:wait('it has decided', function() return p:read('node1.log'):find('is registered at') or p:read('node1.log'):find('repaired its log') end)
     assert.matches('node 1 is registered at', p:read('node1.log'))
   end)
 
@@ -158,13 +158,13 @@ describe('real nodes with damaged logs', function()
     stop_all()
     spoil(1, 'value-2')
     p:start(1, 'node1')
-    p:wait('it mends', function() return p:read('node1.log'):find('mends its log') end)
+    p:wait('it mends', function() return p:read('node1.log'):find('repaired its log') end)
     p:stop(1)
     owe(1)
     p:write('node1.log', '')
     p.ports[1] = p.ports[2]
     p:start(1, 'node1')
-    p:wait('it has decided', function() return p:read('node1.log'):find('is registered at') or p:read('node1.log'):find('mends its log') end)
+    p:wait('it has decided', function() return p:read('node1.log'):find('is registered at') or p:read('node1.log'):find('repaired its log') end)
     assert.matches('node 1 is registered at', p:read('node1.log'))
     p:says('recover --force-new-cluster --drop-damaged --data ' .. p:path 'node1', 0, 'THIS LOG HAS LOST ENTRIES')
     P.sh('rm -f ' .. p:path 'node3/log-0*' .. ' ' .. p:path 'node3/snapshot-*')
@@ -196,10 +196,10 @@ describe('real nodes with damaged logs', function()
     local pid = p.pids[1].pid
     spoil(1, 'value-2')
     -- The shell polls without a pause, so the signals usually arrive before the second event loop runs.
-    P.sh(([[timeout 60 sh -c 'until grep -q "starts again, to mend" %s; do :; done'; kill -HUP %d; kill -TERM %d]])
+    P.sh(([[timeout 60 sh -c 'until grep -q "restarts to repair" %s; do :; done'; kill -HUP %d; kill -TERM %d]])
       :format(p:path 'node1.log', pid, pid))
     p:wait('it has ended', function() return P.sh('test -e ' .. p.pids[1].ended) == 0 end)
-    assert.matches('starts again, to mend its log.*signal 15: this node ends', p:read('node1.log'))
+    assert.matches('restarts to repair its log.*signal 15: this node ends', p:read('node1.log'))
   end)
 
   it('that run 0.2.0 get a lost end back from a leader of this version #long', function()
@@ -219,7 +219,7 @@ describe('real nodes with damaged logs', function()
     p.binary = older
     p:start(3, 'node3')
     p.binary = P.BIN
-    p:wait('it has its entries again', function() return p:read('node3.log'):find('the log has again all', 1, true) end)
+    p:wait('it has its entries again', function() return p:read('node3.log'):find('the log has regained all', 1, true) end)
   end)
 
   it('wait beside nodes that run 0.1.0, and heal when one of those is upgraded', function()

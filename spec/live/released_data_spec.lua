@@ -84,7 +84,7 @@ for _, recording in ipairs(RECORDINGS) do describe('a directory of ' .. recordin
 
   it('of one node of three, with a snapshot and a torn end', function()
     unpack_to('cluster', 'node')
-    p:says('log verify ' .. p:path('node'), 0, 'all whole', '1 snapshots')
+    p:says('log verify ' .. p:path('node'), 0, 'all intact', '1 snapshots')
     same_state 'cluster'
     serves('copy', '', 'kv.set new row', { { 'kv.get key1', 'value one' }, { 'kv.get key2', 'value 2' }, { 'kv.get after', 'the snapshot' },
       { 'kv.get long', 'there' }, { 'lock.waiting door', '0' } })
@@ -102,7 +102,7 @@ for _, recording in ipairs(RECORDINGS) do describe('a directory of ' .. recordin
     spoil('node/log-00000001', 4096 + 20)
     p:says('log verify ' .. p:path 'node', 1, 'log-00000001, offset 4096')
     serves('node', elsewhere, 'kv.set new row', { { 'kv.get key1', 'value 1' }, { 'kv.get key2', 'value 2' } })
-    p:says('log verify ' .. p:path 'node', 0, 'all whole')
+    p:says('log verify ' .. p:path 'node', 0, 'all intact')
   end)
 
   it('of a node that was restored', function()
@@ -133,7 +133,7 @@ for _, recording in ipairs(RECORDINGS) do describe('a directory of ' .. recordin
     file:close()
     local words = '--cluster ' .. p.line .. ' --machine ' .. counter
     p:start(1, 'node', words)
-    p:wait('it goes on trying', function() return p:read 'node.log':find('goes on trying', 1, true) end)
+    p:wait('it goes on trying', function() return p:read 'node.log':find('keeps trying', 1, true) end)
     p:start(2, 'new', words) -- of which this version takes no notice how it was saved
     p:ready()
     p:says('call counter.add apples 3', 0, '3')
@@ -153,7 +153,7 @@ for _, recording in ipairs(RECORDINGS) do describe('a directory of ' .. recordin
   it('keeps its tokens, sessions, indexes, packed segments and archive', function()
     same_state 'features'
     unpack_to('features', 'node')
-    p:says('log verify ' .. p:path 'node', 0, 'all whole')
+    p:says('log verify ' .. p:path 'node', 0, 'all intact')
     set_clock { year = 2026, month = 12, day = 30 } -- the session expires a week after it was recorded
     p:start(1, 'node', elsewhere)
     p:ready()

@@ -45,7 +45,7 @@ describe('a backup', function()
     assert.equal('[1,2,3,4,5,6]\n', (p:says('query orders.of ada', 0)))
     p:says('call orders.pay 6', 0)
     p:says('log verify ' .. p:path('none'), 1)
-    for id = 1, 3 do p:stop(id) p:says('log verify ' .. p:path('new' .. id), 0, 'all whole') end
+    for id = 1, 3 do p:stop(id) p:says('log verify ' .. p:path('new' .. id), 0, 'all intact') end
   end)
 
   it('restored into one directory is a cluster of one, and the other way round', function()
@@ -190,7 +190,7 @@ describe('a node that is all that is left', function()
     end)
     stop_all('KILL')
     p:says('recover --force-new-cluster --data ' .. p:path('old2'), 0, 'becomes a cluster of its own at 127.0.0.1:' .. p.ports[2],
-      'is of cluster ', 'whether the last of them were ever committed', 'start it as before, without --cluster')
+      'now belongs to cluster ', 'may never have been committed', 'start the node as before, but without --cluster')
     p:start(2, 'old2')
     p:ready()
     for i = 1, 50, 7 do assert.equal(i .. '\n', (p:says('query kv.get k' .. i, 0))) end

@@ -152,7 +152,7 @@ describe('comparing', function()
     w:call(w:leader(), 'many.see', key)
     w:until_true('it knows', function() return w:status(node).parked end)
     w:isolate(node)
-    assert.truthy(parks(w, node, 80000):find('not the majority', 1, true))
+    assert.truthy(parks(w, node, 80000):find('differs from the majority', 1, true))
   end)
 
   it('parks all when no majority has one state, and says so; starting anew puts it right', function()

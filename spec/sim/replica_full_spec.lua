@@ -260,7 +260,7 @@ describe('a leader whose followers have full disks', function()
       assert.truthy(reply.message:find('committed nothing since its election', 1, true), reply.message)
       reply = w:snapshot(node, 20000)
       assert.same({ 'BUSY', true }, { reply.code, reply.definite })
-      assert.truthy(reply.message:find('make room there', 1, true), reply.message)
+      assert.truthy(reply.message:find('free space there', 1, true), reply.message)
     end
     for i = 0, 2 do small(w, i, 0) end
     w:until_true('it serves', function() return w:call(leader, 'counter.add', 'x').ok end, 10000)

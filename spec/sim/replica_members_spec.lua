@@ -219,7 +219,7 @@ local function lives(w, node)
 end
 
 describe('a copy of a member\'s directory', function()
-  local only_one = 'only one may run: end that one, or set this directory aside'
+  local only_one = 'only one may run: stop that one, or set this directory aside'
 
   it('that is started beside the original ends, whichever came first (15 worlds)', function()
     for seed = 1, 5 do

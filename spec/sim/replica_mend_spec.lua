@@ -214,11 +214,11 @@ describe('nodes with damaged logs', function()
     w:start(0)
     w:until_true('it ends', function() return not w:status(0).up end, 2000)
     assert.matches('^file log%-00000001, offset %d+: .* no other member has a copy', w:fatal(0))
-    local whole = tonumber(select(2, R.alone(disk(w, 0))):match('^file log%-00000001, offset .*whole up to entry (%d+).*%-%-drop%-damaged'))
+    local whole = tonumber(select(2, R.alone(disk(w, 0))):match('^file log%-00000001, offset .*intact up to entry (%d+).*%-%-drop%-damaged'))
     assert.equal(whole, tonumber(assert(R.alone(disk(w, 0), nil, nil, true)).from))
   end)
 
-  local function whole_up_to(w, node) return tonumber(w:report(node).damage:match('whole up to entry (%d+)$')) end
+  local function whole_up_to(w, node) return tonumber(w:report(node).damage:match('intact up to entry (%d+)$')) end
 
   it('keep what they can fetch below an entry that none has, so that recover loses nothing before it', function()
     local w = noted()
@@ -285,7 +285,7 @@ describe('nodes with damaged logs', function()
     C.replica_world_damaged(w.world, node)
     for _ = 1, 2 do
       w:start(node)
-      assert.matches('its log is gone .* cannot know what it promised', w:fatal(node))
+      assert.matches('its log is gone .* cannot know how it has voted', w:fatal(node))
     end
   end)
 

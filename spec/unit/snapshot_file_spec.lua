@@ -181,18 +181,18 @@ describe('a snapshot file', function()
     local big = 4294967295
     local cases = {
       [front('head', big)] = 'longer than the limit', [front('head', 1024 * 1024 + 1)] = 'longer than the limit',
-      [front('head', 1000)] = 'cut short',
+      [front('head', 1000)] = 'truncated',
       [front('h') .. chunk(0, 1, 0, big, 'x')] = 'larger than the limit',
       [front('h') .. chunk(0, 1, 0, 0, '')] = 'empty',
       [front('h') .. chunk(0, 1, 0, 16777217, 'x', 16777217)] = 'larger than the limit',
-      [front('h') .. chunk(0, 1, 0, 1000, 'x', 1000)] = 'cut short',
-      [front('h') .. chunk(0, 1, 0, 2, 'x')] = 'sizes do not agree',
-      [front('h') .. chunk(0, 1, 1, 10, ('x'):rep(20))] = 'sizes do not agree',
+      [front('h') .. chunk(0, 1, 0, 1000, 'x', 1000)] = 'truncated',
+      [front('h') .. chunk(0, 1, 0, 2, 'x')] = 'inconsistent sizes',
+      [front('h') .. chunk(0, 1, 1, 10, ('x'):rep(20))] = 'inconsistent sizes',
       [front('h') .. chunk(0, 1, 1, 16777216, ('x'):rep(20))] = 'cannot be unpacked',
       [front('h') .. chunk(0, 1, 2, 1, 'x')] = 'flags',
       [front('h') .. chunk(0, 2, 0, 1, 'x') .. chunk(1, 1, 0, 1, 'x')] = 'not in order',
       [front('h') .. chunk(0, big, 0, 5, 'wrong')] = 'footer',
-      [front('h') .. chunk(0, big, 0, 40, ('x'):rep(40))] = 'footer does not agree',
+      [front('h') .. chunk(0, big, 0, 40, ('x'):rep(40))] = 'footer does not match',
     }
     for bytes, what in pairs(cases) do
       file.put(disk, 'b', bytes)

@@ -12,7 +12,7 @@
     X(INVALID, "the bytes or the arguments are not valid")                                                         \
     X(TOO_LARGE, "larger than the limit")                                                                          \
     X(TOO_DEEP, "nested deeper than the limit")                                                                    \
-    X(CORRUPT, "damaged: a checksum or a number does not agree")                                                   \
+    X(CORRUPT, "damaged: a checksum or a number does not match")                                                   \
     X(MISMATCH, "belongs to something else")                                                                       \
     X(NOT_FOUND, "not found")                                                                                      \
     X(EXISTS, "exists already")                                                                                    \

@@ -110,7 +110,7 @@ static enum status walk_directory(struct disk *disk, const struct log_visitor *v
         return STATUS_OK;
     }
     if (status == STATUS_NOT_FOUND) {
-        buffer_append_text(why, "no node's data is here (no file identity)");
+        buffer_append_text(why, "this is not a data directory (no file identity)");
         walked->reason = "empty";
     }
     if (status != STATUS_OK)

@@ -55,9 +55,8 @@ static __attribute__((noinline)) void park(struct machine *machine, raft_index i
     char advice[200] = "";
     if (machine->parked_for == PARKED_FOR_MEMORY)
         snprintf(advice, sizeof advice,
-                 ": give it more memory, or a larger TIDELOCK_LUA_BYTES_MAX; if all nodes park there, tidelock "
-                 "skip %llu "
-                 "gives the entry up (tidelock help consistency)",
+                 ": give it more memory, or a larger TIDELOCK_LUA_BYTES_MAX; if all nodes park there, run "
+                 "tidelock skip %llu (tidelock help consistency)",
                  (unsigned long long)index);
     else if (machine->parked_for == PARKED_FOR_CRASH)
         snprintf(advice, sizeof advice,

@@ -213,7 +213,7 @@ const char node_first_start_needs[] =
 
 static const char restored_needs[] =
     "this directory was restored from a snapshot, and belongs to no node yet: the first start needs --cluster "
-    "1=HOST:PORT,... and no --machine, for the snapshot has the services (tidelock help snapshots)";
+    "1=HOST:PORT,... and no --machine, because the snapshot has the services (tidelock help snapshots)";
 
 static bool has_service(const struct node_options *options)
 {
@@ -458,7 +458,7 @@ static int open_state(void *context)
     }
     if (node->storage != NULL && storage_was_torn(node->storage))
         LOG(LOG_INFO, "log",
-            "the last write to the log is not whole, and was removed: a crash cut it short before it was "
+            "the last write to the log is incomplete, and was removed: a crash interrupted it before it was "
             "acknowledged, or it was damaged since");
     if (status == STATUS_OK)
         return begin_life(opening, &how);

@@ -62,8 +62,8 @@ static void say_refused(struct node_peer *peer, const char *problem)
     }
     if (problem[0] == 0 || peer->said_tls_error || peer->plain)
         return;
-    LOG(LOG_WARN, "net", "node %llu at %s: %s; this node goes on trying", (unsigned long long)peer->id,
-        peer->address, problem);
+    LOG(LOG_WARN, "net", "node %llu at %s: %s; this node keeps trying", (unsigned long long)peer->id, peer->address,
+        problem);
     peer->silent = peer->said_tls_error = true;
 }
 
@@ -152,7 +152,7 @@ static void on_dialled(void *context, int fd, const char *why)
     if (fd < 0) {
         peer->tls_error[0] = 0;
         if (!peer->silent)
-            LOG(LOG_INFO, "net", "node %llu does not answer at %s%s%s; this node goes on trying",
+            LOG(LOG_INFO, "net", "node %llu does not answer at %s%s%s; this node keeps trying",
                 (unsigned long long)peer->id, peer->address, why != NULL ? ": " : "", why != NULL ? why : "");
         peer->silent = true;
         retry(peer);

@@ -42,9 +42,9 @@ static void say_how_far(const struct node_reading *reading, char *text, size_t s
     if (files_done < files)
         snprintf(text, size, "has read %llu of %llu files of its log", files_done, files);
     else if (applies_to != 0 && rows_done < rows)
-        snprintf(text, size, "remakes its snapshot: %llu of %llu rows", rows_done, rows);
+        snprintf(text, size, "is rebuilding its snapshot: %llu of %llu rows", rows_done, rows);
     else if (applies_to != 0)
-        snprintf(text, size, "remakes its snapshot: entry %llu of %llu", applied, applies_to);
+        snprintf(text, size, "is rebuilding its snapshot: entry %llu of %llu", applied, applies_to);
     else if (rows_done < rows)
         snprintf(text, size, "has read %llu of %llu rows of its snapshot", rows_done, rows);
     else if (files == 0)

@@ -107,7 +107,7 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
     if (job->status != STATUS_OK && !damage) {
         char sentence[900];
         if (job->vote_is_lost)
-            snprintf(sentence, sizeof sentence, "%s; let the node join anew (tidelock members replace)", job->why);
+            snprintf(sentence, sizeof sentence, "%s; replace the node (tidelock members replace)", job->why);
         else
             snprintf(sentence, sizeof sentence,
                      "the log failed: %s (%s); no acknowledged write is lost: %s, then start this "

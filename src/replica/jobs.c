@@ -462,7 +462,7 @@ static enum status check_room(const struct snapshot_job *job, struct disk *disk,
     const uint64_t room = free > reserve ? free - reserve : 0;
     if (status != STATUS_OK || job->file.bytes <= job->offset || job->file.bytes - job->offset <= room)
         return status;
-    snprintf(text, sizeof text, "it takes %llu MiB more, and the disk has room for %llu",
+    snprintf(text, sizeof text, "it takes %llu MiB more, and the disk has space for %llu",
              (unsigned long long)((job->file.bytes - job->offset) >> 20), (unsigned long long)(room >> 20));
     buffer_append_text(why, text);
     return STATUS_NO_SPACE;
@@ -492,7 +492,7 @@ static enum status run_check(struct snapshot_job *job, struct disk *disk, struct
         return status;
     buffer_append_text(why, "file ");
     buffer_append_text(why, name);
-    buffer_append_text(why, ": it is another file than this node wrote");
+    buffer_append_text(why, ": it is not the file that this node wrote");
     return STATUS_CORRUPT;
 }
 

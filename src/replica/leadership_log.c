@@ -30,7 +30,7 @@ void leadership_changed(struct replica *replica)
     if (leader != replica->identity.id)
         snprintf(who, sizeof who, "node %llu", (unsigned long long)leader);
     if (all->told)
-        snprintf(after, sizeof after, ": writes go on, after %.1f s without a leader",
+        snprintf(after, sizeof after, ": writes resume after %.1f s without a leader",
                  (double)(replica->now.boot_ms - all->none_since) / 1000);
     if (leader != all->leader || term != all->term)
         LOG(LOG_INFO, "raft", "%s leads in term %llu%s", who, (unsigned long long)term, after);
@@ -77,8 +77,7 @@ static void log_awaited_voter(struct replica *replica)
     if (voter == raft_awaited_voter(replica->core.raft))
         LOG(LOG_WARN, "raft",
             "the election waits up to 5 minutes for node %llu, which is starting or repairing its log; a majority "
-            "can "
-            "go on without it if you stop it, but acknowledged writes that only it holds can then be lost",
+            "can continue without it if you stop it, but acknowledged writes that only it holds can then be lost",
             (unsigned long long)voter);
     else
         LOG(LOG_WARN, "raft",

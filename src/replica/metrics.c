@@ -55,7 +55,7 @@ static void write_members(const struct replica *replica, const struct raft_statu
     for (size_t i = 0; i < replica->peers.count; i++)
         if (is_other_member(replica, &replica->peers.list[i]))
             write_member(out, linked, replica->peers.list[i].member.id, replica->peers.list[i].contact.out != NULL);
-    metrics_head(out, differs, "gauge", "1 if the member's state is not the majority's; told by the leader alone.");
+    metrics_head(out, differs, "gauge", "1 if the member's state differs from the majority's; only on the leader.");
     for (size_t i = 0; i < replica->peers.count && raft->role == RAFT_LEADER; i++)
         if (is_other_member(replica, &replica->peers.list[i]))
             write_member(out, differs, replica->peers.list[i].member.id, replica->peers.list[i].digests.differs);
@@ -65,9 +65,9 @@ static void write_state(const struct replica *replica, struct buffer *out)
 {
     const struct machine_status *machine = &replica->machine;
     raft_index parked_at = 0;
-    metrics_gauge(out, "tidelock_parked", "1 if this node has parked: it answers nothing until it is mended.",
+    metrics_gauge(out, "tidelock_parked", "1 if this node has parked: it answers no requests.",
                   replica_parked(replica, &parked_at) != NULL);
-    metrics_gauge(out, "tidelock_state_differs", "1 if this node's state is not the majority's.",
+    metrics_gauge(out, "tidelock_state_differs", "1 if this node's state differs from the majority's.",
                   replica->agreement.differs);
     metrics_gauge(out, "tidelock_state_rows", "Rows of the state.", (double)machine->rows);
     metrics_gauge(out, "tidelock_state_bytes", "Bytes of the state's rows.", (double)machine->bytes);
@@ -90,12 +90,12 @@ static void write_state(const struct replica *replica, struct buffer *out)
 static void write_log(const struct replica *replica, struct buffer *out)
 {
     const struct disk_space *space = &replica->disk_space;
-    metrics_gauge(out, "tidelock_disk_full", "1 if this node takes no more entries, for its disk is nearly full.",
+    metrics_gauge(out, "tidelock_disk_full", "1 if this node takes no entries, because its disk is nearly full.",
                   replica->core.raft != NULL && disk_space_looks_full(replica));
     metrics_gauge(out, "tidelock_log_damaged",
-                  "1 if this node's log is damaged, or has yet to get back what it lost.",
+                  "1 if this node's log is damaged, or has yet to fetch the entries that it lost.",
                   replica->repair.log != NULL || replica->identity.owed.term != 0);
-    metrics_counter(out, "tidelock_log_mended_total", "Times that the log of this data directory was mended.",
+    metrics_counter(out, "tidelock_log_mended_total", "Times that the log of this data directory was repaired.",
                     (double)replica->identity.mended);
     metrics_counter(out, "tidelock_log_scrubs_total", "Passes of the scrub over the whole log.",
                     (double)replica->log_scrub.passes);
@@ -105,7 +105,7 @@ static void write_log(const struct replica *replica, struct buffer *out)
                   (double)space->observed.log_bytes);
     metrics_gauge(out, "tidelock_log_room_bytes", "Bytes that the disk has left for the log, when last measured.",
                   (double)space->observed.available);
-    metrics_gauge(out, "tidelock_log_reserve_bytes", "With less room than this, this node takes no more entries.",
+    metrics_gauge(out, "tidelock_log_reserve_bytes", "With less free space, this node takes no entries.",
                   (double)space->observed.reserve);
 }
 

@@ -232,7 +232,7 @@ enum status identity_check_place(struct disk *disk, struct buffer *why)
         return status;
     say(why, "--data is not a node's directory, and is not empty: file ");
     say(why, place.other);
-    say(why, " is there; give --data an empty directory, or one that is not there yet");
+    say(why, " exists; give --data a new or empty directory");
     return STATUS_EXISTS;
 }
 
@@ -240,8 +240,8 @@ enum status identity_check_place(struct disk *disk, struct buffer *why)
 static enum status judge_missing(const struct beside *beside, struct buffer *why)
 {
     if (beside->log)
-        say(why, "file identity is missing beside a log or vote: this node does not know its id and cluster; put "
-                 "the file back, or set the directory aside and replace the node (tidelock members replace)");
+        say(why, "file identity is missing, but a log or vote exists: this node does not know its id and cluster; "
+                 "put the file back, or set the directory aside and replace the node (tidelock members replace)");
     else if (beside->snapshot && !beside->restored)
         say(why, "there is a snapshot here, but no identity and no log: a restore was interrupted, or the identity "
                  "was lost; restore again, or start with an empty directory");

@@ -24,7 +24,7 @@ static bool see_frame(void *context, const char *file, uint64_t offset, const st
     if (storage->failed) {
         snprintf(storage->why, sizeof storage->why,
                  "file %s, offset %llu: the frame does not follow entry %llu; the log is damaged: start this node "
-                 "beside the other members, and it mends the log from them",
+                 "while the other members run, so that it can repair the log",
                  file, (unsigned long long)offset, (unsigned long long)index->last.index);
         return false;
     }
@@ -60,7 +60,7 @@ static bool see_segment(void *context, const char *file, const struct segment *s
         storage->failed = true;
         snprintf(storage->why, sizeof storage->why,
                  "file %s, offset 0: the segment does not follow entry %llu; the log is damaged: start this node "
-                 "beside the other members, and it mends the log from them",
+                 "while the other members run, so that it can repair the log",
                  file, (unsigned long long)storage->index.last.index);
         return false;
     }
@@ -81,7 +81,7 @@ static bool see_record(void *context, const char *file, uint64_t offset, const s
     if (storage->failed) {
         snprintf(storage->why, sizeof storage->why,
                  "file %s, offset %llu: entry %llu does not follow the one before it; the log is damaged: start "
-                 "this node beside the other members, and it mends the log from them",
+                 "this node while the other members run, so that it can repair the log",
                  file, (unsigned long long)offset, (unsigned long long)entry->index);
         return false;
     }
@@ -227,8 +227,8 @@ static enum status check_end(const struct storage *storage, const struct log_end
         return STATUS_OK;
     segment_name(name, end->segment);
     snprintf(text, sizeof text,
-             "file %s, offset %llu: the frame is %s, and file committed says that the log had entry %llu; the "
-             "log is damaged: start this node beside the other members, and it mends the log from them",
+             "file %s, offset %llu: the frame is %s, and file committed says that the log had entry %llu; the log "
+             "is damaged: start this node while the other members run, so that it can repair the log",
              name, (unsigned long long)end->offset, end->dirty > 0 ? "invalid" : "missing",
              (unsigned long long)committed.index);
     buffer_append_text(why, text);
@@ -332,8 +332,8 @@ static enum status holds(struct storage *storage, const struct storage_base *sna
         char line[400];
         snapshot_name(name, snapshot->index);
         snprintf(line, sizeof line,
-                 "file %s ends with another entry %llu than the log in the files log-*: one of them is damaged, or "
-                 "an older copy that was put back; set the directory aside and let the node join anew",
+                 "file %s and the files log-* differ at entry %llu: one of them is damaged, or an older copy that "
+                 "was put back; set the directory aside and replace the node",
                  name, (unsigned long long)snapshot->index);
         buffer_append_text(why, line);
         return STATUS_CORRUPT;
@@ -349,10 +349,9 @@ enum status storage_settle_snapshot(struct storage *storage, const struct storag
     raft_index base = index_base(&storage->index).index;
     if (base > snapshot->index) {
         say(why,
-            "the log begins after entry %llu, but the newest snapshot here ends with entry %llu: what lies between "
-            "is "
-            "gone; put the missing file snapshot-* or log-* back, or set the directory aside and let the node join "
-            "anew",
+            "the log begins after entry %llu, but the newest snapshot here ends with entry %llu: the entries "
+            "between them are gone; put the missing file snapshot-* or log-* back, or set the directory aside and "
+            "replace the node",
             base, snapshot->index);
         return STATUS_CORRUPT;
     }

@@ -91,8 +91,8 @@ static enum status both_damaged(struct buffer *why)
 
 static enum status missing(struct buffer *why)
 {
-    buffer_append_text(why, "file vote is missing beside a log, so this node cannot know how it has voted: set the "
-                            "directory aside and replace the node (tidelock members replace)");
+    buffer_append_text(why, "file vote is missing but a log exists, so this node cannot know how it has voted: set "
+                            "the directory aside and replace the node (tidelock members replace)");
     return STATUS_CORRUPT;
 }
 

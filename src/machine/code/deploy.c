@@ -474,7 +474,8 @@ static enum vm_outcome abort_migration(struct machine *machine, const struct dep
     const bool waits = is_waiting(machine, deploy->mount);
     if (!waits &&
         (machine->migration.mount[0] == 0 || !slice_equal(slice_text(machine->migration.mount), deploy->mount)))
-        return refuse(result, ERROR_NOT_FOUND, "no migration of this mount goes on");
+        return refuse(result, ERROR_NOT_FOUND,
+                      machine->limits.runtime < 4 ? "no migration of this mount goes on" : "no migration to abort");
     struct buffer why = {0};
     error_pack(&why, ERROR_CONFLICT,
                waits ? "its deploy was ended by tidelock undeploy --abort"

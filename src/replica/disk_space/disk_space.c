@@ -237,7 +237,7 @@ void disk_space_log_change(const struct replica *replica, struct disk_space_chan
             (unsigned long long)((budget->reserve - budget->available) >> 20) + 1);
     if (change.no_longer_full)
         LOG(LOG_INFO, "log", "%s: this node takes entries",
-            change.copy_had_failed ? "the log can be written again" : "the disk has room again");
+            change.copy_had_failed ? "the log can be written again" : "the disk has free space again");
 }
 
 /* --- measuring --- */
@@ -330,7 +330,7 @@ static bool update_log_full(struct replica *replica)
         LOG(LOG_WARN, "log", "this node does not campaign until it has put the removed file back");
     else if (full)
         LOG(LOG_WARN, "log",
-            "the log has no room for another file, so this node does not campaign until there is room");
+            "the disk has no space for another log file, so this node does not campaign until it has");
     return true;
 }
 
@@ -389,8 +389,9 @@ void disk_space_looked(struct replica *replica, const struct log_job *job)
     if (job->status != STATUS_NOT_FOUND)
         return;
     char why[sizeof job->why + 160];
-    snprintf(why, sizeof why,
-             "%s while this node ran, so it can keep no promise: let the node join anew (tidelock members replace)",
-             job->why);
+    snprintf(
+        why, sizeof why,
+        "%s while this node ran, so it cannot store votes or entries: replace the node (tidelock members replace)",
+        job->why);
     replica->env.fatal(replica->env.context, REPLICA_EXIT_CONFIG, why);
 }

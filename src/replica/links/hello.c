@@ -139,15 +139,15 @@ static bool has_forgotten(const struct message_hello *hello, const struct peer *
     if (hello->term == 0 || hello->term >= peer->directory.held_term)
         return false;
     snprintf(text, REASON_BYTES,
-             "its term is %llu, and it has acknowledged entries of term %llu: its data directory is an older "
-             "copy; put the newer one back, or set it aside and let the node join anew",
+             "its term is %llu, and it has acknowledged entries of term %llu: its data directory is an older copy; "
+             "put the newer one back, or set it aside and replace the node",
              (unsigned long long)hello->term, (unsigned long long)peer->directory.held_term);
     return true;
 }
 
 static const char older_text[] =
-    "its data directory is an older copy; put the newer one back, or set it aside and let the node join anew";
-static const char only_one_text[] = "; only one may run: end that one, or set this directory aside";
+    "its data directory is an older copy; put the newer one back, or set it aside and replace the node";
+static const char only_one_text[] = "; only one may run: stop that one, or set this directory aside";
 
 /* Whether the sender runs on a copy of its data directory: this node knows a start of that directory which the sender
  * does not list. The process that answers at the member's address is the member, unless a later start answered there
@@ -376,10 +376,10 @@ void link_end_contradicted(struct replica *replica, node_id other, raft_index in
 {
     char why[600];
     snprintf(why, sizeof why,
-             "node %llu goes on without entry %llu, which was committed and is in this node's log: " LOSS_CAUSES
-             ". Acknowledged writes are lost there. To keep them: end the other "
-             "nodes, and tidelock recover --data DIR --force-new-cluster here. To do without them: set this "
-             "directory aside and let the node join anew (tidelock help disks)",
+             "node %llu continues without entry %llu, which was committed and is in this node's log: " LOSS_CAUSES
+             ". Acknowledged writes are lost there. To keep them, stop the other nodes and run tidelock recover "
+             "--data DIR --force-new-cluster here. To discard them, set this directory aside and replace the node "
+             "(tidelock help disks)",
              (unsigned long long)other, (unsigned long long)index);
     replica->env.fatal(replica->env.context, REPLICA_EXIT_CONFIG, why);
 }

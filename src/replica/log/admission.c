@@ -62,8 +62,8 @@ static const char *why_refused(struct replica *replica, const struct pending *re
     if (is_full && disk_space_copy_fails(replica))
         return copy_fails;
     if (is_full && disk_space_volume_needed(replica) != 0)
-        return "the leader's disk is nearly full, for the state has outgrown its volume: make the volumes larger "
-               "(tidelock status says how large); then try again";
+        return "the leader's disk is nearly full, because the state has outgrown its volume: make the volumes "
+               "larger (tidelock status says how large); then try again";
     if (is_full)
         return "the leader's disk is nearly full: free some space there, or make its volume larger; then try again";
     const bool is_behind = machine_is_behind(replica, since, bytes_max);
@@ -85,7 +85,7 @@ bool log_takes(struct replica *replica, struct pending *request)
     const node_id full = disk_space_is_full(replica, 0) ? 0 : disk_space_blocking_voter(replica);
     if (full != 0)
         snprintf(text, sizeof text,
-                 "the disk of node %llu is nearly full, and no majority can store a command: make room there "
+                 "the disk of node %llu is nearly full, and no majority can store a command: free space there "
                  "(tidelock status says how); then try again",
                  (unsigned long long)full);
     const char *why = full != 0 ? text : why_refused(replica, request);

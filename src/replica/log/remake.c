@@ -68,7 +68,7 @@ static bool leads_to_log(struct remaking *remaking)
                 return false;
         }
     }
-    return chain == storage_last_chain(storage) || fail(remaking, "its files are of another log");
+    return chain == storage_last_chain(storage) || fail(remaking, "its files belong to another log");
 }
 
 static bool apply(struct remaking *remaking)
@@ -89,7 +89,7 @@ static bool apply(struct remaking *remaking)
     if (status.broken_seal != 0)
         return fail(remaking, "the replay differs from what the cluster acknowledged");
     return how->digest == NULL || (how->digest->hi == status.digest.hi && how->digest->lo == status.digest.lo) ||
-           fail(remaking, "it gives another state than the damaged file had");
+           fail(remaking, "the resulting state differs from the damaged file's");
 }
 
 /* Writes under the name that every start removes. SNAPSHOT_NEW may hold the only other copy of the state.
@@ -146,7 +146,8 @@ struct machine *remake_state(const struct remake *how)
         atomic_store(&how->progress->applies_to, 0);
         return NULL;
     }
-    LOG(LOG_INFO, "snapshot", "this node makes its snapshot anew from its past, and applies the entries after %llu",
+    LOG(LOG_INFO, "snapshot",
+        "this node rebuilds its snapshot from its archive, and applies the entries after %llu",
         (unsigned long long)machine_applied(machine));
     machine_set_dialect(machine, how->dialect);
     struct remaking *remaking = mem_zalloc(1, sizeof *remaking);
@@ -158,8 +159,8 @@ struct machine *remake_state(const struct remake *how)
     const bool made = leads_to_log(remaking) && apply(remaking) && (how->digest == NULL || publish(remaking));
     atomic_store(&how->progress->applies_to, 0);
     if (!made)
-        LOG(LOG_WARN, "snapshot", "this node cannot make its snapshot from its past: %.*s", (int)remaking->why.size,
-            (const char *)remaking->why.data);
+        LOG(LOG_WARN, "snapshot", "this node cannot rebuild its snapshot from its archive: %.*s",
+            (int)remaking->why.size, (const char *)remaking->why.data);
     past_reader_free(remaking->reader);
     buffer_close(&remaking->records);
     buffer_close(&remaking->why);

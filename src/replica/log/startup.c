@@ -41,20 +41,18 @@ enum status replica_check_terms(const struct storage *storage, struct buffer *wh
     storage_vote(storage, &term, &voted_for);
     for (size_t i = 0; i < count; last = runs[i++].term)
         if (runs[i].term < last)
-            return say_numbers(
-                why,
-                "entry %llu of the log is of term %llu, and the one before it of a later one; the log is "
-                "damaged: set the directory aside and let the node join anew",
-                runs[i].first, runs[i].term);
+            return say_numbers(why,
+                               "entry %llu of the log is of term %llu, and the one before it of a later one; the "
+                               "log is damaged: set the directory aside and replace the node",
+                               runs[i].first, runs[i].term);
     /* Both are written together, the vote first. */
     if (count == 0 || last <= term)
         return STATUS_OK;
-    return say_numbers(
-        why,
-        "file vote is of term %llu, and the log has entries of term %llu: an older copy of the file was put "
-        "back, so this node cannot know what it promised since; put the newer one back, or set the "
-        "directory aside and let the node join anew",
-        term, last);
+    return say_numbers(why,
+                       "file vote is of term %llu, and the log has entries of term %llu: an older copy of the file "
+                       "was put back, so this node cannot know how it has voted since; put the newer one back, or "
+                       "set the directory aside and replace the node",
+                       term, last);
 }
 
 /* Removes files that a crash may have left unfinished, and all snapshots but the one that the node begins with: that one
@@ -283,7 +281,7 @@ static enum status begin_lost(struct start *start, struct buffer *why)
     if (recovered->headless)
         start->head = (struct snapshot_head){.index = base.index, .term = base.term, .chain = base.chain};
     else if (!log_goes_on_from(start->storage, newest, &start->head))
-        return refuse(start, "; and it ends with another entry than the log has there", why);
+        return refuse(start, "; and its last entry differs from the log's", why);
     else if (start->head.runtime > machine_runtime_newest(&options))
         return refuse(start, "; and a newer version wrote it", why);
     begin_without_file(start);
@@ -307,10 +305,10 @@ static enum status do_without_newest(struct start *start, struct buffer *why)
     const bool is_cut = storage_base(start->storage).index > 0;
     if (!older && is_cut && !remake_newest(start))
         return begin_lost(start, why);
-    LOG(LOG_ERROR, "snapshot", "%s; this node makes its state from %s", recovered->damage,
+    LOG(LOG_ERROR, "snapshot", "%s; this node rebuilds its state from %s", recovered->damage,
         older    ? "an older snapshot and the log"
-        : is_cut ? "its past and the log"
-                 : "the log, which is whole");
+        : is_cut ? "its archive and the log"
+                 : "the log, which is intact");
     return STATUS_OK;
 }
 
@@ -323,7 +321,7 @@ static enum status find_state(struct start *start, struct buffer *why)
     const raft_index newest = start->count > 0 ? start->indexes[0] : 0;
     if (newest < base && load_remade(start, NULL)) {
         LOG(LOG_ERROR, "snapshot",
-            "a file snapshot-* is missing; this node makes its state from its past and the log");
+            "a file snapshot-* is missing; this node rebuilds its state from its archive and the log");
         return STATUS_OK;
     }
     if (newest < base)

@@ -20,8 +20,8 @@
 
 /* The end of a sentence that refuses a directory for its snapshot. */
 #define REPLICA_SNAPSHOT_ADVICE                                                                                    \
-    ": keep this directory, for it may hold the only copy; put an intact copy of the file back, or let the node "  \
-    "join anew with another directory if other nodes serve, or restore a backup (tidelock help disks)"
+    ": keep this directory, which may hold the only copy; put an intact copy of the file back, or replace "        \
+    "the node if the others still serve, or restore a backup (tidelock help disks)"
 
 enum { RECOVERED_FILES_MAX = 64, RECOVERED_DAMAGE_BYTES = 400 };
 

@@ -5,7 +5,7 @@
 #include "storage/repair/mend.h"
 #include "wire/message.h"
 
-#define REPAIR_ASK_ANOTHER "this node mends its damaged log; ask another"
+#define REPAIR_ASK_ANOTHER "this node is repairing its damaged log; ask another"
 
 enum { REPAIR_WHY_BYTES = 300, REPAIR_TEXT_BYTES = 640, REPAIR_OFFERS_MAX = 8, REPAIR_SERVE_JOBS_MAX = 4 };
 

@@ -23,8 +23,7 @@ enum {
 };
 
 static const char for_damage[] =
-    "put the file back; if no intact copy is left, stop all nodes, and recover the one "
-    "whose log is whole furthest, which may be another";
+    "put the file back; if no intact copy is left, stop all nodes, and recover the one with the longest intact log";
 static const char for_missing_file[] =
     "put the missing file back, here or on another node, and restart that node; if no copy is "
     "left, tidelock status names a node to recover, or else make a new cluster from a backup with tidelock restore";
@@ -89,17 +88,17 @@ void repair_describe(const struct replica *replica, char *text)
     if (repair->log == NULL && replica->identity.owed.term != 0)
         snprintf(text, REPAIR_TEXT_BYTES, "its log has lost entries, which a leader will send again");
     else if (repair->log != NULL && state->wanted != 0)
-        snprintf(text, REPAIR_TEXT_BYTES, "%sentry %llu%s (%s); %s; its own log is whole up to entry %llu",
+        snprintf(text, REPAIR_TEXT_BYTES, "%sentry %llu%s (%s); %s; its own log is intact up to entry %llu",
                  misses_file(repair) ? "it lacks " : first, (unsigned long long)state->wanted,
                  misses_file(repair) ? ", or a snapshot that includes it" : " is damaged",
                  state->place[0] != 0 ? state->place : repair->why, peers, (unsigned long long)state->whole);
     else if (repair->log != NULL && !state->end_known)
         snprintf(text, REPAIR_TEXT_BYTES,
                  "its log is lost after entry %llu (%s); it waits for a voter whose log is intact; its own log is "
-                 "whole up to entry %llu",
+                 "intact up to entry %llu",
                  (unsigned long long)state->last, repair->why, (unsigned long long)state->whole);
     else if (repair->log != NULL)
-        snprintf(text, REPAIR_TEXT_BYTES, "it writes its log anew (%s)", repair->why);
+        snprintf(text, REPAIR_TEXT_BYTES, "it is rewriting its log (%s)", repair->why);
 }
 
 static void refuse(struct replica *replica, const char *why)
@@ -144,15 +143,15 @@ static void rewritten(struct replica *replica, const struct log_job *job)
 {
     const struct mend_state *state = &job->mended;
     if (job->status == STATUS_REFUSED) {
-        refuse(replica, "the cluster's first entry is lost: set the directory aside and let the node join anew");
+        refuse(replica, "the cluster's first entry is lost: set the directory aside and replace the node");
         return;
     }
     if (job->status == STATUS_OK && state->end_known && state->last >= state->end.index)
-        LOG(LOG_INFO, "log", "the log is mended, and has all entries up to %llu; this node starts again",
+        LOG(LOG_INFO, "log", "the log is repaired, and has all entries up to %llu; this node restarts",
             (unsigned long long)state->last);
     else if (job->status == STATUS_OK)
         LOG(LOG_INFO, "log",
-            "the log is mended up to entry %llu, and a leader will send the rest; this node starts again",
+            "the log is repaired up to entry %llu, and a leader will send the rest; this node restarts",
             (unsigned long long)state->last);
     repair_restart(replica); /* also if more has rotted meanwhile */
 }
@@ -220,7 +219,7 @@ static bool adopt_snapshot(struct replica *replica)
 
 static void snapshot_adopted(struct replica *replica, const struct log_job *job)
 {
-    LOG(LOG_INFO, "snapshot", "this node has the snapshot of node %llu at entry %llu, and starts again",
+    LOG(LOG_INFO, "snapshot", "this node has the snapshot of node %llu at entry %llu, and restarts",
         (unsigned long long)replica->snapshots.receive.from, (unsigned long long)job->publish);
     repair_restart(replica);
 }
@@ -301,12 +300,12 @@ static void report_stuck(struct replica *replica)
         return;
     }
     if (is_alone(replica)) {
-        refuse(replica, "no other member has a copy: restore the file, or go on without the damaged entries "
-                        "(tidelock recover --data DIR --force-new-cluster --drop-damaged)");
+        refuse(replica, "no other member has a copy: restore the file, or discard the damaged entries (tidelock "
+                        "recover --data DIR --force-new-cluster --drop-damaged)");
         return;
     }
     repair_describe(replica, text);
-    LOG(LOG_ERROR, "log", "node %llu cannot go on: %s: %s%s (tidelock help disks)",
+    LOG(LOG_ERROR, "log", "node %llu cannot continue: %s: %s%s (tidelock help disks)",
         (unsigned long long)replica->identity.id, text,
         can_ask_all(replica) ? "" : "start the members that are down, upgrade those of version 0.1.0, or ",
         misses_file(&replica->repair) ? for_missing_file : for_damage);
@@ -329,7 +328,7 @@ void repair_turn(struct replica *replica)
     if (adopt_snapshot(replica))
         return;
     if (replica->snapshots.repair_file_suspect) {
-        LOG(LOG_WARN, "snapshot", "a peer cannot use this node's snapshot; this node starts again, to check it");
+        LOG(LOG_WARN, "snapshot", "a peer cannot use this node's snapshot; this node restarts to check it");
         repair_restart(replica);
         return;
     }
@@ -523,7 +522,7 @@ void repair_check_invariants(const struct replica *replica)
 void repair_start(struct replica *replica)
 {
     const struct members *now = members_now(replica);
-    LOG(LOG_WARN, "log", "%s; this node mends its log, and does not vote until then", replica->repair.why);
+    LOG(LOG_WARN, "log", "%s; this node does not vote until it has repaired its log", replica->repair.why);
     members_heard_leader(replica);
     if (now != NULL) {
         core_assume_configuration(replica, now->id);

@@ -71,6 +71,6 @@ void repair_job_run(struct log_job *job, struct storage *storage, struct disk *d
     if (job->status != STATUS_OK)
         snprintf(job->why, sizeof job->why, "%s%s", disk->error(disk),
                  job->status == STATUS_NO_SPACE && job->type != LOG_JOB_ADOPT
-                     ? "; mending needs room for a copy of the entries after the snapshot"
+                     ? "; the repair needs space for a copy of the entries after the snapshot"
                      : "");
 }

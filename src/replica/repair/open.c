@@ -71,10 +71,9 @@ static enum status check_not_emptied(const struct repair_open_options *start, st
         start->disk->close(start->disk, vote);
     if (!emptied)
         return STATUS_OK;
-    buffer_append_text(
-        why, "this data directory was part of a cluster, and its log is gone (the files log-*), and so is file "
-             "vote, so this node cannot know what it promised: put the files back if you have moved "
-             "them, or set the directory aside and let the node join anew");
+    buffer_append_text(why, "this data directory was part of a cluster, and its log is gone (the files log-*), and "
+                            "so is file vote, so this node cannot know how it has voted: put the files back if you "
+                            "have moved them, or set the directory aside and replace the node");
     return STATUS_NOT_FOUND;
 }
 
@@ -167,7 +166,7 @@ static enum status open_damaged(const struct repair_open_options *start, const s
         if (slice_equal(buffer_slice(why), buffer_slice(&reason))) /* it is not the log that is damaged */
             buffer_clear(why);
         else
-            buffer_append_text(why, "; the log is damaged, and this node cannot mend it: ");
+            buffer_append_text(why, "; the log is damaged, and this node cannot repair it: ");
         buffer_append(why, reason.data, reason.size);
         if (recovered->machine != NULL)
             machine_free(recovered->machine);

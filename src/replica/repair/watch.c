@@ -49,8 +49,8 @@ void repair_cover_removed(struct replica *replica, raft_index up_to)
 {
     if (up_to > replica->removed_files.ever_up_to) {
         LOG(LOG_WARN, "log",
-            "files of the log with entries up to %llu were removed or replaced while this node ran; it keeps its "
-            "state by a snapshot",
+            "files of the log with entries up to %llu were removed or replaced while this node ran; it saves its "
+            "state in a snapshot",
             (unsigned long long)up_to);
         replica->removed_files.ever_up_to = up_to;
     }
@@ -90,13 +90,13 @@ bool repair_found_damage(struct replica *replica, const struct log_job *job)
     if (outlives_removal(replica, job, scrubs))
         return true;
     if (scrubs && is_only_voter(replica)) {
-        LOG(LOG_WARN, "log", "%s; this node is the only voter, so it keeps its state by a snapshot: check the disk",
+        LOG(LOG_WARN, "log", "%s; this node is the only voter, so it saves its state in a snapshot: check the disk",
             job->why);
         snapshot_policy_request(replica, replica->log.persisted_index);
         return true;
     }
     if (!replica->log_scrub.found)
-        LOG(LOG_WARN, "log", "%s; this node starts again, to mend its log", job->why);
+        LOG(LOG_WARN, "log", "%s; this node restarts to repair its log", job->why);
     replica->log_scrub.found = true;
     repair_restart(replica);
     return true;
@@ -184,14 +184,14 @@ void repair_scrubbed(struct replica *replica, const struct log_job *job)
 void repair_watch_turn(struct replica *replica)
 {
     if (replica->identity.owed.term != 0 && !raft_owes(replica->core.raft)) {
-        LOG(LOG_INFO, "log", "the log has again all that it may have lost: this node may lead");
+        LOG(LOG_INFO, "log", "the log has regained all entries that it may have lost: this node may lead");
         log_tail_recovered(replica);
     }
     const uint64_t again_by = replica->removed_files.restart_by;
     if (again_by != 0 && !replica->shutdown.stopping &&
         (snapshot_covers(replica, replica->removed_files.ever_up_to) || replica->now.boot_ms >= again_by)) {
         LOG(LOG_WARN, "log",
-            "a peer has asked for entries whose file was removed; this node starts again, to mend its log");
+            "a peer has asked for entries whose file was removed; this node restarts to repair its log");
         replica->log_scrub.found = true;
         repair_restart(replica);
     }

@@ -68,7 +68,7 @@ static void fail(struct replica *replica, struct pending *request, enum error_co
     if (is_verbose(request)) {
         say(&text, !parked && replica->repair.log == NULL && replica_has_code(replica), "service: %s",
             parked                        ? "this node is parked"
-            : replica->repair.log != NULL ? "this node mends its damaged log"
+            : replica->repair.log != NULL ? "this node is repairing its damaged log"
             : replica_has_code(replica)   ? "its code is there, and this node applies entries"
                                           : "its code is not here yet");
         say_leader(replica, &text);
@@ -83,12 +83,12 @@ static void fail(struct replica *replica, struct pending *request, enum error_co
 bool ready_refuse(struct replica *replica, struct pending *request)
 {
     const bool parked = replica_is_parked(replica);
-    const char *why =
-        parked                        ? "this node is parked: tidelock status says why"
-        : replica->repair.log != NULL ? "this node mends its damaged log: tidelock status says what it waits for"
-        : !replica_has_code(replica)  ? "the service's code is not here yet"
-        : replica->core.effects.leader == 0 ? "no leader is known here: tidelock status says which nodes are up"
-                                            : NULL;
+    const char *why = parked                        ? "this node is parked: tidelock status says why"
+                      : replica->repair.log != NULL ? "this node is repairing its damaged log: see tidelock status"
+                      : !replica_has_code(replica)  ? "the service's code is not here yet"
+                      : replica->core.effects.leader == 0
+                          ? "no leader is known here: tidelock status says which nodes are up"
+                          : NULL;
     if (why != NULL)
         fail(replica, request, parked ? ERROR_PARKED : ERROR_NO_LEADER, why);
     return why != NULL;

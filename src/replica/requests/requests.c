@@ -78,7 +78,7 @@ static const char nothing_applied[] =
 
 static const char term_uncommitted[] =
     "the leader has committed nothing since its election, and answers no query until it has: a majority must store "
-    "its entries. If their disks are nearly full, make room there; see tidelock status";
+    "its entries. If their disks are nearly full, free space there; see tidelock status";
 
 /* A client waits minutes for a snapshot, which does not even begin in a stalled term. */
 static void refuse_snapshots(struct replica *replica)
@@ -88,10 +88,10 @@ static void refuse_snapshots(struct replica *replica)
     for (uint32_t i = 0; i < replica->requests.capacity; i++) {
         struct pending *request = &replica->requests.slots[i];
         if (request->state != REQUEST_FREE && request->snapshot && request->is_query)
-            request_fail(replica, request, ERROR_BUSY,
-                         "no snapshot was taken: this node knows of no commit since the leader's election, which "
-                         "needs a majority that stores entries. If disks are nearly full, make room there; see "
-                         "tidelock status");
+            request_fail(
+                replica, request, ERROR_BUSY,
+                "no snapshot was taken: this node knows of no commit since the leader's election, which needs a "
+                "majority that stores entries. If disks are nearly full, free space there; see tidelock status");
     }
 }
 

@@ -57,13 +57,12 @@ static enum status replay(struct storage *storage, const struct replica_recovere
 static enum status offer_choices(const struct replica_recovered *recovered, raft_index kept, struct buffer *why)
 {
     char text[900];
-    snprintf(
-        text, sizeof text,
-        "%s; the log is whole up to entry %llu. Start this node beside the others, and it takes the rest from any "
-        "that has it; or put the file back; or recover a node whose log is whole further; or add --drop-damaged: "
-        "then all entries from %llu on are lost, also acknowledged ones, and those that other nodes hold intact "
-        "(tidelock help disks)",
-        recovered->log_damage, (unsigned long long)kept, (unsigned long long)kept + 1);
+    snprintf(text, sizeof text,
+             "%s; the log is intact up to entry %llu. Start this node while the others run, so that it can fetch "
+             "the rest; or put the file back; or recover a node with a longer intact log; or add --drop-damaged, "
+             "which discards all entries from %llu on, even if they were acknowledged or other nodes have intact "
+             "copies (tidelock help disks)",
+             recovered->log_damage, (unsigned long long)kept, (unsigned long long)kept + 1);
     restore_say(why, text);
     return STATUS_CORRUPT;
 }
@@ -103,10 +102,9 @@ static enum status replay_damaged(const struct repair_open_options *start, struc
     }
     if (status == STATUS_OK && kept == 0) {
         restore_say(why, recovered->log_damage);
-        restore_say(why,
-                    "; there is nothing to recover: this node has no snapshot, and its first entry is lost. "
-                    "Start it beside a node that has the entries, put its files back, recover another node, or "
-                    "make a new cluster from a backup with tidelock restore (tidelock help disks)");
+        restore_say(why, "; there is nothing to recover: this node has no snapshot, and its first entry is lost. "
+                         "Start it while a node with the entries runs, put its files back, recover another node, "
+                         "or make a new cluster from a backup with tidelock restore (tidelock help disks)");
         return report->drops && !drop ? STATUS_CORRUPT : STATUS_NOT_FOUND;
     }
     if (status == STATUS_OK && report->drops && !drop)
@@ -339,7 +337,7 @@ static enum status read_old(struct disk *disk, const char *address, const struct
     if (status == STATUS_OK)
         status = identity_load(disk, old, why);
     if (status == STATUS_NOT_FOUND)
-        restore_say(why, "no node's data is here (no file identity)");
+        restore_say(why, "this is not a data directory (no file identity)");
     if (status != STATUS_OK)
         return status;
     report->old_cluster = old->cluster_id;

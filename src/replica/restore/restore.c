@@ -82,9 +82,8 @@ static enum status check_empty(struct disk *disk, struct buffer *why)
     restore_say(why,
                 content.found[0] != 0 ? "the directory is not empty: file " : "the directory was restored already");
     restore_say(why, content.found);
-    restore_say(why, content.found[0] != 0
-                         ? " is there; give --data an empty directory, or one that is not there yet"
-                         : ": start it, or give --data another one");
+    restore_say(why, content.found[0] != 0 ? " exists; give --data a new or empty directory"
+                                           : ": start it, or give --data another one");
     return STATUS_EXISTS;
 }
 

@@ -110,7 +110,7 @@ static void pass_succeeded(struct replica *replica, const struct snapshot_job *j
     struct snapshot_check *check = &replica->snapshots.check;
     if (check->failed) {
         LOG(LOG_WARN, "snapshot",
-            "the snapshot at entry %llu is whole at another read, and counts again: check the disk",
+            "the snapshot at entry %llu is intact on a second read, and is used again: check the disk",
             (unsigned long long)job->file.index);
         replica->snapshots.damaged = 0;
     }

@@ -284,7 +284,8 @@ void replica_request_past(struct replica *replica, uint64_t client, const struct
     if (!read_numbers(request->args, row->numbers, numbers))
         request_fail(replica, pending, ERROR_BAD_ARGS, row->usage);
     else if (replica->core.raft == NULL)
-        request_fail(replica, pending, ERROR_BUSY, "this node forms its cluster or mends its log; ask another one");
+        request_fail(replica, pending, ERROR_BUSY,
+                     "this node is forming its cluster or repairing its log; ask another one");
     else if (replica->snapshots.past.jobs >= JOBS_MAX)
         request_fail(replica, pending, ERROR_BUSY, "other clients read the past; ask again");
     else

@@ -267,12 +267,12 @@ static void built(struct replica *replica, struct snapshot_job *job)
     const char *why = job->why;
     CHECK(receive->state == RECEIVE_BUILDING);
     if (job->status == STATUS_OK && job->head.cluster_id != replica->identity.cluster_id)
-        why = "it is of another cluster";
+        why = "it belongs to another cluster";
     else if (job->status == STATUS_OK && !has_members(job))
         why = "it names no members";
     else if (job->status == STATUS_OK &&
              (job->head.index != receive->file.index || job->head.term != receive->file.term))
-        why = "it is of another entry than was offered";
+        why = "its index differs from the offered one";
     else if (job->status == STATUS_OK) {
         receive->built = job->machine;
         job->machine = NULL;

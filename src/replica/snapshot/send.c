@@ -186,7 +186,7 @@ void snapshot_send_piece(struct replica *replica, struct snapshot_job *job)
     if (job->status != STATUS_OK || job->bytes.size == 0) {
         if (!send->failed)
             LOG(LOG_ERROR, "snapshot", "the snapshot that node %llu fetches cannot be read: %s",
-                (unsigned long long)job->peer, job->status != STATUS_OK ? job->why : "the file is cut short");
+                (unsigned long long)job->peer, job->status != STATUS_OK ? job->why : "the file is truncated");
         send->failed = true;
         send->pulled = false; /* it asks again */
         suspect(replica, job->file.index);

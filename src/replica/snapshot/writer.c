@@ -257,7 +257,7 @@ void snapshot_writer_agreed(struct replica *replica, struct hash128 digest)
         return;
     LOG(LOG_ERROR, "snapshot", "the snapshot at entry %llu differs from the majority's state; it was deleted",
         (unsigned long long)writer->file.index);
-    writer->cancel_error = "this node's state is not the majority's";
+    writer->cancel_error = "this node's state differs from the majority's";
     snapshot_writer_cancel(replica);
     if (writer->state == WRITER_IDLE)
         fail(replica, ERROR_BUSY, writer->cancel_error);

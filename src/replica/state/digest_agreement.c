@@ -73,8 +73,8 @@ static void agreed(struct replica *replica, raft_index index, struct hash128 dig
         bool differs = !same(own->digest, digest);
         if (differs && !replica->agreement.differs)
             LOG(LOG_ERROR, "replica",
-                "the state of this node at entry %llu is not the majority's: its digest is %016llx%016llx, theirs "
-                "%016llx%016llx",
+                "the state of this node at entry %llu differs from the majority's: its digest is %016llx%016llx, "
+                "theirs %016llx%016llx",
                 (unsigned long long)index, (unsigned long long)own->digest.hi, (unsigned long long)own->digest.lo,
                 (unsigned long long)digest.hi, (unsigned long long)digest.lo);
         replica->agreement.differs = differs;
@@ -94,8 +94,8 @@ static void none_agrees(struct replica *replica, raft_index index)
 {
     char why[200];
     snprintf(why, sizeof why,
-             "no majority has the same state at entry %llu: end all nodes and start them again, so that they apply "
-             "the log anew",
+             "no majority has the same state at entry %llu: stop all nodes and start them again, so that they "
+             "replay the log",
              (unsigned long long)index);
     diverge_park(replica, index, why);
 }
@@ -291,7 +291,7 @@ static void compare(struct peer *peer, const struct digest_slot *agreed_on)
         return;
     bool differs = !same(peer->digests.answer, agreed_on->digest);
     if (differs && !peer->digests.differs)
-        LOG(LOG_ERROR, "replica", "the state of node %llu at entry %llu is not the majority's",
+        LOG(LOG_ERROR, "replica", "the state of node %llu at entry %llu differs from the majority's",
             (unsigned long long)peer->member.id, (unsigned long long)agreed_on->index);
     peer->digests.differs = differs;
 }

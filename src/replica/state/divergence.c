@@ -126,7 +126,7 @@ void diverge_found(struct replica *replica, raft_index index)
     char why[128];
     if (replica_is_parked(replica))
         return;
-    snprintf(why, sizeof why, "the state is not the majority's at entry %llu", (unsigned long long)index);
+    snprintf(why, sizeof why, "the state differs from the majority's at entry %llu", (unsigned long long)index);
     begin(replica, index, why);
 }
 
@@ -196,7 +196,7 @@ static void compared(struct replica *replica, struct view_job *job)
         park(replica, (const char *)job->what.data);
         break;
     case COMPARE_SAME:
-        park(replica, "all rows are the leader's, so an earlier answer was not");
+        park(replica, "all rows match the leader's, so an earlier answer differed");
         break;
     default:
         park(replica, "the leader's description of its rows is invalid");

@@ -291,8 +291,8 @@ uint64_t rebuild_wake_at(const struct replica *replica)
 static void end_wish(struct replica *replica)
 {
     replica->rebuild.on = false;
-    fail_all(replica, "this node is no longer parked, so it keeps its own state; to replace that with the leader's "
-                      "all the same, ask again");
+    fail_all(replica, "this node is no longer parked, so it keeps its own state; to replace it with the leader's "
+                      "anyway, ask again");
 }
 
 void rebuild_turn(struct replica *replica)

@@ -50,7 +50,7 @@ bool lock_file_take(int fd)
         if (ending_ms < LOCK_ENDING_WAIT_MS && names_an_ending_process(holder)) {
             ending_ms += STEP_MS;
             if (ending_ms == TELL_MS)
-                LOG(LOG_INFO, "node", "%s is ending, and still has the data directory: this process waits", holder);
+                LOG(LOG_INFO, "node", "%s is exiting, and still holds the data directory: waiting for it", holder);
             continue;
         }
         if (flock(fd, LOCK_EX | LOCK_NB) == 0)

@@ -281,7 +281,7 @@ static enum status begin(struct storage *storage, uint64_t leave)
         return status;
     /* Frames that were merged are half full at least. */
     if (free < 2 * storage->index.segments[at].filled + 3 * DISK_BLOCK_BYTES + to_come + leave) {
-        snprintf(storage->why, sizeof storage->why, "the disk has no room to pack file %s", packing->name);
+        snprintf(storage->why, sizeof storage->why, "the disk has no space to pack file %s", packing->name);
         return STATUS_NO_SPACE;
     }
     /* A file of that name is not written to: a crash may give it a segment's name again. */

@@ -56,7 +56,7 @@ static const char *scan_records(struct scan *scan, uint64_t offset, const struct
         if (scan->absurd)
             return "a record has an impossible term or time";
         if (status != STATUS_OK || entry.index != frame->first + i)
-            return "a record does not agree with its checksum";
+            return "a record does not match its checksum";
         rest.size = entry.size;
         if (show && scan->visitor->record != NULL &&
             !scan->visitor->record(scan->visitor->context, scan->file, at, &entry, rest))
@@ -134,9 +134,9 @@ static enum status scan_frames(struct scan *scan)
         uint64_t bad = offset;
         if (!frame_decode(data->bytes + offset, &frame) || !frame_follows(&scan->segment, &frame, end->number))
             return judge(scan, offset, offset + DISK_BLOCK_BYTES, bad,
-                         "a frame's header does not agree with its checksum");
+                         "a frame's header does not match its checksum");
         if (!frame_makes_sense(&frame))
-            return damaged(scan, offset, "a frame is whole, but its header is impossible");
+            return damaged(scan, offset, "a frame is intact, but its header is invalid");
         const uint64_t behind = offset + frame_space(frame.bytes);
         const char *what = behind > data->size ? truncated_text : scan_records(scan, offset, &frame, false, &bad);
         if (what != NULL || unreadable_first(&data->unreadable, offset, behind) < behind) {
@@ -237,11 +237,11 @@ static enum status scan_segment(struct scan *scan, uint64_t number, bool last_se
         return STATUS_OK;
     }
     if (scan->data.size == 0)
-        return damaged(scan, 0, "the file is empty, or cut within its header");
+        return damaged(scan, 0, "the file is empty, or truncated within its header");
     if (unreadable_at(&scan->data.unreadable, 0))
         return damaged(scan, 0, unreadable_text);
     if (!whole || scan->segment.number != number)
-        return damaged(scan, 0, "the segment's header does not agree with its checksum");
+        return damaged(scan, 0, "the segment's header does not match its checksum");
     if (scan->segment.base.index > RAFT_NUMBER_MAX || scan->segment.base.term > RAFT_NUMBER_MAX ||
         scan->segment.bytes > SEGMENT_BYTES_MAX)
         return damaged(scan, 0, "the segment's header has an impossible index, term or size");
@@ -270,14 +270,14 @@ enum status log_scan(struct disk *disk, const struct log_visitor *visitor, struc
         if (visitor->file != NULL)
             visitor->file(visitor->context, i, numbers.count);
         if (numbers.list[i] != numbers.list[0] + i)
-            status = damaged(&scan, 0, "the file is missing, and later ones are there");
+            status = damaged(&scan, 0, "the file is missing, but later ones exist");
         else
             status = scan_segment(&scan, numbers.list[i], i + 1 == numbers.count);
     }
     segment_file_close(&scan.data);
     if (status == STATUS_OK && !scan.stopped && end->next && !end->headless) {
         segment_name(scan.file, end->segment + 1);
-        status = damaged(&scan, 0, "the log goes on in this file, and it is missing");
+        status = damaged(&scan, 0, "the log continues in this file, but it is missing");
     }
     mem_free(numbers.list);
     return status;

@@ -347,8 +347,8 @@ enum status mend_open(struct disk *disk, const struct storage_options *options, 
         status = find_pieces(mend, disk);
     /* The vote is written before entries of its term. If it is older, it is a copy, or was made anew. */
     if (status == STATUS_OK && (mend->term == 0 || mend->term < mend->salvage.end.term)) {
-        buffer_append_text(why, "file vote is older than the log, so this node cannot know what it promised: set "
-                                "the directory aside and let the node join anew");
+        buffer_append_text(why, "file vote is older than the log, so this node cannot know how it has voted: set "
+                                "the directory aside and replace the node");
         status = STATUS_CORRUPT;
     }
     if (mend->salvage.end.index < had)

@@ -47,7 +47,7 @@ static enum status note_reason(struct disk *disk, struct held_file *held, enum s
     static const char copy[] = PACKING_FILE ": ";
     if (status == STATUS_OK)
         return status;
-    const char *error = status == STATUS_CORRUPT ? "the file was cut short" : disk->error(disk);
+    const char *error = status == STATUS_CORRUPT ? "the file was truncated" : disk->error(disk);
     const bool of_copy = strncmp(error, copy, strlen(copy)) == 0;
     if (of_copy && status == STATUS_NO_SPACE) /* the name of the copy does not help to make room */
         snprintf(held->reason, sizeof held->reason, "%s", error + strlen(copy));

@@ -73,7 +73,7 @@ enum status rewrite_finish(struct disk *disk, struct buffer *why)
     buffer_close(&content);
     if (status == STATUS_CORRUPT)
         buffer_append_text(why, "file log-rewritten, offset 0: it is damaged, so this node cannot know which of "
-                                "its logs counts: set the directory aside and let the node join anew");
+                                "its logs is valid: set the directory aside and replace the node");
     if (status == STATUS_NOT_FOUND)
         return remove_all(disk, new_prefix);
     return status == STATUS_OK ? put_in_place(disk, first) : status;

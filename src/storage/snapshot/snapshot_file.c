@@ -441,23 +441,23 @@ static enum status read_head(struct snapshot_reader *reader)
 {
     uint32_t front[SNAPSHOT_FRONT_BYTES / 4];
     if (reader->file_bytes < SNAPSHOT_FRONT_BYTES)
-        return say(reader, STATUS_CORRUPT, reader->file_bytes, "the file is cut short");
+        return say(reader, STATUS_CORRUPT, reader->file_bytes, "the file is truncated");
     enum status status = read_exactly(reader, 0, front, sizeof front);
     if (status != STATUS_OK)
         return status;
     if (front[1] != SNAPSHOT_MAGIC)
-        return say(reader, STATUS_CORRUPT, 4, "this is no snapshot");
+        return say(reader, STATUS_CORRUPT, 4, "the file is not a snapshot");
     if (front[3] > SNAPSHOT_HEAD_BYTES_MAX)
         return say(reader, STATUS_CORRUPT, 12, "a head of %u bytes is longer than the limit", front[3]);
     if (front[3] > reader->file_bytes - SNAPSHOT_FRONT_BYTES)
-        return say(reader, STATUS_CORRUPT, reader->file_bytes, "the file is cut short");
+        return say(reader, STATUS_CORRUPT, reader->file_bytes, "the file is truncated");
     status = read_exactly(reader, SNAPSHOT_FRONT_BYTES, buffer_reserve(&reader->head, front[3]), front[3]);
     if (status != STATUS_OK)
         return status;
     reader->head.size = front[3];
     uint32_t crc = crc32c(0, (const uint8_t *)front + 4, sizeof front - 4);
     if (front[0] != crc32c(crc, reader->head.data, reader->head.size))
-        return say(reader, STATUS_CORRUPT, 0, "the head does not agree with its checksum");
+        return say(reader, STATUS_CORRUPT, 0, "the head does not match its checksum");
     if (front[2] != SNAPSHOT_LAYOUT)
         return say(reader, STATUS_UNSUPPORTED, 8, "layout %u is newer than this tidelock can read: use a newer one",
                    front[2]);
@@ -552,15 +552,15 @@ static const char *wrong_header(const struct snapshot_reader *reader, const stru
     if (header->section == SECTION_FOOTER)
         return header->stored == FOOTER_STORED_BYTES && header->plain == FOOTER_STORED_BYTES && header->flags == 0
                    ? NULL
-                   : "a footer of another size";
+                   : "the footer has the wrong size";
     if (header->section < reader->section)
         return "sections are not in order";
     if ((header->flags & ~(uint32_t)CHUNK_ZSTD) != 0)
         return "unknown flags";
     if (header->plain == 0 || header->plain > SNAPSHOT_CHUNK_BYTES_MAX)
-        return "a chunk that is empty or larger than the limit";
+        return "a chunk is empty or larger than the limit";
     if (header->flags == CHUNK_ZSTD ? header->stored >= header->plain : header->stored != header->plain)
-        return "a chunk whose sizes do not agree";
+        return "a chunk has inconsistent sizes";
     return NULL;
 }
 
@@ -570,7 +570,7 @@ static enum status read_stored(struct snapshot_reader *reader, struct chunk_head
     uint8_t bytes[CHUNK_HEADER_BYTES];
     uint64_t left = reader->file_bytes - reader->offset;
     if (left < CHUNK_HEADER_BYTES)
-        return say(reader, STATUS_CORRUPT, reader->file_bytes, "the file is cut short");
+        return say(reader, STATUS_CORRUPT, reader->file_bytes, "the file is truncated");
     enum status status = read_exactly(reader, reader->offset, bytes, sizeof bytes);
     if (status != STATUS_OK)
         return status;
@@ -579,7 +579,7 @@ static enum status read_stored(struct snapshot_reader *reader, struct chunk_head
     if (wrong != NULL)
         return say(reader, STATUS_CORRUPT, reader->offset, "%s", wrong);
     if (left - CHUNK_HEADER_BYTES < header->stored)
-        return say(reader, STATUS_CORRUPT, reader->file_bytes, "the file is cut short");
+        return say(reader, STATUS_CORRUPT, reader->file_bytes, "the file is truncated");
     buffer_clear(&reader->stored);
     status = read_exactly(reader, reader->offset + CHUNK_HEADER_BYTES,
                           buffer_reserve(&reader->stored, header->stored), header->stored);
@@ -587,7 +587,7 @@ static enum status read_stored(struct snapshot_reader *reader, struct chunk_head
         return status;
     reader->stored.size = header->stored;
     if (header->hash != chunk_hash(reader->chunk, reader->chunks, bytes, buffer_slice(&reader->stored)))
-        return say(reader, STATUS_CORRUPT, reader->offset, "chunk %llu does not agree with its hash",
+        return say(reader, STATUS_CORRUPT, reader->offset, "chunk %llu does not match its hash",
                    (unsigned long long)reader->chunks);
     return STATUS_OK;
 }
@@ -599,9 +599,9 @@ static enum status check_footer(struct snapshot_reader *reader)
     const struct hash128 hash = hasher_sum128(reader->whole);
     uint64_t end = reader->offset + FOOTER_BYTES;
     if (seal.chunks != reader->chunks || seal.bytes != reader->bytes || seal.file_bytes != end)
-        return say(reader, STATUS_CORRUPT, reader->offset, "the footer does not agree with the chunks before it");
+        return say(reader, STATUS_CORRUPT, reader->offset, "the footer does not match the chunks before it");
     if (seal.hash.lo != hash.lo || seal.hash.hi != hash.hi)
-        return say(reader, STATUS_CORRUPT, reader->offset, "the hash of the whole file does not agree");
+        return say(reader, STATUS_CORRUPT, reader->offset, "the file does not match its hash");
     if (reader->file_bytes != end)
         return say(reader, STATUS_CORRUPT, end, "there are bytes after the footer");
     reader->seal = seal;

@@ -285,7 +285,7 @@ void swarm_wear(struct swarm *swarm)
 /* The damaged file alone holds some entries. */
 static bool log_contradicts_snapshot(const char *why)
 {
-    return strstr(why, "it ends with another entry than the log has there") != NULL;
+    return strstr(why, "its last entry differs from the log's") != NULL;
 }
 
 bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why)
@@ -301,7 +301,7 @@ bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why)
     }
     if (swarm->options.churn != 0 && strstr(why, REPLICA_WORLD_NO_COPY) != NULL)
         return true;
-    if (!swarm->small_disks || strstr(why, "mending needs room") == NULL)
+    if (!swarm->small_disks || strstr(why, "the repair needs space") == NULL)
         return false;
     sim_disk_set_size(replica_world_disk(swarm->world, node), 0);
     return true;
