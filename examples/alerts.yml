@@ -65,35 +65,88 @@ groups:
           summary: 'member {{ $labels.member }} is {{ $value | humanize }} entries behind'
           description: 'It is down, cut off or too slow. Until it is back, the cluster bears fewer further failures.'
 
-      # These two rules cover every row in the table of problems (`tidelock help status`). Each alert has the severity of its problem.
+      - alert: TidelockStatesDiffer
+        expr: max by (job, instance) (tidelock_state_differs) == 1 or max by (job, member) (tidelock_member_differs) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: 'the state of a node is not that of the majority'
+          description: 'The node stops answering by itself. `tidelock status` says which it is, and how to rebuild it.'
+
+      - alert: TidelockParked
+        expr: tidelock_parked == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has parked: it stores entries, but answers nothing'
+          description: '`tidelock status` says why, and what to do.'
+
+      - alert: TidelockCertificateEnds
+        expr: tidelock_certificate_end_seconds > 0 and tidelock_certificate_end_seconds - time() < 14 * 86400
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: 'the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}'
+          description: 'Put a new one into the file of --tls-cert, and send the node SIGHUP.'
+
+      - alert: TidelockKeysNotRead
+        expr: tidelock_keys_not_read == 1
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} could not read its keys again, and uses the older ones'
+          description: 'Its log names the file. Correct it, and send the node SIGHUP. `tidelock doctor` compares the keys of all nodes.'
+
+      - alert: TidelockLogDamaged
+        expr: tidelock_log_damaged == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'the log of {{ $labels.instance }} is damaged, and is not repaired yet'
+          description: 'Start all members: it repairs its log from them. `tidelock status` says what it waits for.'
+
+      - alert: TidelockDiskNearlyFull
+        expr: tidelock_disk_full == 1 or tidelock_log_room_bytes < 2 * tidelock_log_reserve_bytes
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'the disk of {{ $labels.instance }} is nearly full'
+          description: >-
+            Soon it takes no more entries. Free some space on the volume of its data directory, or make it larger.
+            If there is room, the node holds a removed file: do not stop it, and see `tidelock status`.
+
+      - alert: TidelockWorkFailed
+        expr: tidelock_tasks{state="failed"} > 0 or tidelock_flows{state="failed"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'tasks or flows of {{ $labels.mount }} have failed'
+          description: '`tidelock status` names them. Correct the cause, then deploy, or retry them with `tidelock tasks`.'
+
+      - alert: TidelockTasksHeld
+        expr: tidelock_tasks_held == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.mount }} holds its tasks since a restore'
+          description: 'Review them with `tidelock tasks {{ $labels.mount }}`, then release them with --release.'
+
+      # These two rules cover all problems (`tidelock help status`) that have no rule above. Each alert has the severity of its problem.
       - alert: TidelockNodeProblem
-        expr: tidelock_problems{scope="node", severity!="notice"} > 0
+        expr: >-
+          tidelock_problems{scope="node", severity!="notice",
+          code!~"state_differs|parked.*|runtime_differs|certificate_expiry|keys_not_reloaded|log_damaged|log_tail_lost|disk_full"} > 0
         for: 1m
         annotations:
           summary: '{{ $labels.instance }} has the problem {{ $labels.code }}'
           description: '`tidelock doctor` says what is wrong, and what to do.'
 
       - alert: TidelockClusterProblem
-        expr: max by (job, code, severity) (tidelock_problems{scope="cluster", severity!="notice"}) > 0
+        expr: >-
+          max by (job, code, severity)
+          (tidelock_problems{scope="cluster", severity!="notice", code!~"tasks_failed|flows_failed|tasks_held"}) > 0
         for: 1m
         annotations:
           summary: '{{ $labels.job }} has the problem {{ $labels.code }}'
           description: '`tidelock doctor` says what is wrong, and what to do.'
-
-      - alert: TidelockProblemsNotReported
-        expr: tidelock_node_info unless on (job, instance) tidelock_problems
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: '{{ $labels.instance }} runs version {{ $labels.version }}, whose problems raise no alert'
-          description: 'Finish the upgrade. Until then, check the node with `tidelock doctor`.'
-
-      - alert: TidelockMemberDiffers
-        expr: max by (job, member) (tidelock_member_differs) == 1
-        labels: { severity: critical }
-        annotations:
-          summary: "the state of member {{ $labels.member }} differs from the majority's"
-          description: 'The member stops answering by itself. `tidelock status` says how to rebuild it.'
 
       # A node forgets its last backup when it restarts, and any node may serve the next: so this looks back, over all of them.
       - alert: TidelockBackupMissing

@@ -121,6 +121,14 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
     end
   end)
 
+  it('have the alerts of 0.3.0, whose names operators use in routes and silences', function()
+    local rules = io.open('examples/alerts.yml'):read '*a'
+    for name in ([[NodeDown NoLeader NodeWithoutLeader ManyLeaderChanges SlowDisk MemberNotReached MemberBehind StatesDiffer Parked
+      CertificateEnds KeysNotRead LogDamaged DiskNearlyFull WorkFailed TasksHeld BackupMissing]]):gmatch '%a+' do
+      assert.truthy(rules:find('- alert: Tidelock' .. name .. '\n', 1, true), name)
+    end
+  end)
+
   it('count each request once, at the node that was asked, by what became of it', function()
     local function counts(id)
       local _, values = ask(id)
