@@ -25,6 +25,17 @@ describe('the configuration page', function()
   end)
 end)
 
+describe('the default heartbeat of tidelock start', function()
+  it('is 100 ms with every election timeout that allows it', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    p.times = '--election 200'
+    p:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. p.line)
+    p:ready()
+    p:says('query tidelock.recorded --json', 0, '"heartbeat":100,')
+  end)
+end)
+
 describe('help', function()
   it('fits the terminal, and loses no word', function()
     local function help(columns)

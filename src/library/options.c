@@ -150,7 +150,8 @@ const struct option_row option_rows[] = {
     {"election", "TIME", OPTION_TIME, 0, AT(node.election_ms),
      .help = "the election timeout; each wait is random, and up to twice as long", 2, 600000, NODE_ELECTION_MS},
     {"heartbeat", "TIME", OPTION_TIME, 0, AT(node.heartbeat_ms),
-     .help = "the time between heartbeats; by default a tenth of --election, and at most 100ms", 1, 300000},
+     .help = "the time between heartbeats; by default 100ms, or a tenth of --election if that is below 200ms or the node is "
+             "embedded", 1, 300000},
     {"snapshot-bytes", "SIZE", OPTION_SIZE, OPTION_OFF, AT(node.snapshots.bytes),
      .help = "take a snapshot after this much log, but not less than the last snapshot's size; sooner on a small disk",
      4096, LARGE, NODE_SNAPSHOT_BYTES},
@@ -346,9 +347,10 @@ const char *options_finish(struct settings *settings)
 {
     struct node_options *node = &settings->node;
     struct replica_snapshots *snapshots = &node->snapshots;
-    const uint32_t tenth = (node->election_ms + 9) / 10;
+    /* Released versions document one default for the library, and another for `tidelock start`. */
+    const bool derives = settings->embedded || node->election_ms < 2 * NODE_HEARTBEAT_MS;
     if (node->heartbeat_ms == 0)
-        node->heartbeat_ms = tenth < NODE_HEARTBEAT_MS ? tenth : NODE_HEARTBEAT_MS;
+        node->heartbeat_ms = derives ? (node->election_ms + 9) / 10 : NODE_HEARTBEAT_MS;
     /* An operator who asks for fewer snapshots does not get the early ones either. */
     if (snapshots->bytes == 0)
         snapshots->work = snapshots->padded = 0;

@@ -75,7 +75,7 @@ struct tidelock_options {
     const char *key, *tls_cert, *tls_key, *tls_ca;
     bool allow_plain, insecure;
 
-    uint32_t heartbeat_ms; /* default: a tenth of election_ms, and at most 100 */
+    uint32_t heartbeat_ms; /* default: a tenth of election_ms */
     uint32_t election_ms;  /* default 1000 */
     uint64_t memory_bytes; /* what the node sizes its buffers for; default: the memory of the process */
 

@@ -94,6 +94,12 @@ it('takes the options of --config', function()
   assert.same({ 'b', 7, { a = '1', ['a-b'] = 'y' } }, { member.zone, member.priority, member.tags })
 end)
 
+it('has a default heartbeat of a tenth of the election timeout', function()
+  local other = assert(tidelock.open { data = 'slow', service = 'kv.lua', election_ms = 1500, timeout = 60000 })
+  finally(function() other:close() end)
+  assert.equal(150, assert(other:query 'tidelock.recorded').heartbeat)
+end)
+
 it('works in hot loops and in coroutines', function()
   assert.is_true((jit.status()))
   jit.opt.start 'hotloop=1'
