@@ -99,6 +99,8 @@ function words.likely(line)
     if LIKELY[name] then likely[name] = value or line.rest[at + 1] end
     if name == 'json' then likely.json = true end
   end
+  -- `--timeout 5ms` may be an argument of the command, so it must not make that request fail.
+  if (likely.timeout or ''):find '^%d%d?%d?ms$' then likely.timeout = '1s' end
   for name in pairs(LIKELY) do likely[name] = line.options[name] or likely[name] end
   return likely
 end

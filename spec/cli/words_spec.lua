@@ -105,6 +105,13 @@ describe('a word behind the name of a command', function()
     gives('mail.send [hi] --timeout=5000', MAIL, '--timeout', '5000', 'mail.send', 'hi')
   end)
 
+  it("does not ask for the declaration within a short time that may be the command's own", function()
+    local function timeout(...) return words.likely(assert(words.read { ... })).timeout end
+    assert.equal('1s', timeout('lock.take', 'a', '--timeout', '1ms'))
+    assert.equal('30s', timeout('lock.take', 'a', '--timeout', '30s'))
+    assert.equal('1ms', timeout('--timeout', '1ms', 'lock.take', 'a'))
+  end)
+
   it('brings a value from a file', function()
     gives('kv.set [cert,<cert.pem]', KV, 'kv.set', 'cert', '--file', 'cert.pem')
     gives('kv.set [cert,<-] nx=true', KV, 'kv.set', 'cert', '-', '--nx')
