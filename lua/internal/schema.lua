@@ -8,12 +8,14 @@ local schema = {}
 ---@field type string any text int number bool ms flag json map chars list
 ---@field of? string the type of a list's elements
 ---@field fields? table<string, schema.Field> of a map, or of each map in a list; nil: it may have any
+---@field optional? boolean a caller may leave it out, also because it has a default
 ---@field word? string the declaration of an argument: '[ttl:ms]'
 ---@field [string] any
 
 -- Gives lists a type of their own, and indexes fields by name.
 ---@return schema.Field
 local function arrange(field)
+  field.optional = field.optional or field.default ~= nil
   if field.list then field.type, field.of = 'list', field.type end
   local list = field.fields or field.open and {}
   field.fields = list and {}

@@ -35,6 +35,7 @@ one(':int', '007', '7', { ['drop-zeros'] = true })
 one(':int', '1,5', 'not a whole')
 one(':int', '1,23457E+11', 'was rounded')
 one(':ms', '5s', '5000')
+check('name status=new', 'key,name,status\na,,', '["a",{"name":""}]') -- the node adds the default
 one(':bool', ' No', 'false')
 one(':bool', 'maybe', 'not true')
 one(':text', "'tis", '"\'tis"')
