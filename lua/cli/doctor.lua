@@ -22,6 +22,7 @@ Exit code: 0 all is well, 1 there are findings, 3 no node answers, 7 the nodes d
 }
 
 local CLOCK_MS = 500 -- a larger difference between clocks is a finding
+local ROUNDED_CLOCK_MS = 10000 -- releases before 0.4.0 write their time with nine digits
 
 -- Reads metrics -> { name = value }; with labels, the name has them: 'tidelock_member_linked{member="2"}'
 local function read_metrics(lines)
@@ -43,7 +44,8 @@ local function ask(node, timeout)
   node.problems = overview.problems(node, lines)
   local metrics = read_metrics(lines)
   local seconds = metrics.tidelock_time_seconds
-  return { metrics = metrics, differs = seconds and (seconds - (began + ended) / 2) * 1000, took = (ended - began) * 1000 }
+  return { metrics = metrics, differs = seconds and (seconds - (began + ended) / 2) * 1000, took = (ended - began) * 1000,
+    is_rounded = lines:find '\ntidelock_time_seconds [%d.]+e' ~= nil }
 end
 
 -- Each member dials every other, so a link can fail in one direction alone. Nodes that have not formed a cluster yet have no links,
@@ -68,13 +70,16 @@ end
 
 -- Two clocks that differ cost nothing but odd times in logs, and leases.
 local function check_clocks(clocks, add)
-  local sorted = {}
-  for _, one in ipairs(clocks) do sorted[#sorted + 1] = one.differs end
+  local sorted, rounding = {}, 0
+  for _, one in ipairs(clocks) do
+    sorted[#sorted + 1] = one.differs
+    if one.is_rounded then rounding = ROUNDED_CLOCK_MS end
+  end
   table.sort(sorted)
   local middle = sorted[math.ceil(#sorted / 2)]
   for _, one in ipairs(clocks) do
     local off = one.differs - middle
-    if math.abs(off) > CLOCK_MS + one.took then
+    if math.abs(off) > CLOCK_MS + one.took + rounding then
       add(one.node, ('its clock is %.1f s %s'):format(math.abs(off) / 1000, off > 0 and 'fast' or 'slow'),
         'run a time service on its machine (chrony, systemd-timesyncd)')
     end
@@ -118,7 +123,9 @@ function doctor.find(nodes, said, own_keys, sum)
     elseif node.metrics_error then
       add(node, 'it was not checked, because its metrics cannot be read: ' .. node.metrics_error.message, 'correct that, and ask again')
     end
-    if own and own.differs then clocks[#clocks + 1] = { node = node, differs = own.differs, took = own.took } end
+    if own and own.differs then
+      clocks[#clocks + 1] = { node = node, differs = own.differs, took = own.took, is_rounded = own.is_rounded }
+    end
   end
   for _, scope in ipairs { 'node', 'cluster' } do
     for _, one in ipairs(status.findings(nodes, scope)) do findings[#findings + 1] = one end

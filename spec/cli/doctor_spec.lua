@@ -37,6 +37,8 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
     for change, wanted in pairs {
       [''] = '',
       ['said[2].differs = said[2].differs - 1500'] = '2\tits clock is 1.5 s slow\n',
+      ['said[1].is_rounded, said[2].is_rounded, said[3].differs = true, true, said[3].differs - 4000'] = '',
+      ['said[1].is_rounded, said[3].differs = true, said[3].differs - 11000'] = '3\tits clock is 11.0 s slow\n',
       ['said[1].metrics.tidelock_log_sync_duration_seconds_sum = 5'] = '1\tthe disk takes 50 ms to make a write durable\n',
       ['said[3].metrics.tidelock_log_room_bytes = 2^20'] = '3\tthe disk has only 1 MiB left for the log\n',
       ['nodes[3].volume = { needed = 0, reserve = 2^40 - 2^21 }'] = '3\tthe disk has only 2 MiB left for the log\n',
