@@ -129,11 +129,14 @@ void snapshot_writer_review_failure(struct replica *replica)
     /* If a snapshot is due, the next attempt shows whether there is space. */
     const bool has_space = snapshots->writer.disk_was_full && observed->available >= observed->reserve &&
                            snapshot_policy_reason(replica) == SNAPSHOT_NOT_DUE;
-    const bool has_new_format =
-        snapshots->writer.bad_format != 0 && snapshots->writer.bad_format != active_format(replica);
-    if (snapshots->why_fetched != 0 ? replica->applier.applied >= snapshots->why_fetched
-                                    : has_space || has_new_format)
+    if (snapshots->why_fetched != 0 ? replica->applier.applied >= snapshots->why_fetched : has_space)
         snapshots->why[0] = 0;
+    /* Only a snapshot can show that a new format works. */
+    if (snapshots->writer.bad_format != 0 && snapshots->writer.bad_format != active_format(replica)) {
+        snapshots->writer.bad_format = 0;
+        snapshot_policy_request(replica, replica->applier.applied);
+        snapshot_writer_skip_backoff(replica);
+    }
 }
 
 /* True if the written file has the entries of removed log files, and a stopping node cannot write another. */
