@@ -1,6 +1,7 @@
 /* rows/host_rows.c - see rows/host_rows.h. */
 #include "rows/host_rows.h"
 
+#include <math.h>
 #include <stdio.h>
 
 #include "base/check.h"
@@ -107,6 +108,39 @@ void row_key_pack(struct buffer *out, struct slice key)
     buffer_close(&reader.scratch);
 }
 
+/* `open_text`: a text is appended without its end, so that longer ones begin with it. */
+static bool append_element(struct buffer *key, const struct pack_item *item, bool open_text)
+{
+    const bool is_text = item->type == PACK_STR || item->type == PACK_BIN;
+    if (is_text && open_text)
+        key_append_text_prefix(key, item->bytes);
+    else if (is_text)
+        key_append_text(key, item->bytes);
+    else if (item->type == PACK_BOOLEAN)
+        key_append_boolean(key, item->boolean);
+    else if (item->type == PACK_INT)
+        key_append_number(key, (double)item->integer);
+    else if (item->type == PACK_FLOAT && isfinite(item->number))
+        key_append_number(key, item->number);
+    else
+        return false;
+    return true;
+}
+
+bool row_key_unpack(struct pack_reader *reader, bool is_prefix, struct buffer *key)
+{
+    struct pack_item item;
+    if (pack_read(reader, &item) != STATUS_OK)
+        return false;
+    if (item.type != PACK_ARRAY)
+        return append_element(key, &item, is_prefix);
+    const uint32_t count = item.count;
+    bool good = count >= 1 && count <= KEY_ELEMENTS_MAX;
+    for (uint32_t i = 0; good && i < count; i++)
+        good = pack_read(reader, &item) == STATUS_OK && append_element(key, &item, false);
+    return good;
+}
+
 const char *host_name(uint32_t kind)
 {
     return kind < HOST_KINDS ? names[kind] : NULL;
@@ -120,6 +154,33 @@ void host_key(struct buffer *key, enum host_kind kind, struct slice first, struc
     key_append_text(key, first);
     if (second.data != NULL)
         key_append_text(key, second);
+}
+
+bool host_get(const struct tree *tree, enum host_kind kind, struct slice first, struct slice second,
+              struct slice *value)
+{
+    struct buffer key = {0};
+    host_key(&key, kind, first, second);
+    const bool found = tree_get(tree, buffer_slice(&key), value);
+    buffer_close(&key);
+    return found;
+}
+
+void host_put(struct tree *tree, enum host_kind kind, struct slice first, struct slice second, struct slice value)
+{
+    struct buffer key = {0};
+    host_key(&key, kind, first, second);
+    (void)tree_put(tree, buffer_slice(&key), value);
+    buffer_close(&key);
+}
+
+bool host_del(struct tree *tree, enum host_kind kind, struct slice first, struct slice second)
+{
+    struct buffer key = {0};
+    host_key(&key, kind, first, second);
+    const bool found = tree_del(tree, buffer_slice(&key));
+    buffer_close(&key);
+    return found;
 }
 
 bool host_texts(struct slice key, char first[HOST_TEXT_BYTES], char second[HOST_TEXT_BYTES])
@@ -161,11 +222,8 @@ uint64_t host_counter(const struct tree *tree, const char *name)
 
 void host_counter_set(struct tree *tree, const char *name, uint64_t number)
 {
-    struct buffer key = {0};
     struct buffer value = {0};
-    host_key(&key, HOST_COUNTERS, slice_text(name), slice_make(NULL, 0));
     pack_u64(&value, number);
-    (void)tree_put(tree, buffer_slice(&key), buffer_slice(&value));
-    buffer_close(&key);
+    host_put(tree, HOST_COUNTERS, slice_text(name), slice_make(NULL, 0), buffer_slice(&value));
     buffer_close(&value);
 }

@@ -86,11 +86,22 @@ struct slice row_key(struct slice key);
 /* Appends a key, without its number, as a MessagePack value: a single element as it is, others as a list. */
 void row_key_pack(struct buffer *out, struct slice key);
 
+/* The reverse: appends the elements of the next value to `key`, or returns false if it is no key. With `is_prefix`, a single
+ * string is left open, so that longer ones begin with it. */
+struct pack_reader;
+bool row_key_unpack(struct pack_reader *reader, bool is_prefix, struct buffer *key);
+
 /* Returns a word for a kind, "limits"; NULL: unknown kind. */
 const char *host_name(uint32_t kind);
 
 /* Makes the key of a host row. If second.data is NULL, the key has one text. */
 void host_key(struct buffer *key, enum host_kind kind, struct slice first, struct slice second);
+
+/* tree_get, tree_put and tree_del for the row that host_key names. */
+bool host_get(const struct tree *tree, enum host_kind kind, struct slice first, struct slice second,
+              struct slice *value);
+void host_put(struct tree *tree, enum host_kind kind, struct slice first, struct slice second, struct slice value);
+bool host_del(struct tree *tree, enum host_kind kind, struct slice first, struct slice second);
 
 /* Gives the texts of a host row's key, zero-terminated; "" for a missing one. Returns false if the key is not of this
  * form. */

@@ -1,8 +1,6 @@
 /* script/host/browse.c - see script/host/browse.h. */
 #include "script/host/browse.h"
 
-#include <math.h>
-
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "script/host/index.h"
@@ -25,39 +23,6 @@ struct page {
 
 /* --- the request ------------------------------------------------------------------------------------------------------ */
 
-/* `open_text`: a text is appended without its end, so that longer ones begin with it. */
-static bool append_element(struct buffer *key, const struct pack_item *item, bool open_text)
-{
-    const bool is_text = item->type == PACK_STR || item->type == PACK_BIN;
-    if (is_text && open_text)
-        key_append_text_prefix(key, item->bytes);
-    else if (is_text)
-        key_append_text(key, item->bytes);
-    else if (item->type == PACK_BOOLEAN)
-        key_append_boolean(key, item->boolean);
-    else if (item->type == PACK_INT)
-        key_append_number(key, (double)item->integer);
-    else if (item->type == PACK_FLOAT && isfinite(item->number))
-        key_append_number(key, item->number);
-    else
-        return false;
-    return true;
-}
-
-static bool read_elements(struct pack_reader *reader, bool is_prefix, struct buffer *key)
-{
-    struct pack_item item;
-    if (pack_read(reader, &item) != STATUS_OK)
-        return false;
-    if (item.type != PACK_ARRAY)
-        return append_element(key, &item, is_prefix);
-    const uint32_t count = item.count;
-    bool good = count >= 1 && count <= KEY_ELEMENTS_MAX;
-    for (uint32_t i = 0; good && i < count; i++)
-        good = pack_read(reader, &item) == STATUS_OK && append_element(key, &item, false);
-    return good;
-}
-
 /* Writes the bytes that all keys of the page begin with. */
 static void begin_key(const struct page *page, struct buffer *key)
 {
@@ -74,7 +39,7 @@ static void begin_key(const struct page *page, struct buffer *key)
 static bool read_key(struct pack_reader *reader, const struct page *page, bool is_prefix, struct buffer *key)
 {
     struct buffer elements = {0};
-    const bool good = read_elements(reader, is_prefix, &elements);
+    const bool good = row_key_unpack(reader, is_prefix, &elements);
     begin_key(page, key);
     if (page->index != NULL)
         index_append_elements(key, buffer_slice(&elements));
@@ -104,11 +69,6 @@ static void narrow(struct buffer *bound, const struct buffer *key, int inward)
     buffer_append(bound, key->data, key->size);
 }
 
-static bool is(struct slice name, const char *word)
-{
-    return slice_equal(name, slice_text(word));
-}
-
 /* Reads an option that is a key. `after` gets that option, whose meaning depends on `reverse`. */
 static bool read_bound(struct pack_reader *reader, struct slice name, struct page *page, struct buffer *after)
 {
@@ -116,22 +76,23 @@ static bool read_bound(struct pack_reader *reader, struct slice name, struct pag
     struct pack_reader ahead = *reader;
     uint32_t count = 0;
     const bool is_list = pack_read_array(&ahead, &count) == STATUS_OK;
-    bool good = page->index != NULL && is(name, "after") ? read_entry(reader, page, &key)
-                                                         : read_key(reader, page, is(name, "prefix"), &key);
-    if (good && (is(name, "key") || is(name, "prefix"))) {
+    bool good = page->index != NULL && slice_is(name, "after")
+                    ? read_entry(reader, page, &key)
+                    : read_key(reader, page, slice_is(name, "prefix"), &key);
+    if (good && (slice_is(name, "key") || slice_is(name, "prefix"))) {
         narrow(&page->lo, &key, 1);
-        if (is(name, "key") && page->index == NULL)
+        if (slice_is(name, "key") && page->index == NULL)
             buffer_append_byte(&key, 0);
-        else if (is(name, "key") || is_list)
+        else if (slice_is(name, "key") || is_list)
             key_after_elements(&key);
         else
             key_after_prefix(&key);
         narrow(&page->hi, &key, -1);
-    } else if (is(name, "from")) {
+    } else if (slice_is(name, "from")) {
         narrow(&page->lo, &key, 1);
-    } else if (is(name, "before")) {
+    } else if (slice_is(name, "before")) {
         narrow(&page->hi, &key, -1);
-    } else if (is(name, "after")) {
+    } else if (slice_is(name, "after")) {
         buffer_clear(after);
         buffer_append(after, key.data, key.size);
     } else {
@@ -150,14 +111,14 @@ static bool read_options(struct pack_reader *reader, struct page *page)
         struct slice name;
         if (pack_read_text(reader, &name) != STATUS_OK)
             good = false;
-        else if (is(name, "limit"))
+        else if (slice_is(name, "limit"))
             good = pack_read_u64(reader, &page->limit) == STATUS_OK && page->limit >= 1 &&
                    page->limit <= BROWSE_ROWS_MAX;
-        else if (is(name, "reverse"))
+        else if (slice_is(name, "reverse"))
             good = pack_read_boolean(reader, &page->reverse) == STATUS_OK;
-        else if (is(name, "keys_only"))
+        else if (slice_is(name, "keys_only"))
             good = pack_read_boolean(reader, &page->keys_only) == STATUS_OK;
-        else if (is(name, "by"))
+        else if (slice_is(name, "by"))
             good = pack_read_text(reader, &name) == STATUS_OK; /* find_index has used it */
         else
             good = read_bound(reader, name, page, &after);
@@ -176,7 +137,7 @@ static bool find_map(const struct vm *vm, struct slice mount, struct slice map, 
 {
     page->mount = vm_mount_find(vm, mount);
     for (size_t i = 0; page->mount != NULL && i < page->mount->maps_count; i++) {
-        if (is(map, page->mount->maps[i].name)) {
+        if (slice_is(map, page->mount->maps[i].name)) {
             page->map = &page->mount->maps[i];
             return true;
         }
@@ -193,9 +154,9 @@ static bool find_index(struct pack_reader options, struct page *page)
     if (pack_read_map(&options, &count) != STATUS_OK)
         return true;
     for (; count > 0 && pack_read_text(&options, &name) == STATUS_OK; count--) {
-        if (is(name, "by") && pack_read_text(&options, &value) == STATUS_OK) {
+        if (slice_is(name, "by") && pack_read_text(&options, &value) == STATUS_OK) {
             for (size_t i = 0; i < page->map->indexes_count; i++)
-                if (is(value, page->map->indexes[i].declared.name) && page->map->indexes[i].ready)
+                if (slice_is(value, page->map->indexes[i].declared.name) && page->map->indexes[i].ready)
                     page->index = &page->map->indexes[i];
             return page->index != NULL;
         }

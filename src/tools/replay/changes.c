@@ -132,34 +132,6 @@ void machine_pack_maps(const struct machine *machine, struct buffer *out)
 
 /* --- watching --------------------------------------------------------------------------------------------------------------- */
 
-static bool append_element(struct buffer *key, const struct pack_item *item)
-{
-    if (item->type == PACK_BOOLEAN)
-        key_append_boolean(key, item->boolean);
-    else if (item->type == PACK_INT)
-        key_append_number(key, (double)item->integer);
-    else if (item->type == PACK_FLOAT && item->number - item->number == 0) /* finite */
-        key_append_number(key, item->number);
-    else if (item->type == PACK_STR || item->type == PACK_BIN)
-        key_append_text(key, item->bytes);
-    else
-        return false;
-    return true;
-}
-
-static bool read_key(struct pack_reader *reader, struct buffer *key)
-{
-    struct pack_item item;
-    if (pack_read(reader, &item) != STATUS_OK)
-        return false;
-    if (item.type != PACK_ARRAY)
-        return append_element(key, &item);
-    bool good = item.count > 0 && item.count <= KEY_ELEMENTS_MAX;
-    for (uint32_t left = item.count; good && left > 0; left--)
-        good = pack_read(reader, &item) == STATUS_OK && append_element(key, &item);
-    return good;
-}
-
 static void changes_free(struct machine *machine)
 {
     struct changes *changes = machine->changes;
@@ -362,15 +334,12 @@ void machine_pack_watched_rows(const struct machine *machine, struct buffer *out
 
 static void pack_place(const struct machine *machine, const struct write_place *place, struct pack_fields fields)
 {
-    struct buffer key = {0};
     struct slice bundle = {0};
     char text[200];
     pack_array(pack_put(fields, "lines"), place != NULL ? (uint32_t)place->count : 0);
     if (place == NULL || place->count == 0)
         return;
-    host_key(&key, HOST_BUNDLES, slice_text(place->mount), slice_make(NULL, 0));
-    (void)tree_get(machine->tree, buffer_slice(&key), &bundle);
-    buffer_close(&key);
+    (void)host_get(machine->tree, HOST_BUNDLES, slice_text(place->mount), slice_make(NULL, 0), &bundle);
     unsigned first = 0;
     const struct slice code = write_find_code(place, bundle, &first);
     for (size_t i = 0; i < place->count; i++) {
@@ -549,7 +518,8 @@ bool machine_watch_changes(struct machine *machine, const struct changes_rows *r
     if (rows->keys.size == 0)
         return true;
     for (struct pack_reader reader = pack_reader_make(rows->keys); reader.at < reader.end;) {
-        if (changes->keys_count == CHANGES_KEYS_MAX || !read_key(&reader, &changes->keys[changes->keys_count++])) {
+        if (changes->keys_count == CHANGES_KEYS_MAX ||
+            !row_key_unpack(&reader, false, &changes->keys[changes->keys_count++])) {
             changes_free(machine);
             return false;
         }
