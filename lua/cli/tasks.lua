@@ -1,30 +1,40 @@
--- cli/tasks.lua: lists the tasks and flows of services, and retries, cancels or releases them.
-local wire = require 'tidelock.wire'
+-- cli/tasks.lua: lists and shows the tasks and flows of services, and retries, cancels or releases them.
+local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local call, escape, work = require 'cli.call', require 'internal.escape', require 'cli.work_text'
 
 local tasks = {
-  summary = 'list tasks and flows; retry, cancel or release them', part = 'Operate', pages = 'tasks flows',
+  summary = 'show tasks and flows; retry, cancel or release them', part = 'Operate', pages = 'tasks flows',
   usage = [=[
-tidelock tasks [MOUNT]
+tidelock tasks [MOUNT [ID]]
 
   tidelock tasks                           counts for all services
   tidelock tasks shop --state failed       the failed tasks of shop, with their errors
   tidelock tasks shop --flows
+  tidelock tasks shop order-5              one flow: its history, and what it waits for
+  tidelock tasks shop 17                   one task, with its whole input and result
   tidelock tasks shop --retry 17
+  tidelock tasks shop --name mail --state failed --retry all
 
-With a MOUNT, the command needs the role deploy for it.
+With a MOUNT, the command needs the role deploy for it. An ID of digits names a task,
+unless you add --flows. Any other ID names a flow. With --name or --state, the ID `all`
+selects what the list holds at that moment; the command shows the count, and asks first.
 
   --flows         list flows instead of tasks
-  --state STATE   tasks: ready, delayed, running, finishing or failed; flows: open, failed or ended
-  --limit N       list at most this many (100)
+  --name NAME     only the tasks or flows of this name
+  --state STATE   tasks: ready, delayed, running, finishing, failed, late or unknown.
+                  Flows: open, failed or ended; error and unhandled select among the ended
+  --limit N       at most this many rows, or last steps of a flow (100); for `all`, no limit
   --retry ID      run a failed done or flow again, give a failed task new tries, or end a backoff
-  --cancel ID     end a task or flow with the error CANCELLED, or discard a failed one.
-                  An ID of digits names a task, unless you add --flows. Any other ID names a flow
+  --cancel ID     end a task or flow with the error CANCELLED, or discard a failed or
+                  late task
+  --force         with --cancel: end a flow at once, without running its function cancel
+  --yes           do not ask for confirmation; `all` needs it without a terminal
   --release       let workers take tasks again after a restore
   --timeout TIME  give up after this long (5s)
-  --json          {"ok":value,"index":n} or {"error":{...}}; of a list, value has counts, rows and more]=],
+  --json          {"ok":value,"index":n} or {"error":{...}}; of a list, value has counts, rows and
+                  more; of `all`, selected and changed]=],
   options = { flows = 'flag', state = 'value', limit = 'value', retry = 'value', cancel = 'value', release = 'flag', to = 'value',
-    timeout = 'value', json = 'flag' },
+    timeout = 'value', json = 'flag', name = 'value', force = 'flag', yes = 'flag' },
 }
 
 local PAGE_ROWS = 100
@@ -32,7 +42,7 @@ local PAGE_ROWS = 100
 -- What to say if an action has changed something, and if it has not.
 local OUTCOMES = {
   retry = { 'runs again', 'has not failed and waits for no backoff; nothing was changed' },
-  cancel = { 'is cancelled', 'has ended already; nothing was changed' },
+  cancel = { 'is cancelled', 'has ended already; nothing was changed', flow = 'is being cancelled already; --force ends it at once' },
   release = { 'hands out its tasks again', 'was not held; nothing was changed' },
 }
 
@@ -59,16 +69,17 @@ end
 ---@param c tidelock.client
 ---@param mount string
 ---@param filter table<string, any>
----@param limit integer
+---@param limit number
+---@param keep? fun(row: table): any returns what to keep of a row; nil skips it
 ---@return table? found { rows, more }
 ---@return tidelock.error? error
-local function read_rows(c, mount, filter, limit)
-  local rows = {} ---@type table[]
+local function read_rows(c, mount, filter, limit, keep)
+  local rows = {} ---@type any[]
   repeat
     filter.limit = math.min(PAGE_ROWS, limit - #rows)
     local page, err = c:query(mount .. '.tasks.list', filter)
     if not page then return nil, err end
-    for _, row in ipairs(page.rows) do rows[#rows + 1] = row end
+    for _, row in ipairs(page.rows) do rows[#rows + 1] = not keep and row or keep and keep(row) or nil end
     filter.page = page.next
   until not filter.page or #rows >= limit
   return { rows = rows, more = filter.page ~= nil }
@@ -93,13 +104,75 @@ local function show_mount(c, mount, options, cli)
   local limit = cli.number(options, 'limit', 1, 1000000) or PAGE_ROWS
   local counts, err, index = c:raw(mount .. '.tasks.counts', wire.pack {}, {}, true)
   local found ---@type table?
-  if counts then found, err = read_rows(c, mount, { flows = options.flows, state = options.state }, limit) end
+  if counts then found, err = read_rows(c, mount, { flows = options.flows, state = options.state, name = options.name }, limit) end
   if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
   found.counts = select(2, wire.unpack(counts))
   if options.json then call.print_answer(options, wire.pack(found), index) return 0 end
   print_lines(work.counts { [mount] = found.counts })
   for i, row in ipairs(found.rows) do print_lines(i == 1 and { '', work.row(row) } or { work.row(row) }) end
-  if found.more then cli.say('there are more: narrow the list with --state, or raise --limit') end
+  if found.more then cli.say('there are more: narrow the list with --name or --state, or raise --limit') end
+  return 0
+end
+
+---@param word string
+---@param options table<string, any>
+---@param cli table
+---@return number|string id of a task or a flow
+local function read_id(word, options, cli)
+  local task = not options.flows and word:find '^%d+$' and tonumber(word)
+  if task and task >= 2^53 then cli.stop(2, 'there is no task ', word, '; for a flow, add --flows') end
+  return task or word
+end
+
+---@param c tidelock.client
+---@param mount string
+---@param id number|string
+---@param options table<string, any>
+---@param cli table
+---@return integer status
+local function show_one(c, mount, id, options, cli)
+  local value, err, index = c:raw(mount .. '.tasks.show', wire.pack { id, cli.number(options, 'limit', 1, 1000) }, {}, true)
+  if err and err.code == 'UNKNOWN_COMMAND' and c:query(mount .. '.tasks.counts') then
+    cli.stop(1, 'showing one task or flow needs runtime 4; finish the upgrade (tidelock help upgrading), or list them without an ID')
+  end
+  if not value then return call.refused(options, explain(assert(err), mount), cli, true) end
+  if options.json then call.print_answer(options, value, index) else print_lines(work.details((select(2, wire.unpack(value))))) end
+  return 0
+end
+
+--- Retries or cancels a selection. It reads all ids first, so work that fails again is not repeated.
+---@param c tidelock.client
+---@param mount string
+---@param action 'retry'|'cancel'
+---@param options table<string, any>
+---@param cli table
+---@return integer status
+local function change_all(c, mount, action, options, cli)
+  local seen, noun = {}, options.flows and 'flow' or 'task' ---@type table<any, true>, string
+  local filter = { flows = options.flows, state = options.state, name = options.name }
+  local found, err = read_rows(c, mount, filter, cli.number(options, 'limit', 1, 1000000) or math.huge, function(row)
+    -- A row that changes its state may be on two pages. Late results are discarded only on request.
+    if seen[row.id] or row.state == 'ended' or row.state == 'late' and not options.state then return nil end
+    seen[row.id] = true
+    return row.id
+  end)
+  if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
+  local selected, changed, last_index = cli.count(#found.rows, noun), 0, 0
+  if found.rows[1] and not options.yes then
+    if not (sys.isatty(0) and sys.isatty(2)) then cli.stop(2, 'this would ', action, ' ', selected, ' of ', mount, '; add --yes') end
+    if not require 'cli.deploy'.agreed(options, cli, ('%s %s of %s?'):format(action, selected, mount)) then return 1 end
+  end
+  c.notice = nil -- a long run is no sign of trouble
+  for _, id in ipairs(found.rows) do
+    local value, refusal, index = c:raw(('%s.tasks.%s'):format(mount, action), wire.pack { id, options.force }, {})
+    if refusal and refusal.code ~= 'NOT_FOUND' then -- otherwise it has ended meanwhile
+      cli.say('stopped after changing ', changed, ' of ', selected)
+      return call.refused(options, refusal, cli)
+    end
+    changed, last_index = changed + (value == wire.pack(true) and 1 or 0), index or last_index
+  end
+  if options.json then call.print_answer(options, wire.pack { selected = #found.rows, changed = changed }, last_index) return 0 end
+  cli.say(action == 'retry' and 'retried ' or 'cancelled ', changed, ' of ', selected, found.more and '; --limit has left more' or '')
   return 0
 end
 
@@ -111,13 +184,12 @@ end
 ---@return integer status
 local function change(c, mount, action, options, cli)
   local word = action ~= 'release' and options[action] or nil ---@type string?
-  local task = word and not options.flows and word:find '^%d+$' and tonumber(word) or nil
-  if task and task >= 2^53 then cli.stop(2, 'there is no task ', word, '; for a flow, add --flows') end
-  local value, err, index = c:raw(('%s.tasks.%s'):format(mount, action), wire.pack { task or word }, {})
+  local id = word and read_id(word, options, cli)
+  local value, err, index = c:raw(('%s.tasks.%s'):format(mount, action), wire.pack { id, options.force }, {})
   if not value then return call.refused(options, explain(assert(err), mount), cli) end
   if options.json then call.print_answer(options, value, index) return 0 end
-  local subject = word and (task and 'task ' or 'flow ') .. escape.line(word) or mount
-  cli.say_verbatim(subject, ' ', OUTCOMES[action][value == wire.pack(false) and 2 or 1])
+  local kind, outcomes = type(id) == 'string' and 'flow' or 'task', OUTCOMES[action]
+  cli.say_verbatim(word and kind .. ' ' .. word or mount, ' ', value ~= wire.pack(false) and outcomes[1] or outcomes[kind] or outcomes[2])
   return 0
 end
 
@@ -126,19 +198,27 @@ end
 ---@param cli table
 ---@return integer status
 function tasks.run(options, words, cli)
-  local mount, action = words[1], nil
-  if words[2] or mount and not mount:find '^[%w_]+$' then cli.stop(2, 'tasks takes one mount or none, like: tidelock tasks shop') end
+  local mount, id, action = words[1], words[2], nil
+  local selection = options.state and 'state' or options.name and 'name'
+  local is_bulk = selection and (options.retry or options.cancel) == 'all'
+  local of_list = not is_bulk and (selection or options.limit and 'limit')
+  if words[3] or mount and not mount:find '^[%w_]+$' then cli.stop(2, 'tasks takes at most a mount and an ID, like: tidelock tasks shop 17') end
   for _, name in ipairs { 'retry', 'cancel', 'release' } do
-    if options[name] and (action or options.state or options.limit) then
-      cli.stop(2, '--', name, ' cannot be combined with --', action or options.state and 'state' or 'limit')
+    if options[name] and (action or of_list) then
+      cli.stop(2, '--', name, ' cannot be combined with --', action or of_list, not action and selection and name ~= 'release'
+        and ('; for the whole selection, write --%s all'):format(name) or '')
     end
     action = options[name] and name or action
   end
-  if not mount and (action or options.flows or options.state or options.limit) then
+  if id and (action or selection) then cli.stop(2, 'an ID after the mount shows it, and cannot be combined with --', action or selection) end
+  if options.force and not options.cancel then cli.stop(2, '--force needs --cancel') end
+  if not mount and (action or options.flows or of_list) then
     cli.stop(2, 'name the mount, like: tidelock tasks shop --', action == 'release' and action or action and action .. ' 17' or 'state failed')
   end
   local c = call.client(options, cli, options.timeout or 5000)
-  local status = action and change(c, mount, action, options, cli) or mount and show_mount(c, mount, options, cli) or show_all(c, options, cli)
+  local status = action and (is_bulk and change_all or change)(c, mount, action, options, cli)
+    or id and show_one(c, mount, read_id(id, options, cli), options, cli)
+    or mount and show_mount(c, mount, options, cli) or show_all(c, options, cli)
   c:close()
   return status
 end

@@ -5,12 +5,24 @@ local client, sorted, wire = require 'tidelock.client', require 'internal.names'
 ---@field held boolean
 ---@field tasks table<string, table<string, integer>> by name, then by state
 ---@field flows { open: integer, failed: integer }
+---@field outcomes? table<string, { late: integer, unknown: integer }> by name; from runtime 4 on, like `endings`
+---@field endings? { error: integer, unhandled: integer } of the ended flows that are still kept
 
 local work = {}
 
 local STATES = { 'ready', 'delayed', 'running', 'finishing', 'failed' }
 local NAMED_MAX = 3 -- failed tasks, and failed flows, that status and doctor name for each service
 local NAMING_MS = 1000
+
+--- Names those of the states whose count is not 0.
+---@param counts? table<string, integer>
+---@param states string[]
+---@return string
+local function unusual(counts, states)
+  local text = ''
+  for _, state in ipairs(states) do text = counts and counts[state] > 0 and ('%s, %.0f %s'):format(text, counts[state], state) or text end
+  return text
+end
 
 --- Returns a line for each kind of task, and one for the flows of each service.
 ---@param all table<string, cli.work_counts> by mount
@@ -24,24 +36,67 @@ function work.counts(all)
       local parts = {} ---@type string[]
       for i, state in ipairs(STATES) do parts[i] = ('%.0f %s'):format(counts.tasks[name][state], state) end
       lines[#lines + 1] = ('%-24s %s'):format(mount .. '.' .. name, table.concat(parts, ', '))
+        .. unusual((counts.outcomes or {})[name], { 'late', 'unknown' })
     end
     lines[#lines + 1] = ('%-24s %.0f open, %.0f failed'):format(mount .. ' flows', counts.flows.open, counts.flows.failed)
+      .. unusual(counts.endings, { 'error', 'unhandled' })
   end
   return lines
+end
+
+---@param value any
+---@return string
+local function json(value) return wire.pack_json(wire.pack(value)) end
+
+---@param ms number
+---@return string
+local function date(ms) return os.date('!%Y-%m-%d %H:%M:%S UTC', ms / 1000) --[[@as string]] end
+
+--- Joins the parts of a line with those of the fields that the row has, and with its error.
+---@param parts string[]
+---@param row table<string, any>
+---@param fields string[]
+---@return string
+local function join(parts, row, fields)
+  for _, field in ipairs(fields) do parts[#parts + 1] = row[field] ~= nil and field .. ' ' .. json(row[field]) or nil end
+  if row.error then parts[#parts + 1] = ('%s: %s'):format(row.error.code, row.error.message or '') end
+  return table.concat(parts, '  ')
+end
+
+--- Says what a task or flow waits for, or else names a flow's last step.
+---@param row table<string, any>
+---@return string?
+local function waiting(row)
+  if row.awaits then return 'waits for the signal ' .. table.concat(row.awaits, ' or ') .. (row.due and ' until ' .. date(row.due) or '') end
+  if row.tasks then return ('waits for the task%s %s'):format(row.tasks[2] and 's' or '', table.concat(row.tasks, ', ')) end
+  if row.due and row.due > row.since then return 'sleeps until ' .. date(row.due) end
+  if row.waits_for then return ('has lost leases, so it waits to run alone after task %.0f'):format(row.waits_for) end
+  return row.step and 'step ' .. json(row.step)
 end
 
 --- Describes a row of MOUNT.tasks.list.
 ---@param row table<string, any>
 ---@return string
 function work.row(row)
-  local is_flow = type(row.id) == 'string'
-  local parts = { is_flow and 'flow ' .. wire.pack_json(wire.pack(row.id)) or ('task %.0f'):format(row.id), row.name,
-    row.state .. os.date('!  since %Y-%m-%d %H:%M:%S UTC', row.since / 1000) }
-  for _, field in ipairs { 'attempts', 'key', 'flow', 'step', 'input', 'result' } do
-    if row[field] ~= nil then parts[#parts + 1] = field .. ' ' .. wire.pack_json(wire.pack(row[field])) end
+  local parts = { (type(row.id) == 'string' and 'flow ' or 'task ') .. json(row.id), row.name,
+    row.state .. (row.cancelled and ', being cancelled' or ''), 'since ' .. date(row.since), waiting(row) }
+  for _, signal in ipairs(row.unhandled or {}) do parts[#parts + 1] = ('unhandled signal %s %s'):format(signal.name, json(signal.value)) end
+  return join(parts, row, { 'attempts', 'key', 'flow', 'version', 'restarts', 'input', 'result' })
+end
+
+--- Describes the answer of MOUNT.tasks.show.
+---@param shown table<string, any>
+---@return string[]
+function work.details(shown)
+  local lines = { work.row(shown) }
+  if shown.error and shown.error.data ~= nil then lines[2] = 'data of the error ' .. json(shown.error.data) end
+  for _, step in ipairs(shown.history or {}) do
+    local parts = { ('%4d'):format(step.position), step.at and date(step.at) or 'before the upgrade',
+      (step.compensates and 'cancel: ' or '') .. step.kind .. (step.kind == 'sleep' and '' or ' ' .. step.name) }
+    lines[#lines + 1] = join(parts, step, { 'task', 'key', 'signal', 'result' })
   end
-  if row.error then parts[#parts + 1] = ('%s: %s'):format(row.error.code, row.error.message or '') end
-  return table.concat(parts, '  ')
+  for _, signal in ipairs(shown.signals or {}) do lines[#lines + 1] = ('buffered signal %s %s'):format(signal.name, json(signal.value)) end
+  return lines
 end
 
 --- Names the first failed tasks or flows of a problem, with their errors. That needs a leader and the role deploy; otherwise, and for
@@ -58,7 +113,7 @@ function work.name_failed(node, problem)
   local page, named = c:query(mount .. '.tasks.list', filter), ''
   c:close()
   for _, row in ipairs(page and page.rows or {}) do
-    local id = type(row.id) == 'string' and ('%s %s'):format(row.name, wire.pack_json(wire.pack(row.id))) or ('%.0f'):format(row.id)
+    local id = type(row.id) == 'string' and ('%s %s'):format(row.name, json(row.id)) or ('%.0f'):format(row.id)
     named = ('%s; %s %s: %s: %s'):format(named, filter.flows and 'flow' or 'task', id, row.error.code, row.error.message or '')
   end
   return named

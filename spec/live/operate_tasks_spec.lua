@@ -14,6 +14,20 @@ function shop.commands.start(ctx, id) ctx.start('broken', id) end
 function shop.queries.done(ctx) return ctx.db.rows:get 'done' or 0 end
 return shop]]
 
+local CLUB = [[
+local shop = { name = 'shop', version = 1, commands = {}, flows = {}, tasks = { mail = {}, charge = { tries = 1, done = function() end } } }
+shop.flows.member = { cancel = function(flow) flow.task('mail', 'bye') end, run = function(flow)
+  flow.step('greet', function() return 'hello' end)
+  local _, signal = flow.wait({ 'cancel', 'pay\27' }, '1h')
+  if signal == 'cancel' then return nil, { code = 'FAILED', message = 'has left' } end
+  flow.sleep '1d'
+end }
+function shop.flows.broken(flow) flow.step('first', function() error 'a bug' end) end
+function shop.commands.order(ctx, name, input) return ctx.task(name, input) end
+function shop.commands.start(ctx, name, prefix, count) for i = 1, count do ctx.start(name, prefix .. i) end end
+function shop.commands.tell(ctx, id, name) return ctx.signal(id, name, 7) end
+return shop]]
+
 -- Takes any name, also one with dots.
 local RAW = [[return { name = 'shop', version = 1, apply = function() return true end, query = function() return true end }]]
 
@@ -158,6 +172,57 @@ describe('a service with tasks', function()
     p:wait('status names no failure', function() return not p:says('status', 0):find 'FAILED' end)
     p:says('undeploy shop', 0, 'discards 1 task and 0 flows')
     p:says('tasks', 0, 'no service declares tasks')
+  end)
+
+  it("shows a flow's history and what it waits for, until it has ended", function()
+    start('--machine ' .. p:write('club.lua', CLUB))
+    post('start', { 'member', 'm', 2 })
+    post('tell', { 'm1', 'extra\27' })
+    await('tasks shop m1', 'waits for the signal cancel or pay\\x1b until 20')
+    assert.not_matches('\27', p:says('tasks shop m1', 0, ' UTC  step greet  result "hello"', 'buffered signal extra\\x1b 7'))
+    assert.not_matches('greet', p:says('tasks shop m1 --limit 1', 0, '   2  20'))
+    post('tell', { 'm2', 'pay\27' })
+    await('tasks shop --flows --name member', 'sleeps until 20')
+    p:says('tasks shop --cancel m2', 0)
+    await('tasks shop m2', 'cancel: task mail')
+    p:says('tasks shop --flows --state open', 0, 'open, being cancelled', 'waits for the task ')
+    p:says('tasks shop --cancel m2', 0, '--force')
+    p:says('tasks shop --cancel m2 --force', 0)
+    assert.equal('CANCELLED', json.decode(p:says('tasks shop m2 --json', 0)).ok.error.code)
+    post('tell', { 'm1', 'cancel' })
+    await('tasks shop --flows --state unhandled', 'unhandled signal extra\\x1b 7')
+    assert.not_matches('m2', p:says('tasks shop --flows --state error', 0, '0 failed, 1 error, 1 unhandled', 'FAILED: has left'))
+    p:says('tasks shop nobody', 5, 'NOT_FOUND')
+    p:says('tasks shop m1 --cancel m2', 2, 'cannot be combined')
+    p:says('tasks shop --retry m1 --force', 2, '--force needs --cancel')
+  end)
+
+  it('retries and cancels a selection of several pages, also if it fails again', function()
+    start('--machine ' .. p:write('club.lua', CLUB))
+    post('start', { 'broken', 'b', 101 })
+    post('start', { 'member', 'm', 2 })
+    await('tasks shop', '2 open, 101 failed')
+    p:says('tasks shop --flows --state failed --cancel all </dev/null', 2, 'would cancel 101 flows of shop; add --yes')
+    p:says('tasks shop --flows --state failed --cancel b1', 2, 'write --cancel all')
+    p:says('tasks shop --flows --cancel all --yes', 5, 'NOT_FOUND')
+    p:says('tasks shop --flows --state failed --retry all --yes', 0, 'retried 101 of 101 flows')
+    p:says('tasks shop --flows --name broken --cancel all --yes --limit 99', 0, 'cancelled 99 of 99 flows; --limit')
+    assert.same({ selected = 2, changed = 2 }, json.decode(p:says('tasks shop --flows --name broken --cancel all --yes --json', 0)).ok)
+    p:says('tasks shop', 0, '2 open, 0 failed')
+  end)
+
+  it('keeps a late result until an operator discards it', function()
+    start('--machine ' .. p:write('club.lua', CLUB))
+    post('order', { 'charge', 'card' })
+    local task, receipt = take 'charge'[1], ('r'):rep(2000)
+    p:says('tasks shop --cancel ' .. task.id, 0)
+    await('tasks shop --state unknown', task.key)
+    post('charge.report', { { { id = task.id, key = task.key, attempt = 1, result = receipt } } })
+    p:says('tasks shop --name charge --cancel all --yes', 0, 'cancelled 0 of 0 tasks')
+    assert.not_matches('rrr', p:says('tasks shop', 0, '0 failed, 1 late', 'charge  late'))
+    p:says('tasks shop ' .. task.id, 0, receipt)
+    p:says('tasks shop --state late --cancel all --yes', 0, 'cancelled 1 of 1 task')
+    assert.not_matches('late', p:says('tasks shop', 0))
   end)
 
   for _, way in ipairs { 'restore', 'recover' } do
