@@ -17,7 +17,8 @@ If writes are not served, it says that first.
   --json          {"nodes":N, "findings":[{"node":N, "what":TEXT, "todo":TEXT}, ...]}; node 0 is the cluster. A problem that a
                   node reports also has "code" and "severity"
 
-Exit code: 0 all is well, 1 there are findings, 3 no node answers, 7 the nodes deny access.]],
+Exit code: 0 all is well, 1 there are findings, 3 no node answers, 7 the nodes deny access. Notices about the cluster, such as
+flows that ended with an error, may be normal for a service: they are listed, and the exit code stays 0.]],
   options = { to = 'value', timeout = 'value', json = 'flag' },
 }
 
@@ -154,7 +155,10 @@ function doctor.run(options, rest, cli)
     for _, one in ipairs(findings) do io.stdout:write(text.finding(one), '\n') end
     if #findings == 0 then io.stdout:write(cli.count(#nodes, 'node'), ', and nothing to do\n') end
   end
-  return #findings == 0 and 0 or 1
+  for _, one in ipairs(findings) do
+    if one.node ~= 0 or one.severity ~= 'notice' then return 1 end
+  end
+  return 0
 end
 
 return doctor

@@ -354,7 +354,9 @@ function status.run(options, rest, cli)
     print_json(list, sum)
   elseif not late then
     for _, line in ipairs(text.of(list, sum.says)) do io.stdout:write(line, '\n') end
-    for _, one in ipairs(status.findings(list, 'cluster')) do io.stdout:write(text.finding(one), '\n') end
+    for _, one in ipairs(status.findings(list, 'cluster')) do
+      if one.severity ~= 'notice' then io.stdout:write(text.finding(one), '\n') end
+    end
   end
   if late then cli.say('tidelock: not settled in time: ', late) end
   if odd then cli.say('tidelock: --up: ', odd) end

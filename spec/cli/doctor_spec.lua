@@ -11,6 +11,10 @@ local nodes, said, own, sum = {}, {}, { plain = false }, { writes = true }
 local function has(id, ...)
   for place, key in ipairs { ... } do said[id].metrics[('tidelock_cluster_key{sha256="%s"}'):format(key)] = place end
 end
+local function waiting(seconds)
+  nodes[1].leader, nodes[1].work = 1, { s = { tasks = { mail = { ready = 2 } } } }
+  said[1].metrics['tidelock_tasks_ready_age_seconds{mount="s",task="mail"}'] = seconds
+end
 for id = 1, 3 do
   nodes[id] = { id = id, address = 'h' .. id .. ':7301', version = '0.2.0', parked_at = 0, agreed = {}, commit = 9, applied = 9,
     snapshot = { failed = '' }, service = { mounts = {} }, leader = 0, members = {} }
@@ -55,6 +59,13 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
       ['nodes[3].applied, nodes[3].service.refused = 10, { a = "x", b = "y" }'] =
         '0\tthe code of mount a was REFUSED: x\n0\tthe code of mount b was REFUSED: y\n',
       ['nodes[3].service.refused = { a = "x" } nodes[3].applied = 8'] = '', -- it has yet to apply the deploy that repairs it
+      ['waiting(300)'] = '0\ttasks s.mail: 2 ready, and no worker has taken the first for 300 seconds\n',
+      ['waiting(299) nodes[1].work.s.room = 0'] = '', -- a state without a limit
+      ['waiting(300) nodes[1].work.s.tasks.mail.running = 1'] = '',
+      ['waiting(300) said[1].metrics[ [[tidelock_tasks_held{mount="s"}]] ] = 1'] = '',
+      ['waiting(300) nodes[1].leader = 0'] = '',
+      ['waiting(0) nodes[1].service.limits = { state_bytes = 10 }'] = '', -- runtime 3 does not report `room`
+      ['waiting(0) nodes[1].work.s.stalled = true'] = '0\ttasks or flows of s are STALLED, because the state is full\n',
       ['nodes[1].members[2].complaint = "odd"'] = '',
       ['nodes[1].members[2].complaint, nodes[1].members[2].linked = "odd", false'] = '1\tthe link to node 2 is refused: odd\n',
       ['nodes[1].foreign_files = "catalog-1, notes"'] = '',

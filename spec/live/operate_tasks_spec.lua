@@ -25,6 +25,7 @@ end }
 function shop.flows.broken(flow) flow.step('first', function() error 'a bug' end) end
 function shop.commands.order(ctx, name, input) return ctx.task(name, input) end
 function shop.commands.start(ctx, name, prefix, count) for i = 1, count do ctx.start(name, prefix .. i) end end
+function shop.commands.fill(ctx, count) for _ = 1, count do ctx.task 'mail' end end
 function shop.commands.tell(ctx, id, name) return ctx.signal(id, name, 7) end
 return shop]]
 
@@ -192,6 +193,12 @@ describe('a service with tasks', function()
     post('tell', { 'm1', 'cancel' })
     await('tasks shop --flows --state unhandled', 'unhandled signal extra\\x1b 7')
     assert.not_matches('m2', p:says('tasks shop --flows --state error', 0, '0 failed, 1 error, 1 unhandled', 'FAILED: has left'))
+    await('doctor', '1 ended with unhandled signals')
+    local status, said = p:run 'doctor'
+    assert.matches('the last was member "m1" at 20.*FAILED: has left', said)
+    assert.equal(('\n' .. said):find '\nnode 1' and 1 or 0, status, said) -- a busy machine may have a slow disk
+    assert.not_matches('ended with', p:says('status', 0))
+    assert.matches('\ntidelock_flows_ended_total{mount="shop",flow="member",outcome="error"} 1\n', curl '/metrics', 1, true)
     p:says('tasks shop nobody', 5, 'NOT_FOUND')
     p:says('tasks shop m1 --cancel m2', 2, 'cannot be combined')
     p:says('tasks shop --retry m1 --force', 2, '--force needs --cancel')
@@ -214,15 +221,34 @@ describe('a service with tasks', function()
   it('keeps a late result until an operator discards it', function()
     start('--machine ' .. p:write('club.lua', CLUB))
     post('order', { 'charge', 'card' })
+    local function age() return tonumber(curl '/metrics':match 'tidelock_tasks_ready_age_seconds{mount="shop",task="charge"} (%S+)') end
+    p:wait('the task has an age', age)
+    p:sealed()
+    local first = age()
+    p:wait('the age grows in an idle cluster', function() return age() > first end)
+    assert.is_true(first < 300)
     local task, receipt = take 'charge'[1], ('r'):rep(2000)
     p:says('tasks shop --cancel ' .. task.id, 0)
     await('tasks shop --state unknown', task.key)
+    await('doctor', '1 ended with an unknown outcome')
     post('charge.report', { { { id = task.id, key = task.key, attempt = 1, result = receipt } } })
     p:says('tasks shop --name charge --cancel all --yes', 0, 'cancelled 0 of 0 tasks')
     assert.not_matches('rrr', p:says('tasks shop', 0, '0 failed, 1 late', 'charge  late'))
     p:says('tasks shop ' .. task.id, 0, receipt)
+    await('status', 'tasks shop.charge: 1 succeeded LATE')
+    p:says('doctor', 1, '--state late')
+    assert.matches('tidelock_task_outcomes{mount="shop",task="charge",state="late"} 1', curl '/metrics', 1, true)
     p:says('tasks shop --state late --cancel all --yes', 0, 'cancelled 1 of 1 task')
     assert.not_matches('late', p:says('tasks shop', 0))
+  end)
+
+  it('reports that the reserve for open work refuses orders, although the state is far from full', function()
+    start('--memory-bytes 64MiB --machine ' .. p:write('club.lua', CLUB))
+    for round = 1, 100 do
+      if post('fill', { 200 }):find 'QUOTA' then break end
+      assert(round < 100, 'the state never fills')
+    end
+    assert.not_matches('commands that add data', await('doctor', 'new tasks and flows of shop are refused'))
   end)
 
   for _, way in ipairs { 'restore', 'recover' } do

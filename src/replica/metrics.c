@@ -4,6 +4,7 @@
 
 #include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
+#include "replica/shared/shared.h"
 #include "replica/state/state.h"
 #include "wire/metrics_write.h"
 #include "wire/pack.h"
@@ -149,9 +150,10 @@ static bool next_pair(struct pair *pair)
            pack_skip(&pair->rest, PACK_DEPTH_MAX, &pair->value) == STATUS_OK;
 }
 
-/* Appends a sample for each number or boolean in nested maps. The keys on the way to it become labels, from labels[depth] on. */
+/* Appends a sample for each number or boolean in nested maps. The keys on the way to it become labels, from labels[depth] on.
+ * Unless `now` is 0, the numbers are times in ms, and the samples are their ages in seconds. */
 static void write_leaves(struct buffer *out, const char *name, struct slice value, struct metrics_label *labels,
-                         size_t depth, size_t count)
+                         size_t depth, size_t count, uint64_t now)
 {
     struct pack_reader reader = pack_reader_make(value);
     uint64_t number = 0;
@@ -159,7 +161,7 @@ static void write_leaves(struct buffer *out, const char *name, struct slice valu
     if (depth < count) {
         for (struct pair pair = open_pairs(value); next_pair(&pair);) {
             labels[depth].value = pair.key;
-            write_leaves(out, name, pair.value, labels, depth + 1, count);
+            write_leaves(out, name, pair.value, labels, depth + 1, count, now);
         }
         return;
     }
@@ -167,39 +169,42 @@ static void write_leaves(struct buffer *out, const char *name, struct slice valu
         metrics_sample(out, name, labels, count, flag);
     reader = pack_reader_make(value);
     if (pack_read_u64(&reader, &number) == STATUS_OK)
-        metrics_sample(out, name, labels, count, (double)number);
+        metrics_sample(out, name, labels, count,
+                       now == 0       ? (double)number
+                       : now > number ? (double)(now - number) / 1000
+                                      : 0);
 }
 
-/* Each metric shows one field of MOUNT.tasks.counts. */
-static void write_work(const struct replica *replica, struct buffer *out)
+/* Each metric shows one field of MOUNT.tasks.counts. Its first label is the mount. */
+/* clang-format off */
+static const struct work_metric {
+    const char *name, *type, *field, *inner_field, *labels[2];
+    bool is_age; /* the field holds times */
+    const char *help;
+} work_metrics[] = {
+    {"tidelock_tasks", "gauge", "tasks", NULL, {"task", "state"}, false, "Tasks that are open or have failed."},
+    {"tidelock_task_outcomes", "gauge", "outcomes", NULL, {"task", "state"}, false, "Unknown outcomes and late results that are kept."},
+    {"tidelock_tasks_ready_age_seconds", "gauge", "ready_since", NULL, {"task"}, true, "How long the next ready task has waited."},
+    {"tidelock_flows", "gauge", "flows", NULL, {"state"}, false, "Flows that are open or have failed."},
+    {"tidelock_flows_ended_total", "counter", "endings", "total", {"flow", "outcome"}, false, "Flows that have ended."},
+    {"tidelock_tasks_held", "gauge", "held", NULL, {NULL}, false, "1 if a restored service holds its tasks until an operator releases them."},
+};
+/* clang-format on */
+
+static void write_work(const struct replica *replica, const struct work_metric *row, struct buffer *out)
 {
-    struct {
-        const char *name, *help, *field;
-        size_t count;
-        struct metrics_label labels[3];
-    } rows[] = {{"tidelock_tasks",
-                 "Tasks that are open or have failed.",
-                 "tasks",
-                 3,
-                 {{.name = "mount"}, {.name = "task"}, {.name = "state"}}},
-                {"tidelock_flows",
-                 "Flows that are open or have failed.",
-                 "flows",
-                 2,
-                 {{.name = "mount"}, {.name = "state"}}},
-                {"tidelock_tasks_held",
-                 "1 if a restored service holds its tasks until an operator releases them.",
-                 "held",
-                 1,
-                 {{.name = "mount"}}}};
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        metrics_head(out, rows[i].name, "gauge", rows[i].help);
-        for (struct pair mount = open_pairs(work_counts(replica)); next_pair(&mount);) {
-            rows[i].labels[0].value = mount.key;
-            for (struct pair field = open_pairs(mount.value); next_pair(&field);)
-                if (slice_equal(field.key, slice_text(rows[i].field)))
-                    write_leaves(out, rows[i].name, field.value, rows[i].labels, 1, rows[i].count);
-        }
+    struct metrics_label labels[] = {{.name = "mount"}, {.name = row->labels[0]}, {.name = row->labels[1]}};
+    const size_t count = row->labels[1] != NULL ? 3 : row->labels[0] != NULL ? 2 : 1;
+    /* The time of the state stands still while no entry comes. */
+    const uint64_t now = row->is_age ? clock_look(replica) : 0;
+    metrics_head(out, row->name, row->type, row->help);
+    for (struct pair mount = open_pairs(work_counts(replica)); next_pair(&mount);) {
+        struct slice value = pack_find(mount.value, slice_text(row->field));
+        if (row->inner_field != NULL)
+            value = pack_find(value, slice_text(row->inner_field));
+        labels[0].value = mount.key;
+        if (value.size > 0)
+            write_leaves(out, row->name, value, labels, 1, count, now);
     }
 }
 
@@ -211,7 +216,8 @@ void replica_write_metrics(const struct replica *replica, struct buffer *out)
     write_state(replica, out);
     write_log(replica, out);
     write_snapshots(replica, out);
-    write_work(replica, out);
+    for (size_t i = 0; i < sizeof work_metrics / sizeof *work_metrics; i++)
+        write_work(replica, &work_metrics[i], out);
     metrics_gauge(out, "tidelock_requests_in_progress", "Requests that this node has yet to answer.",
                   (double)replica->requests.count);
     metrics_gauge(out, "tidelock_live_subscriptions", "Clients' subscriptions to live queries.",

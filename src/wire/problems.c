@@ -14,7 +14,8 @@
 
 /* Each row has a code, a severity, a scope, `each`, a condition, a message (what is wrong) and advice (what to do).
  *
- *   severity   critical: the node does not serve, or data is at risk; warning: it needs an operator; notice: it may cause trouble later
+ *   severity   critical: the node does not serve, or data is at risk; warning: it needs an operator; notice: it may cause trouble later.
+ *              A notice about the cluster may be normal for a service, so it does not change the exit code of doctor
  *   scope      node; or cluster, if the problem is in the replicated state, so that all nodes report it
  *   each       a path in the status. The row is tried for each element that `*` matches, and a path that begins with "." is
  *              relative to that element. KEY(n) is the map key that the n-th `*` matched.
@@ -102,6 +103,32 @@
     X(tasks_held, warning, cluster, "work.*", HAS(".held"), \
       ("tasks of %.*s: HELD since a restore, because the old cluster may have run them", KEY(0)), \
       ("cancel those that must not run again, then run tidelock tasks %.*s --release", KEY(0))) \
+    /* The counts of a node that is parked or cut off are out of date. */ \
+    X(tasks_not_taken, warning, cluster, "work.*.tasks.*", \
+      HAS(".ready") && !HAS(".running") && HAS("leader") && !HAS("parked_at") && READY_AGE >= 300 && !IS_HELD, \
+      ("tasks %.*s.%.*s: %.0f ready, and no worker has taken the first for %s", KEY(0), KEY(1), NUMBER(".ready"), duration(READY_AGE).text), \
+      ("start a worker, or find out why yours take no tasks (tidelock help tasks)")) \
+    X(tasks_late, warning, cluster, "work.*.outcomes.*", HAS(".late"), \
+      ("tasks %.*s.%.*s: %.0f succeeded LATE, after the service was given an error", KEY(0), KEY(1), NUMBER(".late")), \
+      ("list them with tidelock tasks %.*s --state late; correct the service's data, then run for each: tidelock tasks %.*s --cancel ID", \
+       KEY(0), KEY(0))) \
+    X(work_stalled, warning, cluster, "work.*", HAS(".stalled"), \
+      ("tasks or flows of %.*s are STALLED, because the state is full", KEY(0)), \
+      ("delete rows, or give every voter more memory; the work then continues by itself (tidelock help limits)")) \
+    X(work_near_limit, warning, cluster, "work.*", item_at(f, ".room").type != PACK_NIL && NUMBER(".room") < 0.1 * STATE_MAX, \
+      ("the state and the reserve for open work take %.0f%% of the limit state_bytes; at 100%%, new tasks and flows of %.*s are refused", \
+       100 - 100 * NUMBER(".room") / STATE_MAX, KEY(0)), \
+      ("let workers finish the backlog, delete rows, or give every voter more memory (tidelock help tasks)")) \
+    X(tasks_unknown, notice, cluster, "work.*.outcomes.*", HAS(".unknown"), \
+      ("tasks %.*s.%.*s: %.0f ended with an unknown outcome", KEY(0), KEY(1), NUMBER(".unknown")), \
+      ("unless the service does so, ask the other side about their keys: tidelock tasks %.*s --state unknown", KEY(0))) \
+    X(flows_error, notice, cluster, "work.*.endings", HAS(".error"), \
+      ("flows of %.*s: %.0f ended with an error; the last was %.*s \"%.*s\" at %s: %.*s: %.*s", KEY(0), NUMBER(".error"), \
+       TEXT(".last_error.name"), TEXT(".last_error.id"), date(NUMBER(".last_error.at")).text, TEXT(".last_error.code"), \
+       TEXT(".last_error.message")), ("check that you expect these errors: tidelock tasks %.*s --flows --state error", KEY(0))) \
+    X(flows_unhandled, notice, cluster, "work.*.endings", HAS(".unhandled"), \
+      ("flows of %.*s: %.0f ended with unhandled signals", KEY(0), NUMBER(".unhandled")), \
+      ("check that these signals need no action: tidelock tasks %.*s --flows --state unhandled", KEY(0))) \
     X(disk_slow, notice, node, "", SYNCS >= 20 && SYNC_MS > 20, \
       ("the disk takes %.0f ms to make a write durable", SYNC_MS), ("put --data on a local SSD, or move other writers off this disk")) \
     X(memory_high, notice, node, "", RESIDENT_MIB > MEMORY_MIB / 2, \
@@ -130,6 +157,8 @@
 #define PARKED_FOR(why)  (IS("parked_for", why) && !HAS("waits") && !HAS("needs_upgrade"))
 #define LOG_SPACE        (METRIC("tidelock_log_room_bytes") - NUMBER("volume.reserve"))
 #define STATE_MAX        NUMBER("service.limits.state_bytes")
+#define READY_AGE        metric(f, "\ntidelock_tasks_ready_age_seconds{mount=\"%.*s\",task=\"%.*s\"} ", KEY(0), KEY(1))
+#define IS_HELD          (metric(f, "\ntidelock_tasks_held{mount=\"%.*s\"} ", KEY(0)) == 1)
 #define FILES_MAX        METRIC("process_max_fds")
 #define CLIENTS_MAX      METRIC("tidelock_clients_max")
 #define RESIDENT_MIB     (METRIC("process_resident_memory_bytes") / MIB)
@@ -198,9 +227,13 @@ static const uint8_t *find(struct slice text, const char *part)
 }
 
 /* Returns NAN for an absent metric, so that a comparison with it is false. */
-static double metric(const struct facts *f, const char *start)
+static __attribute__((format(printf, 2, 3))) double metric(const struct facts *f, const char *format, ...)
 {
-    char digits[40];
+    char start[256], digits[40];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(start, sizeof start, format, arguments);
+    va_end(arguments);
     const uint8_t *line = find(f->metrics, start);
     if (line == NULL)
         return NAN;
