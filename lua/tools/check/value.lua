@@ -103,7 +103,9 @@ local function field_of(one)
   if kind == nil then return value.any end
   if one.kind == 'missing' or one.kind == 'typed' then return one end
   if one.kind == 'known' and kind ~= 'table' and kind ~= 'function' then return one end
-  if one.kind == 'made' and one.items and one.items[1] then return intern('list ' .. one.place, { kind = 'typed', type = 'table', items = one.items }) end
+  if one.kind == 'made' and one.items and one.items[1] then
+    return intern('list ' .. one.place, { kind = 'typed', type = 'table', items = one.items })
+  end
   return value.typed(kind)
 end
 
