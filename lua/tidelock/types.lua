@@ -205,7 +205,8 @@ function utf8.offset(text, n, i) end
 
 --- When the host fires a timer repeatedly, even if the last run failed.
 ---@class tidelock.schedule
----@field every integer|string ms, a text like '30s' '5m' '1h' '1d', from 100 ms to 366 days; or a cron text in UTC: '30 6 * * mon-fri'
+---@field every integer|string ms, a text like '30s' '5m' '1h' '1d', from 100 ms to 366 days; or a cron text: '30 6 * * mon-fri'
+---@field time_zone? string of the cron text, and one of the module's time_zones; UTC by default
 ---@field missed? 'once'|'skip'|'all' what becomes of runs that came due while the cluster was down: one for all ('once'), none, or each
 
 --- A timer that the host fires repeatedly.
@@ -283,6 +284,7 @@ function utf8.offset(text, n, i) end
 ---@field queries? table<string, tidelock.function>
 ---@field timers? table<string, tidelock.call|tidelock.scheduled_timer>
 ---@field schedule? table<string, tidelock.schedule> by the name of a timer that is a function; it gets only ctx
+---@field time_zones? string[] the zones that schedules, os.date and os.time may name: { 'Europe/Berlin' }
 ---@field tasks? table<string, tidelock.task>
 ---@field flows? table<string, tidelock.flow_function|tidelock.flow_declaration>
 ---@field on_expire? fun(ctx: tidelock.ctx, map: string, key: tidelock.key, value: tidelock.value)
@@ -312,3 +314,16 @@ function view:maps() end
 ---@field message string
 ---@field data? tidelock.value
 ---@field definite? boolean the request certainly had no effect
+
+--- Formats a time in one of the service's time_zones. With '*t' it returns a table, which also has utc_offset.
+---@param format string
+---@param seconds number? by default the cluster time
+---@param time_zone string
+---@return any
+function os.date(format, seconds, time_zone) end
+
+--- Converts a date in one of the service's time_zones to seconds since 1970.
+---@param date table year, month and day; optionally hour, min, sec and utc_offset
+---@param time_zone string
+---@return integer
+function os.time(date, time_zone) end

@@ -57,7 +57,7 @@ describe('the Debian package', function()
     local file = sh('ls ' .. P.BIN:gsub('[^/]+$', 'deb/tidelock_*.deb')):match '%S+'
     sh(('dpkg-deb -x %s %s && dpkg-deb -e %s %s'):format(file, p.dir, file, p:path 'scripts'))
     local needs = sh(('dpkg-deb -f %s Depends'):format(file))
-    assert.truthy(needs:find('libc6 (>= ', 1, true) and needs:find('libev4', 1, true) and needs:find('libedit2', 1, true), needs)
+    assert.truthy(needs:find('libc6 (>= ', 1, true) and needs:find('libev4', 1, true) and needs:find('libedit2, tzdata', 1, true), needs)
     assert.truthy(needs:find('libmpfr6', 1, true), needs)
     assert.falsy(io.open(p:path 'usr/include/tidelock.h'))
     local shared, dev = file:gsub('tidelock_', 'libtidelock0_'), file:gsub('tidelock_', 'libtidelock-dev_')

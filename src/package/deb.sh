@@ -75,7 +75,7 @@ mkdir -p "$node/etc/tidelock"
 gzip -9n "$node"/usr/share/man/man?/*
 
 # The console loads libedit when it needs it, so dpkg-shlibdeps does not see that one.
-package tidelock database "$(needs tidelock/usr/bin/tidelock), libedit2, systemd | systemd-standalone-sysusers | systemd-sysusers" << END
+package tidelock database "$(needs tidelock/usr/bin/tidelock), libedit2, tzdata, systemd | systemd-standalone-sysusers | systemd-sysusers" << END
 Raft node whose replicated service is a Lua module
  A service is a module of commands over ordered maps. tidelock runs them in the
  same order on every node, and keeps the nodes identical through crashes,
@@ -86,7 +86,7 @@ END
 # The interface is unstable, so a program depends on the exact version that it was built with.
 echo "libtidelock 0 libtidelock0 (= $version)" > "$shared/DEBIAN/shlibs"
 echo 'activate-noawait ldconfig' > "$shared/DEBIAN/triggers"
-package libtidelock0 libs "$(needs "libtidelock0/$libdir/libtidelock.so.$version")" << END
+package libtidelock0 libs "$(needs "libtidelock0/$libdir/libtidelock.so.$version"), tzdata" << END
 Raft node inside your own program
  libtidelock runs tidelock nodes on threads of a program, which calls their
  replicated Lua services without a network. This is the shared library.

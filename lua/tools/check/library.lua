@@ -30,7 +30,7 @@ for name in pairs(set_of 'string.len math.floor math.ceil math.abs math.max math
   gives[name] = value.number
 end
 for name in pairs(set_of('tostring string.format string.sub string.upper string.lower string.rep string.reverse table.concat json.encode '
-  .. 'hash.sha256 hash.xxh3 base64.encode utf8.char utf8.lower utf8.upper utf8.fold utf8.compose utf8.sub')) do
+  .. 'hash.sha256 hash.hmac_sha256 hash.xxh3 base64.encode utf8.char utf8.lower utf8.upper utf8.fold utf8.compose utf8.sub')) do
   gives[name] = value.text
 end
 
@@ -102,6 +102,22 @@ function calls.require(walk, at, args)
   return { ok and value.known(result) or any }
 end
 
+--- Reports a literal time zone that the service does not declare.
+---@param walk table
+---@param at any
+---@param name string of the function
+---@param argument lint.value?
+local function check_time_zone(walk, at, name, argument)
+  local zone = argument and value.is(argument)
+  if type(zone) ~= 'string' then return end
+  for _, declared in ipairs(walk.run.module.table.time_zones or {}) do
+    if declared == zone then return end
+  end
+  walk:say(at, ("%s: the time zone '%s' is not declared; add it to the service's list time_zones"):format(name, zone))
+end
+
+local zone_argument = { ['os.date'] = 3, ['os.time'] = 2 }
+
 -- The second value of the loop is an element: `state` says of which table.
 local function loop(_, _, args) return { value.host('loop', 'pairs', ''), args[1] or any, any } end
 calls.pairs, calls.ipairs = loop, loop
@@ -137,6 +153,7 @@ function library.call(walk, at, name, args, open)
     walk:say(at, why)
     return {}, true
   end
+  if zone_argument[name] then check_time_zone(walk, at, name, args[zone_argument[name]]) end
   if writers[name] and args[1] then
     walk:write(at, args[1])
     walk:hand_over(args, 2)

@@ -1,6 +1,6 @@
 /* machine/apply/schedule.c - see machine/apply/schedule.h. A row is: text mount, text timer, and a list,
  * ["every", ms] or ["cron", fields as bits (script/module/cron.h)..., either_day]; then a text `missed`, unless it is
- * "once". */
+ * "once". The TZif file of a time zone follows the list, so a row does not depend on which module is mounted. */
 #include "machine/apply/schedule.h"
 
 #include "base/check.h"
@@ -44,6 +44,10 @@ static bool read_row(struct slice what, struct slice *mount, struct slice *timer
             return false;
         schedule->missed = schedule_missed_of(word);
     }
+    struct slice file;
+    if (cron && pack_rest(&reader).size > 0 &&
+        (pack_read_text(&reader, &file) != STATUS_OK || !time_zone_parse(file, &schedule->zone)))
+        return false;
     return (parts == needed || parts == needed + 1) && pack_rest(&reader).size == 0;
 }
 
@@ -63,6 +67,8 @@ static void pack_row(struct buffer *what, struct slice mount, const char *timer,
         pack_boolean(what, schedule->cron.either_day);
     if (says_missed)
         pack_text(what, slice_text(schedule_missed_name(schedule->missed)));
+    if (schedule->zone.file.size > 0)
+        pack_text(what, schedule->zone.file);
 }
 
 /* A timer that the module declares, and the row that waits for it. */
@@ -80,7 +86,8 @@ struct following {
     size_t count;
 };
 
-/* Drops a row of the mount that its module does not declare. */
+/* Drops a row of the mount that its module does not declare. New rules of a zone move the next run, unless it is
+ * already due. */
 static void look_at(void *context, const struct deadline *due, struct slice what)
 {
     struct following *following = context;
@@ -93,7 +100,9 @@ static void look_at(void *context, const struct deadline *due, struct slice what
         return;
     for (size_t i = 0; i < following->count; i++) {
         struct declared *one = &following->list[i];
-        if (slice_equal(slice_text(one->timer), timer) && schedule_same_times(one->schedule, &schedule)) {
+        if (slice_equal(slice_text(one->timer), timer) && schedule_same_times(one->schedule, &schedule) &&
+            (slice_equal(one->schedule->zone.file, schedule.zone.file) ||
+             due->deadline_ms <= following->machine->now_ms)) {
             one->waits = true;
             one->due = *due;
             return;

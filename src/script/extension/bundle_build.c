@@ -10,12 +10,14 @@
 #include "base/platform.h"
 #include "script/extension/format.h"
 #include "script/extension/policy.h"
+#include "script/extension/tzdata.h"
 #include "script/host/vm.h"
 #include "script/language/libraries.h"
 #include "script/language/runtime.h"
 #include "script/module/lexer.h"
 #include "script/module/require.h"
 #include "script/module/source.h"
+#include "script/module/time_zones.h"
 #include "script/module/validate.h"
 #include "state/tree.h"
 #include "wire/pack.h"
@@ -124,7 +126,9 @@ struct build {
     char directory[PATH_BYTES]; /* with its slash */
     struct file *files;
     size_t count;
-    size_t scanned; /* files whose literal requires have been followed */
+    size_t scanned;           /* files whose literal requires have been followed */
+    struct buffer missed;     /* what the latest load asked for in vain (script/module/require.h) */
+    struct buffer time_zones; /* the generated source */
     struct buffer *why;
     bool failed;
     bool as_named; /* the main file was read by its path as it is */
@@ -173,6 +177,10 @@ static enum status read_source(struct build *build, const char *name, const char
     const struct embed_file *shipped = find_shipped(slice_text(name));
     if (shipped != NULL) {
         buffer_append(source, shipped->data, shipped->size);
+        return STATUS_OK;
+    }
+    if (strcmp(name, TIME_ZONES_SOURCE) == 0) {
+        buffer_append(source, build->time_zones.data, build->time_zones.size);
         return STATUS_OK;
     }
     if (build->count == 0 && build->read(build->context, build->path, source) == STATUS_OK) {
@@ -288,14 +296,30 @@ static void check_size(struct build *build)
 static enum bundle_kind add_computed_requires(struct build *build)
 {
     struct buffer bundle = {0};
-    struct buffer missed = {0};
+    struct buffer *missed = &build->missed;
+    buffer_clear(missed);
     pack_bundle(build, BUNDLE_FORMAT, slice_make(NULL, 0), &bundle);
-    const enum bundle_kind kind = format_look(buffer_slice(&bundle), &missed);
-    for (size_t at = 0; at < missed.size; at += strlen((const char *)missed.data + at) + 1)
-        add_required(build, slice_text((const char *)missed.data + at), 0);
+    const enum bundle_kind kind = format_look(buffer_slice(&bundle), missed);
+    for (size_t at = 0; at < missed->size; at += strlen((const char *)missed->data + at) + 1)
+        add_required(build, slice_text((const char *)missed->data + at), 0);
     buffer_close(&bundle);
-    buffer_close(&missed);
     return kind;
+}
+
+/* Adds the rules of the time zones that the module declared when it was last loaded. */
+static void add_time_zones(struct build *build)
+{
+    const size_t prefix = strlen(TIME_ZONES_MISSED);
+    const char *const missed = (const char *)build->missed.data;
+    char why[TZDATA_WHY_BYTES];
+    for (size_t at = 0; at < build->missed.size && !build->failed; at += strlen(missed + at) + 1) {
+        build->failed = strncmp(missed + at, TIME_ZONES_MISSED, prefix) == 0 &&
+                        !tzdata_append(missed + at + prefix, build->read, build->context, &build->time_zones, why);
+        if (build->failed)
+            say(build->why, "%s: time_zones: %s", build->path, why);
+    }
+    if (!build->failed && build->time_zones.size > 0)
+        (void)add_file(build, TIME_ZONES_SOURCE);
 }
 
 /* Adds all that the main file requires, and resolves BUNDLE_ANY. Each round but the last adds a file, so
@@ -304,7 +328,8 @@ static enum bundle_kind add_requires(struct build *build, enum bundle_kind kind)
 {
     const struct slice main = buffer_slice(&build->files[0].source);
     const bool needs_load =
-        kind == BUNDLE_ANY || (main.size > 0 && platform_memmem(main.data, main.size, "require", 7) != NULL);
+        kind == BUNDLE_ANY || (main.size > 0 && (platform_memmem(main.data, main.size, "require", 7) != NULL ||
+                                                 platform_memmem(main.data, main.size, "time_zones", 10) != NULL));
     enum bundle_kind found = BUNDLE_MACHINE;
     while (build->scanned < build->count && !build->failed) {
         add_literal_requires(build);
@@ -395,6 +420,7 @@ enum status bundle_build(enum bundle_kind kind, const char *mount, const char *p
     snprintf(main, sizeof main, "%.*s", (int)size, file);
     (void)add_file(&build, main);
     kind = add_requires(&build, kind);
+    add_time_zones(&build);
     struct buffer name = {0};
     if (!build.failed && kind == BUNDLE_MACHINE) {
         buffer_append_text(&name, mount);
@@ -407,6 +433,8 @@ enum status bundle_build(enum bundle_kind kind, const char *mount, const char *p
     for (size_t i = 0; i < build.count; i++)
         buffer_close(&build.files[i].source);
     mem_free(build.files);
+    buffer_close(&build.missed);
+    buffer_close(&build.time_zones);
     buffer_close(&name);
     if (build.failed)
         name_as_given(&build, file, why);

@@ -13,7 +13,8 @@
 typedef enum status (*bundle_read)(void *context, const char *path, struct buffer *content);
 
 /* Reads the module at `path`, and the files that it requires (script/module/require.h): those that a source names
- * literally, and those whose names it computes while it loads. `mount` is a service's; if it is empty, the module's own
+ * literally, and those whose names it computes while it loads. Adds the rules of its time zones (script/extension/tzdata.h).
+ * `mount` is a service's; if it is empty, the module's own
  * name is used. OK; else `why` gets lines "FILE:LINE: what is wrong; what to do". Everything that bundle_check finds is
  * refused here. */
 enum status bundle_build(enum bundle_kind kind, const char *mount, const char *path, bundle_read read,

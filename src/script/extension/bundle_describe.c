@@ -81,6 +81,12 @@ static void describe_schedule(lua_State *L, int module, int result, const char *
                 continue;
             lua_pushvalue(L, timers + 1);
             lua_getfield(L, timers + 2, "every");
+            lua_getfield(L, timers + 2, "time_zone");
+            if (lua_isstring(L, -1)) {
+                lua_pushfstring(L, "%s in %s", lua_tostring(L, -2), lua_tostring(L, -1));
+                lua_replace(L, -3);
+            }
+            lua_pop(L, 1);
             lua_getfield(L, timers + 2, "missed");
             if (lua_isstring(L, -1))
                 lua_pushfstring(L, "%s, missed = '%s'", lua_tostring(L, -2), lua_tostring(L, -1));

@@ -146,27 +146,62 @@ static void add_table(lua_State *L, struct mounting *mounting, int module, const
     lua_settop(L, table - 1);
 }
 
+static const struct time_zone *find_time_zone(const struct vm_mount *mount, struct slice name)
+{
+    return time_zones_find(&mount->time_zones, name);
+}
+
+static void take_time_zones(lua_State *L, struct vm_mount *mount, int module, struct slice bundle)
+{
+    vm_of(L)->find_time_zone = find_time_zone;
+    if (!time_zones_declared(L, module, &mount->time_zones))
+        luaL_error(
+            L, "%s: time_zones must be a list of at most %d names, like { 'Europe/Berlin', 'America/New_York' }",
+            mount->module, TIME_ZONES_MAX);
+    const char *lacking = time_zones_read_rules(&mount->time_zones, bundle);
+    if (lacking != NULL)
+        luaL_error(
+            L, "%s: time_zones: the bundle has no valid rules for '%s'; deploy the service with tidelock deploy",
+            mount->module, lacking);
+}
+
 /* Takes how the table at the top says that a timer repeats: validate_service has refused what cannot be read. */
-static void take_schedule(lua_State *L, struct vm_timer *timer)
+static void take_schedule(lua_State *L, const struct vm_mount *mount, struct vm_timer *timer)
 {
     struct buffer why = {0};
     timer->repeats = schedule_read(L, &timer->schedule, &why);
     buffer_close(&why);
+    lua_pushliteral(L, "time_zone");
+    lua_rawget(L, -2);
+    if (!lua_isnil(L, -1)) {
+        if (lua_type(L, -1) != LUA_TSTRING || timer->schedule.every_ms > 0)
+            luaL_error(
+                L, "%s: timers.%s: time_zone must be a name, and needs a cron expression, like every = '0 9 * * *'",
+                mount->module, timer->name);
+        const struct time_zone *zone = find_time_zone(mount, slice_make(lua_tostring(L, -1), lua_objlen(L, -1)));
+        if (zone == NULL)
+            luaL_error(L,
+                       "%s: timers.%s: the time zone '%s' is not declared; add it to the service's list time_zones",
+                       mount->module, timer->name, lua_tostring(L, -1));
+        else
+            timer->schedule.zone = *zone;
+    }
+    lua_pop(L, 1);
 }
 
 /* Takes the timer at the top. `schedule` is the module's table for timers that are functions. */
-static void take_timer(lua_State *L, struct vm_timer *timer, int schedule)
+static void take_timer(lua_State *L, const struct vm_mount *mount, struct vm_timer *timer, int schedule)
 {
     const int value = lua_gettop(L);
     timer->takes_due = lua_istable(L, value);
     if (timer->takes_due) {
-        take_schedule(L, timer);
+        take_schedule(L, mount, timer);
         lua_getfield(L, value, "run");
         make_callable(L, value, value + 1);
     } else if (lua_istable(L, schedule)) {
         lua_getfield(L, schedule, timer->name);
         if (lua_istable(L, -1))
-            take_schedule(L, timer);
+            take_schedule(L, mount, timer);
         lua_pushvalue(L, value);
     } else {
         lua_pushvalue(L, value);
@@ -194,7 +229,7 @@ static void add_timers(lua_State *L, struct vm_mount *mount, int module)
         qsort(mount->timers, mount->timers_count, sizeof *mount->timers, by_name);
     for (size_t i = 0; i < mount->timers_count; i++) {
         lua_getfield(L, schedule + 1, mount->timers[i].name);
-        take_timer(L, &mount->timers[i], schedule);
+        take_timer(L, mount, &mount->timers[i], schedule);
         lua_pop(L, 1);
     }
     lua_settop(L, schedule - 1);
@@ -337,6 +372,7 @@ static bool take_service(lua_State *L, const struct load *load)
     mount->on_session_end_ref = take_function(L, module, "on_session_end");
     mount->migrate_ref = take_function(L, module, "migrate");
     mount->upgrade_row_ref = take_function(L, module, "upgrade_row");
+    take_time_zones(L, mount, module, mounting->bundle);
     add_timers(L, mount, module);
     add_table(L, mounting, module, "commands", VM_COMMAND);
     add_table(L, mounting, module, "queries", VM_QUERY);

@@ -11,6 +11,7 @@
 #include "script/module/args.h"
 #include "script/module/compile.h"
 #include "script/module/schedule.h"
+#include "script/module/time_zones.h"
 
 /* A command or query. */
 struct vm_function {
@@ -82,6 +83,7 @@ struct vm_mount {
     /* The version of rows without a mark (script/host/row_upgrade.h); 0: all rows are of this mount's version. */
     uint64_t upgrade_base;
     bool busy; /* migrate has not come to its end */
+    struct time_zones time_zones;
     struct vm_timer *timers;
     size_t timers_count;
     struct vm_map *maps;

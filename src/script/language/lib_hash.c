@@ -2,6 +2,8 @@
  *
  *     hash.sha256(text) -> 64 hex digits
  *     hash.xxh3(text) -> 16 hex digits            quick, and no protection against texts that are made to collide
+ *     hash.hmac_sha256(key, text) -> 64 hex digits; from runtime 4 on, like the next
+ *     hash.equal(a, b) -> boolean                 in a time that depends only on their lengths
  *     base64.encode(text [, 'url']) -> text       url: with - and _, and without =
  *     base64.decode(text) -> text; or nil, why    either alphabet; blanks and line ends do not count
  *
@@ -23,21 +25,49 @@
 #include "script/language/lib_string.h"
 #include "script/language/scratch.h"
 
-enum { CHARGE_SHA256 = 10, SHA256_BYTES_A_UNIT = 16, CHARGE_XXH3 = 3, BASE64_BYTES_A_UNIT = 16 };
+enum { CHARGE_SHA256 = 10, CHARGE_HMAC = 40, SHA256_BYTES_A_UNIT = 16, CHARGE_XXH3 = 3, BASE64_BYTES_A_UNIT = 16 };
 
-static int hash_sha256(lua_State *L)
+static int push_hex(lua_State *L, const uint8_t hash[SHA256_BYTES])
 {
     static const char hex[] = "0123456789abcdef";
-    uint8_t hash[SHA256_BYTES];
     char text[2 * SHA256_BYTES];
-    const struct slice bytes = scratch_take_text(L, 1, "hash.sha256");
-    budget_charge(L, bytes.size / SHA256_BYTES_A_UNIT + CHARGE_SHA256);
-    sha256(bytes.data, bytes.size, hash);
-    for (size_t i = 0; i < sizeof hash; i++) {
+    for (size_t i = 0; i < SHA256_BYTES; i++) {
         text[2 * i] = hex[hash[i] >> 4];
         text[2 * i + 1] = hex[hash[i] & 15];
     }
     lua_pushlstring(L, text, sizeof text);
+    return 1;
+}
+
+static int hash_sha256(lua_State *L)
+{
+    uint8_t hash[SHA256_BYTES];
+    const struct slice bytes = scratch_take_text(L, 1, "hash.sha256");
+    budget_charge(L, bytes.size / SHA256_BYTES_A_UNIT + CHARGE_SHA256);
+    sha256(bytes.data, bytes.size, hash);
+    return push_hex(L, hash);
+}
+
+static int hash_hmac_sha256(lua_State *L)
+{
+    uint8_t mac[SHA256_BYTES];
+    const struct slice key = scratch_take_text(L, 1, "hash.hmac_sha256");
+    const struct slice bytes = scratch_take_text(L, 2, "hash.hmac_sha256");
+    budget_charge(L, (key.size + bytes.size) / SHA256_BYTES_A_UNIT + CHARGE_HMAC);
+    sha256_hmac(key.data, key.size, bytes.data, bytes.size, mac);
+    return push_hex(L, mac);
+}
+
+static int hash_equal(lua_State *L)
+{
+    const struct slice one = scratch_take_text(L, 1, "hash.equal");
+    const struct slice other = scratch_take_text(L, 2, "hash.equal");
+    volatile uint8_t difference =
+        one.size != other.size; /* volatile, so that the compiler cannot end the loop early */
+    for (size_t i = 0; i < one.size && i < other.size; i++)
+        difference |= one.data[i] ^ other.data[i];
+    budget_charge(L, one.size / 2);
+    lua_pushboolean(L, difference == 0);
     return 1;
 }
 
@@ -90,5 +120,9 @@ static int text_decode(lua_State *L)
     return 2;
 }
 
-const luaL_Reg hash_functions[] = {{"hash.sha256", hash_sha256}, {"hash.xxh3", hash_xxh3}, {NULL, NULL}};
+const luaL_Reg hash_functions[] = {{"hash.hmac_sha256", hash_hmac_sha256},
+                                   {"hash.equal", hash_equal},
+                                   {"hash.sha256", hash_sha256},
+                                   {"hash.xxh3", hash_xxh3},
+                                   {NULL, NULL}};
 const luaL_Reg base64_functions[] = {{"base64.encode", text_encode}, {"base64.decode", text_decode}, {NULL, NULL}};

@@ -1,9 +1,11 @@
-/* script/language/lib_os.c - what the sandbox has of Lua's os library: time and date, in UTC.
+/* script/language/lib_os.c - what the sandbox has of Lua's os library: time and date.
  *
  *     os.time() -> seconds                     the whole seconds of ctx.now
  *     os.time { year=, month=, day= [, hour=12, min=0, sec=0] } -> seconds
  *     os.date('!FORMAT' [, seconds]) -> text   all conversions of C, with English names
  *     os.date('!*t' [, seconds]) -> table
+ *
+ * Both use UTC. From runtime 4 on, a last argument can name a time zone that the service declares.
  *
  * Own code: the machine's locale, time zone and C library do not show. Years are 0 to 9999, of the Gregorian calendar
  * throughout. By the rules of version 0.1.0 (script/language/runtime.h) there is os.time() alone.
@@ -12,6 +14,7 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <lauxlib.h>
@@ -23,13 +26,39 @@
 #include "script/language/lib_string.h"
 #include "script/language/lua_state.h"
 #include "script/language/runtime.h"
+#include "script/language/time_zone.h"
 
-enum { YEARS_NEAR = 1000000, CHARGE_DATE = 10, CHARGE_CONVERSION = 5 };
+enum { YEARS_NEAR = 1000000, CHARGE_DATE = 10, CHARGE_CONVERSION = 5, CHARGE_ZONE = 200 };
 
 #define FIELD_MAX 1e12 /* of os.time */
 
 static const int64_t first_second = INT64_C(-62167219200); /* 0000-01-01 00:00:00 */
 static const int64_t last_second = INT64_C(253402300799);  /* 9999-12-31 23:59:59 */
+
+/* Returns the zone that the argument at `at` names, or NULL for UTC. Other values than strings are ignored, as they were
+ * before runtime 4, because many functions return a second value. */
+static const struct time_zone *take_zone(lua_State *L, int at, const char *function)
+{
+    const struct vm *vm = vm_of(L);
+    if (vm->load_rules < 4 || lua_type(L, at) != LUA_TSTRING)
+        return NULL;
+    if (runtime_version(L) < 4)
+        luaL_error(L, "%s: time zones are not available while the module loads; move this call into a function",
+                   function);
+    if (vm->index_runs != NULL)
+        luaL_error(L,
+                   "%s: the function of an index has no time zones, because their rules can change; store the "
+                   "local date in the row",
+                   function);
+    const struct slice name = slice_make(lua_tostring(L, at), lua_objlen(L, at));
+    const struct time_zone *zone =
+        vm->current != NULL && !vm->policy ? vm->find_time_zone(vm->current, name) : NULL;
+    if (zone == NULL)
+        luaL_error(L, "%s: the time zone '%s' is not declared; add it to the service's list time_zones", function,
+                   lua_tostring(L, at));
+    budget_charge(L, CHARGE_ZONE);
+    return zone;
+}
 
 /* --- os.date ---------------------------------------------------------------------------------------------------------- */
 
@@ -138,10 +167,6 @@ static const char *word_of(const struct date *date, char conversion)
         return date->hour < 12 ? "AM" : "PM";
     case 't':
         return "\t";
-    case 'z':
-        return "+0000";
-    case 'Z':
-        return "GMT";
     case '%':
         return "%";
     default:
@@ -149,7 +174,8 @@ static const char *word_of(const struct date *date, char conversion)
     }
 }
 
-static void add_format(struct text *text, const char *format, size_t size, int64_t seconds, const struct date *date)
+static void add_format(struct text *text, const char *format, size_t size, int64_t seconds, const struct date *date,
+                       const struct time_period *period)
 {
     char number[24];
     const char *digits = NULL;
@@ -163,9 +189,16 @@ static void add_format(struct text *text, const char *format, size_t size, int64
         const char *const word = word_of(date, conversion);
         budget_charge(text->L, CHARGE_CONVERSION);
         if (parts != NULL) {
-            add_format(text, parts, strlen(parts), seconds, date);
+            add_format(text, parts, strlen(parts), seconds, date, period);
         } else if (word != NULL) {
             text_add(text, word, strchr("abh", conversion) != NULL ? 3 : strlen(word));
+        } else if (conversion == 'Z') {
+            text_add(text, period->abbreviation.data, period->abbreviation.size);
+        } else if (conversion == 'z') {
+            const int minutes = abs(period->offset) / 60;
+            text_add(text, number,
+                     (size_t)snprintf(number, sizeof number, "%c%02d%02d", period->offset < 0 ? '-' : '+',
+                                      minutes / 60, minutes % 60));
         } else if (conversion == 's') {
             text_add(text, number, (size_t)snprintf(number, sizeof number, "%lld", (long long)seconds));
         } else {
@@ -177,7 +210,8 @@ static void add_format(struct text *text, const char *format, size_t size, int64
     }
 }
 
-static int push_table(lua_State *L, const struct date *date)
+/* `period` is NULL for UTC. */
+static int push_table(lua_State *L, const struct date *date, const struct time_period *period)
 {
     const struct {
         const char *name;
@@ -191,8 +225,12 @@ static int push_table(lua_State *L, const struct date *date)
         lua_pushnumber(L, fields[i].value);
         lua_setfield(L, -2, fields[i].name);
     }
-    lua_pushboolean(L, 0);
+    lua_pushboolean(L, period != NULL && period->is_dst);
     lua_setfield(L, -2, "isdst");
+    if (period != NULL) {
+        lua_pushnumber(L, period->offset);
+        lua_setfield(L, -2, "utc_offset");
+    }
     return 1;
 }
 
@@ -211,13 +249,18 @@ static int os_date(lua_State *L)
         return luaL_error(L, "os.date: the time is to be in seconds, in the years 0 to 9999; ctx.now is in "
                              "milliseconds: write ctx.now / 1000");
     const int64_t whole = (int64_t)floor(seconds);
-    const struct date date = calendar_date(whole);
+    const struct time_zone *zone = take_zone(L, 3, "os.date");
+    if (zone != NULL && mark > 0)
+        return luaL_error(L, "os.date: a format that begins with ! is in UTC; remove the ! or the time zone");
+    const struct time_period period =
+        zone != NULL ? time_zone_period(zone, whole) : (struct time_period){.abbreviation = slice_text("GMT")};
+    const struct date date = calendar_date(whole + period.offset);
     budget_charge(L, CHARGE_DATE + size);
     if (strcmp(format + mark, "*t") == 0)
-        return push_table(L, &date);
+        return push_table(L, &date, zone != NULL ? &period : NULL);
     struct text text;
     text_begin(L, &text, "os.date");
-    add_format(&text, format + mark, size - mark, whole, &date);
+    add_format(&text, format + mark, size - mark, whole, &date, &period);
     text_push(&text);
     return 1;
 }
@@ -248,6 +291,14 @@ static bool takes_table(lua_State *L)
     return runtime_version(L) >= 2 || runtime_by_contents(L);
 }
 
+/* The field utc_offset selects one of two times that have the same local time. Any other offset is ignored, so that a
+ * table from os.date can be moved to another day. */
+static int64_t local_to_utc(lua_State *L, const struct time_zone *zone, int64_t local)
+{
+    const int64_t offset = take_field(L, "utc_offset", FIELD_MAX);
+    return time_zone_period(zone, local - offset).offset == offset ? local - offset : time_zone_to_utc(zone, local);
+}
+
 static int os_time(lua_State *L)
 {
     if (lua_gettop(L) > 0 && !takes_table(L))
@@ -273,7 +324,8 @@ static int os_time(lua_State *L)
     const int64_t seconds = days * DAY_SECONDS + hour * 3600 + minute * 60 + second;
     if (!near || seconds < first_second || seconds > last_second)
         return luaL_error(L, "os.time: this is not in the years 0 to 9999");
-    lua_pushnumber(L, (double)seconds);
+    const struct time_zone *zone = take_zone(L, 2, "os.time");
+    lua_pushnumber(L, (double)(zone != NULL ? local_to_utc(L, zone, seconds) : seconds));
     return 1;
 }
 

@@ -6,7 +6,7 @@
 #include <lua.h>
 
 #include "script/language/errors.h"
-#include "script/language/runtime.h"
+#include "script/language/lua_state.h"
 #include "script/language/sandbox.h"
 
 struct library {
@@ -15,9 +15,11 @@ struct library {
     uint64_t since; /* the first runtime number that has it */
 };
 
+/* Of two rows with one name, the newer comes first. The first two functions of tidelock.hash came with runtime 4. */
 static const struct library libraries[] = {{"tidelock.json", json_functions, 1},
                                            {"tidelock.csv", csv_functions, 1},
-                                           {"tidelock.hash", hash_functions, 2},
+                                           {"tidelock.hash", hash_functions, 4},
+                                           {"tidelock.hash", hash_functions + 2, 2},
                                            {"tidelock.base64", base64_functions, 2}};
 
 static const struct library *find(struct slice module)
@@ -61,9 +63,11 @@ void library_push_utf8(lua_State *L)
 bool library_push(lua_State *L, struct slice module)
 {
     const struct library *library = find(module);
+    if (library != NULL && library->since == 4 && vm_of(L)->load_rules < 4)
+        library++;
     if (library == NULL || library->since > runtime_declares(L))
         return false;
-    lua_pushlstring(L, (const char *)module.data, module.size); /* also its key in the registry */
+    lua_pushlightuserdata(L, (void *)(uintptr_t)library);
     lua_rawget(L, LUA_REGISTRYINDEX);
     return true;
 }
@@ -71,8 +75,9 @@ bool library_push(lua_State *L, struct slice module)
 void library_setup(lua_State *L)
 {
     for (size_t i = 0; i < sizeof libraries / sizeof libraries[0]; i++) {
+        lua_pushlightuserdata(L, (void *)(uintptr_t)&libraries[i]);
         push_functions(L, libraries[i].functions);
         sandbox_freeze(L);
-        lua_setfield(L, LUA_REGISTRYINDEX, libraries[i].name);
+        lua_rawset(L, LUA_REGISTRYINDEX);
     }
 }

@@ -26,6 +26,7 @@ struct debugger;
 struct index_work;
 struct pristine;
 struct test_hooks;
+struct time_zone;
 struct vm_aside;
 struct map_loop;
 struct vm_function;
@@ -118,7 +119,9 @@ struct vm {
     /* Called when the budget ends while `filter` looks for a row: says so in budget.text (map_iterator.c). */
     void (*explain_filter)(lua_State *L);
     void (*push_index)(lua_State *L); /* pushes which index runs, for which row, to be put behind an error's text */
-    const struct vm_mount *receiver;  /* the service whose arguments are being converted */
+    /* Returns a zone that the mount declares, or NULL (mount.c). It is set whenever a service has been mounted. */
+    const struct time_zone *(*find_time_zone)(const struct vm_mount *mount, struct slice name);
+    const struct vm_mount *receiver; /* the service whose arguments are being converted */
     bool (*is_optional_field)(lua_State *L, struct slice name); /* asks the receiver's schemas (row_check.c) */
 
     /* --- what is mounted: script/host/vm_private.h --- */

@@ -19,6 +19,7 @@
 #include "script/module/pristine.h"
 #include "script/module/require.h"
 #include "script/module/source.h"
+#include "script/module/time_zones.h"
 #include "script/module/validate.h"
 #include "wire/pack.h"
 
@@ -220,6 +221,15 @@ static void open_shared(lua_State *L, struct loading *loading)
     sandbox_add(L, "require");
 }
 
+static void note_time_zones(lua_State *L, int module)
+{
+    struct time_zones zones = {0};
+    if (lua_istable(L, module) && time_zones_declared(L, module, &zones))
+        for (size_t i = 0; i < zones.count; i++)
+            require_note_missed(L, TIME_ZONES_MISSED, zones.list[i].name);
+    time_zones_close(&zones);
+}
+
 static int load_protected(lua_State *L)
 {
     static enum status (*const checks[])(lua_State * L, int module, const char *file,
@@ -240,6 +250,7 @@ static int load_protected(lua_State *L)
         *loading->look = module_is_policy(L, module)   ? BUNDLE_POLICY
                          : module_is_format(L, module) ? BUNDLE_FORMAT
                                                        : BUNDLE_MACHINE;
+        note_time_zones(L, module);
         return 1;
     }
     struct buffer why = {0};

@@ -8,6 +8,8 @@
  *   main     the name of the first source; the others follow, sorted by name
  *   source   plain text (wire/plain_text.h). Version 0.1.0 took the bytes of the file
  *
+ * One source may be generated: it holds the rules of time zones (script/module/time_zones.h).
+ *
  * The hash of all these bytes names the bundle. script/extension/bundle_build.h makes bundles.
  */
 #ifndef SCRIPT_MODULE_BUNDLE_H

@@ -225,6 +225,51 @@ uint64_t cron_until(const struct cron *cron, uint64_t ms)
     return find_ms(cron, (int64_t)(ms / MINUTE_MS), true);
 }
 
+/* --- time zones ------------------------------------------------------------------------------------------------------- */
+
+/* Ends the search in a forged zone that skips every matching time. */
+enum { PERIODS_SEARCHED = TIME_ZONE_CHANGES_MAX + 100 };
+
+/* Returns the earliest local time that is due in a period. Unless the expression is hourly, that is where the clock stood
+ * before the change: so the period takes over skipped times, and omits repeated ones. */
+static int64_t first_local(const struct cron *cron, const struct time_zone *zone, const struct time_period *period)
+{
+    const bool hourly = cron->fields[CRON_HOUR] == (UINT64_C(1) << 24) - 1;
+    return period->from + (hourly ? period->offset : time_zone_period(zone, period->from - 1).offset);
+}
+
+static int64_t later(int64_t one, int64_t other)
+{
+    return one > other ? one : other;
+}
+
+uint64_t cron_local_after(const struct cron *cron, const struct time_zone *zone, uint64_t ms)
+{
+    int64_t time = (int64_t)(ms / 1000) + 1;
+    for (int searched = 0;; searched++) {
+        const struct time_period period = time_zone_period(zone, time);
+        const int64_t first = first_local(cron, zone, &period);
+        const int64_t local = time == period.from ? first : later(first, time + period.offset);
+        const int64_t due = later(find(cron, calendar_divide(local + 59, 60), false) * 60 - period.offset, time);
+        if (due < period.until || searched == PERIODS_SEARCHED)
+            return (uint64_t)due * 1000;
+        time = period.until;
+    }
+}
+
+uint64_t cron_local_until(const struct cron *cron, const struct time_zone *zone, uint64_t ms)
+{
+    int64_t time = (int64_t)(ms / 1000);
+    for (int searched = 0; time >= 0 && searched < PERIODS_SEARCHED; searched++) {
+        const struct time_period period = time_zone_period(zone, time);
+        const int64_t local = find(cron, calendar_divide(time + period.offset, 60), true) * 60;
+        if (local >= first_local(cron, zone, &period))
+            return (uint64_t)later(later(local - period.offset, period.from), 0) * 1000;
+        time = period.from - 1;
+    }
+    return 0;
+}
+
 /* --- whole texts ------------------------------------------------------------------------------------------------------ */
 
 static bool comes(const struct cron *cron)

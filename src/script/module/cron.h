@@ -1,4 +1,4 @@
-/* script/module/cron.h - times as cron's tables have them: "30 6 * * mon-fri", in UTC.
+/* script/module/cron.h - times as cron's tables have them: "30 6 * * mon-fri".
  *
  * Five fields, with blanks between: minute, hour, day of the month, month, day of the week. A field is a list of parts
  * with commas between: *, 5, 9-17, 9-17/2 (every second one), a star with a step, or names (jan, mon). If both fields
@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/slice.h"
+#include "script/language/time_zone.h"
 
 enum cron_field { CRON_MINUTE, CRON_HOUR, CRON_DAY, CRON_MONTH, CRON_WEEKDAY, CRON_FIELDS };
 
@@ -28,9 +28,15 @@ bool cron_parse(struct slice text, struct cron *cron, struct buffer *why);
 /* Whether fields that were read from elsewhere are ones that cron_parse can give. */
 bool cron_is_sound(const struct cron *cron);
 
-/* The first time after a moment, and the last one until then, in ms since 1970. The time exists: cron_parse has looked
- * for one. */
+/* The first time after a moment, and the last one until then, in UTC and in ms since 1970. The time exists: cron_parse has
+ * looked for one. */
 uint64_t cron_after(const struct cron *cron, uint64_t ms);
 uint64_t cron_until(const struct cron *cron, uint64_t ms);
+
+/* The same on the clock of a time zone. An expression that matches every hour follows the clock: it is due in both
+ * copies of a repeated hour, and not in a skipped one. Any other is due when the clock first reaches or passes its time.
+ * cron_local_until returns 0 for a time before 1970. */
+uint64_t cron_local_after(const struct cron *cron, const struct time_zone *zone, uint64_t ms);
+uint64_t cron_local_until(const struct cron *cron, const struct time_zone *zone, uint64_t ms);
 
 #endif

@@ -34,12 +34,20 @@ void require_record_missed(lua_State *L, struct buffer *missed)
     lua_setfield(L, LUA_REGISTRYINDEX, missed_key);
 }
 
-static int raise_not_found(lua_State *L, const char *name)
+void require_note_missed(lua_State *L, const char *prefix, const char *name)
 {
     lua_getfield(L, LUA_REGISTRYINDEX, missed_key);
     struct buffer *missed = lua_touserdata(L, -1);
-    if (missed != NULL && missed->size < MISSED_BYTES_MAX)
+    if (missed != NULL && missed->size < MISSED_BYTES_MAX) {
+        buffer_append_text(missed, prefix);
         buffer_append(missed, name, strlen(name) + 1);
+    }
+    lua_pop(L, 1);
+}
+
+static int raise_not_found(lua_State *L, const char *name)
+{
+    require_note_missed(L, "", name);
     if (require_objection(name) != NULL)
         return luaL_error(L, "module '%s' not found: %s", name, require_objection(name));
     if (runtime_version(L) >= 3)

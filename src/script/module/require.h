@@ -30,6 +30,9 @@ const char *require_objection(const char *name);
  * long as code runs in this Lua state [-0, +0]. */
 void require_record_missed(struct lua_State *L, struct buffer *missed);
 
+/* Appends a name to that buffer, if there is one [-0, +0]. */
+void require_note_missed(struct lua_State *L, const char *prefix, const char *name);
+
 /* Adds require to the environment at `env` [-0, +0]. */
 void require_open(struct lua_State *L, int env);
 

@@ -79,6 +79,8 @@ bool schedule_read(lua_State *L, struct schedule *schedule, struct buffer *why)
 
 uint64_t schedule_after(const struct schedule *schedule, uint64_t due_ms, uint64_t ms)
 {
+    if (schedule->zone.file.size > 0)
+        return cron_local_after(&schedule->cron, &schedule->zone, ms);
     if (schedule->every_ms == 0)
         return cron_after(&schedule->cron, ms);
     return due_ms + ((ms - due_ms) / schedule->every_ms + 1) * schedule->every_ms;
@@ -86,6 +88,10 @@ uint64_t schedule_after(const struct schedule *schedule, uint64_t due_ms, uint64
 
 uint64_t schedule_until(const struct schedule *schedule, uint64_t due_ms, uint64_t ms)
 {
+    if (schedule->zone.file.size > 0) {
+        const uint64_t last_ms = cron_local_until(&schedule->cron, &schedule->zone, ms);
+        return last_ms > due_ms ? last_ms : due_ms; /* other rules may have set due_ms */
+    }
     if (schedule->every_ms == 0)
         return cron_until(&schedule->cron, ms);
     return ms - (ms - due_ms) % schedule->every_ms;

@@ -3,7 +3,8 @@
  *     timers = { tidy = { every = '5m', run = f }, report = { every = '30 6 * * mon-fri', run = f, missed = 'all' } }
  *     schedule = { tick = { every = 1000 } }       the same of a timer that is a plain function; it gets only ctx
  *
- * `every` is a time, or a cron text (script/module/cron.h). `missed` says what becomes of runs that came due while no
+ * `every` is a time, or a cron text (script/module/cron.h) in UTC or in `time_zone`.
+ * `missed` says what becomes of runs that came due while no
  * entry could run them: one run for all of them, none, or each. machine/apply/schedule.h keeps the times in the state.
  * Private to script/ and machine/.
  */
@@ -23,6 +24,7 @@ enum schedule_missed { MISSED_ONCE, MISSED_SKIP, MISSED_ALL, MISSED_KINDS };
 struct schedule {
     uint64_t every_ms; /* 0: `cron` says when */
     struct cron cron;
+    struct time_zone zone; /* of `cron`; UTC if its file is empty */
     enum schedule_missed missed;
 };
 
@@ -38,7 +40,7 @@ const char *schedule_missed_name(enum schedule_missed missed);
 uint64_t schedule_after(const struct schedule *schedule, uint64_t due_ms, uint64_t ms);
 uint64_t schedule_until(const struct schedule *schedule, uint64_t due_ms, uint64_t ms);
 
-/* Whether both are due at the same times, whatever becomes of missed runs. */
+/* Whether both are due at the same times, whatever their zones are, and whatever becomes of missed runs. */
 bool schedule_same_times(const struct schedule *left, const struct schedule *right);
 
 /* Whether what was read from elsewhere can be a module's. */

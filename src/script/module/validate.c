@@ -40,10 +40,15 @@ static const char *const newer_fields[] = {
     "name",     "version",   "state",          "init",    "commands",    "queries",  "apply",     "query", "timers",
     "schedule", "on_expire", "on_session_end", "migrate", "upgrade_row", "workload", "invariant", NULL};
 /* And these from runtime 3 on. The library in script/work/ checks tasks and flows. */
-static const char *const newest_fields[] = {
+static const char *const runtime3_fields[] = {
     "name",    "version",     "state",    "init",      "commands", "queries",   "apply",
     "query",   "timers",      "schedule", "tasks",     "flows",    "on_expire", "on_session_end",
     "migrate", "upgrade_row", "workload", "invariant", NULL};
+/* And these from runtime 4 on. script/host/mount.c checks time zones. */
+static const char *const newest_fields[] = {"name",        "version",  "state",     "init",           "commands",
+                                            "queries",     "apply",    "query",     "timers",         "schedule",
+                                            "tasks",       "flows",    "on_expire", "on_session_end", "migrate",
+                                            "upgrade_row", "workload", "invariant", "time_zones",     NULL};
 static const char *const format_fields[] = {"name", "version", "write", "read", NULL};
 static const char *const policy_fields[] = {"name",    "version", "every", "state",
                                             "observe", "review",  "admit", NULL};
@@ -243,13 +248,14 @@ static void check_times(struct shape *shape, int line, const char *where)
 static void check_timer(struct shape *shape, const char *where)
 {
     static const char *const fields[] = {"every", "run", "missed", NULL};
+    static const char *const newest[] = {"every", "run", "missed", "time_zone", NULL};
     lua_State *L = shape->L;
     lua_getfield(L, -1, "run");
     const int line = line_of(L, lua_gettop(L));
     if (!lua_isfunction(L, -1))
         say(shape, line, "%sit has no function run", where);
     lua_pop(L, 1);
-    check_fields(shape, line, where, fields);
+    check_fields(shape, line, where, runtime_declares(L) < 4 ? fields : newest);
     check_times(shape, line, where);
 }
 
@@ -293,6 +299,7 @@ static void check_functions(struct shape *shape, const char *field,
 static void check_scheduled(struct shape *shape, struct slice name)
 {
     static const char *const fields[] = {"every", "missed", NULL};
+    static const char *const newest[] = {"every", "missed", "time_zone", NULL};
     lua_State *L = shape->L;
     const int schedule = lua_gettop(L);
     char where[WORD_MAX + 32];
@@ -309,7 +316,7 @@ static void check_scheduled(struct shape *shape, struct slice name)
     lua_pop(L, 1);
     lua_rawget(L, schedule);
     if (lua_istable(L, -1)) {
-        check_fields(shape, 0, where, fields);
+        check_fields(shape, 0, where, runtime_declares(L) < 4 ? fields : newest);
         check_times(shape, 0, where);
     } else {
         say(shape, 0, "%sit must be a table like { every = '1m' }", where);
@@ -554,6 +561,7 @@ enum status validate_service(lua_State *L, int module, const char *file, struct 
     }
     if (!check_table(&shape, runtime_declares(L) < 2   ? module_fields
                              : runtime_declares(L) < 3 ? newer_fields
+                             : runtime_declares(L) < 4 ? runtime3_fields
                                                        : newest_fields))
         return STATUS_INVALID;
     check_name(&shape);

@@ -1,0 +1,49 @@
+-- Time zones through the commands, with a real node that has no tzdata.
+local P = require 'spec.support.processes'
+
+local SERVICE = [[
+return { name = 'office', version = %d, time_zones = { 'Europe/Berlin' },
+  timers = { open = { every = '0 9 * * *', time_zone = 'Europe/Berlin', run = function() end } },
+  queries = { hour = function() return os.date('%%R %%Z', 0, '%s') end } }
+]]
+
+describe('a service with time zones', function()
+  local p
+  before_each(function() p = P.new(1) end)
+  after_each(function() p:close() end)
+
+  it('keeps its rules across a restart, gets new ones by a deploy, and can be rolled back', function()
+    local file = p:write('office.lua', SERVICE:format(1, 'Europe/Berlin'))
+    local words = ('--cluster %s --machine %s'):format(p.line, file)
+    p:start(1, 'n', words)
+    p:ready()
+    p:says('query office.hour', 0, '01:00 CET')
+    p:says('code office', 0, '0 9 * * * in Europe/Berlin')
+    p:says('code export office ' .. p:path 'saved', 0, 'tidelock/time_zones.lua')
+
+    p:stop(1)
+    local binary = p.binary
+    p.binary = ('env TZDIR=%s %s'):format(p:path 'tzdata', binary)
+    p:start(1, 'n', words)
+    p:ready()
+    p:says('query office.hour', 0, '01:00 CET')
+    p:write('office.lua', SERVICE:format(2, 'Europe/Berlin'))
+    p:says('deploy ' .. file, 1, 'install the package tzdata')
+
+    P.sh(('install -D /usr/share/zoneinfo/Asia/Tokyo %s'):format(p:path 'tzdata/Europe/Berlin'))
+    p:says('deploy --dry-run ' .. file, 0, '~ source tidelock.time_zones')
+    p:says('deploy ' .. file, 0)
+    p:says('query office.hour', 0, '09:00 JST')
+
+    p.binary = binary
+    local saved = 'saved/office/office.lua'
+    p:says('deploy ' .. p:write(saved, (p:read(saved):gsub('version = 1', 'version = 3'))), 0)
+    p:says('query office.hour', 0, '01:00 CET')
+  end)
+
+  it('is checked for zones that it does not declare', function()
+    p:says('check ' .. p:write('office.lua', SERVICE:format(1, 'Europe/Berlin')), 0)
+    p:says('check ' .. p:write('office.lua', SERVICE:format(1, 'Asia/Tokyo')), 1,
+      "office.lua:3: os.date: the time zone 'Asia/Tokyo' is not declared")
+  end)
+end)
