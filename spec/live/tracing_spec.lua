@@ -219,6 +219,45 @@ describe('a worker', function()
   end)
 end)
 
+describe('a context that is not sampled', function()
+  after_each(function() p:close() end)
+
+  local function service()
+    return '--machine ' .. p:write('shop.lua', [[return { name = 'shop', version = 1, tasks = { mail = {} },
+      commands = { order = function(ctx) ctx.task('mail') end } }]])
+  end
+
+  -- Orders a task at a node, and returns the context that a worker gets.
+  local function passed_on(id, traceparent)
+    p:says(('call --to %s --traceparent %s shop.order'):format(address(id), traceparent), 0)
+    return json.decode(p:says(('call shop.mail.take lease%d%s 1 --json'):format(id, traceparent), 0)).ok.tasks[1].traceparent
+  end
+
+  it('reaches the worker from the leader and from a follower, and makes no spans', function()
+    start(2, function() return service() .. ' ' .. tracing() end)
+    local unsampled, sampled = new_traceparent():sub(1, -2) .. '0', new_traceparent()
+    for id = 1, 2 do assert.equal(unsampled, passed_on(id, unsampled)) end
+    for id = 1, 2 do assert.equal(sampled, passed_on(id, sampled)) end
+    p:wait('the later spans', function() return select(2, table.concat(spans_of(sampled)):gsub('applied@', '')) == 4 end)
+    assert.same({}, spans_of(unsampled))
+  end)
+
+  it('is dropped while a member has version 0.3.0, whichever leads', function()
+    p = P.new(2)
+    p.times, p.binary = '--heartbeat 20 --election 1000', P.released '0.3.0'
+    for id = 1, 2 do p:start(id, 'n' .. id, service() .. ' --cluster ' .. p.line) end
+    p:ready()
+    p:stop(2)
+    p.binary = P.BIN
+    p:start(2, 'n2')
+    p:ready()
+    for leader = 1, 2 do
+      p:transfer(leader)
+      assert.is_nil(passed_on(2, new_traceparent():sub(1, -2) .. '0'))
+    end
+  end)
+end)
+
 describe('a cluster with a node of version 0.2.0', function()
   teardown(function() p:close() end)
 

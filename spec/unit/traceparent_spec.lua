@@ -22,7 +22,7 @@ local function model(text)
   local function hex(count) return '(' .. ('[0-9a-f]'):rep(count) .. ')' end
   local version, trace, parent, flags, rest = text:match('^' .. table.concat({ hex(2), hex(32), hex(16), hex(2) }, '%-') .. '(.*)$')
   if not version or version == 'ff' or rest ~= '' and (version == '00' or rest:sub(1, 1) ~= '-') then return nil end
-  return trace:find '[^0]' and parent:find '[^0]' and tonumber(flags, 16) % 2 == 1 and ('00-%s-%s-01'):format(trace, parent) or nil
+  return trace:find '[^0]' and parent:find '[^0]' and ('00-%s-%s-0%d'):format(trace, parent, tonumber(flags, 16) % 2) or nil
 end
 
 describe('a traceparent', function()
@@ -30,11 +30,12 @@ describe('a traceparent', function()
     for _, text in ipairs { SAMPLED, SAMPLED:sub(1, -3) .. '09', 'cc' .. SAMPLED:sub(3), 'cc' .. SAMPLED:sub(3) .. '-future' } do
       assert.equal(SAMPLED, read(text), text)
     end
+    assert.equal(SAMPLED:sub(1, -3) .. '00', read(SAMPLED:sub(1, -3) .. '02'))
   end)
 
-  it('is ignored if it is invalid or not sampled', function()
+  it('is ignored if it is invalid', function()
     for _, text in ipairs { '', SAMPLED:sub(1, -2), SAMPLED .. '-', SAMPLED:upper(), 'ff' .. SAMPLED:sub(3), 'cc' .. SAMPLED:sub(3) .. '0',
-      SAMPLED:sub(1, -3) .. '02', (SAMPLED:gsub(TRACE, ('0'):rep(32))), (SAMPLED:gsub(PARENT, ('0'):rep(16))) } do
+      (SAMPLED:gsub(TRACE, ('0'):rep(32))), (SAMPLED:gsub(PARENT, ('0'):rep(16))) } do
       assert.is_nil(read(text), text)
     end
   end)

@@ -32,13 +32,14 @@ struct trace_context traceparent_read(struct slice text)
     /* Later versions may append fields. */
     if (version == 0xff || (text.size > TRACEPARENT_BYTES && (version == 0 || at[TRACEPARENT_BYTES] != '-')))
         return none;
-    return (context.trace[0] | context.trace[1]) != 0 && context.parent != 0 && (flags & 1) != 0 ? context : none;
+    context.unsampled = (flags & 1) == 0;
+    return (context.trace[0] | context.trace[1]) != 0 && context.parent != 0 ? context : none;
 }
 
 void traceparent_pack(struct buffer *out, const struct trace_context *context)
 {
     char text[TRACEPARENT_BYTES + 1];
-    snprintf(text, sizeof text, "00-%016" PRIx64 "%016" PRIx64 "-%016" PRIx64 "-01", context->trace[0],
-             context->trace[1], context->parent);
+    snprintf(text, sizeof text, "00-%016" PRIx64 "%016" PRIx64 "-%016" PRIx64 "-0%d", context->trace[0],
+             context->trace[1], context->parent, !context->unsampled);
     pack_text(out, slice_make(text, TRACEPARENT_BYTES));
 }

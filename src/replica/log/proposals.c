@@ -77,7 +77,7 @@ void requests_propose(struct replica *replica, struct pending *request)
     if (!request->batch)
         pack_text(&replica->proposals.bytes, request_name(request));
     buffer_append(&replica->proposals.bytes, request_args(request).data, request_args(request).size);
-    if (request->trace != NULL && replica->machine.runtime >= 3)
+    if (request->trace != NULL && replica->machine.runtime >= (request->trace->context.unsampled ? 4 : 3))
         request_pack_traced_ticket(request_ticket(request), &request->trace->context, &replica->proposals.bytes);
     else
         buffer_append(&replica->proposals.bytes, request_ticket(request).data, request_ticket(request).size);

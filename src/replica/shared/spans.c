@@ -55,9 +55,11 @@ static uint64_t appended_id(const struct trace_context *context, raft_index inde
 void spans_request_began(struct replica *replica, struct pending *request, const struct request *from)
 {
     struct spans *spans = replica->spans;
+    if (from->trace.unsampled && !catalog_has_work(replica->applier.catalog))
+        return; /* It would only enlarge the log. */
     request->trace = mem_zalloc(1, sizeof *request->trace);
     request->trace->context = from->trace;
-    if (spans == NULL)
+    if (spans == NULL || from->trace.unsampled)
         return;
     struct span *span = &request->trace->received;
     *span = (struct span){
@@ -77,7 +79,7 @@ void spans_request_began(struct replica *replica, struct pending *request, const
 void spans_request_appended(struct replica *replica, const struct pending *request)
 {
     struct spans *spans = replica->spans;
-    if (spans == NULL)
+    if (spans == NULL || request->trace->context.unsampled)
         return;
     const struct span *received = &request->trace->received;
     struct span span = {.name = "appended",
@@ -94,7 +96,7 @@ void spans_request_ended(struct replica *replica, struct pending *request, bool 
                          struct slice value)
 {
     struct spans *spans = replica->spans;
-    if (spans != NULL) {
+    if (spans != NULL && !request->trace->context.unsampled) {
         struct span *received = &request->trace->received;
         struct span answered = {.name = "answered", .context = received->context, .id = new_id(spans)};
         struct slice code, message, data;
@@ -132,7 +134,7 @@ void spans_log_appended(struct replica *replica, struct slice records)
     for (; records.size > 0; records.data += entry.size, records.size -= entry.size) {
         CHECK(entry_peek(records, &entry) == STATUS_OK);
         struct trace_context context = context_of(&entry);
-        if (context.parent == 0)
+        if (context.parent == 0 || context.unsampled)
             continue;
         if (spans->appended - spans->durable == ENTRIES_MAX || spans->appended - spans->applied == ENTRIES_MAX) {
             spans->sink.count_dropped(spans->sink.context, replica_leads(replica) ? 3 : 2);

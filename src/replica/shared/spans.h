@@ -10,16 +10,16 @@
 
 struct pending;
 
-/* What a node keeps of a sampled request, whether it traces or not. */
+/* What a node keeps of a request with a trace context, whether it traces or not. */
 struct request_trace {
     struct trace_context context; /* As the client sent it. */
-    struct span received;         /* Its id is 0 if this node does not trace. */
+    struct span received;         /* Its id is 0 if this node does not trace the request. */
 };
 
 void spans_init(struct replica *replica, const struct span_sink *sink);
 void spans_free(struct replica *replica);
 
-/* Sets request->trace for a sampled request. The other two functions need it, and the last one frees it. */
+/* Sets request->trace if the context has a use. The other two functions need it, and the last one frees it. */
 void spans_request_began(struct replica *replica, struct pending *request, const struct request *from);
 void spans_request_appended(struct replica *replica, const struct pending *request);
 void spans_request_ended(struct replica *replica, struct pending *request, bool ok, uint64_t index,
