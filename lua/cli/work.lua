@@ -11,7 +11,7 @@ tidelock work MOUNT.TASK [--concurrency N] -- COMMAND [ARG...]
 
 COMMAND runs without a shell, once for each attempt. It reads the task's input as JSON from standard input, and writes its result as JSON to
 standard output; no output means true. Its environment has TIDELOCK_TASK_KEY, which is the same in every attempt, and TIDELOCK_TASK_ID,
-TIDELOCK_TASK_ATTEMPT and TIDELOCK_TASK_NAME; and TRACEPARENT if the task is traced. It does not have the worker's token or cluster key.
+TIDELOCK_TASK_ATTEMPT and TIDELOCK_TASK_NAME; and TRACEPARENT if the task has one. It does not have the worker's token or cluster key.
 
 Exit status 75 means: no effect, try again. 65 means: no effect, do not try again. With both, the output may be {"code", "message", "data"}.
 After any other failure the outcome is unknown, and the task is tried again.
@@ -20,7 +20,7 @@ The command's process group is killed when the command ends, exceeds the task's 
 SIGINT or SIGTERM the worker finishes its attempts and exits with 0; a second signal ends it at once.
 
   --concurrency N   how many commands run at once, 1 to 500 (1)
-  --to H:P,...      the nodes (or TIDELOCK_TO)]],
+  --to H:P,...      the nodes (or TIDELOCK_TO); the worker discovers the other members]],
   options = { to = 'value', concurrency = 'value' },
 }
 

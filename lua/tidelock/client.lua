@@ -45,6 +45,7 @@ client.DEFAULT_PORTS = { 7301, 7302, 7303 }
 
 -- A node that is restarted refuses connections for a moment. After this time, a user should know.
 local ABSENT_MS = 1000
+local MEMBERS_MS = 1000 -- between a subscription's requests for the members
 
 -- Returns TIDELOCK_TO; nil: it is not set, or empty.
 function client.given_addresses()
@@ -65,6 +66,9 @@ end
 
 -- Returns the next notification of the server. Waits until the deadline. -> method, packed params; or nil, 'timeout' or why
 function client:hear(deadline)
+  if self.seeds and self.now() >= (self.ping_at or 0) then -- client:receive takes the answer
+    self.ping_at, self.pinged = self.now() + MEMBERS_MS, self:post('tidelock.ping', wire.pack {}, { timeout_ms = MEMBERS_MS }, MEMBERS_MS)
+  end
   if not self.heard[1] then
     local _, why = self:receive('unasked', deadline)
     if not self.heard[1] then return nil, why end
@@ -95,7 +99,7 @@ end
 ---@class tidelock.client_options
 ---@field timeout? number ms for a request (5000)
 ---@field token? string TIDELOCK_TOKEN
----@field discover? boolean also use the addresses of the other members, as each node that it connects to lists them
+---@field discover? boolean also use the addresses of the other members, as its node lists them; a worker does unless this is false
 ---@field key? string in tidelock's own scripts: the cluster's key file. With it or `ca`, connections are encrypted
 ---@field ca? string in tidelock's own scripts: a file of certificates that the client trusts, or 'system': those that this machine trusts
 ---@field connect? fun(host: string, port: integer, seconds: number): table?, string? in plain Lua: makes a socket (tidelock help lua)
@@ -114,8 +118,13 @@ function client.new(addresses, options)
   local dial, problem = transport.dialer(options)
   if not dial then return nil, problem end
   return setmetatable({ list = list, at = 1, id = 0, timeout = options.timeout or 5000, dial = dial, now = options.now,
-    seeds = options.discover and list or nil, sleep = options.sleep,
+    seeds = options.discover and list, sleep = options.sleep,
     token = options.token and options.token:gsub('%s+$', '') or client.token or client.given_token() }, client)
+end
+
+--- Turns discovery on, unless the option `discover` is false. A simulated client has no addresses to dial.
+function client:prefer_discovery()
+  if self.seeds == nil and self.dial then self.seeds = self.list end
 end
 
 function client:close()
@@ -130,19 +139,44 @@ end
 -- True if the next message in these bytes is the server's goodbye: it has shut down, and accepts no more requests.
 local function is_goodbye(bytes) return bytes ~= '' and select(2, wire.response(bytes)) == 'tidelock.goodbye' end
 
+-- Converts the packed answer to tidelock.ping to the fields `cluster` and `members` of a status.
+---@param packed string
+---@return table
+local function read_pong(packed)
+  local pong, members = select(2, wire.unpack(packed)), {}
+  for i, address in ipairs(pong.addresses) do members[i] = { address = address } end
+  return { cluster = pong.cluster, members = members }
+end
+
 -- Asks the connected node for its cluster and members in a way that every token may, also one that only works on tasks.
 -- -> these fields of its status; nil: no answer
 local function ping(self, ms)
   local id, sent = self:post('tidelock.ping', wire.pack {}, { timeout_ms = math.max(1, math.ceil(ms)) }, ms)
   local got, err, value = self:receive(id, self.now() + (sent and ms or 0))
-  if not got or err then return nil end
-  local pong, members = select(2, wire.unpack(value)), {}
-  for i, address in ipairs(pong.addresses) do members[i] = { address = address } end
-  return { cluster = pong.cluster, members = members }
+  return got and not err and read_pong(value) or nil
 end
 
--- Replaces the addresses by the given ones and those of the members that the connected node lists. The list is new, because
--- subscriptions share the old one. Behind a tunnel or a proxy, a member's address may lead to another cluster. -> true; nil, why
+-- Replaces the addresses by the given ones and those of the members that a node lists. The list is new, because subscriptions share the
+-- old one. A subscription's client passes the members on to its parent, which may be idle while all of them are replaced.
+---@param node table|boolean|nil its status
+local function use_members(self, node)
+  if type(node) ~= 'table' or not node.cluster or not node.cluster:find '[^0]' or not node.members then return end
+  local at, list, position = self.list[self.at], {}, {}
+  local function add(address)
+    if address and not position[address.name] then list[#list + 1], position[address.name] = address, #list + 1 end
+  end
+  for _, address in ipairs(self.seeds) do add(address) end
+  for _, member in ipairs(node.members) do
+    local address = (read_addresses(member.address) or {})[1]
+    if address then address.cluster = node.cluster end
+    add(address)
+  end
+  add(at)
+  self.list, self.at = list, position[at.name]
+  if self.parent then use_members(self.parent, node) end
+end
+
+-- Learns the members on a new connection. Behind a tunnel or a proxy, a member's address may lead to another cluster. -> true; nil, why
 local function discover(self, seconds)
   if not self.seeds then return true end
   local node, at = self:look(seconds * 1000), self.list[self.at]
@@ -152,19 +186,7 @@ local function discover(self, seconds)
     self:close()
     return nil, at.name .. ' does not answer as a member of this cluster'
   end
-  if not cluster or not cluster:find '[^0]' or not node.members then return true end -- a silent node is left to the checks that follow
-  local list, position = {}, {}
-  local function add(address)
-    if address and not position[address.name] then list[#list + 1], position[address.name] = address, #list + 1 end
-  end
-  for _, address in ipairs(self.seeds) do add(address) end
-  for _, member in ipairs(node.members) do
-    local address = (read_addresses(member.address) or {})[1]
-    if address then address.cluster = cluster end
-    add(address)
-  end
-  add(at)
-  self.list, self.at = list, position[at.name]
+  use_members(self, node) -- a silent node is left to the checks that follow
   return true
 end
 
@@ -241,6 +263,7 @@ function client:receive(id, deadline)
         return nil, self.list[self.at].name .. ' has ended'
       end
       if got == id then return true, err, value, index end
+      if got == self.pinged and not err then use_members(self, read_pong(value)) end
       if got == self.awaited then self.early = { id = got, err = err, value = value, index = index } end
       if type(got) == 'string' and self.heard then
         self.heard[#self.heard + 1] = { got, value }

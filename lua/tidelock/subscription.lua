@@ -59,7 +59,8 @@ end
 function subscription.new(kind, client, self)
   -- A separate client, because this connection receives notifications.
   self.client = setmetatable({ list = client.list, at = client.at, id = 0, timeout = client.timeout, read = client.read,
-    seeds = client.seeds, dial = client.dial, token = client.token, now = client.now, sleep = client.sleep }, getmetatable(client))
+    seeds = client.seeds, parent = client, dial = client.dial, token = client.token, now = client.now, sleep = client.sleep },
+    getmetatable(client))
   self.patience = PATIENCE_MS
   setmetatable(self, kind)
   local own = self.client

@@ -7,7 +7,11 @@
 local transport, wire = require 'tidelock.transport', require 'tidelock.wire'
 
 local CONCURRENCY_MAX, MESSAGE_BYTES_MAX = 1000, 1000
-local TURN_MS, RETRY_MS = 1000, 100
+local TURN_MS, RETRY_MS, FULL_PAUSE_MAX_MS = 1000, 100, 5000
+local HUNG_MS = 1000 -- after its timeout, a handler has this long to end
+local HUNG_MAX = 100 -- hung handlers that take no slot
+local OUTAGE_MS = 2000 -- longer than a failover
+local OUTAGE = { NO_LEADER = true, TIMEOUT = true, LOST = true }
 local REFUSED = { BAD_ARGS = true, BAD_REQUEST = true, TOO_LARGE = true, BUDGET = true } -- the same report would be refused again
 local WAITING, task_error = {}, {} -- the first value that task.sleep yields; the metatable of what task.fail raises
 
@@ -15,7 +19,7 @@ local WAITING, task_error = {}, {} -- the first value that task.sleep yields; th
 ---@field id integer
 ---@field key string the same in every attempt; pass it to the other side as an idempotency key
 ---@field attempt integer from 1
----@field traceparent? string the trace context of the command that ordered it, if that was sampled
+---@field traceparent? string the trace context of the command that ordered it
 ---@field sleep fun(ms: number) lets other attempts run and leases be renewed; raises an error if this attempt was stopped
 ---@field renew fun(): boolean renews the leases if that is due; false if this attempt was stopped
 ---@field fail fun(code: string, message?: string, options?: { definite?: boolean, retry?: boolean, data?: tidelock.value }) does not return
@@ -24,7 +28,7 @@ local WAITING, task_error = {}, {} -- the first value that task.sleep yields; th
 
 ---@class tidelock.work_options
 ---@field concurrency? integer how many attempts run at once (1)
----@field on_error? fun(err: table, task?: tidelock.task) is called for each failed attempt or request; the default writes to standard error
+---@field on_error? fun(err: table, task?: tidelock.task) gets failed attempts and other problems; the default writes to standard error
 ---@field stop? fun(): any is called at least once a second; after it returns true, the worker finishes its attempts and returns
 
 ---@class tidelock.worker
@@ -57,9 +61,10 @@ function worker.new(client, name, handler, options, unique)
   if type(slots) ~= 'number' or slots % 1 ~= 0 or slots < 1 or slots > CONCURRENCY_MAX then
     error(('work: concurrency must be a whole number from 1 to %d'):format(CONCURRENCY_MAX), 2)
   end
+  client:prefer_discovery() -- a worker may outlive the members that it was given
   return setmetatable({ client = client, now = client.now, name = name, handler = handler, slots = slots, should_stop = options.stop,
     on_error = options.on_error or function(err) io.stderr:write(name, ': ', tostring(err), '\n') end,
-    unique = unique or unique_name(), takes = 0, attempts = {}, retry_at = 0, renew_at = math.huge }, worker)
+    unique = unique or unique_name(), takes = 0, attempts = {}, hung = 0, said = {}, retry_at = 0, renew_at = math.huge }, worker)
 end
 
 --- Makes the worker take no more tasks. It ends once it has reported those that it has.
@@ -74,10 +79,19 @@ end
 -- Handles a failed request. An outage is reported once, and not at each repetition.
 ---@param err table
 local function request_failed(self, err)
-  local repeated = err.code == self.last_failure
+  local kind = OUTAGE[err.code] and 'outage' or err.code
+  local repeated = self.said[kind]
   self.pause_ms = repeated and math.min(2 * self.pause_ms, TURN_MS) or RETRY_MS
-  self.last_failure, self.retry_at = err.code, self.now() + self.pause_ms
+  self.said[kind], self.retry_at = true, self.now() + self.pause_ms
   if not repeated then self.on_error(err) end
+end
+
+---@param attempt table
+---@param code string
+---@param message string
+local function tell(self, attempt, code, message)
+  local task = attempt.task
+  self.on_error(wire.error { code = code, message = ('task %.0f (key %s): %s'):format(task.id, task.key, message), definite = false }, task)
 end
 
 ---@param verb 'take'|'renew'|'report'
@@ -85,22 +99,29 @@ end
 ---@return table? error
 local function request(self, verb, ...)
   local answer, err = self.client:call(self.name .. '.' .. verb, ...)
-  if not err then self.last_failure = nil end
+  if not err then self.said.outage = nil end
   return answer, err
 end
 
 -- Renews all leases if that is due, and marks the attempts that they no longer hold.
 local function renew(self)
   local began, leases, seen, held = self.now(), {}, {}, {}
-  if began < self.renew_at or not self.attempts[1] then return end
+  if began < self.renew_at then return end
   for _, attempt in ipairs(self.attempts) do
-    if not seen[attempt.lease] then seen[attempt.lease], leases[#leases + 1] = true, attempt.lease end
+    if not (attempt.lost or seen[attempt.lease]) then seen[attempt.lease], leases[#leases + 1] = true, attempt.lease end
+  end
+  if not leases[1] then
+    self.renew_at = math.huge
+    return
   end
   local ids, err = request(self, 'renew', leases)
   self.renew_at = err and self.now() + RETRY_MS or began + self.lease_ms / 3
   if err then return request_failed(self, err) end
   for _, id in ipairs(ids) do held[id] = true end
-  for _, attempt in ipairs(self.attempts) do attempt.lost = attempt.lost or not held[attempt.task.id] end
+  for _, attempt in ipairs(self.attempts) do
+    attempt.lost = attempt.lost or not held[attempt.task.id]
+    if not attempt.lost then attempt.leased_until = began + self.lease_ms end
+  end
 end
 
 ---@param attempt table
@@ -116,10 +137,11 @@ end
 ---@return table attempt
 local function new_attempt(self, taken, lease, timeout_ms)
   local task = { id = taken.id, key = taken.key, attempt = taken.attempt, traceparent = taken.traceparent, timeout_ms = timeout_ms }
-  local attempt = { task = task, lease = lease, deadline = self.now() + timeout_ms, wake_at = 0 }
+  local attempt = { task = task, lease = lease, deadline = self.now() + timeout_ms, wake_at = 0,
+    leased_until = self.asked_at + self.lease_ms, ends = self.asked_at + timeout_ms } -- the cluster keeps it at least until both
   -- With a socket, which only `tidelock work` passes, it returns early when the socket may have input.
   function task.sleep(ms, socket)
-    attempt.wake_at, attempt.socket = math.min(self.now() + ms, attempt.deadline), socket
+    attempt.wake_at, attempt.socket = self.now() + ms, socket
     coroutine.yield(WAITING)
     local reason = stop_reason(self, attempt)
     if reason then error(setmetatable(reason, task_error)) end
@@ -141,8 +163,11 @@ local function new_attempt(self, taken, lease, timeout_ms)
   return attempt
 end
 
+---@return integer
+local function free_slots(self) return self.slots - #self.attempts + math.min(self.hung, HUNG_MAX) end
+
 ---@return boolean
-local function can_take(self) return self.lease ~= nil or self.ready and not self.stopping and #self.attempts < self.slots end
+local function can_take(self) return self.lease ~= nil or self.ready and not self.stopping and free_slots(self) > 0 end
 
 -- A take whose answer was lost is repeated with the same lease, and so returns the same tasks.
 local function take(self)
@@ -152,8 +177,8 @@ local function take(self)
     self.lease, self.asked_at = ('%s-%d'):format(self.unique, self.takes), self.now()
   end
   local lease = self.lease
-  local answer, err = request(self, 'take', lease, self.slots - #self.attempts)
-  if err then request_failed(self, err) end
+  local answer, err = request(self, 'take', lease, math.max(1, free_slots(self)))
+  if err then request_failed(self, err) else self.said = {} end
   if not err or self.stopping then self.lease = nil end
   if err then return end
   if not answer.tasks[1] then
@@ -193,39 +218,93 @@ local function resumed(self, attempt, ok, ...)
   finish(self, attempt, nil, { code = 'WORKER_ERROR', message = tostring(err):sub(1, MESSAGE_BYTES_MAX) })
 end
 
+-- Replaces an outcome that cannot be sent or stored. An error only loses its data. A result ends the task, because another attempt would
+-- repeat the effect and fail in the same way.
+---@param attempt table
+---@param cause table
+local function reject(self, attempt, cause)
+  local err = attempt.outcome.error
+  if err and (err.data ~= nil or #tostring(err.message) > MESSAGE_BYTES_MAX) then
+    err.message = ((err.data ~= nil and '(its data was dropped) ' or '') .. tostring(err.message)):sub(1, MESSAGE_BYTES_MAX)
+    err.data = nil
+    return
+  end
+  attempt.rejected = true
+  finish(self, attempt, nil, { code = 'BAD_RESULT', message = cause.message, retry = false })
+end
+
 -- Reports these attempts, and marks those that need no further report.
 ---@param list table[]
 ---@return boolean answered
 local function report(self, list)
   local outcomes = {}
   for i, attempt in ipairs(list) do outcomes[i] = attempt.outcome end
-  local _, err = request(self, 'report', outcomes)
-  local refused = err and REFUSED[err.code]
-  if refused and list[2] then
+  local counted, err = request(self, 'report', outcomes)
+  local first, refused, is_full = list[1], err and REFUSED[err.code], err and err.code == 'QUOTA'
+  if (refused or is_full) and list[2] then
     for _, attempt in ipairs(list) do if not report(self, { attempt }) then return false end end
     return true
-  elseif err and refused and not list[1].replaced then
-    list[1].replaced = true
-    finish(self, list[1], nil, { code = 'BAD_RESULT', message = err.message, retry = false })
+  elseif err and is_full then -- it is reported again later, and alone, so that smaller ones pass
+    if not first.pause_ms then tell(self, first, 'QUOTA', 'the worker keeps the outcome until there is room: ' .. err.message) end
+    first.pause_ms = first.pause_ms and math.min(2 * first.pause_ms, FULL_PAUSE_MAX_MS) or RETRY_MS
+    first.wake_at = self.now() + first.pause_ms
+    return true
+  elseif err and refused and not first.rejected then
+    reject(self, first, err)
     return report(self, list)
   end
-  if err then request_failed(self, err) end
-  for _, attempt in ipairs(list) do attempt.reported = not err or refused or err.code == 'UNKNOWN_COMMAND' end
-  return not err
+  for i, attempt in ipairs(list) do
+    attempt.reported = not err or refused or err.code == 'UNKNOWN_COMMAND'
+    -- While the lease holds, the answer false to a repetition means that the first report has counted.
+    local was_counted = attempt.repeated and self.now() < math.min(attempt.leased_until, attempt.ends)
+    if err and attempt.reported then
+      tell(self, attempt, err.code, 'the outcome was not reported: ' .. err.message)
+    elseif err then
+      if i == 1 then request_failed(self, err) end
+      attempt.repeated, attempt.wake_at = attempt.repeated or not err.definite, self.retry_at
+    elseif not (counted[i] or attempt.outcome.error or was_counted) then
+      local verdict = attempt.repeated and 'may not have counted' or 'did not count'
+      tell(self, attempt, 'NOT_COUNTED', 'the task had already ended, so its result ' .. verdict)
+    end
+  end
+  return not err or first.reported
+end
+
+-- Returns when an attempt next needs the loop. A handler is woken once for a lost lease, and once for its timeout.
+---@param attempt table
+---@return number
+local function due_at(attempt)
+  if attempt.outcome or attempt.hung then return attempt.wake_at end
+  return math.min(attempt.wake_at, attempt.lost and not attempt.knows_loss and 0 or attempt.hung_at or attempt.deadline)
+end
+
+-- Resumes a handler, and gives it up if it runs on after its timeout. For one that blocks, this shows only when it yields or returns.
+---@param attempt table
+local function run(self, attempt)
+  if attempt.lost then attempt.knows_loss, attempt.leased_until = true, 0 end
+  if self.now() >= attempt.deadline then attempt.hung_at = attempt.hung_at or self.now() + HUNG_MS end
+  resumed(self, attempt, coroutine.resume(attempt.thread))
+  if attempt.outcome then attempt.wake_at = 0 end
+  if attempt.hung then
+    if attempt.outcome then self.hung = self.hung - 1 end
+  elseif self.now() >= (attempt.hung_at or attempt.deadline + HUNG_MS) then
+    if attempt.outcome then return tell(self, attempt, 'HANDLER_HUNG', 'the handler ran on after its timeout; check task.renew()') end
+    attempt.hung, self.hung = true, self.hung + 1
+    tell(self, attempt, 'HANDLER_HUNG', 'the handler still runs after its timeout, ' .. (self.hung <= HUNG_MAX and 'so its slot is freed'
+      or ('and keeps its slot because %d others hang; restart the worker'):format(HUNG_MAX)))
+  end
 end
 
 -- Runs the attempts that are due, and reports those that have ended. An attempt keeps its slot and its lease until it is reported.
 local function advance(self)
-  local ended, kept = {}, {}
+  local ended, postponed, kept = {}, {}, {}
   for _, attempt in ipairs(self.attempts) do
     renew(self)
-    if not attempt.outcome and (attempt.socket or attempt.lost or self.now() >= attempt.wake_at) then
-      resumed(self, attempt, coroutine.resume(attempt.thread))
-    end
-    if attempt.outcome then ended[#ended + 1] = attempt end
+    if not attempt.outcome and (attempt.socket or self.now() >= due_at(attempt)) then run(self, attempt) end
+    if attempt.outcome and self.now() >= attempt.wake_at then table.insert(attempt.pause_ms and postponed or ended, attempt) end
   end
-  if not ended[1] or self.now() < self.retry_at then return end
-  report(self, ended)
+  local answered = not ended[1] or report(self, ended)
+  for _, attempt in ipairs(postponed) do answered = answered and report(self, { attempt }) end
   for _, attempt in ipairs(self.attempts) do if not attempt.reported then kept[#kept + 1] = attempt end end
   self.attempts = kept
 end
@@ -236,7 +315,7 @@ end
 local function idle_time(self, ms)
   local at, sockets = can_take(self) and self.retry_at or math.huge, {}
   for _, attempt in ipairs(self.attempts) do
-    at = math.min(at, self.renew_at, attempt.outcome and self.retry_at or attempt.lost and 0 or attempt.wake_at)
+    at = math.min(at, self.renew_at, due_at(attempt))
     if not attempt.outcome then sockets[#sockets + 1] = attempt.socket end
   end
   return math.min(ms, at - self.now()), sockets
@@ -261,6 +340,11 @@ local function listen(self, ms, sockets)
     if answer.error then request_failed(self, answer.error) end
     answer, err = live:next(0)
   end
+  if live.open and self.closed_at then self.said.outage = nil end
+  self.closed_at = not live.open and (self.closed_at or self.now()) or nil
+  if self.closed_at and self.now() >= self.closed_at + math.min(self.client.timeout, OUTAGE_MS) then -- an idle worker makes no requests
+    request_failed(self, wire.error { code = 'NO_LEADER', message = 'no node with a leader is reachable', definite = true })
+  end
   if err.code == 'TIMEOUT' then return end
   self:unfollow()
   request_failed(self, err)
@@ -271,14 +355,14 @@ end
 ---@return boolean running false once the worker has ended
 function worker:step(ms)
   if self.should_stop and self.should_stop() then self:stop() end
-  if self.stopping and not self.attempts[1] and not self.lease then
+  if self.stopping and #self.attempts == self.hung and not self.lease then
     self:unfollow()
     return false
   end
   if not self.live and not self.stopping and self.now() >= self.retry_at then
     local err
     self.live, err = self.client:live(self.name .. '.ready')
-    if err then request_failed(self, err) else self.last_failure, ms = nil, 0 end
+    if err then request_failed(self, err) else self.said, ms = {}, 0 end
   end
   listen(self, idle_time(self, self.live and ms or math.min(ms, RETRY_MS)))
   if self.should_stop and self.should_stop() then self:stop() end

@@ -9,11 +9,15 @@ local HERE = 'spec/live/conformance/'
 local MACHINE = '--machine ' .. HERE .. 'service.lua'
 local TIMES = '--heartbeat 50 --election 300'
 local LAGS = os.getenv 'LAG_MS'
+local PYTHON = 'env PYTHONPATH=src/package/python /usr/bin/python3 -B ' .. HERE .. 'driver.py '
+local ONLY_WORKERS = { asyncio = true, command = true }
 
 -- Each returns the command of its driver.
 local DRIVERS = {
   lua = function() return P.BIN .. ' run ' .. HERE .. 'driver.lua' end,
-  python = function() return 'env PYTHONPATH=src/package/python /usr/bin/python3 -B ' .. HERE .. 'driver.py' end,
+  python = function() return PYTHON .. 'blocking' end,
+  asyncio = function() return PYTHON .. 'asyncio' end,
+  command = function(directory) return ('%scommand %s %s/attempts.socket'):format(PYTHON, P.BIN, directory) end,
   javascript = function(directory)
     local modules = npm()
     assert(P.sh(('cp src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(directory, modules, directory)) == 0)
@@ -23,7 +27,15 @@ local DRIVERS = {
 
 describe('every client', function()
   local p, proxy, addresses, token
-  local drivers, programs, case = {}, {}, 0
+  local all_drivers, drivers, programs, case = {}, {}, {}, 0
+
+  -- Selects the drivers of this case.
+  local function without(names)
+    drivers = {}
+    for _, driver in ipairs(all_drivers) do
+      if not names[driver.name] then drivers[#drivers + 1] = driver end
+    end
+  end
 
   -- Starts a program that answers JSON lines. If it ends, `cat` takes its place, so that writing to it raises no SIGPIPE.
   local function spawn(name, command)
@@ -47,9 +59,10 @@ describe('every client', function()
     return program
   end
 
-  local function set_faults(faults)
-    proxy.send(faults)
-    proxy.receive()
+  local function set_faults(faults, at)
+    at = at or proxy
+    at.send(faults)
+    at.receive()
   end
 
   local function start(id) p:start(id, 'n' .. id, ('%s --cluster %s --advertise %s'):format(MACHINE, p.line, addresses[id])) end
@@ -82,8 +95,8 @@ describe('every client', function()
     options, case = options or {}, case + 1
     ask(function(driver)
       driver.key, driver.count = ('%s_%d_'):format(driver.name, case), 0
-      return { op = 'connect', addresses = options.addresses or { addresses[1] }, token = options.token or token, ca = options.ca,
-        timeout = options.timeout or 30000, ttl = options.ttl or 60000 }
+      return { op = 'connect', addresses = driver.addresses or options.addresses or { addresses[1] }, token = options.token or token,
+        ca = options.ca, worker = options.worker, timeout = options.timeout or 30000, ttl = options.ttl or 60000 }
     end)
     if options.follow then ask(function(driver) return { op = 'follow', key = driver.key } end) end
     for _, driver in ipairs(drivers) do driver.follows = options.follow end
@@ -150,12 +163,13 @@ describe('every client', function()
     proxy = spawn('proxy', '/usr/bin/python3 ' .. HERE .. 'proxy.py ' .. table.concat(routes, ' '))
     for name, command_of in pairs(DRIVERS) do
       if (os.getenv 'DRIVERS' or name):find(name, 1, true) then
-        table.insert(drivers, spawn(name, command_of(p.dir)))
+        table.insert(all_drivers, spawn(name, command_of(p.dir)))
       end
     end
   end)
 
   before_each(function()
+    without(ONLY_WORKERS)
     set_faults {}
     for id = 1, 3 do
       if p.pids[id] then signal(id, 'CONT') else start(id) end
@@ -334,33 +348,75 @@ describe('every client', function()
   end)
 
   describe('as a worker', function()
-    local mount, work_token, session
+    local mount, version, work_token, session
 
     local function run(words, ...) return json.decode(p:says(words:format(mount, ...) .. ' --json --timeout 60000', 0)).ok end
     local function order(inputs) return run("call %s.order '%s' --session %s", json.encode(inputs), session) end
 
-    local function progress(request)
+    local function progress(request, check, meanwhile)
       request.op = 'progress'
-      ask(function() return request end)
+      ask(function() return request end, function(reply, driver)
+        assert(not reply.late, 'not in time: ' .. json.encode(request))
+        if check then check(reply.errors, driver) end
+      end, meanwhile)
+    end
+
+    local function with_code(errors, code)
+      local found = {}
+      for _, err in ipairs(errors) do found[#found + 1] = err.code == code and err.message or nil end
+      return found
+    end
+
+    local function await_ends(count)
+      for _, driver in ipairs(drivers) do p:wait('the tasks end', function() return #run('query %s.ended %s', driver.name) >= count end) end
     end
 
     local function deploy(options)
       local source = select(2, P.sh('cat ' .. HERE .. 'tasks.lua')):gsub('MOUNT', mount):gsub('%-%-%[%[OPTIONS%]%]', options)
-      p:says('deploy --timeout 60000 ' .. p:write(mount .. '.lua', source), 0)
+      version = version + 1
+      p:says('deploy --timeout 60000 ' .. p:write(mount .. '.lua', (source:gsub('version = 1', 'version = ' .. version))), 0)
     end
 
-    before_each(function()
-      work_token = work_token or new_token(p, 'worker', 'work')
+    local function open_session()
       p:wait('a session opens', function() -- with it, the commands of the spec survive an election
         session = session or select(2, p:run 'call tidelock.session_open 600000 --json'):match '"ok":"(.-)"'
         return session
       end)
+    end
+
+    before_each(function()
+      without {}
+      work_token = work_token or new_token(p, 'worker', 'work')
+      open_session()
     end)
+
+    -- Runs this case on a cluster of one node, which has the ports for a second one. Returns its proxy, at which each driver has an address.
+    local function use_own_cluster(binary)
+      local shared = { p, addresses, work_token, session }
+      p, work_token, session = P.new(2), '', nil
+      finally(function()
+        p:close()
+        p, addresses, work_token, session = unpack(shared)
+        for _, driver in ipairs(all_drivers) do driver.addresses = nil end
+      end)
+      addresses, p.times, p.binary = { '127.0.0.1:' .. p.ports[1] }, TIMES, binary or P.BIN
+      p:start(1, 'n1', ('%s --cluster 1=%s'):format(MACHINE, addresses[1]))
+      p:ready()
+      open_session()
+      local routes = {}
+      for i, driver in ipairs(drivers) do
+        local port = closed_port()
+        driver.addresses, routes[i] = { '127.0.0.1:' .. port }, port .. '=' .. p.ports[1]
+      end
+      local entrance = spawn('entrance', '/usr/bin/python3 ' .. HERE .. 'proxy.py ' .. table.concat(routes, ' '))
+      set_faults({}, entrance) -- it listens now
+      return entrance
+    end
 
     -- Each case has a service of its own. Without options, it is not deployed yet.
     local function work(concurrency, options, timeout)
-      connect { token = work_token, addresses = addresses, timeout = timeout }
-      mount = 'w' .. case
+      connect { token = work_token, addresses = addresses, timeout = timeout, worker = true }
+      mount, version = 'w' .. case, 0
       if options then deploy(options) end
       ask(function(driver) return { op = 'work', name = mount .. '.' .. driver.name, concurrency = concurrency } end)
     end
@@ -380,6 +436,7 @@ describe('every client', function()
     end
 
     it('reports that it reaches no node', function()
+      without { command = true } -- its timeout is five seconds
       connect { timeout = 200, addresses = { '127.0.0.1:' .. closed_port() } }
       ask(function() return { op = 'work', name = 'w.unreachable', concurrency = 1 } end)
       progress { errors = 1 }
@@ -418,18 +475,120 @@ describe('every client', function()
       end)
     end)
 
-    it('keeps a result through an outage that outlasts its timeout, and continues at another node', function()
+    it('says once that it has lost the cluster, keeps a result meanwhile, and continues at another node', function()
       p:transfer(1)
       work(1, "tries = 1, lease = '1m'", 500)
       order { { wait = 'open', result = 1 }, { result = 2 } }
       progress { attempts = 1 }
+      progress { forget = true }
       set_faults { refuse = true }
       p:stop(1, 'KILL')
-      progress { open = true, errors = 1 }
+      progress { errors = 1 } -- without a request that could fail
+      progress({ open = true, finished = 1 }, function(errors) assert.equal(1, #errors) end)
       set_faults {}
       progress { attempts = 2 }
       stop { { result = 1 }, { result = 2 } }
     end)
+
+    it('follows the cluster when the member that it was given is replaced while it is idle', function()
+      local entrance = use_own_cluster()
+      local second = '127.0.0.1:' .. p.ports[2]
+      work(1, "tries = 1, lease = '1m'")
+      order { { result = 1 } }
+      progress { attempts = 1 }
+      progress({ attempts = 2 }, nil, function()
+        p:says('members add --timeout 60000 2=' .. second, 0)
+        p:start(2, 'n2', '--join ' .. addresses[1])
+        set_faults({ ['until'] = second }, entrance)
+        p:says('members promote 2 remove 1 --timeout 60000', 0)
+        p:stop(1, 'KILL')
+        order { { n = 2, result = 2 } }
+      end)
+      stop { { result = 1 }, { result = 2 } }
+    end)
+
+    it('frees the slot of a hung handler, says so, and reports its result if one comes', function()
+      work(1, "timeout = 200, lease = '1m', backoff = '1h'")
+      order { { hang = 'open', result = 1 } }
+      ask(function(driver) return { op = 'progress', errors = 1, code = driver.name == 'command' and 'TIMED_OUT' or 'HANDLER_HUNG' } end,
+        function(reply) assert(not reply.late, 'it said nothing') end)
+      deploy "lease = '1m'"
+      order { { n = 2, result = 2 } }
+      progress { flag = 'returned2' }
+      ask(function(driver) return { op = 'progress', open = true, finished = driver.name == 'command' and 1 or 2 } end)
+      without { command = true }
+      stop { { result = 1 }, { result = 2 } }
+      without { lua = true, javascript = true, python = true, asyncio = true }
+      stop { { result = 2 } } -- the first command was killed
+    end)
+
+    it('frees the slots of 100 hung handlers at most, and stops without them #long', function()
+      without { command = true }
+      local function many(input)
+        local inputs = {}
+        for i = 1, 101 do inputs[i] = input end
+        return inputs
+      end
+      work(101, "timeout = 200, lease = '1m', backoff = '1h'")
+      order(many { hang = 'never' })
+      progress({ errors = 101, code = 'HANDLER_HUNG' }, function(errors) assert.matches('keeps its', with_code(errors, 'HANDLER_HUNG')[101]) end)
+      deploy "lease = '1m'"
+      order(many { wait = 'open' })
+      progress { attempts = 201 }
+      ask(function() return { op = 'stop' } end, function(reply) assert.same({ 201, 101 }, { #reply.attempts, reply.running }) end)
+    end)
+
+    it('completes the tasks that ran beside one that crashes it', function()
+      work(3, "tries = 2, lease = '1s', backoff = 0")
+      order { { crash = true }, { wait = 'crashed2', result = 2 }, { wait = 'crashed2', result = 3 } }
+      progress { flag = 'returned3' }
+      stop { { code = 'LEASE_EXPIRED', definite = false }, { result = 2 }, { result = 3 } }
+    end)
+
+    it('keeps a result that a full state refuses, and meanwhile reports the small ones', function()
+      use_own_cluster('env TIDELOCK_MEMORY_BYTES=100000000 ' .. P.BIN)
+      work(2, "tries = 1, lease = '1m'")
+      order { { wait = 'open', bytes = 250000 }, { wait = 'open', result = 2 }, { result = 3 } }
+      progress { attempts = 2 }
+      for _, rows in ipairs { 50, 7, 1 } do
+        repeat until p:run(('call %s.fill %d --timeout 60000'):format(mount, rows)) ~= 0
+      end
+      progress { open = true, finished = 3, errors = 1, code = 'QUOTA' }
+      await_ends(2)
+      run 'call %s.empty'
+      stop({ { result = 250000 }, { result = 2 }, { result = 3 } }, function(reply) assert.equal(1, #with_code(reply.errors, 'QUOTA')) end)
+    end)
+
+    for _, release in ipairs { false, '0.3.0' } do
+      local nodes = release and ', on ' .. release or ''
+
+      it('says that a result did not count, but not because the answer to its report was lost' .. nodes, function()
+        local entrance = use_own_cluster(release and P.released(release))
+        work(1, "tries = 1, lease = '1m'")
+        local first = order { { hang = 'open', result = 1 }, { result = 2 }, { result = 3 } }
+        progress { attempts = 1 }
+        for _, driver in ipairs(drivers) do run('call %s.tasks.cancel %d --session %s', first[driver.name], session) end
+        set_faults({ lose_reports = true }, entrance)
+        progress({ open = true, attempts = 3 }, nil, function()
+          await_ends(2)
+          set_faults({}, entrance)
+        end)
+        stop({ { code = 'CANCELLED', definite = false }, { result = 2 }, { result = 3 } }, function(reply, driver)
+          local said = with_code(reply.errors, 'NOT_COUNTED')
+          assert.equal(1, #said)
+          assert.truthy(said[1]:find(('task %d (key %s)'):format(first[driver.name], reply.attempts[1].key), 1, true))
+        end)
+      end)
+
+      it('drops the data of an error that is too large, and keeps its meaning' .. nodes, function()
+        if release then use_own_cluster(P.released(release)) end
+        work(3, "tries = 2, backoff = 0, lease = '1m'")
+        local fail, outcome = { code = 'LATER', definite = true }, { code = 'LATER', definite = true }
+        order { { fail = fail, data_bytes = 5000 }, { fail = fail, data_bytes = 1500000 }, { fail = fail, data_bytes = 3000000 } }
+        progress { attempts = 6 }
+        stop { outcome, outcome, outcome }
+      end)
+    end
 
     it('renews its leases while it stops, and ends only the attempt whose task was cancelled', function()
       work(2, "tries = 1, lease = '6s'")
@@ -443,10 +602,11 @@ describe('every client', function()
     end)
 
     it('ends an attempt at its timeout, reports its late result, and does not poll meanwhile', function()
+      without { command = true }
       work(4, "timeout = 500, lease = '1m', backoff = '1h'")
       order { { wait = 'aborted' } }
       progress { attempts = 1 }
-      progress { aborted = true }
+      progress { flag = 'aborted' }
       stop({ { result = 'aborted' } }, function(_, driver)
         local takes, pattern = 0, ('requests_total{command="%s.%s.take",result="ok"} (%%d+)'):format(mount, driver.name)
         for _, port in ipairs(p.ports) do
@@ -458,6 +618,6 @@ describe('every client', function()
   end)
 
   it('was tested', function()
-    assert(drivers[1], 'DRIVERS names no driver')
+    assert(all_drivers[1], 'DRIVERS names no driver')
   end)
 end)

@@ -81,8 +81,8 @@ describe('a Lua worker', function()
     assert(ended(1).err.data == 5 and ended(6).result == 6)]]
   end)
 
-  it('delivers a result after an outage, without a second attempt', function() passes [[
-    local attempts = 0
+  it('delivers a result after an outage, without a second attempt, and mentions the outage once', function() passes [[
+    local attempts, said = 0, 0
     c:work('m.t', function(_, task)
       attempts = attempts + 1
       for _, node in ipairs(c:nodes()) do node:kill() end
@@ -91,9 +91,9 @@ describe('a Lua worker', function()
         for _, node in ipairs(c:nodes()) do node:start() end
       end)
       return 'kept'
-    end)
+    end, { on_error = function() said = said + 1 end })
     c:call('m.order', 1)
-    assert(ended(1).result == 'kept' and attempts == 1)]]
+    assert(ended(1).result == 'kept' and attempts == 1 and said == 1, said)]]
   end)
 
   it('loses no try when the answer to a take is lost', function() passes [[
@@ -112,6 +112,33 @@ describe('a Lua worker', function()
     c:work('m.t', function(_, task) return task.attempt end)
     order(1)
     assert(ended(1).result == 1 and lost == 2)]]
+  end)
+
+  it('reports although a full state refuses every take, and says that once', function() passes [[
+    local new_client, takes, said = c.back.client, 0, 0
+    function c.back.client(...)
+      local client = new_client(...)
+      local call = client.call
+      function client.call(self, name, ...)
+        takes = takes + (name == 'm.t.take' and 1 or 0)
+        if name == 'm.t.take' and takes > 1 then return nil, { code = 'QUOTA', definite = true } end
+        return call(self, name, ...)
+      end
+      return client
+    end
+    c:work('m.t', function(_, task) task.sleep(5000) end, { concurrency = 2, on_error = function() said = said + 1 end })
+    order(1)
+    c:wait('a take', 5000, function() return takes > 0 end)
+    order(2)
+    assert(ended(1).result == true and said == 1 and takes < 20, takes)]]
+  end)
+
+  it('says that a blocking handler ran on after its timeout, and reports its result', function() passes [[
+    local said = {}
+    c:work('m.t', function() c:sleep(30000) end, { on_error = function(err) said[#said + 1] = err.code end })
+    order(1)
+    c:wait('the first message', 60000, function() return said[1] end)
+    assert(ended(1).result == true and said[1] == 'HANDLER_HUNG' and not said[2], said[2])]]
   end)
 
   it('finishes its attempts when it is stopped, and abandons them when it is killed', function() passes [[

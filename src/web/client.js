@@ -29,7 +29,7 @@
  * @property {number} id
  * @property {string} key the same in every attempt, so that the other side can drop duplicates
  * @property {number} attempt from 1
- * @property {string} [traceparent] the trace context of the command that ordered it, if that was sampled
+ * @property {string} [traceparent] the trace context of the command that ordered it
  * @property {AbortSignal} signal aborts when the attempt has timed out, was cancelled or has lost its lease, or the client is closed
  */
 /** @typedef {(input: any, task: Task) => unknown} Handler */
@@ -79,8 +79,11 @@ const CALLS_MAX = 10_000
 const WINDOW = 500 // commands above `done_below`; a session keeps 1,000 results by default
 const MESSAGE_BYTES_MAX = 2 * 1024 * 1024 - 1024 // a node closes the connection at 2 MiB
 const REPORT_LENGTH = 256 * 1024 // characters in a batch of outcomes; the arguments of a call may have 1 MiB
+const HUNG_MS = 1000 // after its timeout, a handler has this long to end
+const HUNG_MAX = 100 // hung handlers that take no slot
 const DELAY_MAX_MS = 2 ** 31 - 1 // a longer timer fires at once
 const TEMPORARY = ['NO_LEADER', 'PARKED', 'BUSY', 'TIMEOUT', 'LOST']
+const OUTAGE = ['NO_LEADER', 'TIMEOUT', 'LOST']
 const UNACCEPTABLE = ['BAD_ARGS', 'BAD_REQUEST', 'TOO_LARGE', 'BUDGET'] // a report would be refused again because of its contents
 
 /** @type {any} */
@@ -433,9 +436,9 @@ class Dialer {
     this.timer = setTimeout(() => this.dial(), backoff(Math.floor(this.failures++ / this.urls.length)))
     this.engine.disconnected()
     this.report('connecting', error)
-    if (this.failures !== 3 * this.urls.length) return
+    if (this.failures < 3 * this.urls.length) return
     // This is no ordinary failover. A client that has never connected, or a worker without calls, would otherwise say nothing.
-    notify(this.options.onState, this.state, error)
+    if (this.failures === 3 * this.urls.length) notify(this.options.onState, this.state, error)
     for (const worker of this.engine.workers) worker.warn(error)
   }
 
@@ -470,6 +473,7 @@ class Dialer {
     connection.silence = undefined
     connection.current = current
     connection.healthy = current && Boolean(leader)
+    if (connection.healthy) for (const worker of this.engine.workers) worker.inOutage = false
     if (this.discover && addresses.length > 0) {
       this.cluster = cluster
       this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
@@ -874,7 +878,7 @@ class Engine {
   /** @type {(call: Call, result: { value: any, index: number }) => void} */
   succeeded(call, result) {
     if (call.result) return this.waitsFor(call, isLive) ? void this.unsynced.add(call) : this.finish(call) // the node may have ended one
-    call.result = result
+    call.result = call.kind === 'work' ? Object.assign(result, { repeated: call.unknown }) : result
     if (call.kind !== 'command' || ![...this.streams].some(isLive)) return this.finish(call)
     this.release(call)
     this.startClock(call)
@@ -987,7 +991,20 @@ function kindOf({ name, read }, { services }) {
   return /^tasks\./.test(rest) ? /\.(counts|list)$/.test(rest) ? 'query' : 'command' : undefined // interfaces leave out the operators' calls
 }
 
-/** @typedef {{ task: Task, lease: string, controller: AbortController, outcome: string, rejected?: boolean }} Attempt `outcome` is JSON */
+/**
+ * @typedef {object} Attempt
+ * @property {Task} task
+ * @property {string} lease
+ * @property {AbortController} controller
+ * @property {number} deadline
+ * @property {number} leasedUntil the cluster does not let the lease expire before this time
+ * @property {string} outcome as JSON
+ * @property {{ code: string, message: string, data?: unknown, definite?: boolean, retry?: boolean }} [error] of the outcome
+ * @property {boolean} [hung]
+ * @property {boolean} [rejected]
+ * @property {boolean} [repeated] a report whose answer was lost may have counted
+ * @property {number} [pause] ms before its last report, while the state is full
+ */
 
 // Takes tasks while it has free slots, and reports their outcomes. An attempt keeps its slot until its report is answered, which bounds the
 // memory. At most one take and one report are in progress, so whatever accumulates meanwhile forms the next batch.
@@ -996,7 +1013,8 @@ class TaskWorker {
   held = new Map()
   /** @type {Attempt[]} those that wait for the next report */
   finished = []
-  busy = 0 // slots
+  busy = 0 // attempts that are not reported yet
+  hung = 0 // those whose handlers run on after their timeouts
   updates = 0 // of the live query
   ready = 0 // the update that announced tasks, or 0 if there are none
   taking = false
@@ -1006,6 +1024,7 @@ class TaskWorker {
   /** @type {any} */
   renewer
   lastCode = '' // an error that persists is passed to onError only once
+  inOutage = false // likewise, although the codes of an outage vary
   unfollow = () => {}
   onStopped = () => {}
   /** @type {Promise<void>} */
@@ -1050,11 +1069,15 @@ class TaskWorker {
     this.unfollow = this.engine.follow(new Stream(this.engine, 'tidelock.live', args, onValue, { onError }))
   }
 
+  freeSlots() {
+    return this.concurrency - this.busy + Math.min(this.hung, HUNG_MAX)
+  }
+
   advance() {
     if (!this.reporting && this.finished.length > 0) this.reportFinished()
     if (this.taking) return
-    if (!this.stopping && this.ready && this.busy < this.concurrency) this.take()
-    if (!this.stopping || this.busy > 0) return
+    if (!this.stopping && this.ready && this.freeSlots() > 0) this.take()
+    if (!this.stopping || this.busy > this.hung) return
     clearInterval(this.renewer)
     this.engine.workers.delete(this)
     this.onStopped()
@@ -1062,13 +1085,13 @@ class TaskWorker {
 
   async take() {
     this.taking = true
-    const { ready } = this, lease = Array.from({ length: 3 }, () => Math.random().toString(36).slice(2)).join('')
+    const { ready } = this, began = now(), lease = Array.from({ length: 3 }, () => Math.random().toString(36).slice(2)).join('')
     // After a lost answer, the tasks are no longer ready, and only the same lease gets them.
-    const answer = await this.repeat('take', encode([lease, this.concurrency - this.busy]),
-      code => this.stopping || !this.ready && !TEMPORARY.includes(code)).catch(() => undefined)
+    const answer = await this.repeat('take', encode([lease, this.freeSlots()]),
+      code => this.stopping || !this.ready && !TEMPORARY.includes(code)).then(({ value }) => value, () => undefined)
     if (answer?.tasks.length > 0 && this.engine.workers.has(this)) {
       this.renewEvery(answer.lease_ms)
-      for (const taken of answer.tasks) this.run(taken, lease, answer.timeout_ms)
+      for (const taken of answer.tasks) this.run(taken, lease, began, answer.timeout_ms)
     } else if (this.ready === ready) {
       this.ready = 0
     }
@@ -1076,14 +1099,18 @@ class TaskWorker {
     this.advance()
   }
 
-  /** @type {(taken: Omit<Task, 'signal'> & { input: unknown }, lease: string, timeout: number) => Promise<void>} */
-  async run({ id, key, attempt: number, input, traceparent }, lease, timeout) {
+  /** @type {(taken: Omit<Task, 'signal'> & { input: unknown }, lease: string, began: number, timeout: number) => Promise<void>} */
+  async run({ id, key, attempt: number, input, traceparent }, lease, began, timeout) {
     const controller = new AbortController(), task = { id, key, attempt: number, traceparent, signal: controller.signal }
-    const attempt = { task, lease, controller, outcome: '' }
+    /** @type {Attempt} */
+    const attempt = { task, lease, controller, deadline: began + timeout, leasedUntil: began + this.leaseMs, outcome: '' }
     this.abort(this.held.get(id), 'LOST', 'the task has a newer attempt')
     this.held.set(id, attempt)
     this.busy++
-    const timer = setTimeout(() => this.abort(attempt, 'TIMEOUT', 'the attempt has timed out'), Math.min(timeout, DELAY_MAX_MS))
+    let timer = setTimeout(() => {
+      timer = setTimeout(() => this.giveUp(attempt), HUNG_MS)
+      this.abort(attempt, 'TIMEOUT', 'the attempt has timed out')
+    }, Math.min(timeout, DELAY_MAX_MS))
     timer.unref?.()
     let outcome
     try {
@@ -1091,32 +1118,59 @@ class TaskWorker {
     } catch (error) {
       if (!(error instanceof TaskError)) notify(this.onError, error, task)
       const { code, data, definite, retry } = error instanceof TaskError ? error : new TaskError('WORKER_ERROR')
-      outcome = { error: { code, message: messageOf(error), data, definite, retry } }
+      outcome = { error: attempt.error = { code, message: messageOf(error), data, definite, retry } }
     }
     clearTimeout(timer)
+    if (attempt.hung) this.hung--
+    this.end(attempt, outcome)
+    this.finished.push(attempt)
+    queueMicrotask(() => this.advance()) // attempts that end together share a report
+  }
+
+  /** @type {(attempt: Attempt, outcome: object) => void} */
+  end(attempt, outcome) {
+    const { id, key, attempt: number } = attempt.task
     try {
       attempt.outcome = encode({ id, key, attempt: number, ...outcome })
     } catch (error) {
       this.reject(attempt, error)
     }
-    this.finished.push(attempt)
-    queueMicrotask(() => this.advance()) // attempts that end together share a report
+  }
+
+  /** @param {Attempt} attempt */
+  giveUp(attempt) {
+    attempt.hung = true
+    this.tell(attempt, 'HANDLER_HUNG', 'the handler still runs after its timeout'
+      + (++this.hung > HUNG_MAX ? `, and keeps its slot because ${HUNG_MAX} others hang; restart the worker` : ', so its slot is freed'))
+    this.advance()
+  }
+
+  /** @type {(attempt: Attempt, code: string, message: string) => void} */
+  tell({ task }, code, message) {
+    notify(this.onError, failure(code, `task ${task.id} (key ${task.key}): ${message}`, false), task)
   }
 
   /** @type {(attempt: Attempt | undefined, code: string, message: string) => void} */
   abort(attempt, code, message) {
     if (!attempt || this.held.get(attempt.task.id) !== attempt) return
     this.held.delete(attempt.task.id)
-    if (!attempt.outcome) attempt.controller.abort(new TaskError(code, message))
+    if (attempt.outcome) return // its own report may have ended the lease
+    attempt.leasedUntil = 0
+    attempt.controller.abort(new TaskError(code, message))
   }
 
   /**
-   * Replaces an outcome that cannot be sent or stored. Another attempt would repeat the effect and fail in the same way.
+   * Replaces an outcome that cannot be sent or stored. An error only loses its data. A result ends the task, because another
+   * attempt would repeat the effect and fail in the same way.
    * @type {(attempt: Attempt, cause: unknown) => void}
    */
   reject(attempt, cause) {
-    const { id, key, attempt: number } = attempt.task, error = { code: 'BAD_RESULT', message: messageOf(cause), retry: false }
-    attempt.outcome = encode({ id, key, attempt: number, error })
+    if (attempt.error?.data !== undefined) {
+      attempt.error = { ...attempt.error, data: undefined, message: `(its data was dropped) ${attempt.error.message}` }
+      return this.end(attempt, { error: attempt.error })
+    }
+    const error = attempt.error = { code: 'BAD_RESULT', message: messageOf(cause), retry: false }
+    this.end(attempt, { error })
     attempt.rejected = true
     notify(this.onError, new TaskError(error.code, error.message, error), attempt.task)
   }
@@ -1126,8 +1180,6 @@ class TaskWorker {
     let length = 0
     const batch = this.finished.splice(0, this.finished.filter((one, i) => (length += one.outcome.length) <= REPORT_LENGTH || i === 0).length)
     await this.report(batch)
-    for (const attempt of batch) if (this.held.get(attempt.task.id) === attempt) this.held.delete(attempt.task.id)
-    this.busy -= batch.length
     this.reporting = false
     this.advance()
   }
@@ -1135,16 +1187,35 @@ class TaskWorker {
   /** @type {(batch: Attempt[]) => Promise<void>} */
   async report(batch) {
     try {
-      await this.repeat('report', `[[${batch.map(one => one.outcome)}]]`,
-        code => UNACCEPTABLE.includes(code) || this.stopping && (code === 'DENIED' || code === 'UNKNOWN_COMMAND'))
-    } catch (/** @type {any} */ error) {
-      if (!UNACCEPTABLE.includes(error.code) || batch.length === 1 && batch[0].rejected) {
-        for (const { task } of batch) notify(this.onError, failure(error.code, `the outcome was not reported: ${error.message}`), task)
-        return
+      const { value: counted } = await this.repeat('report', `[[${batch.map(one => one.outcome)}]]`,
+        code => UNACCEPTABLE.includes(code) || code === 'QUOTA' || this.stopping && (code === 'DENIED' || code === 'UNKNOWN_COMMAND'), batch)
+      for (const [i, one] of batch.entries()) {
+        // While the lease holds, the answer false to a repetition means that the first report has counted.
+        if (counted[i] || one.error || one.repeated && now() < Math.min(one.leasedUntil, one.deadline)) continue
+        this.tell(one, 'NOT_COUNTED', `the task had already ended, so its result ${one.repeated ? 'may not have counted' : 'did not count'}`)
       }
-      if (batch.length === 1) this.reject(batch[0], error)
-      await Promise.all(batch.map(one => this.report([one])))
+    } catch (/** @type {any} */ error) {
+      const isRefused = UNACCEPTABLE.includes(error.code), isFull = error.code === 'QUOTA'
+      if ((isRefused || isFull) && batch.length > 1) return void await Promise.all(batch.map(one => this.report([one])))
+      if (isFull) return this.postpone(batch[0], error)
+      if (isRefused && !batch[0].rejected) {
+        this.reject(batch[0], error)
+        return this.report(batch)
+      }
+      for (const one of batch) this.tell(one, error.code, `the outcome was not reported: ${error.message}`)
     }
+    for (const one of batch) if (this.held.get(one.task.id) === one) this.held.delete(one.task.id)
+    this.busy -= batch.length
+  }
+
+  /**
+   * Reports an outcome that a full state has refused again later, and alone, so that smaller ones pass.
+   * @type {(attempt: Attempt, error: TidelockError) => void}
+   */
+  postpone(attempt, error) {
+    if (!attempt.pause) this.tell(attempt, 'QUOTA', `the worker keeps the outcome until there is room: ${error.message}`)
+    attempt.pause = Math.min(2 * (attempt.pause ?? 50), 5000)
+    setTimeout(() => this.report([attempt]).then(() => this.advance()), attempt.pause)
   }
 
   /** @param {number} leaseMs a deploy may change it */
@@ -1154,24 +1225,30 @@ class TaskWorker {
     clearInterval(this.renewer)
     const interval = Math.min(leaseMs / 3, 60_000)
     this.renewer = setInterval(async () => {
-      const attempts = [...this.held.values()]
+      const attempts = [...this.held.values()], began = now()
       if (attempts.length === 0) return
       try {
         const leases = encode([[...new Set(attempts.map(one => one.lease))]])
         const ids = new Set((await this.engine.request(`${this.name}.renew`, leases, { timeout: Math.max(interval, 1000) }, 'work')).value)
-        for (const one of attempts) if (!ids.has(one.task.id)) this.abort(one, 'LOST', 'the task was cancelled, or its lease ran out')
+        for (const one of attempts) {
+          if (ids.has(one.task.id)) one.leasedUntil = began + leaseMs
+          else this.abort(one, 'LOST', 'the task was cancelled, or its lease ran out')
+        }
       } catch (/** @type {any} */ error) {
         this.warn(error)
       }
     }, interval)
   }
 
-  /** @type {(action: string, args: string, isFinal: (code: string) => boolean) => Promise<any>} */
-  async repeat(action, args, isFinal) {
+  /** @type {(action: string, args: string, isFinal: (code: string) => boolean, batch?: Attempt[]) => Promise<{ value: any }>} */
+  async repeat(action, args, isFinal, batch = []) {
     for (let failures = 0; ; failures++) {
       try {
-        return (await this.engine.request(`${this.name}.${action}`, args, {}, 'work')).value
+        const answer = await this.engine.request(`${this.name}.${action}`, args, {}, 'work')
+        for (const one of batch) one.repeated ||= /** @type {{ repeated?: boolean }} */ (answer).repeated
+        return answer
       } catch (/** @type {any} */ error) {
+        for (const one of batch) one.repeated ||= !error.definite
         if (this.engine.dialer.state === 'closed' || isFinal(error.code)) throw error
         this.warn(error)
         await new Promise(resolve => setTimeout(resolve, backoff(failures)))
@@ -1181,8 +1258,10 @@ class TaskWorker {
 
   /** @param {TidelockError} error */
   warn(error) {
-    if (error.code !== this.lastCode && error.code !== 'CLOSED') notify(this.onError, error)
-    this.lastCode = error.code
+    const isOutage = OUTAGE.includes(error.code)
+    if (isOutage ? !this.inOutage : error.code !== this.lastCode && error.code !== 'CLOSED') notify(this.onError, error)
+    if (isOutage) this.inOutage = true
+    else this.lastCode = error.code
   }
 
   stop() {

@@ -14,7 +14,7 @@ function ops.connect(request)
   for _, stream in pairs(streams or {}) do stream.source:close() end
   if client then client:close() end
   client = assert(clients.new(table.concat(request.addresses, ','),
-    { timeout = request.timeout, token = request.token:match '.+', ca = request.ca, discover = true }))
+    { timeout = request.timeout, token = request.token:match '.+', ca = request.ca, discover = not request.worker or nil }))
   session, ttl, streams = nil, request.ttl, {}
   return {}
 end
@@ -58,32 +58,61 @@ local function handle(input, task)
   seen.running = seen.running + 1
   seen.peak = math.max(seen.peak, seen.running)
   local held, ends = true, client.now() + 30000
+  if input.crash then
+    seen.crash = task.attempt
+    coroutine.yield()
+  end
+  while input.hang and not seen[input.hang] do pcall(task.sleep, 50) end
   while held and input.wait and not seen[input.wait] and client.now() < ends do held = pcall(task.sleep, 5) end
-  seen.running = seen.running - 1
+  seen.running, seen.finished = seen.running - 1, seen.finished + 1
   if not held then
     seen.aborted = 'aborted'
     return 'aborted'
   end
+  seen['returned' .. input.n] = true
+  if input.data_bytes then input.fail.data = ('x'):rep(input.data_bytes) end
   if input.fail then task.fail(input.fail.code, 'no', input.fail) end
   if input.raise then error { code = 'DENIED', message = 'it broke', definite = true } end
   if input.nested then return assert(loadstring('return ' .. ('{'):rep(input.nested) .. '1' .. ('}'):rep(input.nested)))() end
   return input.unencodable and print or input.bytes and ('x'):rep(input.bytes) or input.result
 end
 
+local function start_worker()
+  if worker then worker:unfollow() end
+  local function on_error(err) seen.errors[#seen.errors + 1] = { code = err.code, message = err.message } end
+  worker = require 'tidelock.worker'.new(client, seen.name, handle, { concurrency = seen.concurrency, on_error = on_error })
+end
+
 function ops.work(request)
-  seen = { attempts = {}, errors = 0, running = 0, peak = 0 }
-  worker = require 'tidelock.worker'.new(client, request.name, handle,
-    { concurrency = request.concurrency, on_error = function() seen.errors = seen.errors + 1 end })
+  seen = { name = request.name, concurrency = request.concurrency, attempts = {}, errors = {}, running = 0, finished = 0, peak = 0 }
+  start_worker()
   return {}
+end
+
+-- A handler crashes the worker by yielding out of its loop, which is never resumed.
+local function step()
+  local running = coroutine.wrap(worker.step)(worker, 20)
+  if not seen.crash then return running end
+  seen['crashed' .. seen.crash], seen.crash, seen.running = true, nil, 0
+  start_worker()
+  return true
+end
+
+local function errors(code)
+  local count = 0
+  for _, err in ipairs(seen.errors) do count = count + ((not code or err.code == code) and 1 or 0) end
+  return count
 end
 
 function ops.progress(request)
   local ends = client.now() + 30000
   seen.open = seen.open or request.open
-  while #seen.attempts < (request.attempts or 0) or seen.errors < (request.errors or 0) or request.aborted and not seen.aborted do
-    if client.now() > ends or not worker:step(20) then break end
+  if request.forget then seen.errors = {} end
+  while #seen.attempts < (request.attempts or 0) or seen.finished < (request.finished or 0) or errors(request.code) < (request.errors or 0)
+    or request.flag and not seen[request.flag] do
+    if client.now() > ends or not step() then return { late = true, errors = seen.errors } end
   end
-  return {}
+  return { errors = seen.errors }
 end
 
 function ops.stop()

@@ -2,20 +2,36 @@
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 const { connect, TaskError } = await import(process.argv[2])
-let db, streams, changed = () => {}, worker, seen
+let db, streams, changed = () => {}, worker, seen, connected
 
 const described = ({ code, definite, data }) => ({ code, definite, data })
 
 async function until(condition) {
   for (const end = Date.now() + 30000; !condition() && Date.now() < end;) await new Promise(resolve => setTimeout(resolve, 5))
+  return condition()
 }
 
-async function handle(input, { key, attempt, signal }) {
+function startWorker(seen) {
+  const onError = ({ code, message }) => seen.errors.push({ code, message })
+  worker = db.work(seen.name, (input, task) => handle(seen, input, task), { concurrency: seen.concurrency, onError })
+}
+
+async function handle(seen, input, { key, attempt, signal }) {
   seen.attempts.push({ n: input.n, key, attempt })
   seen.peak = Math.max(seen.peak, ++seen.running)
+  if (input.crash) {
+    await null // the other attempts of the take begin first
+    await ops.connect(connected)
+    startWorker(seen)
+    seen[`crashed${attempt}`] = true
+  }
+  if (input.hang) await until(() => seen[input.hang])
   if (input.wait) await until(() => signal.aborted || seen[input.wait])
   seen.running--
-  if (signal.aborted) return seen.aborted = 'aborted'
+  seen.finished++
+  if (input.wait && signal.aborted) return seen.aborted = 'aborted'
+  seen[`returned${input.n}`] = true
+  if (input.data_bytes) input.fail.data = 'x'.repeat(input.data_bytes)
   if (input.fail) throw new TaskError(input.fail.code, 'no'.repeat(2e6), input.fail)
   if (input.raise) throw Object.assign(new Error('it broke'), { code: 'DENIED', definite: true })
   if (input.nested) return Array.from({ length: input.nested }).reduce(inner => [inner], 1)
@@ -23,7 +39,8 @@ async function handle(input, { key, attempt, signal }) {
 }
 
 const ops = {
-  async connect({ addresses, token, ca, ttl, timeout }) {
+  async connect(request) {
+    const { addresses, token, ca, ttl, timeout } = connected = request
     await db?.close()
     db = connect(addresses, { token, timeout, ttl, ca: ca && readFileSync(ca) })
     streams = {}
@@ -52,12 +69,14 @@ const ops = {
     return streams
   },
   work({ name, concurrency }) {
-    seen = { attempts: [], errors: 0, running: 0, peak: 0 }
-    worker = db.work(name, handle, { concurrency, onError: () => seen.errors++ })
+    startWorker(seen = { name, concurrency, attempts: [], errors: [], running: 0, finished: 0, peak: 0 })
   },
-  async progress({ attempts = 0, errors = 0, open, aborted }) {
+  async progress({ attempts = 0, finished = 0, errors = 0, code, open, flag, forget }) {
     seen.open ||= open
-    await until(() => seen.attempts.length >= attempts && seen.errors >= errors && (!aborted || seen.aborted))
+    if (forget) seen.errors = []
+    const late = !await until(() => seen.attempts.length >= attempts && seen.finished >= finished && (!flag || seen[flag])
+      && seen.errors.filter(error => !code || error.code === code).length >= errors)
+    return { late, errors: seen.errors }
   },
   async stop() {
     const stopped = worker.stop()

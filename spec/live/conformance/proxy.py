@@ -1,7 +1,8 @@
 """Forwards each member's address to its node, and injects network faults. proxy.py ADDRESS_PORT=NODE_PORT...
 
 A JSON line on stdin sets the faults, and is answered with {}: `isolated` is a node that loses its links to the other members, and
-`refuse` disconnects all clients. An answer that contains lose-always, or a lose-once-WORD not seen before, closes its connection.
+`refuse` disconnects all clients. An answer that contains lose-always, or a lose-once-WORD not seen before, closes its connection; with
+`lose_reports`, so does the answer that a report has counted. With `until`, the reply waits until a client of each address was sent that text.
 LAG_MS in the environment delays what the other members send to node 1.
 """
 import asyncio
@@ -11,7 +12,7 @@ import re
 import sys
 
 LAG = int(os.environ.get('LAG_MS', 0)) / 1000
-faults, connections, lost = {}, {}, set()
+faults, connections, lost, heard = {}, {}, set(), set()
 
 
 def is_cut(sender, receiver):
@@ -21,14 +22,16 @@ def is_cut(sender, receiver):
 def is_lost(data):
     markers = set(re.findall(rb'lose-once-\w+;', data)) - lost
     lost.update(markers)
-    return markers or b'lose-always' in data
+    return markers or b'lose-always' in data or faults.get('lose_reports') and re.search(rb'null,\[true\]|\xc0\x91\xc3', data)
 
 
-async def pump(reader, writer, loses, lag=0):
+async def pump(reader, writer, client_of, lag=0):
     try:
-        while (data := await reader.read(65536)) and not (loses and is_lost(data)):
+        while (data := await reader.read(65536)) and not (client_of and is_lost(data)):
             await asyncio.sleep(lag)
             writer.write(data)
+            if client_of and 'until' in faults and faults['until'].encode() in data:
+                heard.add(client_of)
     except OSError:
         pass
     writer.close()
@@ -49,7 +52,7 @@ async def forward(node, port, reader, writer):
     else:
         node_writer.write(start)
     await asyncio.gather(pump(reader, node_writer, False, LAG if sender and node == 1 else 0),
-                         pump(node_reader, writer, not sender, LAG if sender == 1 else 0))
+                         pump(node_reader, writer, not sender and node, LAG if sender == 1 else 0))
     del connections[writer]
 
 
@@ -63,6 +66,10 @@ async def main():
         for writer, ends in connections.items():
             if is_cut(*ends):
                 writer.close()
+        for _ in range(3000):
+            if 'until' not in faults or len(heard) == len(sys.argv[1:]):
+                break
+            await asyncio.sleep(0.01)
         print('{}', flush=True)
 
 asyncio.run(main())

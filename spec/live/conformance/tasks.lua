@@ -1,6 +1,6 @@
 -- One task for each driver. The spec replaces MOUNT and OPTIONS. `ended` lists how the tasks of a driver ended, by their numbers.
 local tasks = {}
-for _, name in ipairs { 'javascript', 'lua', 'python' } do
+for _, name in ipairs { 'asyncio', 'command', 'javascript', 'lua', 'python' } do
   tasks[name] = { --[[OPTIONS]] }
   tasks[name].done = function(ctx, input, result, err)
     if type(result) == 'string' and #result > 100 then result = #result end
@@ -8,19 +8,23 @@ for _, name in ipairs { 'javascript', 'lua', 'python' } do
   end
 end
 
-return { name = 'MOUNT', version = 1, state = { ended = 'map' }, tasks = tasks,
+return { name = 'MOUNT', version = 1, state = { ended = 'map', ballast = 'map' }, tasks = tasks,
   commands = {
     order = { args = 'inputs:any', run = function(ctx, inputs)
       local ids = {}
       for name in pairs(tasks) do
         for n, input in ipairs(inputs) do
-          input.n, input.marker = n, input.lose and ('lose-once-MOUNT_%s_%d;'):format(name, n)
+          input.n, input.marker = input.n or n, input.lose and ('lose-once-MOUNT_%s_%d;'):format(name, n)
           local id = ctx.task(name, input)
           ids[name] = ids[name] or id
         end
       end
       return ids
     end },
+    fill = function(ctx, rows)
+      for _ = 1, rows do ctx.db.ballast:put(ctx.db.ballast:len() + 1, ('x'):rep(20000)) end
+    end,
+    empty = function(ctx) ctx.db.ballast:clear() end,
   },
   queries = {
     ended = { args = 'name', run = function(ctx, name)

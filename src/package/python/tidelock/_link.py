@@ -39,7 +39,7 @@ class Link:
         self._token, self._on_state, self.timeout = token, on_state, timeout
         self.state: State = 'connecting'
         self._connection: Connection | None = None
-        self._changed = Signal()
+        self.changed = Signal()
         self._patience = PATIENCE_SECONDS
         self._cluster = ''  # whose members were discovered
         self._failures: dict[str, str] = {}
@@ -60,7 +60,7 @@ class Link:
         def denied() -> bool:  # a single node may not know a new token yet
             return len(self._denials) >= len(self.urls)
 
-        await self._changed.until(lambda: self.state == 'closed' or denied() or self._connection and self._connection.open, deadline)
+        await self.changed.until(lambda: self.state == 'closed' or denied() or self._connection and self._connection.open, deadline)
         if self.state == 'closed':
             raise Error('CLOSED', 'the client is closed')
         if self._connection and self._connection.open:
@@ -98,7 +98,7 @@ class Link:
             self.state = state
             if self._on_state:
                 asyncio.get_running_loop().call_soon(self._on_state, state)
-        self._changed.notify()
+        self.changed.notify()
 
     async def _maintain(self) -> None:
         """Keeps an unhealthy node until a healthy one is found: it may recover, answers stale reads, and refuses commands definitely."""
@@ -151,7 +151,7 @@ class Link:
                 self._be_more_patient()
             if isinstance(error, Error) and error.code == 'DENIED':
                 self._denials = [*self._denials[-len(self.urls):], error]
-                self._changed.notify()
+                self.changed.notify()
             return None, False
         self._failures.pop(url, None)
         self._denials = []

@@ -12,7 +12,7 @@ import math
 import secrets
 import threading
 from time import monotonic
-from typing import Any, Awaitable, Callable, NamedTuple
+from typing import Any, Awaitable, Callable, Coroutine, NamedTuple, Sequence
 
 from ._connection import Signal, back_off
 from ._link import Link
@@ -20,6 +20,10 @@ from ._streams import Live
 from ._values import TEMPORARY, Error, encode
 
 REPORT_LENGTH = 256 * 1024  # characters in a batch of outcomes; the arguments of a call may have 1 MiB
+HUNG_SECONDS = 1  # after its timeout, a handler has this long to end
+HUNG_MAX = 100  # hung handlers that take no slot
+OUTAGE_SECONDS = 2  # longer than a failover
+OUTAGE = {'NO_LEADER', 'TIMEOUT', 'LOST'}
 UNACCEPTABLE = {'BAD_ARGS', 'BAD_REQUEST', 'TOO_LARGE', 'BUDGET'}  # a report would be refused again because of its contents
 
 
@@ -32,7 +36,7 @@ class Task(NamedTuple):
     key: str
     attempt: int
     signal: threading.Event
-    traceparent: str | None = None  # of the command that ordered the task, if that was sampled
+    traceparent: str | None = None  # of the command that ordered the task
 
 
 class TaskError(Exception):
@@ -54,12 +58,15 @@ OnError = Callable[[BaseException, Task | None], object]
 class _Attempt:
     task: Task
     lease: str
+    deadline: float
+    leased_until: float  # the cluster does not let the lease expire before this time
     runner: asyncio.Task[None] | None = None  # while the handler runs, if it can be cancelled
     outcome: str = ''  # as JSON
+    error: dict[str, Any] | None = None  # of the outcome
+    hung: bool = False
     rejected: bool = False
-
-    def end(self, **outcome: Any) -> None:
-        self.outcome = encode({'id': self.task.id, 'key': self.task.key, 'attempt': self.task.attempt, **outcome})
+    repeated: bool = False  # a report whose answer was lost may have counted
+    pause: float = 0  # seconds before its last report, while the state is full
 
 
 class Worker:
@@ -78,9 +85,11 @@ class Worker:
         self._finished: list[_Attempt] = []
         self._runners: set[asyncio.Task[None]] = set()  # the event loop keeps only weak references
         self._busy, self._stopping, self._changed = 0, False, Signal()
+        self._hung = 0  # those of the busy attempts whose handlers run on after their timeouts
         self._ready: object = None  # a new object for each announcement of tasks
-        self._renew_seconds = math.inf
+        self._lease_seconds = math.inf
         self._last_code = ''  # an error that persists is passed to on_error only once
+        self._in_outage = False  # likewise, although the codes of an outage vary
         self._main = asyncio.get_running_loop().create_task(self._work())
 
     async def stop(self) -> None:
@@ -104,17 +113,34 @@ class Worker:
     async def _work(self) -> None:
         try:
             async with asyncio.TaskGroup() as group:
-                loops = [group.create_task(loop()) for loop in (self._follow, self._renew, self._report_finished)]
-                while await self._changed.until(lambda: self._stopping or self._ready and self._busy < self._concurrency):
+                loops = [group.create_task(loop()) for loop in (self._follow, self._watch_link, self._renew, self._report_finished)]
+                while await self._changed.until(lambda: self._stopping or self._ready and self._free_slots() > 0):
                     if self._stopping:
                         break
                     await self._take()
-                await self._changed.until(lambda: not self._busy)
+                await self._changed.until(lambda: self._busy == self._hung)
                 for loop in loops:
                     loop.cancel()
         finally:
             for attempt in list(self._held.values()):
                 self._abort(attempt)
+
+    def _free_slots(self) -> int:
+        return self._concurrency - self._busy + min(self._hung, HUNG_MAX)
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        runner = asyncio.create_task(work)
+        self._runners.add(runner)
+        runner.add_done_callback(self._runners.discard)
+
+    async def _watch_link(self) -> None:
+        """An idle worker makes no request that could fail."""
+        link = self._link
+        while await link.changed.until(lambda: link.state != 'connected'):
+            if not await link.changed.until(lambda: link.state == 'connected', monotonic() + min(link.timeout, OUTAGE_SECONDS)):
+                self._warn(Error('NO_LEADER', 'no node with a leader is reachable'))
+                await link.changed.until(lambda: link.state == 'connected')
+            self._in_outage = False
 
     async def _follow(self) -> None:
         failures = 0
@@ -133,27 +159,32 @@ class Worker:
             await back_off(failures)
 
     async def _take(self) -> None:
-        ready, lease, answer = self._ready, secrets.token_urlsafe(16), {}
+        ready, lease, began, answer = self._ready, secrets.token_urlsafe(16), monotonic(), {}
         with contextlib.suppress(Error):  # after a lost answer, the tasks are no longer ready, and only the same lease gets them
-            answer = await self._repeat('take', encode([lease, self._concurrency - self._busy]),
+            answer = await self._repeat('take', encode([lease, self._free_slots()]),
                                         lambda code: self._stopping or not self._ready and code not in TEMPORARY)
         if not answer.get('tasks'):
             self._ready = None if self._ready is ready else self._ready
             return
-        self._renew_seconds = min(answer['lease_ms'] / 3000, 60)
+        self._lease_seconds, timeout = answer['lease_ms'] / 1000, answer['timeout_ms'] / 1000
         for taken in answer['tasks']:
             if older := self._held.get(taken['id']):
                 self._abort(older)
             task = Task(taken['id'], taken['key'], taken['attempt'], threading.Event(), taken.get('traceparent'))
-            attempt = self._held[task.id] = _Attempt(task, lease)
-            runner = asyncio.create_task(self._run(attempt, taken.get('input'), answer['timeout_ms'] / 1000))
-            self._runners.add(runner)
-            runner.add_done_callback(self._runners.discard)
+            attempt = self._held[task.id] = _Attempt(task, lease, began + timeout, began + self._lease_seconds)
+            self._spawn(self._run(attempt, taken.get('input'), timeout))
             self._busy += 1
         self._changed.notify()
 
     async def _run(self, attempt: _Attempt, input: Any, timeout: float) -> None:
-        timer = asyncio.get_running_loop().call_later(timeout, self._abort, attempt)
+        timer: asyncio.TimerHandle
+
+        def time_out() -> None:
+            nonlocal timer
+            timer = asyncio.get_running_loop().call_later(HUNG_SECONDS, self._give_up, attempt)
+            self._abort(attempt)
+
+        timer = asyncio.get_running_loop().call_later(timeout, time_out)
         attempt.runner = asyncio.current_task() if self._cancels else None
         try:
             outcome = {'result': await self._handler(input, attempt.task)}
@@ -165,24 +196,43 @@ class Worker:
             outcome = {'error': {'code': 'WORKER_ERROR', 'message': _message_of(error)}}
         timer.cancel()
         attempt.runner = None
+        self._end(attempt, **outcome)
+        if attempt.hung:  # the worker may have stopped meanwhile
+            self._hung -= 1
+            return await self._report([attempt])
+        self._finished.append(attempt)
+        self._changed.notify()
+
+    def _end(self, attempt: _Attempt, **outcome: Any) -> None:
+        attempt.error = outcome.get('error')
         try:
-            attempt.end(**outcome)
+            attempt.outcome = encode({'id': attempt.task.id, 'key': attempt.task.key, 'attempt': attempt.task.attempt, **outcome})
         except Error as error:
             self._reject(attempt, error)
-        self._finished.append(attempt)
+
+    def _give_up(self, attempt: _Attempt) -> None:
+        attempt.hung, self._hung = True, self._hung + 1
+        slot = f'and keeps its slot because {HUNG_MAX} others hang; restart the worker' if self._hung > HUNG_MAX else 'so its slot is freed'
+        self._tell(attempt, 'HANDLER_HUNG', f'the handler still runs after its timeout, {slot}')
         self._changed.notify()
 
     def _abort(self, attempt: _Attempt) -> None:
         if self._held.get(attempt.task.id) is attempt:
             del self._held[attempt.task.id]
-            if not attempt.outcome:
+            if not attempt.outcome:  # otherwise its own report may have ended the lease
+                attempt.leased_until = 0
                 attempt.task.signal.set()
             if attempt.runner:
                 attempt.runner.cancel('the attempt has timed out, was cancelled or has lost its lease')
 
     def _reject(self, attempt: _Attempt, cause: Error) -> None:
-        """Replaces an outcome that cannot be sent or stored. Another attempt would repeat the effect and fail in the same way."""
-        attempt.end(error={'code': 'BAD_RESULT', 'message': cause.message, 'retry': False})
+        """Replaces an outcome that cannot be sent or stored. An error only loses its data.
+
+        A result ends the task, because another attempt would repeat the effect and fail in the same way.
+        """
+        if attempt.error and attempt.error.get('data') is not None:
+            return self._end(attempt, error={**attempt.error, 'data': None, 'message': f'(its data was dropped) {attempt.error["message"]}'})
+        self._end(attempt, error={'code': 'BAD_RESULT', 'message': cause.message, 'retry': False})
         attempt.rejected = True
         self._notify(TaskError('BAD_RESULT', cause.message, retry=False), attempt.task)
 
@@ -191,29 +241,47 @@ class Worker:
             count = max(1, sum(length <= REPORT_LENGTH for length in itertools.accumulate(len(one.outcome) for one in self._finished)))
             batch, self._finished = self._finished[:count], self._finished[count:]
             await self._report(batch)
-            for attempt in batch:
-                self._abort(attempt)  # its handler has ended, so this only ends the renewals
-            self._busy -= count
-            self._changed.notify()
 
     async def _report(self, batch: list[_Attempt]) -> None:
+        def is_final(code: str) -> bool:
+            return code in UNACCEPTABLE or code in ('QUOTA', 'CLOSED') or self._stopping and code in ('DENIED', 'UNKNOWN_COMMAND')
+
         try:
-            await self._repeat('report', f'[[{",".join(one.outcome for one in batch)}]]',
-                               lambda code: code in UNACCEPTABLE or self._stopping and code in ('DENIED', 'UNKNOWN_COMMAND'))
+            answer = await self._repeat('report', f'[[{",".join(one.outcome for one in batch)}]]', is_final, batch)
+            for one, counted in zip(batch, answer):
+                # While the lease holds, the answer false to a repetition means that the first report has counted.
+                if not (counted or one.error or one.repeated and monotonic() < min(one.leased_until, one.deadline)):
+                    verdict = 'may not have counted' if one.repeated else 'did not count'
+                    self._tell(one, 'NOT_COUNTED', f'the task had already ended, so its result {verdict}')
         except Error as error:
-            if error.code not in UNACCEPTABLE or len(batch) == 1 and batch[0].rejected:
-                for attempt in batch:
-                    self._notify(Error(error.code, f'the outcome was not reported: {error.message}'), attempt.task)
+            if (error.code in UNACCEPTABLE or error.code == 'QUOTA') and len(batch) > 1:
+                await asyncio.gather(*(self._report([one]) for one in batch))
                 return
-            if len(batch) == 1:
+            if error.code == 'QUOTA':
+                return self._spawn(self._postpone(batch[0], error))
+            if error.code in UNACCEPTABLE and not batch[0].rejected:
                 self._reject(batch[0], error)
-            await asyncio.gather(*(self._report([one]) for one in batch))
+                return await self._report(batch)
+            for one in batch:
+                self._tell(one, error.code, f'the outcome was not reported: {error.message}')
+        for one in batch:
+            self._abort(one)  # its handler has ended, so this only ends the renewals
+        self._busy -= len(batch)
+        self._changed.notify()
+
+    async def _postpone(self, attempt: _Attempt, error: Error) -> None:
+        """Reports an outcome that a full state has refused again later, and alone, so that smaller ones pass."""
+        if not attempt.pause:
+            self._tell(attempt, 'QUOTA', f'the worker keeps the outcome until there is room: {error.message}')
+        attempt.pause = min(2 * attempt.pause or 0.1, 5)
+        await asyncio.sleep(attempt.pause)
+        await self._report([attempt])
 
     async def _renew(self) -> None:
         began = monotonic()
         while await self._changed.until(lambda: self._held):
-            interval = self._renew_seconds
-            await self._changed.until(lambda: self._renew_seconds != interval, began + interval)  # a deploy may change it
+            seconds, interval = self._lease_seconds, min(self._lease_seconds / 3, 60)
+            await self._changed.until(lambda: self._lease_seconds != seconds, began + interval)  # a deploy may change it
             began, attempts = monotonic(), list(self._held.values())
             if not attempts:
                 continue
@@ -224,15 +292,25 @@ class Worker:
                 self._warn(error)
                 continue
             for attempt in attempts:
-                if attempt.task.id not in ids:
+                if attempt.task.id in ids:
+                    attempt.leased_until = began + seconds
+                else:
                     self._abort(attempt)
 
-    async def _repeat(self, action: str, args: str, is_final: Callable[[str], bool]) -> Any:
+    async def _repeat(self, action: str, args: str, is_final: Callable[[str], bool], batch: Sequence[_Attempt] = ()) -> Any:
+        def note(unsure: bool) -> dict[str, Any]:
+            for one in batch:
+                one.repeated |= unsure
+            return {}
+
         failures = 0
         while True:
             try:
-                return (await self._link.request(f'{self._name}.{action}', args, {}, monotonic() + self._link.timeout))[0]
+                answer, _ = await self._link.request(f'{self._name}.{action}', args, {}, monotonic() + self._link.timeout, ticket=note)
+                self._in_outage = False
+                return answer
             except Error as error:
+                note(not error.definite)
                 if is_final(error.code):
                     raise
                 self._warn(error)
@@ -240,9 +318,15 @@ class Worker:
             await back_off(failures)
 
     def _warn(self, error: Error) -> None:
-        if error.code != self._last_code:
-            self._last_code = error.code
+        if not self._in_outage if error.code in OUTAGE else error.code != self._last_code:
             self._notify(error, None)
+        if error.code in OUTAGE:
+            self._in_outage = True
+        else:
+            self._last_code = error.code
+
+    def _tell(self, attempt: _Attempt, code: str, message: str) -> None:
+        self._notify(Error(code, f'task {attempt.task.id} (key {attempt.task.key}): {message}', False), attempt.task)
 
     def _notify(self, error: BaseException, task: Task | None) -> None:
         asyncio.get_running_loop().call_soon(self._on_error, error, task)  # its exception must not end the worker
