@@ -10,14 +10,14 @@ local DIFFERS = 'differs from what the cluster acknowledged'
 
 local p
 
--- ctx.start is embedded as Lua source and charged by instruction, so a copy of the binary with an idle loop there has a higher price.
+-- The price of ctx.start is embedded as Lua source (script/work/common.lua), so a copy of the binary can have a higher one.
 local function mutant()
-  local line = "check_string(id, ID_BYTES, 'ctx.start: the id', 'BAD_ARGS')"
+  local line = 'order = 150,'
   local file = assert(io.open(P.BIN, 'rb'))
   local bytes = file:read '*a'
   file:close()
   local first, last = assert(bytes:find(line, 1, true))
-  local path = p:write('mutant', bytes:sub(1, first - 1) .. ('%-' .. #line .. 's'):format('for _ = 1, 5000 do end') .. bytes:sub(last + 1))
+  local path = p:write('mutant', bytes:sub(1, first - 1) .. 'order = 5e3,' .. bytes:sub(last + 1))
   P.sh('chmod +x ' .. path)
   return path
 end

@@ -46,7 +46,7 @@ return {
     file = 'script/module/pristine.c', find = 'restore_table(L, &pristine->tables[i]);', replace = ';',
     spec = 'lua/module_state', case = 'is undone, whatever it did to the layout' },
   { name = 'module_locals_keep_writes', fault = 'What a call assigns to a local of its file persists until the node restarts.',
-    file = 'script/module/pristine.c', find = 'restore_upvalue(L, &pristine->upvalues[i]);', replace = ';',
+    file = 'script/module/pristine.c', find = '*pristine->upvalues[i].slot != pristine->upvalues[i].value', replace = 'false',
     spec = 'lua/module_state', case = 'is undone after timers' },
 
   -- Time, randomness and budgets

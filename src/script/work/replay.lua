@@ -149,7 +149,7 @@ function work.replay(id, row, f, run_step)
   local function reach(kind, name, argument, more)
     if is_inside then fail('SCRIPT_ERROR', ('flow.%s cannot be called inside a step'):format(kind)) end
     position = position + 1
-    local saved = position <= row.steps and steps:get({ id, position })
+    local saved = position <= row.steps and steps:get({ id, position }) ---@type table|false|nil
     if not saved and kind == 'step' and run_step then
       is_inside = true
       local ok, result = pcall(run_step, name, argument)
