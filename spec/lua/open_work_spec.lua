@@ -131,6 +131,34 @@ describe('open work in a limited state', function()
     assert.same({ ok = count, error = 0, cancelled = 0 }, ask(m, 'tasks.counts').endings.total.f)
   end)
 
+  it('lets flows that were admitted asleep all order a task at once', function()
+    local m = new "flow.sleep('1h') flow.step('a', count) flow.task('job', input) flow.step('b', count)"
+    set_runtime(m, LIMIT)
+    local count = fill(m, 'start', nil, 'an order')
+    settle(m, 3600 * SECOND)
+    assert.equal(count, work(m, 'job', nil, BANK_DOWN))
+    settle(m, SECOND)
+    work(m, 'job', ('r'):rep(1000))
+    assert.equal(count, ask(m, 'tasks.counts').endings.total.f.ok)
+  end)
+
+  it('leaves room for the steps of flows that hold large results', function()
+    local m = new "flow.task('job') flow.sleep('1s') flow.step('a', count) flow.step('b', count)"
+    set_runtime(m, LIMIT)
+    local count, receipt = fill(m, 'start', nil), ('r'):rep(3000)
+    local tasks = take(m, 'job')
+    while tasks[1] do
+      local before = #tasks
+      while tasks[1] and m:call('m.job.report', { item(tasks[#tasks], receipt) }) do
+        tasks[#tasks] = nil
+        settle(m)
+      end
+      assert(#tasks < before, 'no result fits')
+      settle(m, SECOND)
+    end
+    assert.same({ count, 0 }, { ask(m, 'tasks.counts').endings.total.f.ok, tonumber(m:status().timers_failed) })
+  end)
+
   it('runs again by itself when a full state has room', function()
     local m = new "flow.wait('go') flow.step('big', function(ctx) ctx.db.rows:put('big', ('x'):rep(50000)) end)"
     set_runtime(m, LIMIT)

@@ -9,11 +9,14 @@
 
 /* These amounts are part of runtime 4. A task that fails grows by up to FAILURE_BYTES unchecked, so open work must leave that much for
  * each task. The service's rows leave twice as much, so that open work still has room after all tasks have failed. The headroom is
- * for leases, and for the results and steps of a few tasks and flows at a time. */
+ * for leases, and for the results and steps of a few tasks and flows at a time. A flow holds its results until it ends, so results
+ * leave STEPS_BYTES for each flow and a part of the headroom: otherwise they could fill the state, and no flow could free any. */
 enum {
     TASK_BYTES = 1024,
     FAILURE_BYTES = 384,
     FLOW_BYTES = 512,
+    STEPS_BYTES = 384,
+    NEXT_TASK_BYTES = 2048, /* for a flow without a task: the rows of its next one, and what that will reserve */
     HEADROOM_BYTES = 2 * 1024 * 1024,
     HEADROOM_SHARE = 16
 };
@@ -31,7 +34,7 @@ static uint64_t reserved(const struct vm *vm, enum state_use use)
 {
     const uint64_t limit = vm->limits.state_bytes;
     const uint64_t headroom = at_most(limit / HEADROOM_SHARE, HEADROOM_BYTES);
-    const bool counts_flows = use == STATE_NEW_WORK || tree_footprint(vm->tree) + headroom > limit;
+    const bool counts_flows = use == STATE_NEW_WORK || 2 * tree_footprint(vm->tree) + headroom > limit;
     uint64_t tasks = 0, flows = 0;
     for (const struct vm_mount *mount = vm->mounts; mount != NULL; mount = mount->next) {
         if (mount->tasks_map != 0)
@@ -43,11 +46,14 @@ static uint64_t reserved(const struct vm *vm, enum state_use use)
     if (tasks + flows == 0)
         return 0;
     if (use == STATE_NEW_WORK)
-        return tasks * TASK_BYTES + flows * FLOW_BYTES + headroom;
+        return tasks * TASK_BYTES + flows * FLOW_BYTES + (flows - at_most(flows, tasks)) * NEXT_TASK_BYTES +
+               headroom;
     if (use == STATE_ROWS)
-        return tasks * 2 * FAILURE_BYTES + headroom;
+        return tasks * 2 * FAILURE_BYTES + flows * STEPS_BYTES + headroom;
     /* A backlog that an older runtime has admitted may be of any size, and must still drain. */
-    return at_most(tasks * FAILURE_BYTES, limit / 2) + headroom / 2;
+    if (use == STATE_RESULTS)
+        return at_most(tasks * FAILURE_BYTES + flows * STEPS_BYTES, limit / 2) + headroom / 2;
+    return at_most(tasks * FAILURE_BYTES, limit / 2) + headroom / 4;
 }
 
 int64_t state_limit_room(const struct vm *vm, enum state_use use)

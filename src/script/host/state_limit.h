@@ -12,7 +12,8 @@
 enum state_use {
     STATE_NEW_WORK,  /* a command orders a task or starts a flow */
     STATE_ROWS,      /* any other write of a service */
-    STATE_OPEN_WORK, /* results, and what `done` and steps write */
+    STATE_RESULTS,   /* what workers report, and their leases */
+    STATE_OPEN_WORK, /* what `done` and steps write */
 };
 
 /* Returns by how many bytes the state may still grow for this use. It is negative beyond the level, and inexact below it. */

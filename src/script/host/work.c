@@ -174,17 +174,17 @@ static int host_admit(lua_State *L)
     return 0;
 }
 
-/* host.fit(): refuses what open work has added if the state is full. The limit `quota` does not apply, so that the work can end. */
+/* host.fit([is_result]): refuses what open work has added if the state is full. The limit `quota` does not apply, so that the work can end. */
 static int host_fit(lua_State *L)
 {
-    state_limit_check(L, vm_of(L), STATE_OPEN_WORK);
+    state_limit_check(L, vm_of(L), lua_toboolean(L, 1) ? STATE_RESULTS : STATE_OPEN_WORK);
     return 0;
 }
 
-/* host.room([is_needed]) -> the bytes that are left for new work, or for what open work needs */
+/* host.room([is_needed]) -> the bytes that are left for new work, or for the results that open work needs */
 static int host_room(lua_State *L)
 {
-    lua_pushnumber(L, (double)state_limit_room(vm_of(L), lua_toboolean(L, 1) ? STATE_OPEN_WORK : STATE_NEW_WORK));
+    lua_pushnumber(L, (double)state_limit_room(vm_of(L), lua_toboolean(L, 1) ? STATE_RESULTS : STATE_NEW_WORK));
     return 1;
 }
 

@@ -226,7 +226,7 @@ function task_life.succeed(name, id, key, packed)
     counters:del({ name, 'unknown', id })
     counters:put({ name, 'late', id }, row, { ttl = declared[name].keep })
   end
-  if #packed > INLINE_BYTES then host.fit() end
+  if #packed > INLINE_BYTES then host.fit(true) end
   return state ~= nil
 end
 

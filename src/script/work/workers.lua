@@ -61,7 +61,7 @@ local function take(ctx, name, lease, most)
   grant = { ids = ids, attempts = attempts, ms = task.lease, ends = now() + task.timeout }
   extend(ctx, name, lease, grant)
   at(grant.expires, 'lease', name, lease)
-  if host.room(true) < 0 and leases:len() > FREE_LEASES then host.fit() end
+  if host.room(true) < 0 and leases:len() > FREE_LEASES then host.fit(true) end
   return answer
 end
 
