@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "machine/work_counts.h"
 #include "tools/sim/workload/service_private.h"
 #include "tools/sim/workload/workers.h"
 #include "wire/error.h"
@@ -41,6 +42,7 @@ struct judging {
     size_t queries_count, queries_done;
     struct tally *tallies; /* open addressing */
     size_t tallies_capacity;
+    uint64_t footprint; /* after the previous entry */
 };
 
 static const char *shown(struct slice packed, char *room)
@@ -150,14 +152,27 @@ static bool is_worker_call(const struct entry *entry)
     return dots > 1;
 }
 
-/* Shows an entry to the ledger, unless a failed timer, which is a finding anyway, has changed the course of tasks. */
+/* Checks and samples the state after an entry of open work. A failed timer, which is a finding anyway, changes the course of tasks, so
+ * the ledger does not follow from then on. */
 static void follow_tasks(struct judging *judging, const struct entry *entry)
 {
     struct given *given = &judging->given[entry->index];
     const bool of_worker = is_worker_call(entry);
     const bool counts = of_worker && given->ok;
+    const uint64_t before = judging->footprint;
+    struct machine_status status;
+    machine_get_status(judging->machine, &status);
+    judging->footprint = status.footprint;
     given->answers = given->answers && !of_worker;
-    if (machine_timer_failure(judging->machine) == NULL && (of_worker || entry->kind == ENTRY_DUE))
+    if (!of_worker && entry->kind != ENTRY_DUE)
+        return;
+    if (status.state_bytes > 0 && status.footprint > status.state_bytes && status.footprint > before)
+        service_wrong(judging->service,
+                      "at index %" PRIu64 ", open work takes the state past the limit state_bytes", entry->index);
+    judging->service->work_samples_count++;
+    pack_u64(&judging->service->work_samples, status.now_ms);
+    machine_pack_work(judging->machine, &judging->service->work_samples);
+    if (machine_timer_failure(judging->machine) == NULL)
         task_ledger_follow(workers_ledger(judging->service->workers), judging->machine,
                            counts ? given->call : (struct slice){0},
                            slice_make(judging->results.bytes.data + given->value, given->value_size));
@@ -166,6 +181,9 @@ static void follow_tasks(struct judging *judging, const struct entry *entry)
 static void apply_entry(struct judging *judging, struct slice record, const struct entry *entry)
 {
     struct given *given = &judging->given[entry->index];
+    if (judging->service->workers != NULL && is_worker_call(entry))
+        task_ledger_prepare(workers_ledger(judging->service->workers), judging->machine, entry->payload,
+                            entry->stamp_ms);
     judging->results.count = 0;
     CHECK_EQ(machine_apply(judging->machine, record, true, &judging->results), entry->index);
     if (judging->results.count > 0 && (entry->kind == ENTRY_COMMAND || entry->kind == ENTRY_BATCH)) {
@@ -351,7 +369,8 @@ void service_judge(struct service *service, struct replica_world *world, uint32_
     judge_counts(&judging);
     judge_state(&judging, world, node);
     const char *failure = machine_timer_failure(judging.machine);
-    if (failure != NULL)
+    if (failure != NULL &&
+        strstr(failure, "open tasks and flows need") == NULL) /* such work runs again when there is room */
         service_wrong(service, "%s; correct it: what it changed was undone, and it does not run again%s", failure,
                       strstr(failure, "done of") == failure || strstr(failure, "the flow") == failure
                           ? " before a deploy or a retry"

@@ -141,6 +141,7 @@ void service_free(struct service *service)
     buffer_close(&service->caller);
     mem_free(service->timers);
     buffer_close(&service->bytes);
+    buffer_close(&service->work_samples);
     mem_free(service);
 }
 
@@ -212,6 +213,12 @@ static const char *verdict(void *context, struct replica_world *world, uint32_t 
 void service_add_workers(struct service *service, struct slice bundles, uint64_t seed)
 {
     service->workers = workers_new(service, bundles, seed);
+}
+
+void service_work_samples(const struct service *service, struct buffer *out)
+{
+    pack_array(out, 2 * service->work_samples_count);
+    buffer_append(out, service->work_samples.data, service->work_samples.size);
 }
 
 static bool work(void *context, struct replica_world *world, uint32_t nodes, bool healed)

@@ -61,6 +61,10 @@ const char *service_timer(const struct service *service, size_t at);
  * before service_workload. */
 void service_add_workers(struct service *service, struct slice bundles, uint64_t seed);
 
+/* Appends a MessagePack list that shows what became of tasks and flows in a seed that came to its end. For each entry that may have
+ * advanced them, it has two elements: the cluster time, and the map of machine_pack_work. */
+void service_work_samples(const struct service *service, struct buffer *out);
+
 /* For struct swarm_options; valid as long as the service, for one run. */
 struct workload service_workload(struct service *service);
 

@@ -39,6 +39,7 @@ struct task_record {
     uint64_t key_hash, lease_hash;
     uint64_t attempts;
     uint64_t finishing_at; /* the last entry after which it waited for `done`; 0: none */
+    bool is_unknown;       /* it was shown so just before its last report */
     bool has_result;
 };
 
@@ -113,6 +114,29 @@ static void each_listed(struct task_ledger *ledger, struct machine *machine, siz
     mem_free(results.list);
 }
 
+/* True if the answer or the error of MOUNT.tasks.show has this string in `field`. Also checks the key that it shows. */
+static bool shows(struct task_ledger *ledger, struct machine *machine, const struct task_record *record,
+                  uint64_t now_ms, const char *field, const char *wanted)
+{
+    struct machine_results results = {0};
+    struct buffer args = {0};
+    struct slice text;
+    char name[VM_NAME_MAX];
+    snprintf(name, sizeof name, "%s.tasks.show", ledger->kinds[record->identity[0]].mount);
+    pack_array(&args, 1);
+    pack_u64(&args, record->identity[1]);
+    machine_ask_for(machine, (struct slice){0});
+    machine_query(machine, slice_text(name), buffer_slice(&args), now_ms, &results);
+    if (results.list[0].ok)
+        (void)load(ledger, record->identity[0], buffer_slice(&results.bytes));
+    struct pack_reader reader = pack_reader_make(pack_own_field(buffer_slice(&results.bytes), field));
+    const bool found = pack_read_text(&reader, &text) == STATUS_OK && slice_equal(text, slice_text(wanted));
+    buffer_close(&args);
+    buffer_close(&results.bytes);
+    mem_free(results.list);
+    return found;
+}
+
 static void follow_take(struct task_ledger *ledger, size_t kind, struct slice lease, struct slice answer)
 {
     const uint64_t lease_hash = hash64(lease.data, lease.size);
@@ -131,7 +155,8 @@ static void follow_take(struct task_ledger *ledger, size_t kind, struct slice le
     }
 }
 
-static void follow_report(struct task_ledger *ledger, size_t kind, struct slice list, struct slice answer)
+static void follow_report(struct task_ledger *ledger, struct machine *machine, size_t kind, struct slice list,
+                          struct slice answer)
 {
     struct pack_reader items, answers;
     const uint32_t count = packed_list(list, &items);
@@ -146,6 +171,8 @@ static void follow_report(struct task_ledger *ledger, size_t kind, struct slice 
             blame(ledger, &record, counted ? "accepted a result after its end" : "dropped its first result");
         if (counted && ledger->kinds[kind].has_done && record.finishing_at != ledger->entries)
             blame(ledger, &record, "has a result, but does not run its `done`");
+        if (record.is_unknown && !shows(ledger, machine, &record, 0, "state", "late"))
+            blame(ledger, &record, "dropped a late result");
         record.has_result = record.has_result || counted;
         save(ledger, &record);
     }
@@ -168,6 +195,9 @@ static void note_finishing(struct task_ledger *ledger, size_t kind, struct slice
     if (was_done(ledger, &record))
         blame(ledger, &record, "runs its `done` a second time");
     record.finishing_at = ledger->entries;
+    const struct slice error = pack_own_field(row, "error");
+    if (error.size > 0 && !packed_is_true(pack_own_field(error, "definite")))
+        buffer_append(&ledger->unsure, &record, sizeof record);
     save(ledger, &record);
 }
 
@@ -175,6 +205,25 @@ const char *task_call_name(const struct task_kind *kind, const char *verb, char 
 {
     snprintf(name, VM_NAME_MAX, "%s.%s.%s", kind->mount, kind->name, verb);
     return name;
+}
+
+void task_ledger_prepare(struct task_ledger *ledger, struct machine *machine, struct slice call, uint64_t now_ms)
+{
+    struct pack_reader reader = pack_reader_make(call), args, items;
+    struct slice name;
+    char whole[VM_NAME_MAX];
+    CHECK(pack_read_text(&reader, &name) == STATUS_OK);
+    for (size_t kind = 0; kind < ledger->kinds_count; kind++) {
+        if (!slice_equal(name, slice_text(task_call_name(&ledger->kinds[kind], "report", whole))) ||
+            packed_list(pack_own_next(&reader), &args) == 0)
+            continue;
+        for (uint32_t i = packed_list(pack_own_next(&args), &items); i > 0; i--) {
+            struct task_record record = load(ledger, kind, pack_own_next(&items));
+            record.is_unknown =
+                record.finishing_at != 0 && shows(ledger, machine, &record, now_ms, "state", "unknown");
+            save(ledger, &record);
+        }
+    }
 }
 
 void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, struct slice call, struct slice answer)
@@ -186,12 +235,17 @@ void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, str
     if (call.size > 0 && pack_read_text(&reader, &name) == STATUS_OK)
         (void)packed_list(pack_own_next(&reader), &args);
     ledger->entries++;
+    const struct task_record *unsure = (const void *)ledger->unsure.data;
+    for (size_t i = 0; i < ledger->unsure.size / sizeof *unsure; i++)
+        if (shows(ledger, machine, &unsure[i], 0, "code", "NOT_FOUND"))
+            blame(ledger, &unsure[i], "has vanished with an unknown outcome");
+    buffer_clear(&ledger->unsure);
     for (size_t kind = 0; kind < ledger->kinds_count; kind++) {
         each_listed(ledger, machine, kind, "finishing", note_finishing, NULL);
         if (slice_equal(name, slice_text(task_call_name(&ledger->kinds[kind], "take", whole))))
             follow_take(ledger, kind, pack_own_next(&args), answer);
         else if (slice_equal(name, slice_text(task_call_name(&ledger->kinds[kind], "report", whole))))
-            follow_report(ledger, kind, pack_own_next(&args), answer);
+            follow_report(ledger, machine, kind, pack_own_next(&args), answer);
     }
 }
 

@@ -6,6 +6,7 @@
  *   - all attempts of a task have one key, and no two tasks share one;
  *   - a task has at most `tries` attempts, and none after its end;
  *   - the first result counts unless `done` has run, and no other does;
+ *   - a task that ends with an unknown outcome stays visible with its key, and a result that comes meanwhile is shown as late;
  *   - a task that ended in a definite error has no effect;
  *   - a task with a result goes on to its `done`, and no task does so twice.
  */
@@ -33,10 +34,15 @@ struct task_ledger {
     struct tree *owners;  /* key -> the task that has it */
     struct tree *tasks;   /* task -> what the log has shown of it */
     uint64_t entries;     /* that it has followed */
+    struct buffer
+        unsure; /* the records of tasks that waited for `done` with an unknown outcome after the last one */
 };
 
 /* Writes MOUNT.TASK.VERB into `name`, and returns that. */
 const char *task_call_name(const struct task_kind *kind, const char *verb, char name[VM_NAME_MAX]);
+
+/* Call it before the replay applies a worker's command, whose payload is `call` and whose cluster time is `now_ms`. */
+void task_ledger_prepare(struct task_ledger *ledger, struct machine *machine, struct slice call, uint64_t now_ms);
 
 /* Call it after each entry of the replay. `call` is the payload of a command that succeeded with `answer`, or empty. */
 void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, struct slice call,

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -15,6 +16,7 @@
 enum {
     TIMEOUT_MS = 1000,
     TRIES_DEFAULT = 5, /* as the manual promises */
+    ERROR_PAGE_BYTES = 3000,
     ROUNDS = 21,
     FAULTY_ROUNDS = 10,
     ROUND_MS_LEAST = 1000, /* the leader hears of the other clocks in this time */
@@ -38,6 +40,7 @@ struct batch {
     struct call call;
     uint64_t act_at;   /* when its handlers end, or it reports */
     uint64_t renew_at; /* UINT64_MAX: it does not renew */
+    uint64_t retry_at; /* after the service has refused its command */
     bool dies, repeats;
 };
 
@@ -65,6 +68,7 @@ struct workers {
     uint32_t round;
     uint64_t round_at; /* when it began; 0: the faults have not ended */
     struct call sync;
+    bool has_outage; /* the other side is down until the first round */
 };
 
 /* --- the services' declarations ------------------------------------------------------------------------------- */
@@ -105,6 +109,7 @@ struct workers *workers_new(struct service *service, struct slice bundles, uint6
     struct pack_reader reader;
     workers->ledger =
         (struct task_ledger){.service = service, .effects = tree_new(), .owners = tree_new(), .tasks = tree_new()};
+    workers->has_outage = seed % 4 == 3;
     workers->tree = tree_new();
     workers->vm = vm_new(workers->tree, SWARM_LUA_BYTES_MAX);
     prng_seed(&workers->prng, seed ^ UINT64_C(0x776f726b)); /* "work" */
@@ -136,6 +141,7 @@ void workers_free(struct workers *workers)
     tree_free(workers->ledger.owners);
     tree_free(workers->ledger.tasks);
     buffer_close(&workers->mounts);
+    buffer_close(&workers->ledger.unsure);
     mem_free(workers->ledger.kinds);
     mem_free(workers->listeners);
     mem_free(workers->batches);
@@ -178,7 +184,7 @@ static bool is_invalid(const struct replica_world_reply *reply)
 static struct slice insist(struct workers *workers, struct batch *batch, const char *verb)
 {
     char name[VM_NAME_MAX];
-    if (is_waiting(workers, batch->call))
+    if (is_waiting(workers, batch->call) || workers->now < batch->retry_at)
         return (struct slice){0};
     if (batch->call.sent) {
         const struct replica_world_reply reply = replica_world_reply(workers->world, batch->call.request);
@@ -187,6 +193,10 @@ static struct slice insist(struct workers *workers, struct batch *batch, const c
             return reply.value;
         if (batch->phase == REPORTING && is_invalid(&reply)) {
             batch->phase = GONE;
+            return (struct slice){0};
+        }
+        if (reply.index > 0) {
+            batch->retry_at = workers->now + TIMEOUT_MS;
             return (struct slice){0};
         }
     }
@@ -253,7 +263,12 @@ static void attempt(struct workers *workers, const struct task_kind *kind, struc
         const struct slice value = pack_own_field(task, copied[i]);
         pack_put_packed(fields, copied[i], value);
     }
-    if (misbehaves(workers, percent)) {
+    if (workers->has_outage && workers->round == 0) {
+        char page[ERROR_PAGE_BYTES];
+        pack_text(&answer, slice_make(memset(page, 'x', sizeof page), sizeof page));
+        pack_error(pack_put(fields, "error"), slice_text("UNAVAILABLE"),
+                   slice_text("the other side of a simulated worker is down"), buffer_slice(&answer), true, true);
+    } else if (misbehaves(workers, percent)) {
         pack_error(pack_put(fields, "error"), slice_text("UNAVAILABLE"),
                    slice_text("a simulated worker failed without an effect"), (struct slice){0}, true,
                    prng_below(&workers->prng, 4) > 0);

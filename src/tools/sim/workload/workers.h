@@ -2,7 +2,8 @@
  *
  * They use the real protocol: they follow MOUNT.TASK.ready, and send take, renew and report to any node. Some are slow, fail with
  * or without an effect, die before or after it, and report late or twice. Results come from the task's `simulate`. The workers have
- * their own random numbers, so they also work beside a script of the clients' requests (tidelock.sim).
+ * their own random numbers, so they also work beside a script of the clients' requests (tidelock.sim). In every fourth seed, all
+ * attempts fail with a large error as long as the faults last.
  *
  * Leases, backoffs and the sleeps of flows last far longer than a seed. So after the faults, the clocks jump forward in rounds, by
  * doubling steps, until no task or flow is open or 24 days have passed. The workers stop failing after the first rounds.
