@@ -98,7 +98,7 @@ local function summary(sums, seconds)
     thousands(sums.seeds), sums.seeds == 1 and '' or 's', thousands(sums.ms / 1000), sums.ms / 1000 / math.max(seconds, 0.001),
     thousands(sums.events), thousands(sums.ok), thousands(sums.refused), thousands(sums.unknown), struck_text(sums.struck))
     .. (sums.ok == 0 and sums.refusal and '\nno answer was ok; the first refusal: ' .. sums.refusal or '')
-    .. '\n' .. calls.text(sums.calls)
+    .. '\n' .. calls.text(sums.calls) .. (sums.work and require 'tools.sim.work_summary'.text(sums.work) or '')
 end
 
 -- Returns the command line that repeats the seed.
@@ -158,7 +158,7 @@ local function print_shrunk(small, path)
 end
 
 local function print_json(sums, seconds, wrong, report, line, small, path)
-  local out = { calls = calls.plain(sums.calls), wrong = #wrong > 0 and wrong or nil,
+  local out = { calls = calls.plain(sums.calls), work = sums.work, wrong = #wrong > 0 and wrong or nil,
      seeds = sums.seeds, ms = sums.ms, events = sums.events, ok = sums.ok, refused = sums.refused, unknown = sums.unknown,
     struck = next(sums.struck) and sums.struck or nil, seconds = seconds }
   if report then
@@ -186,7 +186,7 @@ end
 
 -- Returns what is wrong with the service beside the seed that failed, and notes. No more calls are made for a seed that is looked at.
 local function judge(found, sums, one_seed, strict, example_calls)
-  if not one_seed then return calls.judge(sums.calls, calls.try(found, strict, example_calls)) end
+  if not one_seed then return calls.judge(sums.calls, calls.try(found, strict, example_calls, sums.work)) end
   local wrong = {}
   for i, one in ipairs(found) do wrong[i] = lint_service.text(one) end
   return wrong, {}
@@ -311,9 +311,9 @@ faults strike. Each seed gives another run, and the same seed gives the same run
 returns, or calls of several users that are generated from the declared args and the service's specs (tidelock help simulator).
 
 A seed fails if invariant(ctx) does not hold on a node after an entry, if a client's answer is not the one that the log gives, if a timer
-fails, or if a valid call ends with SCRIPT_ERROR. The command ends at the first seed that fails, and prints the reason and the line that
-repeats it. Then it lists how often each command was called, with the results, and the mistakes that `tidelock check` finds. OTHER.lua are
-services that this one calls; those in the same directory need not be named.
+or a flow fails, or if a valid call ends with SCRIPT_ERROR. The command ends at the first seed that fails, and prints the reason and the line
+that repeats it. Then it lists how often each command was called, with the results, how flows ended, and the mistakes that `tidelock check`
+finds. OTHER.lua are services that this one calls; those in the same directory need not be named.
 
 With --exhaustive the simulator runs no seeds. It lists a few calls, and tries every order of them on one node's state, with waits and a fault
 between them. It prints a shortest order that fails, and writes FILE.order.lua, which repeats it. Or it says that none exists, or that a bound
@@ -331,7 +331,8 @@ script fails or the simulator finds a broken promise. A scenario prints its tran
                            that place takes no file, in a temporary directory (TMPDIR)
   --html OUT               for a script: write a page that shows leaders, faults and calls over time, also if the script fails
   --examples FILE          for a service: take example calls from this file, and run no specs; `none` takes no examples
-  --strict                 for a service: also fail for a command of which no call was seen to succeed
+  --strict                 for a service: also fail for a command of which no call was seen to succeed, and for a flow that
+                           only ended with errors
   --json                   print one object: what was run, and what failed
   --exhaustive N           try every order of up to N calls, 1 to 20
   --plan FILE              for --exhaustive: the calls to choose from, and those that come first (tidelock help simulator)

@@ -21,11 +21,14 @@ end
 ---@param found lint.finding[] of tools.check.files.look
 ---@param strict boolean? as for tools.check.trial
 ---@param examples? tools.example[]
+---@param work? tidelock.sim.work how flows ended in the seeds
 ---@return lint.finding[] found
-function calls.try(found, strict, examples)
+function calls.try(found, strict, examples, work)
   for _, one in ipairs(found) do if not strict or one.kind ~= 'elsewhere' then return found end end
   if not found.is then return found end
-  for _, one in ipairs(trial.run(found.is, strict, examples) or {}) do found[#found + 1] = one end -- a failed start is reported elsewhere
+  for _, one in ipairs(trial.run(found.is, strict, examples, work and work.flows) or {}) do -- a failed start is reported elsewhere
+    found[#found + 1] = one
+  end
   return found
 end
 

@@ -25,6 +25,7 @@ local sim = {}
 ---@class tidelock.sim.report
 ---@field calls tidelock.sim.call[]
 ---@field timers string[] MOUNT.TIMER, the timers that ran, and MOUNT.on_expire and MOUNT.on_session_end; empty for a failed seed
+---@field work? tidelock.sim.work of services with tasks or flows
 ---@field failed? string the failure
 ---@field phase string
 ---@field at integer virtual ms
@@ -89,6 +90,7 @@ function sim.run(file, options)
     sums.refusal = sums.refusal or report.refusal
     for name, count in pairs(report.struck) do sums.struck[name] = (sums.struck[name] or 0) + count end
     add_calls(sums.calls, report.calls)
+    sums.work = report.work and require 'tools.sim.work_summary'.add(sums.work or {}, report.work) or sums.work
     for _, name in ipairs(report.timers) do sums.timers[name] = true end
     sums.seeds = sums.seeds + 1
     if options.each then options.each(report, sums) end

@@ -5,6 +5,19 @@ local SOURCE = checker.read 'spec/cli/tester/checkout.lua'
 
 teardown(checker.close)
 
+-- Each flow of this service ends with an error. Its other variants break the schema of `orders`, and restart for ever.
+local REFUSING = [[
+local m = { name = 'm', version = 1, state = { orders = { row = 'cents:int' } }, commands = {}, flows = {} }
+function m.flows.pay(flow, cents)
+  flow.step('record', function(ctx) ctx.db.orders:put(flow.id, { cents = cents }) end)
+  return nil, { code = 'NO', message = 'never' }
+end
+m.commands.buy = { args = 'n:int(1..3)', run = function(ctx, n) ctx.start('pay', 'order ' .. n, n) end }
+return m]]
+local NEVER_OK = 'm.lua:2: the flow pay was never seen to end without an error (NO: never)'
+local BREAKING = REFUSING:gsub('cents = cents', 'cents = cents / 7')
+local ENDLESS = REFUSING:gsub('return nil, %b{}', "flow.sleep '1h' flow.restart(cents)")
+
 local function run(words) return checker.sh(('timeout 600 %s %s 2>&1'):format(checker.BIN, words)) end
 
 -- Writes the service with one change. -> its path, the line of the change
@@ -66,13 +79,34 @@ describe('tidelock check', function()
     expect(0, 'note: m.lua:5: done of the task charge failed here', checker.check((changed('{ receipt = 1 }', '{}'))))
     expect(0, 'note: m.lua:12: the flow deliver failed here', checker.check((changed("{ parcel = 'p' }", '{}'))))
   end)
+
+  it('notes a flow that breaks a schema or only ends with errors, which --strict fails', function()
+    expect(0, 'the flow pay failed here after generated calls: BAD_ARGS', checker.check(checker.write('m.lua', BREAKING)))
+    expect(1, 'the flow pay was never seen to end', run('check --strict ' .. checker.write('m.lua', BREAKING)))
+    expect(0, 'note: ' .. NEVER_OK, checker.check(checker.write('m.lua', REFUSING)))
+    assert.same({ 0, '' }, { run('check --strict ' .. checker.write('m.lua', (REFUSING:gsub('cents%)\n', 'cents) -- check: as it is\n', 1)))) })
+  end)
 end)
 
 describe('tidelock sim', function()
+  local function sim_text(text, more) return run(('sim %s --seed 1 --nodes 1 --faults none %s'):format(checker.write('m.lua', text), more or '')) end
+
+  it('reports how flows ended, and --strict fails one that only ends with errors', function()
+    local status, said = sim_text(REFUSING, '--strict')
+    expect(1, '\n' .. NEVER_OK, status, said)
+    expect(1, '0         3         0  m.pay (NO: never)\nflows: 0 still open, 0 failed, 0 ended with unhandled signals', status, said)
+  end)
+
+  it('fails a seed whose flow breaks a schema', function() expect(1, 'the flow m.pay failed: BAD_ARGS', sim_text(BREAKING)) end)
+
+  it('accepts a flow that restarts for ever', function() expect(0, 'flows: 3 still open', sim_text(ENDLESS, '--strict')) end)
+
   local function sim(from, to) return run(('sim %s --seed 1 --nodes 1 --faults none'):format((changed(from, to)))) end
 
   it('finds a done that expects only results', function()
-    expect(1, 'done of the task checkout.charge failed', sim('err and err.code', 'false and err.code'))
+    local status, said = sim('err and err.code', 'false and err.code')
+    expect(1, 'done of the task checkout.charge failed', status, said)
+    assert.truthy(said:find 'tasks: [1-9]%d* unknown outcomes, %d+ late results; the oldest ready task waited [1-9]', said)
   end)
 
   it('finds a flow that fails after a long sleep #long', function()

@@ -2,7 +2,7 @@
 --
 -- Only a counterexample fails a service. Generated calls cannot guess a password or a date, so a command without a successful call is a note.
 local schema, bytecode, service = require 'internal.schema', require 'tools.check.bytecode', require 'tools.check.service'
-local reasons = require 'internal.reasons'
+local reasons, work_summary = require 'internal.reasons', require 'tools.sim.work_summary'
 local clients, generated = require 'tools.native.random_calls', require 'tools.test.random_calls'
 local machine, test, wire = require 'tools.native.machine', require 'tidelock.test', require 'tidelock.wire'
 local literal = require 'tidelock.determinism'.literal
@@ -199,7 +199,7 @@ end
 local function note_failed_work(is, h, remarks)
   for _, flows in ipairs((next(is.tasks) or next(is.flows)) and { false, true } or {}) do
     for _, row in ipairs(h:query(is.mount .. '.tasks.list', flows, 'failed').rows) do
-      if CRASHES[row.error.code] then
+      if CRASHES[row.error.code] or flows and row.error.code == 'BAD_ARGS' then -- a write that breaks a schema
         local file, line, why = locate(is, flows and is.flows[row.name] or is.tasks[row.name].done, row.error.message)
         remarks[file .. ':' .. line] = { file = file, line = line, doubt = true,
           text = ('%s %s failed here after generated calls: %s: %s'):format(flows and 'the flow' or 'done of the task', row.name,
@@ -209,8 +209,33 @@ local function note_failed_work(is, h, remarks)
   end
 end
 
+-- Returns how flows have ended, as in tidelock.sim.work. A failed flow counts as an error.
+local function count_endings(is, h)
+  local endings = {}
+  for name, total in pairs(next(is.flows) and h:query(is.mount .. '.tasks.counts').endings.total or {}) do
+    local failed = h:query(is.mount .. '.tasks.list', true, 'failed', name).rows[1]
+    local row = failed or h:query(is.mount .. '.tasks.list', true, 'error', name).rows[1]
+    total.error, total.example = total.error + (failed and 1 or 0), row and row.error.code .. ': ' .. (row.error.message or '')
+    endings[is.mount .. '.' .. name] = total
+  end
+  return endings
+end
+
+-- Adds a note for each flow that has ended only with errors. With `strict`, it fails the service.
+local function add_never_ok(is, endings, strict, out)
+  for name, flow in pairs(is.flows) do
+    local ended = endings[is.mount .. '.' .. name]
+    if ended and ended.ok == 0 and ended.error > 0 then
+      local file, line = locate(is, flow, '')
+      out[#out + 1] = { file = file, line = line, doubt = not strict,
+        text = ('the flow %s was never seen to end without an error%s; correct it, or end this line with `-- check: as it is`'):format(name,
+          ended.example and (' (%s)'):format(ended.example) or '') }
+    end
+  end
+end
+
 -- Repeats a run on a host that watches copies of rows, and then runs the schedules. Returns the timers that failed.
-local function watch(is, bundles, run, remarks)
+local function watch(is, bundles, run, remarks, endings)
   local h = test.host_of(bundles, { seed = run.seed, copies = true })
   local function apply(step)
     local rows = h.machine:rows()
@@ -222,16 +247,18 @@ local function watch(is, bundles, run, remarks)
     if h.machine:spent() > WATCHED_MAX then break end
     if not (step.err and step.err.code == 'BUDGET') then apply(step) end
   end
+  work_summary.add(endings, count_endings(is, h)) -- also now, because the errors expire while the schedules run
   local failed = run_schedules(h, apply)
   note_failed_work(is, h, remarks)
+  work_summary.add(endings, count_endings(is, h))
   h:close()
   return failed
 end
 
--- Adds findings for lost changes, and for schedules that failed in every run.
+-- Adds findings for lost changes, and for schedules that failed in every run. Returns how flows have ended.
 local function add_watched(is, bundles, runs, out)
-  local remarks, failures = {}, {}
-  for i = 1, RUNS do failures[i] = watch(is, bundles, runs[i], remarks) end
+  local remarks, failures, endings = {}, {}, {}
+  for i = 1, RUNS do failures[i] = watch(is, bundles, runs[i], remarks, endings) end
   for _, one in pairs(remarks) do out[#out + 1] = one end
   for name, timer in pairs(is.timers) do
     local err = type(timer) == 'table' or (is.table.schedule or {})[name]
@@ -242,6 +269,7 @@ local function add_watched(is, bundles, runs, out)
         text = ('the timer %s fails here each time that it is due: %s: %s; correct it'):format(name, err.code, why) }
     end
   end
+  return endings
 end
 
 -- --- runs ------------------------------------------------------------------------------------------------------------------------
@@ -272,7 +300,7 @@ local function unproven(is, calls, examples)
   return names
 end
 
-local function findings(is, strict, examples)
+local function findings(is, strict, examples, endings)
   local bundles, runs, calls, out = bundles_of(is, {}), {}, {}, {}
   local how = { spins = {}, most = SPENT_MAX, examples = examples }
   for seed = 1, RUNS + (strict and STRICT_RUNS or 0) do
@@ -285,7 +313,7 @@ local function findings(is, strict, examples)
   for _, name in ipairs(unproven(is, calls, examples)) do
     out[#out + 1] = calls[name] and crash(is, bundles, calls[name]) or untested(is, name, calls[name], strict)
   end
-  add_watched(is, bundles, runs, out)
+  add_never_ok(is, work_summary.add(add_watched(is, bundles, runs, out), endings or {}), strict, out)
   return out
 end
 
@@ -293,14 +321,15 @@ end
 ---@param is lint.module of a service in which static analysis found nothing, with the services that it calls
 ---@param strict boolean? true: a command of which no call succeeded is a failure instead of a note
 ---@param examples? tools.example[] calls that succeeded in the service's specs
+---@param endings? table the `flows` of tidelock.sim.work, if seeds have run
 ---@return lint.finding[]? nil: the service does not start
 ---@return string? why
-function trial.run(is, strict, examples)
+function trial.run(is, strict, examples, endings)
   local callable = false
   for _, one in pairs(is.commands) do callable = callable or not is_internal(one) end
   if is.kind ~= 'machine' or not callable then return {} end
   if next(is.wants) and not strict then return {} end
-  local ok, found = pcall(machine.silently, findings, is, strict, examples or {})
+  local ok, found = pcall(machine.silently, findings, is, strict, examples or {}, endings)
   if not ok then return nil, tostring(found) end
   local out = {}
   for _, one in ipairs(found) do

@@ -1,5 +1,6 @@
 -- tools/native/swarm.lua: runs seeds of the simulator with a user's service (tools/sim/workload/service.h).
 local native, random_calls = require 'tools.native', require 'tools.native.random_calls'
+local wire, work_summary = require 'tidelock.wire', require 'tools.sim.work_summary'
 local ffi, C = native.ffi, native.C
 if jit then jit.off(true, true) end
 
@@ -129,9 +130,26 @@ local function timers_of(service)
   return out
 end
 
-local function report_of(ran, report, service)
-  local failed = native.string(report.broken)
-  local out = { failed = failed and failed:gsub('^at %d+ ms: ', ''), phase = ffi.string(report.phase),
+-- Describes a failed flow of this service. One that breaks a schema fails no timer, so the run itself has not found it.
+local function failed_flow(world, nodes, mount)
+  for node = 0, nodes - 1 do
+    local out = native.buffer()
+    local row = C.replica_world_look(world, node).up
+      and C.replica_world_peek(world, node, native.slice(mount .. '.tasks.list'), native.slice(wire.pack { true, 'failed' }), out)
+      and select(2, wire.unpack(native.text(out))).rows[1]
+    if row then
+      return ('the flow %s.%s failed: %s: %s; correct it, or catch the error with pcall'):format(mount, row.name, row.error.code, row.error.message)
+    end
+  end
+  return ('a flow of %s failed'):format(mount)
+end
+
+local function report_of(ran, report, service, fault_ms)
+  local samples = native.buffer()
+  C.service_work_samples(service, samples)
+  local work, mount = work_summary.of_seed(native.text(samples), fault_ms)
+  local failed = native.string(report.broken) or mount and failed_flow(C.swarm_world(ran), report.nodes, mount)
+  local out = { work = work, failed = failed and failed:gsub('^at %d+ ms: ', ''), phase = ffi.string(report.phase),
     at = tonumber(C.replica_world_now(C.swarm_world(ran))), hash = native.hex(report.hash), struck = {},
     refusal = report.refusal[0] ~= 0 and ffi.string(report.refusal) or nil, calls = calls_of(service), timers = timers_of(service) }
   for _, name in ipairs { 'ms', 'events', 'ok', 'refused', 'unknown', 'committed', 'nodes', 'form_ms' } do
@@ -181,7 +199,7 @@ function swarm.run(options)
   C.swarm_run(ran, report)
   C.log_set_level(level)
   swarm.ran()
-  local out = report_of(ran, report, service)
+  local out = report_of(ran, report, service, how.fault_ms)
   C.swarm_free(ffi.gc(ran, nil))
   C.service_free(ffi.gc(service, nil))
   return out

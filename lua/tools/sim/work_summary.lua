@@ -1,0 +1,83 @@
+-- tools/sim/work_summary.lua: what became of tasks and flows in seeds of the simulator.
+local sorted, wire = require 'internal.names'.sorted, require 'tidelock.wire'
+
+local summary = {}
+
+---@class tidelock.sim.work
+---@field flows table<string, { ok: integer, error: integer, cancelled: integer, example?: string }> endings, by MOUNT.FLOW
+---@field open integer flows at the end
+---@field failed integer flows at the end
+---@field unhandled integer flows that ended with unhandled signals
+---@field unknown integer tasks that ended with an unknown outcome
+---@field late integer results that came after that
+---@field wait_ms integer the longest time for which a task was ready during the faults
+
+--- Returns the summary of one seed, and a service that has a failed flow. What is kept only for a time is counted when its number rises,
+--- so the summary misses what appears in the entry in which something else expires.
+---@param samples string a MessagePack list of service_work_samples
+---@param fault_ms integer after this time the clocks jump, so waits are not measured
+---@return tidelock.sim.work?, string? mount
+function summary.of_seed(samples, fault_ms)
+  local work = { flows = {}, open = 0, failed = 0, unhandled = 0, unknown = 0, late = 0, wait_ms = 0 }
+  local list, kept, latest, examples, failed = select(2, wire.unpack(samples)), {}, {}, {}, nil
+  local function count_rise(field, key, count)
+    work[field], kept[field .. key] = work[field] + math.max(0, count - (kept[field .. key] or 0)), count
+  end
+  for i = 1, #list, 2 do
+    for mount, counts in pairs(list[i + 1]) do
+      local err = counts.endings and counts.endings.last_error
+      if counts.endings then
+        latest[mount] = counts
+        count_rise('unhandled', mount, counts.endings.unhandled)
+      end
+      if err then examples[mount .. '.' .. err.name] = err.code .. ': ' .. err.message end
+      for name, outcomes in pairs(counts.outcomes or {}) do
+        count_rise('unknown', mount .. '.' .. name, outcomes.unknown)
+        count_rise('late', mount .. '.' .. name, outcomes.late)
+        if list[i] <= list[1] + fault_ms then work.wait_ms = math.max(work.wait_ms, list[i] - (counts.ready_since[name] or list[i])) end
+      end
+    end
+  end
+  for _, mount in ipairs(sorted(latest)) do
+    local flows = latest[mount].flows
+    work.open, work.failed, failed = work.open + flows.open, work.failed + flows.failed, failed or flows.failed > 0 and mount or nil
+    for name, ended in pairs(latest[mount].endings.total) do
+      work.flows[mount .. '.' .. name], ended.example = ended, examples[mount .. '.' .. name]
+    end
+  end
+  return next(latest) and work, failed
+end
+
+--- Adds one seed's summary to `sum`, and returns that.
+---@param sum table
+---@param work table
+---@return tidelock.sim.work
+function summary.add(sum, work)
+  for field, value in pairs(work) do
+    if field == 'wait_ms' and type(value) == 'number' then sum[field] = math.max(sum[field] or 0, value)
+    elseif type(value) == 'table' then sum[field] = summary.add(sum[field] or {}, value)
+    elseif type(value) == 'number' then sum[field] = (sum[field] or 0) + value
+    else sum[field] = sum[field] or value end
+  end
+  return sum
+end
+
+---@param work tidelock.sim.work
+---@return string
+function summary.text(work)
+  local lines = {}
+  for i, name in ipairs(sorted(work.flows)) do
+    local flow = work.flows[name]
+    lines[i] = require 'internal.escape'.line(('%9d %9d %9d  %s%s'):format(flow.ok, flow.error, flow.cancelled, name,
+      flow.example and (' (%s)'):format(flow.example) or ''))
+  end
+  if lines[1] then
+    table.insert(lines, 1, ('%9s %9s %9s'):format('ended ok', 'error', 'cancelled'))
+    lines[#lines + 1] = ('flows: %d still open, %d failed, %d ended with unhandled signals'):format(work.open, work.failed, work.unhandled)
+  end
+  lines[#lines + 1] = ('tasks: %d unknown outcomes, %d late results; the oldest ready task waited %d ms\n'):format(work.unknown, work.late,
+    work.wait_ms)
+  return table.concat(lines, '\n')
+end
+
+return summary
