@@ -388,8 +388,9 @@ run-mutants: $(OBJ) $(SPEC_OBJ) $(BUILD)/native.exports
 soak: test-deps all ## kill -9 of all nodes under load, LOOPS=50 times
 	@$(BUILD)/tidelock run spec/live/kill_loop.lua $(or $(LOOPS),50)
 
-orders: test-deps all ## ORDERS=10000 checkouts against a mock bank, with kill -9 of leaders and workers
+orders: test-deps all ## ORDERS=10000 checkouts against a mock bank, with kill -9 of leaders and workers; then a full backlog
 	@$(BUILD)/tidelock run spec/live/orders.lua $(or $(ORDERS),10000)
+	@prlimit --as=268435456 $(BUILD)/tidelock run spec/live/backlog.lua
 
 damage: test-deps all ## DAMAGES=500 flips, zeroed blocks, cut and missing files in the logs of three nodes under load
 	@$(BUILD)/tidelock run spec/live/damage_loop.lua $(or $(DAMAGES),500)
