@@ -31,7 +31,7 @@ return {
     file = 'script/host/state_limit.c', find = 'if (use == STATE_RESULTS)', replace = 'if (false)',
     spec = 'lua/open_work', case = 'leaves room for the steps' },
   { name = 'unknown_outcome_vanishes', fault = 'A task that ends with an unknown outcome leaves no record.',
-    file = 'script/work/tasks.lua', find = 'if row[RESULT] or row[NOTES].error.definite then return end', replace = 'if row then return end',
+    file = 'script/work/tasks.lua', find = 'if row[NOTES].error.definite then return input end', replace = 'if row then return input end',
     spec = 'sim/tasks', case = SIMULATED },
   { name = 'late_result_vanishes', fault = 'A result that comes after its task has ended is not kept.',
     file = 'script/work/tasks.lua', find = "counters:put({ name, 'late', id }, row, { ttl = declared[name].keep })", replace = '',

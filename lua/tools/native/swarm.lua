@@ -138,7 +138,8 @@ local function failed_flow(world, nodes, mount)
       and C.replica_world_peek(world, node, native.slice(mount .. '.tasks.list'), native.slice(wire.pack { true, 'failed' }), out)
       and select(2, wire.unpack(native.text(out))).rows[1]
     if row then
-      return ('the flow %s.%s failed: %s: %s; correct it, or catch the error with pcall'):format(mount, row.name, row.error.code, row.error.message)
+      return ('the flow %s.%s failed: %s: %s; correct it, or catch the error with pcall'):format(mount, row.name, row.error.code,
+        row.error.message)
     end
   end
   return ('a flow of %s failed'):format(mount)
