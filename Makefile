@@ -38,7 +38,8 @@ LLHTTP_LIBS   ?= -lllhttp
 endif
 BUILD_NEEDS := pkg-config:pkg-config luajit.pc:libluajit-5.1-dev msgpack.h:libmsgpack-dev ev.h:libev-dev \
                libxxhash.pc:libxxhash-dev libzstd.pc:libzstd-dev libcrypto.pc:libssl-dev wslay/wslay.h:libwslay-dev \
-               $(LLHTTP_NEEDS) histedit.h:libedit-dev mpfr.h:libmpfr-dev $(if $(filter linux,$(SYSTEM)),libaio.h:libaio-dev)
+               $(LLHTTP_NEEDS) histedit.h:libedit-dev mpfr.h:libmpfr-dev /usr/share/zoneinfo/UTC:tzdata \
+               $(if $(filter linux,$(SYSTEM)),libaio.h:libaio-dev)
 LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
 debian_python = $(foreach name,$(1),/usr/lib/python3/dist-packages/$(name):python3-$(name))
 WHEEL_NEEDS := $(call debian_python,build setuptools wheel)
