@@ -99,7 +99,7 @@ end
 
 ---Appends a step without an outcome, and returns its row.
 local function add_step(id, row, kind, name)
-  if row.steps >= STEPS_MAX then
+  if row.steps - (row.cancelled or 0) >= STEPS_MAX then
     fail('QUOTA', 'the flow has 1,000 steps, which is the limit; let it start over with flow.restart(input)')
   end
   host.charge(COST.item)
@@ -179,22 +179,21 @@ end
 
 local function is_uncertain(row) return row.restored ~= host.restored() end
 
----Runs the function of the flow's last step, and saves its outcome. The row must be stored, because `f` may read or signal its own flow.
-local function run_step(ctx, id, row, saved, f)
+---Runs a step's function, and returns what it has saved. `ms`: as for `store`.
+local function run_step(ctx, id, row, name, f, ms)
+  local saved = add_step(id, row, 'step', name)
+  store(id, row, ms) -- first, because `f` may read or signal its own flow
   local key = ('%s %d %s'):format(row.key, row.steps, row.step)
   local ok, value = pcall(function() return raise_returned(host.call(key, is_uncertain(row), f, ctx)) end)
   if ok then saved.result = pack(value, 'the result of the step ' .. row.step) else saved.error = pack_refusal(value) end
   steps:put({ id, row.steps }, saved)
+  return saved
 end
 
 -- These begin the step at which a replay has stopped.
 local begin = {}
 
-function begin.step(ctx, id, row, step)
-  local saved = add_step(id, row, 'step', step.name)
-  store(id, row, 0)
-  run_step(ctx, id, row, saved, step.argument)
-end
+function begin.step(ctx, id, row, step) run_step(ctx, id, row, step.name, step.argument, 0) end
 
 function begin.task(_, id, row, step)
   row.tasks = {}
@@ -266,11 +265,9 @@ local function advance(ctx, id)
   local step, ok, result, err = replay(id, row, function(name, f)
     local copy = row.steps < most and host.enter_step(f)
     if not copy then return nil end
-    local saved = add_step(id, row, 'step', name)
-    store(id, row, false)
-    local ran, failure = pcall(run_step, ctx, id, row, saved, f)
+    local ran, saved = pcall(run_step, ctx, id, row, name, f, false)
     host.leave_step(copy)
-    return ran and saved or error(failure, 0)
+    return ran and saved or error(saved, 0)
   end)
   if step and step.kind ~= 'step' then row.careful = nil end
   if step then begin[step.kind](ctx, id, row, step) else conclude(id, row, ok, result, err) end

@@ -135,6 +135,7 @@ end
 -- A task that crashes its worker makes its neighbours lose their leases too. Such tasks therefore take turns, before they run out of tries.
 local function make_ready(name, id, row)
   local lost = (row[NOTES] or NO_NOTES).lost
+  if lost then counters:del({ name, 'suspect', id }) end
   if lost and lost >= min(2, declared[name].tries - 1) then
     if counters:has({ name, 'turn' }) then
       counters:put({ name, 'suspect', id }, true)
