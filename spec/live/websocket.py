@@ -63,6 +63,7 @@ class Client:
             return self.socket.close_code
 
     def results(self):
+        same([], [params for name, params in self.notices if name == 'tidelock.live_end'])
         return {params[0]['live']: params[0] for name, params in self.notices if name == 'tidelock.live'}
 
 

@@ -56,7 +56,8 @@ end
 
 describe('a WebSocket', function()
   local p
-  setup(function() p = start(1, '--http-origin https://shop.example') end)
+  -- A node ends its live queries when it stalls for a few election timeouts, as it can over large results under ASan.
+  setup(function() p = start(1, '--http-origin https://shop.example --election 5s') end)
   teardown(function() p:close() end)
 
   it('carries calls as JSON, also in fragments around a ping', function() check('calls', p.ports[1]) end)
