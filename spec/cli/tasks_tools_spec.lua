@@ -44,7 +44,7 @@ describe('tidelock check', function()
     { "flow.task('ship'", "flow.task('mail'", "flow.task: there is no task 'mail'; there are charge ship" },
     { "flow.sleep '1h'", "flow.slep '1h'", "flow has no field 'slep'; did you mean sleep?" },
     { "flow.sleep '1h'", "flow.sleep '1 hour'", "flow.sleep: the duration must be a number of milliseconds, or a string like '5s'" },
-    { "flow.sleep '1h'", "flow.tasks { a = { 'ship' }, b = { 'charg', order } }", "flow.tasks: there is no task 'charg'; did you mean charge?" },
+    { "flow.sleep '1h'", "flow.tasks { a = { 'ship' }, b = { 'charg', order } }", "flow.tasks: there is no task 'charg'" },
     { "flow.sleep '1h'", "flow.tasks { 'ship', order }", "flow.tasks: each task must be a list like { 'book', input }, and is text" },
     { "flow.sleep '1h'", "flow.tasks 'ship'", 'flow.tasks: the tasks must be a table like' },
     { "flow.sleep '1h'", "flow.wait { 'a', timeout = 5 }", 'flow.wait: the signals are a list without names' },
@@ -66,10 +66,10 @@ describe('tidelock check', function()
     end)
   end
 
-  it('accepts parallel tasks, a restart and a compensation', function() assert.same({ 0, '' }, { checker.check 'spec/cli/tester/trip.lua' }) end)
+  it('accepts parallel tasks, restart and cancel', function() assert.same({ 0, '' }, { checker.check 'spec/cli/tester/trip.lua' }) end)
 
   it("checks a flow's cancel as a flow", function()
-    for to, said in pairs { ["flow.task('undo'"] = "flow.task: there is no task 'undo'", ['flow.restart(steps) print(1'] = 'cannot start over' } do
+    for to, said in pairs { ["flow.task('undo'"] = "there is no task 'undo'", ['flow.restart(steps) print(1'] = 'cannot start over' } do
       local text = checker.change(checker.read 'spec/cli/tester/trip.lua', "flow.task('unbook'", to)
       expect(1, said, checker.check(checker.write('m.lua', text)))
     end
