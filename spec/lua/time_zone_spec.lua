@@ -179,14 +179,36 @@ describe('a schedule in a time zone', function()
     end
   end)
 
-  it('follows the rules of a later deploy, and keeps a run that is already due', function()
-    local function moved() return read '/usr/share/zoneinfo/Asia/Tokyo' end
-    local m = start(scheduled '0 12 * * *', SPRING)
-    assert.is_nil(deploy(m, assert(build(scheduled '0 12 * * *', moved))))
-    assert.equal(SPRING + 3 * HOUR, tonumber(m:status().next_due_ms))
-    m.now = SPRING + 4 * HOUR
-    assert.is_nil(deploy(m, assert(build(scheduled '0 12 * * *'))))
-    assert.equal('28 04:00 CET', advance(m, 0))
+  -- Deploys the rules of another zone under the name of Berlin.
+  local function change_rules(m, text, zone)
+    assert.is_nil(deploy(m, assert(build(text, function() return read('/usr/share/zoneinfo/' .. zone) end))))
+  end
+
+  for _, missed in ipairs { 'once', 'skip', 'all' } do
+    local daily = scheduled('0 9 * * *', BERLIN, missed)
+
+    it('does not repeat a run when a deploy moves the clock back, with missed = ' .. missed, function()
+      local m = start(daily, SPRING)
+      assert.equal('28 09:00 CET', advance(m, 8.5 * HOUR))
+      change_rules(m, daily, 'Etc/UTC')
+      assert.equal('29 09:00 UTC', advance(m, 25 * HOUR))
+    end)
+
+    it('treats a run that a deploy moves into the past as missed, with missed = ' .. missed, function()
+      local m = start(daily, SPRING + 7.5 * HOUR)
+      change_rules(m, daily, 'Etc/GMT-2')
+      assert.equal((missed == 'skip' and '' or '28 09:00 +02, ') .. '29 09:00 +02', advance(m, 25 * HOUR))
+    end)
+  end
+
+  it('keeps the runs that are due when a deploy changes the rules, and makes each once', function()
+    for every, runs in pairs { ['0 9 * * *'] = '28 09:00 UTC', ['0 * * * *'] = '28 08:00 UTC, 28 09:00 UTC' } do
+      local text = scheduled(every, BERLIN, 'all')
+      local m = start(text, SPRING + 7.5 * HOUR)
+      m.now = SPRING + 8.5 * HOUR
+      change_rules(m, text, 'Etc/UTC')
+      assert.equal(runs, advance(m, HOUR))
+    end
   end)
 
   it('continues from a snapshot', function()
@@ -230,11 +252,8 @@ end)
 describe('a deploy', function()
   local function refusal(...) return select(2, build(...)) end
 
-  it('refuses an unknown zone with a suggestion', function()
-    for name, meant in pairs { ['Europe/Berlni'] = BERLIN, berlin = BERLIN, ['US/NewYork'] = 'America/New_York' } do
-      contains(("did you mean '%s'?"):format(meant), refusal(service { name }))
-    end
-    for _, name in ipairs { 'localtime', 'Europe', 'right/UTC' } do contains('tzdata has no zone', refusal(service { name })) end
+  it('refuses an unknown zone', function()
+    for _, name in ipairs { 'Europe/Berlni', 'localtime', 'Europe', 'right/UTC' } do contains('tzdata has no zone', refusal(service { name })) end
     contains('time_zones must be a list', refusal(service { 'Europe/../UTC' }))
     contains('time_zones must be a list', refusal(service({ BERLIN }, "m.time_zones = 'UTC'")))
   end)

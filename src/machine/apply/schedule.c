@@ -86,8 +86,13 @@ struct following {
     size_t count;
 };
 
-/* Drops a row of the mount that its module does not declare. New rules of a zone move the next run, unless it is
- * already due. */
+/* A leader with a fault may have set cluster time so high that there is no later deadline. Then a series ends. */
+static bool can_come(uint64_t deadline_ms)
+{
+    return deadline_ms <= DEADLINE_TIME_MAX;
+}
+
+/* Drops a row of the mount that its module does not declare, or that other rules of a zone move. */
 static void look_at(void *context, const struct deadline *due, struct slice what)
 {
     struct following *following = context;
@@ -100,21 +105,17 @@ static void look_at(void *context, const struct deadline *due, struct slice what
         return;
     for (size_t i = 0; i < following->count; i++) {
         struct declared *one = &following->list[i];
-        if (slice_equal(slice_text(one->timer), timer) && schedule_same_times(one->schedule, &schedule) &&
-            (slice_equal(one->schedule->zone.file, schedule.zone.file) ||
-             due->deadline_ms <= following->machine->now_ms)) {
+        if (slice_equal(slice_text(one->timer), timer) && schedule_same_times(one->schedule, &schedule)) {
             one->waits = true;
             one->due = *due;
-            return;
+            if (slice_equal(one->schedule->zone.file, schedule.zone.file))
+                return;
+            one->due.deadline_ms =
+                schedule_move(&schedule, one->schedule, due->deadline_ms, following->machine->now_ms);
+            one->waits = can_come(one->due.deadline_ms);
         }
     }
     (void)deadline_drop(following->machine->tree, due);
-}
-
-/* A leader with a fault may have set cluster time so high that there is no later deadline. Then a series ends. */
-static bool can_come(uint64_t deadline_ms)
-{
-    return deadline_ms <= DEADLINE_TIME_MAX;
 }
 
 /* Writes the row of a timer: a new one, or the one that waits, for what becomes of missed runs may have changed. */

@@ -230,12 +230,16 @@ uint64_t cron_until(const struct cron *cron, uint64_t ms)
 /* Ends the search in a forged zone that skips every matching time. */
 enum { PERIODS_SEARCHED = TIME_ZONE_CHANGES_MAX + 100 };
 
+bool cron_is_hourly(const struct cron *cron)
+{
+    return cron->fields[CRON_HOUR] == (UINT64_C(1) << 24) - 1;
+}
+
 /* Returns the earliest local time that is due in a period. Unless the expression is hourly, that is where the clock stood
  * before the change: so the period takes over skipped times, and omits repeated ones. */
 static int64_t first_local(const struct cron *cron, const struct time_zone *zone, const struct time_period *period)
 {
-    const bool hourly = cron->fields[CRON_HOUR] == (UINT64_C(1) << 24) - 1;
-    return period->from + (hourly ? period->offset : time_zone_period(zone, period->from - 1).offset);
+    return period->from + (cron_is_hourly(cron) ? period->offset : time_zone_period(zone, period->from - 1).offset);
 }
 
 static int64_t later(int64_t one, int64_t other)

@@ -28,12 +28,15 @@ bool cron_parse(struct slice text, struct cron *cron, struct buffer *why);
 /* Whether fields that were read from elsewhere are ones that cron_parse can give. */
 bool cron_is_sound(const struct cron *cron);
 
+/* Whether it matches every hour. */
+bool cron_is_hourly(const struct cron *cron);
+
 /* The first time after a moment, and the last one until then, in UTC and in ms since 1970. The time exists: cron_parse has
  * looked for one. */
 uint64_t cron_after(const struct cron *cron, uint64_t ms);
 uint64_t cron_until(const struct cron *cron, uint64_t ms);
 
-/* The same on the clock of a time zone. An expression that matches every hour follows the clock: it is due in both
+/* The same on the clock of a time zone. An hourly expression follows the clock: it is due in both
  * copies of a repeated hour, and not in a skipped one. Any other is due when the clock first reaches or passes its time.
  * cron_local_until returns 0 for a time before 1970. */
 uint64_t cron_local_after(const struct cron *cron, const struct time_zone *zone, uint64_t ms);

@@ -88,13 +88,23 @@ uint64_t schedule_after(const struct schedule *schedule, uint64_t due_ms, uint64
 
 uint64_t schedule_until(const struct schedule *schedule, uint64_t due_ms, uint64_t ms)
 {
-    if (schedule->zone.file.size > 0) {
-        const uint64_t last_ms = cron_local_until(&schedule->cron, &schedule->zone, ms);
-        return last_ms > due_ms ? last_ms : due_ms; /* other rules may have set due_ms */
-    }
+    if (schedule->zone.file.size > 0)
+        return cron_local_until(&schedule->cron, &schedule->zone, ms);
     if (schedule->every_ms == 0)
         return cron_until(&schedule->cron, ms);
     return ms - (ms - due_ms) % schedule->every_ms;
+}
+
+uint64_t schedule_move(const struct schedule *old, const struct schedule *schedule, uint64_t due_ms,
+                       uint64_t now_ms)
+{
+    uint64_t last_ms = due_ms - 1 < now_ms ? due_ms - 1 : now_ms;
+    if (old->zone.file.size > 0 && schedule->zone.file.size > 0 && !cron_is_hourly(&old->cron)) {
+        const int64_t ran = (int64_t)(cron_local_until(&old->cron, &old->zone, due_ms - 1) / 1000);
+        const int64_t moved = time_zone_to_utc(&schedule->zone, ran + time_zone_period(&old->zone, ran).offset);
+        last_ms = ran > 0 && moved > 0 ? (uint64_t)moved * 1000 : last_ms;
+    }
+    return schedule_after(schedule, last_ms, last_ms);
 }
 
 bool schedule_same_times(const struct schedule *left, const struct schedule *right)

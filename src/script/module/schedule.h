@@ -40,6 +40,11 @@ const char *schedule_missed_name(enum schedule_missed missed);
 uint64_t schedule_after(const struct schedule *schedule, uint64_t due_ms, uint64_t ms);
 uint64_t schedule_until(const struct schedule *schedule, uint64_t due_ms, uint64_t ms);
 
+/* Returns when the run that `old` has planned for `due_ms` is due under the other zone of `schedule`; that may be in the
+ * past. As at a change of the clocks, the series continues after the local time of its previous run, unless it is hourly. */
+uint64_t schedule_move(const struct schedule *old, const struct schedule *schedule, uint64_t due_ms,
+                       uint64_t now_ms);
+
 /* Whether both are due at the same times, whatever their zones are, and whatever becomes of missed runs. */
 bool schedule_same_times(const struct schedule *left, const struct schedule *right);
 
