@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/base64.h"
-#include "script/module/nearest.h"
 #include "script/module/time_zones.h"
 
 static const char heading[] =
@@ -20,25 +19,6 @@ static bool read_file(const char *name, bundle_read read, void *context, struct 
              name);
     buffer_clear(content);
     return read(context, path, content) == STATUS_OK;
-}
-
-/* Suggests the zone of zone.tab whose name, or whose city, is closest to `name`. */
-static void suggest(const char *name, char *table, char why[TZDATA_WHY_BYTES])
-{
-    char zone[TIME_ZONE_NAME_BYTES];
-    const char *const city = strrchr(name, '/') != NULL ? strrchr(name, '/') + 1 : name;
-    size_t least = strlen(city) < 6 ? 2 : 3;
-    snprintf(why, TZDATA_WHY_BYTES, "tzdata has no zone '%s'; name a region and a city, like 'Europe/Berlin'",
-             name);
-    for (char *rest = NULL, *line = strtok_r(table, "\n", &rest); line != NULL;
-         line = strtok_r(NULL, "\n", &rest)) {
-        if (line[0] == '#' || sscanf(line, "%*s %*s %47s", zone) != 1 || strchr(zone, '/') == NULL)
-            continue;
-        const size_t distance = name_distance(slice_text(city), strrchr(zone, '/') + 1);
-        if (distance < least)
-            snprintf(why, TZDATA_WHY_BYTES, "tzdata has no zone '%s'; did you mean '%s'?", name, zone);
-        least = distance < least ? distance : least;
-    }
 }
 
 bool tzdata_append(const char *name, bundle_read read, void *context, struct buffer *source,
@@ -59,8 +39,8 @@ bool tzdata_append(const char *name, bundle_read read, void *context, struct buf
         snprintf(why, TZDATA_WHY_BYTES,
                  "the file of '%s' is corrupt or counts leap seconds; reinstall the package tzdata", name);
     } else if (read_file("zone.tab", read, context, &file)) {
-        buffer_append_byte(&file, 0);
-        suggest(name, (char *)file.data, why);
+        snprintf(why, TZDATA_WHY_BYTES,
+                 "tzdata has no zone '%s'; name one that its zone.tab lists, like 'Europe/Berlin'", name);
     } else {
         snprintf(why, TZDATA_WHY_BYTES,
                  "this machine has no rules for '%s'; install the package tzdata, or set TZDIR to its directory",
