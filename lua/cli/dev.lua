@@ -15,7 +15,7 @@ local function files_of(built)
   for _, file in ipairs(built.files) do
     local path = file[1] == built.main and built.path or dir .. source_names.path(file[1])
     if not text_file.source(path) then path = target_dir .. path:sub(#dir + 1) end
-    list[#list + 1] = { path, file[2] }
+    if not file[1]:find '^tidelock%.' then list[#list + 1] = { path, file[2] } end -- a build ignores exported copies of these
   end
   return list
 end

@@ -97,6 +97,16 @@ describe('dev', function()
     p:wait('the error is gone', function() return not deploy_error() end)
   end)
 
+  it('does not watch an exported copy of the rules of time zones', function()
+    sh('mkdir ' .. p:path 'tidelock')
+    p:write('tidelock/time_zones.lua', '-- older rules\n')
+    local before = #p:read 'said'
+    save(20, "m.time_zones = { 'Europe/Berlin' }", 'source tidelock.time_zones')
+    p:write('price.html', '<p>zones') -- dev looks at the sources more often than at the page
+    p:wait('the page', function() return select(2, sh(('curl -sS http://%s/files/price.html'):format(to))) == '<p>zones' end)
+    assert.equal(1, select(2, p:read 'said':sub(before + 1):gsub('deployed again', '')))
+  end)
+
   it('still deploys after the rights of clients without a token were limited', function()
     assert.matches('CONFLICT', run 'token add anonymous --role price=write') -- the token of dev does not count as an administrator's
     run 'token add boss --role admin'
