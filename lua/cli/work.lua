@@ -20,7 +20,7 @@ The command's process group is killed when the command ends, exceeds the task's 
 SIGINT or SIGTERM the worker finishes its attempts and exits with 0; a second signal ends it at once.
 
   --concurrency N   how many commands run at once, 1 to 500 (1)
-  --to H:P,...      the nodes (or TIDELOCK_TO); the worker discovers the other members]],
+  --to H:P,...      the nodes (or TIDELOCK_TO); given a member's own address, the worker discovers the others]],
   options = { to = 'value', concurrency = 'value' },
 }
 

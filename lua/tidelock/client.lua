@@ -99,7 +99,7 @@ end
 ---@class tidelock.client_options
 ---@field timeout? number ms for a request (5000)
 ---@field token? string TIDELOCK_TOKEN
----@field discover? boolean also use the addresses of the other members, as its node lists them; a worker does unless this is false
+---@field discover? boolean also use the addresses of the other members, as its node lists them; see client:prefer_discovery
 ---@field key? string in tidelock's own scripts: the cluster's key file. With it or `ca`, connections are encrypted
 ---@field ca? string in tidelock's own scripts: a file of certificates that the client trusts, or 'system': those that this machine trusts
 ---@field connect? fun(host: string, port: integer, seconds: number): table?, string? in plain Lua: makes a socket (tidelock help lua)
@@ -122,9 +122,10 @@ function client.new(addresses, options)
     token = options.token and options.token:gsub('%s+$', '') or client.token or client.given_token() }, client)
 end
 
---- Turns discovery on, unless the option `discover` is false. A simulated client has no addresses to dial.
+--- Turns discovery on for a worker, unless the option `discover` is false. It begins only if a given address is a member's: any other may
+--- be a proxy or a tunnel, which the token must not bypass.
 function client:prefer_discovery()
-  if self.seeds == nil and self.dial then self.seeds = self.list end
+  if self.seeds == nil and self.dial then self.seeds, self.list.may_be_proxy = self.list, true end -- a simulated client does not dial
 end
 
 function client:close()
@@ -166,11 +167,14 @@ local function use_members(self, node)
     if address and not position[address.name] then list[#list + 1], position[address.name] = address, #list + 1 end
   end
   for _, address in ipairs(self.seeds) do add(address) end
+  local given = #list
   for _, member in ipairs(node.members) do
     local address = (read_addresses(member.address) or {})[1]
     if address then address.cluster = node.cluster end
+    if address and (position[address.name] or math.huge) <= given then self.seeds.may_be_proxy = nil end
     add(address)
   end
+  if self.seeds.may_be_proxy then return end
   add(at)
   self.list, self.at = list, position[at.name]
   if self.parent then use_members(self.parent, node) end

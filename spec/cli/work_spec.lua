@@ -163,6 +163,15 @@ describe('tidelock work', function()
     p:wait('the message', function() return p:read 'typo.said':find('no task m.typo; waiting', 1, true) end)
   end)
 
+  it('stays with the given address if that is a proxy or a tunnel', function()
+    local script = p:write('tunnel.lua', [[local client = require 'tidelock.client'.new(arg[1])
+      local worker = require 'tidelock.worker'.new(client, 'm.plain', print)
+      for _ = 1, 3 do worker:step(1) end
+      assert(client:query 'm.plain.ready' == false)
+      print(#client.list, #worker.live.client.list)]])
+    assert.equal('1\t1\n', select(2, p:run(('run %s localhost:%d'):format(script, p.ports[1])))) -- not the member's address
+  end)
+
   it('works with a token for one task, which its command does not get', function()
     local function add(words, before) return select(2, p:run('token add ' .. words, before)):match 'tidelock_%x+' end
     local admin = 'TIDELOCK_TOKEN=' .. add 'root --role admin' .. ' '

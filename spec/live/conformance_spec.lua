@@ -493,6 +493,7 @@ describe('every client', function()
     it('follows the cluster when the member that it was given is replaced while it is idle', function()
       local entrance = use_own_cluster()
       local second = '127.0.0.1:' .. p.ports[2]
+      for _, driver in ipairs(drivers) do driver.addresses[2] = addresses[1] end -- with only a proxy, Lua workers do not discover
       work(1, "tries = 1, lease = '1m'")
       order { { result = 1 } }
       progress { attempts = 1 }
