@@ -41,6 +41,17 @@ describe('a service with time zones', function()
     p:says('query office.hour', 0, '01:00 CET')
   end)
 
+  it('names tzdata as a cause when founding nodes have different rules', function()
+    p:close()
+    p = P.new(2)
+    local words = ('--cluster %s --machine %s'):format(p.line, p:write('office.lua', SERVICE:format(1, 'Europe/Berlin')))
+    p:start(1, 'n1', words)
+    P.sh(('install -D /usr/share/zoneinfo/Asia/Tokyo %s'):format(p:path 'tzdata/Europe/Berlin'))
+    p.binary = ('env TZDIR=%s %s'):format(p:path 'tzdata', p.binary)
+    p:start(2, 'n2', words)
+    p:wait('they refuse each other', function() return p:read 'n2.log':find 'its modules differ[^\n]*the same tzdata' end)
+  end)
+
   it('is checked for zones that it does not declare', function()
     p:says('check ' .. p:write('office.lua', SERVICE:format(1, 'Europe/Berlin')), 0)
     p:says('check ' .. p:write('office.lua', SERVICE:format(1, 'Asia/Tokyo')), 1,
