@@ -89,7 +89,9 @@ describe('tidelock check', function()
 end)
 
 describe('tidelock sim', function()
-  local function sim_text(text, more) return run(('sim %s --seed 1 --nodes 1 --faults none %s'):format(checker.write('m.lua', text), more or '')) end
+  local function sim_text(text, more)
+    return run(('sim %s --seed 1 --nodes 1 --faults none %s'):format(checker.write('m.lua', text), more or ''))
+  end
 
   it('reports how flows ended, and --strict fails one that only ends with errors', function()
     local status, said = sim_text(REFUSING, '--strict')

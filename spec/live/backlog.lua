@@ -46,7 +46,8 @@ end
 local tried, placed, refusal, customers, began = 0, {}, nil, {}, sys.now()
 local function order()
   tried = tried + 1
-  local id, err = 'o' .. tried, nil
+  local id = 'o' .. tried
+  local err
   repeat err = select(2, c:call('shop.order', id, 'lamp', 1000, '10ms')) until not err or err.code == 'EXISTS' or err.code == 'QUOTA'
   if err and err.code == 'QUOTA' then refusal = err.message else placed[#placed + 1] = id end
 end

@@ -532,7 +532,9 @@ describe('every client', function()
       end
       work(101, "timeout = 200, lease = '1m', backoff = '1h'")
       order(many { hang = 'never' })
-      progress({ errors = 101, code = 'HANDLER_HUNG' }, function(errors) assert.matches('keeps its', with_code(errors, 'HANDLER_HUNG')[101]) end)
+      progress({ errors = 101, code = 'HANDLER_HUNG' }, function(errors)
+        assert.matches('keeps its', with_code(errors, 'HANDLER_HUNG')[101])
+      end)
       deploy "lease = '1m'"
       order(many { wait = 'open' })
       progress { attempts = 201 }

@@ -253,7 +253,9 @@ describe('a deploy', function()
   local function refusal(...) return select(2, build(...)) end
 
   it('refuses an unknown zone', function()
-    for _, name in ipairs { 'Europe/Berlni', 'localtime', 'Europe', 'right/UTC' } do contains('tzdata has no zone', refusal(service { name })) end
+    for _, name in ipairs { 'Europe/Berlni', 'localtime', 'Europe', 'right/UTC' } do
+      contains('tzdata has no zone', refusal(service { name }))
+    end
     contains('time_zones must be a list', refusal(service { 'Europe/../UTC' }))
     contains('time_zones must be a list', refusal(service({ BERLIN }, "m.time_zones = 'UTC'")))
   end)

@@ -24,7 +24,8 @@ local function open_flows(world, name)
 end
 
 local function send(world, name, ...)
-  return C.replica_world_request(world, C.replica_world_leader(world), core.slice(name), core.slice(machine.pack { ... }), 3000, false, true, false)
+  return C.replica_world_request(world, C.replica_world_leader(world), core.slice(name), core.slice(machine.pack { ... }), 3000,
+    false, true, false)
 end
 
 -- Returns a `work` that also acts as an operator during the faults: it cancels trips, and deploys unless the state is small. Every other
