@@ -174,6 +174,19 @@ describe('open work in a limited state', function()
     assert.same({ 'ended' }, { flow(m).state, ask(m, 'tasks.counts').stalled })
   end)
 
+  it('runs again by itself if the state had room, but too little for it', function()
+    local m = new "flow.wait('go') flow.step('big', function(ctx) ctx.db.rows:put('big', ('x'):rep(200000)) end)"
+    set_runtime(m, LIMIT)
+    call(m, 'start', 'a')
+    for i = 1, 17 do call(m, 'put', 'k' .. i, 50000) end
+    call(m, 'signal', 'a', 'go')
+    assert.equal('failed', flow(m).state)
+    assert.is_nil(assert(snapshot.query(m, 'm.tasks.counts')).room, 'a long query cannot know it')
+    for i = 1, 5 do call(m, 'put', 'k' .. i) end
+    settle(m, 10 * SECOND)
+    assert.equal('ended', flow(m).state)
+  end)
+
   it('reserves nothing while there is none', function()
     local m = new()
     set_runtime(m, LIMIT)
@@ -436,6 +449,18 @@ describe('a flow', function()
       assert.same({ 'ended' }, { flow(m).state, flow(m).error })
     end)
 
+    it('loses what a step assigns through ctx.call', function()
+      local m = started("for _ = 1, 60 do assert(flow.step('s', function(ctx) return ctx.call('m.bump') end) == 1 and not HITS) end", nil,
+        'function m.commands.bump() HITS = (HITS or 0) + 1 return HITS end')
+      assert.same({ 'ended' }, { flow(m).state, flow(m).error })
+    end)
+
+    it('lets each step emit as many events as a timer', function()
+      local m = started [[for _ = 1, 30 do
+        flow.step('s', function(ctx) for i = 1, 600 do if pcall(ctx.emit, 't', nil, i) then count(ctx) end end end) end]]
+      assert.same({ 30 * 600, 0 }, { ask(m, 'row', 'count'), tonumber(m:status().timers_failed) })
+    end)
+
     it('keeps earlier steps when a later one is refused, also inside pcall', function()
       local m = started [[return select(2, pcall(function()
         for i = 1, 40 do flow.step('s', function(ctx) count(ctx) if i == 30 then ctx.fail('NO') end end) end end)).code]]
@@ -483,6 +508,25 @@ describe('runtime 4', function()
       local cost = m:cost('m.loop', case[1]) / 1000
       assert.is_true(cost >= case[2] and cost < case[2] + 40, case[1] .. ' ' .. cost)
       assert.is_true(cost <= old:cost('m.loop', case[1]) / 1000, case[1])
+    end
+  end)
+
+  it('charges for the items and unhandled signals of a flow', function()
+    local m = started("flow.wait('go') local list = {} for i = 1, input do list[i] = {} end return list", 10000,
+      'function m.commands.read(ctx, id) ctx.flow(id) end')
+    call(m, 'start', 'b', 0)
+    for _ = 1, 100 do call(m, 'signal', 'b', 'other') end
+    for _, id in ipairs { 'a', 'b' } do
+      call(m, 'signal', id, 'go')
+      assert.is_true(m:cost('m.read', id) > 5000, id)
+    end
+  end)
+
+  it('charges for metamethods that the library runs', function()
+    local SLOW = [[local function slow() for _ = 1, 2e7 do end return 'X' end
+      local odd = setmetatable({}, { __tostring = slow, __index = slow }) ]]
+    for _, body in ipairs { 'error(odd)', "error { code = 'X', message = odd }", "flow.step('s', function(ctx) ctx.start(odd, 'b') end)" } do
+      assert.equal('BUDGET', flow(started(SLOW .. body)).error.code, body)
     end
   end)
 

@@ -60,7 +60,7 @@ int64_t state_limit_room(const struct vm *vm, enum state_use use)
 {
     const uint64_t limit = vm->limits.state_bytes;
     const uint64_t footprint = tree_footprint(vm->tree);
-    if (limit == 0)
+    if (limit == 0 || vm->rows.view != NULL)
         return INT64_MAX;
     if (footprint < limit / UNCOUNTED_SHARE)
         return (int64_t)(limit / 8);

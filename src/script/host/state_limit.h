@@ -16,7 +16,8 @@ enum state_use {
     STATE_OPEN_WORK, /* what `done` and steps write */
 };
 
-/* Returns by how many bytes the state may still grow for this use. It is negative beyond the level, and inexact below it. */
+/* Returns by how many bytes the state may still grow for this use. It is negative beyond the level, and inexact below it.
+ * INT64_MAX: there is no limit, or this is a long query, whose tree is not the state. */
 int64_t state_limit_room(const struct vm *vm, enum state_use use);
 
 /* Call it after a service has written rows. It raises QUOTA if the state is beyond the level of this use and larger than before

@@ -381,6 +381,7 @@ static inline __attribute__((always_inline)) void enter(lua_State *L, struct vm 
 
 void vm_enter(lua_State *L, int function, int ref, struct vm_mount *mount, bool querying)
 {
+    vm_of(L)->called_module_state |= mount->holds == HOLDS_RESTORED;
     enter(L, vm_of(L), function, ref, mount, querying);
 }
 

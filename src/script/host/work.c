@@ -23,7 +23,7 @@ enum {
     PAYLOAD_DEPTH = VALUE_DEPTH_MAX - 4, /* it must still be a value inside the answers of take and list */
     CHARGE_TIMER = 100,
     CHARGE_KEY = 20,
-    STEPS_SHARE = 16,  /* of the budget, after which a replay runs no further step */
+    STEPS_SHARE = 16,  /* of the budget or the state, after which a replay runs no further step */
     STEP_FIELDS = 1000 /* that a step may reach and still run inside a replay */
 };
 
@@ -188,22 +188,26 @@ static int host_room(lua_State *L)
     return 1;
 }
 
-/* Charges the service, also while the budget is paused. */
-static void charge_service(lua_State *L, uint64_t units)
-{
-    const bool paused = budget_of(L)->paused;
-    if (paused && units == 0)
-        return;
-    budget_pause(L, false);
-    budget_charge(L, units);
-    budget_pause(L, paused);
-}
-
 /* host.charge(units) */
 static int host_charge(lua_State *L)
 {
-    charge_service(L, (uint64_t)luaL_checknumber(L, 1));
+    const uint64_t units = (uint64_t)luaL_checknumber(L, 1);
+    if (units == 0)
+        return 0;
+    budget_pause(L, false);
+    budget_charge(L, units);
+    budget_pause(L, true);
     return 0;
+}
+
+/* host.charged(f, ...) -> the results of f, which runs on the service's budget */
+static int host_charged(lua_State *L)
+{
+    budget_pause(L, false);
+    lua_call(L, lua_gettop(L) - 1, LUA_MULTRET);
+    budget_rethrow(L);
+    budget_pause(L, true);
+    return lua_gettop(L);
 }
 
 /* host.operation(units, f) -> a function for the host or the service, which costs these units instead of the instructions of f */
@@ -242,8 +246,12 @@ static int host_pack(lua_State *L)
 static int host_unpack(lua_State *L)
 {
     const struct slice packed = work_string(L, 1);
-    charge_service(L, packed.size / MAP_CHARGE_BYTES);
+    const bool paused = budget_of(L)->paused;
+    if (packed.size >= MAP_CHARGE_BYTES) /* a smaller value is not worth the switch */
+        budget_pause(L, false);
+    budget_charge(L, packed.size / MAP_CHARGE_BYTES);
     value_push_row(L, packed);
+    budget_pause(L, paused);
     return 1;
 }
 
@@ -312,8 +320,7 @@ static int host_limits(lua_State *L)
     return push_number(L, vm_of(L)->limits.answer_bytes) + push_number(L, vm_of(L)->limits.budget);
 }
 
-/* host.call(key, uncertain, f, ...) -> the results of the service's function f, which runs on the service's budget. The string `key`
- * identifies the work that f belongs to. */
+/* host.call(key, uncertain, f, ...) -> as host.charged, for a `done` or a step. The string `key` identifies the work that f belongs to. */
 static int host_call(lua_State *L)
 {
     struct vm *vm = vm_of(L);
@@ -322,11 +329,9 @@ static int host_call(lua_State *L)
     vm->parent.key = hash128(key.data, key.size, 0);
     vm->parent.uncertain = lua_toboolean(L, 2);
     buffer_clear(&vm->parent.ordered);
-    budget_pause(L, false);
-    lua_call(L, lua_gettop(L) - 3, LUA_MULTRET);
-    budget_rethrow(L);
-    budget_pause(L, true);
-    return lua_gettop(L) - 2;
+    lua_remove(L, 1);
+    lua_remove(L, 1);
+    return host_charged(L);
 }
 
 /* --- flows ------------------------------------------------------------------------------------------------------------ */
@@ -371,24 +376,32 @@ static int host_suspend(lua_State *L)
     return lua_error(L);
 }
 
-/* host.enter_step(f) -> a value for host.leave_step, or nil if the step must wait for an advance of its own. In between, f can run
+/* host.enter_step(f) -> a value for host.leave_step, or nil if the step must run after the replay. In between, f can run
  * inside the replay. A later replay would not see what f assigns to outer variables, so leave_step undoes that. */
 static int host_enter_step(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    const int64_t spent = (int64_t)vm->limits.budget - vm->budget.other.left;
-    if (spent > (int64_t)vm->limits.budget / STEPS_SHARE || lua_iscfunction(L, 1) ||
-        !pristine_take_function(L, 1, STEP_FIELDS, &vm->step_copy))
+    if (lua_iscfunction(L, 1) || !pristine_take_function(L, 1, STEP_FIELDS, &vm->step_copy))
         return 0;
-    vm->replaying = false;
+    vm->events_before = vm_mark_of(vm); /* each step may emit as much as a timer */
+    vm->replaying = vm->called_module_state = false;
     return 1;
 }
 
+/* host.leave_step(value) -> whether the replay may go on. It may not if the step has used ctx.call to run code whose assignments
+ * are only undone after the timer, or if the entry is full by the rules of machine/apply/due.c. */
 static int host_leave_step(lua_State *L)
 {
-    pristine_undo(L, vm_of(L)->step_copy);
-    vm_of(L)->replaying = true;
-    return 0;
+    struct vm *vm = vm_of(L);
+    const struct vm_limits *limits = &vm->limits;
+    const int64_t spent = (int64_t)limits->budget - vm->budget.other.left;
+    pristine_undo(L, vm->step_copy);
+    vm->replaying = true;
+    lua_pushboolean(L,
+                    !vm->called_module_state && spent <= (int64_t)limits->budget / STEPS_SHARE &&
+                        vm->events_count <= limits->events && vm->events.size < limits->event_bytes &&
+                        (limits->state_bytes == 0 || tree_written(vm->tree) <= limits->state_bytes / STEPS_SHARE));
+    return 1;
 }
 
 /* host.step([name]) -> the name that this timer, or the one whose failure is handled, has last passed, or nil. No rollback undoes it. */
@@ -451,6 +464,7 @@ static const luaL_Reg host_functions[] = {{"map", host_map},
                                           {"fit", host_fit},
                                           {"room", host_room},
                                           {"charge", host_charge},
+                                          {"charged", host_charged},
                                           {"operation", host_operation},
                                           {"call", host_call},
                                           {"enter_step", host_enter_step},

@@ -102,6 +102,7 @@ struct vm {
     uint64_t footprint_allowed; /* the state may be this large even beyond the limit state_bytes */
     struct vm_parent parent;
     struct pristine *step_copy; /* what the step that runs inside a replay can change; NULL: not needed yet */
+    bool called_module_state;   /* that step has used ctx.call on a module that has variables */
 
     uint32_t calls_open; /* nesting of vm_call and ctx.call */
     int entered_ref;     /* the function that it began with */

@@ -2,7 +2,7 @@
 --
 -- This is replicated code. Its results, rows and charges belong to a runtime, but its instructions do not, because it runs with the
 -- budget paused: an operation costs its amount in COST, plus host.pack and host.unpack of the service's values. The service's functions
--- must be called through host.call or host.replay.
+-- and metamethods must be reached through host.call, host.charged or host.replay.
 --
 -- The host does not restore the library after a call. A call must therefore not write to an upvalue or to a table that was made at load,
 -- nor pass such a table to the service.
@@ -120,13 +120,14 @@ work.reruns = {}
 work.on('failed', function(_, timer, err, args)
   local keep = work.failed[timer]
   if not keep then return at(now() + 10 * SECOND, timer, unpack(args)) end
+  local lacks_room = err.code == 'QUOTA' and err.message:find('the state is full', 1, true) -- from script/host/state_limit.c
+  if lacks_room and not counters:has('stalled') then
+    counters:put('stalled', true)
+    at(now() + 10 * SECOND, 'resume')
+  end
   if host.room() < MESSAGE_BYTES then
-    if err.code == 'QUOTA' then err.message = 'the state was full; this runs again when there is room' end
+    if lacks_room then err.message = 'the state was full; this runs again when there is room' end
     work.abridge(err)
-    if err.code == 'QUOTA' and not counters:has('stalled') then
-      counters:put('stalled', true)
-      at(now() + 10 * SECOND, 'resume')
-    end
   end
   keep(err, unpack(args))
 end)

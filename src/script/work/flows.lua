@@ -163,12 +163,15 @@ local function put_failed(id, row, err)
   flows:put({ 'failed', id }, row)
 end
 
+-- It may run metamethods of the service, so its instructions are charged, and must not change.
+local function copy_error(err) return { code = err.code, message = err.message, data = err.data, definite = err.definite } end
+
 ---Packs a refusal, or the error of a task. Raises any other error again, which makes the flow fail.
 local function pack_refusal(err)
-  local code = type(err) == 'table' and err.code
-  if type(code) ~= 'string' or not (host.is_refusal(code) or type(err.definite) == 'boolean') then error(err, 0) end
-  local message = err.message and work.shorten(tostring(err.message))
-  return pack({ code = code, message = message, data = err.data, definite = err.definite }, 'the error')
+  local copy = type(err) == 'table' and host.charged(copy_error, err) or {}
+  if type(copy.code) ~= 'string' or not (host.is_refusal(copy.code) or type(copy.definite) == 'boolean') then error(err, 0) end
+  copy.message = copy.message and work.shorten(host.charged(tostring, copy.message))
+  return pack(copy, 'the error')
 end
 
 ---As in a command, returning nil and an error is a refusal.
@@ -259,18 +262,26 @@ end
 
 local function advance(ctx, id)
   local row = assert(find(id))
-  local most = row.steps >= LONG_FROM and not row.careful and math.min(row.steps + STEPS_AT_ONCE, STEPS_MAX) or 0
+  local before = row.steps
+  local most = before >= LONG_FROM and not row.careful and before + STEPS_AT_ONCE or 0
   row.timer, row.due, row.awaits = nil, nil, nil
   if row.traceparent then host.continue_trace(row.traceparent) end
   local step, ok, result, err = replay(id, row, function(name, f)
     local copy = row.steps < most and host.enter_step(f)
     if not copy then return nil end
     local ran, saved = pcall(run_step, ctx, id, row, name, f, false)
-    host.leave_step(copy)
-    return ran and saved or error(saved, 0)
+    local may_go_on = host.leave_step(copy)
+    if not ran then error(saved, 0) end
+    return may_go_on and saved
   end)
   if step and step.kind ~= 'step' then row.careful = nil end
-  if step then begin[step.kind](ctx, id, row, step) else conclude(id, row, ok, result, err) end
+  if not step then
+    conclude(id, row, ok, result, err)
+  elseif step.kind == 'step' and row.steps > before then
+    store(id, row, 0) -- the replay has stopped at a step that has just run, or that needs an advance of its own
+  else
+    begin[step.kind](ctx, id, row, step)
+  end
   host.fit()
 end
 
@@ -300,7 +311,7 @@ end
 
 work.on('start', function(_, name, id, input, options)
   if not declared[name] then
-    fail('SCRIPT_ERROR', ("ctx.start: there is no flow '%s'; the module declares %s"):format(tostring(name):sub(1, 64),
+    fail('SCRIPT_ERROR', ("ctx.start: there is no flow '%s'; the module declares %s"):format(host.charged(tostring, name):sub(1, 64),
       names[1] and table.concat(names, ' ') or 'none'))
   end
   check_string(id, ID_BYTES, 'ctx.start: the id', 'BAD_ARGS')
@@ -347,6 +358,7 @@ end, COST.order)
 ---@return { name: string, value: any }[]?
 function flow_life.unhandled(row)
   local list = row.unhandled and {}
+  host.charge(COST.call * #(row.unhandled or ''))
   for i, signal in ipairs(row.unhandled or {}) do list[i] = { name = signal.name, value = work.preview(signal.value) } end
   return list
 end

@@ -108,7 +108,7 @@ local function list_flows(state, name, page, limit)
       if i > FLOW_STATES_LISTED then row = flows:get({ 'ended', key[2] }) end
       local size = #(row.result or row.error or '')
       host.charge(COST.item)
-      last, units = key, units - 500 - size
+      last, units = key, units - 500 - size - COST.call * #(row.unhandled or '')
       if not name or row.name == name then
         rows[#rows + 1] = describe_flow(i > FLOW_STATES_LISTED and 'ended' or key[1], key[2], row)
         bytes = bytes - math.min(size, 2048) - #(row.unhandled or '') * 400 - #(row.step or '') * 2 - #(row.tasks or '') * 9

@@ -139,8 +139,9 @@ end
 ---@param id string
 ---@param row table
 ---@param f function the flow's `run`, or its `cancel`
----@param run_step? fun(name: string, f: function): table? may run a new step, and return what it has saved. nil: stop at the last saved step
----@return table? step the first new one that has not run, { kind, name, argument, more }
+---@param run_step? fun(name: string, f: function): table|false|nil may run a new step, and return what it has saved if the replay is to go on.
+---Without it, the replay stops at the last saved step
+---@return table? step at which it has stopped, { kind, name, argument, more }
 ---@return boolean? ok if there is no new step: whether the function returned
 ---@return any result its first result, or its error
 ---@return any err its second result
@@ -173,7 +174,7 @@ function work.replay(id, row, f, run_step)
   if failure then error(failure, 0) end -- here, where the flow's own pcall cannot catch it
   if not stop and position < row.steps then
     position = position + 1
-    mismatch = ok and 'returns' or ('raises "%s"'):format(tostring(result):sub(1, 300))
+    mismatch = ok and 'returns' or ('raises "%s"'):format(host.charged(tostring, result):sub(1, 300))
   end
   if not mismatch then return stop, ok, result, err end
   local saved = steps:get({ id, position })
