@@ -19,8 +19,10 @@ static enum vm_outcome fire_internal(struct vm *vm, struct vm_mount *mount, stru
                                      struct buffer *result)
 {
     const struct vm_timer *timer = work_find(mount, name);
-    if (!slice_equal(name, slice_text("_failed")))
+    if (!slice_equal(name, slice_text("_failed"))) {
         mount->work_step[0] = 0;
+        vm->met_full_state = false;
+    }
     if (vm->limits.quota > 0 && vm->limits.quota < tree_user_bytes(vm->tree))
         vm->limits.quota = tree_user_bytes(vm->tree); /* `done` may use the space that its task frees */
     return vm_run_hook(vm, mount, timer != NULL ? timer->ref : LUA_NOREF, args, result);

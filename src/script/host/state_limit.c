@@ -67,11 +67,12 @@ int64_t state_limit_room(const struct vm *vm, enum state_use use)
     return (int64_t)limit - (int64_t)(footprint + reserved(vm, use));
 }
 
-static __attribute__((noinline)) void check_level(lua_State *L, const struct vm *vm, enum state_use use)
+static __attribute__((noinline)) void check_level(lua_State *L, struct vm *vm, enum state_use use)
 {
     const uint64_t limit = vm->limits.state_bytes;
     const uint64_t footprint = tree_footprint(vm->tree);
     const int64_t room = state_limit_room(vm, vm->parent.serial == vm->serial ? STATE_OPEN_WORK : use);
+    vm->met_full_state |= room < 0;
     if (footprint > limit)
         fail(L, "QUOTA",
              "the state is full: it would take %.0f bytes of memory, and the limit state_bytes is %.0f; "

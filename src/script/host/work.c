@@ -188,6 +188,13 @@ static int host_room(lua_State *L)
     return 1;
 }
 
+/* host.met_full_state() -> whether the timer whose failure is handled has lacked space in the state */
+static int host_met_full_state(lua_State *L)
+{
+    lua_pushboolean(L, vm_of(L)->met_full_state);
+    return 1;
+}
+
 /* host.charge(units) */
 static int host_charge(lua_State *L)
 {
@@ -463,6 +470,7 @@ static const luaL_Reg host_functions[] = {{"map", host_map},
                                           {"admit", host_admit},
                                           {"fit", host_fit},
                                           {"room", host_room},
+                                          {"met_full_state", host_met_full_state},
                                           {"charge", host_charge},
                                           {"charged", host_charged},
                                           {"operation", host_operation},

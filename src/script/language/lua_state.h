@@ -100,6 +100,7 @@ struct vm {
     /* --- the call in progress --- */
 
     uint64_t footprint_allowed; /* the state may be this large even beyond the limit state_bytes */
+    bool met_full_state;        /* the last internal timer was refused space; no rollback undoes this */
     struct vm_parent parent;
     struct pristine *step_copy; /* what the step that runs inside a replay can change; NULL: not needed yet */
     bool called_module_state;   /* that step has used ctx.call on a module that has variables */

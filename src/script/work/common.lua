@@ -120,7 +120,7 @@ work.reruns = {}
 work.on('failed', function(_, timer, err, args)
   local keep = work.failed[timer]
   if not keep then return at(now() + 10 * SECOND, timer, unpack(args)) end
-  local lacks_room = err.code == 'QUOTA' and err.message:find('the state is full', 1, true) -- from script/host/state_limit.c
+  local lacks_room = err.code == 'QUOTA' and host.met_full_state()
   if lacks_room and not counters:has('stalled') then
     counters:put('stalled', true)
     at(now() + 10 * SECOND, 'resume')
