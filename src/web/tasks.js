@@ -7,7 +7,8 @@ import { askForToken } from './token.js'
 
 /** @typedef {{ id: number | string, name: string, state: string, since: number, [detail: string]: any }} Row a flow's id is a string */
 /** @typedef {Record<string, number>} ByState */
-/** @typedef {{ held: boolean, tasks: Record<string, ByState>, flows: ByState, outcomes?: Record<string, ByState>, endings?: ByState }} Counts */
+/** @typedef {Record<string, ByState>} ByName */
+/** @typedef {{ held: boolean, tasks: ByName, flows: ByState, outcomes?: ByName, endings?: ByState }} Counts */
 
 const PAGE_ROWS = 10
 const TASK_STATES = ['ready', 'delayed', 'running', 'finishing', 'failed', 'late', 'unknown']
