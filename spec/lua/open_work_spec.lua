@@ -267,6 +267,19 @@ describe('a task', function()
     assert.equal(2, #take(m, 'job'))
   end)
 
+  it('shows since when the oldest one waits, also behind retries', function()
+    for tried = 1, 9 do
+      local m = new()
+      call(m, 'order', 'job', 1, tried + 1)
+      local since = m.now
+      for _, task in ipairs(take(m, 'job', tried)) do report(m, 'job', task, nil, { code = 'DOWN' }) end
+      assert.same({ job = { count = tried, code = 'DOWN' } }, ask(m, 'tasks.counts').retrying)
+      settle(m, DAY)
+      call(m, 'order', 'job', 1, 20)
+      assert.same({ job = since }, ask(m, 'tasks.counts').ready_since)
+    end
+  end)
+
   it('shows since when the next one waits', function()
     local m = new()
     call(m, 'order', 'job')

@@ -184,7 +184,7 @@ static const struct work_metric {
 } work_metrics[] = {
     {"tidelock_tasks", "gauge", "tasks", NULL, {"task", "state"}, false, "Tasks that are open or have failed."},
     {"tidelock_task_outcomes", "gauge", "outcomes", NULL, {"task", "state"}, false, "Unknown outcomes and late results that are kept."},
-    {"tidelock_tasks_ready_age_seconds", "gauge", "ready_since", NULL, {"task"}, true, "How long the next ready task has waited."},
+    {"tidelock_tasks_ready_age_seconds", "gauge", "ready_since", NULL, {"task"}, true, "How long the oldest ready task has waited."},
     {"tidelock_flows", "gauge", "flows", NULL, {"state"}, false, "Flows that are open or have failed."},
     {"tidelock_flows_ended_total", "counter", "endings", "total", {"flow", "outcome"}, false, "Flows that have ended."},
     {"tidelock_tasks_held", "gauge", "held", NULL, {NULL}, false, "1 if a restored service holds its tasks until an operator releases them."},

@@ -94,12 +94,12 @@
        TEXT(".message")), ("correct the cause. The problem ends with the next successful run, or when you deploy new code")) \
     X(tasks_failed, warning, cluster, "work.*.tasks.*", HAS(".failed"), \
       ("tasks %.*s.%.*s: %.0f FAILED", KEY(0), KEY(1), NUMBER(".failed")), \
-      ("list them with tidelock tasks %.*s --state failed; correct the cause, then run for each: tidelock tasks %.*s --retry ID", \
+      ("list them with tidelock tasks %.*s --state failed; correct the cause, then run: tidelock tasks %.*s --state failed --retry all", \
        KEY(0), KEY(0))) \
     X(flows_failed, warning, cluster, "work.*", HAS(".flows.failed"), \
       ("flows of %.*s: %.0f FAILED", KEY(0), NUMBER(".flows.failed")), \
-      ("list them with tidelock tasks %.*s --flows --state failed; deploy corrected code, or correct the cause and run for each: " \
-       "tidelock tasks %.*s --flows --retry ID", KEY(0), KEY(0))) \
+      ("list them with tidelock tasks %.*s --flows --state failed; deploy corrected code, or correct the cause and run: " \
+       "tidelock tasks %.*s --flows --state failed --retry all", KEY(0), KEY(0))) \
     X(tasks_held, warning, cluster, "work.*", HAS(".held"), \
       ("tasks of %.*s: HELD since a restore, because the old cluster may have run them", KEY(0)), \
       ("cancel those that must not run again, then run tidelock tasks %.*s --release", KEY(0))) \
@@ -119,6 +119,9 @@
       ("the state and the reserve for open work take %.0f%% of the limit state_bytes; at 100%%, new tasks and flows of %.*s are refused", \
        100 - 100 * NUMBER(".room") / STATE_MAX, KEY(0)), \
       ("let workers finish the backlog, delete rows, or give every voter more memory (tidelock help tasks)")) \
+    X(tasks_retrying, notice, cluster, "work.*.retrying.*", true, \
+      ("tasks %.*s.%.*s: %.0f wait for another attempt, after errors such as %.*s", KEY(0), KEY(1), NUMBER(".count"), TEXT(".code")), \
+      ("if this lasts, check the workers and the other side: tidelock tasks %.*s --state delayed", KEY(0))) \
     X(tasks_unknown, notice, cluster, "work.*.outcomes.*", HAS(".unknown"), \
       ("tasks %.*s.%.*s: %.0f ended with an unknown outcome", KEY(0), KEY(1), NUMBER(".unknown")), \
       ("unless the service does so, ask the other side about their keys: tidelock tasks %.*s --state unknown", KEY(0))) \

@@ -4,7 +4,7 @@ local fail, preview = host.fail, work.preview
 local COST, task_life, flow_life = work.COST, work.tasks, work.flows
 local tasks, flows, steps, counters = work.tasks_map, work.flows_map, work.steps, work.counters
 
-local SINCE = 3 -- as in tasks.lua
+local SINCE, ATTEMPTS, NOTES = 3, 4, 6 -- as in tasks.lua
 local WHOLE_BYTES, SMALL_BYTES = 262144, 256
 
 -- The order of a list. The last state is listed only on request.
@@ -33,18 +33,34 @@ local function count_endings(ctx)
   return { total = total, error = errors, unhandled = flows:len({ 'unhandled' }), last_error = errors > 0 and counters:get('last_error') or nil }
 end
 
+---Returns since when the oldest ready task waits. Workers get the lowest ids first, so retries come before all tasks that were never tried.
+local function oldest_ready(name)
+  local key, row = tasks:first({ name, 'ready' })
+  if not key then return nil end
+  local since, low, high = row[SINCE], key[3], row[ATTEMPTS] > 0 and counters:get('serial') or 0
+  while low < high do -- a binary search for the first that was never tried
+    local middle = math.floor((low + high) / 2)
+    key, row = tasks:pairs({ name, 'ready' }, { after = { name, 'ready', middle }, limit = 1 })()
+    if key and row[ATTEMPTS] > 0 then low = key[3] else high = middle end
+    since = math.min(since, key and row[SINCE] or since)
+  end
+  return since
+end
+
 work.query('tasks.counts', '', function(ctx)
-  local counts, outcomes, ready_since, room = ctx.map(), ctx.map(), ctx.map(), host.room()
+  local counts, outcomes, ready_since, retrying, room = ctx.map(), ctx.map(), ctx.map(), ctx.map(), host.room()
   host.charge(COST.item * (#task_life.names + #flow_life.names))
   for _, name in ipairs(task_life.names) do
     counts[name] = {}
     for _, state in ipairs(task_life.STATES) do counts[name][state] = tasks:len({ name, state }) end
     outcomes[name] = { unknown = counters:len({ name, 'unknown' }), late = counters:len({ name, 'late' }) }
-    local _, row = tasks:first({ name, 'ready' }) -- the next that a worker gets
-    ready_since[name] = row and row[SINCE]
+    ready_since[name] = oldest_ready(name)
+    local _, delayed = tasks:first({ name, 'delayed' })
+    retrying[name] = delayed and { count = counts[name].delayed, code = delayed[NOTES].error.code }
   end
-  return { held = task_life.is_held(), tasks = counts, outcomes = outcomes, ready_since = ready_since, stalled = counters:get('stalled'),
-    room = room < 2 ^ 53 and room or nil, flows = { open = flows:len({ 'open' }), failed = flows:len({ 'failed' }) }, endings = count_endings(ctx) }
+  return { held = task_life.is_held(), tasks = counts, outcomes = outcomes, ready_since = ready_since, retrying = retrying,
+    stalled = counters:get('stalled'), room = room < 2 ^ 53 and room or nil,
+    flows = { open = flows:len({ 'open' }), failed = flows:len({ 'failed' }) }, endings = count_endings(ctx) }
 end)
 
 -- Lists. A page token is the key of the last row that was read. ----------------------------------------------------------------------
