@@ -372,13 +372,16 @@ static int host_replay(lua_State *L)
 }
 
 /* host.suspend(): unwinds to host.replay. The service's pcall and xpcall pass on every fault of the budget, so they
- * cannot catch it. budget_stop would also reset the count hook, which the rest of the call needs. */
+ * cannot catch it. budget_stop would also reset the count hook, which the rest of the call needs. Inside host.operation, the caller
+ * must return at once, and the unwinding begins there, because each C frame that it passes is expensive. */
 static int host_suspend(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     CHECK(vm->replaying);
     budget_rethrow(L);
     vm->budget.fault = BUDGET_STOPPED;
+    if (vm->budget.paused)
+        return 0;
     lua_pushnil(L);
     return lua_error(L);
 }

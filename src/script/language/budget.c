@@ -228,7 +228,10 @@ int budget_call_paused(lua_State *L)
     lua_insert(L, 1);
     lua_call(L, lua_gettop(L) - 1, LUA_MULTRET);
     budget_pause(L, false);
-    return lua_gettop(L);
+    if (budget_of(L)->fault == BUDGET_OK)
+        return lua_gettop(L);
+    lua_pushnil(L); /* the fault has its own text */
+    return lua_error(L);
 }
 
 void budget_look_closer(lua_State *L, size_t bytes)

@@ -12,7 +12,7 @@ local COST, check_string, task_life, counters, steps = work.COST, work.check_str
 
 local OPEN_MAX, STEPS_MAX, SIGNALS_MAX = 1000000, 1000, 100
 local ID_BYTES, NAME_BYTES, SMALL_BYTES = 200, 100, 256
-local LONG_FROM, STEPS_AT_ONCE, PORTION, DAY = 16, 32, 100, 86400000
+local LONG_FROM, STEPS_AT_ONCE, PORTION, DAY = 16, 100, 100, 86400000
 local UNCERTAIN = 0 -- differs from every host.restored()
 
 -- { state, id } -> { name, since, step }, and further fields by state:

@@ -75,9 +75,10 @@ end
 ---Returns the `flow` that the function receives. Its methods check their arguments first, so that a misuse has no position.
 ---@param id string
 ---@param row table
----@param reach fun(kind: string, name: string, argument: any, more: any): table, integer
+---@param reach fun(kind: string, name: string, argument: any, more: any): table?, integer? nil: the replay is suspended, so return at once
 local function make_handle(id, row, reach)
   local function task_outcome(name, saved, position)
+    if not saved then return nil end
     if saved.error then return nil, unpack(saved.error), work.task_key(row, position, name) end
     return work.unpack(saved.result)
   end
@@ -86,6 +87,7 @@ local function make_handle(id, row, reach)
     check_name(name, 'flow.step: the name')
     if type(f) ~= 'function' then fail('SCRIPT_ERROR', 'flow.step: takes a name and a function') end
     local saved = reach('step', name, f)
+    if not saved then return nil end
     if saved.error then error(unpack(saved.error)) end
     return (work.unpack(saved.result))
   end
@@ -97,7 +99,9 @@ local function make_handle(id, row, reach)
     local orders, results, errors, keys = check_orders(given), {}, nil, nil
     host.charge(COST.call * #orders)
     for i, order in ipairs(orders) do
-      local result, err, key = task_outcome(order.name, reach('task', order.name, orders, i))
+      local saved, position = reach('task', order.name, orders, i)
+      if not saved then return nil end
+      local result, err, key = task_outcome(order.name, saved, position)
       results[order.label] = result
       if err then
         errors, keys = errors or {}, keys or {}
@@ -110,6 +114,7 @@ local function make_handle(id, row, reach)
   function methods.wait(signals, timeout)
     local names = check_signals(type(signals) == 'table' and signals or { signals or false })
     local saved = reach('wait', table.concat(names, ' | '), names, timeout ~= nil and check_duration(timeout, 'flow.wait: the timeout'))
+    if not saved then return nil end
     if type(signals) ~= 'table' or not saved.result then return (work.unpack(saved.result)) end
     return unpack(saved.result), saved.signal or names[1]
   end
@@ -159,7 +164,7 @@ function work.replay(id, row, f, run_step)
     if saved and (saved.kind ~= kind or saved.name ~= name) then mismatch = 'calls ' .. describe_step(kind, name) end
     if not saved or mismatch or not run_step and position == row.steps then
       stop = { kind = kind, name = name, argument = argument, more = more }
-      host.suspend()
+      return host.suspend()
     end
     return saved, position
   end
