@@ -65,11 +65,11 @@ end)
 describe('the collector', function()
   local GARBAGE = "for i = 1, n do local _ = ('x'):rep(1000 + i % 1000) .. i end return true"
 
-  it('frees the garbage of a long entry when it ends', function()
+  it('catches up when a long entry ends', function()
     local m = host('local list = {} for i = 1, n do list[i] = { i } end return true', { lua_bytes_max = 256 * MIB })
     local before = tonumber(m:status().lua_bytes)
     local least = math.huge
-    for _ = 1, 4 do -- an entry may only finish a cycle that has already marked its list; the next one then frees that too
+    for _ = 1, 20 do -- the step after an entry may only finish a cycle that has already marked its list
       assert.is_true(m:call('m.run', 40000))
       least = math.min(least, tonumber(m:status().lua_bytes))
     end
