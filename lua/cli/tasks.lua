@@ -173,6 +173,9 @@ local function change_all(c, mount, action, options, cli)
   end
   if options.json then call.print_answer(options, wire.pack { selected = #found.rows, changed = changed }, last_index) return 0 end
   cli.say(action == 'retry' and 'retried ' or 'cancelled ', changed, ' of ', selected, found.more and '; --limit has left more' or '')
+  if action == 'retry' and changed > 0 then
+    cli.say('they may fail again; to see those that do: tidelock tasks ', mount, options.flows and ' --flows' or '', ' --state failed')
+  end
   return 0
 end
 
