@@ -401,9 +401,9 @@ local function split_name(self, name)
   return mount, short
 end
 
--- Makes a call of the workers' or operators' protocol, after running what is due. A refusal is a mistake of the spec.
+-- Makes a call of the workers' or operators' protocol. A refusal is a mistake of the spec.
 local function work_call(self, op, name, ...)
-  advance(self, 0)
+  if op == 'call' then advance(self, 0) end
   local value, err = self:run({ op = op, name = name, args = test.pack_list(select('#', ...), { ... }), operator = true }, name)
   if err then error(tostring(err), 0) end
   return value
@@ -413,6 +413,7 @@ local function list_work(self, name, flows)
   local mount, short, rows, page = self.mount, nil, {}, nil
   if name then mount, short = split_name(self, name) end
   if not mount then error("the host has several services; name a task or flow, as in h:tasks 'shop.charge'", 0) end
+  advance(self, 0) -- unlike the other methods that only look; existing specs rely on it
   repeat
     local listed = work_call(self, 'query', mount .. '.tasks.list', flows, nil, short, page)
     for _, row in ipairs(listed.rows) do rows[#rows + 1] = row end
@@ -436,12 +437,12 @@ local function operate(self, op, action, id, options)
   return from_spec(function()
     local mount = options.service or self.mount or error("the host has several services; add the options { service = 'shop' }", 0)
     local value = work_call(self, op, ('%s.tasks.%s'):format(mount, action), id, unpack { options.force })
-    advance(self, 0)
+    if op == 'call' then advance(self, 0) end
     return value
   end)
 end
 
--- Returns one task, also with an unknown outcome, or one flow with its history and its buffered signals.
+-- Returns one task, also with an unknown outcome, or one flow with its history and its buffered signals. It runs nothing that is due.
 ---@param id integer|string of a task or a flow
 ---@param options? { service?: string }
 ---@return table
@@ -474,6 +475,7 @@ local origins = setmetatable({}, { __mode = 'k' }) -- by attempt: { host, name, 
 function host:take(name)
   return from_spec(function()
     local mount, short = split_name(self, name)
+    advance(self, 0)
     work_call(self, 'query', mount .. '.tasks.list', false, nil, short, nil, 1) -- refuses an unknown name
     name = mount .. '.' .. short
     local taken = work_call(self, 'call', name .. '.take', ('spec %d'):format(self.index), 1)

@@ -76,6 +76,9 @@ describe('a spec of a flow with parallel tasks', function()
     room:succeed 'r1'
     assert.same({ 'again', 'stop' }, h:show 'ann'.awaits)
     h:call('tell', 'ann', 'again')
+    local digest = h:digest()
+    assert.is_nil(h:show 'ann'.restarts)
+    assert.equal(digest, h:digest())
     assert.equal(2031, h:take 'book'.input)
   end)
 
