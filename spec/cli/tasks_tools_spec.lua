@@ -18,6 +18,17 @@ local NEVER_OK = 'm.lua:2: the flow pay was never seen to end without an error (
 local BREAKING = REFUSING:gsub('cents = cents', 'cents = cents / 7')
 local ENDLESS = REFUSING:gsub('return nil, %b{}', "flow.sleep '1h' flow.restart(cents)")
 
+-- The flows of this service wait for a signal, and undo a step when they are cancelled.
+local WAITING = [[
+local m = { name = 'm', version = 1, state = { orders = { row = 'cents:int' } }, commands = {}, flows = {} }
+m.flows.pay = { run = function(flow) flow.wait({ 'paid', 'left' }, '1h') end,
+  cancel = function(flow) flow.step('undo', function(ctx) ctx.db.orders:put(flow.id, { cents = #flow.id }) end) end }
+m.commands.buy = { args = 'n:int(1..20)', run = function(ctx, n) ctx.start('pay', 'order ' .. n, n) end }
+m.commands.pay = { args = 'n:int(1..20)', run = function(ctx, n) ctx.signal('order ' .. n, 'left') end }
+return m]]
+local MISSPELT = WAITING:gsub("n, 'left'", "n, 'leftt'")
+local BAD_CANCEL = MISSPELT:gsub('#flow.id', '#flow.id / 11')
+
 local function run(words) return checker.sh(('timeout 600 %s %s 2>&1'):format(checker.BIN, words)) end
 
 -- Writes the service with one change. -> its path, the line of the change
@@ -75,6 +86,14 @@ describe('tidelock check', function()
     end
   end)
 
+  it('runs cancel', function()
+    expect(0, 'm.lua:3: cancel of the flow pay failed here after generated calls: BAD_ARGS', checker.check(checker.write('m.lua', BAD_CANCEL)))
+  end)
+
+  it('shows an error without a message by its code', function()
+    expect(0, 'without an error (NO);', checker.check(checker.write('m.lua', (REFUSING:gsub(", message = 'never'", '')))))
+  end)
+
   it('runs done and flows with the results of simulate', function()
     expect(0, 'note: m.lua:5: done of the task charge failed here', checker.check((changed('{ receipt = 1 }', '{}'))))
     expect(0, 'note: m.lua:12: the flow deliver failed here', checker.check((changed("{ parcel = 'p' }", '{}'))))
@@ -100,6 +119,13 @@ describe('tidelock sim', function()
   end)
 
   it('fails a seed whose flow breaks a schema', function() expect(1, 'the flow m.pay failed: BAD_ARGS', sim_text(BREAKING)) end)
+
+  it('cancels flows that declare cancel, and names unhandled signals', function()
+    local status, said = sim_text(MISSPELT)
+    expect(0, 'ended with unhandled signals: leftt\n', status, said)
+    assert.matches(' [1-9]%d*  m%.pay\n', said)
+    expect(1, 'the flow m.pay failed: BAD_ARGS', sim_text(BAD_CANCEL))
+  end)
 
   it('accepts a flow that restarts for ever', function() expect(0, 'flows: 3 still open', sim_text(ENDLESS, '--strict')) end)
 

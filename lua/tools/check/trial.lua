@@ -200,10 +200,11 @@ local function note_failed_work(is, h, remarks)
   for _, flows in ipairs((next(is.tasks) or next(is.flows)) and { false, true } or {}) do
     for _, row in ipairs(h:query(is.mount .. '.tasks.list', flows, 'failed').rows) do
       if CRASHES[row.error.code] or flows and row.error.code == 'BAD_ARGS' then -- a write that breaks a schema
-        local file, line, why = locate(is, flows and is.flows[row.name] or is.tasks[row.name].done, row.error.message)
+        local one = flows and is.flows[row.name] or is.tasks[row.name].done
+        local file, line, why = locate(is, row.cancelled and one.cancel or one, row.error.message)
         remarks[file .. ':' .. line] = { file = file, line = line, doubt = true,
-          text = ('%s %s failed here after generated calls: %s: %s'):format(flows and 'the flow' or 'done of the task', row.name,
-            row.error.code, why) }
+          text = ('%s %s failed here after generated calls: %s: %s'):format(
+            row.cancelled and 'cancel of the flow' or flows and 'the flow' or 'done of the task', row.name, row.error.code, why) }
       end
     end
   end
@@ -215,7 +216,7 @@ local function count_endings(is, h)
   for name, total in pairs(next(is.flows) and h:query(is.mount .. '.tasks.counts').endings.total or {}) do
     local failed = h:query(is.mount .. '.tasks.list', true, 'failed', name).rows[1]
     local row = failed or h:query(is.mount .. '.tasks.list', true, 'error', name).rows[1]
-    total.error, total.example = total.error + (failed and 1 or 0), row and row.error.code .. ': ' .. (row.error.message or '')
+    total.error, total.example = total.error + (failed and 1 or 0), row and work_summary.example(row.error)
     endings[is.mount .. '.' .. name] = total
   end
   return endings

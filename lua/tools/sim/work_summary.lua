@@ -1,16 +1,23 @@
 -- tools/sim/work_summary.lua: what became of tasks and flows in seeds of the simulator.
-local sorted, wire = require 'internal.names'.sorted, require 'tidelock.wire'
+local escape, sorted, wire = require 'internal.escape', require 'internal.names'.sorted, require 'tidelock.wire'
 
 local summary = {}
+
+local SIGNALS_SHOWN = 8
 
 ---@class tidelock.sim.work
 ---@field flows table<string, { ok: integer, error: integer, cancelled: integer, example?: string }> endings, by MOUNT.FLOW
 ---@field open integer flows at the end
 ---@field failed integer flows at the end
 ---@field unhandled integer flows that ended with unhandled signals
+---@field signals? table<string, true> the names of such signals
 ---@field unknown integer tasks that ended with an unknown outcome
 ---@field late integer results that came after that
 ---@field wait_ms integer the longest time for which a task was ready during the faults
+
+---@param err { code: string, message?: string }
+---@return string
+function summary.example(err) return (err.message or '') == '' and err.code or err.code .. ': ' .. err.message end
 
 --- Returns the summary of one seed, and a service that has a failed flow. What is kept only for a time is counted when its number rises,
 --- so the summary misses what appears in the entry in which something else expires.
@@ -23,6 +30,12 @@ function summary.of_seed(samples, fault_ms)
   local function count_rise(field, key, count)
     work[field], kept[field .. key] = work[field] + math.max(0, count - (kept[field .. key] or 0)), count
   end
+  for _, rows in ipairs(table.remove(list)) do
+    for _, row in ipairs(rows) do
+      work.signals = work.signals or {}
+      for _, signal in ipairs(row.unhandled) do work.signals[escape.line(signal.name)] = true end
+    end
+  end
   for i = 1, #list, 2 do
     for mount, counts in pairs(list[i + 1]) do
       local err = counts.endings and counts.endings.last_error
@@ -30,7 +43,7 @@ function summary.of_seed(samples, fault_ms)
         latest[mount] = counts
         count_rise('unhandled', mount, counts.endings.unhandled)
       end
-      if err then examples[mount .. '.' .. err.name] = err.code .. ': ' .. err.message end
+      if err then examples[mount .. '.' .. err.name] = summary.example(err) end
       for name, outcomes in pairs(counts.outcomes or {}) do
         count_rise('unknown', mount .. '.' .. name, outcomes.unknown)
         count_rise('late', mount .. '.' .. name, outcomes.late)
@@ -65,15 +78,17 @@ end
 ---@param work tidelock.sim.work
 ---@return string
 function summary.text(work)
-  local lines = {}
+  local lines, signals = {}, sorted(work.signals or {})
+  if signals[SIGNALS_SHOWN + 1] then signals[SIGNALS_SHOWN + 1] = '...' end
   for i, name in ipairs(sorted(work.flows)) do
     local flow = work.flows[name]
-    lines[i] = require 'internal.escape'.line(('%9d %9d %9d  %s%s'):format(flow.ok, flow.error, flow.cancelled, name,
+    lines[i] = escape.line(('%9d %9d %9d  %s%s'):format(flow.ok, flow.error, flow.cancelled, name,
       flow.example and (' (%s)'):format(flow.example) or ''))
   end
   if lines[1] then
     table.insert(lines, 1, ('%9s %9s %9s'):format('ended ok', 'error', 'cancelled'))
     lines[#lines + 1] = ('flows: %d still open, %d failed, %d ended with unhandled signals'):format(work.open, work.failed, work.unhandled)
+      .. (signals[1] and ': ' .. table.concat(signals, ', ', 1, math.min(#signals, SIGNALS_SHOWN + 1)) or '')
   end
   lines[#lines + 1] = ('tasks: %d unknown outcomes, %d late results; the oldest ready task waited %d ms\n'):format(work.unknown, work.late,
     work.wait_ms)

@@ -2,7 +2,7 @@
 --
 -- The calls are those of a simulated cluster's clients (tools/native/random_calls.lua): by the module's workload or its declared args, with
 -- what earlier calls took and answered. Here time passes between them, sessions come and go, and now and then an argument is an edge case.
--- Workers answer the tasks, so that `done` and flows run too.
+-- Workers answer the tasks, so that `done` and flows run too, and an operator cancels some of the flows that declare `cancel`.
 local clients, test, wire = require 'tools.native.random_calls', require 'tidelock.test', require 'tidelock.wire'
 local node, sorted = require 'tidelock.node', require 'internal.names'.sorted
 local is_end_user = require 'tools.native.machine'.is_end_user
@@ -39,7 +39,13 @@ local function makers_of(bundles, prng, examples)
   for _, mount in ipairs(sorted(bundles)) do
     local maker, wrong = clients.new(bundles[mount], prng, examples)
     makers[#makers + 1], why = maker, why or wrong
-    if maker then maker.mount, maker.tasks = mount, sorted(select(2, wire.unpack(node.describe(bundles[mount]))).tasks) end
+    if maker then
+      local _, shape = wire.unpack(node.describe(bundles[mount]))
+      maker.mount, maker.tasks, maker.cancellable = mount, sorted(shape.tasks), {}
+      for _, name in ipairs(sorted(shape.cancel_of_flows)) do
+        maker.cancellable[#maker.cancellable + 1] = shape.cancel_of_flows[name] == true and name or nil
+      end
+    end
   end
   if #makers == 0 then error(why, 0) end
   return makers
@@ -90,10 +96,17 @@ local function work(draw, h, maker, now_ms)
   for _, one in ipairs(taken and taken.tasks or {}) do
     local fate, result, err = draw(8), maker:simulate(task, one.input, now_ms)
     if err then err.definite, err.retry = true, false end
-    if fate <= 2 then result, err = nil, { code = 'FAILED', definite = fate == 1, retry = false } end
+    if fate <= 2 then result, err = nil, { code = 'FAILED', message = 'a simulated worker failed', definite = fate == 1, retry = false } end
     if fate < 8 then reports[#reports + 1] = { id = one.id, key = one.key, attempt = one.attempt, result = result, error = err } end
   end
   if reports[1] then call(h, name .. '.report', reports) end
+end
+
+local function cancel_flows(draw, h, maker)
+  local ok, page = h.machine:query(maker.mount .. '.tasks.list', wire.pack { true, 'open', pick(draw, maker.cancellable) }, h.clock)
+  for _, row in ipairs(ok and select(2, wire.unpack(page)).rows or {}) do
+    if draw(3) == 1 then call(h, maker.mount .. '.tasks.cancel', row.id) end
+  end
 end
 
 -- Gives some commands the ticket of a session, and all that can only be called in one. session: { id, seq, user }, or {} at first.
@@ -134,6 +147,7 @@ function made_up.steps(bundles, seed, count, how)
     if draw(4) == 1 then pass_time(draw, h, how.pauses) end
     local maker = pick(draw, makers)
     if maker.tasks[1] and draw(3) == 1 then work(draw, h, maker, h.clock - began) end
+    if maker.cancellable[1] and draw(10) == 1 then cancel_flows(draw, h, maker) end
     local step = next_call(draw, maker, h.clock - began)
     if step and (spins[step.name] or 0) < made_up.SPINS_MAX then
       local repeats = step.op == 'call' and add_ticket(draw, h, session, step, maker:demands_session(step.name))

@@ -117,6 +117,7 @@ static bool describe(lua_State *L, const struct load *load)
     describe_names(L, module, result, "tasks", "tries", "tasks");
     describe_names(L, module, result, "tasks", "done", "done_of_tasks");
     describe_names(L, module, result, "flows", "keep", "flows");
+    describe_names(L, module, result, "flows", "cancel", "cancel_of_flows");
     lua_newtable(L);
     lua_setfield(L, result, "schedule");
     describe_schedule(L, module, result, "schedule");

@@ -142,6 +142,7 @@ void service_free(struct service *service)
     mem_free(service->timers);
     buffer_close(&service->bytes);
     buffer_close(&service->work_samples);
+    buffer_close(&service->unhandled_samples);
     mem_free(service);
 }
 
@@ -217,8 +218,10 @@ void service_add_workers(struct service *service, struct slice bundles, uint64_t
 
 void service_work_samples(const struct service *service, struct buffer *out)
 {
-    pack_array(out, 2 * service->work_samples_count);
+    pack_array(out, 2 * service->work_samples_count + 1);
     buffer_append(out, service->work_samples.data, service->work_samples.size);
+    pack_array(out, service->unhandled_samples_count);
+    buffer_append(out, service->unhandled_samples.data, service->unhandled_samples.size);
 }
 
 static bool work(void *context, struct replica_world *world, uint32_t nodes, bool healed)

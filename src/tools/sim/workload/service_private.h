@@ -62,8 +62,8 @@ struct service {
     } owners[SWARM_CLIENTS_MAX + 1]
             [3];             /* of each client: the token, guest and user of its generated calls in sessions */
     struct workers *workers; /* NULL: no service of the seed has tasks or flows */
-    struct buffer work_samples;
-    uint32_t work_samples_count;
+    struct buffer work_samples, unhandled_samples;
+    uint32_t work_samples_count, unhandled_samples_count;
     bool judged;
     char wrong[1600];
 };

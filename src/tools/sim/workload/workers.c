@@ -17,6 +17,7 @@ enum {
     TIMEOUT_MS = 1000,
     TRIES_DEFAULT = 5, /* as the manual promises */
     ERROR_PAGE_BYTES = 3000,
+    CANCEL_MS_MOST = 2000, /* between two selections of flows to cancel */
     ROUNDS = 21,
     FAULTY_ROUNDS = 10,
     ROUND_MS_LEAST = 1000, /* the leader hears of the other clocks in this time */
@@ -56,7 +57,9 @@ struct workers {
     struct task_ledger ledger;
     struct tree *tree; /* of the host that runs `simulate` */
     struct vm *vm;
-    struct buffer mounts; /* of the services with tasks or flows, as packed strings */
+    struct buffer mounts;      /* of the services with tasks or flows, as packed strings */
+    struct buffer cancellable; /* the mount and name of each flow that declares `cancel`, as packed strings */
+    uint64_t cancel_at;        /* UINT64_MAX: this seed cancels nothing */
     struct prng prng;
     struct listener *listeners; /* by kind */
     struct batch *batches;
@@ -91,6 +94,13 @@ static void add_service(struct workers *workers, struct slice bundle, struct sli
         return;
     CHECK(bundle_mount(bundle, &mount) == STATUS_OK);
     pack_text(&workers->mounts, mount);
+    for (uint32_t i = read_names(shape, "cancel_of_flows", &flows); i > 0; i--) {
+        CHECK(pack_read_text(&flows, &name) == STATUS_OK);
+        if (packed_is_true(pack_own_next(&flows))) {
+            pack_text(&workers->cancellable, mount);
+            pack_text(&workers->cancellable, name);
+        }
+    }
     for (; count > 0 && pack_read_text(&tasks, &name) == STATUS_OK; count--) {
         ledger->kinds = mem_realloc(ledger->kinds, (ledger->kinds_count + 1) * sizeof *ledger->kinds);
         struct task_kind *kind = &ledger->kinds[ledger->kinds_count++];
@@ -110,6 +120,7 @@ struct workers *workers_new(struct service *service, struct slice bundles, uint6
     workers->ledger =
         (struct task_ledger){.service = service, .effects = tree_new(), .owners = tree_new(), .tasks = tree_new()};
     workers->has_outage = seed % 4 == 3;
+    workers->cancel_at = seed % 2 == 1 ? 0 : UINT64_MAX;
     workers->tree = tree_new();
     workers->vm = vm_new(workers->tree, SWARM_LUA_BYTES_MAX);
     prng_seed(&workers->prng, seed ^ UINT64_C(0x776f726b)); /* "work" */
@@ -141,6 +152,7 @@ void workers_free(struct workers *workers)
     tree_free(workers->ledger.owners);
     tree_free(workers->ledger.tasks);
     buffer_close(&workers->mounts);
+    buffer_close(&workers->cancellable);
     buffer_close(&workers->ledger.unsure);
     mem_free(workers->ledger.kinds);
     mem_free(workers->listeners);
@@ -393,6 +405,65 @@ static void step_listener(struct workers *workers, size_t kind)
     buffer_close(&args);
 }
 
+/* --- flows ---------------------------------------------------------------------------------------------------- */
+
+/* Returns a node's first page of the flows in this state, which `out` holds. An empty `flow` selects all names. */
+static struct slice list_flows(const struct workers *workers, uint32_t node, struct slice mount, const char *state,
+                               struct slice flow, struct buffer *out)
+{
+    struct buffer args = {0};
+    char name[VM_NAME_MAX];
+    snprintf(name, sizeof name, "%.*s.tasks.list", (int)mount.size, (const char *)mount.data);
+    pack_array(&args, flow.size > 0 ? 3 : 2);
+    pack_boolean(&args, true);
+    pack_name(&args, state);
+    if (flow.size > 0)
+        pack_text(&args, flow);
+    const bool ok = replica_world_peek(workers->world, node, slice_text(name), buffer_slice(&args), out);
+    buffer_close(&args);
+    return ok ? pack_own_field(buffer_slice(out), "rows") : (struct slice){0};
+}
+
+/* Plays an operator who cancels some of the open flows that declare `cancel`. */
+static void cancel_flows(struct workers *workers)
+{
+    const uint32_t leader = replica_world_leader(workers->world);
+    struct pack_reader names = pack_reader_make(buffer_slice(&workers->cancellable)), rows;
+    struct slice mount, flow;
+    while (leader != REPLICA_WORLD_NOBODY && pack_read_text(&names, &mount) == STATUS_OK &&
+           pack_read_text(&names, &flow) == STATUS_OK) {
+        struct buffer page = {0}, args = {0};
+        char name[VM_NAME_MAX];
+        snprintf(name, sizeof name, "%.*s.tasks.cancel", (int)mount.size, (const char *)mount.data);
+        for (uint32_t i = packed_list(list_flows(workers, leader, mount, "open", flow, &page), &rows); i > 0; i--) {
+            const struct slice id = pack_own_field(pack_own_next(&rows), "id");
+            buffer_clear(&args);
+            pack_array(&args, 1);
+            buffer_append(&args, id.data, id.size);
+            if (prng_below(&workers->prng, 8) == 0)
+                (void)send(workers, name, buffer_slice(&args));
+        }
+        buffer_close(&page);
+        buffer_close(&args);
+        workers->cancel_at = workers->now + prng_below(&workers->prng, CANCEL_MS_MOST);
+    }
+}
+
+/* Saves the flows that have ended with unhandled signals, because they expire when the clocks jump. */
+static void sample_unhandled(const struct workers *workers, uint32_t node)
+{
+    struct pack_reader mounts = pack_reader_make(buffer_slice(&workers->mounts));
+    struct service *service = workers->ledger.service;
+    struct slice mount;
+    while (pack_read_text(&mounts, &mount) == STATUS_OK) {
+        struct buffer page = {0};
+        const struct slice rows = list_flows(workers, node, mount, "unhandled", (struct slice){0}, &page);
+        buffer_append(&service->unhandled_samples, rows.data, rows.size);
+        service->unhandled_samples_count += rows.size > 0;
+        buffer_close(&page);
+    }
+}
+
 /* --- the rounds after the faults ------------------------------------------------------------------------------ */
 
 static const uint8_t no_args[] = {0x90};
@@ -446,6 +517,7 @@ static bool step_round(struct workers *workers, bool busy)
         workers->round_at = workers->now;
         return true;
     }
+    sample_unhandled(workers, leader);
     if (workers->round == ROUNDS || !has_open_work(workers, leader))
         return false;
     const uint64_t jump_ms = UINT64_C(1000) << workers->round++;
@@ -480,5 +552,7 @@ bool workers_step(struct workers *workers, struct replica_world *world, uint32_t
         buffer_close(&batch->tasks);
     }
     workers->batches_count = kept;
+    if (!healed && workers->now >= workers->cancel_at)
+        cancel_flows(workers);
     return !healed || step_round(workers, busy);
 }
