@@ -90,6 +90,14 @@ describe('tidelock check', function()
     expect(0, 'm.lua:3: cancel of the flow pay failed here after generated calls: BAD_ARGS', checker.check(checker.write('m.lua', BAD_CANCEL)))
   end)
 
+  it('notes a signal that no flow waits for, unless a name is computed', function()
+    expect(0, "note: m.lua:5: ctx.signal: no flow.wait names the signal 'leftt'; did you mean left?",
+      checker.check(checker.write('m.lua', MISSPELT)))
+    for _, text in ipairs { WAITING, (MISSPELT:gsub("'paid'", 'flow.id')) } do
+      assert.same({ 0, '' }, { checker.check(checker.write('m.lua', text)) })
+    end
+  end)
+
   it('shows an error without a message by its code', function()
     expect(0, 'without an error (NO);', checker.check(checker.write('m.lua', (REFUSING:gsub(", message = 'never'", '')))))
   end)

@@ -3,7 +3,7 @@
 -- This is abstract interpretation of LuaJIT's bytecode. For each instruction it computes the possible values of each register, until nothing
 -- changes any more. Then one more pass reports errors. Only certain errors are reported. A write to the module, which the host undoes
 -- after the call, is no error, and becomes a note. Third-party code is followed, but nothing is reported in it.
-local bytecode, host = require 'tools.check.bytecode', require 'tools.check.host'
+local bytecode, flow_object, host = require 'tools.check.bytecode', require 'tools.check.flow_object', require 'tools.check.host'
 local module_of, value = require 'tools.check.module', require 'tools.check.value'
 local library, parameters = require 'tools.check.library', require 'tools.check.parameters'
 local environment, patch, stored = require 'tools.check.environment', require 'tools.check.patch', require 'tools.check.stored'
@@ -332,6 +332,7 @@ function walk:call_host(at, f, args, open, sure)
     local name = args[1] and value.is(args[1])
     self.result.calls[type(name) == 'string' and name or '?'] = true
   end
+  if self.final then flow_object.note_signals(self.run, f, args, self.code.file, self.code.lines[at] or 0) end
   if f.what == 'method' and host.method(f.name).stores then self:note_put(at, args[1], args[3]) end
   local mistake = f.what == 'method' and f.name == 'patch' and patch.mistake(self.run.module, self.code.file, self.code.lines[at] or 0)
   if mistake then say(mistake) end

@@ -30,4 +30,30 @@ function flow_object.field(say, of, name, of_ctx)
   return value.any
 end
 
+--- Records the literal names that a call of ctx.signal sends, or that a call of flow.wait accepts.
+---@param run { sent: table<string, table>, awaited: table<string, true>, awaits_any?: boolean }
+---@param f { what: string, name: string } a function of the host
+---@param args lint.value[]
+---@param file string
+---@param line integer
+function flow_object.note_signals(run, f, args, file, line)
+  local sent = f.what == 'function' and f.name == 'signal' and args[2] and value.is(args[2])
+  if type(sent) == 'string' then run.sent[('%s:%d:%s'):format(file, line, sent)] = { file = file, line = line, name = sent } end
+  if f.what ~= 'flow_function' or f.name ~= 'wait' then return end
+  local given = args[1] or value.any
+  for _, one in ipairs(given.items and given.items[1] and given.items or { given }) do
+    local name = value.is(one)
+    if type(name) == 'string' then run.awaited[name] = true else run.awaits_any = true end
+  end
+end
+
+--- Adds a note for each signal that is sent, but that no flow waits for.
+---@param run table as for note_signals, with `notes`
+function flow_object.look_at_signals(run)
+  for _, sent in pairs(run.awaits_any and {} or run.sent) do
+    run.notes[#run.notes + 1] = not run.awaited[sent.name] and { file = sent.file, line = sent.line,
+      text = ("ctx.signal: no flow.wait names the signal '%s'; %s"):format(sent.name, words.instead(sent.name, run.awaited)) } or nil
+  end
+end
+
 return flow_object

@@ -1,6 +1,6 @@
 -- tools/check/service.lua: checks a service that tidelock accepts: follows every function that the host calls (tools/check/flow.lua).
 local schema, flow, variables = require 'internal.schema', require 'tools.check.flow', require 'tools.check.variables'
-local escape, parameters = require 'internal.escape', require 'tools.check.parameters'
+local escape, flow_object, parameters = require 'internal.escape', require 'tools.check.flow_object', require 'tools.check.parameters'
 local stored, value = require 'tools.check.stored', require 'tools.check.value'
 
 local service = {}
@@ -118,7 +118,7 @@ local function new_run(is)
   local required = {}
   for _, one in pairs(is.env.package.loaded) do required[one] = true end
   return { module = is, names = setmetatable({}, { __index = is.standard }), codes = {}, foreign = {}, results = {}, called = {}, ways = {},
-    work = 0, stored = stored.new(), assigned = variables.assigned(is), required = required, notes = {} }
+    work = 0, stored = stored.new(), assigned = variables.assigned(is), required = required, notes = {}, sent = {}, awaited = {} }
 end
 
 --- True if a function may work with numbers and texts as its arguments, so that made-up ones say something about it.
@@ -164,6 +164,7 @@ function service.look(is)
   take { reports = variables.undefined(is, run.notes), made = {} }
   if flow.is_whole(run) and not is.table.upgrade_row then take { reports = stored.look(run.stored, is.table.state), made = {} } end
   if flow.is_whole(run) then take { reports = stored.look_at_fields(run.stored, is), made = {} } end
+  if flow.is_whole(run) then flow_object.look_at_signals(run) end
   found.notes = {}
   for _, note in ipairs(run.notes) do
     if not service.is_excused(is, note) then table.insert(found.notes, note) end
