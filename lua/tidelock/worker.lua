@@ -11,6 +11,7 @@ local TURN_MS, RETRY_MS, FULL_PAUSE_MAX_MS = 1000, 100, 5000
 local HUNG_MS = 1000 -- after its timeout, a handler has this long to end
 local HUNG_MAX = 100 -- hung handlers that take no slot
 local OUTAGE_MS = 2000 -- longer than a failover
+local QUIET_MS = 10000 -- without on_error, a worker prints each code of a failed attempt once in this time
 local OUTAGE = { NO_LEADER = true, TIMEOUT = true, LOST = true }
 local REFUSED = { BAD_ARGS = true, BAD_REQUEST = true, TOO_LARGE = true, BUDGET = true } -- the same report would be refused again
 local WAITING, task_error = {}, {} -- the first value that task.sleep yields; the metatable of what task.fail raises
@@ -63,7 +64,11 @@ function worker.new(client, name, handler, options, unique)
   end
   client:prefer_discovery() -- a worker may outlive the members that it was given
   return setmetatable({ client = client, now = client.now, name = name, handler = handler, slots = slots, should_stop = options.stop,
-    on_error = options.on_error or function(err) io.stderr:write(name, ': ', tostring(err), '\n') end,
+    on_error = options.on_error or function(err, task)
+      local missing = err.code == 'UNKNOWN_COMMAND' and not task and 'the cluster has no task %s; waiting for a deploy that declares it'
+      io.stderr:write(name, ': ', missing and missing:format(name) or tostring(err), '\n')
+    end,
+    has_callback = options.on_error ~= nil, quiet_until = 0,
     unique = unique or unique_name(), takes = 0, attempts = {}, hung = 0, said = {}, retry_at = 0, renew_at = math.huge }, worker)
 end
 
@@ -199,7 +204,14 @@ end
 local function finish(self, attempt, result, err)
   local task = attempt.task
   attempt.outcome = { id = task.id, key = task.key, attempt = task.attempt, result = result, error = err }
-  if err then self.on_error(wire.error { code = err.code, message = err.message, data = err.data, definite = err.definite == true }, task) end
+  if not err then return end
+  err = wire.error { code = err.code, message = err.message, data = err.data, definite = err.definite == true }
+  if self.has_callback or attempt.rejected then return self.on_error(err, task) end
+  if self.now() >= self.quiet_until then self.quiet_until, self.printed = self.now() + QUIET_MS, {} end
+  local code = tostring(err.code)
+  if self.printed[code] then return end
+  io.stderr:write(('%s: task %.0f, attempt %d: %s\n'):format(self.name, task.id, task.attempt, tostring(err)))
+  self.printed[code] = true
 end
 
 -- Handles what an attempt's coroutine yielded, returned or raised.

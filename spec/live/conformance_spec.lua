@@ -96,7 +96,7 @@ describe('every client', function()
     ask(function(driver)
       driver.key, driver.count = ('%s_%d_'):format(driver.name, case), 0
       return { op = 'connect', addresses = driver.addresses or options.addresses or { addresses[1] }, token = options.token or token,
-        ca = options.ca, worker = options.worker, timeout = options.timeout or 30000, ttl = options.ttl or 60000 }
+        discover = driver.discover, ca = options.ca, worker = options.worker, timeout = options.timeout or 30000, ttl = options.ttl or 60000 }
     end)
     if options.follow then ask(function(driver) return { op = 'follow', key = driver.key } end) end
     for _, driver in ipairs(drivers) do driver.follows = options.follow end
@@ -397,7 +397,7 @@ describe('every client', function()
       finally(function()
         p:close()
         p, addresses, work_token, session = unpack(shared)
-        for _, driver in ipairs(all_drivers) do driver.addresses = nil end
+        for _, driver in ipairs(all_drivers) do driver.addresses, driver.discover = nil, nil end
       end)
       addresses, p.times, p.binary = { '127.0.0.1:' .. p.ports[1] }, TIMES, binary or P.BIN
       p:start(1, 'n1', ('%s --cluster 1=%s'):format(MACHINE, addresses[1]))
@@ -414,11 +414,11 @@ describe('every client', function()
     end
 
     -- Each case has a service of its own. Without options, it is not deployed yet.
-    local function work(concurrency, options, timeout)
+    local function work(concurrency, options, timeout, prints)
       connect { token = work_token, addresses = addresses, timeout = timeout, worker = true }
       mount, version = 'w' .. case, 0
       if options then deploy(options) end
-      ask(function(driver) return { op = 'work', name = mount .. '.' .. driver.name, concurrency = concurrency } end)
+      ask(function(driver) return { op = 'work', name = mount .. '.' .. driver.name, concurrency = concurrency, prints = prints } end)
     end
 
     -- Stops the workers, and expects that the tasks end with these outcomes.
@@ -463,6 +463,36 @@ describe('every client', function()
         end
         assert.same({ [4] = true, [5] = true }, retried)
       end)
+    end)
+
+    it('without a callback, prints that its task is missing, and each code of a failed attempt once', function()
+      without { command = true } -- it prints every failure
+      work(4, nil, nil, true)
+      for _, driver in ipairs(drivers) do
+        local text = ('the cluster has no task %s.%s; waiting for a deploy'):format(mount, driver.name)
+        p:wait(text, function() return p:read(driver.name .. '.log'):find(text, 1, true) end)
+      end
+      deploy "tries = 1, lease = '1m'"
+      local down, outcome = { fail = { code = 'DOWN', definite = true } }, { code = 'DOWN', definite = true }
+      order { down, down, down, { raise = true } }
+      progress { finished = 4 }
+      stop({ outcome, outcome, outcome, { code = 'WORKER_ERROR', definite = false } }, function(_, driver)
+        for _, code in ipairs { 'DOWN', 'WORKER_ERROR' } do
+          assert.equal(1, select(2, p:read(driver.name .. '.log'):gsub(': task %d+, attempt 1: ' .. code .. ': ', '')), code)
+        end
+      end)
+    end)
+
+    it('takes a task or reports a problem on a slow link #long', function()
+      without { command = true } -- it only reports, so the case would wait in vain
+      set_faults({ delay_ms = 1200 }, use_own_cluster())
+      for _, driver in ipairs(drivers) do driver.discover = false end
+      work(1, "tries = 1, lease = '1m'", 10000)
+      order { { result = 1 } }
+      ask(function() return { op = 'progress', attempts = 1 } end, function(reply, driver)
+        assert(not reply.late or driver.name ~= 'javascript' and reply.errors[1], 'it is silent')
+      end)
+      ask(function() return { op = 'stop' } end)
     end)
 
     it('fills its slots although the answer to a take is lost, and at a stop finishes only what it has', function()

@@ -36,7 +36,7 @@
 /**
  * @typedef {object} WorkOptions
  * @property {number} [concurrency] tasks at once, from 1 (the default) to 1,000
- * @property {(error: any, task?: Task) => void} [onError] gets the handler's exceptions, and errors after which the worker tries again
+ * @property {(error: any, task?: Task) => void} [onError] gets the handler's exceptions other than TaskError, and the worker's problems
  */
 /** @typedef {{ stop: () => Promise<void> }} Worker `stop` takes no more tasks, and waits until the running ones are reported */
 /**
@@ -81,6 +81,7 @@ const MESSAGE_BYTES_MAX = 2 * 1024 * 1024 - 1024 // a node closes the connection
 const REPORT_LENGTH = 256 * 1024 // characters in a batch of outcomes; the arguments of a call may have 1 MiB
 const HUNG_MS = 1000 // after its timeout, a handler has this long to end
 const HUNG_MAX = 100 // hung handlers that take no slot
+const QUIET_MS = 10_000 // without onError, a worker prints each code of a failed attempt once in this time
 const DELAY_MAX_MS = 2 ** 31 - 1 // a longer timer fires at once
 const TEMPORARY = ['NO_LEADER', 'PARKED', 'BUSY', 'TIMEOUT', 'LOST']
 const OUTAGE = ['NO_LEADER', 'TIMEOUT', 'LOST']
@@ -478,7 +479,8 @@ class Dialer {
       this.cluster = cluster
       this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
     }
-    if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = this.timeouts = 0
+    if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = 0
+    if (connection.healthy && now() - connection.pingedAt < PATIENCE_MS / 2) this.timeouts = 0 // a slow link still needs the patience
     if (!current && this.urls.length > 1 || !connection.healthy && this.engine.needsLeader()) this.leave('the node has no leader')
     if (connection.closed) return
     if (current) this.report('connected')
@@ -1025,6 +1027,7 @@ class TaskWorker {
   renewer
   lastCode = '' // an error that persists is passed to onError only once
   inOutage = false // likewise, although the codes of an outage vary
+  printed = { until: 0, codes: new Set() }
   unfollow = () => {}
   onStopped = () => {}
   /** @type {Promise<void>} */
@@ -1044,7 +1047,9 @@ class TaskWorker {
     this.name = name
     this.handler = handler
     this.concurrency = concurrency
-    this.onError = onError ?? (error => console.error('worker of %s:', name, error))
+    this.hasCallback = Boolean(onError)
+    this.onError = onError ?? ((error, task) => console.error('worker of %s: %s', name, error.code === 'UNKNOWN_COMMAND' && !task
+      ? `the cluster has no task ${name}; waiting for a deploy that declares it` : `${error.code}: ${error.message}`))
     this.follow(0)
     engine.workers.add(this)
   }
@@ -1116,15 +1121,23 @@ class TaskWorker {
     try {
       outcome = { result: await this.handler.call(undefined, input, task) }
     } catch (error) {
-      if (!(error instanceof TaskError)) notify(this.onError, error, task)
       const { code, data, definite, retry } = error instanceof TaskError ? error : new TaskError('WORKER_ERROR')
       outcome = { error: attempt.error = { code, message: messageOf(error), data, definite, retry } }
+      if (!this.hasCallback) this.printFailure(task, code, error instanceof TaskError ? messageOf(error) : error)
+      else if (!(error instanceof TaskError)) notify(this.onError, error, task)
     }
     clearTimeout(timer)
     if (attempt.hung) this.hung--
     this.end(attempt, outcome)
     this.finished.push(attempt)
     queueMicrotask(() => this.advance()) // attempts that end together share a report
+  }
+
+  /** @type {(task: Task, code: string, detail: unknown) => void} */
+  printFailure({ id, attempt }, code, detail) {
+    if (now() >= this.printed.until) this.printed = { until: now() + QUIET_MS, codes: new Set() }
+    if (!this.printed.codes.has(code)) console.error('worker of %s: task %d, attempt %d: %s:', this.name, id, attempt, code, detail)
+    this.printed.codes.add(code)
   }
 
   /** @type {(attempt: Attempt, outcome: object) => void} */

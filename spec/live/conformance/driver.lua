@@ -80,12 +80,15 @@ end
 local function start_worker()
   if worker then worker:unfollow() end
   local function on_error(err) seen.errors[#seen.errors + 1] = { code = err.code, message = err.message } end
-  worker = require 'tidelock.worker'.new(client, seen.name, handle, { concurrency = seen.concurrency, on_error = on_error })
+  worker = require 'tidelock.worker'.new(client, seen.name, handle, { concurrency = seen.concurrency,
+    on_error = not seen.prints and on_error or nil })
 end
 
 function ops.work(request)
   seen = { name = request.name, concurrency = request.concurrency, attempts = {}, errors = {}, running = 0, finished = 0, peak = 0 }
+  seen.prints = request.prints
   start_worker()
+  if seen.prints then worker:step(20) end -- it finds out whether its task exists
   return {}
 end
 

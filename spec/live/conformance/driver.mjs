@@ -12,7 +12,7 @@ async function until(condition) {
 }
 
 function startWorker(seen) {
-  const onError = ({ code, message }) => seen.errors.push({ code, message })
+  const onError = seen.prints ? undefined : ({ code, message }) => seen.errors.push({ code, message })
   worker = db.work(seen.name, (input, task) => handle(seen, input, task), { concurrency: seen.concurrency, onError })
 }
 
@@ -40,9 +40,9 @@ async function handle(seen, input, { key, attempt, signal }) {
 
 const ops = {
   async connect(request) {
-    const { addresses, token, ca, ttl, timeout } = connected = request
+    const { addresses, token, ca, ttl, timeout, discover } = connected = request
     await db?.close()
-    db = connect(addresses, { token, timeout, ttl, ca: ca && readFileSync(ca) })
+    db = connect(addresses, { token, timeout, ttl, discover, ca: ca && readFileSync(ca) })
     streams = {}
   },
   async follow({ key }) {
@@ -68,8 +68,8 @@ const ops = {
     })
     return streams
   },
-  work({ name, concurrency }) {
-    startWorker(seen = { name, concurrency, attempts: [], errors: [], running: 0, finished: 0, peak: 0 })
+  work({ name, concurrency, prints }) {
+    startWorker(seen = { name, concurrency, prints, attempts: [], errors: [], running: 0, finished: 0, peak: 0 })
   },
   async progress({ attempts = 0, finished = 0, errors = 0, code, open, flag, forget }) {
     seen.open ||= open

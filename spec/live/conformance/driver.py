@@ -34,12 +34,12 @@ class Driver:
     db = None
     changed = threading.Condition()
 
-    def connect(self, addresses, timeout, ttl, token, ca=None, worker=False):
+    def connect(self, addresses, timeout, ttl, token, ca=None, worker=False, discover=True):
         self.connected = addresses, timeout, ttl, token, ca
         if self.db:
             self.db.close()
         self.live, self.streams = None, {}
-        self.db = tidelock.connect(addresses, token=token, ca=ca, timeout=timeout / 1000, session_ttl=ttl / 1000)
+        self.db = tidelock.connect(addresses, token=token, ca=ca, timeout=timeout / 1000, session_ttl=ttl / 1000, discover=discover)
 
     def consume(self, items, stream):
         try:
@@ -104,6 +104,8 @@ class Driver:
 
     def worker_options(self):
         errors = self.seen['errors']
+        if self.seen['prints']:
+            return {'concurrency': self.seen['concurrency']}
         return {'concurrency': self.seen['concurrency'],
                 'on_error': lambda error, task: errors.append({'code': getattr(error, 'code', None), 'message': str(error)})}
 
@@ -113,8 +115,9 @@ class Driver:
     def crash(self):
         self.connect(*self.connected)
 
-    def work(self, name, concurrency):
-        self.seen = {'name': name, 'concurrency': concurrency, 'attempts': [], 'errors': [], 'running': 0, 'finished': 0, 'peak': 0}
+    def work(self, name, concurrency, prints=False):
+        self.seen = {'name': name, 'concurrency': concurrency, 'attempts': [], 'errors': [], 'running': 0, 'finished': 0, 'peak': 0,
+                     'prints': prints}
         self.start_worker()
 
     def progress(self, attempts=0, finished=0, errors=0, code=None, open=False, flag=None, forget=False):

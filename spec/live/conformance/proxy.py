@@ -3,7 +3,7 @@
 A JSON line on stdin sets the faults, and is answered with {}: `isolated` is a node that loses its links to the other members, and
 `refuse` disconnects all clients. An answer that contains lose-always, or a lose-once-WORD not seen before, closes its connection; with
 `lose_reports`, so does the answer that a report has counted. With `until`, the reply waits until a client of each address was sent that text.
-LAG_MS in the environment delays what the other members send to node 1.
+`delay_ms` delays all data, in each direction. LAG_MS in the environment delays what the other members send to node 1.
 """
 import asyncio
 import json
@@ -28,7 +28,7 @@ def is_lost(data):
 async def pump(reader, writer, client_of, lag=0):
     try:
         while (data := await reader.read(65536)) and not (client_of and is_lost(data)):
-            await asyncio.sleep(lag)
+            await asyncio.sleep(lag + faults.get('delay_ms', 0) / 1000)
             writer.write(data)
             if client_of and 'until' in faults and faults['until'].encode() in data:
                 heard.add(client_of)

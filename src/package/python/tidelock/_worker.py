@@ -23,6 +23,7 @@ REPORT_LENGTH = 256 * 1024  # characters in a batch of outcomes; the arguments o
 HUNG_SECONDS = 1  # after its timeout, a handler has this long to end
 HUNG_MAX = 100  # hung handlers that take no slot
 OUTAGE_SECONDS = 2  # longer than a failover
+QUIET_SECONDS = 10  # without on_error, a worker logs each code of a failed attempt once in this time
 OUTAGE = {'NO_LEADER', 'TIMEOUT', 'LOST'}
 UNACCEPTABLE = {'BAD_ARGS', 'BAD_REQUEST', 'TOO_LARGE', 'BUDGET'}  # a report would be refused again because of its contents
 
@@ -90,6 +91,8 @@ class Worker:
         self._lease_seconds = math.inf
         self._last_code = ''  # an error that persists is passed to on_error only once
         self._in_outage = False  # likewise, although the codes of an outage vary
+        self._has_callback, self._quiet_until = bool(on_error), 0.0
+        self._logged_codes: set[str] = set()
         self._main = asyncio.get_running_loop().create_task(self._work())
 
     async def stop(self) -> None:
@@ -189,10 +192,11 @@ class Worker:
         try:
             outcome = {'result': await self._handler(input, attempt.task)}
         except TaskError as error:
+            self._failed(error, attempt.task)
             outcome = {'error': {'code': error.code, 'message': _message_of(error), 'data': error.data, 'definite': error.definite,
                                  'retry': error.retry}}
         except (Exception, asyncio.CancelledError) as error:
-            self._notify(error, attempt.task)
+            self._failed(error, attempt.task)
             outcome = {'error': {'code': 'WORKER_ERROR', 'message': _message_of(error)}}
         timer.cancel()
         attempt.runner = None
@@ -202,6 +206,17 @@ class Worker:
             return await self._report([attempt])
         self._finished.append(attempt)
         self._changed.notify()
+
+    def _failed(self, error: BaseException, task: Task) -> None:
+        if self._has_callback:
+            return None if isinstance(error, TaskError) else self._notify(error, task)
+        if monotonic() >= self._quiet_until:
+            self._quiet_until, self._logged_codes = monotonic() + QUIET_SECONDS, set()
+        code, trace = (str(error.code), None) if isinstance(error, TaskError) else ('WORKER_ERROR', error)
+        if code not in self._logged_codes:
+            self._logged_codes.add(code)
+            logging.getLogger('tidelock').warning('worker of %s: task %d, attempt %d: %s: %s', self._name, task.id, task.attempt, code,
+                                                  _message_of(error), exc_info=trace)
 
     def _end(self, attempt: _Attempt, **outcome: Any) -> None:
         attempt.error = outcome.get('error')
@@ -332,7 +347,9 @@ class Worker:
         asyncio.get_running_loop().call_soon(self._on_error, error, task)  # its exception must not end the worker
 
     def _log(self, error: BaseException, task: Task | None) -> None:
-        logging.getLogger('tidelock').warning('worker of %s: %s', self._name, error, exc_info=error if task else None)
+        is_missing = not task and getattr(error, 'code', None) == 'UNKNOWN_COMMAND'
+        text = f'the cluster has no task {self._name}; waiting for a deploy that declares it' if is_missing else error
+        logging.getLogger('tidelock').warning('worker of %s: %s', self._name, text)
 
 
 def _message_of(error: BaseException) -> str:

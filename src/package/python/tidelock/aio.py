@@ -175,7 +175,7 @@ class Client:
     def work(self, name: str, handler: Handler, *, concurrency: int = 1, on_error: OnError | None = None) -> Worker:
         """Runs `await handler(input, task)` for the tasks 'MOUNT.TASK'. The handler is cancelled when `task.signal` is set.
 
-        `on_error(error, task)` gets the handler's exceptions, and errors after which the worker tries again. By default they are logged.
+        `on_error(error, task)` gets the handler's exceptions other than TaskError, and the worker's problems. By default all are logged.
         """
         async def run(input: Any, task: Task) -> Any:
             result = handler(input, task)
