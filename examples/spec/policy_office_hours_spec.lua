@@ -1,54 +1,47 @@
 -- tidelock test examples/spec/policy_office_hours_spec.lua
 local test = require 'tidelock.test'
 
-local HOUR, DAY = 3600000, 86400000
+local MINUTE, HOUR, DAY = 60000, 3600000, 86400000
 local MONDAY = 1700438400000 -- 2023-11-20, midnight in Greenwich
 
+-- Starts a cluster on a day of that week, with one learner.
+local function start(day, hour, voters)
+  local h = test.policy('policy_office_hours.lua', { nodes = voters, now = MONDAY + day * DAY + hour * HOUR })
+  assert(h:join {})
+  return h
+end
+
 describe('policy_office_hours', function()
-  local policy, view
-  before_each(function()
-    policy = dofile(test.find 'policy_office_hours.lua')
-    view = { quorum = 2, voters_up = 2, pending = false, members = {} }
-    for id = 1, 3 do
-      view.members[id] = { id = id, role = id < 3 and 'voter' or 'learner', silent_ms = 0, steady_ms = 60000, caught_up = true, lag = 0,
-        zone = '', tags = {} }
+  it('promotes a learner only in office hours, Monday to Friday', function()
+    for _, case in ipairs { { 0, 9, 3 }, { 4, 16.75, 3 }, { 0, 8.75, 2 }, { 4, 17, 2 }, { 5, 12, 2 }, { 6, 12, 2 } } do
+      local h = start(case[1], case[2], 2)
+      h:advance(MINUTE)
+      assert.equal(case[3], #h:voters())
     end
   end)
 
-  local function at(day, hour)
-    view.now = MONDAY + day * DAY + hour * HOUR
-    return policy.review({}, view)
-  end
-
-  it('does what the autopilot would in office hours, Monday to Friday', function()
-    assert.equal('promote', at(0, 9)[1].op)
-    assert.equal('promote', at(4, 16.99)[1].op)
-    for _, time in ipairs { { 0, 8.99 }, { 4, 17 }, { 5, 12 }, { 6, 12 } } do assert.is_not_nil(at(time[1], time[2]).wait) end
-  end)
-
-  it('says what waits, and for how long; over a weekend it is asked each day', function()
-    local waits = at(0, 8.5)
-    assert.equal(HOUR / 2, waits.wait)
-    assert.truthy(waits.why:find('^until the office opens: node 3'))
-    assert.equal(16 * HOUR, at(1, 17).wait)
-    assert.is_true(at(5, 12).wait < DAY)
+  it('says what waits over the weekend, and does it on Monday', function()
+    local h = start(5, 12, 2)
+    h:advance(45 * HOUR - 1)
+    assert.truthy(h:status().waiting.why:find('^until the office opens: node 3'))
+    h:advance(1)
+    assert.same({ 1, 2, 3 }, h:voters())
   end)
 
   it('replaces a dead voter at any hour', function()
-    view.members[4] = { id = 4, role = 'voter', silent_ms = 40000, steady_ms = 0, caught_up = false, lag = 0, zone = '', tags = {} }
-    assert.equal('replace', at(6, 3).op)
+    local h = start(6, 3, 3)
+    h:silence(2)
+    h:advance(MINUTE)
+    assert.same({ 1, 3, 4 }, h:voters())
   end)
 
-  it('has nothing to wait for where nothing is wanted', function()
-    view.members[3].caught_up = false
-    assert.is_nil(at(6, 3))
-  end)
-
-  it('says no to operators at night, and yes to nodes that join', function()
-    view.now = MONDAY
-    assert.same({ nil, "the office is closed until 9 o'clock; --force does it all the same" }, { policy.admit({}, view, { by = 'operator' }) })
-    assert.is_true(policy.admit({}, view, { by = 'join' }))
-    view.now = MONDAY + 10 * HOUR
-    assert.is_true(policy.admit({}, view, { by = 'operator' }))
+  it('refuses operators at night, unless they force the change', function()
+    local h = start(0, 0, 3)
+    local _, err = h:request { op = 'transfer', id = 2 }
+    assert.truthy(err.message:find("the office is closed until 9 o'clock", 1, true))
+    assert(h:request { op = 'transfer', id = 2, force = true })
+    h:advance(10 * HOUR)
+    assert(h:request { op = 'transfer', id = 3 })
+    assert.equal(3, h:leader())
   end)
 end)

@@ -1,4 +1,4 @@
--- cli/new.lua: writes a first service, its spec, and a scenario with a cluster that runs it.
+-- cli/new.lua: writes a first service, its spec, and a scenario with a cluster that runs it; or a hook and its spec.
 local pages = require 'tidelock.pages'
 local sys, from, types = require 'tidelock.sys', require 'cli.new_from', require 'internal.service_types'
 
@@ -217,8 +217,8 @@ local function exists(path)
   return file ~= nil and file:close()
 end
 
--- Writes all files and the types, or none. -> the paths; nil, why
-local function write_all(files, name)
+-- Writes all files and the types of a service, or none. -> the paths; nil, why
+local function write_all(files, name, is_service)
   local made = {}
   local function undo(why)
     for _, path in ipairs(made) do os.remove(path) end
@@ -232,6 +232,7 @@ local function write_all(files, name)
     local closed, late = out:close()
     if not (written and closed) then return undo(file.path .. ': ' .. (bad or late or 'cannot be written')) end
   end
+  if not is_service then return made end
   local path, why = types.write_beside(files[1].path)
   if not path then return undo(why) end
   made[#made + 1] = path
@@ -240,7 +241,7 @@ end
 
 return {
   summary = 'create a service with a spec, a scenario and types', part = 'Start', pages = 'tutorial services testing',
-  usage = 'tidelock new NAME [--from SERVICE | --web] [--dir DIR]\n\n'
+  usage = 'tidelock new NAME [--from SERVICE | --web | --policy] [--dir DIR]\n\n'
     .. 'Writes NAME.lua, a module with a workload and an invariant for the simulator, NAME_spec.lua,\n'
     .. 'NAME_scenario.lua, a script that drives a cluster of it, and NAME_types.lua, types for your editor (tidelock help types).\n'
     .. 'Exit 6 if one of them is there. It adds tidelock_types.lua and .luarc.json for lua-language-server, unless they exist.\n\n'
@@ -249,8 +250,9 @@ return {
     .. '  --from SERVICE   begin with a service that comes with tidelock, and with its spec:\n'
     .. '                   ' .. table.concat(from.names, ' ') .. '\n'
     .. '  --web            also write NAME.html, a live page. tidelock dev NAME.lua serves it, and it reloads when you save it\n'
+    .. '  --policy         write a membership policy and its spec instead of a service (tidelock help policies)\n'
     .. '  --dir DIR        write the files there (.)',
-  options = { dir = 'value', from = 'value', web = 'flag' },
+  options = { dir = 'value', from = 'value', web = 'flag', policy = 'flag' },
   run = function(options, words, cli)
     local name = words[1]
     if #words ~= 1 or not name:match('^[a-z][a-z0-9_]*$') or #name > 48 then
@@ -260,7 +262,10 @@ return {
       cli.stop(2, 'new: ', name, ' cannot be the name of a service: it is a word of Lua, or one that tidelock keeps for itself')
     end
     if options.web and options.from then cli.stop(2, 'new: the page of --web is for the default service; omit --from') end
-    local module, spec, acts = MODULE, SPEC, COUNTS
+    local hook = options.policy and 'policy'
+    if hook and (options.web or options.from) then cli.stop(2, 'new: --web and --from are for services; omit them or --', hook) end
+    local texts = hook and require('cli.new_' .. hook) or { module = MODULE, spec = SPEC }
+    local module, spec, acts = texts.module, texts.spec, COUNTS
     if options.from then
       module, spec, acts = from.texts(options.from)
       if not module then
@@ -275,19 +280,24 @@ return {
       if not ok then cli.stop(1, why) end
     end
     local files = {}
-    for _, file in ipairs { { name .. '.lua', module }, { name .. '_spec.lua', spec }, { name .. '_scenario.lua', scenario },
-      { name .. '_types.lua' }, { '.luarc.json', LUARC, shared = true },
+    for _, file in ipairs { { name .. '.lua', module }, { name .. '_spec.lua', spec }, { name .. '_scenario.lua', scenario, skip = hook },
+      { name .. '_types.lua', skip = hook }, { '.luarc.json', LUARC, shared = true },
       { 'tidelock_types.lua', pages.file 'lua/tidelock/types.lua' .. SPEC_TYPES, shared = true },
       options.web and { name .. '.html', PAGE } or nil } do
       file.path = (options.dir and directory .. '/' or '') .. file[1]
       local there = exists(file.path)
-      if there and not file.shared then cli.stop(6, file.path, ': there is such a file already') end
-      if file[2] and not there then files[#files + 1] = file end -- the types are made from the service
+      if there and not file.shared and not file.skip then cli.stop(6, file.path, ': there is such a file already') end
+      if file[2] and not there and not file.skip then files[#files + 1] = file end -- the types are made from the service
     end
-    local made, why = write_all(files, name)
+    local made, why = write_all(files, name, not hook)
     if not made then cli.stop(1, cli.lines(why)) end
     io.stdout:write(table.concat(made, '\n'), '\n')
     local quote = require 'internal.shell'.quote
+    if hook then
+      local path = quote(files[1].path)
+      cli.say('next: tidelock test ', quote(files[2].path), '; tidelock check ', path, '; tidelock deploy --', hook, ' ', path)
+      return
+    end
     cli.say('next: tidelock test ', quote(files[2].path), '; tidelock sim ', quote(files[3].path), '; tidelock dev ', quote(files[1].path))
   end,
 }

@@ -169,8 +169,23 @@ function test.host(modules, options)
     end
     return test.host_of(test.bundles(modules), { seed = options.seed, now = options.now, copies = true, paths = resolved(modules) })
   end)
+  if not ok and type(modules) == 'string' and node.bundle('', test.find(modules), 'policy') then
+    result = ("%s is a membership policy; use test.policy '%s'"):format(modules, modules)
+  end
   if not ok then error(result, 2) end
   return result
+end
+
+-- Starts a cluster under a membership policy (lua/help/policies.md). options: nodes, the number of founders or a list of them; now;
+-- may_fail, without which a failure of the policy raises an error.
+---@param file string
+---@param options? { nodes?: integer|tidelock.test.node[], now?: integer, may_fail?: boolean }
+---@return tidelock.test.policy_host
+function test.policy(file, options)
+  if type(file) ~= 'string' then error("name the policy's file, as in test.policy 'zones.lua'", 2) end
+  local bundle, why = node.bundle('', test.find(file), 'policy')
+  if not bundle then error(why, 2) end
+  return require 'tools.test.policy_host'.new(bundle, options or {})
 end
 
 -- --- entries -------------------------------------------------------------------------------------------------------------------

@@ -309,6 +309,67 @@ function view:maps() end
 ---@field write fun(out: { write: fun(self, ...: string) }, view: tidelock.view)
 ---@field read fun(inp: table, ctx: table): true?, string?
 
+---@alias tidelock.policy.op 'promote'|'demote'|'remove'|'transfer'|'replace'|'address'|'add'
+---@alias tidelock.policy.operation { op: tidelock.policy.op, id: integer, with?: integer, address?: string, why?: string }
+---@alias tidelock.policy.decision tidelock.policy.operation|{ [integer]: tidelock.policy.operation, why?: string }
+---@alias tidelock.policy.wait { wait: integer, why?: string }
+
+---@class tidelock.policy.ctx
+---@field db table<string, tidelock.map>
+---@field index integer
+---@field now integer
+---@field log fun(format: string, ...)
+---@field random fun(m?: integer, n?: integer): number
+
+---@class tidelock.policy.member
+---@field id integer
+---@field address string
+---@field role 'voter'|'learner'
+---@field old boolean the current change removes or demotes this voter
+---@field is_leader boolean
+---@field silent_ms integer 0 if it answers
+---@field steady_ms integer how long it has answered, caught up and not parked; otherwise 0
+---@field lag integer entries that it lacks
+---@field caught_up boolean
+---@field parked boolean
+---@field zone string '' if it has none
+---@field tags table<string, string>
+---@field priority integer
+
+---@class tidelock.policy.view
+---@field members tidelock.policy.member[] sorted by id
+---@field now integer
+---@field leader? integer
+---@field quorum integer
+---@field voters_up integer
+---@field config_id integer
+---@field pending boolean a change is in progress
+
+---@class tidelock.policy.change
+---@field op tidelock.policy.op
+---@field by 'operator'|'join'
+---@field id integer
+---@field with? integer
+---@field address string
+---@field zone string
+---@field tags table<string, string>
+
+---@class tidelock.policy.event
+---@field kind 'joined'|'silent'|'back'|'caught_up'|'parked'|'requested'
+---@field id integer
+---@field at integer
+---@field zone string
+---@field change? tidelock.policy.change of 'requested'
+
+---@class tidelock.policy
+---@field name string
+---@field version? integer
+---@field every? integer ms between reviews
+---@field state? table<string, 'map'>
+---@field observe? fun(ctx: tidelock.policy.ctx, event: tidelock.policy.event)
+---@field review? fun(ctx: tidelock.policy.ctx, view: tidelock.policy.view): tidelock.policy.decision|tidelock.policy.wait|nil
+---@field admit? fun(ctx: tidelock.policy.ctx, view: tidelock.policy.view, change: tidelock.policy.change): boolean?, string?
+
 ---@class tidelock.err
 ---@field code string
 ---@field message string

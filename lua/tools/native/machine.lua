@@ -184,6 +184,7 @@ function methods:status()
     sessions = tonumber(s.sessions), timers = tonumber(s.timers), timers_failed = tonumber(s.timers_failed), spent = tonumber(s.spent),
     digest = native.hex(s.digest.hi) .. native.hex(s.digest.lo) }
   if s.next_due_ms ~= -1ULL then out.next_due = tonumber(s.next_due_ms) end
+  if s.review_due_ms ~= -1ULL then out.review_due = tonumber(s.review_due_ms) end
   if s.migrating or s.sweeping then out.migrating = ffi.string(s.migrating_mount) end
   if s.parked_at > 0 then out.parked = ffi.string(s.parked_why) end
   if s.broken_seal > 0 then out.broken_seal = tonumber(s.broken_seal) end

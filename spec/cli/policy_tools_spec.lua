@@ -1,0 +1,74 @@
+-- `tidelock new`, `test` and `check` for membership policies.
+local sh = require 'spec.support.sh'
+
+local ROOT = select(2, sh 'pwd'):gsub('\n', '')
+local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release'):gsub('^[^/]', ROOT .. '/%0') .. '/tidelock'
+
+describe('a membership policy', function()
+  local dir
+  before_each(function() dir = select(2, sh 'mktemp -d'):gsub('\n', '') end)
+  after_each(function() sh('rm -rf ' .. dir) end)
+
+  local function run(words) return sh(('cd %s && %s %s 2>&1'):format(dir, BIN, words)) end
+
+  local function write(name, text)
+    local file = assert(io.open(dir .. '/' .. name, 'w'))
+    file:write(text)
+    file:close()
+  end
+
+  local function has(said, text) assert.truthy(said:find(text, 1, true), said) end
+
+  -- A policy whose review runs `body` for each member m.
+  local function for_each(body, more)
+    return ("return { name = 'p', %s review = function(ctx, view) for _, m in ipairs(view.members) do %s end end }"):format(more or '', body)
+  end
+
+  it('is written by new, with a spec that passes, and passes check', function()
+    local status, said = run 'new mine --policy'
+    assert.equal(0, status, said)
+    assert.equal('mine.lua\nmine_spec.lua\ntidelock_types.lua\n', (select(2, sh('ls ' .. dir))))
+    status, said = run 'test'
+    assert.equal(0, status, said)
+    has(said, '3 passed')
+    assert.falsy(said:find 'decided by', said)
+    assert.same({ 0, '' }, { run 'check --strict mine.lua' })
+    assert.equal(6, (run 'new mine --policy'))
+    assert.equal(2, (run 'new other --policy --web'))
+  end)
+
+  it('runs in a host that elects leaders, stops without a majority, and reports failures and misuse', function()
+    write('p.lua', for_each "if m.parked then return { op = 'remove', id = 9 } end")
+    write('p_spec.lua', [[
+      local test = require 'tidelock.test'
+      local function raises(text, f) assert.truthy(tostring(select(2, pcall(f))):find(text, 1, true)) end
+      it('elects', function()
+        local h = test.policy('p.lua', { nodes = { { priority = 9 }, {}, { priority = 5 } } })
+        h:silence(1)
+        assert.is_nil(h:leader())
+        h:advance(1000)
+        assert.equal(3, h:leader())
+        h:silence(2)
+        assert.equal('NO_LEADER', select(2, h:request { op = 'remove', id = 1 }).code)
+        h:resume(1, 2)
+        assert(h:request { op = 'demote', id = 3 })
+        assert.same({ 1, { 1, 2 }, { 3 } }, { h:leader(), h:voters(), h:learners() })
+      end)
+      it('fails', function()
+        raises('the policy failed: review asks', function() test.policy('p.lua'):park(2) end)
+        local h = test.policy('p.lua', { may_fail = true })
+        assert.is_nil(h:failure())
+        h:park(2)
+        assert.truthy(h:failure():find 'node 9 is no member')
+      end)
+      it('refuses misuse', function()
+        raises('use test.policy', function() test.host 'p.lua' end)
+        raises("no field 'zones'", function() test.policy('p.lua'):join { zones = 'a' } end)
+        raises('node 7 was never a member', function() test.policy('p.lua'):silence(7) end)
+        raises('nodes is invalid', function() test.policy('p.lua', { nodes = { { zone = 1 } } }) end)
+      end)]])
+    local status, said = run 'test'
+    assert.equal(0, status, said)
+    has(said, '3 passed')
+  end)
+end)
