@@ -5,6 +5,7 @@
  * view that came back the same, one bit a row by its rank. The first row without a mark was lost or changed.
  */
 #include "base/memory.h"
+#include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "machine/snapshot/snapshot_private.h"
 #include "rows/row_text.h"
@@ -50,6 +51,25 @@ static void note_odd(struct comparing *comparing, struct slice key, const char *
     snapshot_say(&comparing->odd, " %s", what);
 }
 
+static void say_change(struct buffer *out, struct slice was, struct slice value)
+{
+    const unsigned long long expired = deadline_split(&was);
+    const unsigned long long expires = deadline_split(&value);
+    if (!slice_equal(was, value)) {
+        snapshot_say(out, " was ");
+        row_text_value(out, was);
+        snapshot_say(out, " and came back as ");
+        row_text_value(out, value);
+    } else if (expires == DEADLINE_NEVER) {
+        snapshot_say(out, " has lost its expiry time; write the third result of map:pairs(), and put the row with "
+                          "{ expires = time }");
+    } else if (expired == DEADLINE_NEVER) {
+        snapshot_say(out, " had no expiry time and came back with %llu", expires);
+    } else {
+        snapshot_say(out, " had the expiry time %llu and came back with %llu", expired, expires);
+    }
+}
+
 static enum status compare_row(void *context, struct slice key, struct slice value, struct buffer *why)
 {
     struct comparing *comparing = context;
@@ -69,10 +89,7 @@ static enum status compare_row(void *context, struct slice key, struct slice val
         comparing->changed_at = rank;
         buffer_clear(&comparing->changed);
         snapshot_say_row(&comparing->changed, comparing->maps, key);
-        snapshot_say(&comparing->changed, " was ");
-        row_text_value(&comparing->changed, was);
-        snapshot_say(&comparing->changed, " and came back as ");
-        row_text_value(&comparing->changed, value);
+        say_change(&comparing->changed, was, value);
     }
     return STATUS_OK;
 }
