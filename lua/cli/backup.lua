@@ -21,10 +21,19 @@ With - for FILE, the backup is checked in TMPDIR first, and then written to stan
   --to H:P,...     nodes to ask (or TIDELOCK_TO): the first that answers; if it ends meanwhile, the next one
   --format F       write the file in this format, a Lua module, instead of the cluster's. A format that loses a part of the state
                    makes an export: other programs can read it (tidelock snapshot inspect FILE --raw), restore refuses it
+  --format default write the default format, even if the cluster's format fails; the restored cluster keeps it. If the cluster has
+                   another format, the state is built as with --at
   --timeout TIME   give up if the snapshot takes longer (10m), or if no piece arrives for so long (10s)
   --json           {"ok":{"bytes":n, "file":name, "index":n, "node":id, "term":n}, "index":n} or {"error":{...}}]],
   options = { to = 'value', timeout = 'value', format = 'value', at = 'value', json = 'flag' },
 }
+
+---@param failure string of a snapshot
+---@return string
+local function advised(failure)
+  if not require 'internal.reasons'.match(failure, 'format_failed') then return failure end
+  return failure .. '; tidelock backup FILE --format default works without this format'
+end
 
 -- Fetches the file piece by piece. If a connection breaks, only the current piece is lost. -> the unfinished file for `path` (tidelock.files);
 -- or nil, error
@@ -77,10 +86,23 @@ end
 
 backup.copy = copy
 
+-- Removes the format from a state that was built in this process. With the format in it, a restore would have to run it.
+---@param m table a machine
+---@param cli table
+local function remove_format(m, cli)
+  for _, one in ipairs((select(2, wire.unpack((select(2, m:query('tidelock.code', wire.pack {}, 0))))))) do
+    if one.kind == 'format' then
+      local ok, why = require 'tools.native.past'.deploy(m, wire.pack { kind = 'format', mount = '', expect = one.hash, undeploy = true })
+      if not ok then cli.stop(1, 'the default format cannot be written now: ', why) end
+    end
+  end
+end
+
 -- Works like copy, for the state at a past moment.
-local function copy_past(options, path, _, cli)
+local function copy_past(options, path, _, cli, moment)
   cli.check_luajit()
-  local m, index = require 'cli.past_state'(options.at, options, cli)
+  local m, index = require 'cli.past_state'(moment or options.at, options, cli)
+  if options.format == 'default' then remove_format(m, cli) end
   local file, why = files.begin(path)
   if not file then cli.stop(1, path, ': ', why) end
   local term, wrong = require 'tools.native.past'.write_snapshot(m, function(piece)
@@ -88,8 +110,23 @@ local function copy_past(options, path, _, cli)
     if not ok then cli.stop(1, path, ': ', trouble) end
   end)
   m:close()
-  if not term then cli.stop(1, wrong) end
+  if not term then cli.stop(1, advised(wrong)) end
   return { index = index, term = term }, file
+end
+
+-- Works like copy, in the default format. No node can take that snapshot while another format is deployed, so the state is built here.
+local function copy_default(options, path, timeout, cli)
+  local c = call.client(options, cli, timeout or 10000)
+  local status = c:status()
+  if not (status and status.service and status.service.format) then
+    c:close()
+    return copy(options, path, timeout, cli)
+  end
+  local ok, err, index = c:raw('tidelock.code', wire.pack {}, { query = true, read = 'linearizable' }, true)
+  c:close()
+  if not ok then return nil, err end
+  local facts, file = copy_past(options, path, timeout, cli, ('%.0f'):format(index))
+  return facts, file, call.addresses(options)
 end
 
 -- Gives `part` its name, and converts it if another format is wanted. -> the open file, whether it can be restored; or nil, where it is damaged
@@ -141,11 +178,13 @@ function backup.run(options, rest, cli)
   if not path or rest[2] then cli.stop(2, 'backup into which file? like: tidelock backup FILE') end
   local target = choose_target(path, cli)
   local timeout = options.timeout
-  local format = start.other('format', options.format, cli)
+  local is_default = options.format == 'default'
+  local format = not is_default and start.other('format', options.format, cli)
   for attempt = 1, ATTEMPTS do
-    local facts, got, address = (options.at and copy_past or copy)(options, target, timeout, cli)
+    local facts, got, address = (options.at and copy_past or is_default and copy_default or copy)(options, target, timeout, cli)
     if not facts then
       got.definite = true -- no file was made, whether or not the snapshot exists
+      got.message = advised(got.message)
       return call.refused(path == '-' and {} or options, got, cli, true) -- JSON must not pass for a backup
     end
     local file, detail = keep(got, target, format, cli)
@@ -162,7 +201,7 @@ function backup.run(options, rest, cli)
       else call.print_answer(options, wire.pack(facts), facts.index) end
       return 0
     end
-    if options.at then cli.stop(1, path, ' was damaged while it was written: ', detail) end
+    if not facts.node then cli.stop(1, path, ' was damaged while it was written: ', detail) end
     -- A node checks its file when a backup has read it, and replaces a damaged one.
     cli.say(('tidelock: the snapshot of node %.0f is damaged (%s); %s'):format(facts.node, detail, attempt < ATTEMPTS
       and 'that node replaces it, and the backup begins again' or 'check its disk; try again later, or ask another node with --to'))

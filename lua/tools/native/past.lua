@@ -148,6 +148,18 @@ function past.snapshot_file()
   return file
 end
 
+--- Applies an entry DEPLOY that is in no log, with the term and the time of the machine's last entry.
+---@param m table a machine
+---@param payload string
+---@return boolean? ok, string? why
+function past.deploy(m, payload)
+  local frozen = C.machine_freeze(m.m)
+  local term = tonumber(C.machine_frozen_head(frozen).term)
+  C.machine_thaw(m.m, frozen)
+  local ok, answer = machine.silently(m.apply, m, past.applied(m) + 1, term, C.ENTRY_DEPLOY, m:status().now, payload)
+  return ok, ok == false and select(2, wire.unpack(answer)).message or answer
+end
+
 --- Takes a snapshot of a machine in memory, and gives it to `write` piece by piece.
 ---@param m table a machine
 ---@param write fun(piece: string)
