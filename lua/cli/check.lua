@@ -65,6 +65,7 @@ return {
     .. 'with generated arguments, and prints a valid call that crashes. A command of which no call succeeded is only a note,\n'
     .. 'and so is a write to the module, which lasts until the call ends.\n'
     .. 'Prints FILE:LINE: the mistake; what to do. Exit 1 if there is one. Calls of services that are not found do not count.\n\n'
+    .. 'A snapshot format must write generated rows and read them back. If you also name services, only their rows must survive.\n\n'
     .. 'Lists what end users can reach: each function with `allow`, and what it calls through ctx.call.\n\n'
     .. 'If services call each other, name them all. tidelock looks for those that you do not name beside the file.\n'
     .. 'A line that ends in `-- check: as it is` is not reported.\n\n'
@@ -101,6 +102,7 @@ return {
         try(found, good[i].path, say, options.strict)
         for _, line in ipairs(found.is and require 'tools.check.public'.lines(found.is) or {}) do say(line, true) end
       end
+      require 'tools.format.check'.run(good, say)
       for _, text in ipairs(unseen) do say(text, true) end
     end
     return wrong and 1 or 0

@@ -30,13 +30,14 @@ time, one of you gets a CONFLICT. A policy keeps the memory that it still declar
   --eager            with --shadow: compete for the CPU. Without it, the shadow runs only when a core is idle
   --keep-rows        fail with exit 6 if the new version would remove a map that has rows
   --budget N         instructions for each step of migrate (the limit migrate_budget)
-  --format FILE      deploy a snapshot format in place of a service; default: rows
+  --format FILE      deploy a snapshot format in place of a service; default: rows. It must write and read back a sample of the rows
+  --unchecked        with --format: do not try it first
   --policy FILE      deploy a membership policy in place of a service; manual: operators decide
   --yes              do not ask for confirmation (without a terminal, deploy never asks)
   --timeout TIME     give up after this long. Without it: after 60s without an answer, or without progress of a migration
   --json             print {"ok":value,"index":n} or {"error":{...}}]],
   options = { ['dry-run'] = 'flag', budget = 'value', yes = 'flag', to = 'value', timeout = 'value', json = 'flag', format = 'value',
-    policy = 'value', shadow = 'value', eager = 'flag', ['keep-rows'] = 'flag' },
+    policy = 'value', shadow = 'value', eager = 'flag', ['keep-rows'] = 'flag', unchecked = 'flag' },
 }
 
 -- Asks on a terminal. Returns false for no.
@@ -201,6 +202,7 @@ function command.run(options, words, cli)
   if #words ~= (kind == 'machine' and 1 or 0) or options.format and options.policy then
     cli.stop(2, 'deploy one file, like: tidelock deploy kv=kv_v2.lua')
   end
+  if options.unchecked and not options.format then cli.stop(2, '--unchecked goes with --format FILE') end
   if options.shadow then return run_shadow(options, words[1], cli) end
   if options.eager then cli.stop(2, '--eager goes with --shadow TIME') end
   local budget = cli.number(options, 'budget', 1, 100000000000)
@@ -238,6 +240,8 @@ function command.run(options, words, cli)
     return call.refused(options, { code = 'CONFLICT', definite = true,
       message = ('this would remove the rows of %s.%s'):format(what, lost) }, cli)
   end
+  local unfit = kind == 'format' and not options.unchecked and require 'cli.deploy_format'(c, built, cli)
+  if unfit then return call.refused(options, unfit, cli) end
   local beside = kind == 'machine' and before.hash == '' and not options.json and stands_beside(c, built, words[1]:match '[^=]*$', cli)
   if beside then cli.say('note: ', beside) end
   require('cli.check').warn({ built }, cli.say, options['dry-run'])

@@ -59,9 +59,9 @@ describe('the problems of a node', function()
   end)
 
   it('include a snapshot format, until a snapshot succeeds', function()
-    p:says('deploy --yes --format ' .. p:write('format.lua', FORMAT), 0)
+    p:says('deploy --yes --unchecked --format ' .. p:write('format.lua', FORMAT), 0)
     p:run 'snapshot'
-    p:says('deploy --yes --format ' .. p:write('format.lua', (FORMAT:gsub('a bug', 'another bug'):gsub('= 1', '= 2'))), 0)
+    p:says('deploy --yes --unchecked --format ' .. p:write('format.lua', (FORMAT:gsub('a bug', 'another bug'):gsub('= 1', '= 2'))), 0)
     p:wait('the new format fails, too', function() return select(2, p:run 'doctor'):find 'another bug' end)
     lasts_until('snapshot_failed', 'another bug in the format', 'deploy --yes --format default')
   end)

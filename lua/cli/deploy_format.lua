@@ -1,0 +1,65 @@
+-- cli/deploy_format.lua: tries a snapshot format on a sample of the cluster's rows, before it is deployed.
+local check, deploy, rows = require 'tools.format.check', require 'internal.deploy', require 'tools.format.rows'
+local escape, page_of, wire = require 'internal.escape', require 'cli.console.rows'.page, require 'tidelock.wire'
+
+local PAGES, PAGE_ROWS = 4, 1000 -- from each end of a map; a page also ends at 256 KiB
+
+---@param client table
+---@param name string MOUNT.MAP
+---@return string[][] sample the first and the last rows, as tools.format.rows takes them
+local function sample_map(client, name)
+  local sample, seen = {}, {}
+  for _, reverse in ipairs { false, true } do
+    local range = { limit = wire.pack(PAGE_ROWS), reverse = wire.pack(reverse) }
+    for _ = 1, PAGES do
+      local page, err = page_of(client, name, range)
+      if not page then error(err.message, 0) end
+      for _, row in ipairs(page) do
+        if not seen[row.key] then seen[row.key], sample[#sample + 1] = true, { row.key, row.value, row.expires } end
+      end
+      if not page.after then return sample end
+      range.after = page.after
+    end
+  end
+  return sample
+end
+
+-- Raises an error if there is no sample.
+---@param client table
+---@param format string a bundle
+---@return string? failure, integer count of the rows
+local function try_sample(client, format)
+  local function need(value, err) return value or error(err.message, 0) end
+  local mounts, count = {}, 0
+  for _, one in ipairs(need(deploy.list(client))) do
+    local shape = one.kind == 'machine' and need(deploy.look(client, one.mount)).shape
+    if shape then
+      local maps = {}
+      for map in pairs(shape.state or {}) do
+        maps[map] = sample_map(client, one.mount .. '.' .. map)
+        count = count + #maps[map]
+      end
+      mounts[one.mount] = { maps = maps, tasks = next(shape.tasks or {}) ~= nil, flows = next(shape.flows or {}) ~= nil }
+    end
+  end
+  local _, limits = wire.unpack(need(client:raw('tidelock.limits', wire.pack {}, {}, true)))
+  limits.runtime = nil -- formats always run by the newest rules
+  return rows.try(format, mounts, limits), count
+end
+
+--- Tries the format, and says what it finds. Generated rows give only a note, because this cluster may never have such rows.
+---@param client table
+---@param built table as deploy.build returns it
+---@param cli table
+---@return table? err why the deploy is refused
+return function(client, built, cli)
+  local has_run, failure, count = pcall(try_sample, client, built.bundle)
+  if has_run and failure then
+    return { code = 'SCRIPT_ERROR', definite = true, message = ("with the cluster's rows, %s. Snapshots and backups would fail: correct %s, "
+      .. 'or deploy it anyway with --unchecked'):format(failure, built.path) }
+  end
+  if has_run then cli.say(("a sample of the cluster's rows (%d) has survived a round trip"):format(count))
+  else cli.say("note: the format was not tried on the cluster's rows: ", escape.line(tostring(failure))) end
+  local finding, is_note = check.generated(built.bundle)
+  if finding and not is_note then cli.say('note: later snapshots may fail: ', escape.line(finding)) end
+end
