@@ -241,7 +241,7 @@ end
 
 return {
   summary = 'create a service with a spec, a scenario and types', part = 'Start', pages = 'tutorial services testing',
-  usage = 'tidelock new NAME [--from SERVICE | --web | --policy] [--dir DIR]\n\n'
+  usage = 'tidelock new NAME [--from SERVICE | --web | --policy | --format] [--dir DIR]\n\n'
     .. 'Writes NAME.lua, a module with a workload and an invariant for the simulator, NAME_spec.lua,\n'
     .. 'NAME_scenario.lua, a script that drives a cluster of it, and NAME_types.lua, types for your editor (tidelock help types).\n'
     .. 'Exit 6 if one of them is there. It adds tidelock_types.lua and .luarc.json for lua-language-server, unless they exist.\n\n'
@@ -251,8 +251,9 @@ return {
     .. '                   ' .. table.concat(from.names, ' ') .. '\n'
     .. '  --web            also write NAME.html, a live page. tidelock dev NAME.lua serves it, and it reloads when you save it\n'
     .. '  --policy         write a membership policy and its spec instead of a service (tidelock help policies)\n'
+    .. '  --format         write a snapshot format and its spec instead of a service (tidelock help snapshots)\n'
     .. '  --dir DIR        write the files there (.)',
-  options = { dir = 'value', from = 'value', web = 'flag', policy = 'flag' },
+  options = { dir = 'value', from = 'value', web = 'flag', policy = 'flag', format = 'flag' },
   run = function(options, words, cli)
     local name = words[1]
     if #words ~= 1 or not name:match('^[a-z][a-z0-9_]*$') or #name > 48 then
@@ -262,7 +263,8 @@ return {
       cli.stop(2, 'new: ', name, ' cannot be the name of a service: it is a word of Lua, or one that tidelock keeps for itself')
     end
     if options.web and options.from then cli.stop(2, 'new: the page of --web is for the default service; omit --from') end
-    local hook = options.policy and 'policy'
+    if options.policy and options.format then cli.stop(2, 'new: give either --policy or --format') end
+    local hook = options.policy and 'policy' or options.format and 'format'
     if hook and (options.web or options.from) then cli.stop(2, 'new: --web and --from are for services; omit them or --', hook) end
     local texts = hook and require('cli.new_' .. hook) or { module = MODULE, spec = SPEC }
     local module, spec, acts = texts.module, texts.spec, COUNTS

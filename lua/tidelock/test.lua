@@ -135,7 +135,7 @@ function test.bundles(modules)
   return out
 end
 
--- Makes a host of finished bundles. how: seed, now, and the flags of tidelock.machine.
+-- Makes a host of finished bundles. how: seed, now, unrecorded (test.record does not get it), and the flags of tidelock.machine.
 function test.host_of(bundles, how)
   local modules, taken = {}, {} -- those in force now; { mount, bundle } of all that ever were
   for mount, bytes in pairs(bundles) do modules[mount], taken[#taken + 1] = bytes, { mount, bytes } end
@@ -151,7 +151,7 @@ function test.host_of(bundles, how)
     if ok == false then error(('%s: %s'):format(mount, tostring(select(2, answer(mount, ok, bytes)))), 0) end
   end
   self.mount = #names == 1 and names[1] or nil
-  if test.record then
+  if test.record and not how.unrecorded then
     table.insert(test.record, { modules = bundles, paths = how.paths, seed = how.seed or 1, now = how.now or START, steps = self.steps })
   end
   return self
@@ -600,6 +600,27 @@ function host:through_snapshot(format)
     self.machine:close()
     self.machine = next_machine
     return self
+  end)
+end
+
+-- Writes rows in a snapshot format and reads them back. Raises an error unless all come back unchanged. Returns what the format wrote.
+---@param file string
+---@param maps table<string, any[][]> by 'MOUNT.MAP', rows as { key, value } or { key, value, expiry time }
+---@return string
+function test.round_trip(file, maps)
+  return from_spec(function()
+    local usage = "round_trip: give a file and rows, as in test.round_trip('jsonl.lua', { ['kv.rows'] = { { 'key', 'value' } } })"
+    if type(file) ~= 'string' or type(maps) ~= 'table' then error(usage, 0) end
+    local rows, mounts, bundle, why = require 'tools.format.rows', {}, node.bundle('', test.find(file), 'format')
+    if not bundle then error(why, 0) end
+    for name, list in pairs(maps) do
+      local mount, map = tostring(name):match '^([%w_]+)%.([%w_]+)$'
+      if not mount or type(list) ~= 'table' or next(list) and not list[1] then error(usage, 0) end
+      mounts[mount] = mounts[mount] or { maps = {} }
+      mounts[mount].maps[map] = rows.pack(list)
+    end
+    local failure, output = rows.try(bundle, mounts)
+    return output or error(failure, 0)
   end)
 end
 

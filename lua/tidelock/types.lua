@@ -299,15 +299,35 @@ function utf8.offset(text, n, i) end
 --- The state that a snapshot format writes.
 ---@class tidelock.view
 ---@field index integer
+---@field term integer
+---@field now integer cluster time in ms
 local view = {}
+--- Iterates over all maps. They are read-only, and include expired rows.
 ---@return fun(): string, string, tidelock.map # mount, name, map
 function view:maps() end
+
+---@class tidelock.format.out
+---@field write fun(self: tidelock.format.out, ...: string)
+---@field pack fun(self: tidelock.format.out, value: tidelock.value) writes MessagePack
+
+---@class tidelock.format.inp
+---@field format string the name of the format that wrote the bytes
+---@field version integer the version of that format
+---@field read fun(self: tidelock.format.inp, n: integer): string? fewer bytes at the end, and nil after it
+---@field lines fun(self: tidelock.format.inp): fun(): string?
+---@field unpack fun(self: tidelock.format.inp): boolean, any true and the next MessagePack value; false at the end
+
+---@class tidelock.format.map
+---@field put fun(self: tidelock.format.map, key: tidelock.key, value: tidelock.value, expiry?: { expires: integer })
+
+---@class tidelock.format.ctx
+---@field db table<string, table<string, tidelock.format.map>> by mount and name
 
 ---@class tidelock.format
 ---@field name string
 ---@field version integer
----@field write fun(out: { write: fun(self, ...: string) }, view: tidelock.view)
----@field read fun(inp: table, ctx: table): true?, string?
+---@field write fun(out: tidelock.format.out, view: tidelock.view)
+---@field read fun(inp: tidelock.format.inp, ctx: tidelock.format.ctx): true?, string?
 
 ---@alias tidelock.policy.op 'promote'|'demote'|'remove'|'transfer'|'replace'|'address'|'add'
 ---@alias tidelock.policy.operation { op: tidelock.policy.op, id: integer, with?: integer, address?: string, why?: string }

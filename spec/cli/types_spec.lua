@@ -96,6 +96,7 @@ assert seats.SeatsHoldResult.__required_keys__ == {'user', 'state'}
     if P.sh 'command -v lua-language-server' ~= 0 then return pending 'lua-language-server is not installed (.ci/run installs it)' end
     p:says('new stock --web --dir ' .. p:path 'new', 0)
     p:says('new steady --policy --dir ' .. p:path 'new', 0)
+    p:says('new lines --format --dir ' .. p:path 'new', 0)
     p:write('new/canary.lua', 'print(undefined_name)\n') -- shows that the check has run
     local _, said = P.sh(('lua-language-server --check @/new --checklevel Hint --logpath @/log --metapath @/meta 2>&1'):gsub('@', p.dir))
     assert.truthy(said:find 'undefined_name' and said:find '%f[%d]1 problem', said)

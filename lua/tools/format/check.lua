@@ -9,22 +9,13 @@ local check = {}
 local SEEDS, STEPS, SPENT_MAX = 3, 120, 60e6 -- runs of a service, calls of each, instructions of each
 local LATER = 1800000000123 -- ms
 
----@param list any[][] key, value, expiry time
----@return string[][]
-local function pack_rows(list)
-  for _, row in ipairs(list) do
-    for i, field in ipairs(row) do row[i] = assert(wire.pack(field)) end
-  end
-  return list
-end
-
 ---@param list any[]
 ---@param as_keys? boolean
 ---@return table<string, format.mount> state one map, with these keys or values
 local function one_map(list, as_keys)
   local out = {}
   for i, one in ipairs(list) do out[i] = as_keys and { one, 'text' } or { 'key' .. i, one } end
-  return { sample = { maps = { rows = pack_rows(out) } } }
+  return { sample = { maps = { rows = rows.pack(out) } } }
 end
 
 ---@return { [1]: string, [2]: table<string, format.mount> }[] states with their titles, the simplest first
@@ -37,15 +28,15 @@ local function states()
     '\\n\\', '%s%1%41', '# -- [x] {y} <z> &amp;', 'Caf\195\169 \240\159\140\138', '' }
   local numbers = { 0, 12, -7, 0.1, 1 / 3, 2 ^ 31, 2 ^ 53 - 1, -2 ^ 53, 1e300, 5e-324 }
   local binary = { 'a\0b', '\255\254', bytes }
-  local function map(text) return pack_rows { { 'same', text }, { text, text } } end
+  local function map(text) return rows.pack { { 'same', text }, { text, text } } end
   return {
     { 'an empty state', {} },
     { 'plain rows', one_map { 'one', 'two', 'three' } },
     { 'an empty map', one_map {} },
     { 'several maps and mounts', { sample = { maps = { empty = {}, rows = map 'a', rows_2 = map 'b' } },
       sample_2 = { maps = { rows = map 'c' } }, sample_3 = { maps = { rows = map 'd', unused = {} } } } },
-    { 'rows that expire', { sample = { maps = { rows = pack_rows { { 'a', 'text', LATER }, { 'b', 'text' }, { 'c', 'text', 2 ^ 45 } } } } } },
-    { 'rows that have expired', { sample = { maps = { rows = pack_rows { { 'a', 'text', rows.NOW } } } } } },
+    { 'rows that expire', { sample = { maps = { rows = rows.pack { { 'a', 'text', LATER }, { 'b', 'text' }, { 'c', 'text', 2 ^ 45 } } } } } },
+    { 'rows that have expired', { sample = { maps = { rows = rows.pack { { 'a', 'text', rows.NOW } } } } } },
     { 'numbers as values', one_map(numbers) },
     { 'booleans as values', one_map { true, false } },
     { 'tables as values', one_map { { 1, 'two', false }, { name = 'Ann', tags = { 'a' } }, {}, { ['1'] = 1, ['a b'] = {} }, deep } },
@@ -140,6 +131,7 @@ function check.run(modules, say)
     if next(services) then has_run, failure = pcall(machine.silently, try_services, format.bundle, services) end
     if failure and finding and not has_run then report('the services made no rows for it: ' .. tostring(failure), true) end
     if has_run and failure then report('with the rows of the services, ' .. failure)
+    elseif finding and is_misuse(finding) then report(finding)
     elseif has_run and finding then report('it fits the rows of these services, but ' .. finding, true)
     elseif finding then
       report(finding .. "; if it is only for some services' rows, name them too: tidelock check FORMAT SERVICE...", is_note)

@@ -25,25 +25,39 @@ local function stand_in(format, name, mount)
   return wire.pack { select(2, wire.unpack(format))[1], 'machine', name, 'rows', { { 'rows', source } } }
 end
 
+--- Packs rows for format.mount.
+---@param list any[][] key, value, and optionally expiry time
+---@return string[][]
+function rows.pack(list)
+  local out = {}
+  for i, row in ipairs(list) do
+    if type(row) ~= 'table' or row[1] == nil or row[2] == nil then error('a row is { key, value } or { key, value, expiry time }', 0) end
+    out[i] = { assert(wire.pack(row[1])), assert(wire.pack(row[2])), row[3] and assert(wire.pack(row[3])) }
+  end
+  return out
+end
+
 --- Writes the state of a host in a format, reads it back, and closes the host.
 ---@param host tidelock.test.host
 ---@param format string a bundle
----@return string? failure
+---@return string? failure, string? output of the format
 function rows.try_host(host, format)
-  local copy, why = machine.silently(host.machine.through, host.machine, format)
+  local copy, why, output = machine.silently(host.machine.through, host.machine, format)
   host:close()
-  if copy then copy:close() else return (why:gsub('^snapshot: UNREADABLE, written by (the format .-): ', '%1 failed to read: ')) end
+  if not copy then return (why:gsub('^snapshot: UNREADABLE, written by (the format .-): ', '%1 failed to read: ')) end
+  copy:close()
+  return nil, output
 end
 
 --- Raises an error if the rows cannot be stored, which is no fault of the format.
 ---@param format string a bundle
 ---@param mounts table<string, format.mount>
 ---@param limits? table<string, number> replicated limits, in place of the defaults
----@return string? failure
+---@return string? failure, string? output of the format
 function rows.try(format, mounts, limits)
   local bundles = {}
   for name, mount in pairs(mounts) do bundles[name] = stand_in(format, name, mount) end
-  local host = test.host_of(bundles, { now = rows.NOW - 1 })
+  local host = test.host_of(bundles, { now = rows.NOW - 1, unrecorded = true })
   for name, value in pairs(limits or {}) do host:step { op = 'limit', what = { name, value } } end
   for name, mount in pairs(mounts) do
     for map, list in pairs(mount.maps) do

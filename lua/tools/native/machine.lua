@@ -233,7 +233,20 @@ function methods:answer_mismatch(name, bytes)
   return name .. ': ' .. native.text(mismatch)
 end
 
--- Returns a machine that was made from a snapshot of this one; or nil, why. format: the bundle of a snapshot format, or nil.
+-- Returns the bytes that the format wrote into a snapshot which is known to be intact.
+local function format_output(disk, name)
+  local reader, section, piece, ended = ffi.new 'struct snapshot_reader *[1]', ffi.new 'uint32_t[1]', ffi.new 'struct slice', ffi.new 'bool[1]'
+  local pieces = {}
+  assert(C.snapshot_reader_open(disk, name, reader, native.buffer()) == C.STATUS_OK)
+  while C.snapshot_reader_next(reader[0], section, piece, ended) == C.STATUS_OK and not ended[0] do
+    if section[0] == C.SNAPSHOT_SECTION_SERVICE then pieces[#pieces + 1] = native.text(piece) end
+  end
+  C.snapshot_reader_close(reader[0])
+  return table.concat(pieces)
+end
+
+-- Returns a machine that was made from a snapshot of this one, nil, and what the format wrote; or nil, why. format: the bundle of a snapshot
+-- format, or nil.
 function methods:through(format)
   if status_of(self).parked_at > 0 then error('through: the machine is parked', 0) end
   local disk, why = C.sim_disk_new(1), native.buffer()
@@ -243,8 +256,9 @@ function methods:through(format)
   C.machine_thaw(self.m, frozen)
   local made, wrong = nil, reason(taken, why)
   if taken == C.STATUS_OK then made, wrong = build(disk, 'snapshot', self.options, why) end
+  local output = made and format and format_output(disk, 'snapshot')
   disk.free(disk)
-  return made, wrong
+  return made, wrong, output
 end
 
 function methods:close()
