@@ -80,8 +80,14 @@ function comparisonOf({ differs, index }) {
   return index > 0 ? `same as the majority at entry ${number(index)}` : 'not yet'
 }
 
+function snapshotOf({ index, bytes, age }) {
+  if (index === 0) return 'none yet'
+  const [size, unit] = [[86400000, 'day'], [3600000, 'hour'], [60000, 'minute']].find(([ms]) => age >= 2 * ms) ?? [1000, 'second']
+  return `at entry ${number(index)}, ${count(bytes, 'byte')}${age > 0 ? `, ${count(Math.floor(age / size), unit)} old` : ''}`
+}
+
 function factsOf(status) {
-  const { agreed, snapshot } = status
+  const { agreed, snapshot, service: { format, policy } } = status
   return {
     Term: number(status.term),
     Entries: `${number(status.applied)} applied, ${number(status.commit)} committed`,
@@ -89,7 +95,9 @@ function factsOf(status) {
     Compared: comparisonOf(agreed),
     State: `${count(status.service_rows, 'row')}, ${count(status.quota_bytes, 'byte')}`,
     Open: `${count(status.sessions, 'session')}, ${count(status.timers, 'timer')}`,
-    Snapshot: snapshot.index > 0 ? `at entry ${number(snapshot.index)}, ${number(snapshot.bytes)} bytes` : 'none yet',
+    Snapshot: snapshotOf(snapshot),
+    Format: `${format.name}, version ${format.version}`,
+    Policy: /^0*$/.test(policy.hash) ? policy.name : `${policy.name}, version ${policy.version}${policy.alarm ? ' (failed)' : ''}`,
     Version: status.version,
   }
 }

@@ -2,6 +2,7 @@
 import { showCluster, showSilence } from './cluster.js'
 import { db, STALE } from './connection.js'
 import { showData, showDataSilence } from './data.js'
+import { showDecisions } from './decisions.js'
 import { showDeployError } from './deploy_error.js'
 import { startEvents, offerMounts } from './events.js'
 import { showNotable } from './notable.js'
@@ -13,16 +14,17 @@ startEvents(document.getElementById('events'))
 
 let version // of the node when the page began
 
-async function show(status, members) {
+async function show(status, membership) {
   version ??= status.version
   if (status.version !== version) location.reload() // the node was upgraded, and has another page
-  showCluster(status, members)
+  showCluster(status, membership?.members ?? [])
   showDeployError(status.service.deploy_error)
   offerMounts(Object.keys(status.service.mounts ?? {}))
   await showServices(status)
   await showData(status)
   await showTasks(status)
   await showNotable()
+  await showDecisions(membership)
 }
 
 function showFailure(refusal) {
@@ -32,9 +34,9 @@ function showFailure(refusal) {
 }
 
 async function refresh() {
-  const members = db.call('tidelock.members', [], STALE).then(value => value.members, () => [])
+  const membership = db.call('tidelock.members', [], STALE).catch(() => undefined)
   const status = await db.call('tidelock.status', [], STALE).catch(showFailure)
-  if (status) await show(status, await members)
+  if (status) await show(status, await membership)
 }
 
 for (;;) {

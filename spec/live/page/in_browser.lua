@@ -43,6 +43,20 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it('shows the format, the policy, the last snapshot and decisions', function()
+    local p = P.new(3)
+    p.times = ''
+    finally(function() p:close() end)
+    p:write('flap.lua', [[return { name = 'flap', version = 7, review = function(_, view)
+      return { op = 'transfer', id = view.leader % 3 + 1, why = '<img src=x> is <b>closer</b>' } end }]])
+    for id = 1, 3 do p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
+    p:ready()
+    p:says(('snapshot --to 127.0.0.1:%d'):format(p.ports[1]), 0)
+    local code, said = P.sh(('node spec/live/page/decisions.mjs %d %s %s %s 2>&1'):format(p.ports[1], P.BIN, p:path 'flap.lua',
+      os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+  end)
+
   it('browses a million rows', function()
     local p = P.new(3)
     p.times = ''
