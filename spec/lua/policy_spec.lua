@@ -70,7 +70,7 @@ describe('a policy', function()
       { id = 11, roles = membership.LEARNER },
       policy = "local json = require 'tidelock.json'\n" .. policy [[function P.review(ctx, view)
         view.members = nil
-        return { op = 'transfer', id = 8, why = json.encode(view) } end]] }
+        return { op = 'address', id = 8, address = 'h:1', why = json.encode(view) } end]] }
     local t = m.now
     m:observe { leader = 9, [8] = { silent = t, lag = 5, caught_up = false }, [11] = { parked = true } }
     m.now = t + 1500
@@ -88,7 +88,7 @@ describe('a policy', function()
         local text = table.concat({ a.id, a.address, a.role, tostring(a.is_leader), a.silent_ms, a.lag, tostring(a.caught_up), a.zone,
           a.tags.disk, b.zone, #view.members, tostring(a.parked) }, ' ')
         a.id = 99
-        return { op = 'transfer', id = 8, why = text } end]] }
+        return { op = 'address', id = 8, address = 'h:1', why = text } end]] }
     for _ = 1, 2 do
       m:observe { leader = 7 }
       assert.equal('7 a:7 voter true 0 0 true x ssd  2 false', m:decision().why)
@@ -98,7 +98,7 @@ describe('a policy', function()
 
   it('knows how long a member has been silent, or heard and caught up', function()
     local m = four(policy [[function P.review(ctx, view)
-      return { op = 'transfer', id = 2, why = view.members[4].silent_ms .. ' ' .. view.members[4].steady_ms } end]])
+      return { op = 'address', id = 2, address = 'h:1', why = view.members[4].silent_ms .. ' ' .. view.members[4].steady_ms } end]])
     local t = m.now
     local function look(after, facts)
       m.now = t + after
@@ -127,7 +127,7 @@ describe('a policy', function()
         local all = {}
         for _, text in ctx.db.seen:pairs() do all[#all + 1] = text end
         ctx.db.seen:clear()
-        return { op = 'transfer', id = 1, why = table.concat(all, ', ') } end
+        return { op = 'address', id = 1, address = 'h:1', why = table.concat(all, ', ') } end
       function P.admit(ctx, view, change) return true end]])
     local function said(facts)
       m:observe(facts)
@@ -381,7 +381,8 @@ describe("a policy's memory", function()
       for k, v in ctx.db.seen:pairs('n') do list[#list + 1] = k[1] .. '=' .. v end
       for k in ctx.db.seen:range('m', 'o') do list[#list + 1] = k[1] end
       local k, v = ctx.db.seen:first()
-      return { op = 'transfer', id = 1, why = kept[1].n .. ' ' .. n .. ' ' .. table.concat(list, ',') .. ' ' .. k[1] .. v } end]]
+      return { op = 'address', id = 1, address = 'h:1',
+        why = kept[1].n .. ' ' .. n .. ' ' .. table.concat(list, ',') .. ' ' .. k[1] .. v } end]]
 
   local function ask(m)
     m:observe()
@@ -422,9 +423,10 @@ describe("a policy's memory", function()
   it('stays over a deploy for the maps that are still declared, and goes for the others', function()
     local two = policy([[function P.review(ctx, view)
       ctx.db.a:add('n', 1) ctx.db.b:add('n', 1)
-      return { op = 'transfer', id = 1, why = ctx.db.a:get('n') .. ' ' .. ctx.db.b:get('n') } end]], "state = { a = 'map', b = 'map' }")
+      return { op = 'address', id = 1, address = 'h:1', why = ctx.db.a:get('n') .. ' ' .. ctx.db.b:get('n') } end]],
+      "state = { a = 'map', b = 'map' }")
     local one = policy([[function P.review(ctx, view)
-      return { op = 'transfer', id = 1, why = tostring(ctx.db.a:get('n')) } end]], "version = 2, state = { a = 'map' }")
+      return { op = 'address', id = 1, address = 'h:1', why = tostring(ctx.db.a:get('n')) } end]], "version = 2, state = { a = 'map' }")
     local m = four(two)
     assert.equal('1 1', ask(m))
     assert.equal('2 2', ask(m))
@@ -545,5 +547,53 @@ describe('every node', function()
     end
     assert.same(a:history(), b:history())
     assert.is_true(seen_alarm and decided * 60 > steps, decided)
+  end)
+end)
+
+describe('the limits on a policy', function()
+  local demotes = policy [[function P.review() return { op = 'demote', id = 3 } end function P.admit() return true end]]
+  local transfers = policy [[function P.review(ctx, view)
+    return { op = 'transfer', id = view.leader % 3 + 1, why = 'review ' .. ctx.db.seen:add('reviews', 1) } end]]
+
+  local function after_a_transfer(runtime)
+    local m = four(transfers, { runtime = runtime })
+    m:observe()
+    local at = m.now
+    assert(m:ask('leader', {}, { expected = m:decision().index }))
+    m.now = m.now + 4000
+    m:observe()
+    return m, at
+  end
+
+  it('keep review and admit from a view that lacks a zone', function()
+    local m = four(demotes)
+    m:observe { unreported = 2 }
+    assert.is_nil(m:decision())
+    assert.equal('node 2 has not reported its zone and tags yet', m:membership().waiting.why)
+    assert.equal('CONFIG_PENDING', code(m:through():join(5)))
+    assert.truthy(m:ask('operator', { op = 'add', id = 6, address = 'h:6' }, { force = true }))
+    assert.equal(m.now + 1000, due(m))
+    m:observe()
+    assert.equal('demote', m:decision().changes[1][1])
+    assert.is_nil(m:membership().waiting)
+  end)
+
+  it('delay a second transfer, say so, and undo the review that asked for it', function()
+    local m, at = after_a_transfer()
+    assert.is_nil(m:decision())
+    assert.same({ ['until'] = at + 10000, why = 'transfer 2 is delayed, because a policy may transfer only once in 10 s: review 2' },
+      m:membership().waiting)
+    m = m:through()
+    m.now = due(m)
+    m:observe()
+    assert.equal('review 2', m:decision().why)
+  end)
+
+  it('do not delay the transfer of an operator', function()
+    assert.truthy(after_a_transfer():ask('operator', { op = 'transfer', id = 2 }).decision)
+  end)
+
+  it('do not apply in runtime 3', function()
+    assert.equal('review 2', after_a_transfer(3):decision().why)
   end)
 end)

@@ -585,6 +585,45 @@ describe('a policy', function()
     assert.truthy(w:fatal(gone):find('removed', 1, true))
   end)
 
+  local function founded_in_zones()
+    core.load 'tools/sim/cluster/world_private.h'
+    local w = W.new { bundles = W.pack { assert(W.bundle('counter', W.counter)), assert(membership.bundle [[
+      return { name = 'p', review = function(_, view)
+        local zones = {}
+        for i, m in ipairs(view.members) do zones[i] = m.zone end
+        error('saw ' .. table.concat(zones, ','), 0)
+      end }]]) } }
+    for node = 0, 2 do
+      local self = w.world.nodes[node].self
+      self.zone, self.zone_given = 'z' .. node, true
+    end
+    w:start_all()
+    w:ready()
+    return w
+  end
+
+  local function first_view(w)
+    w:until_true('the first review', function() return w:members(w:leader()).alarm end, 30000)
+    return w:members(w:leader()).alarm:match 'saw (%S*)'
+  end
+
+  it('sees the founders only with their zones', function()
+    assert.equal('z0,z1,z2', first_view(founded_in_zones()))
+  end)
+
+  it('waits only 10 s for the zone of a founder that has died', function()
+    local w = founded_in_zones()
+    local zones, dead = { 'z0', 'z1', 'z2' }, nil
+    for i, m in ipairs(w:members(w:leader()).members) do
+      if m.zone == '' and i - 1 ~= w:leader() then dead = i end
+    end
+    w:crash(dead - 1)
+    w:run(9000)
+    assert.equal(('node %d has not reported its zone and tags yet'):format(dead), w:members(w:leader()).waiting.why)
+    zones[dead] = ''
+    assert.equal(table.concat(zones, ','), first_view(w))
+  end)
+
   it('is asked by observations alone: an idle group stays idle', function()
     local w = governed "return { name = 'p', version = 1, review = function() end, admit = function() return true end }"
     w:run(3000)

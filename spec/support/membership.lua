@@ -114,7 +114,7 @@ function M:join(id, more)
   return self:ask('join', change)
 end
 
--- Facts of members; leader: who leads.
+-- Facts of members; leader: who leads; unreported: whose zone and tags are still missing.
 function M:observe(facts)
   local list = {}
   facts = facts or {}
@@ -125,7 +125,7 @@ function M:observe(facts)
   end
   table.sort(list, function(a, b) return a[1] < b[1] end)
   self.leads = facts.leader or self.leads or 1
-  return self:entry(13, machine.pack { self.leads, { n = #list, unpack(list) } })
+  return self:entry(13, machine.pack { self.leads, { n = #list, unpack(list) }, facts.unreported })
 end
 
 local function told(f, m)

@@ -44,7 +44,7 @@ enum entry_kind {
     ENTRY_LIMIT = 10,       /* list [name, value] */
     ENTRY_SKIP = 11,        /* list [index[, part]]: the entry at this index, or one part of a DUE, is refused */
     ENTRY_MEMBERSHIP = 12,  /* list [by, force, expected_id, [change, ...]] (machine/membership/membership.h) */
-    ENTRY_OBSERVATION = 13, /* list [leader, [[id, silent_since_ms, lag, caught_up, parked], ...]] */
+    ENTRY_OBSERVATION = 13, /* list [leader, [[id, silent_since_ms, lag, caught_up, parked], ...][, id]] */
     /* numbers: the limits runtime [, state_bytes [, call_bytes]] from this entry on; version 0.1.0 parks at it */
     ENTRY_RUNTIME = 14,
     /* From runtime 3 on, a TOKEN may also be ["issuer", arguments] (machine/apply/issuers.h). */

@@ -89,7 +89,7 @@ static uint32_t load32(const uint8_t *at)
 
 static void encode_hello(struct buffer *out, const struct message_hello *hello)
 {
-    pack_array(out, 34);
+    pack_array(out, hello->has_labels ? 35 : 34);
     pack_u64(out, hello->protocol_min);
     pack_u64(out, hello->protocol_max);
     pack_u64(out, hello->cluster_id);
@@ -124,6 +124,8 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_u64(out, 0); /* two unused fields: version 0.3.0 reads them as an entry to skip, and its part */
     pack_u64(out, 0);
     pack_boolean(out, hello->repairs);
+    if (hello->has_labels)
+        pack_boolean(out, true);
 }
 
 static void encode_forward(struct buffer *out, const struct message_forward *forward)
@@ -424,6 +426,7 @@ static void decode_hello(struct fields *fields, struct message_hello *hello)
     for (int unused = 0; unused < 2 && fields->left > 0; unused++)
         (void)field_number(fields);
     hello->repairs = fields->left > 0 && field_boolean(fields);
+    hello->has_labels = fields->left > 0 && field_boolean(fields);
     if (hello->from == 0 || hello->to == 0 || hello->protocol_min > hello->protocol_max)
         fields->bad = true;
 }

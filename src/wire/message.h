@@ -95,6 +95,7 @@ struct message_hello {
     uint64_t lua_bytes;   /* as in the sender's identity (storage/identity.h); 0: an older version */
     uint64_t state_bytes; /* the sender's memory for the state; 0: no limit, or an older version */
     bool repairs;         /* the sender is repairing its log and makes progress, so elections wait for it */
+    bool has_labels;      /* the sender was started with a zone or tags */
 };
 
 /* State digests to compare, sent with AppendEntries and its answer (replica/state/digest_agreement.c). If all fields

@@ -239,8 +239,8 @@ void membership_configure(struct machine *machine, const struct entry *entry, bo
     struct membership_events events = {0};
     struct membership *membership = machine->membership;
     struct members *next = mem_zalloc(1, sizeof *next);
-    static const char *const of_a_cluster[] = {"aside",   "decision", "doing", "facts",
-                                               "invited", "leader",   "steady"};
+    static const char *const of_a_cluster[] = {"aside",   "decision", "doing",  "facts",
+                                               "invited", "leader",   "steady", "unreported"};
     if (members_unpack(entry->payload, next) != STATUS_OK)
         next->count = 0;
     next->id = entry->index;
@@ -352,12 +352,21 @@ void membership_observe(struct machine *machine, const struct entry *entry, bool
     uint32_t parts = 0;
     uint32_t count = 0;
     uint64_t leader = 0;
-    if (pack_read_array(&reader, &parts) != STATUS_OK || parts != 2 ||
+    uint64_t unreported = 0;
+    const uint32_t parts_max = machine->limits.runtime >= RUNTIME_POLICY_LIMITS ? 3 : 2;
+    if (pack_read_array(&reader, &parts) != STATUS_OK || parts < 2 || parts > parts_max ||
         pack_read_u64(&reader, &leader) != STATUS_OK || pack_read_array(&reader, &count) != STATUS_OK)
         return;
     take_leader(machine, leader);
     for (uint32_t i = 0; i < count && observe_one(machine, &reader, &events); i++)
         continue;
+    /* Under manual the leader does not keep observing, so nothing would remove the row. */
+    const bool is_manual =
+        machine->membership->policy[0] == 0 || strcmp(machine->membership->policy, "manual") == 0;
+    if (parts == 3 && !is_manual && pack_read_u64(&reader, &unreported) == STATUS_OK)
+        membership_set_number(machine, "unreported", unreported);
+    else
+        membership_drop(machine, "unreported");
     if (!membership_pending(machine))
         replace_invited(machine, entry);
     membership_ask_policy(machine, entry, &events, true, skipped);

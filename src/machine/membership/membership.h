@@ -15,6 +15,9 @@
 
 enum { MEMBERSHIP_HISTORY_MAX = 256, MEMBERSHIP_INVITED_MAX = 32, MEMBERSHIP_CHANGES_MAX = 64 };
 
+/* From this runtime on, a policy waits for the zones and tags of members, and its transfers are spaced out. */
+enum { RUNTIME_POLICY_LIMITS = 4 };
+
 /* Appends what the replica needs to act, a MessagePack map. machine_status.membership_version grows when it changes.
  *
  *   decision       nil, or {index, configuration, by, force, why, changes, members}. configuration: the id that it is
@@ -29,7 +32,7 @@ enum { MEMBERSHIP_HISTORY_MAX = 256, MEMBERSHIP_INVITED_MAX = 32, MEMBERSHIP_CHA
  *   observed       list of [id, silent_since_ms, lag, caught_up, parked] of all members, as the machine has them
  *   policy         its name: "manual" if none was given
  *   alarm          nil, or why the policy is not asked any more
- *   waiting        nil, or {until (cluster time), why}: what the last review waits for
+ *   waiting        nil, or {until (cluster time), why}: what the policy waits for
  */
 void machine_pack_membership(const struct machine *machine, struct buffer *out);
 

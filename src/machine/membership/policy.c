@@ -15,6 +15,12 @@
 
 enum { FACTS_FIELDS = 3, ALARM_BYTES = 700, WAIT_MAX_MS = 24 * 3600 * 1000, WAIT_MIN_MS = 100 };
 
+/* Each transfer is an election, during which the cluster commits nothing. */
+enum { TRANSFER_INTERVAL_MS = 10000 };
+
+/* The leader says only in an observation that it has stopped waiting for a silent member. */
+enum { UNREPORTED_AGAIN_MS = 1000 };
+
 /* --- what is in force ------------------------------------------------------------------------------------------------- */
 
 bool membership_find_policy(const struct machine *machine, struct slice *bundle)
@@ -138,7 +144,7 @@ enum status membership_put_policy(struct machine *machine, struct slice bundle, 
 
 bool membership_drop_policy(struct machine *machine)
 {
-    static const char *const rows[] = {"policy", "policy_facts", "alarm", "waiting", "due"};
+    static const char *const rows[] = {"policy", "policy_facts", "alarm", "waiting", "due", "unreported"};
     bool there = machine->membership->policy[0] != 0;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
         membership_drop(machine, rows[i]);
@@ -344,7 +350,41 @@ static bool take_operations(struct machine *machine, const struct entry *entry, 
     return membership_invite_at(machine, first->id, first->self.address, 0, slice_make(NULL, 0), refusal);
 }
 
-static void take_review(struct room *room, struct slice said)
+/* Returns true, with the reason, while the view would lack the zone and tags of a member. */
+static bool waits_for_report(const struct machine *machine, struct refusal *refusal)
+{
+    const uint64_t id = membership_number(machine, "unreported");
+    return id != 0 && !refuse_change(refusal, ERROR_CONFIG_PENDING,
+                                     "node %llu has not reported its zone and tags yet", (unsigned long long)id);
+}
+
+/* Delays a transfer that follows the policy's last one too soon, and returns whether it did. The review is undone back to
+ * `mark` and repeated later, so the policy never remembers a decision that was not taken. */
+static bool delay_transfer(struct machine *machine, const struct changes *changes, struct slice why, tree_mark mark)
+{
+    const uint64_t last_ms = membership_number(machine, "transferred");
+    const uint64_t every_ms = machine->membership->every_ms;
+    if (machine->limits.runtime < RUNTIME_POLICY_LIMITS || changes->count != 1 ||
+        changes->list[0].op != CHANGE_TRANSFER)
+        return false;
+    if (last_ms == 0 || machine->now_ms < last_ms || machine->now_ms - last_ms >= TRANSFER_INTERVAL_MS) {
+        membership_set_number(machine, "transferred", machine->now_ms);
+        return false;
+    }
+    const uint64_t left_ms = last_ms + TRANSFER_INTERVAL_MS - machine->now_ms;
+    struct buffer text = {0};
+    char head[128];
+    snprintf(head, sizeof head, "transfer %llu is delayed, because a policy may transfer only once in %d s%s",
+             (unsigned long long)changes->list[0].id, TRANSFER_INTERVAL_MS / 1000, why.size > 0 ? ": " : "");
+    buffer_append_text(&text, head);
+    buffer_append(&text, why.data, why.size);
+    tree_rollback(machine->tree, mark);
+    set_wait(machine, every_ms > 0 && every_ms < left_ms ? every_ms : left_ms, buffer_slice(&text));
+    buffer_close(&text);
+    return true;
+}
+
+static void take_review(struct room *room, struct slice said, tree_mark mark)
 {
     struct changes *changes = mem_zalloc(1, sizeof *changes);
     struct pack_reader reader = pack_reader_make(said);
@@ -356,7 +396,7 @@ static void take_review(struct room *room, struct slice said)
     if (changes_read(&reader, changes, &refusal)) {
         CHECK(pack_read_text(&reader, &why) == STATUS_OK && pack_read_u64(&reader, &wait_ms) == STATUS_OK);
         set_wait(room->machine, wait_ms, why);
-        if (changes->count > 0)
+        if (changes->count > 0 && !delay_transfer(room->machine, changes, why, mark))
             (void)take_operations(room->machine, room->entry, changes, why, &refusal);
     }
     if (refusal.text[0] != 0) {
@@ -372,13 +412,16 @@ static void review(struct room *room)
 {
     struct buffer args = {0};
     struct buffer said = {0};
+    struct refusal reason;
     const tree_mark mark = tree_savepoint(room->machine->tree);
     pack_array(&args, 1);
     pack_view(room->machine, &args);
-    if (room->why.size == 0 && !policy_has(room->policy, POLICY_REVIEW))
+    if (waits_for_report(room->machine, &reason))
+        set_wait(room->machine, UNREPORTED_AGAIN_MS, slice_text(reason.text));
+    else if (room->why.size == 0 && !policy_has(room->policy, POLICY_REVIEW))
         set_wait(room->machine, 0, slice_make(NULL, 0));
     else if (ask(room, POLICY_REVIEW, &args, &said))
-        take_review(room, buffer_slice(&said));
+        take_review(room, buffer_slice(&said), mark);
     if (room->why.size > 0)
         tree_rollback(room->machine->tree, mark);
     buffer_close(&args);
@@ -447,9 +490,13 @@ bool membership_admits(struct machine *machine, const struct entry *entry, const
     *manual = true;
     if (!is_asked(machine))
         return true;
+    enter(&room, machine, entry);
+    if (room.why.size == 0 && policy_has(room.policy, POLICY_ADMIT) && waits_for_report(machine, refusal)) {
+        leave(&room);
+        return false;
+    }
     for (size_t i = 0; i < changes->count; i++)
         membership_event(machine, &events, "requested", changes->list[i].id, &changes->list[i], by);
-    enter(&room, machine, entry);
     tell_events(&room, &events);
     *manual = room.why.size == 0 && !policy_has(room.policy, POLICY_ADMIT);
     bool yes = *manual || admit_all(&room, changes, by, refusal);

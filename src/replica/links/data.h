@@ -74,6 +74,7 @@ struct peer_hello {
     uint64_t state_bytes;    /* The memory that it has for the state. */
     bool ending;             /* It is shutting down, and will not lead. */
     bool repairs;            /* It is repairing its log, and elections wait for it. */
+    bool has_labels;         /* It was started with a zone or tags. */
     bool can_fetch;          /* It knows the message FETCH, which version 0.1.0 does not. */
 };
 

@@ -350,6 +350,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     peer->hello.runtime_newest = hello->runtime_newest;
     peer->hello.ending = hello->ending;
     peer->hello.can_fetch = hello->mends;
+    peer->hello.has_labels = hello->has_labels;
     peer->hello.lua_bytes = hello->lua_bytes;
     peer->hello.state_bytes = hello->state_bytes;
     if (link->outgoing)

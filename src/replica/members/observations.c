@@ -7,6 +7,7 @@
  */
 #include "replica/members/members.h"
 
+#include "machine/membership/membership.h"
 #include "replica/disk_space/disk_space.h"
 #include "replica/log/log.h"
 #include "replica/replica_private.h"
@@ -14,7 +15,8 @@
 #include "replica/shared/shared.h"
 #include "wire/pack.h"
 
-enum { LAG_NEWS = 1024 }; /* entries: less is no news, more is when it has doubled or halved */
+enum { LAG_NEWS = 1024 };              /* entries: less is no news, more is when it has doubled or halved */
+enum { UNREPORTED_SILENT_MS = 10000 }; /* how long a policy waits for the zone and tags of a silent member */
 
 static const struct seen *find_seen(const struct member_observer *all, node_id id)
 {
@@ -105,6 +107,27 @@ static uint32_t pack_news(struct replica *replica, struct buffer *out)
     return count;
 }
 
+/* Returns a member that was started with a zone or tags which the configuration still lacks, or 0. The first
+ * configuration has none, so each founder reports its own (joining.c). One that stays silent may never do so. */
+static node_id find_unreported(const struct replica *replica)
+{
+    const struct members *now = members_now(replica);
+    const struct replica_self *self = &replica->config.self;
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        const struct member *member = members_find(now, peer->member.id);
+        const struct seen *seen = find_seen(&replica->observer, peer->member.id);
+        const bool has_labels = peer->member.id == replica->identity.id ? self->zone[0] != 0 || self->tags_bytes > 0
+                                                                        : peer->hello.has_labels;
+        if (!has_labels || member == NULL || member->zone[0] != 0 || member->tags_bytes > 0)
+            continue;
+        if (seen == NULL || seen->silent_since_ms == 0 ||
+            clock_look(replica) < seen->silent_since_ms + UNREPORTED_SILENT_MS)
+            return member->id;
+    }
+    return 0;
+}
+
 static bool has_learner(const struct members *members)
 {
     for (size_t i = 0; i < members->count; i++)
@@ -129,10 +152,13 @@ static void bring(struct replica *replica, bool always)
     struct buffer payload = {0};
     const uint32_t count = pack_news(replica, &news);
     if (count > 0 || always || all->source != replica->identity.id) {
-        pack_array(&payload, 2);
+        const node_id unreported = replica->machine.runtime >= RUNTIME_POLICY_LIMITS ? find_unreported(replica) : 0;
+        pack_array(&payload, unreported != 0 ? 3 : 2);
         pack_u64(&payload, replica->identity.id);
         pack_array(&payload, count);
         buffer_append(&payload, news.data, news.size);
+        if (unreported != 0)
+            pack_u64(&payload, unreported);
         requests_propose_own(replica, ENTRY_OBSERVATION, buffer_slice(&payload));
         all->look_at = replica->now.boot_ms + replica->core.options.election_timeout_ms / 4;
     }

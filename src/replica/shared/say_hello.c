@@ -56,6 +56,7 @@ static uint64_t runtime_told(const struct replica *replica)
 void link_say_hello(struct replica *replica, struct link *link)
 {
     const struct identity *identity = &replica->identity;
+    const bool has_labels = replica->config.self.zone[0] != 0 || replica->config.self.tags_bytes > 0;
     struct message message = {.type = MESSAGE_HELLO};
     const raft_index commit = replica->core.effects.commit_index;
     const raft_index committed = link->committed != 0 && link->committed < commit ? link->committed : commit;
@@ -88,6 +89,7 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .build = build_told(replica),
                                .runtime = replica->machine.runtime,
                                .runtime_newest = replica->runtime.newest,
+                               .has_labels = has_labels,
                                .ending = replica->shutdown.stopping,
                                .ended = answers_all_sent(replica, link),
                                .mends = mends,

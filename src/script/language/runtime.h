@@ -33,6 +33,7 @@
  *       the limit call_bytes (script/language/held.h)
  *       tasks and flows charge stated amounts, reserve space in the state, and keep late results (script/work/)
  *       time zones (script/module/time_zones.h); HMAC
+ *       a policy waits for the zones and tags of members, and its transfers are spaced out (machine/membership/policy.c)
  *
  * While a module loads, runtime_version is 1, because a node that restarts loads it again, long after the entry that
  * brought it. The language itself follows the state's rules (runtime_by_contents, runtime_ordinary). Code is compiled for
