@@ -15,6 +15,7 @@ end
 local function try(found, path, say, strict)
   for _, one in ipairs(found) do if not strict or one.kind ~= 'elsewhere' then return end end
   if not found.is then return end
+  if found.is.kind == 'policy' then return require 'tools.check.policy'(found.is, path, say, strict) end
   local examples, note
   if strict then examples, note = require 'tools.test.examples'.collect(path, found.is.bundle) end
   if note then say(escape.line('note: ' .. note), true) end
@@ -66,6 +67,8 @@ return {
     .. 'and so is a write to the module, which lasts until the call ends.\n'
     .. 'Prints FILE:LINE: the mistake; what to do. Exit 1 if there is one. Calls of services that are not found do not count.\n\n'
     .. 'A snapshot format must write generated rows and read them back. If you also name services, only their rows must survive.\n\n'
+    .. 'A policy runs on virtual time with a healthy cluster, dead voters, a lost zone and a flapping node. An error is a mistake.\n'
+    .. 'A policy that never settles, or makes a healthy cluster tolerate fewer failures, gets a warning, and fails --strict.\n\n'
     .. 'Lists what end users can reach: each function with `allow`, and what it calls through ctx.call.\n\n'
     .. 'If services call each other, name them all. tidelock looks for those that you do not name beside the file.\n'
     .. 'A line that ends in `-- check: as it is` is not reported.\n\n'

@@ -71,4 +71,54 @@ describe('a membership policy', function()
     assert.equal(0, status, said)
     has(said, '3 passed')
   end)
+
+  it('passes check --strict if it is built in', function()
+    write('manual.lua', "return require 'tidelock.policy'.manual")
+    write('zones.lua', "return require 'tidelock.policy'.zones { target = 5, leader = 'berlin' }")
+    assert.same({ 0, '' }, { run 'check --strict manual.lua zones.lua' })
+  end)
+
+  for title, case in pairs {
+    ['promotes a learner that lags'] = { "if m.role == 'learner' then return { op = 'promote', id = m.id } end",
+      'with a healthy cluster, the policy failed', 'node 4 joins in zone a' },
+    ['assumes a spare'] = { "if m.silent_ms > 600000 then return { op = 'replace', id = m.id, with = view.members[4].id } end",
+      'the policy failed', 'falls silent', more = 'every = 1000,' },
+    ['fails only in a zone that it names'] = { "if m.zone == 'oslo' and m.silent_ms > 0 then error 'no' end",
+      'with a lost zone, the policy failed', '3 in zone oslo' },
+  } do
+    it('fails check with a counterexample if it ' .. title, function()
+      write('p.lua', for_each(case[1], case.more))
+      local status, said = run 'check p.lua'
+      assert.equal(1, status, said)
+      has(said, case[2])
+      has(said, case[3])
+    end)
+  end
+
+  for title, case in pairs {
+    ['removes healthy voters'] = { "if m.silent_ms and not m.is_leader then return { op = 'remove', id = m.id } end",
+      'tolerate fewer failures: it leaves the voters { 1 }' },
+    ['crowds one zone'] = { "if m.id == 4 and m.role == 'learner' and m.caught_up then return { op = 'promote', id = 4 } end",
+      'no longer survives the loss of zone a' },
+    ['always transfers'] = { "if m.role == 'voter' and not m.is_leader then return { op = 'transfer', id = m.id } end", 'never settles;' },
+    ['follows each flap'] = { [[if m.role == 'voter' and m.silent_ms > 0 then return { op = 'demote', id = m.id } end
+      if m.id <= 3 and m.role == 'learner' and m.steady_ms > 0 then return { op = 'promote', id = m.id } end]],
+      'never settles while a node flaps', more = 'every = 500,' },
+  } do
+    it('gets a warning, and fails check --strict, if it ' .. title, function()
+      write('p.lua', for_each(case[1], case.more))
+      local status, said = run 'check --strict p.lua'
+      assert.equal(1, status, said)
+      has(said, 'warning: p.lua: ')
+      has(said, case[2])
+      if title == 'crowds one zone' then assert.same({ 0, said }, { run 'check p.lua' }) end
+    end)
+  end
+
+  it('gets a note if review never decides', function()
+    write('p.lua', for_each "if m.role == 'voters' then return { op = 'remove', id = m.id } end")
+    local status, said = run 'check --strict p.lua'
+    assert.equal(0, status, said)
+    has(said, 'note: p.lua: review changed no member')
+  end)
 end)

@@ -1,0 +1,195 @@
+-- tools/check/policy.lua: runs a membership policy through the situations that every cluster meets.
+local escape, machine, policy_host = require 'internal.escape', require 'tools.native.machine', require 'tools.test.policy_host'
+
+local MINUTE, HOUR = 60000, 3600000
+local REVIEWS = 30        -- in one wait, so that hours pass quickly even with a short `every`
+local RESTLESS = 5        -- decisions in the second quiet hour
+local FLAPS = 10
+local SHOWN_DECISIONS = 3 -- after each step of a counterexample
+
+-- One situation: a host, and the steps so far in words.
+local run = {}
+run.__index = run
+
+local function decision_text(decision)
+  local parts = {}
+  for i, one in ipairs(decision.op and { decision } or decision) do
+    parts[i] = ('%s %d%s'):format(one.op, one.id, one.with and ' with ' .. one.with or '')
+  end
+  return table.concat(parts, ', ') .. (decision.why and ' (' .. decision.why .. ')' or '')
+end
+
+-- Notes a step, calls f(host, ...), and notes what the policy has decided meanwhile. Returns those decisions.
+function run:step(text, f, ...)
+  local before = #self.host:decisions()
+  self.story[#self.story + 1] = text
+  local ok, why = pcall(f, self.host, ...)
+  local made = { unpack(self.host:decisions(), before + 1) }
+  for i = 1, math.min(#made, SHOWN_DECISIONS) do self.story[#self.story + 1] = '  the policy decides: ' .. decision_text(made[i]) end
+  if #made > SHOWN_DECISIONS then self.story[#self.story + 1] = ('  and %d more decisions'):format(#made - SHOWN_DECISIONS) end
+  if not ok then error(why, 0) end
+  return made
+end
+
+local function wait(host, ...)
+  for _, ms in ipairs { ... } do
+    host.review_ms = math.max(250, math.floor(ms / REVIEWS))
+    host:advance(ms)
+  end
+end
+
+-- Keeps the first warning. The run continues, since an error may follow.
+function run:warn(text) self.warning = self.warning or { text = text, story = { unpack(self.story) }, is_warning = true } end
+
+function run:settle()
+  self:step('an hour passes', wait, MINUTE, HOUR - MINUTE)
+  if #self:step('another hour passes', wait, HOUR) >= RESTLESS then
+    self:warn 'the policy never settles; make review return nil once the cluster is as it should be'
+  end
+end
+
+-- Adds a learner to each zone. An operator invites those that the policy refuses. One has no tags.
+function run:add_spares()
+  for i, zone in ipairs(self.zones) do
+    local node = { id = self.founders + i, zone = zone, tags = i < 3 and self.tags or nil, lag = 5000 }
+    self:step(('node %d joins in zone %s, and catches up after 5 s'):format(node.id, zone), function(host)
+      if not host:join(node) and not (host:request { op = 'add', id = node.id, force = true } and host:join(node)) then return end
+      wait(host, 5000)
+      host:lag(node.id, 0)
+    end)
+  end
+end
+
+local function sentence(ids, of_one, of_many) return (ids[2] and of_many or of_one):format(table.concat(ids, ', ')) end
+
+function run:silence(...) self:step(sentence({ ... }, 'node %s falls silent', 'nodes %s fall silent'), self.host.silence, ...) end
+
+-- Ends all faults. The founders survived the loss of any node, so the cluster must again.
+function run:recover(...)
+  if ... then self:step(sentence({ ... }, 'node %s runs again', 'nodes %s run again'), self.host.resume, ...) end
+  self:settle()
+  local voters = self.host:voters()
+  if #voters < 3 then
+    self:warn(('the policy makes a healthy cluster tolerate fewer failures: it leaves the voters { %s }; keep at least three')
+      :format(table.concat(voters, ', ')))
+  end
+end
+
+function run:members_in(zone, role)
+  local ids = {}
+  for _, member in ipairs(self.host:status().members) do
+    ids[#ids + 1] = member.zone == zone and (role or member.role) == member.role and member.id or nil
+  end
+  return ids
+end
+
+local function healthy(self)
+  self:recover()
+  self:add_spares()
+  self:recover()
+  for _, zone in ipairs(self.zones) do
+    if #self:members_in(zone, 'voter') * 2 >= #self.host:voters() then
+      self:warn(('the policy makes a healthy cluster tolerate fewer failures: it no longer survives the loss of zone %s'):format(zone))
+    end
+  end
+  self:step('a node without a zone or tags asks to join', self.host.join)
+  for _, change in ipairs { { op = 'promote', id = 4 }, { op = 'transfer', id = 2 }, { op = 'demote', id = 4 }, { op = 'remove', id = 4 } } do
+    self:step('an operator asks to ' .. decision_text(change), function(host) host:request(change) wait(host, 5000) end)
+  end
+end
+
+local function dead_voter(self)
+  self:add_spares()
+  self:step('a minute passes', wait, MINUTE)
+  self:silence(2)
+  self:settle()
+  self:recover(2)
+end
+
+local function late_spare(self)
+  self:silence(1)
+  self:settle()
+  self:add_spares()
+  self:step('an hour passes', wait, MINUTE, HOUR - MINUTE)
+  self:recover(1)
+end
+
+local function lost_zone(self)
+  self:add_spares()
+  self:step('a minute passes', wait, MINUTE)
+  local lost = self:members_in(self.zones[self.founders == 3 and 3 or 1])
+  if lost[1] then self:silence(unpack(lost)) end
+  self:settle()
+  self:recover(unpack(lost))
+end
+
+local function flapping(self)
+  local changes = 0
+  for _, decision in ipairs(self:step(('node 2 is silent for 2 s and answers for 2 s, %d times'):format(FLAPS), function(host)
+    for _ = 1, FLAPS do
+      host:silence(2)
+      wait(host, 2000)
+      host:resume(2)
+      wait(host, 2000)
+    end
+  end)) do changes = changes + (decision.op == 'transfer' and 0 or 1) end
+  if changes >= FLAPS then self:warn 'the policy never settles while a node flaps; wait until silent_ms or steady_ms is several seconds' end
+  self:recover()
+end
+
+local SITUATIONS = { { 'a healthy cluster', healthy }, { 'a dead voter with a spare', dead_voter },
+  { 'a dead leader, and a spare that comes late', late_spare }, { 'a lost zone', lost_zone },
+  { 'a lost zone of five voters', lost_zone, founders = 5 }, { 'a flapping node', flapping } }
+
+-- Returns three zones and the tags of a spare. They include those that the source names, so that its branches for them run.
+local function vocabulary(source)
+  local zones, tags, seen = { 'a', 'b', 'c' }, {}, { a = true, b = true, c = true }
+  for name, value in source:gmatch '([%w_.]+)%s*[~=]?=%s*[\'"]([%w_-]+)[\'"]' do
+    local tag = name:match 'tags%.([%w_]+)$'
+    if tag and not next(tags) then tags[tag] = value end
+    if (name:lower():find 'zone' or name:lower():find 'home' or name == 'leader') and not seen[value] and value ~= 'map' then
+      seen[value], zones = true, { zones[2], zones[3], value }
+    end
+  end
+  return zones, tags
+end
+
+local function play(is, situation)
+  local self = setmetatable({ founders = situation.founders or 3 }, run)
+  self.zones, self.tags = vocabulary(is.sources[is.main])
+  local nodes, places = {}, {}
+  for id = 1, self.founders do
+    nodes[id] = { zone = self.zones[(id - 1) % 3 + 1] }
+    places[id] = ('%d in zone %s'):format(id, nodes[id].zone)
+  end
+  self.story = { 'the voters are ' .. table.concat(places, ', ') }
+  local ok, why = pcall(function()
+    self.host = policy_host.new(is.bundle, { nodes = nodes })
+    for _, decision in ipairs(self.host:decisions()) do self.story[2] = '  the policy decides: ' .. decision_text(decision) end
+    situation[2](self)
+  end)
+  if self.host then self.host:close() end
+  return not ok and { text = tostring(why), story = self.story } or self.warning, self.host and self.host:decisions()[1]
+end
+
+--- Reports the first situation in which a policy fails, or else the first that deserves a warning.
+---@param is lint.module
+---@param path string
+---@param say fun(text: string, may_be_right: boolean?)
+---@param strict boolean? a warning is a failure
+return function(is, path, say, strict)
+  local found, title, has_decided
+  for _, situation in ipairs(SITUATIONS) do
+    local one, decision = machine.silently(play, is, situation)
+    has_decided = has_decided or decision
+    if one and not (found and one.is_warning) then found, title = one, situation[1] end
+    if found and not found.is_warning then break end
+  end
+  if not found and not has_decided and is.table.review then
+    say(escape.line(('note: %s: review changed no member in any situation; test its operations in a spec'):format(path)), true)
+  end
+  if not found then return end
+  local lines = { escape.line(('%s%s: with %s, %s'):format(found.is_warning and 'warning: ' or '', path, title, found.text)) }
+  for _, line in ipairs(found.story) do lines[#lines + 1] = '    ' .. escape.line(line) end
+  say(table.concat(lines, '\n'), found.is_warning and not strict)
+end
