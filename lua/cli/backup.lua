@@ -20,9 +20,9 @@ With - for FILE, the backup is checked in TMPDIR first, and then written to stan
                    and needs the role admin
   --to H:P,...     nodes to ask (or TIDELOCK_TO): the first that answers; if it ends meanwhile, the next one
   --format F       write the file in this format, a Lua module, instead of the cluster's. A format that loses a part of the state
-                   makes an export: other programs can read it (tidelock snapshot inspect FILE --raw), restore refuses it
-  --format default write the default format, even if the cluster's format fails; the restored cluster keeps it. If the cluster has
-                   another format, the state is built as with --at
+                   makes an export: other programs can read it (tidelock snapshot inspect FILE --raw), restore refuses it.
+                   If F is default, the backup works even if the cluster's format fails, and a restored cluster has the default
+                   format. While another format is deployed, the state is then built as with --at
   --timeout TIME   give up if the snapshot takes longer (10m), or if no piece arrives for so long (10s)
   --json           {"ok":{"bytes":n, "file":name, "index":n, "node":id, "term":n}, "index":n} or {"error":{...}}]],
   options = { to = 'value', timeout = 'value', format = 'value', at = 'value', json = 'flag' },

@@ -4,6 +4,8 @@ local escape, page_of, wire = require 'internal.escape', require 'cli.console.ro
 
 local PAGES, PAGE_ROWS = 4, 1000 -- from each end of a map; a page also ends at 256 KiB
 
+local function need(value, err) return value or error(err.message, 0) end
+
 ---@param client table
 ---@param name string MOUNT.MAP
 ---@return string[][] sample the first and the last rows, as tools.format.rows takes them
@@ -12,8 +14,7 @@ local function sample_map(client, name)
   for _, reverse in ipairs { false, true } do
     local range = { limit = wire.pack(PAGE_ROWS), reverse = wire.pack(reverse) }
     for _ = 1, PAGES do
-      local page, err = page_of(client, name, range)
-      if not page then error(err.message, 0) end
+      local page = need(page_of(client, name, range))
       for _, row in ipairs(page) do
         if not seen[row.key] then seen[row.key], sample[#sample + 1] = true, { row.key, row.value, row.expires } end
       end
@@ -29,7 +30,6 @@ end
 ---@param format string a bundle
 ---@return string? failure, integer count of the rows
 local function try_sample(client, format)
-  local function need(value, err) return value or error(err.message, 0) end
   local mounts, count = {}, 0
   for _, one in ipairs(need(deploy.list(client))) do
     local shape = one.kind == 'machine' and need(deploy.look(client, one.mount)).shape
