@@ -13,6 +13,7 @@ tidelock deploy [MOUNT=]FILE
   tidelock deploy --format jsonl.lua                 write snapshots in this format
   tidelock deploy --format default                   write snapshots as rows again
   tidelock deploy --policy autopilot.lua             let this policy decide about members
+  tidelock deploy autopilot.lua                      the same: deploy recognizes a policy or a format by its contents
   tidelock deploy --policy manual                    let operators alone decide about members again
 
 tidelock checks the file and all that it requires, compares them with the deployed code, and writes them to the log as one entry. On every
@@ -212,8 +213,9 @@ function command.run(options, words, cli)
   elseif options.policy == 'manual' then
     return take_out(options, c, '(policy)', { 'the policy is manual already', 'the policy would be manual', 'the policy is manual' }, cli)
   end
-  local built, why = deploy.build(options.format or options.policy or words[1], kind)
+  local built, why = deploy.build(options.format or options.policy or words[1], words[1] and 'any' or kind)
   if not built then cli.stop(1, cli.lines(why)) end
+  kind = built.kind
   local what = kind == 'format' and 'the snapshot format' or kind == 'policy' and 'the policy' or built.mount
   local before, err = deploy.before(c, built)
   if not before then return call.refused(options, err, cli, true) end

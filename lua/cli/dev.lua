@@ -5,6 +5,7 @@ local check, text_file = require 'cli.check', require 'tidelock.text_file'
 local dev_trials, dev_workers, http_files = require 'cli.dev_trials', require 'cli.dev_workers', require 'cli.http_files'
 local audience, dev_script, setting = require 'cli.audience', require 'cli.dev_script', require 'tools.cluster.script_options'
 local quote, source_names, users = require 'internal.shell'.quote, require 'internal.source_names', require 'cli.users'
+local modules = require 'cli.modules'
 
 local PAGES_S, PAGES_SHOWN, REBUILD_S = 0.5, 10, 1
 
@@ -25,14 +26,16 @@ local function watcher(cluster, words, trials, cli)
   local c = cluster.back:client(nil, 10000) -- the page is served while this client waits
   local watched = {}
   for i, word in ipairs(words) do
-    local built = assert(deploy.build(word))
-    watched[i] = { word = word, files = files_of(built), mount = built.mount }
+    local built = assert(deploy.build(word, 'any'))
+    watched[i] = { word = word, files = files_of(built), kind = built.kind,
+      mount = built.kind == 'machine' and built.mount or 'the ' .. built.kind }
+    if built.kind == 'format' then c:snapshot() end -- runs it; status_watcher reports a failure
   end
   local function redeploy(one, saved)
-    local built, why = deploy.build(one.word)
+    local built, why = deploy.build(one.word, one.kind)
     if not built and (saved or why ~= one.failure) then
       cli.say(cli.lines(why))
-      deploy.publish_error(c, one.mount, why)
+      if one.kind == 'machine' then deploy.publish_error(c, one.mount, why) end
     end
     -- A failed build does not say which files it needs, and some may not exist yet. So it is repeated until it succeeds.
     one.failure, one.retry_at = why, not built and sys.now() + REBUILD_S
@@ -49,6 +52,10 @@ local function watcher(cluster, words, trials, cli)
     if not answer then return cli.say(one.mount, ' was not deployed: ', refused.code, ': ', refused.message) end
     cli.say(('%s deployed again, from entry %.0f on'):format(one.mount, index))
     for _, line in ipairs(deploy.diff(before, built)) do cli.say('  ', line) end
+    if one.kind ~= 'machine' then
+      check.warn({ built }, cli.say)
+      return one.kind == 'format' and c:snapshot()
+    end
     local removed = before.hash ~= built.hash and removed_rows.ask(c, one.mount, cli)
     removed_rows.tell(removed, one.mount, { to = cluster.to }, cli)
     local note = deploy.saved_rows(before, built)
@@ -95,7 +102,7 @@ local function page_watcher(c, path, shown, cli)
 end
 
 local OPTIONS = { nodes = 'value', ['http-files'] = 'value', show = 'value', work = 'many', trace = 'value', users = 'value',
-  seed = 'many', key = 'many' }
+  seed = 'many', key = 'many', policy = 'value', zones = 'value' }
 for name, kind in pairs(cells.OPTIONS) do OPTIONS[name] = OPTIONS[name] or kind end
 
 -- Finds the map of each --seed. -> a list of { target, path, options }
@@ -127,7 +134,8 @@ local function page_beside(words)
   end
 end
 
--- Watches for timers that fail, whom no client hears of, and passes the counts of tasks to on_work. -> a function to call from time to time
+-- Watches for timers, policies and snapshots that fail, which no client hears of, and passes the counts of tasks to on_work. -> a function to
+-- call from time to time
 local function status_watcher(cluster, on_work, cli)
   local c, told, next_at = cluster.back:client(nil, 500), {}, 0
   return function()
@@ -138,6 +146,10 @@ local function status_watcher(cluster, on_work, cli)
         cli.say(('%s FAILED at entry %.0f: %s: %s'):format(failure.what, failure.entry, failure.code, failure.message))
       end
       told[failure.what] = failure.entry
+    end
+    for what, why in pairs(status and { ['the policy'] = status.service.policy.alarm or '', ['a snapshot'] = status.snapshot.failed } or {}) do
+      if why ~= '' and why ~= told[what] then cli.say(what, ' FAILED: ', why) end
+      told[what] = why
     end
     if status then on_work(status.work or {}) end
     next_at = sys.now() + 1
@@ -157,12 +169,13 @@ local function default_ports(nodes)
   return ports
 end
 
--- Starts a cluster and waits for its leader. `tidelock bench` uses it, too. proxied: its links can be cut. -> the cluster, true if it uses
--- `ports`; nil, nil, why
-local function begin(nodes, machines, flags, ports, proxied)
+-- Starts a cluster and waits for its leader. `tidelock bench` uses it, too. proxied: its links can be cut. hooks: policy, format and
+-- zones, as for tidelock.cluster. -> the cluster, true if it uses `ports`; nil, nil, why
+local function begin(nodes, machines, flags, ports, proxied, hooks)
+  hooks = hooks or {}
   client.token, require 'tidelock.transport'.files = '', {} -- the credentials in the environment are of another cluster
   local made, c = pcall(require 'tidelock.cluster', { nodes = nodes, machines = machines, direct = not proxied, flags = flags,
-    ports = ports })
+    ports = ports, policy = hooks.policy, format = hooks.format, zones = hooks.zones })
   if not made then return nil, nil, tostring(c) end
   local ok, why = pcall(function()
     -- A node creates its files only once it has its port. Until then, an answer at that port may come from another cluster.
@@ -178,7 +191,7 @@ local function begin(nodes, machines, flags, ports, proxied)
   local raced = false -- another process took a port meanwhile
   for _, n in ipairs(c:nodes()) do raced = raced or n.exit == 75 end
   c:close()
-  if ports and raced and not sys.interrupted() then return begin(nodes, machines, flags, nil, proxied) end
+  if ports and raced and not sys.interrupted() then return begin(nodes, machines, flags, nil, proxied, hooks) end
   return nil, nil, ok and 'interrupted' or tostring(why)
 end
 
@@ -246,19 +259,26 @@ return {
   summary = 'run a temporary cluster on this machine, to try a service', part = 'Start', pages = 'running deploy demos tasks',
   usage = [[
 tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH] [--seed FILE]... [--show PORT] [--trace FILE] [--users NAME,...]
-             [--work TASK=COMMAND]...
+             [--work TASK=COMMAND]... [--policy FILE] [--format FILE.lua] [--zones LIST]
 
   tidelock dev examples/kv.lua
   tidelock dev examples/guests.lua
+  tidelock dev examples/kv.lua examples/policy_spares.lua examples/formats/jsonl.lua --nodes 5
 
 The nodes listen on 127.0.0.1:7301 and the next ports, where commands look for nodes. If another process uses these ports, the nodes take
 others, and dev prints what to type. When you save the file, dev deploys it again, whatever its version; its migrate runs if the version has
 changed. Without a migrate, rows stay as the version before left them. Ctrl-C ends the nodes and deletes their data.
 dev deploys with an admin token of its own, tidelock-dev, so you can limit what clients without a token may do.
 
+One file may be a membership policy, and one a snapshot format; dev recognizes them by their contents, and also deploys them when you save
+them. It tries each new format with a snapshot, and prints the error if a snapshot or the policy fails.
+
 dev also serves a live picture of the nodes. There you can kill, pause and restart them, cut links, and save what you did as a script.
 
   --nodes N            how many nodes run, 1 to 9 (3)
+  --policy FILE        the same as naming the file, but it must be a membership policy
+  --format FILE.lua    likewise for a snapshot format. Any other value describes the files of --seed, as below
+  --zones LIST         with a policy: the zones that the nodes get in turn, separated by commas (a,b,c)
   --seed FILE          import this file at the start (tidelock help data), into the map named like it, or the only one;
                        MOUNT.MAP=FILE names the map
   --show PORT          the port of the picture on 127.0.0.1 (7400, or any free port)
@@ -273,17 +293,25 @@ These options of tidelock import apply to all files of --seed; --key may also be
 ]] .. cells.USAGE,
   options = OPTIONS,
   begin = begin,
-  run = function(options, files, cli)
-    if #files == 0 then cli.stop(2, 'dev which file? like: tidelock dev examples/kv.lua') end
+  run = function(options, words, cli)
+    local format = options.format and options.format:lower():find '%.lua$' and options.format
+    if format then options.format = nil end
+    if options.format and not options.seed then cli.stop(2, '--format expects a snapshot format, FILE.lua, or goes with --seed') end
+    if #words == 0 then cli.stop(2, 'dev which file? like: tidelock dev examples/kv.lua') end
     local nodes = cli.number(options, 'nodes', 1, 9) or 3
-    require('cli.start').bundle(files, cli, 1, cli.say) -- if the file is bad, this ends the command with the reason
+    local sorted = modules.sort(words, { policy = options.policy, format = format }, cli, 1)
+    local files, zones = sorted.services, modules.zones(options, sorted, cli)
+    if not files[1] then cli.stop(2, 'a cluster needs a service, too; name one, or write one with tidelock new NAME') end
+    require('cli.start').bundle(modules.files(sorted), cli, 1, cli.say) -- for its warnings
+    local hooks = { policy = sorted.policy, format = sorted.format, zones = zones and {} }
+    for id = 1, zones and nodes or 0 do hooks.zones[id] = zones[(id - 1) % #zones + 1] end
     local machines, commands = {}, dev_workers.parse(options.work, cli)
     local seeds = seeds_of(options, files, cli)
     local logins, credentials = options.users and users.parse_for_dev(options.users, cli), ''
     for i, word in ipairs(files) do machines[i] = word end
     options['http-files'] = options['http-files'] or page_beside(files)
     local path, pages = options['http-files'], http_files.of(options, cli)
-    local watchers, script = audience.new(), dev_script.new(nodes, files)
+    local watchers, script = audience.new(), dev_script.new(nodes, files, hooks)
     watchers:listen(cli.number(options, 'show', 1, 65535), cli)
     function watchers.script() return script:text() end
     function setting.on_control(control) script:add(control, sys.now() * 1000) end
@@ -291,7 +319,7 @@ These options of tidelock import apply to all files of --seed; --key may also be
     sys.on_interrupt()
     local flags = path and { '--http-files', path } or {}
     if options.trace then flags[#flags + 1], flags[#flags + 2] = '--trace', options.trace end
-    local c, found, why = begin(nodes, machines, flags, default_ports(nodes), nodes > 1)
+    local c, found, why = begin(nodes, machines, flags, default_ports(nodes), nodes > 1, hooks)
     if not c then cli.stop(sys.interrupted() and 130 or 1, cli.lines(why)) end
     local trials = dev_trials.new(files)
     local function finish(code)
@@ -303,7 +331,7 @@ These options of tidelock import apply to all files of --seed; --key may also be
     local watches, watch = pcall(function() -- before printing that the cluster is up
       client.token = require('cli.token').add_for_dev(c.to)
       if logins then credentials = users.add_for_dev(c.to, logins) end
-      return watcher(c, files, trials, cli)
+      return watcher(c, modules.files(sorted), trials, cli)
     end)
     if not watches then
       finish()

@@ -9,16 +9,21 @@ local ACTIONS_MAX, GAP_MS_MAX, SETTLE_MS = 10000, 10000, 3000
 local HEAD = [[
 -- Saved from tidelock dev. Run it in the directory where dev ran: tidelock run [--mode sim] FILE [--show]
 -- Elections are random, so another node may lead this time. c:leader() returns the current one.
-local c = require 'tidelock.cluster' { nodes = %d, machines = { %s } }
+local c = require 'tidelock.cluster' { nodes = %d, machines = { %s }%s }
 c:wait_leader()
 ]]
 
 ---@param nodes integer
 ---@param words string[] [NAME=]FILE of each service
-function dev_script.new(nodes, words)
-  local machines = {}
+---@param hooks? { policy?: string, format?: string, zones?: string[] }
+function dev_script.new(nodes, words, hooks)
+  hooks = hooks or {}
+  local machines, zones = {}, {}
   for i, word in ipairs(words) do machines[i] = escape.lua(word) end
-  return setmetatable({ head = HEAD:format(nodes, table.concat(machines, ', ')), actions = {}, killed = {} }, dev_script)
+  for i, zone in ipairs(hooks.zones or {}) do zones[i] = escape.lua(zone) end
+  local more = (hooks.format and ', format = ' .. escape.lua(hooks.format) or '')
+    .. (hooks.policy and (', policy = %s, zones = { %s }'):format(escape.lua(hooks.policy), table.concat(zones, ', ')) or '')
+  return setmetatable({ head = HEAD:format(nodes, table.concat(machines, ', '), more), actions = {}, killed = {} }, dev_script)
 end
 
 -- Adds a control that was applied. Long pauses are shortened.

@@ -3,7 +3,7 @@ local node, sys, wire, reasons = require 'tidelock.node', require 'tidelock.sys'
 local sim, shrink, swarm = require 'tidelock.sim', require 'tools.test.shrink', require 'tools.native.swarm'
 local calls, check, sim_script = require 'cli.sim_calls', require 'cli.check', require 'cli.sim_script'
 local deploy, shell = require 'internal.deploy', require 'internal.shell'
-local examples = require 'tools.test.examples'
+local examples, modules = require 'tools.test.examples', require 'cli.modules'
 local lint, lint_service = require 'tools.check.files', require 'tools.check.service'
 
 local SEEDS = { 1, 100 }
@@ -99,6 +99,7 @@ local function summary(sums, seconds)
     thousands(sums.events), thousands(sums.ok), thousands(sums.refused), thousands(sums.unknown), struck_text(sums.struck))
     .. (sums.ok == 0 and sums.refusal and '\nno answer was ok; the first refusal: ' .. sums.refusal or '')
     .. '\n' .. calls.text(sums.calls) .. (sums.work and require 'tools.sim.work_summary'.text(sums.work) or '')
+    .. (sums.hooks and require 'tools.sim.hooks'.text(sums.hooks) or '')
 end
 
 -- Returns the command line that repeats the seed.
@@ -106,7 +107,7 @@ local function again(file, others, seed, options)
   local words = { shell.quote(file) }
   for i, other in ipairs(others) do words[i + 1] = shell.quote(other) end
   return ('tidelock sim %s --seed %.0f%s%s'):format(table.concat(words, ' '), seed, options.nodes and ' --nodes ' .. options.nodes or '',
-    options.faults and ' --faults ' .. options.faults or '')
+    options.faults and ' --faults ' .. options.faults or '') .. (options.zones and ' --zones ' .. shell.quote(options.zones) or '')
 end
 
 -- Returns the path by which a script in `directory` ('', or it ends in /) names a file.
@@ -142,8 +143,8 @@ end
 -- Writes a short script of a failing seed. -> the script, its path
 local function shrink_seed(file, others, report, progress, cli)
   local bundles = {}
-  for i, other in ipairs(others) do bundles[i] = assert(node.bundle('', other)) end
-  local small = shrink.run(assert(node.bundle('', file)), bundles, report, progress)
+  for i, other in ipairs(others) do bundles[i] = assert(node.bundle('', other, 'any')) end
+  local small = shrink.run(assert(node.bundle('', file, 'any')), bundles, report, progress)
   local function make(names) return shrink.scenario(small, names[1], { unpack(names, 2) }) end
   return small, write_script({ file, unpack(others) }, ('seed%.0f'):format(report.seed), make, cli)
 end
@@ -158,7 +159,7 @@ local function print_shrunk(small, path)
 end
 
 local function print_json(sums, seconds, wrong, report, line, small, path)
-  local out = { calls = calls.plain(sums.calls), work = sums.work, wrong = #wrong > 0 and wrong or nil,
+  local out = { calls = calls.plain(sums.calls), work = sums.work, hooks = sums.hooks, wrong = #wrong > 0 and wrong or nil,
      seeds = sums.seeds, ms = sums.ms, events = sums.events, ok = sums.ok, refused = sums.refused, unknown = sums.unknown,
     struck = next(sums.struck) and sums.struck or nil, seconds = seconds }
   if report then
@@ -193,14 +194,14 @@ local function judge(found, sums, one_seed, strict, example_calls)
 end
 
 -- Prints the result in words.
-local function print_result(file, sums, seconds, wrong, notes, report, line, small, path)
+local function print_result(file, shape, sums, seconds, wrong, notes, report, line, small, path)
   if report then
     io.stdout:write(('seed %.0f, %s, at %d ms: %s\n'):format(report.seed, report.phase, report.at, report.failed), line, '\n')
     if small then print_shrunk(small, path) end
   end
   io.stdout:write(summary(sums, seconds))
-  if not report then
-    for _, text in ipairs(calls.idle_timers(deploy.shape(assert(node.bundle('', file))), sums)) do notes[#notes + 1] = text end
+  if shape and not report then
+    for _, text in ipairs(calls.idle_timers(shape, sums)) do notes[#notes + 1] = text end
   end
   for _, text in ipairs(wrong) do io.stdout:write(text, '\n') end
   for _, text in ipairs(notes) do io.stdout:write('note: ', text, '\n') end
@@ -250,14 +251,20 @@ local function examples_option(file, report, options, has_workload, cli)
   return path and ' --examples ' .. shell.quote(path) or ''
 end
 
-local function run_service(file, named, options, cli)
+local function run_seeds(sorted, options, cli)
+  local files, zones = modules.files(sorted), modules.zones(options, sorted, cli)
+  local file, named = files[1], { unpack(files, 2) }
+  local shape = sorted.services[1] and deploy.shape(assert(node.bundle('', file)))
   local jobs = jobs_of(options, cli)
   local clock = jobs > 1 and sys.now or os.clock -- the CPU time of this process omits the workers
   local began, progress = clock(), progress_line(clock)
   if options.trace and not options.seed then cli.stop(2, '--trace shows one seed: say --seed N') end
-  local others, found = look(file, named)
+  local others, found = {}, {}
+  if shape then others, found = look(file, { unpack(sorted.services, 2) }) end
+  for i = math.max(#sorted.services, 1) + 1, #files do others[#others + 1] = files[i] end
+  if not shape and options.examples then cli.stop(2, '--examples is for a service; name its file, too') end
   local how = { seeds = seeds_of(options, cli), faults = faults_of(options, cli), nodes = cli.number(options, 'nodes', 1, 7),
-    others = others, trace = options.trace, examples = examples_of(file, options, cli) }
+    others = others, trace = options.trace, examples = shape and examples_of(file, options, cli) or {}, zones = zones }
   how.through = require 'cli.sim_workers'(how.seeds[1], how.seeds[2], jobs, function(report) return report and not report.failed end)
   function how.each(report, sums)
     progress(('seed %.0f, to %.0f: %s simulated seconds'):format(report.seed, how.seeds[2], thousands(sums.ms / 1000)))
@@ -267,8 +274,7 @@ local function run_service(file, named, options, cli)
   local seconds, line, small, path = clock() - began, nil, nil, nil
   sums = sums or report.sums
   if failed then
-    local has_workload = deploy.shape(assert(node.bundle('', file))).workload
-    line = again(file, named, report.seed, options) .. examples_option(file, report, options, has_workload, cli)
+    line = again(file, named, report.seed, options) .. examples_option(file, report, options, shape and shape.workload, cli)
     if options.shrink then small, path = shrink_seed(file, others, report, progress, cli) end
   end
   progress(nil)
@@ -279,7 +285,7 @@ local function run_service(file, named, options, cli)
     if failed then cli.say(('seed %.0f, %s, at %d ms: '):format(report.seed, report.phase, report.at), cli.lines(failed)) end
     if small then cli.say('tidelock sim ', shell.quote(path)) end
     for _, text in ipairs(wrong) do cli.say(cli.lines(text)) end
-  else print_result(file, sums, seconds, wrong, notes, report, line, small, path) end
+  else print_result(file, shape, sums, seconds, wrong, notes, report, line, small, path) end
   return (failed or #wrong > 0) and 1 or 0
 end
 
@@ -293,6 +299,7 @@ return {
   summary = 'simulate a service under faults, or run a script or scenario', part = 'Tools', pages = 'simulator scripts',
   usage = [[
 tidelock sim SERVICE.lua [OTHER.lua...] [--seed N | --seeds A..B] [--faults LIST] [--nodes N] [--trace] [--shrink] [--strict] [--json]
+tidelock sim [SERVICE.lua...] [POLICY.lua] [FORMAT.lua] [--zones LIST] [the options above]
 tidelock sim SERVICE.lua [OTHER.lua...] --exhaustive N [--plan FILE] [--once LIST] [--faults LIST] [--seed N] [--strict] [--json]
 tidelock sim SCRIPT.lua [--seed N | --seeds A..B] [--nodes N] [--trace] [--html OUT]
 tidelock sim SCENARIO.txt
@@ -303,6 +310,7 @@ tidelock sim SCENARIO.txt
   tidelock sim my.seed17.lua                      the short script
   tidelock sim my.lua --exhaustive 4              every order of four calls, with one fault between them
   tidelock sim my.lua --exhaustive 3 --once pay   also fails if a retry of pay takes effect again
+  tidelock sim my.lua policy.lua format.lua       with a membership policy and a snapshot format; the service is optional
   tidelock sim examples/demos/partition.lua       a script
   tidelock sim spec/scenario/026_figure_8.txt     a scenario of a few cores, step by step
 
@@ -315,6 +323,9 @@ or a flow fails, or if a valid call ends with SCRIPT_ERROR. The command ends at 
 that repeats it. Then it lists how often each command was called, with the results, how flows ended, and the mistakes that `tidelock check`
 finds. OTHER.lua are services that this one calls; those in the same directory need not be named.
 
+A policy and a format are recognized by their contents. A policy gets zones, spare nodes and long outages; a format takes all snapshots.
+A seed fails if one of them fails. The report says how often they ran.
+
 With --exhaustive the simulator runs no seeds. It lists a few calls, and tries every order of them on one node's state, with waits and a fault
 between them. It prints a shortest order that fails, and writes FILE.order.lua, which repeats it. Or it says that none exists, or that a bound
 has cut it short. Its --faults are lost, late, crash and failover; --seed gives the service other random numbers.
@@ -325,6 +336,8 @@ script fails or the simulator finds a broken promise. A scenario prints its tran
   --seed N, --seeds A..B   the seeds to run (default: 1..100 for a service; for a script, its own seed or 1); ends at the first that fails
   --jobs N                 processes that run seeds (default: TIDELOCK_JOBS, or one for each core); the results are the same
   --nodes N                size of the cluster, 1 to 7 (default: the seed or the script decides)
+  --policy, --format FILE  the same as naming the file, but it must be a membership policy, or a snapshot format
+  --zones LIST             for a policy: the zones that the nodes get in turn, separated by commas (default: a,b,c)
   --trace                  print everything that happens in one run to stdout; a script then writes to stderr. "Recorded runs" on the page
                            of a node shows it (tidelock help http)
   --shrink                 reduce the seed that fails to a few faults and commands, in FILE.seedN.lua beside the service; if
@@ -348,30 +361,30 @@ script fails or the simulator finds a broken promise. A scenario prints its tran
 exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usage, 4 --exhaustive was cut short, 78 the file is invalid]],
   options = { seed = 'value', seeds = 'value', faults = 'value', nodes = 'value', html = 'value', exhaustive = 'value', plan = 'value',
     once = 'value', ['max-faults'] = 'value', ['max-waits'] = 'value', ['max-seconds'] = 'value', ['max-states'] = 'value',
+    policy = 'value', format = 'value', zones = 'value',
     jobs = 'value', examples = 'value', trace = 'flag', shrink = 'flag', json = 'flag', strict = 'flag' },
   run = function(options, files, cli)
-    if #files == 0 then cli.stop(2, 'sim takes one file: tidelock sim FILE') end
-    local file, named = files[1], { unpack(files, 2) }
+    if #files == 0 and not (options.policy or options.format) then cli.stop(2, 'sim takes one file: tidelock sim FILE') end
+    local file, named = files[1] or options.policy or options.format, { unpack(files, 2) }
     for _, name in ipairs { 'plan', 'once', 'max-faults', 'max-waits', 'max-seconds', 'max-states' } do
       if options[name] and not options.exhaustive then cli.stop(2, '--', name, ' goes with --exhaustive N') end
     end
     if file:lower():find('%.txt$') then
-      not_for_this(options, { 'seed', 'seeds', 'faults', 'nodes', 'trace', 'shrink', 'json', 'html', 'strict', 'exhaustive', 'examples' },
-        cli, 2, file .. ' is a scenario')
+      not_for_this(options, { 'seed', 'seeds', 'faults', 'nodes', 'trace', 'shrink', 'json', 'html', 'strict', 'exhaustive', 'examples',
+        'policy', 'format', 'zones' }, cli, 2, file .. ' is a scenario')
       return play_text(file, cli)
     end
     if not file:lower():find('%.lua$') then cli.stop(2, file, ': a service or a script ends in .lua, a scenario in .txt') end
     local there, missing = io.open(file)
     if not there then cli.stop(2, missing) end
     there:close()
-    local bytes, why = require 'tools.native.machine'.silently(node.bundle, '', file) -- a script must not print twice
-    if bytes then
+    local bytes, why = require 'tools.native.machine'.silently(node.bundle, '', file, 'any') -- a script must not print twice
+    if bytes or not files[1] then
       not_for_this(options, { 'html' }, cli, 2, file .. ' is a service')
-      for _, other in ipairs(named) do
-        local good, bad = node.bundle('', other)
-        if not good then cli.stop(78, cli.lines(bad)) end
-      end
-      return (options.exhaustive and run_orders or run_service)(file, named, options, cli)
+      local sorted = require 'tools.native.machine'.silently(modules.sort, files, options, cli, 78, true)
+      if not options.exhaustive then return run_seeds(sorted, options, cli) end
+      if sorted.policy or sorted.format or options.zones then cli.stop(2, '--exhaustive runs no policy and no format; leave it out') end
+      return run_orders(file, named, options, cli)
     end
     if #named > 0 then cli.stop(2, cli.lines(why .. '\n(more files are for a service that calls others)')) end
     local source = sim_script.read(file) or ''
@@ -380,7 +393,7 @@ exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usa
     if not prints and reasons.match(why, 'returns_nothing') then cli.stop(78, cli.lines(check.advised(why))) end
     -- It is no script: node.bundle refuses `require 'tidelock.cluster'` before it runs anything.
     if not prints and reasons.match(why, 'slow_load') then cli.stop(78, cli.lines(why)) end
-    not_for_this(options, { 'faults', 'shrink', 'json', 'strict', 'exhaustive', 'examples' }, cli, 78, why)
+    not_for_this(options, { 'faults', 'shrink', 'json', 'strict', 'exhaustive', 'examples', 'policy', 'format', 'zones' }, cli, 78, why)
     return run_script(file, why, options, cli)
   end,
 }

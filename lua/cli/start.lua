@@ -12,6 +12,7 @@ tidelock start --id N --data DIR --listen H:P [--cluster 1=H:P,2=H:P,... --machi
 The first start of every node needs the same --cluster and --machine: the nodes find each other and form the cluster. Later
 starts need neither: the code is in the log. Directories that tidelock restore made need --cluster alone. A node that joins a cluster
 needs --join instead: it becomes a learner when an operator (tidelock members add) or the policy lets it in.
+--machine FILE also takes a policy or a format, which it recognizes by the contents.
 ]],
   options = {},
   rows = node.options(), ---@type { name: string, argument: string, help: string, values: string, variable: string, traits: integer }[]
@@ -99,7 +100,7 @@ function start.bundle(words, cli, exit, warn)
       cli.stop(2, '--machine ', word, ': a mount is named by small letters, digits and _, and begins with a letter')
     end
     if not check.survives(word) then cli.stop(exit, word, ': LuaJIT itself cannot load this file') end
-    local bytes, why = node.bundle(name or '', path or word)
+    local bytes, why = node.bundle(name or '', path or word, name and 'machine' or 'any')
     if not bytes then cli.stop(exit, cli.lines(why)) end
     bundles[i], list[i] = bytes, { bundle = bytes, path = path or word }
   end
@@ -123,6 +124,13 @@ local function bundles_of(options, cli)
   local function build()
     local bundles = start.bundle(options.machine or {}, cli, 78, is_first and warn or nil)
     for _, kind in ipairs { 'format', 'policy' } do bundles[#bundles + 1] = start.other(kind, options[kind], cli) end
+    local seen = {}
+    for _, bundle in ipairs(bundles) do
+      local kind = select(2, wire.unpack(bundle))[2]
+      if seen[kind] and kind ~= 'machine' then cli.stop(78, 'a cluster has one ', kind, '; name only one') end
+      seen[kind] = true
+    end
+    if (options.machine or {})[1] and not seen.machine then cli.stop(78, '--machine names no service; a cluster needs one, too') end
     return bundles
   end
   if is_first then return build() end

@@ -17,8 +17,8 @@ local function opened(bytes)
   return { bundle = bytes, kind = list[2], mount = list[3], main = list[4], files = list[5], hash = node.hash(bytes) }
 end
 
--- Bundles [MOUNT=]FILE -> the opened bundle, with its shape; nil, why. kind: 'machine' (default), 'format' or 'policy'. known: the file was
--- checked before, so no separate process is needed.
+-- Bundles [MOUNT=]FILE -> the opened bundle, with its shape; nil, why. kind: 'machine' (default), 'format', 'policy', or 'any': the
+-- contents decide, unless a mount is named. known: the file was checked before, so no separate process is needed.
 function deploy.build(word, kind, known)
   local name, path = word:match('^([^=/]*)=(.*)$')
   if name and not name:match('^[a-z][a-z0-9_]*$') then
@@ -26,7 +26,7 @@ function deploy.build(word, kind, known)
   end
   if path == '' then return nil, word .. ': name a file behind it, like ' .. name .. '=kv.lua' end
   if not known and not require 'cli.check'.survives(path or word) then return nil, word .. ': LuaJIT itself cannot load this file' end
-  local bytes, why = node.bundle(name or '', path or word, kind or 'machine')
+  local bytes, why = node.bundle(name or '', path or word, name and kind == 'any' and 'machine' or kind or 'machine')
   if not bytes then return nil, why end
   local built = opened(bytes)
   built.path = path or word

@@ -12,6 +12,7 @@
 local tasks, calls, settled = require 'tools.cluster.tasks', require 'tools.cluster.call_history', require 'tools.cluster.is_idle'
 local sessions, setting = require 'tidelock.session', require 'tools.cluster.script_options'
 local recording, pins, presenter = require 'tools.cluster.recording', require 'tools.cluster.pins', require 'tools.cluster.presenter'
+local node_facts = require 'tools.cluster.node_facts'
 
 local cluster, handle = {}, {}
 cluster.__index, handle.__index = cluster, handle
@@ -23,7 +24,8 @@ local running = {} -- open clusters, in the order in which they were opened
 -- --- opening ---
 
 local keys = { mode = true, nodes = true, machine = true, machines = true, flags = true, timeout = true, seed = true,
-  direct = true, founders = true, policy = true, ports = true, priorities = true, snapshots = true, title = true }
+  direct = true, founders = true, policy = true, ports = true, priorities = true, snapshots = true, title = true,
+  format = true, tags = true, zones = true }
 local snapshot_keys = { bytes = true, entries = true, every = true, keep = true }
 
 local function is_whole(number, low, high)
@@ -36,8 +38,8 @@ local function check(options)
   if type(options) ~= 'table' then wrong("takes a table, like { nodes = 3, machine = 'kv.lua' }") end
   for key in pairs(options) do
     if not keys[key] then
-      wrong('unknown key ' .. tostring(key) .. '; there are direct, flags, founders, machine, machines, mode, nodes, policy, ports, '
-        .. 'priorities, seed, snapshots, timeout, title')
+      wrong('unknown key ' .. tostring(key) .. '; there are direct, flags, format, founders, machine, machines, mode, nodes, policy, '
+        .. 'ports, priorities, seed, snapshots, tags, timeout, title, zones')
     end
   end
   local mode = options.mode or 'live'
@@ -56,6 +58,8 @@ local function check(options)
   if options.title ~= nil and type(options.title) ~= 'string' then wrong('title must be a string') end
   if options.machines ~= nil and type(options.machines) ~= 'table' then wrong("machines must be a table: { kv = 'kv.lua' }") end
   if not options.machine and not next(options.machines or {}) then wrong("no machine; give machine = 'kv.lua'") end
+  local invalid = node_facts.check(options, nodes or 3)
+  if invalid then wrong(invalid) end
   for id, priority in pairs(options.priorities or {}) do
     if not is_whole(id, 1, nodes or 3) or not is_whole(priority, 0, 100) then
       wrong('priorities are whole numbers from 0 to 100 by the ids of nodes: { [2] = 10 }')
@@ -201,10 +205,11 @@ function cluster:show(name, ...)
   return (self.pins:add(name, ...))
 end
 
--- Deploys [MOUNT=]FILE, and waits until it is in force. options: budget; kind: 'machine' (default), 'format', 'policy' -> the answer; nil, err
+-- Deploys [MOUNT=]FILE, and waits until it is in force. options: budget; kind: 'machine', 'format' or 'policy', if the contents of
+-- the file shall not decide -> the answer; nil, err
 function cluster:deploy(word, options)
   local deploy = require 'internal.deploy'
-  local built, why = deploy.build(word, options and options.kind or 'machine', self.mode == 'sim')
+  local built, why = deploy.build(word, options and options.kind or 'any', self.mode == 'sim')
   if not built then error('deploy: ' .. why, 2) end
   local c, free = take(self)
   c.timeout, c.read = self.timeout, nil

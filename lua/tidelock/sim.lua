@@ -26,12 +26,13 @@ local sim = {}
 ---@field calls tidelock.sim.call[]
 ---@field timers string[] MOUNT.TIMER, the timers that ran, and MOUNT.on_expire and MOUNT.on_session_end; empty for a failed seed
 ---@field work? tidelock.sim.work of services with tasks or flows
+---@field hooks? tidelock.sim.hooks with a policy or a format
 ---@field failed? string the failure
 ---@field phase string
 ---@field at integer virtual ms
 
 local function bundle_of(file)
-  local bytes, why = node.bundle('', file)
+  local bytes, why = node.bundle('', file, 'any')
   if not bytes then error(why, 0) end
   return bytes
 end
@@ -66,16 +67,16 @@ local function pass(run, seed) return run(seed) end
 
 -- Runs seeds of the service in `file`, until one fails. options: seed, or seeds = { first, last }; nodes; faults, the list of allowed faults;
 -- clients (8); commands, of all clients in a second (100); fault_ms, the length of the phase with faults (15000); others, files of services
--- that it calls; examples, a list of tools.example; trace, writes the transcript to standard output; each(report,
--- sums), called after each seed; through(run, seed), returns run(seed), perhaps from another process. Returns the sums over all seeds:
--- `calls` has each command and query, `timers` the names of timers that ran. Or returns nil, the failure, and the report of the failed seed.
--- Raises an error if the file is not a service.
+-- that it calls, of a policy and of a format; zones, for a policy; examples, a list of tools.example; trace, writes the transcript to standard
+-- output; each(report, sums), called after each seed; through(run, seed), returns run(seed), perhaps from another process. Returns the
+-- sums over all seeds: `calls` has each command and query, `timers` the names of timers that ran. Or returns nil, the failure, and
+-- the report of the failed seed. Raises an error if the file is not a module.
 ---@return table|nil sums, string? failed, tidelock.sim.report? report
 function sim.run(file, options)
   options = options or {}
   local seeds = options.seeds or { options.seed or 1, options.seed or 1 }
   local how = { bundle = bundle_of(file), others = bundles_of(options.others), nodes = options.nodes, faults = options.faults,
-    clients = options.clients, examples = options.examples,
+    clients = options.clients, examples = options.examples, zones = options.zones,
     commands = options.commands, fault_ms = options.fault_ms, trace = options.trace or setting.trace }
   local sums = { seeds = 0, ms = 0, events = 0, ok = 0, refused = 0, unknown = 0, struck = {}, calls = {}, timers = {} }
   local function run(seed)
@@ -85,12 +86,13 @@ function sim.run(file, options)
   for seed = seeds[1], seeds[2] do
     local report, why = (options.through or pass)(run, seed)
     if not report then error(file .. ': ' .. why, 0) end
-    report.seed, report.clients, report.commands, report.fault_ms = seed, how.clients, how.commands, how.fault_ms or 15000
+    report.seed, report.clients, report.commands, report.zones = seed, how.clients, how.commands, how.zones
     for k, v in pairs(sums) do if type(v) == 'number' and report[k] then sums[k] = v + report[k] end end
     sums.refusal = sums.refusal or report.refusal
     for name, count in pairs(report.struck) do sums.struck[name] = (sums.struck[name] or 0) + count end
     add_calls(sums.calls, report.calls)
     sums.work = report.work and require 'tools.sim.work_summary'.add(sums.work or {}, report.work) or sums.work
+    sums.hooks = report.hooks and require 'tools.sim.hooks'.add(sums.hooks, report.hooks)
     for _, name in ipairs(report.timers) do sums.timers[name] = true end
     sums.seeds = sums.seeds + 1
     if options.each then options.each(report, sums) end
@@ -162,7 +164,7 @@ function sim.replay(t)
   for i, file in ipairs(t.others or {}) do others[i] = beside(file) end
   local report, why = swarm.run { bundle = bundle_of(path), others = bundles_of(others), seed = t.seed, nodes = t.nodes or 3,
     clients = t.clients, fault_ms = t.lasts, form_ms = t.forms, strikes = strikes_of(t.strikes or {}),
-    requests = t.commands and requests_of(t.commands), examples = t.examples, trace = setting.trace }
+    requests = t.commands and requests_of(t.commands), examples = t.examples, zones = t.zones, trace = setting.trace }
   if not report then error(path .. ': ' .. why, 0) end
   report.seed = t.seed or 1
   if report.failed then return nil, report.failed, report end

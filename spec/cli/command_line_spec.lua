@@ -466,7 +466,7 @@ describe('a first start that is refused', function()
     refused(line:gsub('%-%-listen 127.0.0.1:1', '--listen 127.0.0.1:0'), 78,
       '--cluster has node 1 at 127.0.0.1:1, but --listen is 127.0.0.1:0')
     refused(line:gsub('examples/kv.lua', write('bad.lua', 'return {')), 78, 'mend the syntax')
-    refused(line:gsub('kv.lua', 'formats/jsonl.lua'), 78, 'this is a snapshot format, for it has write or read')
+    refused(line:gsub('kv.lua', 'formats/jsonl.lua'), 78, '--machine names no service')
     refused(line:gsub('examples', 'Bad-Name=examples'), 2, 'a mount is named by small letters')
     refused(line:gsub('%-%-listen 127.0.0.1:1', '--listen 127.0.0.1:99999'), 2, 'with a port up to 65535')
     refused(line:gsub('%-%-listen 127.0.0.1:1', '--listen 7301'), 2, 'write HOST:PORT, like 127.0.0.1:7301')

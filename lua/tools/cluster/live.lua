@@ -3,7 +3,7 @@
 -- A proxy process connects them. It can cut their links, slow them down and lose frames (tools/cluster/proxy.lua). cluster{ direct = true }
 -- leaves it out. Only the simulator can cause faults of disks and clocks: here they are refused with an error that names it.
 local sys, client, tasks, reasons = require 'tidelock.sys', require 'tidelock.client', require 'tools.cluster.tasks', require 'internal.reasons'
-local world, proxy = require 'tools.native.world', require 'tools.cluster.proxy'
+local world, proxy, node_facts = require 'tools.native.world', require 'tools.cluster.proxy', require 'tools.cluster.node_facts'
 
 local live, node = {}, {}
 live.__index, node.__index = live, node
@@ -56,10 +56,7 @@ function node:start()
     words[#words + 1] = self.member
   end
   for _, word in ipairs(backing.flags) do words[#words + 1] = word end
-  if backing.priorities[self.id] then
-    words[#words + 1] = '--priority'
-    words[#words + 1] = tostring(backing.priorities[self.id])
-  end
+  for _, word in ipairs(node_facts.flags(node_facts.of(backing.options, self.id))) do words[#words + 1] = word end
   self.joined = true
   if self.left then error(('node %d was removed: its directory is of no use any more'):format(self.id), 2) end
   if not self.formed and self.id > backing.founders then
@@ -71,9 +68,7 @@ function node:start()
       words[#words + 1] = '--machine'
       words[#words + 1] = type(name) == 'string' and name .. '=' .. file or file
     end
-    if backing.policy then
-      for _, word in ipairs { '--policy', backing.policy } do words[#words + 1] = word end
-    end
+    for kind, file in pairs(backing.hooks) do words[#words + 1] = ('--%s=%s'):format(kind, file) end
   end
   self.pid = assert(sys.spawn(words, self.log))
   self.wanted = true
@@ -214,8 +209,9 @@ function live.open(cluster, options)
     flags[#flags + 1] = number == 0 and name ~= 'keep' and 'off' or ('%d'):format(number)
   end
   for _, word in ipairs(options.flags or {}) do flags[#flags + 1] = word end
-  local self = setmetatable({ flags = flags, priorities = options.priorities or {}, list = {}, cluster = cluster,
-    machines = options.machines or { options.machine }, founders = options.founders or options.nodes, policy = options.policy }, live)
+  local self = setmetatable({ flags = flags, options = options, list = {}, cluster = cluster,
+    machines = options.machines or { options.machine }, founders = options.founders or options.nodes,
+    hooks = { policy = options.policy, format = options.format } }, live)
   tasks.drive(driver)
   local why
   self.dir, why = sys.tmpdir()
@@ -293,7 +289,7 @@ function live:restore(one)
     n.formed, n.joined, n.left = nil, nil, nil
   end
   self.cluster.recording:restored()
-  self.machines, self.policy = {}, nil -- the snapshot has the code
+  self.machines, self.hooks = {}, {} -- the snapshot has the code
   for id = 1, self.founders do self.list[id]:start() end
   return true
 end

@@ -2,7 +2,7 @@
 --
 -- Only one world is open at a time, and the script's clock is the world's. Scripts get here through lua/tools/cluster/prelude.lua.
 local world, wire, machines = require 'tools.native.world', require 'tidelock.wire', require 'tidelock.node'
-local reasons = require 'internal.reasons'
+local reasons, node_facts = require 'internal.reasons', require 'tools.cluster.node_facts'
 local client, tasks, setting = require 'tidelock.client', require 'tools.cluster.tasks', require 'tools.cluster.script_options'
 
 local virtual, node = {}, {}
@@ -207,7 +207,9 @@ local function enter(self)
   repeat
     local incarnation = self.world:joiner(self.id)
     if incarnation then
-      answer, err = asked:call('tidelock.join', { id = self.id, incarnation = incarnation, address = self:address() })
+      local facts = node_facts.of(self.backing.options, self.id)
+      facts.id, facts.incarnation, facts.address = self.id, incarnation, self:address()
+      answer, err = asked:call('tidelock.join', facts)
     end
     if err and not client.may_pass(err) then break end
     if not answer then tasks.sleep(RETRY_MS) end
@@ -327,15 +329,17 @@ local function bundles(options)
       local before, after = file:match('^([^=/]*)=(.*)$')
       if before then mount, path = before, after end
     end
-    local bytes, why = machines.bundle(mount, path)
+    local bytes, why = machines.bundle(mount, path, mount == '' and 'any' or 'machine')
     if not bytes then error('cluster: ' .. why, 0) end
     list[#list + 1] = bytes
   end
-  if options.policy then
-    local bytes, why = machines.bundle('', options.policy, 'policy')
-    if not bytes then error('cluster: ' .. why, 0) end
-    list[#list + 1] = bytes
+  for _, kind in ipairs { 'format', 'policy' } do
+    if options[kind] then
+      local bytes, why = machines.bundle('', options[kind], kind)
+      list[#list + 1] = bytes or error('cluster: ' .. why, 0)
+    end
   end
+  require 'tools.sim.hooks'.sort(list) -- refuses a second policy or format
   return list
 end
 
@@ -347,7 +351,7 @@ end
 
 local function begin_world(self)
   local begun = world.new(self.begins)
-  for id, priority in pairs(self.priorities) do begun:priority(id, priority) end
+  for id = 1, self.options.nodes do begun:describe(id, node_facts.of(self.options, id)) end
   return begun
 end
 
@@ -362,7 +366,7 @@ function virtual.open(cluster, options)
     write_ms = WRITE_MS, apply_ms = APPLY_MS, election_ms = ELECTION_MS, heartbeat_ms = HEARTBEAT_MS, snapshot_ms = SNAPSHOT_MS,
     snapshot_bytes = snapshots.bytes or SNAPSHOT_BYTES, snapshot_entries = snapshots.entries or 0, snapshot_every = snapshots.every or 0,
     snapshot_keep = snapshots.keep or SNAPSHOT_KEEP, trace = setting.trace, record = true }
-  self.priorities = options.priorities or {}
+  self.options = options
   for name, value in pairs(options.world or {}) do self.begins[name] = value end
   self.world = begin_world(self)
   if options.prepare then options.prepare(self.world) end

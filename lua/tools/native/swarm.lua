@@ -1,12 +1,14 @@
 -- tools/native/swarm.lua: runs seeds of the simulator with a user's service (tools/sim/workload/service.h).
 local native, random_calls = require 'tools.native', require 'tools.native.random_calls'
 local wire, work_summary = require 'tidelock.wire', require 'tools.sim.work_summary'
+local hooks = require 'tools.sim.hooks'
 local ffi, C = native.ffi, native.C
 if jit then jit.off(true, true) end
 
 local swarm = {}
 
 local CLIENTS, COMMANDS_PER_SECOND, FAULT_MS, FAULT_MS_MAX, TIMEOUT_MS, SEED_MAX = 8, 100, 15000, 3600000, 1000, 2 ^ 53
+local POLICY_FAULT_MS, POLICY_COMMANDS = 60000, 25 -- policies wait long before they act; the number of commands stays the same
 
 -- --- options ---
 
@@ -145,13 +147,26 @@ local function failed_flow(world, nodes, mount)
   return ('a flow of %s failed'):format(mount)
 end
 
-local function report_of(ran, report, service, fault_ms)
+local function hooks_result(world, nodes, sorted)
+  local statuses = {}
+  for node = 0, sorted.policy[1] and nodes - 1 or -1 do
+    if C.replica_world_look(world, node).up then
+      local out = native.buffer()
+      C.replica_world_pack_status(world, node, out)
+      statuses[#statuses + 1] = select(2, wire.unpack(native.text(out)))
+    end
+  end
+  return hooks.result(sorted, C.replica_world_hooks(world), statuses)
+end
+
+local function report_of(ran, report, service, fault_ms, sorted)
+  local counts, hook_failure = hooks_result(C.swarm_world(ran), report.nodes, sorted)
   local samples = native.buffer()
   C.service_work_samples(service, samples)
   local work, mount = work_summary.of_seed(native.text(samples), fault_ms)
-  local failed = native.string(report.broken) or mount and failed_flow(C.swarm_world(ran), report.nodes, mount)
+  local failed = hook_failure or native.string(report.broken) or mount and failed_flow(C.swarm_world(ran), report.nodes, mount)
   local out = { work = work, failed = failed and failed:gsub('^at %d+ ms: ', ''), phase = ffi.string(report.phase),
-    at = tonumber(C.replica_world_now(C.swarm_world(ran))), hash = native.hex(report.hash), struck = {},
+    at = tonumber(C.replica_world_now(C.swarm_world(ran))), hash = native.hex(report.hash), struck = {}, hooks = counts, fault_ms = fault_ms,
     refusal = report.refusal[0] ~= 0 and ffi.string(report.refusal) or nil, calls = calls_of(service), timers = timers_of(service) }
   for _, name in ipairs { 'ms', 'events', 'ok', 'refused', 'unknown', 'committed', 'nodes', 'form_ms' } do
     out[name] = tonumber(report[name])
@@ -166,30 +181,42 @@ end
 
 -- --- functions ---
 
--- options: bundle, others (bundles of services that it calls), seed, nodes, clients, commands (a second), fault_ms, faults = { names },
--- examples, strikes, requests, form_ms, trace (to standard output). Returns the report; or nil, why the service cannot be tried. `strikes`
--- and `requests`, sorted by time, replace those that the seed would draw. The report of a failed seed contains them.
+-- options: bundle, others (bundles of services that it calls, a policy, a format), zones, seed, nodes, clients, commands (a second), fault_ms,
+-- faults = { names }, examples, strikes, requests, form_ms, trace (to standard output). Returns the report; or nil, why the service
+-- cannot be tried. `strikes` and `requests`, sorted by time, replace those that the seed would draw.
+-- The report of a failed seed contains them.
 function swarm.run(options)
+  local sorted = hooks.sort { text(options, 'bundle'), unpack(options.others or {}) }
+  local policy, format = sorted.policy[1], sorted.format[1]
   local how = ffi.new('struct swarm_options', { seed = whole(options, 'seed', 1, 0, SEED_MAX),
     nodes = whole(options, 'nodes', 0, 0, C.REPLICA_WORLD_NODES_MAX), clients = whole(options, 'clients', CLIENTS, 1, C.SWARM_CLIENTS_MAX),
-    commands_per_second = whole(options, 'commands', COMMANDS_PER_SECOND, 1, 10000),
-    fault_ms = whole(options, 'fault_ms', FAULT_MS, 0, FAULT_MS_MAX), form_ms = whole(options, 'form_ms', 0, 0, FAULT_MS_MAX),
+    commands_per_second = whole(options, 'commands', policy and POLICY_COMMANDS or COMMANDS_PER_SECOND, 1, 10000),
+    fault_ms = whole(options, 'fault_ms', policy and POLICY_FAULT_MS or FAULT_MS, 0, FAULT_MS_MAX),
+    churn = policy and 2 or 0, spares = policy ~= nil, format = format ~= nil, form_ms = whole(options, 'form_ms', 0, 0, FAULT_MS_MAX),
     faults = faults_of(options), invariants = true })
   if how.nodes == 0 and (options.strikes or options.requests) then
     error('nodes: a script of strikes or requests wants their number', 0)
   end
   local strikes, strikes_count = strikes_of(options, how.nodes)
   local requests, requests_count = requests_of(options, how)
-  local bundle = text(options, 'bundle')
+  local bundle = sorted.machine[1]
   local service, why = random_calls.service(bundle, options.examples)
   if not service then return nil, why end
-  local bundles = { unpack(options.others or {}) }
+  local bundles = { unpack(sorted.machine, 2) }
   bundles[#bundles + 1] = bundle -- the other services exist when this one begins
+  local services = native.pack_texts(bundles)
+  C.service_add_workers(service, native.slice(services), how.seed)
+  bundles[#bundles + 1] = format
+  bundles[#bundles + 1] = policy
   bundles = native.pack_texts(bundles)
-  C.service_add_workers(service, native.slice(bundles), how.seed)
+  native.kept.bundles = { services, bundles } -- C reads them during the run
   how.bundles, how.workload = native.slice(bundles), C.service_workload(service)
   how.requests, how.requests_count = requests, requests_count or 0
   local ran, report = ffi.gc(C.swarm_new(how), C.swarm_free), ffi.new('struct swarm_report')
+  local zones = list(options, 'zones') or { 'a', 'b', 'c' }
+  for node = 0, policy and C.REPLICA_WORLD_NODES_MAX - 1 or -1 do
+    require 'tools.native.world'.describe(C.swarm_world(ran), node, { zone = zones[node % #zones + 1] })
+  end
   if strikes then
     local count = ffi.new('size_t *[1]')
     ffi.copy(C.swarm_script(ran, count), strikes, strikes_count * ffi.sizeof('struct strike'))
@@ -200,7 +227,7 @@ function swarm.run(options)
   C.swarm_run(ran, report)
   C.log_set_level(level)
   swarm.ran()
-  local out = report_of(ran, report, service, how.fault_ms)
+  local out = report_of(ran, report, service, how.fault_ms, sorted)
   C.swarm_free(ffi.gc(ran, nil))
   C.service_free(ffi.gc(service, nil))
   return out

@@ -95,8 +95,22 @@ end
 function methods:crash(id) C.replica_world_crash(self.w, node_of(self, id)) end
 function methods:stop(id) C.replica_world_stop(self.w, node_of(self, id, true)) end
 
--- Takes effect at the node's next start.
-function methods:priority(id, priority) C.replica_world_priority(self.w, node_of(self, id), whole('priority', priority, 0, 100)) end
+-- Gives a node of a C world a zone, tags or a priority, from its next start on.
+---@param facts { zone?: string, tags?: table<string, string>, priority?: integer }
+function world.describe(w, node, facts)
+  local to, zone, tags = C.replica_world_self(w, node), facts.zone, next(facts.tags or {}) and require 'tidelock.wire'.pack(facts.tags)
+  if zone then
+    if type(zone) ~= 'string' or #zone >= ffi.sizeof(to.zone) then error('zone: expects a string of at most 63 bytes', 0) end
+    to.zone_given, to.zone = true, zone
+  end
+  if tags then
+    to.tags_given, to.tags_bytes = true, whole('bytes of tags', #tags, 0, ffi.sizeof(to.tags))
+    ffi.copy(to.tags, tags, #tags)
+  end
+  if facts.priority then C.replica_world_priority(w, node, whole('priority', facts.priority, 0, 100)) end
+end
+
+function methods:describe(id, facts) world.describe(self.w, node_of(self, id), facts) end
 
 -- Gives the disks of the first `founders` nodes what `tidelock restore` makes of the newest snapshot of a node of another world. Call it before
 -- any node runs. Returns true; or nil, why.

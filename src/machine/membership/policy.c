@@ -287,8 +287,12 @@ static void leave(struct room *room)
 /* Asks one function, if it has it and nothing failed before. `args`: a MessagePack list. */
 static bool ask(struct room *room, enum policy_function function, const struct buffer *args, struct buffer *result)
 {
-    return room->why.size == 0 && policy_has(room->policy, function) &&
-           policy_ask(room->policy, function, buffer_slice(args), result, &room->why) == STATUS_OK;
+    static const char *const names[POLICY_FUNCTIONS] = {"observe", "review", "admit"};
+    if (room->why.size > 0 || !policy_has(room->policy, function))
+        return false;
+    if (room->machine->part_runs != NULL) /* a policy has no mount */
+        room->machine->part_runs(room->machine->part_context, slice_text(""), slice_text(names[function]));
+    return policy_ask(room->policy, function, buffer_slice(args), result, &room->why) == STATUS_OK;
 }
 
 static void tell_events(struct room *room, const struct membership_events *events)

@@ -110,6 +110,16 @@ void replica_world_priority(struct replica_world *world, uint32_t number, uint8_
     world->nodes[number].self.priority = priority;
 }
 
+struct replica_self *replica_world_self(struct replica_world *world, uint32_t node)
+{
+    return &world->nodes[node].self;
+}
+
+const struct replica_world_hooks *replica_world_hooks(const struct replica_world *world)
+{
+    return &world->hooks;
+}
+
 void replica_world_memory(struct replica_world *world, uint32_t node, size_t lua_bytes_max)
 {
     world->nodes[node].lua_bytes_max = lua_bytes_max;

@@ -1,5 +1,6 @@
 /* tools/sim/cluster/threads.c - the threads of a modelled node, but for the machine's. A job takes time: it runs whole at one
  * moment, and the node learns its result at a later one. See tools/sim/cluster/world.h. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -195,6 +196,11 @@ static void done(struct world_node *node, struct world_thread *thread)
     thread->count--;
     thread->ran--;
     memmove(thread->jobs, thread->jobs + 1, thread->count * sizeof *thread->jobs);
+    struct replica_world_hooks *hooks = &node->world->hooks;
+    if (job->type == SNAPSHOT_JOB_TAKE && (job->status == STATUS_OK || job->status == STATUS_INVALID))
+        hooks->round_trips++;
+    if (job->type == SNAPSHOT_JOB_TAKE && job->status == STATUS_INVALID && hooks->format_error[0] == 0)
+        snprintf(hooks->format_error, sizeof hooks->format_error, "%.1000s", job->why);
     if (job->type == SNAPSHOT_JOB_PUBLISH && job->status == STATUS_OK) {
         node->world->taken++;
         world_trace_snapshot(node, "taken", job->file.index);

@@ -269,11 +269,23 @@ static bool open_identity(struct world_node *node, struct identity *identity, st
     return refuse(node, status == STATUS_IO ? 1 : 78, why);
 }
 
+static void count_policy_call(void *context, struct slice mount, struct slice name)
+{
+    struct replica_world_hooks *hooks = context;
+    if (mount.size > 0)
+        return;
+    hooks->observe += slice_equal(name, slice_text("observe"));
+    hooks->review += slice_equal(name, slice_text("review"));
+    hooks->admit += slice_equal(name, slice_text("admit"));
+}
+
 static struct machine_options machine_options(const struct world_node *node)
 {
     return (struct machine_options){.lua_bytes_max = node->lua_bytes_max,
                                     .runtime_newest = node->rules,
                                     .invariants = node->world->options.invariants,
+                                    .part_runs = count_policy_call,
+                                    .context = &node->world->hooks,
                                     .hooks = machine_tool_hooks()};
 }
 

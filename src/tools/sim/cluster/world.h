@@ -115,6 +115,16 @@ void replica_world_runtime(struct replica_world *world, uint32_t node, uint64_t 
 void replica_world_rules(struct replica_world *world, uint32_t node, uint64_t newest);
 /* From its next start on the node says that it has this priority, 0 to 100: as `start --priority`. */
 void replica_world_priority(struct replica_world *world, uint32_t node, uint8_t priority);
+/* Returns the zone, tags and priority of the node's next start. The caller may change them. */
+struct replica_self *replica_world_self(struct replica_world *world, uint32_t node);
+
+/* What the policy and the snapshot format have done, summed over all nodes and their restarts. */
+struct replica_world_hooks {
+    uint64_t observe, review, admit; /* calls of the policy */
+    uint64_t round_trips;            /* snapshots that were written and read back, or that the format failed */
+    char format_error[1024];         /* the first one; empty: there was none */
+};
+const struct replica_world_hooks *replica_world_hooks(const struct replica_world *world);
 
 /* From its next start on the node has so much memory for its services, where the others have options.lua_bytes_max. */
 void replica_world_memory(struct replica_world *world, uint32_t node, size_t lua_bytes_max);

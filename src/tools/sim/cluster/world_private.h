@@ -166,6 +166,7 @@ struct world_news {
 
 struct replica_world {
     struct replica_world_options options;
+    struct replica_world_hooks hooks;
     struct prng prng;
     uint64_t now;
     uint64_t order;

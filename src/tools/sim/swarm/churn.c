@@ -17,6 +17,8 @@ enum {
     STEP_MS = 250,
     REQUEST_MS = 1500,
     UNSURE_MS = 6000,
+    ABSENCE_STEPS = 24, /* between two absences, on average */
+    ABSENCE_MS = 60000,
     /* Of a member that is removed while it stands still: for how long at most, and until it has ended */
     STILL_MS = 20000,
     LEAVE_ELECTIONS = 6,
@@ -182,7 +184,8 @@ static void ask_to_join(struct swarm *swarm, uint32_t node)
     pack_put_string(fields, "address", address);
     pack_put_u64(fields, "id", slot->id);
     pack_put_u64(fields, "incarnation", incarnation);
-    pack_put_string(fields, "zone", node % 2 == 0 ? "a" : "b");
+    const struct replica_self *self = replica_world_self(swarm->world, node);
+    pack_put_string(fields, "zone", self->zone_given ? self->zone : node % 2 == 0 ? "a" : "b");
     slot->request = ask(swarm, "tidelock.join", &args);
 }
 
@@ -364,6 +367,27 @@ static void operate(struct swarm *swarm)
     }
 }
 
+/* Takes a node or its whole zone down, for longer than other faults last: policies wait before they replace a voter. */
+static void take_down(struct swarm *swarm)
+{
+    struct churn *churn = &swarm->churn;
+    if (swarm_now(swarm) < churn->absent_until)
+        return;
+    churn->absent = 0;
+    if (prng_below(&churn->prng, ABSENCE_STEPS) != 0)
+        return;
+    const uint32_t node = (uint32_t)prng_below(&churn->prng, swarm->founders);
+    const bool whole_zone = prng_below(&churn->prng, 4) == 0;
+    const char *zone = replica_world_self(swarm->world, node)->zone;
+    churn->absent_until = swarm_now(swarm) + prng_below(&churn->prng, ABSENCE_MS);
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        if (i != node && !(whole_zone && strcmp(replica_world_self(swarm->world, i)->zone, zone) == 0))
+            continue;
+        churn->absent |= 1u << i;
+        replica_world_crash(swarm->world, i);
+    }
+}
+
 /* --- the turn --------------------------------------------------------------------------------------------------------------- */
 
 void swarm_members_begin(struct swarm *swarm, uint32_t founders)
@@ -382,7 +406,7 @@ void swarm_members_begin(struct swarm *swarm, uint32_t founders)
 
 bool swarm_may_start(const struct swarm *swarm, uint32_t node)
 {
-    return swarm->options.churn == 0 || swarm->churn.slots[node].in;
+    return swarm->options.churn == 0 || (swarm->churn.slots[node].in && (swarm->churn.absent >> node & 1) == 0);
 }
 
 void swarm_members_step(struct swarm *swarm)
@@ -393,7 +417,7 @@ void swarm_members_step(struct swarm *swarm)
     for (uint32_t i = 0; i < swarm->field.nodes && swarm->report->broken == NULL; i++) {
         if (churn->slots[i].in)
             look_at_removed(swarm, i);
-        else if (prng_below(&churn->prng, 4) == 0)
+        else if (prng_below(&churn->prng, 4) == 0 && (churn->absent >> i & 1) == 0)
             step_joiner(swarm, i);
     }
     if (churn->request != NO_REQUEST && ended(swarm, churn->request, &reply)) {
@@ -404,7 +428,9 @@ void swarm_members_step(struct swarm *swarm)
             churn->unsure_index = replica_world_committed(swarm->world);
         }
     }
-    if (churn->request == NO_REQUEST && swarm->report->broken == NULL)
+    if (swarm->options.spares && swarm->options.faults == UINT64_MAX)
+        take_down(swarm);
+    if (!swarm->options.spares && churn->request == NO_REQUEST && swarm->report->broken == NULL)
         operate(swarm);
 }
 

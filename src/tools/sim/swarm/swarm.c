@@ -22,6 +22,7 @@ enum {
     WORK_STEP_MS = 10,
     WORK_MS = 600000, /* workers end the open tasks within this, when nothing is broken */
     OFTEN_MS = 1500,
+    FORMAT_MS = 2000,
     VIEW_MS_MAX = 1000,
     SEGMENTS_LEAST = 6, /* of the log, that a small disk has room for, */
     SEGMENTS_MOST = 20,
@@ -228,6 +229,8 @@ static void make_world(struct swarm *swarm, struct prng *prng)
         .keep_log = swarm->options.workload.begun != NULL || swarm_has_streams(swarm),
         .cache_bytes = prng_below(prng, 2) == 0 ? 0 : (size_t)1 << prng_between(prng, 8, 16)};
     swarm_draw_snapshots(&how, prng);
+    if (swarm->options.format && how.snapshots.entries == 0 && how.snapshots.every_ms == 0)
+        how.snapshots.every_ms = FORMAT_MS;
     draw_own(swarm, &how);
     allow_for_code(&how.snapshots, swarm->options.bundles.size);
     swarm_spoils_begin(swarm, &how);
@@ -269,7 +272,11 @@ struct swarm *swarm_new(const struct swarm_options *options)
     uint32_t drawn = sizes[prng_below(&prng, sizeof sizes / sizeof *sizes)];
     swarm->field.nodes = options->nodes > 0 ? options->nodes : drawn;
     swarm->founders = swarm->field.nodes;
-    if (options->churn != 0) {
+    if (options->spares) {
+        const uint32_t nodes = options->nodes > 0 ? options->nodes : 5 + (uint32_t)prng_below(&prng, 3);
+        swarm->field.nodes = nodes;
+        swarm->founders = nodes < 3 ? nodes : nodes < 7 ? 3 : 5;
+    } else if (options->churn != 0) {
         swarm->field.nodes = REPLICA_WORLD_NODES_MAX;
         swarm->founders = drawn;
     }
@@ -505,6 +512,7 @@ static void fault_phase(struct swarm *swarm)
 
 static void mend_all(struct swarm *swarm)
 {
+    swarm->churn.absent = 0;
     while (swarm->active_count > 0)
         mend_at(swarm, swarm->active_count - 1);
     for (uint32_t i = 0; i < swarm->field.nodes; i++) {
@@ -696,7 +704,7 @@ static void enter_phase(struct swarm *swarm, const char *phase)
 
 static void run_phases(struct swarm *swarm, struct swarm_report *report)
 {
-    swarm->gentle = swarm->wear_rarity == 0;
+    swarm->gentle = swarm->wear_rarity == 0 && !swarm->options.spares;
     for (size_t i = 0; i < swarm->script_count; i++)
         swarm->gentle = swarm->gentle && fault_at(swarm->script[i].fault)->strike == operator_restart;
     enter_phase(swarm, "forming");
@@ -735,7 +743,7 @@ static void run_phases(struct swarm *swarm, struct swarm_report *report)
         enter_phase(swarm, "recovery");
         liveness_phase(swarm);
     }
-    if (swarm->options.churn != 0 && report->broken == NULL) {
+    if (swarm->options.churn != 0 && !swarm->options.spares && report->broken == NULL) {
         enter_phase(swarm, "leaving");
         swarm_leave(swarm);
         enter_phase(swarm, "recovery");

@@ -81,10 +81,12 @@ struct swarm_options {
     uint32_t clients;             /* at most SWARM_CLIENTS_MAX */
     uint32_t commands_per_second; /* of all clients together, as far as answers allow */
     uint32_t fault_ms;            /* length of the first phase */
-    uint32_t churn;  /* 0; or members come and go, of 7 nodes: 1: as operators want, 2: a policy decides, too */
-    uint32_t wear;   /* not 0: logs and snapshots of all nodes are damaged, again and again */
-    bool streams;    /* clients have live queries and watches; else only in every tenth seed */
-    uint64_t faults; /* one bit a fault: those that may be on */
+    uint32_t churn; /* 0; or members come and go, of 7 nodes: 1: as operators want, 2: a policy decides, too */
+    bool spares;    /* with churn, for a user's policy: `nodes` counts, and operators only invite those that join */
+    bool format;    /* a user's format is tried, so every seed takes snapshots */
+    uint32_t wear;  /* not 0: logs and snapshots of all nodes are damaged, again and again */
+    bool streams;   /* clients have live queries and watches; else only in every tenth seed */
+    uint64_t faults;      /* one bit a fault: those that may be on */
     struct slice bundles; /* the service: a MessagePack list; borrowed */
     bool invariants;      /* hold every machine against the modules' invariants */
     struct workload workload;

@@ -53,6 +53,8 @@ struct churn {
     uint64_t unsure_until; /* it may have had an effect yet to be seen */
     uint64_t unsure_index; /* the commit index when its outcome became unknown */
     node_id last_id;
+    uint32_t absent;       /* with spares: a bit for each node that is kept down, */
+    uint64_t absent_until; /* until then */
     struct churn_slot slots[REPLICA_WORLD_NODES_MAX];
     struct members members; /* as the leader has them, when it was looked at last */
     struct members known;   /* as another node has them */

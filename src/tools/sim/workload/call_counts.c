@@ -190,6 +190,8 @@ void service_timer_runs(void *context, struct slice mount, struct slice timer)
 {
     struct service *service = context;
     char name[VM_NAME_MAX];
+    if (mount.size == 0) /* a call of the policy */
+        return;
     snprintf(name, sizeof name, "%.*s.%.*s", (int)mount.size, (const char *)mount.data, (int)timer.size,
              (const char *)timer.data);
     for (size_t i = 0; i < service->timers_count; i++)
