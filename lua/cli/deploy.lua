@@ -33,7 +33,7 @@ time, one of you gets a CONFLICT. A policy keeps the memory that it still declar
   --budget N         instructions for each step of migrate (the limit migrate_budget)
   --format FILE      deploy a snapshot format in place of a service; default: rows. It must write and read back a sample of the rows
   --unchecked        with --format: do not try it first
-  --policy FILE      deploy a membership policy in place of a service; manual: operators decide
+  --policy FILE      deploy a membership policy in place of a service; manual: operators decide. It is tried on the present members first
   --yes              do not ask for confirmation (without a terminal, deploy never asks)
   --timeout TIME     give up after this long. Without it: after 60s without an answer, or without progress of a migration
   --json             print {"ok":value,"index":n} or {"error":{...}}]],
@@ -41,9 +41,11 @@ time, one of you gets a CONFLICT. A policy keeps the memory that it still declar
     policy = 'value', shadow = 'value', eager = 'flag', ['keep-rows'] = 'flag', unchecked = 'flag' },
 }
 
+local function asks(options) return not options.yes and sys.isatty(0) and sys.isatty(2) end
+
 -- Asks on a terminal. Returns false for no.
 function command.agreed(options, cli, question)
-  if options.yes or not (sys.isatty(0) and sys.isatty(2)) then return true end
+  if not asks(options) then return true end
   io.stderr:write(question, ' [y/N] ')
   local answer = io.stdin:read('*l')
   if answer and answer:match('^[yY]') then return true end
@@ -254,7 +256,12 @@ function command.run(options, words, cli)
     kind == 'machine' and limited_reach(c, built.mount) or false } do
     if note then cli.say('note: ', note) end
   end
-  if options['dry-run'] then return options.json and command.done(options, { diff = deploy.diff(before, built) }, 0, '', cli) or 0 end
+  local preview, fails
+  if kind == 'policy' then preview, fails = require 'cli.deploy_policy'(c, built, options, options['dry-run'] or asks(options), cli) end
+  if fails then return call.refused(options, fails, cli) end
+  if options['dry-run'] then
+    return options.json and command.done(options, { diff = deploy.diff(before, built), policy = preview }, 0, '', cli) or 0
+  end
   if not command.agreed(options, cli, 'deploy it?') then return 1 end
   return bring(options, c, built, before, { what = what, ends = options.timeout and c.now() + c.timeout, budget = budget }, cli)
 end

@@ -86,6 +86,12 @@ function snapshotOf({ index, bytes, age }) {
   return `at entry ${number(index)}, ${count(bytes, 'byte')}${age > 0 ? `, ${count(Math.floor(age / size), unit)} old` : ''}`
 }
 
+// A default has no code, so its hash is zero. A node that has no state yet names neither.
+function codeOf(hook) {
+  if (!hook) return '?'
+  return /^0*$/.test(hook.hash) ? hook.name : `${hook.name}, version ${hook.version}${hook.alarm ? ' (failed)' : ''}`
+}
+
 function factsOf(status) {
   const { agreed, snapshot, service: { format, policy } } = status
   return {
@@ -96,8 +102,8 @@ function factsOf(status) {
     State: `${count(status.service_rows, 'row')}, ${count(status.quota_bytes, 'byte')}`,
     Open: `${count(status.sessions, 'session')}, ${count(status.timers, 'timer')}`,
     Snapshot: snapshotOf(snapshot),
-    Format: `${format.name}, version ${format.version}`,
-    Policy: /^0*$/.test(policy.hash) ? policy.name : `${policy.name}, version ${policy.version}${policy.alarm ? ' (failed)' : ''}`,
+    Format: codeOf(format),
+    Policy: codeOf(policy),
     Version: status.version,
   }
 }

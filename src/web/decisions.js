@@ -20,8 +20,9 @@ function itemOf({ index, by, force, why, done, changes }) {
 
 /** @param {{ waiting?: { why: string } } | undefined} membership of tidelock.members, if the node answered */
 export async function showDecisions(membership) {
-  if (!membership) return
-  const history = await db.call('tidelock.members_history', [], STALE)
+  const history = membership && await db.call('tidelock.members_history', [], STALE).catch(() => undefined)
+  if (!membership || !history) return // the headline says that the node does not answer
+  /** @type {HTMLElement[]} */
   const items = history.slice(-DECISIONS_SHOWN).reverse().map(itemOf)
   if (membership.waiting) items.unshift(make('li', {}, make('b', {}, 'The policy waits'), make('div', {}, membership.waiting.why)))
   if (items.length === 0) items.push(make('li', {}, 'none'))

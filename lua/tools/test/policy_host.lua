@@ -4,8 +4,8 @@
 -- The machine builds ctx and the view, calls the policy, and validates its operations.
 local machine, packed, wire = require 'tools.native.machine', require 'tools.packed', require 'tidelock.wire'
 
-local NOOP, CONFIGURATION, BUNDLE, MEMBERSHIP, OBSERVATION = 1, 2, 3, 12, 13
-local START, VOTER = 1700000000000, 1
+local NOOP, CONFIGURATION, BUNDLE, LIMIT, MEMBERSHIP, OBSERVATION = 1, 2, 3, 10, 12, 13
+local START, VOTER, LEARNER = 1700000000000, 1, 4
 local ELECTION_MS, REVIEW_MS = 1000, 250 -- with a node's defaults: until silence is noticed, and between two reviews
 
 ---@alias tidelock.test.node { id?: integer, zone?: string, tags?: table<string, string>, priority?: integer, lag?: integer }
@@ -88,7 +88,8 @@ local function carry_out(self)
   local decision, operations, voters = self.state.decision, {}, {}
   if not decision then return end
   for i, change in ipairs(decision.changes) do
-    operations[i] = { op = change[1], id = change[2], with = change[3] ~= 0 and change[3] or nil, address = change[4] ~= '' and change[4] or nil }
+    operations[i] = { op = change[1], id = change[2], with = change[3] ~= 0 and change[3] or nil,
+      address = change[4] ~= '' and change[4] or nil }
   end
   local first = operations[1]
   if decision.by == 'policy' then
@@ -162,11 +163,51 @@ local function new(bundle, options)
     members[id] = pack_with_tags({ id, id, address_of(id), VOTER, given.priority or 0, given.zone or '', given.tags or {} }, 7)
   end
   apply(self, CONFIGURATION, packed.list(#members, members))
-  if not self.state.members[1] then error("nodes is invalid; give 1 to 32, like { { zone = 'a', tags = { disk = 'ssd' }, priority = 1 } }", 0) end
+  if not self.state.members[1] then
+    error("nodes is invalid; give 1 to 32, like { { zone = 'a', tags = { disk = 'ssd' }, priority = 1 } }", 0)
+  end
   local _, err = apply(self, BUNDLE, bundle)
   if err then error(err.message, 0) end
   observe(self, true)
   return self
+end
+
+--- Copies the members of a running cluster, and deploys a bundled policy, whose memory is empty. Its first review is at the next `advance`.
+---@param bundle string
+---@param members tidelock.policy.member[]
+---@param limits table<string, integer> the cluster's, with its runtime
+---@param now integer
+---@return tidelock.test.policy_host? host, string? why the policy is refused
+local function of_members(bundle, members, limits, now)
+  local self = setmetatable({ machine = machine.new { runtime = limits.runtime or 1 }, index = 0, term = 1, may_fail = true, nodes = {},
+    decided = {}, review_ms = REVIEW_MS, observed_at = 0, run = machine.silently }, host)
+  local listed, unsteady, by_steadiness = {}, {}, { unpack(members) }
+  for i, member in ipairs(members) do
+    local id, silent_since = member.id, member.silent_ms > 0 and now - math.max(member.silent_ms, ELECTION_MS) or nil
+    self.nodes[id] = { lag = member.caught_up and 0 or math.max(member.lag, 1), parked = member.parked, priority = member.priority,
+      silent_since = silent_since }
+    self.leader_id = member.is_leader and id or self.leader_id
+    listed[i] = pack_with_tags({ id, id, member.address, member.role == 'voter' and VOTER or LEARNER, member.priority, member.zone,
+      member.tags }, 7)
+    unsteady[i] = { id, 0, 0, false, false }
+  end
+  -- A member is steady from the observation that says so. Replay one for each, at the time when it happened.
+  table.sort(by_steadiness, function(a, b) return a.steady_ms > b.steady_ms end)
+  self.clock = math.max(1, now - by_steadiness[1].steady_ms)
+  apply(self, CONFIGURATION, packed.list(#listed, listed))
+  apply(self, OBSERVATION, encode { self.leader_id or 0, unsteady })
+  for _, member in ipairs(by_steadiness) do
+    local node = self.nodes[member.id]
+    self.clock = math.max(1, now - member.steady_ms)
+    apply(self, OBSERVATION, encode { self.leader_id or 0, { { member.id, node.silent_since or 0, node.lag, member.caught_up, node.parked } } })
+  end
+  self.clock = now
+  apply(self, NOOP, '')
+  for name, value in pairs(limits) do apply(self, LIMIT, encode { name, value }) end -- the machine refuses those that operators cannot set
+  local _, err = apply(self, BUNDLE, bundle)
+  if not err then return self end
+  self:close()
+  return nil, err.message
 end
 
 --- Lets time pass. The leader notices silence after a second, and the policy is reviewed whenever that is due.
@@ -265,4 +306,4 @@ function host:now() return self.clock end
 
 function host:close() self.machine:close() end
 
-return { new = new }
+return { new = new, of_members = of_members }
