@@ -100,6 +100,8 @@ describe('a membership policy', function()
       'tolerate fewer failures: it leaves the voters { 1 }' },
     ['crowds one zone'] = { "if m.id == 4 and m.role == 'learner' and m.caught_up then return { op = 'promote', id = 4 } end",
       'no longer survives the loss of zone a' },
+    ['counts in seconds'] = { "if m.role == 'learner' and m.silent_ms > 3600 then return { op = 'remove', id = m.id } end",
+      'removes a spare that has only restarted', more = 'every = 1000,' },
     ['always transfers'] = { "if m.role == 'voter' and not m.is_leader then return { op = 'transfer', id = m.id } end", 'never settles;' },
     ['follows each flap'] = { [[if m.role == 'voter' and m.silent_ms > 0 then return { op = 'demote', id = m.id } end
       if m.id <= 3 and m.role == 'learner' and m.steady_ms > 0 then return { op = 'promote', id = m.id } end]],

@@ -137,9 +137,59 @@ local function flapping(self)
   self:recover()
 end
 
+local function flapping_with_spares(self)
+  self:add_spares()
+  self:step('a minute passes', wait, MINUTE)
+  flapping(self)
+end
+
+local function restarting_spares(self)
+  self:add_spares()
+  self:settle()
+  local count = #self.host:status().members
+  for _, id in ipairs(self.host:learners()) do
+    self:step(('node %d restarts, and is silent for 15 s'):format(id), function(host)
+      host:silence(id)
+      wait(host, 15000)
+      host:resume(id)
+      wait(host, 3000)
+    end)
+  end
+  self:settle()
+  if #self.host:status().members < count then
+    self:warn 'the policy removes a spare that has only restarted; check that its times are in ms, and that it notices a return'
+  end
+end
+
+local function dead_spares(self)
+  self:add_spares()
+  self:step('a minute passes', wait, MINUTE)
+  local spares = self.host:learners()
+  if not spares[1] then return end
+  self:silence(unpack(spares))
+  self:step('a minute passes', wait, MINUTE)
+  self:silence(2)
+  self:step('an hour passes', wait, MINUTE, HOUR - MINUTE)
+  self:step('an operator removes node 2', function(host) host:request { op = 'remove', id = 2, force = true } wait(host, MINUTE) end)
+  for _, member in ipairs(self.host:status().members) do
+    if member.role == 'voter' and member.silent_ms > 0 and member.id > self.founders then
+      self:warn(('the policy makes the dead node %d a voter; test its silent_ms'):format(member.id))
+    end
+  end
+end
+
+local function parked_voter(self)
+  self:add_spares()
+  self:step('node 2 parks', self.host.park, 2)
+  self:settle()
+  self:recover(2)
+end
+
 local SITUATIONS = { { 'a healthy cluster', healthy }, { 'a dead voter with a spare', dead_voter },
   { 'a dead leader, and a spare that comes late', late_spare }, { 'a lost zone', lost_zone },
-  { 'a lost zone of five voters', lost_zone, founders = 5 }, { 'a flapping node', flapping } }
+  { 'a lost zone of five voters', lost_zone, founders = 5 }, { 'a flapping node', flapping },
+  { 'a flapping node and spares', flapping_with_spares }, { 'spares that restart', restarting_spares }, { 'dead spares', dead_spares },
+  { 'a parked voter', parked_voter }, { 'two voters in one zone', run.settle, founders = 5, first_zone = 2 } }
 
 -- Returns three zones and the tags of a spare. They include those that the source names, so that its branches for them run.
 local function vocabulary(source)
@@ -151,6 +201,8 @@ local function vocabulary(source)
       seen[value], zones = true, { zones[2], zones[3], value }
     end
   end
+  local tag = source:match 'tags%.([%w_]+)'
+  if tag and not next(tags) then tags[tag] = '100' end
   return zones, tags
 end
 
@@ -159,7 +211,7 @@ local function play(is, situation)
   self.zones, self.tags = vocabulary(is.sources[is.main])
   local nodes, places = {}, {}
   for id = 1, self.founders do
-    nodes[id] = { zone = self.zones[(id - 1) % 3 + 1] }
+    nodes[id] = { zone = self.zones[(id + (situation.first_zone or 1) - 2) % 3 + 1] }
     places[id] = ('%d in zone %s'):format(id, nodes[id].zone)
   end
   self.story = { 'the voters are ' .. table.concat(places, ', ') }
