@@ -51,7 +51,8 @@ end
 -- Adds a learner to each zone. An operator invites those that the policy refuses. One has no tags.
 function run:add_spares()
   for i, zone in ipairs(self.zones) do
-    local node = { id = self.founders + i, zone = zone, tags = i < 3 and self.tags or nil, lag = 5000 }
+    self.last_id = (self.last_id or self.founders) + 1
+    local node = { id = self.last_id, zone = zone, tags = i < 3 and self.tags or nil, lag = 5000 }
     self:step(('node %d joins in zone %s, and catches up after 5 s'):format(node.id, zone), function(host)
       if not host:join(node) and not (host:request { op = 'add', id = node.id, force = true } and host:join(node)) then return end
       wait(host, 5000)
@@ -73,6 +74,15 @@ function run:recover(...)
     self:warn(('the policy makes a healthy cluster tolerate fewer failures: it leaves the voters { %s }; keep at least three')
       :format(table.concat(voters, ', ')))
   end
+  return voters
+end
+
+-- An even number of voters tolerates no more failures than one fewer, and needs more of them for each write.
+function run:recover_to_odd(...)
+  local voters = self:recover(...)
+  if #voters % 2 == 0 and self.host:learners()[1] then
+    self:warn(('the policy settles on the voters { %s } although it has a spare; aim for an odd number'):format(table.concat(voters, ', ')))
+  end
 end
 
 function run:members_in(zone, role)
@@ -93,7 +103,8 @@ local function healthy(self)
     end
   end
   self:step('a node without a zone or tags asks to join', self.host.join)
-  for _, change in ipairs { { op = 'promote', id = 4 }, { op = 'transfer', id = 2 }, { op = 'demote', id = 4 }, { op = 'remove', id = 4 } } do
+  for _, change in ipairs { { op = 'promote', id = 4 }, { op = 'transfer', id = 2 }, { op = 'demote', id = 4 }, { op = 'remove', id = 4 },
+    { op = 'remove', id = 5 }, { op = 'remove', id = 6 } } do
     self:step('an operator asks to ' .. decision_text(change), function(host) host:request(change) wait(host, 5000) end)
   end
 end
@@ -103,7 +114,28 @@ local function dead_voter(self)
   self:step('a minute passes', wait, MINUTE)
   self:silence(2)
   self:settle()
-  self:recover(2)
+  self:recover_to_odd(2)
+end
+
+local function many_spares(self)
+  self:add_spares()
+  self:add_spares()
+  self:recover_to_odd()
+end
+
+local function promoted_spare(self)
+  self:add_spares()
+  self:step('a minute passes', wait, MINUTE)
+  self:silence(2)
+  self:step('a minute passes', wait, MINUTE)
+  local before, spare, is_promoted = #self.host:voters(), self.host:learners()[1], false
+  if not spare then return end
+  self:step('an operator promotes node ' .. spare, function(host) is_promoted = host:request { op = 'promote', id = spare, force = true } end)
+  self:settle()
+  local voters = self.host:voters()
+  if is_promoted and #voters <= before and (voters[1] == 2 or voters[2] == 2) then
+    self:warn 'the policy takes the vote from a healthy node, and leaves it with the dead node 2'
+  end
 end
 
 local function late_spare(self)
@@ -189,6 +221,7 @@ local SITUATIONS = { { 'a healthy cluster', healthy }, { 'a dead voter with a sp
   { 'a dead leader, and a spare that comes late', late_spare }, { 'a lost zone', lost_zone },
   { 'a lost zone of five voters', lost_zone, founders = 5 }, { 'a flapping node', flapping },
   { 'a flapping node and spares', flapping_with_spares }, { 'spares that restart', restarting_spares }, { 'dead spares', dead_spares },
+  { 'many spares', many_spares }, { 'a dead voter and an operator', promoted_spare },
   { 'a parked voter', parked_voter }, { 'two voters in one zone', run.settle, founders = 5, first_zone = 2 } }
 
 -- Returns three zones and the tags of a spare. They include those that the source names, so that its branches for them run.
