@@ -117,6 +117,11 @@ local function dead_voter(self)
   self:recover_to_odd(2)
 end
 
+local function spares_only(self)
+  self:add_spares()
+  self:settle()
+end
+
 local function many_spares(self)
   self:add_spares()
   self:add_spares()
@@ -222,7 +227,8 @@ local SITUATIONS = { { 'a healthy cluster', healthy }, { 'a dead voter with a sp
   { 'a lost zone of five voters', lost_zone, founders = 5 }, { 'a flapping node', flapping },
   { 'a flapping node and spares', flapping_with_spares }, { 'spares that restart', restarting_spares }, { 'dead spares', dead_spares },
   { 'many spares', many_spares }, { 'a dead voter and an operator', promoted_spare },
-  { 'a parked voter', parked_voter }, { 'two voters in one zone', run.settle, founders = 5, first_zone = 2 } }
+  { 'a parked voter', parked_voter }, { 'two voters in one zone', run.settle, founders = 5, zones = { 3, 1, 2 } },
+  { 'a zone that has only a spare', spares_only, zones = { 1, 2, 1 } } }
 
 -- Returns three zones and the tags of a spare. They include those that the source names, so that its branches for them run.
 local function vocabulary(source)
@@ -244,7 +250,7 @@ local function play(is, situation)
   self.zones, self.tags = vocabulary(is.sources[is.main])
   local nodes, places = {}, {}
   for id = 1, self.founders do
-    nodes[id] = { zone = self.zones[(id + (situation.first_zone or 1) - 2) % 3 + 1] }
+    nodes[id] = { zone = self.zones[(situation.zones or { 1, 2, 3 })[(id - 1) % 3 + 1]] }
     places[id] = ('%d in zone %s'):format(id, nodes[id].zone)
   end
   self.story = { 'the voters are ' .. table.concat(places, ', ') }
