@@ -86,6 +86,8 @@ static const struct form forms[] = {
     {HOST_MEMBERSHIP, "removed", "tt", "v"},
     {HOST_MEMBERSHIP, "steady", "t", "U"},
     {HOST_MEMBERSHIP, "token", "tt", "3trU"},
+    {HOST_MEMBERSHIP, "transferred", "t", "U"},
+    {HOST_MEMBERSHIP, "unreported", "t", "U"},
     {HOST_MEMBERSHIP, "waiting", "t", "v"},
 };
 
