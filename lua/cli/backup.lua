@@ -118,7 +118,8 @@ end
 local function copy_default(options, path, timeout, cli)
   local c = call.client(options, cli, timeout or 10000)
   local status = c:status()
-  if not (status and status.service and status.service.format) then
+  local format = status and status.service and status.service.format
+  if not (format and format.hash:find '[^0]') then -- the default format has no code, so its hash is zero
     c:close()
     return copy(options, path, timeout, cli)
   end

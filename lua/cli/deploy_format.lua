@@ -9,6 +9,7 @@ local function need(value, err) return value or error(err.message, 0) end
 ---@param client table
 ---@param name string MOUNT.MAP
 ---@return string[][] sample the first and the last rows, as tools.format.rows takes them
+---@return boolean is_partial rows between them may be missing
 local function sample_map(client, name)
   local sample, seen = {}, {}
   for _, reverse in ipairs { false, true } do
@@ -18,33 +19,35 @@ local function sample_map(client, name)
       for _, row in ipairs(page) do
         if not seen[row.key] then seen[row.key], sample[#sample + 1] = true, { row.key, row.value, row.expires } end
       end
-      if not page.after then return sample end
+      if not page.after then return sample, false end
       range.after = page.after
     end
   end
-  return sample
+  return sample, true
 end
 
 -- Raises an error if there is no sample.
 ---@param client table
 ---@param format string a bundle
----@return string? failure, integer count of the rows
+---@return string? failure
+---@return integer count of the rows
+---@return boolean is_partial
 local function try_sample(client, format)
-  local mounts, count = {}, 0
+  local mounts, count, is_partial = {}, 0, false
   for _, one in ipairs(need(deploy.list(client))) do
     local shape = one.kind == 'machine' and need(deploy.look(client, one.mount)).shape
     if shape then
       local maps = {}
       for map in pairs(shape.state or {}) do
-        maps[map] = sample_map(client, one.mount .. '.' .. map)
-        count = count + #maps[map]
+        local sample, has_gap = sample_map(client, one.mount .. '.' .. map)
+        maps[map], count, is_partial = sample, count + #sample, is_partial or has_gap
       end
       mounts[one.mount] = { maps = maps, tasks = next(shape.tasks or {}) ~= nil, flows = next(shape.flows or {}) ~= nil }
     end
   end
   local _, limits = wire.unpack(need(client:raw('tidelock.limits', wire.pack {}, {}, true)))
   limits.runtime = nil -- formats always run by the newest rules
-  return rows.try(format, mounts, limits), count
+  return rows.try(format, mounts, limits), count, is_partial
 end
 
 --- Tries the format, and says what it finds. Generated rows give only a note, because this cluster may never have such rows.
@@ -53,13 +56,18 @@ end
 ---@param cli table
 ---@return table? err why the deploy is refused
 return function(client, built, cli)
-  local has_run, failure, count = pcall(try_sample, client, built.bundle)
-  if has_run and failure then
+  local has_run, failure, count, is_partial = pcall(try_sample, client, built.bundle)
+  local finding, is_note = check.generated(built.bundle)
+  -- A format that knows its maps may follow references between rows, which a gap in the sample breaks.
+  if has_run and failure and is_partial and is_note and check.names_maps(built.bundle) then
+    cli.say('warning: ', escape.line(failure), '. The format had only a sample of the rows; try all with tidelock backup FILE --format ',
+      built.path)
+    return nil
+  elseif has_run and failure then
     return { code = 'SCRIPT_ERROR', definite = true, message = ("with the cluster's rows, %s. Snapshots and backups would fail: correct %s, "
       .. 'or deploy it anyway with --unchecked'):format(failure, built.path) }
   end
   if has_run then cli.say(("a sample of the cluster's rows (%d) has survived a round trip"):format(count))
   else cli.say("note: the format was not tried on the cluster's rows: ", escape.line(tostring(failure))) end
-  local finding, is_note = check.generated(built.bundle)
   if finding and not is_note then cli.say('note: later snapshots may fail: ', escape.line(finding)) end
 end

@@ -57,6 +57,16 @@ describe('check of a format', function()
     p:says('check ' .. p:write('slip.lua', (COUNTS:gsub('view:maps', 'view:map'))), 1, "view has no 'map'")
   end)
 
+  it('asks of a format for exports only that it writes', function()
+    local export = "return { name = 'keys', version = 1, read = function() %s end, write = function(out, view)\n"
+      .. 'for _, _, map in view:%s() do for key in map:pairs() do out:pack(key) end end end }'
+    for _, read in ipairs { 'return true', "return nil, 'only for exports'" } do
+      p:says('check ' .. p:write('keys.lua', export:format(read, 'maps')), 0, 'note: ', 'only for exports')
+    end
+    p:says('check examples/counter.lua ' .. p:path 'keys.lua', 0, 'only for exports')
+    p:says('check ' .. p:write('keys.lua', export:format('return true', 'map')), 1, "view has no 'map'")
+  end)
+
   it('holds a format to the rows of the services that are named', function()
     p:says('check examples/counter.lua ' .. p:write('counts.lua', COUNTS), 0, 'it fits the rows of these services')
     p:says('check examples/counter.lua ' .. p:write('off.lua', (COUNTS:gsub('format%(n%)', 'format(n + 1)'))), 1, 'counter.count key')
@@ -92,8 +102,18 @@ describe('with a cluster,', function()
     p:says('deploy --format examples/formats/csv_orders.lua', 0, 'has survived a round trip')
   end)
 
+  it('deploy accepts a format that needs all rows of a map, of which it has only a sample', function()
+    p:says('deploy ' .. p:write('list.lua', [[return { name = 'list', version = 1, state = { items = 'map' },
+      commands = { fill = function(ctx, from) for i = from, from + 2999 do ctx.db.items:put(i, 'x') end end } }]]), 0)
+    for from = 1, 6001, 3000 do p:says('call list.fill ' .. from, 0) end
+    local source = JSONL:gsub('out:write%(', "if mount == 'list' and key > 1 then assert(map:has(key - 1)) end out:write(", 1)
+    p:says('deploy --format ' .. p:write('dense.lua', source), 0, 'warning: ', 'only a sample')
+    p:says('snapshot', 0)
+    p:says('deploy --format ' .. changed('broken', 'view:maps()', 'view:map()'), 1, '--unchecked')
+  end)
+
   it('a backup in the default format works while the deployed one is broken, and can be restored', function()
-    p:says('backup --format default ' .. p:path 'first', 0)
+    p:says('backup --json --format default ' .. p:path 'first', 0, '"node":1') -- no format is deployed, so the node takes it
     p:says('deploy --unchecked --format ' .. changed('broken', 'view:maps()', 'view:map()'), 0)
     p:says('call kv.set a 2', 0)
     local status, said = p:run('backup ' .. p:path 'second')

@@ -7,6 +7,7 @@ local escape, machine, test = require 'internal.escape', require 'tools.native.m
 local check = {}
 
 local SEEDS, STEPS, SPENT_MAX = 3, 120, 60e6 -- runs of a service, calls of each, instructions of each
+local EXPORT_NOTE = 'read puts no rows, so the format is only for exports: tidelock backup FILE --format'
 local LATER = 1800000000123 -- ms
 
 ---@param list any[]
@@ -55,14 +56,27 @@ end
 -- Code that names a mount or a map: ctx.db.shop, ctx.db['shop'], mount == 'shop', ['shop.orders'].
 local NAMING = { 'db%.[%a_]', 'db%[[\'"]', 'db%[[%w_]+%]%.[%a_]', 'mount *[=~]= *[\'"]', 'name *[=~]= *[\'"]', '[\'"]%l[%w_]*%.%l[%w_]*[\'"]' }
 
----@param files string[][] names and sources
+---@param format string a bundle
+---@param patterns string[]
 ---@return boolean
-local function names_maps(files)
-  for _, file in ipairs(files) do
+local function has_code(format, patterns)
+  for _, file in ipairs(select(2, wire.unpack(format))[5]) do
     local code = file[2]:gsub('%-%-[^\n]*', ''):gsub('require[%s(]*[\'"][%w_.]+', '')
-    for _, pattern in ipairs(NAMING) do if code:find(pattern) then return true end end
+    for _, pattern in ipairs(patterns) do if code:find(pattern) then return true end end
   end
   return false
+end
+
+---@param format string a bundle
+---@return boolean
+function check.names_maps(format) return has_code(format, NAMING) end
+
+-- A format that puts no row is for `backup --format`, and only has to write.
+---@param format string a bundle
+---@param failure string?
+---@return boolean
+local function is_lossy_export(format, failure)
+  return failure ~= nil and not failure:find 'failed to write: ' and not has_code(format, { '%f[%w_]put%f[^%w_]' })
 end
 
 ---@param files string[][] names and sources
@@ -95,7 +109,7 @@ local function try_services(format, services)
       host:step(step)
     end
     local failure = rows.try_host(host, format)
-    if failure then return failure end
+    if failure and not is_lossy_export(format, failure) then return failure end
   end
 end
 
@@ -107,8 +121,9 @@ function check.generated(format)
   local files, note = select(2, wire.unpack(format))[5], nil
   for i, state in ipairs(states()) do
     local failure = rows.try(format, state[2])
+    if is_lossy_export(format, failure) then failure, note = nil, note or EXPORT_NOTE end
     local finding = failure and ('with %s, %s'):format(state[1], failure)
-    if failure and i <= 2 and names_maps(files) and not is_misuse(failure) then return finding, true end
+    if failure and i <= 2 and check.names_maps(format) and not is_misuse(failure) then return finding, true end
     if failure and (i == 1 or not is_refusal(files, failure)) then return finding, false end
     note = note or finding
   end
@@ -131,6 +146,7 @@ function check.run(modules, say)
     if next(services) then has_run, failure = pcall(machine.silently, try_services, format.bundle, services) end
     if failure and finding and not has_run then report('the services made no rows for it: ' .. tostring(failure), true) end
     if has_run and failure then report('with the rows of the services, ' .. failure)
+    elseif finding == EXPORT_NOTE then report(finding, true)
     elseif finding and is_misuse(finding) then report(finding)
     elseif has_run and finding then report('it fits the rows of these services, but ' .. finding, true)
     elseif finding then
