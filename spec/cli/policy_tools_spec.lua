@@ -117,6 +117,15 @@ describe('a membership policy', function()
     end)
   end
 
+  it('gets a warning if admit refuses every operator without a reason', function()
+    write('p.lua', "return { name = 'p', admit = function() end }")
+    local status, said = run 'check --strict p.lua'
+    assert.equal(1, status, said)
+    has(said, 'admit refuses every request of an operator')
+    write('p.lua', "return { name = 'p', admit = function(_, _, change) return change.op ~= 'remove' end }")
+    assert.same({ 0, '' }, { run 'check --strict p.lua' })
+  end)
+
   it('gets a note if review never decides', function()
     write('p.lua', for_each "if m.role == 'voters' then return { op = 'remove', id = m.id } end")
     local status, said = run 'check --strict p.lua'

@@ -103,9 +103,18 @@ local function healthy(self)
     end
   end
   self:step('a node without a zone or tags asks to join', self.host.join)
+  local has_bare_refusal, has_answer = false, false
   for _, change in ipairs { { op = 'promote', id = 4 }, { op = 'transfer', id = 2 }, { op = 'demote', id = 4 }, { op = 'remove', id = 4 },
     { op = 'remove', id = 5 }, { op = 'remove', id = 6 } } do
-    self:step('an operator asks to ' .. decision_text(change), function(host) host:request(change) wait(host, 5000) end)
+    self:step('an operator asks to ' .. decision_text(change), function(host)
+      local ok, err = host:request(change)
+      if err and err.message:find 'neither true nor a reason$' then has_bare_refusal = true
+      elseif ok or err.code == 'DENIED' then has_answer = true end
+      wait(host, 5000)
+    end)
+  end
+  if has_bare_refusal and not has_answer then
+    self:warn 'admit refuses every request of an operator without a reason; end it with `return true`, or return nil and a reason'
   end
 end
 

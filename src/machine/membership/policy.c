@@ -464,6 +464,8 @@ static bool is_yes(const struct machine *machine, struct slice said, struct refu
     bool yes = false;
     CHECK(pack_read_array(&reader, &parts) == STATUS_OK && parts == 2);
     CHECK(pack_read_boolean(&reader, &yes) == STATUS_OK && pack_read_text(&reader, &why) == STATUS_OK);
+    if (why.size == 0 && machine->limits.runtime >= RUNTIME_POLICY_LIMITS)
+        why = slice_text("admit returned neither true nor a reason");
     return yes || refuse_change(refusal, ERROR_DENIED, "the policy %s says no%s%.*s", machine->membership->policy,
                                 why.size > 0 ? ": " : "", (int)why.size, (const char *)why.data);
 }
