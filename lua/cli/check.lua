@@ -35,15 +35,17 @@ end
 -- Reports what can only fail in services that tidelock accepts, in the words of `tidelock check`. Leaves out calls of services that may be
 -- deployed later.
 ---@param list { bundle: string, path: string }[]
----@param say fun(text: string)
----@param calls boolean? true: calls the commands, too. This takes a tenth of a second; a few seconds if one works for long
+---@param say fun(text: string|table) like cli.say if `calls`
+---@param calls boolean? true: calls the commands, or runs the policy. This takes a tenth of a second; a few seconds if one works for long
 local function warn(list, say, calls)
   look(list, say, function(found, path)
     for _, one in ipairs(found) do
       if one.kind ~= 'elsewhere' then say(service.text(one)) end
     end
     for _, one in ipairs(found.notes) do say('note: ' .. service.text(one)) end
-    if calls then try(found, path, function(text) say(text) end) end
+    if not (calls and found.is) then return end
+    -- A policy's finding has several lines, each of which is escaped already.
+    try(found, path, function(text) say(found.is.kind == 'policy' and { lines = text } or text) end)
   end)
 end
 

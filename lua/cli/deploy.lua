@@ -107,6 +107,18 @@ local function count_rows(c, mount)
   end
 end
 
+-- Returns the version of the deployed format, if `built` has its name and no higher version.
+local function blocking_format_version(c, built)
+  local ok, new = pcall(require 'tools.check.module'.load, built.bundle)
+  for _, one in ipairs(ok and deploy.list(c) or {}) do
+    if one.kind == 'format' and one.name == new.table.name and one.version >= new.version then return one.version end
+  end
+end
+
+local function version_conflict(what, version)
+  return { code = 'CONFLICT', definite = true, message = ('%s is version %.0f; the new version must be higher'):format(what, version) }
+end
+
 -- Names the services that the new code can call, if the deployer's roles limit them. nil: they do not, or the node does not say.
 local function limited_reach(c, mount)
   local roles = c:query 'tidelock.reach'
@@ -235,10 +247,7 @@ function command.run(options, words, cli)
   if stale and built.shape.version < before.shape.version then
     cli.say 'to go back to an earlier text, give it a higher version, and a migrate that changes the rows back'
   end
-  if options['dry-run'] and stale then
-    return call.refused(options, { code = 'CONFLICT', definite = true, message = ('%s is version %.0f; the new version must be higher'):format(
-      what, before.shape.version) }, cli)
-  end
+  if options['dry-run'] and stale then return call.refused(options, version_conflict(what, before.shape.version), cli) end
   local lost = options['dry-run'] and options['keep-rows'] and deploy.loses_rows(before, built, rows or nil)
   if lost then
     return call.refused(options, { code = 'CONFLICT', definite = true,
@@ -246,9 +255,11 @@ function command.run(options, words, cli)
   end
   local unfit = kind == 'format' and not options.unchecked and require 'cli.deploy_format'(c, built, cli)
   if unfit then return call.refused(options, unfit, cli) end
+  local blocking = kind == 'format' and options['dry-run'] and blocking_format_version(c, built)
+  if blocking then return call.refused(options, version_conflict(what, blocking), cli) end
   local beside = kind == 'machine' and before.hash == '' and not options.json and stands_beside(c, built, words[1]:match '[^=]*$', cli)
   if beside then cli.say('note: ', beside) end
-  require('cli.check').warn({ built }, cli.say, options['dry-run'])
+  require('cli.check').warn({ built }, cli.say, options['dry-run'] or kind == 'policy')
   local back = deploy.goes_back(before, built)
   local kept = not back and (deploy.keeps_rows(before, built) or deploy.migrates_again(before, built))
   if back then cli.say(back) elseif kept then cli.say('note: ', kept) end

@@ -53,7 +53,7 @@ local function watcher(cluster, words, trials, cli)
     cli.say(('%s deployed again, from entry %.0f on'):format(one.mount, index))
     for _, line in ipairs(deploy.diff(before, built)) do cli.say('  ', line) end
     if one.kind ~= 'machine' then
-      check.warn({ built }, cli.say)
+      check.warn({ built }, cli.say, one.kind == 'policy')
       return one.kind == 'format' and c:snapshot()
     end
     local removed = before.hash ~= built.hash and removed_rows.ask(c, one.mount, cli)

@@ -60,7 +60,10 @@ local function add_service(lines, node)
     local mount = service.mounts[name]
     lines[#lines + 1] = ('mount %s: %s version %d, code %s'):format(name, mount.module, mount.version, mount.hash)
   end
-  local policy = service.policy
+  local format, policy = service.format, service.policy
+  if format and format.hash:find '[^0]' then -- the default format has no code
+    lines[#lines + 1] = ('format %s version %d, code %s'):format(format.name, format.version, format.hash)
+  end
   if policy.name ~= 'manual' then
     lines[#lines + 1] = ('policy %s version %d, code %s'):format(policy.name, policy.version, policy.hash)
   end

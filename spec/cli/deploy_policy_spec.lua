@@ -47,6 +47,12 @@ describe('the deploy of a policy', function()
     p:says('deploy --policy manual', 0)
   end)
 
+  it('prints what check finds, line by line', function()
+    local words = deploy "if view.members[4] then error 'a spare' end"
+    for _, more in ipairs { ' --dry-run', '' } do p:says(words .. more, 0, 'with a healthy cluster', 'a spare\n    the voters are 1') end
+    p:says('deploy --policy manual', 0)
+  end)
+
   it('sees a member that has died under manual, and for how long', function()
     p:stop(3, 'KILL')
     local words = deploy "if #view.members == 3 and view.members[3].silent_ms > 30000 then return { op = 'remove', id = 3 } end"
