@@ -32,7 +32,8 @@ With - for FILE, the backup is checked in TMPDIR first, and then written to stan
 ---@return string
 local function advised(failure)
   if not require 'internal.reasons'.match(failure, 'format_failed') then return failure end
-  return failure .. '; tidelock backup FILE --format default works without this format'
+  return failure .. '; that is the deployed format, which writes the snapshot even if --format names another file'
+    .. '; tidelock backup FILE --format default works without this format'
 end
 
 -- Fetches the file piece by piece. If a connection breaks, only the current piece is lost. -> the unfinished file for `path` (tidelock.files);
