@@ -106,8 +106,12 @@ return function(client, built, options, may_refuse, cli)
   for _, one in ipairs(membership.invited) do invited[one.id] = true end
   local now = math.max(status.now, os.time() * 1000) -- status.now is the time of the last entry, which may be old
   local host, why = policy_host.of_members(built.bundle, present_members(membership, status), status.service.limits or {}, now)
-  local preview = host and run(host, invited)
-  if host then host:close() end
+  local preview
+  if host then
+    local ran, result = pcall(run, host, invited) -- the host raises if the policy would park the nodes
+    host:close()
+    if ran then preview = result else why = tostring(result) end
+  end
   if preview then
     if not options.json then print_decisions(preview, options['dry-run'] and io.stdout or io.stderr) end
     local before, after = preview.before, preview.after

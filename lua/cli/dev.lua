@@ -277,7 +277,7 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
 
   --nodes N            how many nodes run, 1 to 9 (3)
   --policy FILE        the same as naming the file, but it must be a membership policy
-  --format FILE.lua    likewise for a snapshot format. Any other value describes the files of --seed, as below
+                       A snapshot format can follow --format, if its name ends with .lua
   --zones LIST         with a policy: the zones that the nodes get in turn, separated by commas (a,b,c)
   --seed FILE          import this file at the start (tidelock help data), into the map named like it, or the only one;
                        MOUNT.MAP=FILE names the map

@@ -259,7 +259,8 @@ describe('the manual', function()
     local files = {
       deploy = { ['jsonl.lua'] = 'examples/formats/jsonl.lua', ['mine.lua'] = 'examples/policy_autopilot.lua' },
       scripts = { ['run.lua'] = 'examples/demos/partition.lua' },
-      simulator = { ['my.lua'] = 'examples/counter.lua' },
+      simulator = { ['my.lua'] = 'examples/counter.lua', ['policy.lua'] = 'examples/policy_autopilot.lua',
+        ['format.lua'] = 'examples/formats/jsonl.lua' },
     }
 
     -- Pages that change the cluster have one of their own, which begins with so many nodes. The others share three.
