@@ -205,7 +205,7 @@ function cluster:show(name, ...)
   return (self.pins:add(name, ...))
 end
 
--- Deploys [MOUNT=]FILE, and waits until it is in force. options: budget; kind: 'machine', 'format' or 'policy', if the contents of
+-- Deploys [MOUNT=]FILE, and waits until it is active. options: budget; kind: 'machine', 'format' or 'policy', if the contents of
 -- the file shall not decide -> the answer; nil, err
 function cluster:deploy(word, options)
   local deploy = require 'internal.deploy'
