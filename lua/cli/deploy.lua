@@ -30,6 +30,7 @@ time, one of you gets a CONFLICT. A policy keeps the memory that it still declar
                      somebody deployed the mount meanwhile, or 3 if some commands or maps were not compared
   --eager            with --shadow: compete for the CPU. Without it, the shadow runs only when a core is idle
   --keep-rows        fail with exit 6 if the new version would remove a map that has rows
+  --strict           fail with exit 6 if stored rows would not fit the new schemas; without it, deploy counts them and names one
   --budget N         instructions for each step of migrate (the limit migrate_budget)
   --format FILE      deploy a snapshot format in place of a service; default: rows. It must write and read back a sample of the rows
   --unchecked        with --format: do not try it first
@@ -38,7 +39,7 @@ time, one of you gets a CONFLICT. A policy keeps the memory that it still declar
   --timeout TIME     give up after this long. Without it: after 60s without an answer, or without progress of a migration
   --json             print {"ok":value,"index":n} or {"error":{...}}]],
   options = { ['dry-run'] = 'flag', budget = 'value', yes = 'flag', to = 'value', timeout = 'value', json = 'flag', format = 'value',
-    policy = 'value', shadow = 'value', eager = 'flag', ['keep-rows'] = 'flag', unchecked = 'flag' },
+    policy = 'value', shadow = 'value', eager = 'flag', ['keep-rows'] = 'flag', unchecked = 'flag', strict = 'flag' },
 }
 
 local function asks(options) return not options.yes and sys.isatty(0) and sys.isatty(2) end
@@ -60,12 +61,16 @@ end
 -- Prints the outcome. changed: { client, mount } of a service that was deployed or removed, which may have removed rows.
 function command.done(options, value, index, text, cli, changed)
   local removed = changed and removed_rows.ask(changed.client, changed.mount, cli)
+  local misfits, note
+  if changed then misfits, note = deploy.misfits(changed.client, changed.mount) end
   if options.json then
-    io.stdout:write(('{"ok":%s,"index":%.0f%s}\n'):format(wire.pack_json(wire.pack(value)), index or 0,
-      removed and ',"removed":' .. wire.pack_json(wire.pack(removed)) or ''))
+    io.stdout:write(('{"ok":%s,"index":%.0f%s%s}\n'):format(wire.pack_json(wire.pack(value)), index or 0,
+      removed and ',"removed":' .. wire.pack_json(wire.pack(removed)) or '',
+      misfits and ',"misfits":' .. wire.pack_json(wire.pack(misfits)) or ''))
   else
     cli.say(text)
     removed_rows.tell(removed, changed and changed.mount, options, cli)
+    if note then cli.say('warning: ', note) end
   end
   return 0
 end
@@ -172,6 +177,7 @@ end
 local function see_through(options, c, built, answer, index, ends, cli)
   local ok, err, entry = deploy.wait(c, built, answer, index, function(migration)
     local doing = migration.checking and '%s: its open flows are being checked' or '%s is being migrated'
+    if migration.rows == 0 then return cli.say(('%s: its rows are being checked; version %.0f serves meanwhile'):format(built.mount, migration.from)) end
     cli.say(migration.version and ('%s: its indexes have %.0f of %.0f rows; version %.0f serves until they are built'):format(built.mount,
       migration.indexed, migration.rows, migration.from) or (doing .. ': %.0f steps so far'):format(built.mount, migration.steps))
   end, ends)
@@ -184,7 +190,8 @@ end
 
 -- Deploys `built`, and waits until it is in force. how: what (its name for people), ends, budget -> exit code
 local function bring(options, c, built, before, how, cli)
-  local answer, refused, index = deploy.send(c, built, before.hash, { budget = how.budget, keep_rows = options['keep-rows'] })
+  local answer, refused, index = deploy.send(c, built, before.hash, { budget = how.budget, keep_rows = options['keep-rows'],
+    strict = options.strict })
   if not answer then
     local code = call.refused(options, refused, cli)
     explain(refused, built, cli)
@@ -202,8 +209,20 @@ local function bring(options, c, built, before, how, cli)
     before.hash ~= built.hash and replaced(before, built) or ''), cli, before.shape and { client = c, mount = built.mount })
 end
 
+-- Returns a note if a schema changes, and this command will not find out whether the stored rows fit it.
+local function unchecked_rows(c, before, built, options)
+  local maps = deploy.changed_schemas(before, built)
+  if not maps then return nil end
+  if ((c:query 'tidelock.limits' or {}).runtime or 1) < 4 then
+    return ('the schema of %s has changed, and stored rows were not checked: before runtime 4 they get no defaults, and one that does not fit '
+      .. 'is refused when a command next writes it; a migrate can change them all'):format(maps)
+  end
+  return options['dry-run'] and ('the schema of %s has changed; the deploy itself checks the stored rows, and with --strict it changes '
+    .. 'nothing unless all fit'):format(maps)
+end
+
 local function run_shadow(options, word, cli)
-  for _, name in ipairs { 'dry-run', 'budget', 'format', 'policy', 'keep-rows' } do
+  for _, name in ipairs { 'dry-run', 'budget', 'format', 'policy', 'keep-rows', 'strict' } do
     if options[name] then cli.stop(2, '--shadow tries a service, and deploys nothing: leave out --', name) end
   end
   local shadow = require 'cli.shadow'
@@ -218,6 +237,7 @@ function command.run(options, words, cli)
     cli.stop(2, 'deploy one file, like: tidelock deploy kv=kv_v2.lua')
   end
   if options.unchecked and not options.format then cli.stop(2, '--unchecked goes with --format FILE') end
+  if options.strict and kind ~= 'machine' then cli.stop(2, '--strict checks the rows of a service: leave it out') end
   if options.shadow then return run_shadow(options, words[1], cli) end
   if options.eager then cli.stop(2, '--eager goes with --shadow TIME') end
   local budget = cli.number(options, 'budget', 1, 100000000000)
@@ -263,7 +283,7 @@ function command.run(options, words, cli)
   local back = deploy.goes_back(before, built)
   local kept = not back and (deploy.keeps_rows(before, built) or deploy.migrates_again(before, built))
   if back then cli.say(back) elseif kept then cli.say('note: ', kept) end
-  for _, note in ipairs { deploy.keeps_misfits(before, built) or false, deploy.holds_all_up(before, built, rows) or false,
+  for _, note in ipairs { unchecked_rows(c, before, built, options) or false, deploy.holds_all_up(before, built, rows) or false,
     kind == 'machine' and limited_reach(c, built.mount) or false } do
     if note then cli.say('note: ', note) end
   end

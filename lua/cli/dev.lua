@@ -60,7 +60,7 @@ local function watcher(cluster, words, trials, cli)
     removed_rows.tell(removed, one.mount, { to = cluster.to }, cli)
     local note = deploy.saved_rows(before, built)
     if note then cli.say('note: ', note) end
-    local misfits = deploy.keeps_misfits(before, built)
+    local _, misfits = deploy.misfits(c, one.mount)
     if misfits then cli.say('note: ', misfits) end
     check.warn({ built }, cli.say)
     trials:begin(one.word)

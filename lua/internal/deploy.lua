@@ -114,7 +114,7 @@ function deploy.in_place(client, built)
 end
 
 -- Deploys `built`, if the hash of the code in force is still `expect`. Code that has its place already is not sent again, unless it is a
--- policy: that may have failed. options: budget, any_version, keep_rows -> the answer, nil, index; nil, err. answer.migrating: deploy.wait
+-- policy: that may have failed. options: budget, any_version, keep_rows, strict -> the answer, nil, index; nil, err. answer.migrating: deploy.wait
 -- says how it ends. answer.resent: it changed nothing, because an attempt whose answer was lost had changed it, or somebody else
 function deploy.send(client, built, expect, options)
   options = options or {}
@@ -123,7 +123,7 @@ function deploy.send(client, built, expect, options)
     if answer or err then return answer, err, index end
   end
   local facts = { kind = built.kind, mount = built.mount, expect = expect, budget = options.budget, any_version = options.any_version,
-    keep_rows = options.keep_rows }
+    keep_rows = options.keep_rows, strict = options.strict }
   local value, err, index, unsure = client:raw('tidelock.deploy', wire.pack { facts, built.bundle }, {})
   if not value then return nil, err end
   local answer = select(2, wire.unpack(value))
@@ -340,19 +340,30 @@ end
 function deploy.keeps_rows(before, built)
   local old, new = before.shape, built.shape
   if not (old and new) or new.migrate or new.upgrade_row or new.version <= old.version or not shared_map(old, new) then return nil end
+  if changed_maps(old, new) then return nil end -- the deploy itself checks them
   return ('version %.0f has no migrate: rows stay as version %.0f left them'):format(new.version, old.version)
 end
 
---- Warns about a possible mistake: rows that do not fit a changed schema.
+--- Names the maps whose rows stay under another schema.
 ---@param before table the deployed code, as deploy.look returns it
 ---@param built table
----@return string? note
-function deploy.keeps_misfits(before, built)
+---@return string? maps their names; nil: no schema changes, or the version converts its rows
+function deploy.changed_schemas(before, built)
   local old, new = before.shape, built.shape
-  if not (old and new) or new.migrate or new.upgrade_row or new.version <= old.version then return nil end
-  local changed = changed_maps(old, new)
-  return changed and ('the schema of %s has changed, and stored rows were not checked: a row that does not fit is refused when a command next '
-    .. 'writes it; a migrate can change them all'):format(changed)
+  return old and new and not (new.migrate or new.upgrade_row) and changed_maps(old, new) or nil
+end
+
+--- Asks which stored rows did not fit their schemas at the mount's latest deploy.
+---@param client table
+---@param mount string
+---@return { rows: integer, example: string }? misfits nil: all fit, or no node says
+---@return string? note for people
+function deploy.misfits(client, mount)
+  local value = client:raw('tidelock.code', wire.pack { mount, 'misfits' }, { query = true, read = 'linearizable' }, true)
+  local misfits = value and select(2, wire.unpack(value))
+  if not misfits then return nil end
+  return misfits, ('%.0f stored %s not fit the new schema, such as %s. A command that writes such a row fails; give the field a default, '
+    .. 'make it optional, or change the rows in a migrate'):format(misfits.rows, misfits.rows == 1 and 'row does' or 'rows do', misfits.example)
 end
 
 -- A migrate of fewer rows takes less than a moment.

@@ -367,9 +367,9 @@ function host:limit(name, value)
 end
 
 -- Deploys [MOUNT=]FILE in place of the module in force, like `tidelock deploy`. On return, migrate has run, with all its steps if it returned
--- 'more'. -> the answer; nil, error: nothing has changed. options: budget (of migrate), keep_rows
+-- 'more'. -> the answer; nil, error: nothing has changed. options: budget (of migrate), keep_rows, strict
 ---@param file string
----@param options? { budget?: integer, keep_rows?: boolean }
+---@param options? { budget?: integer, keep_rows?: boolean, strict?: boolean }
 ---@return table? answer, table? err
 function host:deploy(file, options)
   return from_spec(function()
@@ -381,7 +381,7 @@ function host:deploy(file, options)
     local before = self.modules[mount]
     self.loading = bundle
     local facts = { kind = 'machine', mount = mount, expect = before and node.hash(before) or '', budget = (options or {}).budget,
-      keep_rows = (options or {}).keep_rows }
+      keep_rows = (options or {}).keep_rows, strict = (options or {}).strict }
     local value, err = self:run({ op = 'deploy', args = pack(facts) .. bundle, name = mount }, 'a deploy')
     if not value then return nil, err end
     local failed, steps = nil, 0

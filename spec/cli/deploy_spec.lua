@@ -161,12 +161,25 @@ return price
     says('code shop', 0, '\nqueries\n  buy tags[] n:int(1..9)=1\nrows\n  items   name [price:int(0..)]\n')
     says([[query tidelock.code shop interface]], 0, '"maps":{"items":{"row":{"fields":[{"name":"name","type":"text"},')
     says('deploy ' .. write('shop.lua', text:format(2, 'name')) .. ' --dry-run', 0, '~ map items: name [price:int(0..)] -> name\n',
-      'the schema of items has changed, and stored rows were not checked')
+      'the schema of items has changed; the deploy itself checks the stored rows')
     says([[query shop.buy '["a","b"]' 3]], 0, '6')
     says([[query shop.buy --n 2 --tags '["a"]']], 0, '2')
     says([[query shop.buy a]], 2, [[argument 'tags': must be a list, like ["a","b"]
 ]])
     says('undeploy shop --yes', 0)
+  end)
+
+  it('counts the stored rows that do not fit a new schema, and refuses them with --strict', function()
+    local text = "return { name = 'desk', version = %d, state = { cards = { row = '%s' } }, "
+      .. "queries = { get = function(ctx) return ctx.db.cards:get(3) end }, "
+      .. "init = function(ctx) for id = 1, 3 do ctx.db.cards:put(id, { title = 'x' }) end end }"
+    says('deploy ' .. write('desk.lua', text:format(1, 'title')), 0)
+    says('deploy --strict ' .. write('desk.lua', text:format(2, 'title owner')), 6, 'CONFLICT: 3 rows do not fit', 'cards 1: owner is missing')
+    says('deploy ' .. write('desk.lua', text:format(2, 'title owner')), 0, 'warning: 3 stored rows do not fit the new schema, such as cards 1')
+    says('deploy --json ' .. write('desk.lua', text:format(3, 'title owner')), 0, '"misfits":{"example":"cards 1: owner is missing","rows":3}')
+    says('deploy --strict ' .. write('desk.lua', text:format(4, 'title owner=nobody')), 0)
+    says('query desk.get', 0, '"owner":"nobody"')
+    says('undeploy desk --yes', 0)
   end)
 
   it('takes what was only saved in another way for the same code', function()

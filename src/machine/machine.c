@@ -563,7 +563,7 @@ void machine_get_status(const struct machine *machine, struct machine_status *st
            sizeof status->migrating_mount);
     status->migrating_hash = status->waiting ? machine->waiting.hash : machine->migration.hash;
     status->sweeping = machine->sweep.waits || status->waiting;
-    status->clearing = machine->sweep.lines > 0;
+    status->clearing = machine->sweep.lines > 0 || machine->sweep.fills;
     status->next_due_ms =
         !status->migrating && deadline_first_of_all(machine->tree, &due) ? due.deadline_ms : DEADLINE_NEVER;
     if (status->next_due_ms <= machine->now_ms)

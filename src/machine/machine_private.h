@@ -41,6 +41,7 @@ struct machine_waiting {
 struct machine_sweep {
     uint64_t lines; /* of the journal */
     uint64_t maps;  /* that no module has any more */
+    bool fills;     /* rows lack defaults (machine/apply/defaults.h) */
     bool waits;     /* an entry MIGRATE without a mount has something to do */
 };
 

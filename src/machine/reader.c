@@ -1,4 +1,5 @@
 /* machine/reader.c - see machine/reader.h. */
+#include "machine/apply/defaults.h"
 #include "machine/reader.h"
 
 #include "base/check.h"
@@ -174,6 +175,16 @@ static void set_busy(struct reader *reader)
     buffer_close(&key);
 }
 
+static void set_filling(struct reader *reader)
+{
+    struct buffer key = {0};
+    struct slice value;
+    host_key(&key, HOST_MIGRATION, slice_text("defaults"), (struct slice){0});
+    if (view_get(reader->view, buffer_slice(&key), &value))
+        vm_set_filling(reader->vm, defaults_mount(value), true);
+    buffer_close(&key);
+}
+
 /* Mounts what the view has. False: it cannot be, which the answer says. */
 static bool mount_all(struct reader *reader, const struct machine_frozen *frozen)
 {
@@ -192,8 +203,10 @@ static bool mount_all(struct reader *reader, const struct machine_frozen *frozen
     while (status == STATUS_OK && view_cursor_next(cursor, &key, &bundle))
         status = mount_one(reader, bundle, &why);
     view_cursor_close(cursor);
-    if (status == STATUS_OK)
+    if (status == STATUS_OK) {
         set_busy(reader);
+        set_filling(reader);
+    }
     reader->view = NULL;
     reader->catalog_version = frozen->catalog_version;
     if (status != STATUS_OK) {

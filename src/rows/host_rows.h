@@ -17,7 +17,8 @@ enum host_kind {
     HOST_LIMITS = 1,  /* {"limit", name} -> number: the replicated limits */
     HOST_IDS = 2,     /* {mount} -> number: the last result of ctx.id (script/host/ctx.c) */
     HOST_BUNDLES = 3, /* {mount} -> bundle: the code in force */
-    /* {mount, map} -> number: the number of a user map, from USER_MAPS_FIRST on. {mount, "map~number"}: the number of a
+    /* {mount, map} -> number[, text]: the number of a user map, from USER_MAPS_FIRST on, and the schema that its rows fit
+     * (machine/code/fitting.h). {mount, "map~number"}: the number of a
      * removed map (machine/apply/sweep.c). {mount, "map@index"} -> number[, text]: the number of an index of the map, and
      * what it is, once it holds all rows (machine/code/indexes.h). */
     HOST_MAPS = 4,

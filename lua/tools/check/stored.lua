@@ -110,6 +110,14 @@ local function indexes_of(declared)
   return out
 end
 
+-- Whether the schema of a map gives its rows this field, or one inside it.
+local function has_default(declared, field)
+  for word in (type(declared.row) == 'string' and declared.row or ''):gmatch '%S+' do
+    if word:find '=' and word:match '^[^.:=%[]+' == field then return true end
+  end
+  return false
+end
+
 --- Reports each index that stays empty, because no row of the map has its field.
 ---@param all lint.stored
 ---@param state table? of the module
@@ -124,7 +132,7 @@ function stored.look(all, state)
       local there = map.copied and all.names or map.names
       for index, fields in pairs(indexes_of(declared)) do
         for _, field in ipairs(fields) do
-          if not there[field] then
+          if not there[field] and not has_default(declared, field) then
             local text = ("no row that is put into the map '%s' has the field '%s' of its index '%s'; %s"):format(name, field, index,
               next(there) and words.instead(field, there) or 'put a table with this field')
             found[#found + 1] = { key = text, file = map.file, line = map.line, text = text, kind = 'index' }

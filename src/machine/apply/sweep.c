@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "machine/apply/defaults.h"
 #include "rows/host_rows.h"
 #include "rows/deadlines.h"
 #include "state/key.h"
@@ -144,6 +145,8 @@ void sweep_step(struct machine *machine)
     if (machine->sweep.maps > 0)
         each_old(machine->tree, sweep_map_rows, &sweeping);
     sweep_lines(&sweeping);
+    if (machine->sweep.fills)
+        defaults_step(machine, sweeping.room);
     sweep_forget(machine);
 }
 
@@ -201,14 +204,14 @@ void sweep_forget(struct machine *machine)
     struct counting counting = {.machine = machine, .first_ms = DEADLINE_NEVER};
     struct deadline first;
     if (machine->sweep.maps == 0) {
-        machine->sweep.waits = machine->sweep.lines > 0;
+        machine->sweep.waits = machine->sweep.lines > 0 || machine->sweep.fills;
         return;
     }
     if (deadline_first(machine->tree, DEADLINE_ROW, &first))
         counting.first_ms = first.deadline_ms;
     machine->sweep.maps = 0;
     each_old(machine->tree, count_old, &counting);
-    machine->sweep.waits = counting.rows || machine->sweep.lines > 0;
+    machine->sweep.waits = counting.rows || machine->sweep.lines > 0 || machine->sweep.fills;
 }
 
 static bool add_old(void *context, const struct old_map *old)
@@ -227,6 +230,7 @@ void sweep_load(struct machine *machine)
         struct pack_reader reader = pack_reader_make(value);
         CHECK(pack_read_u64(&reader, &machine->sweep.lines) == STATUS_OK);
     }
-    machine->sweep.waits = machine->sweep.lines > 0;
+    defaults_load(machine);
+    machine->sweep.waits = machine->sweep.lines > 0 || machine->sweep.fills;
     each_old(machine->tree, add_old, machine);
 }

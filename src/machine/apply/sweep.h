@@ -27,7 +27,7 @@ void sweep_journal(struct machine *machine, uint64_t lines);
  * `until_ms`; 0: of none. Returns how many it removed. */
 uint64_t sweep_rows(struct tree *tree, uint32_t number, uint64_t until_ms, uint64_t most);
 
-/* Removes the next machine_sweep_rows rows. */
+/* Removes the next machine_sweep_rows rows, or gives them their defaults (machine/apply/defaults.h). */
 void sweep_step(struct machine *machine);
 
 /* Whether a name in the list of maps is an old map's. */

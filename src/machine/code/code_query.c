@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "machine/code/deploy_private.h"
+#include "machine/code/fitting.h"
 #include "machine/membership/membership_private.h"
 #include "rows/host_rows.h"
 #include "rows/roles.h"
@@ -76,15 +77,19 @@ enum vm_outcome deploy_tell_code(const struct machine *machine, struct slice arg
     uint32_t count = 0;
     if (pack_read_array(&reader, &count) != STATUS_OK || count > 2 ||
         (count > 0 && pack_read_text(&reader, &mount) != STATUS_OK) ||
-        (count > 1 &&
-         (pack_read_text(&reader, &what) != STATUS_OK ||
-          !(slice_equal(what, slice_text("interface")) || slice_equal(what, slice_text("removed")))))) {
+        (count > 1 && (pack_read_text(&reader, &what) != STATUS_OK ||
+                       !(slice_equal(what, slice_text("interface")) || slice_equal(what, slice_text("removed")) ||
+                         slice_equal(what, slice_text("misfits")))))) {
         error_pack(result, ERROR_BAD_ARGS,
-                   "tidelock.code takes nothing, or a mount, or a mount and 'interface' or 'removed'");
+                   "tidelock.code takes nothing, or a mount, or a mount and 'interface', 'removed' or 'misfits'");
         return VM_REFUSED;
     }
     if (slice_equal(what, slice_text("removed"))) {
         old_rows_pack(machine, mount, result);
+        return VM_OK;
+    }
+    if (slice_equal(what, slice_text("misfits"))) {
+        fitting_pack(machine, mount, result);
         return VM_OK;
     }
     if (count == 2 && !vm_interface(machine->vm, mount, result)) {

@@ -14,6 +14,7 @@
 #include "machine/apply/schedule.h"
 #include "machine/apply/sweep.h"
 #include "machine/code/deploy_private.h"
+#include "machine/code/fitting.h"
 #include "machine/code/indexes.h"
 #include "machine/code/open_work.h"
 #include "machine/code/waiting.h"
@@ -213,9 +214,12 @@ static enum vm_outcome take_over(struct machine *machine, const struct entry *en
             "the version in force has upgrade_row, and rows of older versions may be left: this one needs it, too");
     if (old_name[0] != 0 && (outcome = add_variables(machine, entry, deploy->mount, result)) != VM_OK)
         return outcome;
-    indexes_begin(machine, deploy->mount);
     const bool migrates = old_name[0] != 0 && (version != old_version || strcmp(old_name, name) != 0);
-    if (!migrates || !vm_has_migrate(machine->vm, deploy->mount)) {
+    const bool runs_migrate = migrates && vm_has_migrate(machine->vm, deploy->mount);
+    if (!deploy->waited)
+        fitting_begin(machine, deploy->strict);
+    indexes_begin(machine, deploy->mount, !runs_migrate);
+    if (!runs_migrate) {
         *waits = !renamed && indexes_count_rows(machine, deploy->mount) > machine_sweep_rows;
         outcome = *waits ? VM_OK : indexes_build(machine, entry, deploy->mount, waits, result);
     }
@@ -227,6 +231,7 @@ static enum vm_outcome take_over(struct machine *machine, const struct entry *en
         open_work_check_only(machine);
     } else if (old_name[0] != 0 && !migrates) {
         migration_drop_maps(machine, deploy->mount, true);
+        fitting_end(machine, deploy->mount);
         if (machine->limits.runtime >= 2)
             sweep_step(machine);
         return VM_OK;
@@ -241,6 +246,7 @@ static enum vm_outcome take_over(struct machine *machine, const struct entry *en
     if (outcome == VM_REFUSED)
         buffer_append(result, answer.data, answer.size);
     buffer_close(&answer);
+    fitting_end(machine, deploy->mount);
     return outcome;
 }
 
@@ -356,6 +362,7 @@ static enum vm_outcome remove_machine(struct machine *machine, const struct depl
         refused_forget(machine, deploy->mount);
     failures_forget(machine, deploy->mount);
     import_forget(machine, deploy->mount);
+    fitting_end(machine, deploy->mount);
     set_reach(machine, deploy->mount, (struct slice){0});
     deadline_each_timer(machine->tree, drop_timer, &dropping);
     schedule_follow(machine, deploy->mount);
@@ -607,6 +614,8 @@ enum vm_outcome deploy_apply(struct machine *machine, const struct entry *entry,
         return refuse_meanwhile(machine, result);
     if (machine->sweep.lines > 0 && deploy.kind == BUNDLE_MACHINE)
         return refuse(result, ERROR_BUSY, "what the last migration has left is still being removed; try again");
+    if (machine->sweep.fills && deploy.kind == BUNDLE_MACHINE)
+        return refuse(result, ERROR_BUSY, "the defaults of the last deploy are still being stored; try again");
     enum vm_outcome outcome =
         deploy.verb == DEPLOY_REMOVE ? take_out(machine, &deploy, result) : put(machine, entry, &deploy, result);
     machine->info_version += outcome == VM_OK;
@@ -629,6 +638,7 @@ static enum vm_outcome take_mount(struct machine *machine, const struct entry *e
     CHECK(migration_get(machine, "deploy", &kept));
     buffer_append(&payload, kept.data, kept.size);
     CHECK(deploy_read(buffer_slice(&payload), &deploy) == NULL);
+    deploy.waited = true;
     waiting_forget(machine);
     outcome = deploy_put_machine(machine, entry, &deploy, &answer);
     if (outcome == VM_OK && machine->migration.mount[0] == 0)

@@ -32,8 +32,8 @@ void deploy_add_reach(struct slice roles, struct buffer *payload);
  * reads it, so that nobody may deploy elsewhere than they seem to. */
 struct slice deploy_mount(struct slice args);
 
-/* Whether these arguments set keep_rows, which needs runtime 3. */
-bool deploy_keeps_rows(struct slice args);
+/* Returns why this runtime is too old for an option in these arguments, or NULL. */
+const char *deploy_needs_runtime(struct slice args, uint64_t runtime);
 
 /* Whether a deploy or undeploy with these arguments is allowed during a migration to the bundle of this hash. It is if
  * it ends the migration, or repeats the deploy that began it. */

@@ -38,9 +38,12 @@ static const char *read_field(struct pack_reader *reader, struct deploy *deploy)
     if (slice_equal(key, slice_text("keep_rows")))
         return pack_read_boolean(reader, &deploy->keep_rows) == STATUS_OK ? NULL
                                                                           : "keep_rows must be true or false";
+    if (slice_equal(key, slice_text("strict")))
+        return pack_read_boolean(reader, &deploy->strict) == STATUS_OK ? NULL : "strict must be true or false";
     bool any_version = slice_equal(key, slice_text("any_version"));
     if (!any_version && !slice_equal(key, slice_text("undeploy")) && !slice_equal(key, slice_text("abort")))
-        return "a field is not known; there are kind, mount, expect, budget, any_version, keep_rows, undeploy, "
+        return "a field is not known; there are kind, mount, expect, budget, any_version, keep_rows, strict, "
+               "undeploy, "
                "abort";
     if (pack_read_boolean(reader, &flag) != STATUS_OK)
         return "any_version, undeploy and abort must be true or false";
@@ -97,6 +100,8 @@ void deploy_pack(const struct deploy *deploy, bool undeploy, struct buffer *payl
     pack_put_text(fields, "mount", deploy->mount);
     if (deploy->reach.size > 0)
         pack_put_packed(fields, "reach", deploy->reach);
+    if (deploy->strict)
+        pack_put_boolean(fields, "strict", true);
     pack_put_boolean(fields, deploy->verb == DEPLOY_ABORT ? "abort" : "undeploy", undeploy);
     buffer_append(payload, deploy->bundle.data, deploy->bundle.size);
 }
@@ -143,12 +148,17 @@ struct slice deploy_mount(struct slice args)
     return sound ? deploy.mount : (struct slice){0};
 }
 
-bool deploy_keeps_rows(struct slice args)
+const char *deploy_needs_runtime(struct slice args, uint64_t runtime)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct deploy deploy;
     uint32_t count = 0;
-    return pack_read_array(&reader, &count) == STATUS_OK && read_map(&reader, &deploy) == NULL && deploy.keep_rows;
+    if (pack_read_array(&reader, &count) != STATUS_OK || read_map(&reader, &deploy) != NULL)
+        return NULL;
+    if (deploy.keep_rows && runtime < 3)
+        return "--keep-rows needs runtime 3: upgrade all members to version 0.3.0 or later";
+    return deploy.strict && runtime < 4 ? "--strict needs runtime 4: upgrade all members to version 0.4.0 or later"
+                                        : NULL;
 }
 
 bool deploy_may_join(struct slice args, struct hash128 migrating)

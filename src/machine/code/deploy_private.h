@@ -16,6 +16,8 @@ struct deploy {
     uint64_t budget;     /* of each step of migrate; 0: the limit's */
     bool any_version;    /* the version need not be raised; if it stays, migrate does not run */
     bool keep_rows;      /* it fails if it would remove a map that has rows */
+    bool strict;         /* it fails if stored rows do not fit the schemas */
+    bool waited;         /* not in the payload: its rows were walked while the old version served */
     struct slice reach;  /* the roles that limit ctx.call of this code (rows/roles.h); empty: no limit */
     struct slice bundle;
 };

@@ -9,6 +9,7 @@
 #include "machine/apply/refused.h"
 #include "machine/apply/run_entry.h"
 #include "machine/code/deploy_private.h"
+#include "machine/code/fitting.h"
 #include "machine/code/indexes.h"
 #include "rows/host_rows.h"
 #include "machine/membership/membership_private.h"
@@ -91,7 +92,7 @@ static enum vm_outcome mount_bundle(struct machine *machine, const struct entry 
     if (status != STATUS_OK)
         return status == STATUS_INVALID ? VM_REFUSED : VM_PARK;
     machine_put_bundle(machine, mount, entry->payload);
-    indexes_begin(machine, mount);
+    indexes_begin(machine, mount, false);
     bool more = false;
     enum vm_outcome outcome = indexes_build(machine, entry, mount, &more, result);
     CHECK(outcome == VM_OK && !more); /* there are no rows */
@@ -102,6 +103,8 @@ static enum vm_outcome mount_bundle(struct machine *machine, const struct entry 
         vm_unmount(machine->vm, mount);
     else
         schedule_follow(machine, mount);
+    if (outcome == VM_OK)
+        fitting_end(machine, mount);
     return outcome;
 }
 

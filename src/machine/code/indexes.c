@@ -8,6 +8,7 @@
 #include "machine/apply/run_entry.h"
 #include "machine/apply/sweep.h"
 #include "machine/code/deploy_private.h"
+#include "machine/code/fitting.h"
 #include "rows/host_rows.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -73,13 +74,18 @@ static bool take_built(struct machine *machine, struct slice mount, const struct
     return true;
 }
 
-void indexes_begin(struct machine *machine, struct slice mount)
+static bool lacks_defaults(const struct machine *machine, struct slice mount, const struct vm_index_facts *index)
+{
+    return index->uses_defaults && fitting_checks(machine, mount, index->map_number);
+}
+
+void indexes_begin(struct machine *machine, struct slice mount, bool checks)
 {
     struct vm_index_facts index;
     struct buffer definition = {0};
     for (size_t at = 0; vm_get_index(machine->vm, mount, at, &index, &definition); at++) {
         const struct listed before = find(machine, mount, index.name, "");
-        bool ready = is_same(before, &definition);
+        bool ready = is_same(before, &definition) && !(checks && lacks_defaults(machine, mount, &index));
         if (before.text.size > 0 && !ready)
             sweep_map(machine, mount, slice_text(index.name), index.number, 0);
         ready = ready || take_built(machine, mount, &index, &definition);
@@ -88,6 +94,8 @@ void indexes_begin(struct machine *machine, struct slice mount)
         buffer_clear(&definition);
     }
     buffer_close(&definition);
+    if (checks)
+        fitting_load(machine, mount, false);
 }
 
 /* --- building --------------------------------------------------------------------------------------------------------- */
@@ -96,7 +104,7 @@ uint64_t indexes_count_rows(const struct machine *machine, struct slice mount)
 {
     struct vm_index_facts index;
     struct buffer unused = {0};
-    uint64_t count = 0;
+    uint64_t count = fitting_count_rows(machine, mount);
     for (size_t at = 0; vm_get_index(machine->vm, mount, at, &index, &unused); at++)
         count += index.ready ? 0 : row_count(machine->tree, index.map_number, (struct slice){0});
     buffer_close(&unused);
@@ -128,6 +136,7 @@ static void end_building(struct machine *machine, struct slice mount)
         buffer_clear(&definition);
     }
     buffer_close(&definition);
+    fitting_load(machine, mount, false);
 }
 
 /* An index must not take what the services may still store. */
@@ -148,7 +157,8 @@ enum vm_outcome indexes_build(struct machine *machine, const struct entry *entry
                               struct buffer *result)
 {
     const struct vm_limits limits = machine->limits;
-    struct vm_build build = {.rows = machine_sweep_rows, .units = STEP_UNITS};
+    struct fitting fitting = fitting_read(machine);
+    struct vm_build build = {.rows = machine_sweep_rows, .units = STEP_UNITS, .fit = &fitting.fit};
     struct buffer answer = {0};
     struct buffer value = {0};
     enum vm_outcome outcome = VM_OK;
@@ -166,6 +176,10 @@ enum vm_outcome indexes_build(struct machine *machine, const struct entry *entry
             outcome = VM_REFUSED;
     }
     *more = build.more;
+    fitting.done = !build.more;
+    if (outcome == VM_OK && fitting.done)
+        outcome = fitting_judge(machine, &fitting, result);
+    fitting_save(machine, &fitting);
     if (outcome == VM_OK && build.more) {
         pack_bin(&value, buffer_slice(&build.position));
         migration_put(machine, "indexed", &value);
@@ -184,9 +198,13 @@ void indexes_load(struct machine *machine, struct slice mount)
 {
     struct vm_index_facts index;
     struct buffer unused = {0};
-    for (size_t at = 0; vm_get_index(machine->vm, mount, at, &index, &unused); at++)
-        vm_set_index(machine->vm, mount, at, index.number, find(machine, mount, index.name, "").text.size > 0);
+    for (size_t at = 0; vm_get_index(machine->vm, mount, at, &index, &unused); at++) {
+        const struct listed listed = find(machine, mount, index.name, "");
+        vm_set_index(machine->vm, mount, at, listed.number != 0 ? listed.number : index.number,
+                     listed.text.size > 0);
+    }
     buffer_close(&unused);
+    fitting_load(machine, mount, false);
 }
 
 /* --- of a version that waits -------------------------------------------------------------------------------------------- */
@@ -198,7 +216,9 @@ bool indexes_load_waiting(struct machine *machine, struct slice mount, bool begi
     char whole[HOST_TEXT_BYTES];
     bool good = true;
     for (size_t at = 0; vm_get_index(machine->vm, mount, at, &index, &definition); at++) {
-        const bool ready = is_same(find(machine, mount, index.name, ""), &definition) || index.map_number == 0;
+        const bool ready = (is_same(find(machine, mount, index.name, ""), &definition) &&
+                            !lacks_defaults(machine, mount, &index)) ||
+                           index.map_number == 0;
         if (!ready && begins) {
             snprintf(whole, sizeof whole, "%s%s", index.name, WAITING_MARK);
             list(machine, mount, index.name, WAITING_MARK, machine_number_map(machine, mount, slice_text(whole)),
@@ -210,6 +230,7 @@ bool indexes_load_waiting(struct machine *machine, struct slice mount, bool begi
         buffer_clear(&definition);
     }
     buffer_close(&definition);
+    fitting_load(machine, mount, true);
     return good;
 }
 

@@ -14,10 +14,11 @@
 
 #include "machine/machine_private.h"
 
-/* A module has just taken the mount: finds out which of its indexes are there already. */
-void indexes_begin(struct machine *machine, struct slice mount);
+/* A module has just taken the mount: finds out which of its indexes are there already. If `checks`, its migrate has ended or will not
+ * run: those that new defaults affect are then built anew, and the rows of its unchecked maps are walked, too (machine/code/fitting.h). */
+void indexes_begin(struct machine *machine, struct slice mount, bool checks);
 
-/* How many rows the others lack, each counted for each. */
+/* How many rows the others lack, each counted for each, and how many are unchecked. */
 uint64_t indexes_count_rows(const struct machine *machine, struct slice mount);
 
 /* Adds as many rows to them as one entry may. *more: some are left, for another call in another entry. VM_OK;

@@ -10,8 +10,10 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
+#include "machine/apply/defaults.h"
 #include "machine/apply/run_entry.h"
 #include "machine/code/deploy_private.h"
+#include "machine/code/fitting.h"
 #include "machine/code/indexes.h"
 #include "machine/code/open_work.h"
 #include "rows/host_rows.h"
@@ -165,6 +167,7 @@ bool migration_load_upgrade(struct machine *machine, struct slice mount)
     if (base > 0 && !vm_has_upgrade_row(machine->vm, mount))
         return false;
     vm_set_upgrade(machine->vm, mount, base);
+    defaults_load(machine);
     indexes_load(machine, mount);
     return true;
 }
@@ -212,6 +215,10 @@ static enum vm_outcome run_step(struct machine *machine, const struct entry *ent
         buffer_append(result, answer.data, answer.size);
     buffer_close(&answer);
     bool idle = tree_savepoint(machine->tree) == mark.rows;
+    if (outcome == VM_OK && vm_wrote_misfit(machine->vm))
+        fitting_distrust(machine, slice_text(migration->mount));
+    if (outcome == VM_OK && !*more)
+        indexes_begin(machine, slice_text(migration->mount), true);
     if (!*more || (!idle && migration->steps < DEPLOY_MORE_MAX))
         return outcome;
     vm_rollback(machine->vm, mark);
@@ -254,6 +261,7 @@ static void end_step(struct machine *machine, bool more, tree_mark mark)
         return;
     }
     migration_drop_maps(machine, slice_text(migration->mount), true);
+    fitting_end(machine, slice_text(migration->mount));
     if (migration->steps > 1)
         journal_log_version(machine, "at the end of its migration");
     journal_end(machine);

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "machine/apply/run_entry.h"
+#include "machine/code/fitting.h"
 #include "machine/code/indexes.h"
 #include "rows/host_rows.h"
 #include "wire/error.h"
@@ -162,6 +163,7 @@ enum vm_outcome waiting_begin(struct machine *machine, const struct entry *entry
     waiting->from_version = from_version;
     waiting->steps = 0;
     save(machine);
+    fitting_begin(machine, deploy->strict);
     migration_del(machine, "failed");
     journal_begin(machine, entry->index);
     waiting_load(machine);
@@ -189,6 +191,7 @@ void waiting_end(struct machine *machine, bool note, struct slice error)
     memcpy(mount, machine->waiting.mount, sizeof mount);
     indexes_abandon(machine, slice_text(mount));
     waiting_forget(machine);
+    migration_del(machine, "fitting");
     if (note)
         journal_note_failed(machine, mount, machine->waiting.steps, error);
     journal_note_end(machine, slice_text(mount), error);
@@ -237,8 +240,10 @@ enum vm_outcome waiting_follow(struct machine *machine, const struct entry *entr
         machine->limits.budget = limits.migrate_budget;
         machine_begin(machine, entry, 0, NULL);
         machine->limits = limits;
-        outcome = vm_follow_changes(machine->vm, buffer_slice(&machine->waiting.position), &why);
+        struct fitting fitting = fitting_read(machine);
+        outcome = vm_follow_changes(machine->vm, buffer_slice(&machine->waiting.position), &fitting.fit, &why);
         vm_end(machine->vm);
+        fitting_save(machine, &fitting);
     }
     if (outcome == VM_REFUSED)
         waiting_end(machine, true, buffer_slice(&why));

@@ -58,8 +58,10 @@ static const struct form forms[] = {
     {HOST_MIGRATION, "back", "t", "be"},
     {HOST_MIGRATION, "begun", "t", "u"},
     {HOST_MIGRATION, "check", "t", "t"},
+    {HOST_MIGRATION, "defaults", "t", "mt*"},
     {HOST_MIGRATION, "deploy", "t", "*"}, /* waiting_is_sound */
     {HOST_MIGRATION, "ended", "tn", "tv"},
+    {HOST_MIGRATION, "fitting", "t", "bbbuut"},
     {HOST_MIGRATION, "indexed", "t", "t"},
     {HOST_MIGRATION, "swept", "t", "u"},
     {HOST_MIGRATION, "waits", "t", "3UUU"},
@@ -80,6 +82,7 @@ static const struct form forms[] = {
     {HOST_MEMBERSHIP, "issuer", "tt", "i"},
     {HOST_MEMBERSHIP, "leader", "t", "U"},
     {HOST_MEMBERSHIP, "memory", "tt*", "l"},
+    {HOST_MEMBERSHIP, "misfits", "tt", "v"},
     {HOST_MEMBERSHIP, "policy", "t", "*"},
     {HOST_MEMBERSHIP, "policy_facts", "t", "3pnU"},
     {HOST_MEMBERSHIP, "reach", "tt", "r"},

@@ -69,9 +69,9 @@ bool migrating_refuse_deploy(struct replica *replica, struct pending *request)
 {
     const bool goes_on = replica->machine.migrating || replica->machine.waiting;
     const bool wanted = goes_on || replica->machine.clearing;
-    if (replica->machine.runtime < 3 && deploy_keeps_rows(request_args(request))) {
-        request_fail(replica, request, ERROR_CONFLICT,
-                     "--keep-rows needs runtime 3: upgrade all members to version 0.3.0 or later");
+    const char *too_old = deploy_needs_runtime(request_args(request), replica->machine.runtime);
+    if (too_old != NULL) {
+        request_fail(replica, request, ERROR_CONFLICT, too_old);
         return true;
     }
     if (!wanted || deploy_may_join(request_args(request), replica->machine.migrating_hash))
@@ -81,6 +81,6 @@ bool migrating_refuse_deploy(struct replica *replica, struct pending *request)
              replica->machine.waiting ? "deploy that builds its indexes" : "migration",
              replica->machine.migrating_mount);
     request_fail(replica, request, ERROR_BUSY,
-                 goes_on ? text : "the remains of the last migration are still being removed; try again");
+                 goes_on ? text : "the last deploy is still removing its journal, or storing defaults; try again");
     return true;
 }

@@ -12,6 +12,7 @@
 enum { PAGE_DEPTH = 3 }; /* lists and maps around a value in the answer */
 
 struct page {
+    struct vm *vm;
     const struct vm_mount *mount;
     const struct vm_map *map;
     const struct vm_index *index; /* not NULL: the page walks its entries, not the map's rows */
@@ -174,6 +175,9 @@ static void pack_row(const struct page *page, struct slice by, struct slice key,
 {
     const bool expires = deadline_ms != DEADLINE_NEVER;
     const bool older = upgrade_take_mark(page->mount, &value);
+    uint64_t steps = 0;
+    if (page->mount->filling && !older)
+        value = upgrade_add_defaults(page->vm, page->map, value, &steps);
     const struct pack_fields fields = pack_fields(out);
     if (by.size > 0)
         row_key_pack(pack_put(fields, "by"), by);
@@ -266,10 +270,10 @@ static enum vm_outcome refuse_arguments(struct buffer *result)
     return VM_REFUSED;
 }
 
-enum vm_outcome vm_browse(const struct vm *vm, struct slice args, uint64_t now_ms, struct buffer *result)
+enum vm_outcome vm_browse(struct vm *vm, struct slice args, uint64_t now_ms, struct buffer *result)
 {
     struct pack_reader reader = pack_reader_make(args);
-    struct page page = {.limit = BROWSE_ROWS};
+    struct page page = {.vm = vm, .limit = BROWSE_ROWS};
     struct slice mount;
     struct slice map;
     uint32_t count = 0;

@@ -13,6 +13,6 @@ enum {
 /* Answers the MessagePack arguments [mount, map, options?] (lua/help/protocol.md), and hides rows that have expired at
  * the cluster time now_ms. `result` gets the page appended, or with VM_REFUSED the error map. It changes nothing of the
  * vm, so it may be called while an entry is half done. */
-enum vm_outcome vm_browse(const struct vm *vm, struct slice args, uint64_t now_ms, struct buffer *result);
+enum vm_outcome vm_browse(struct vm *vm, struct slice args, uint64_t now_ms, struct buffer *result);
 
 #endif

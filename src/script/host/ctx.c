@@ -400,7 +400,10 @@ static bool call_with_savepoint(lua_State *L)
     struct map_loop *filter = vm->filter;
     const bool paused = budget_of(L)->paused;
     const bool undoes = !vm->replaying; /* in a flow's function only finished steps change rows, and they stay */
+    const bool defers_schemas = vm->defers_schemas;
+    vm->defers_schemas = false; /* a migrate may use pcall to find the rows that do not fit */
     int status = lua_pcall(L, lua_gettop(L) - 2, LUA_MULTRET, 1);
+    vm->defers_schemas = defers_schemas;
     if (status == 0) {
         budget_rethrow(L);
         lua_pushboolean(L, 1);

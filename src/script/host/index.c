@@ -180,6 +180,9 @@ bool index_stored_keys(struct vm *vm, const struct vm_mount *mount, const struct
     (void)deadline_split(&value);
     const bool noted = upgrade_take_mark(mount, &value) || index->ref != LUA_NOREF;
     if (!noted) {
+        if (index->uses_defaults && (mount->filling || (index->map->unchecked && !index->ready)))
+            value = upgrade_add_defaults(vm, index->map, value,
+                                         &vm->work.steps); /* as it was when the index was built */
         if (!index_keys_read(keys, &index->declared, row_key(key), value, &unsaid))
             index_keys_clear(keys); /* such a row was never put */
         return false;
@@ -481,7 +484,7 @@ void index_add(lua_State *L, const struct use *use, struct slice key, struct sli
     value = row;
     const bool older = upgrade_take_mark(vm->rows_of, &row);
     set(&work->key, row_key(key));
-    set(&work->row, row);
+    set(&work->row, map->unchecked && !older ? upgrade_add_defaults(vm, map, row, &vm->work.steps) : row);
     if (older) {
         size_t size = 0;
         upgrade_push_value(L, key, value);

@@ -27,7 +27,9 @@ struct vm_index {
     uint32_t number;
     int ref;             /* of the function that gives the keys; LUA_NOREF: fields do */
     struct hash128 code; /* of that function; of the whole bundle if that is all that is known */
-    bool ready;          /* it holds all rows */
+    const struct vm_map *map;
+    bool uses_defaults; /* the defaults of the map may change its keys */
+    bool ready;         /* it holds all rows */
 };
 
 /* Stands for a method in errors where an index is built. */

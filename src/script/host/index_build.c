@@ -7,17 +7,13 @@
 #include "rows/host_rows.h"
 #include "rows/row_text.h"
 #include "script/host/index.h"
+#include "script/host/map_loop.h"
+#include "script/host/row_fit.h"
 #include "script/host/state_limit.h"
 #include "script/language/heavy.h"
 #include "state/tree.h"
 #include "wire/error.h"
 #include "wire/pack.h"
-
-/* A mount by its name; "": the version that waits. */
-static struct vm_mount *find_mount(const struct vm *vm, struct slice name)
-{
-    return name.size > 0 ? vm_mount_find(vm, name) : vm_waiting_mount(vm);
-}
 
 /* The index at this place of all that the mount's maps have; NULL: there are no more. */
 static struct vm_index *index_at(const struct vm_mount *mount, size_t at, const struct vm_map **map)
@@ -48,12 +44,15 @@ static void define(const struct vm_mount *mount, const struct vm_index *index, s
 bool vm_get_index(const struct vm *vm, struct slice mount_name, size_t at, struct vm_index_facts *facts,
                   struct buffer *definition)
 {
-    const struct vm_mount *mount = find_mount(vm, mount_name);
+    const struct vm_mount *mount = vm_mount_or_waiting(vm, mount_name);
     const struct vm_map *map = NULL;
     const struct vm_index *index = index_at(mount, at, &map);
     if (index == NULL)
         return false;
-    *facts = (struct vm_index_facts){.number = index->number, .map_number = map->number, .ready = index->ready};
+    *facts = (struct vm_index_facts){.number = index->number,
+                                     .map_number = map->number,
+                                     .ready = index->ready,
+                                     .uses_defaults = index->uses_defaults};
     index_map_name(facts->name, map, index);
     define(mount, index, definition);
     return true;
@@ -62,7 +61,7 @@ bool vm_get_index(const struct vm *vm, struct slice mount_name, size_t at, struc
 void vm_set_index(struct vm *vm, struct slice mount, size_t at, uint32_t number, bool ready)
 {
     const struct vm_map *map = NULL;
-    struct vm_index *index = index_at(find_mount(vm, mount), at, &map);
+    struct vm_index *index = index_at(vm_mount_or_waiting(vm, mount), at, &map);
     CHECK(index != NULL);
     index->number = number;
     index->ready = ready;
@@ -77,6 +76,8 @@ struct index_building {
     struct slice position;    /* the rows up to this key are in them */
     struct tree_cursor *rows; /* NULL: no loop is open */
     struct buffer lo, hi;
+    struct vm_fit *fit;
+    struct row_set followed; /* the changed rows of unchecked maps that follow_changes has met */
 };
 
 static bool has_to_build(const struct vm_map *map)
@@ -87,13 +88,14 @@ static bool has_to_build(const struct vm_map *map)
     return i < map->indexes_count;
 }
 
-/* The first map from this number on that has an index to be built; NULL: there is none. */
+/* The first map from this number on that has an index to be built, or is unchecked; NULL: there is none. */
 static const struct vm_map *map_from(const struct vm_mount *mount, uint32_t number)
 {
     const struct vm_map *found = NULL;
     for (size_t i = 0; i < mount->maps_count; i++) {
         const struct vm_map *map = &mount->maps[i];
-        if (map->number >= number && (found == NULL || map->number < found->number) && has_to_build(map))
+        if (map->number >= number && (found == NULL || map->number < found->number) &&
+            (has_to_build(map) || map->unchecked))
             found = map;
     }
     return found;
@@ -101,6 +103,8 @@ static const struct vm_map *map_from(const struct vm_mount *mount, uint32_t numb
 
 static void add_row(lua_State *L, const struct vm_map *indexed, struct slice key, struct slice value)
 {
+    if (!has_to_build(indexed))
+        return;
     struct map map = {.indexed = indexed};
     const struct use use = {.vm = vm_of(L), .map = &map, .method = INDEX_BUILDS};
     snprintf(map.name, sizeof map.name, "%s", indexed->name);
@@ -129,6 +133,8 @@ static bool add_rows(lua_State *L, struct index_building *building, const struct
         build->rows -= build->rows > 0;
         buffer_clear(&build->position);
         buffer_append(&build->position, key.data, key.size);
+        if (map->unchecked)
+            row_fit_count(L, map, key, value, 1, building->fit);
         add_row(L, map, key, value);
     }
     tree_cursor_close(building->rows);
@@ -163,7 +169,7 @@ static const struct vm_map *map_of(const struct vm_mount *mount, struct slice po
 /* First all rows that were changed leave the indexes, then what they are is added: two may have changed places. */
 static void follow_changes(lua_State *L, void *context)
 {
-    const struct index_building *building = context;
+    struct index_building *building = context;
     struct vm *vm = vm_of(L);
     const tree_mark end = tree_savepoint(vm->tree);
     struct slice key;
@@ -173,6 +179,12 @@ static void follow_changes(lua_State *L, void *context)
         const struct vm_map *map = map_of(building->mount, building->position, key);
         if (map != NULL && was)
             budget_charge(L, index_forget(vm, building->mount, map, key, value, false));
+        if (map == NULL || !map->unchecked || !row_set_add(&building->followed, key))
+            continue;
+        if (was) /* its first change has the value that was counted */
+            row_fit_count(L, map, key, value, -1, building->fit);
+        if (tree_get(vm->tree, key, &value))
+            row_fit_count(L, map, key, value, 1, building->fit);
     }
     for (tree_mark at = 0; at < end; at++) {
         (void)tree_change(vm->tree, at, &key, &value);
@@ -219,6 +231,7 @@ static enum vm_outcome run(struct vm *vm, struct index_building *building, struc
         tree_cursor_close(building->rows);
     buffer_close(&building->lo);
     buffer_close(&building->hi);
+    row_set_close(&building->followed);
     if (outcome == VM_REFUSED)
         name_row(vm, result, start);
     return outcome;
@@ -226,7 +239,7 @@ static enum vm_outcome run(struct vm *vm, struct index_building *building, struc
 
 enum vm_outcome vm_build_indexes(struct vm *vm, struct slice mount, struct vm_build *build, struct buffer *result)
 {
-    struct index_building building = {.mount = find_mount(vm, mount), .build = build};
+    struct index_building building = {.mount = vm_mount_or_waiting(vm, mount), .build = build, .fit = build->fit};
     CHECK(building.mount != NULL);
     return run(vm, &building, result);
 }
@@ -245,8 +258,8 @@ bool vm_must_follow(const struct vm *vm, struct slice position)
     return false;
 }
 
-enum vm_outcome vm_follow_changes(struct vm *vm, struct slice position, struct buffer *result)
+enum vm_outcome vm_follow_changes(struct vm *vm, struct slice position, struct vm_fit *fit, struct buffer *result)
 {
-    struct index_building building = {.mount = vm_waiting_mount(vm), .position = position};
+    struct index_building building = {.mount = vm_waiting_mount(vm), .position = position, .fit = fit};
     return run(vm, &building, result);
 }

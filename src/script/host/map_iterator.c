@@ -45,8 +45,7 @@ static void grow(struct row_set *set)
     mem_free(before);
 }
 
-/* Adds a key. False: it was there. */
-static bool row_set_add(struct row_set *set, struct slice key)
+bool row_set_add(struct row_set *set, struct slice key)
 {
     const uint32_t size = (uint32_t)key.size;
     if (2 * set->count >= set->room)
@@ -61,7 +60,7 @@ static bool row_set_add(struct row_set *set, struct slice key)
     return true;
 }
 
-static void row_set_close(struct row_set *set)
+void row_set_close(struct row_set *set)
 {
     buffer_close(&set->keys);
     mem_free(set->slots);

@@ -15,6 +15,10 @@ struct row_set {
     size_t count;
 };
 
+/* Adds a key. False: it was there. */
+bool row_set_add(struct row_set *set, struct slice key);
+void row_set_close(struct row_set *set);
+
 /* A userdata. Open ones are chained in the vm, so that none outlives its entry, or the savepoint it began in. */
 struct map_loop {
     struct rows_cursor cursor;    /* none open: over */

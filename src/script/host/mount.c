@@ -289,6 +289,18 @@ static void take_row(lua_State *L, struct mounting *mounting, struct vm_map *map
     lua_pop(L, 1);
 }
 
+/* Notes which indexes of a map its defaults may affect. */
+static void note_defaults(struct vm_map *map)
+{
+    for (struct vm_index *index = map->indexes; index < map->indexes + map->indexes_count; index++) {
+        index->map = map;
+        index->uses_defaults =
+            map->row != NULL && index->ref != LUA_NOREF && row_schema_has_default(map->row, NULL);
+        for (uint32_t i = 0; map->row != NULL && i < index->declared.fields_count; i++)
+            index->uses_defaults |= row_schema_has_default(map->row, index->declared.fields[i]);
+    }
+}
+
 /* Pushes the table of the mount's maps, in the order of their names, so that all nodes number them alike. */
 static void push_maps(lua_State *L, struct mounting *mounting, int module)
 {
@@ -325,6 +337,7 @@ static void push_maps(lua_State *L, struct mounting *mounting, int module)
             lua_rawget(L, state);
         take_indexes(L, mounting, map);
         take_row(L, mounting, map);
+        note_defaults(map);
         lua_pop(L, 1);
         map_push_declared(L, mount, map);
         lua_setfield(L, -2, names[i]);

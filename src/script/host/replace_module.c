@@ -139,6 +139,11 @@ struct vm_mount *vm_waiting_mount(const struct vm *vm)
     return vm->waiting != NULL ? vm->waiting->mount : NULL;
 }
 
+struct vm_mount *vm_mount_or_waiting(const struct vm *vm, struct slice name)
+{
+    return name.size > 0 ? vm_mount_find(vm, name) : vm_waiting_mount(vm);
+}
+
 /* --- migrate ---------------------------------------------------------------------------------------------------------- */
 
 struct making {
@@ -185,10 +190,12 @@ enum vm_outcome vm_migrate(struct vm *vm, struct slice name, double from_version
     pack_number(&args, from_version);
     mount->ctx[0] = wider;
     vm->migrating = true;
+    vm->defers_schemas = vm->runtime >= 4;
+    vm->wrote_misfit = false;
     vm->old_maps = old;
     vm->old_maps_count = old_count;
     enum vm_outcome outcome = vm_run_hook(vm, mount, mount->migrate_ref, buffer_slice(&args), result);
-    vm->migrating = false;
+    vm->migrating = vm->defers_schemas = false;
     vm->old_maps = NULL;
     vm->old_maps_count = 0;
     lua_rawgeti(vm->L, LUA_REGISTRYINDEX, mount->ctx[0].ref); /* code that kept the old ctx cannot use it */

@@ -6,6 +6,7 @@
 #include "script/host/row_check.h"
 #include "script/language/value.h"
 #include "script/module/pristine.h"
+#include "script/module/row_schema.h"
 #include "wire/pack.h"
 
 void upgrade_append_mark(const struct vm *vm, struct buffer *value)
@@ -52,13 +53,27 @@ static const char *map_name(const struct vm *vm, struct slice key, const struct 
     return "?";
 }
 
+struct slice upgrade_add_defaults(struct vm *vm, const struct vm_map *map, struct slice row, uint64_t *steps)
+{
+    if (map == NULL || map->row == NULL || !row_schema_has_default(map->row, NULL))
+        return row;
+    buffer_clear(&vm->filled);
+    buffer_append(&vm->filled, row.data, row.size);
+    const bool added = row_schema_add_defaults(map->row, &vm->filled, 0, ROW_BYTES_MAX, steps);
+    return added && vm->filled.size <= ROW_BYTES_MAX ? buffer_slice(&vm->filled) : row;
+}
+
 void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct slice value)
 {
     struct vm_mount *const mount = vm->rows_of;
-    uint64_t version = take_mark(mount, &value);
+    uint64_t version = mount->upgrade_base > 0 ? take_mark(mount, &value) : (uint64_t)mount->version;
     const struct vm_map *const declared = version < (uint64_t)mount->version ? vm_map_of_row(mount, key) : NULL;
     if (version >= (uint64_t)mount->version || (declared != NULL && declared->name[0] == INTERNAL_MARK)) {
-        value_push_row(L, value);
+        uint64_t steps = 0;
+        value_push_row(L,
+                       mount->filling ? upgrade_add_defaults(vm, vm_map_of_row(mount, key), value, &steps) : value);
+        if (steps > 0)
+            vm_charge(L, vm, steps);
         return;
     }
     const char *const map = map_name(vm, key, declared);

@@ -26,18 +26,22 @@ static inline bool upgrade_is_on(const struct vm *vm)
     return vm->rows_of != NULL && vm->rows_of->upgrade_base > 0;
 }
 
-/* The part of upgrade_push_value for a mount with rows of several versions. */
+/* The part of upgrade_push_value for a mount with rows of several versions, or one that is filling. */
 void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct slice value);
 
 /* Pushes a row's value as the module in force sees it: as value_push_row, but for rows of older versions [-0, +1]. */
 static inline void upgrade_push_value(lua_State *L, struct slice key, struct slice value)
 {
     struct vm *vm = vm_of(L);
-    if (upgrade_is_on(vm))
+    if (vm->rows_of != NULL && (vm->rows_of->upgrade_base > 0 || vm->rows_of->filling))
         upgrade_push_marked(L, vm, key, value);
     else
         value_push_row(L, value);
 }
+
+/* Returns a row, which has no deadline and no mark, with the defaults of its map. If it lacks any, the result is in the vm's scratch
+ * `filled`. *steps grows by the work. */
+struct slice upgrade_add_defaults(struct vm *vm, const struct vm_map *map, struct slice row, uint64_t *steps);
 
 /* Appends the mark for what is written now. Call it if upgrade_is_on. */
 void upgrade_append_mark(const struct vm *vm, struct buffer *value);

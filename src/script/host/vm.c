@@ -260,6 +260,7 @@ void vm_free(struct vm *vm)
         vm->test_hooks->free(vm);
     buffer_close(&vm->key);
     buffer_close(&vm->value);
+    buffer_close(&vm->filled);
     buffer_close(&vm->scratch.packed);
     buffer_close(&vm->scratch.text);
     buffer_close(&vm->parent.ordered);

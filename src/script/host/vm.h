@@ -107,6 +107,7 @@ struct vm_index_facts {
     uint32_t number;
     uint32_t map_number;
     bool ready; /* it holds all rows of its map; else changes of rows leave it alone, and it cannot be read */
+    bool uses_defaults; /* the defaults of its map's schema may change its keys */
 };
 
 /* The index at this place, from 0 on, of all that the mount has. `definition` gets a text: an index with another text
@@ -115,12 +116,41 @@ bool vm_get_index(const struct vm *vm, struct slice mount, size_t at, struct vm_
                   struct buffer *definition);
 void vm_set_index(struct vm *vm, struct slice mount, size_t at, uint32_t number, bool ready);
 
+/* The schema of a mount's map (machine/code/fitting.h). */
+struct vm_schema_facts {
+    const char *map;
+    uint32_t number;
+    char hash[HASH128_TEXT_BYTES]; /* "": the map has no schema */
+    bool has_defaults;
+    bool unchecked; /* vm_build_indexes and vm_follow_changes count its rows in a struct vm_fit */
+};
+
+/* Gives the schema of the map at this place, from 0 on. False: there are no more. */
+bool vm_get_schema(const struct vm *vm, struct slice mount, size_t at, struct vm_schema_facts *facts);
+void vm_set_unchecked(struct vm *vm, struct slice mount, size_t at, bool unchecked);
+
+struct vm_fit {
+    int64_t misfits;       /* rows that do not fit, even with their defaults */
+    int64_t added_bytes;   /* of the defaults that rows lack */
+    struct buffer example; /* `cards "a": owner is missing` */
+};
+
+/* Says that stored rows of the mount may lack defaults, which it must add when it reads them (machine/apply/defaults.h). */
+void vm_set_filling(struct vm *vm, struct slice mount, bool filling);
+
+/* Returns whether a stored row lacks defaults. Then `out` gets the value to store. Runs no Lua. */
+bool vm_fill_row(struct vm *vm, struct slice mount, struct slice key, struct slice stored, struct buffer *out);
+
+/* Whether the last vm_migrate has written a row that did not fit its schema. */
+bool vm_wrote_misfit(const struct vm *vm);
+
 /* Adding rows to the indexes of a mount that do not hold all rows, in the order of their keys. */
 struct vm_build {
     struct buffer position; /* the rows up to this key are in them; empty: none is */
     uint64_t rows;          /* so many may be added */
     uint64_t units;         /* another row is begun while fewer of the budget were spent */
     bool more;              /* it has not come to the last row */
+    struct vm_fit *fit;
 };
 
 /* Adds more rows, and moves `build` on. VM_REFUSED: two rows have one unique key, or a row cannot be in an index. */
@@ -135,7 +165,7 @@ bool vm_has_waiting(const struct vm *vm);
 
 /* Whether the tree's undo list has changes of rows up to `position` that its indexes must follow; has them follow. */
 bool vm_must_follow(const struct vm *vm, struct slice position);
-enum vm_outcome vm_follow_changes(struct vm *vm, struct slice position, struct buffer *result);
+enum vm_outcome vm_follow_changes(struct vm *vm, struct slice position, struct vm_fit *fit, struct buffer *result);
 
 /* Says that rows of the mount may be of older versions, those without a mark of `base`: its upgrade_row, which it must
  * have, converts them as they are read. 0: all are of its version. */

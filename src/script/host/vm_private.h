@@ -55,6 +55,7 @@ struct vm_map {
     struct vm_index *indexes; /* script/host/index.h */
     size_t indexes_count;
     struct row_schema *row; /* script/module/row_schema.h; NULL: its rows may be anything */
+    bool unchecked;         /* vm_set_unchecked */
 };
 
 struct vm_mount {
@@ -84,7 +85,8 @@ struct vm_mount {
     int variables_ref; /* stores the variables that have no row; LUA_NOREF: it declares none */
     /* The version of rows without a mark (script/host/row_upgrade.h); 0: all rows are of this mount's version. */
     uint64_t upgrade_base;
-    bool busy; /* migrate has not come to its end */
+    bool filling; /* vm_set_filling */
+    bool busy;    /* migrate has not come to its end */
     struct time_zones time_zones;
     struct vm_timer *timers;
     size_t timers_count;
@@ -129,6 +131,9 @@ void vm_take_pristine(lua_State *L, struct vm_mount *mount);
 
 /* replace_module.c: the version that waits. */
 struct vm_mount *vm_waiting_mount(const struct vm *vm);
+
+/* A mount by its name; "": the version that waits. */
+struct vm_mount *vm_mount_or_waiting(const struct vm *vm, struct slice name);
 
 /* The sentence for a call of a mount that is busy: `text` gets at most `size` bytes, zero-terminated. */
 void vm_say_busy(const struct vm_mount *mount, char *text, size_t size);

@@ -96,6 +96,7 @@ struct vm {
     struct map_loop *loops;       /* open loops over maps, the youngest first */
     struct buffer key;            /* scratch for a row's key, and for a value */
     struct buffer value;
+    struct buffer filled;   /* for a row with its defaults */
     struct scratch scratch; /* of the libraries */
     char why[256];          /* why the last call parked; "": it did not */
     bool starved;           /* with `why`: more memory would have helped */
@@ -122,9 +123,11 @@ struct vm {
     bool querying;                          /* it must not write */
     bool replaying;                         /* a flow's function runs: it has no time or random numbers */
     bool migrating;                         /* it is the module's migrate, or a call from there */
-    struct map_loop *filter;                /* the loop whose `where` looks for a row; NULL: none */
-    const char *index_runs;                 /* the name of the index whose function runs; NULL: none does */
-    const struct vm_old_map *old_maps;      /* maps of the module before, which migrate and on_expire see */
+    bool defers_schemas;                    /* migrate may write rows that do not fit yet, except inside a pcall */
+    bool wrote_misfit;
+    struct map_loop *filter;           /* the loop whose `where` looks for a row; NULL: none */
+    const char *index_runs;            /* the name of the index whose function runs; NULL: none does */
+    const struct vm_old_map *old_maps; /* maps of the module before, which migrate and on_expire see */
     size_t old_maps_count;
     /* Called when the budget ends while `filter` looks for a row: says so in budget.text (map_iterator.c). */
     void (*explain_filter)(lua_State *L);

@@ -604,6 +604,27 @@ bool row_schema_has_optional(const struct row_schema *schema, struct slice name,
     return has_optional(&schema->row.inside, name, steps);
 }
 
+bool row_schema_has_default(const struct row_schema *schema, const char *field)
+{
+    const struct row_fields *fields = &schema->row.inside;
+    bool found = field != NULL;
+    for (size_t size = 0; found; field += size + 1) {
+        size = strcspn(field, ".");
+        const size_t at = find_place(fields, slice_make(field, size), &found);
+        if (found && fields->list[at].standard.size > 0)
+            return true;
+        if (!found || field[size] == 0)
+            return false;
+        fields = &fields->list[at].inside;
+    }
+    return schema->has_defaults;
+}
+
+struct hash128 row_schema_hash(const struct row_schema *schema)
+{
+    return hash128(schema->declaration.data, schema->declaration.size, 0);
+}
+
 bool row_schema_has(const struct row_schema *schema, const char *field, bool each, char why[ROW_SAYS_BYTES])
 {
     const struct type *const type = find_type(schema, field, why);

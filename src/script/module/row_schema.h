@@ -16,6 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/checksum.h"
 #include "base/slice.h"
 #include "base/status.h"
 
@@ -44,6 +45,12 @@ bool row_schema_fits(const struct row_schema *schema, struct buffer *packed, siz
  * no more once the value exceeds `bytes_max`; the caller must refuse such a value. */
 bool row_schema_add_defaults(const struct row_schema *schema, struct buffer *packed, size_t from, size_t bytes_max,
                              uint64_t *steps);
+
+/* Whether a default may give rows this field, "address.city". NULL: any field. */
+bool row_schema_has_default(const struct row_schema *schema, const char *field);
+
+/* The hash of the declaration. */
+struct hash128 row_schema_hash(const struct row_schema *schema);
 
 /* Appends what a row is: type_pack_field, without a name. */
 void row_schema_describe(const struct row_schema *schema, bool with_defaults, struct buffer *out);
