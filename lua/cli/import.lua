@@ -90,9 +90,14 @@ function import.file(c, target, path, options, cli)
   end, function(e) return type(e) == 'table' and e or debug.traceback(e, 2) end)
   clear()
   for _, note in ipairs(notes) do cli.say('note: ', note) end
+  if job.last_id then
+    cli.say(('note: ctx.id() of %s %s after %.0f, the greatest number in the imported keys'):format(mount,
+      job.dry_run and 'would continue' or 'now continues', job.last_id))
+  end
   if not ok and (type(err) ~= 'table' or err.text) then error(err, 0) end
   if not ok then return report(err, job, path, options, cli) end
-  return require 'cli.deploy'.done(options, { imported = job.sent, skipped = job.skipped }, job.index, summary(job, cli), cli)
+  return require 'cli.deploy'.done(options, { imported = job.sent, skipped = job.skipped, last_id = job.last_id }, job.index,
+    summary(job, cli), cli)
 end
 
 function import.run(options, words, cli)

@@ -20,6 +20,7 @@ local BATCH_ROWS, BATCH_BYTES, ARGS_BYTES = 1000, 128 * 1024, 1024 * 1024 - 1024
 ---@field index integer of the last batch
 ---@field sent integer rows that this run has imported
 ---@field skipped integer rows that an earlier run imported
+---@field last_id? integer ctx.id continues after this, if the imported keys have moved it
 ---@field differs? boolean the input is not that of the earlier run
 
 -- Sends rows[from..to]. -> nil, or the error
@@ -31,6 +32,7 @@ local function request(c, job, after, rows, from, to, dry_run)
   if not value then return err end
   local _, answer = wire.unpack(dry_run and wire.parts(value)[2] or value)
   job.position, job.has, job.index = answer.position, answer.rows, index
+  if answer.last_id then job.last_id = math.max(answer.last_id, job.last_id or 0) end -- the batches of a dry run do not see each other
 end
 
 --- Reads the target's position. Raises the error if there is no such target.

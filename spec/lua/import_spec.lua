@@ -3,7 +3,7 @@ local machine = require 'spec.support.machine'
 
 local function module(version, state, more)
   return ([[return { name = 't', version = %d, state = { %s }, %s
-    commands = { add = function(ctx, key) ctx.db.rows:add(key, 1) end },
+    commands = { add = function(ctx, key) ctx.db.rows:add(key, 1) end, id = function(ctx) return ctx.id() end },
     queries = { get = function(ctx, key) return ctx.db.rows:get(key) end } }]]):format(version, state or "rows = 'map'", more or '')
 end
 
@@ -32,6 +32,30 @@ describe('an entry IMPORT', function()
     local err = import('t.rows', '', 'a', { { 'small', 1 }, { 'large', ('x'):rep(2000) } })
     assert.same({ 'QUOTA', 2 }, { err.code, err.command })
     assert.same({ position = '', rows = 0 }, import('t.rows', '', '', {}))
+  end)
+
+  it('moves ctx.id past the whole numbers in keys, and never back', function()
+    for _, case in ipairs { { 7, 7 }, { { 'anna', 20, 3 }, 20 }, { '30', 30 }, { { true, '40' }, 40 }, { 10 ^ 12 - 1, 10 ^ 12 - 1 } } do
+      assert.equal(case[2], import('t.rows', '', '', { { 1, 1 }, { case[1], 1 }, { 2, 1 } }).last_id)
+      assert.equal(case[2] + 1, m:call 't.id')
+    end
+    assert.is_nil(import('t.rows', '', '', { { 5, 1 } }).last_id)
+    assert.equal(10 ^ 12 + 1, m:call 't.id')
+  end)
+
+  it('leaves ctx.id alone for other keys, for calls and for a refused batch', function()
+    for _, key in ipairs { 10 ^ 12, 1798192800000, 2 ^ 53, 1e300, -5, 7.5, '', '+49301234', '12a', '1000000000000', ('9'):rep(30) } do
+      assert.is_number(import('t.rows', '', '', { { key, 99 } }).rows)
+    end
+    assert.is_number(import('t.add', '', '', { { 50 } }).rows)
+    assert.equal(2, import('t.rows', '', '', { { 60, 1 }, { {}, 1 } }).command)
+    assert.equal(1, m:call 't.id')
+  end)
+
+  it('leaves ctx.id alone in runtime 3', function()
+    m = machine.new { runtime = 3, t = module(1) }
+    assert.same({ position = '', rows = 1 }, import('t.rows', '', '', { { 7, 1 } }))
+    assert.equal(1, m:call 't.id')
   end)
 
   it('forgets the position of a removed map, and of an undeployed service', function()

@@ -11,6 +11,11 @@
 
 enum { POSITION_BYTES_MAX = 200 };
 
+/* Longer numbers are times, hashes or foreign ids. ctx.id never counts that far, and would have too few values left after
+ * some of them. */
+enum { ID_DIGITS_MAX = 12 };
+static const double id_limit = 1e12;
+
 static const char usage[] = "tidelock.import takes MOUNT.MAP or MOUNT.COMMAND, true for a command, the positions "
                             "before and after the batch (texts of up to 200 bytes), and a list of rows";
 
@@ -67,6 +72,69 @@ static enum vm_outcome apply_rows(struct machine *machine, const struct batch *b
     return outcome;
 }
 
+/* Returns the result of ctx.id that an element of a key could be, as a number or in decimal; 0: none. */
+static uint64_t as_id(const struct key_element *element)
+{
+    uint64_t id = 0;
+    if (element->type == KEY_NUMBER && element->number >= 1 && element->number < id_limit)
+        return (double)(uint64_t)element->number == element->number ? (uint64_t)element->number : 0;
+    if (element->type != KEY_TEXT || element->text.size > ID_DIGITS_MAX)
+        return 0;
+    for (size_t i = 0; i < element->text.size; i++) {
+        const uint8_t digit = element->text.data[i];
+        if (digit < '0' || digit > '9')
+            return 0;
+        id = id * 10 + (uint64_t)(digit - '0');
+    }
+    return id;
+}
+
+/* Returns the greatest id in the keys of rows that were applied; 0: none. */
+static uint64_t greatest_id(struct slice rows)
+{
+    struct pack_reader reader = pack_reader_make(rows);
+    struct buffer key = {0};
+    struct key_reader elements = {0};
+    struct key_element element;
+    struct slice row;
+    uint64_t greatest = 0;
+    uint32_t count = 0;
+    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
+    while (pack_skip(&reader, PACK_SKIP_DEPTH, &row) == STATUS_OK) {
+        struct pack_reader fields = pack_reader_make(row);
+        buffer_clear(&key);
+        if (pack_read_array(&fields, &count) != STATUS_OK || !row_key_unpack(&fields, false, &key))
+            continue;
+        for (elements.rest = buffer_slice(&key); key_read(&elements, &element) == STATUS_OK;) {
+            const uint64_t id = as_id(&element);
+            greatest = id > greatest ? id : greatest;
+        }
+    }
+    buffer_close(&key);
+    buffer_close(&elements.scratch);
+    return greatest;
+}
+
+/* Makes the mount's ctx.id continue after the ids of a batch. Returns the counter if it has moved, or 0. */
+static uint64_t reserve_ids(struct machine *machine, const struct batch *batch)
+{
+    const struct slice mount = roles_mount_of(batch->target);
+    const uint64_t id = greatest_id(batch->rows);
+    struct slice stored;
+    struct buffer value = {0};
+    uint64_t last = 0;
+    if (host_get(machine->tree, HOST_IDS, mount, (struct slice){0}, &stored)) {
+        struct pack_reader reader = pack_reader_make(stored);
+        CHECK(pack_read_u64(&reader, &last) == STATUS_OK);
+    }
+    if (id <= last)
+        return 0;
+    pack_u64(&value, id);
+    host_put(machine->tree, HOST_IDS, mount, (struct slice){0}, buffer_slice(&value));
+    buffer_close(&value);
+    return id;
+}
+
 /* Returns the recorded position; empty: there is none, or it is of a removed map that had this name. */
 static struct slice find_position(const struct machine *machine, struct slice key, uint32_t map)
 {
@@ -97,9 +165,12 @@ enum vm_outcome import_apply(struct machine *machine, struct slice payload, cons
     const struct slice position = find_position(machine, buffer_slice(&key), map);
     const bool tracked = batch.after.size > 0;
     enum vm_outcome outcome = VM_OK;
+    uint64_t last_id = 0;
     if (!tracked || slice_equal(position, batch.before)) {
         machine_begin(machine, machine->entry, 0, from != NULL ? from : &ticket);
         outcome = apply_rows(machine, &batch, result);
+        if (outcome == VM_OK && !batch.calls && machine->limits.runtime >= 4)
+            last_id = reserve_ids(machine, &batch);
         vm_end(machine->vm);
     } else if (!slice_equal(position, batch.after)) {
         outcome = machine_refuse(result, ERROR_CONFLICT,
@@ -114,6 +185,8 @@ enum vm_outcome import_apply(struct machine *machine, struct slice payload, cons
         const struct pack_fields fields = pack_fields(result);
         pack_put_text(fields, "position", find_position(machine, buffer_slice(&key), map));
         pack_put_u64(fields, "rows", batch.calls ? 0 : row_count(machine->tree, map, (struct slice){0}));
+        if (last_id > 0)
+            pack_put_u64(fields, "last_id", last_id);
     }
     buffer_close(&key);
     buffer_close(&value);

@@ -3,6 +3,8 @@
  * The payload is the arguments of tidelock.import (lua/help/protocol.md), and perhaps a ticket without a session. Each target has one
  * host row with its position, a text that only the client interprets. A batch applies only at the position that it names, and
  * replaces it, so a batch that is sent twice applies once.
+ *
+ * From runtime 4 on, a batch of rows also moves the mount's ctx.id past the whole numbers of up to 12 digits in its keys.
  */
 #ifndef MACHINE_APPLY_IMPORT_H
 #define MACHINE_APPLY_IMPORT_H
