@@ -24,7 +24,8 @@ With - for FILE, the backup is checked in TMPDIR first, and then written to stan
                    If F is default, the backup works even if the cluster's format fails, and a restored cluster has the default
                    format. While another format is deployed, the state is then built as with --at
   --timeout TIME   give up if the snapshot takes longer (10m), or if no piece arrives for so long (10s)
-  --json           {"ok":{"bytes":n, "file":name, "index":n, "node":id, "term":n}, "index":n} or {"error":{...}}]],
+  --json           {"ok":{"bytes":n, "file":name, "index":n, "node":id, "term":n}, "index":n} or {"error":{...}}.
+                   With --at, "ok" has a "warning" if the node may lack entries from before that moment]],
   options = { to = 'value', timeout = 'value', format = 'value', at = 'value', json = 'flag' },
 }
 
@@ -102,7 +103,7 @@ end
 -- Works like copy, for the state at a past moment.
 local function copy_past(options, path, _, cli, moment)
   cli.check_luajit()
-  local m, index = require 'cli.past_state'(moment or options.at, options, cli)
+  local m, index, warning = require 'cli.past_state'(moment or options.at, options, cli)
   if options.format == 'default' then remove_format(m, cli) end
   local file, why = files.begin(path)
   if not file then cli.stop(1, path, ': ', why) end
@@ -112,7 +113,7 @@ local function copy_past(options, path, _, cli, moment)
   end)
   m:close()
   if not term then cli.stop(1, advised(wrong)) end
-  return { index = index, term = term }, file
+  return { index = index, term = term, warning = warning }, file
 end
 
 -- Works like copy, in the default format. No node can take that snapshot while another format is deployed, so the state is built here.

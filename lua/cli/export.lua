@@ -7,7 +7,7 @@ local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local export = {
   summary = 'write the rows of a map as JSON Lines or CSV', part = 'Operate', pages = 'data',
   usage = [[
-tidelock export MOUNT.MAP [-o FILE] [--format csv|jsonl] [--at MOMENT]
+tidelock export MOUNT.MAP [-o FILE] [--format F] [--at MOMENT]
 
   tidelock export shop.items -o items.csv
   tidelock export shop.items --at "5m ago" | tidelock import shop.items -
@@ -15,12 +15,22 @@ tidelock export MOUNT.MAP [-o FILE] [--format csv|jsonl] [--at MOMENT]
 Writes the rows of one consistent state, which tidelock import reads back.
 
   --output FILE        or -o FILE: write this file instead of standard output
-  --format csv|jsonl   by default csv if FILE ends with .csv, else jsonl
+  --format F           jsonl, json (one array), csv, or spreadsheet: CSV in which text like 02134 is marked, so that it stays text.
+                       By default csv if FILE ends with .csv, else jsonl
   --at MOMENT          a past state: an index, 10:32, "5m ago" or 2026-12-25T10:00:00Z. The map need not exist now
-  --timeout TIME       as in tidelock backup]],
-  options = { output = 'value', format = 'value', at = 'value', to = 'value', timeout = 'value' },
+  --timeout TIME       as in tidelock backup
+  --json               with -o FILE: {"ok":{"file":name, "format":F}, "index":n}, with a "warning" as in tidelock backup]],
+  options = { output = 'value', format = 'value', at = 'value', to = 'value', timeout = 'value', json = 'flag' },
   short = { ['-o'] = '--output' },
 }
+
+local FORMATS = { jsonl = 'JSON Lines', json = 'JSON', csv = 'CSV', spreadsheet = 'CSV' }
+
+-- What the ending of a file promises; true: a format that export does not write.
+local ENDINGS = { jsonl = 'JSON Lines', ndjson = 'JSON Lines', json = 'JSON', csv = 'CSV' } ---@type table<string, string|true>
+for ending in ('tsv tab xls xlsx ods xml html yaml yml toml sql db sqlite parquet msgpack gz bz2 xz zst zip'):gmatch '%S+' do
+  ENDINGS[ending] = true
+end
 
 -- Returns a file without a name, which disappears however the process ends, and the directory that has it.
 local function temporary(cli)
@@ -32,7 +42,29 @@ local function temporary(cli)
   return file, directory:match '^.*/'
 end
 
-local function to_csv(rows, schema, cli)
+-- Returns a temporary file, and a function that appends to it.
+local function converted(cli)
+  local file = temporary(cli)
+  return file, function(...)
+    local written, why = file:write(...)
+    if not written then cli.stop(1, 'a temporary file cannot be written: ', why) end
+  end
+end
+
+local function to_array(lines, cli)
+  local file, put = converted(cli)
+  local separator = '\n'
+  put '['
+  lines:seek 'set'
+  for line in lines:lines() do
+    put(separator, line)
+    separator = ',\n'
+  end
+  put '\n]\n'
+  return file
+end
+
+local function to_csv(rows, schema, for_spreadsheet, cli)
   local function each_row(f)
     rows:seek 'set'
     local bytes, at = '', 1
@@ -47,11 +79,8 @@ local function to_csv(rows, schema, cli)
     end
     if at <= #bytes then cli.stop(1, 'a row is nested too deeply for CSV: use --format jsonl') end
   end
-  local file = temporary(cli)
-  local ok, err = pcall(cells.export, schema, each_row, function(text)
-    local written, why = file:write(text)
-    if not written then cli.stop(1, 'a temporary file cannot be written: ', why) end
-  end)
+  local file, put = converted(cli)
+  local ok, err = pcall(cells.export, schema, each_row, put, for_spreadsheet)
   if ok then return file end
   if type(err) == 'table' and err.message then cli.stop(1, err.message) end
   error(err, 0)
@@ -84,26 +113,36 @@ function export.run(options, rest, cli)
   local mount, map = (rest[1] or ''):match '^([%w_]+)%.([%w_]+)$'
   if not mount or rest[2] then cli.stop(2, 'name one map, like: tidelock export kv.rows -o rows.csv; tidelock backup copies a whole state') end
   local path = options.output ~= '-' and options.output or nil
-  local format = options.format or (path or ''):lower():find '%.csv$' and 'csv' or 'jsonl'
-  if format ~= 'csv' and format ~= 'jsonl' then cli.stop(2, '--format is csv or jsonl') end
+  local ending = (path or ''):lower():match '%.(%w+)$'
+  local format = options.format or ending == 'csv' and 'csv' or 'jsonl' -- no other ending decides, because scripts rely on this default
+  local kind = FORMATS[format] or cli.stop(2, '--format is jsonl, json, csv or spreadsheet')
+  if options.json and not path then cli.stop(2, '--json prints a result, so the rows need -o FILE; for rows as JSON, use --format json') end
   local rows, directory = temporary(cli)
-  local from = options.at and { machine = (require 'cli.past_state'(options.at, options, cli)) }
-  if not from then
+  local from = {}
+  local index, warning
+  if options.at then from.machine, index, warning = require 'cli.past_state'(options.at, options, cli)
+  else
     local facts, got = backup.copy(options, directory .. 'snapshot', options.timeout, cli)
     if not facts then
       got.definite = true -- nothing was exported
       return call.refused(options, got, cli, true)
     end
-    from = { part = got }
+    from.part, index = got, facts.index
   end
-  local bundle, why = require 'tools.native.map_export'(from, mount, map, rows, format == 'csv')
+  local bundle, why = require 'tools.native.map_export'(from, mount, map, rows, kind == 'CSV')
   if from.part then from.part:close() else from.machine:close() end
   if bundle == nil then cli.stop(1, why) end
   if not bundle then
     cli.stop(5, 'there is no map ', rest[1], options.at and ' at that moment' or '; if it was removed, name an earlier moment with --at')
   end
   flush(rows, cli)
-  deliver(format == 'csv' and to_csv(rows, (assert(deploy.shape(bundle)).state or {})[map] or nil, cli) or rows, path, cli)
+  if kind == 'CSV' then rows = to_csv(rows, (assert(deploy.shape(bundle)).state or {})[map] or nil, format == 'spreadsheet', cli)
+  elseif kind == 'JSON' then rows = to_array(rows, cli) end
+  deliver(rows, path, cli)
+  if (ENDINGS[ending] or kind) ~= kind then
+    cli.say('note: ', path, ' contains ', kind, ', despite its ending; rename it, or choose with --format jsonl, json, csv or spreadsheet')
+  end
+  if options.json then call.print_answer(options, wire.pack { file = path, format = format, warning = warning }, index) end
   return 0
 end
 

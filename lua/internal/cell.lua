@@ -170,4 +170,26 @@ function cell.write(value, field)
   return text and quoted(text)
 end
 
+--- Works like `write`, but puts an apostrophe before all text that a spreadsheet might convert. Which texts are dates, amounts or formulas
+--- depends on the program and its language, so only words without digits stay bare. Byte 239 begins the full-width = + - and @.
+---@param value tidelock.value
+---@param field schema.Field
+---@return string?
+function cell.write_marked(value, field)
+  local text = cell.write(value, field)
+  if not text or type(value) ~= 'string' or not is_utf8(value) then return text end
+  local is_word = find(value, '^[a-zA-Z\195-\238]%D*$') and not (#value > 3 and readers.bool(value) ~= nil)
+  return is_word and text or quoted("'" .. value)
+end
+
+--- Returns a reader for the cells of `write_marked`: after an apostrophe, the rest of the cell is text.
+---@param read fun(text: string, style: cell.Style, field: schema.Field): any, string?
+---@return fun(text: string, style: cell.Style, field: schema.Field): any, string?
+function cell.marked_reader(read)
+  return function(text, style, field)
+    if byte(text) == APOSTROPHE then return text:sub(2) end
+    return read(text, style, field)
+  end
+end
+
 return cell

@@ -18,6 +18,7 @@ cells.USAGE = [[
   --list-separator S   what separates the elements of a list in a cell]]
 
 local WHOLE, EXPIRES, COLUMNS_MAX = '$value', '$expires', 1000
+local MARKED = '$marked' -- an empty column, which says that the file has the cells of cell.write_marked
 local ANY, KEY, TIME = { type = 'any', optional = true }, { type = 'key' }, { type = 'int', optional = true }
 local OPEN = { type = 'map', fields = {}, open = true } -- a map without a schema
 local DECIMALS = { point = '.', comma = ',', ['.'] = '.', [','] = ',' }
@@ -83,13 +84,14 @@ end
 local function plan_columns(row, reader, plan, keys)
   local columns, seen, data, found, line = {}, {}, {}, 0, reader.header_line
   for at, title in ipairs(reader.columns) do
-    local column = title ~= '' and plan(title, at)
+    local column = title ~= '' and title ~= MARKED and plan(title, at)
     if column then
       local name = column.slot or fold(column.name)
       if seen[name] then fail(line, at, 'columns %d and %d are both %s: rename one of them', seen[name], at, shown(column.name)) end
       seen[name], columns[#columns + 1], found = at, column, found + (column.key and 1 or 0)
       if not column.key and name ~= EXPIRES then data[#data + 1] = column end
-    elseif title == '' then columns[#columns + 1] = { at = at } end
+    elseif title == '' then columns[#columns + 1] = { at = at }
+    elseif title == MARKED then columns.marked = true end
   end
   if found ~= #keys then
     fail(line, nil, 'there is no column %s: name the column of the keys with --key; the columns are %s', shown(table.concat(keys, ',')),
@@ -119,6 +121,7 @@ end
 local function from_csv(row, reader, style, plan, keys)
   local columns, whole = plan_columns(row, reader, plan, keys)
   for _, column in ipairs(columns) do column.read = column.field and cell.readers[column.field.type] end
+  for _, column in ipairs(columns.marked and columns or {}) do column.read = column.read and cell.marked_reader(column.read) end
   return function(record, line)
     local key, value, expires = keys[2] and {}, not whole and new_table(0, #columns), nil ---@type any, any, integer?
     for i = 1, #columns do
@@ -258,14 +261,16 @@ end
 ---@param schema? string
 ---@param each_row fun(f: fun(key: tidelock.key, value: tidelock.value, expires: integer?)) is called twice
 ---@param put fun(text: string) gets the file in pieces
-function cells.export(schema, each_row, put)
+---@param for_spreadsheet? boolean mark text, and begin with the byte order mark by which Excel recognizes UTF-8
+function cells.export(schema, each_row, put, for_spreadsheet)
   local row = schema and schemas.row(schema) or OPEN
   local key_title, names, expiring = survey(row, each_row)
   local header, columns, whole = plan_header(row, key_title, names, expiring)
   if not header then header, columns, whole = plan_header(row, key_title, nil, expiring) end
   assert(header and columns)
   -- A string for each line would be slow: LuaJIT hashes only a few bytes of a string, so similar lines collide.
-  local parts, count, bytes, write = { table.concat(header, ','), '\r\n' }, 2, 0, cell.write
+  local parts, count, bytes, write, line_end = { table.concat(header, ','), '\r\n' }, 2, 0, cell.write, '\r\n'
+  if for_spreadsheet then parts[1], write, line_end = '\239\187\191' .. parts[1] .. ',' .. MARKED, cell.write_marked, ',\r\n' end
   each_row(function(key, value, expires)
     for i = 1, #columns do
       local column, item = columns[i], key
@@ -279,7 +284,7 @@ function cells.export(schema, each_row, put)
       end
       parts[count + 1], parts[count + 2], count, bytes = text, ',', count + 2, bytes + #text + 1
     end
-    parts[count] = '\r\n'
+    parts[count] = line_end
     if bytes < 65536 then return end
     put(table.concat(parts, '', 1, count))
     count, bytes = 0, 0

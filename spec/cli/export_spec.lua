@@ -11,6 +11,7 @@ function shop.commands.fill(ctx)
   ctx.db.free:put(true, ctx.map())
   ctx.db.old:put(1, 0.1)
 end
+function shop.commands.id(ctx) return ctx.id() end
 function shop.commands.bytes(ctx) ctx.db.items:put('bytes', { name = '\255' }) end
 %s
 return shop
@@ -26,7 +27,7 @@ describe('tidelock export', function()
 
   setup(function()
     p = P.new(1)
-    local source = SHOP:format(1, "old = 'map', copy = 'map',", '')
+    local source = SHOP:format(1, "old = 'map', copy = 'map', sheet = 'map', again = 'map',", '')
     p:start(1, 'n1', ('--cluster %s --machine %s'):format(p.line, p:write('shop.lua', source)))
     p:ready()
     filled = p:says('call --json shop.fill', 0):match '"index":(%d+)'
@@ -46,6 +47,41 @@ describe('tidelock export', function()
     assert.equal('{"key":true,"value":{}}\n{"key":["eu",7],"value":{"$base64":"/w=="}}\n', rows)
     p:says('import shop.copy ' .. p:write('free.csv', p:says('export shop.free --format csv', 0)), 0)
     assert.equal(rows, p:says('export shop.copy', 0))
+  end)
+
+  it('says what a file contains if its ending promises another format', function()
+    for _, name in ipairs { 'x.json', 'x.TSV', 'x.xlsx' } do
+      p:says('export shop.items -o ' .. p:path(name), 0, name .. ' contains JSON Lines')
+      assert.equal(ITEMS, p:read(name))
+    end
+    p:says('export shop.items --format spreadsheet -o ' .. p:path 'x.xlsx', 0, 'contains CSV')
+    for _, name in ipairs { 'x.jsonl', 'x.csv', 'x.tmp', 'x' } do assert.equal('', p:says('export shop.items -o ' .. p:path(name), 0)) end
+    assert.equal('', p:says('export shop.items --format json -o ' .. p:path 'x.json', 0))
+    assert.equal('[\n' .. ITEMS:gsub('\n', ',\n', 1) .. ']\n', p:read 'x.json')
+    assert.equal('[\n]\n', p:says('export shop.sheet --format json', 0))
+    p:says('export shop.items --json', 2, '-o FILE')
+  end)
+
+  it('marks text for a spreadsheet, and import removes the marks', function()
+    local rows, lines = {}, { '\239\187\191key,value,$marked' }
+    for i, case in ipairs { { '"02134"', "'02134" }, { '"1234567890123456789"', "'1234567890123456789" }, { '"MARCH1"', "'MARCH1" },
+      { '"=1+1"', "'=1+1" }, { '"Wahr"', "'Wahr" }, { [["'x"]], "''x" }, { '"Zoë"', 'Zoë' }, { '90210', '90210' } } do
+      local key = string.char(96 + i)
+      rows[i], lines[i + 1] = ('{"key":"%s","value":%s}\n'):format(key, case[1]), ('%s,%s,'):format(key, case[2])
+    end
+    p:says('import shop.sheet ' .. p:write('sheet.jsonl', table.concat(rows)), 0)
+    p:says('export shop.sheet --format spreadsheet -o ' .. p:path 'sheet.csv', 0)
+    assert.equal(table.concat(lines, '\r\n') .. '\r\n', p:read 'sheet.csv')
+    p:says('import shop.again ' .. p:path 'sheet.csv', 0)
+    assert.equal(table.concat(rows), p:says('export shop.again', 0))
+  end)
+
+  it('is followed by ids above the imported keys', function()
+    local import = 'import shop.again ' .. p:write('ids.json', '[\n{"key":500,"value":1}\n]\n')
+    p:says(import .. ' --dry-run', 0, 'ctx.id() of shop would continue after 500')
+    p:says(import .. ' --json', 0, 'ctx.id() of shop now continues after 500', '"last_id":500')
+    assert.equal('501\n', p:says('call shop.id', 0))
+    assert.not_matches('ctx.id', p:says(import, 0))
   end)
 
   it('leaves the file alone if CSV cannot hold a row, and reports a failed write', function()
@@ -73,6 +109,24 @@ describe('tidelock export', function()
     deploy(4, '', "function shop.upgrade_row(map, key, value) assert(map == 'items', 'no way') value.count = 3 return value end")
     p:says('export shop.items', 0, '{"key":"7","value":{"count":3,')
     assert.falsy(p:says('export shop.free', 1, 'a row cannot be read: {"key":true', 'no way'):find '"value"')
+  end)
+end)
+
+describe('--at at a node without a leader', function()
+  local p
+  setup(function() p = P.new(2) end)
+  teardown(function() p:close() end)
+
+  it('has its warning in the result of --json', function()
+    local words = ('--cluster %s --machine %s'):format(p.line, p:write('shop.lua', SHOP:format(1, '', '')))
+    for id = 1, 2 do p:start(id, 'n' .. id, words) end
+    p:ready()
+    p:transfer(1)
+    p:says('call shop.bytes', 0)
+    p:stop(2, 'KILL')
+    local at = (' --at "0s ago" --json --to 127.0.0.1:%d'):format(p.ports[1])
+    p:says('backup ' .. p:path 'b.snapshot' .. at, 0, '"warning":"node 1 ', 'newer entries may exist')
+    p:says('export shop.items -o ' .. p:path 'items.jsonl' .. at, 0, '"format":"jsonl"', '"warning":"node 1 ')
   end)
 end)
 

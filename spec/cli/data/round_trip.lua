@@ -6,7 +6,8 @@ local PIECES = { '', ' ', '\t', '\r', '\n', '\r\n', '"', "'", "''", ',', ';', '|
   '.', '5', 'e+3', 'E3', 'e0', 'true', 'FALSE', 'yes', '[', ']', '[1]', '{}', '{"a":1}', 'key', 'value',
   'sep=', 'é', '\239\187\191', '\0', 'a', 'b c' }
 local NUMBERS = { 0, -1, 7, 1000, 1.5, 1.234, -100.125, 0.001, 0.1 + 0.2, 1e-7, 1e15, 2 ^ 53, 2 ^ 53 + 2, 1e21, -1e300, 5e-324 }
-local NAMES = { 'a', 'b', 'A', 'first name', 'value', 'key', 'expires', '$value', '$expires', 'a.b', 'n:int', 'x:skip', '=f', ' p', 'a;b', '' }
+local NAMES = { 'a', 'b', 'A', 'first name', 'value', 'key', 'expires', '$value', '$expires', '$marked',
+  'a.b', 'n:int', 'x:skip', '=f', ' p', 'a;b', '' }
 
 local function pick(list) return list[math.random(#list)] end
 local function maybe(f) if math.random(3) > 1 then return f() end end
@@ -90,7 +91,7 @@ for seed = 1, seeds do
   end
   check(seed, 'jsonl', schema, rows, lines)
   local ok, err = pcall(cells.export, schema, function(f) for _, row in ipairs(rows) do f(row.key, row.value, row.expires) end end,
-    function(piece) csv[1] = (csv[1] or '') .. piece end)
+    function(piece) csv[1] = (csv[1] or '') .. piece end, seed % 3 == 0)
   if ok then check(seed, 'csv', schema, rows, csv)
   elseif has_bytes and type(err) == 'table' and err.message:find 'JSON Lines' then refused = refused + 1
   else error(('seed %d: %s'):format(seed, json(err)), 0) end
