@@ -177,7 +177,9 @@ end
 local function see_through(options, c, built, answer, index, ends, cli)
   local ok, err, entry = deploy.wait(c, built, answer, index, function(migration)
     local doing = migration.checking and '%s: its open flows are being checked' or '%s is being migrated'
-    if migration.rows == 0 then return cli.say(('%s: its rows are being checked; version %.0f serves meanwhile'):format(built.mount, migration.from)) end
+    if migration.rows == 0 then
+      return cli.say(('%s: its rows are being checked; version %.0f serves meanwhile'):format(built.mount, migration.from))
+    end
     cli.say(migration.version and ('%s: its indexes have %.0f of %.0f rows; version %.0f serves until they are built'):format(built.mount,
       migration.indexed, migration.rows, migration.from) or (doing .. ': %.0f steps so far'):format(built.mount, migration.steps))
   end, ends)

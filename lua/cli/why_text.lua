@@ -32,6 +32,7 @@ end
 -- Returns the cause of a write: its kind, its name, and its packed arguments.
 local function cause_of(entry, parts, write)
   if write.expired then return 'expiry' end
+  if write.defaults then return 'defaults', write.mount end
   if write.renamed then return 'map_renamed', write.renamed end
   if write.part then
     local cause, name = write.part:match '^.-the (%l+) (%S+)$' -- a timer, a flow, or done of a task
@@ -93,6 +94,7 @@ local sentences = { command = '%s', timer = 'the timer %s', task = 'done of the 
   import = 'an import to %s', expiry = 'its time ran out', init = 'init of %s', deploy = 'a deploy of %s',
   migration = 'a step of the migration of %s', undeploy = '%s was undeployed', map_dropped = 'a deploy of %s dropped the map',
   map_renamed = 'a deploy renamed the map %s; each name has its own list of changes',
+  defaults = 'a deploy of %s added defaults',
   migration_undone = 'the migration of %s was taken back', on_expire = 'on_expire of %s', on_session_end = 'on_session_end of %s' }
 
 local function cause_text(entry, parts, write)

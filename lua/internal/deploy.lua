@@ -114,8 +114,9 @@ function deploy.in_place(client, built)
 end
 
 -- Deploys `built`, if the hash of the code in force is still `expect`. Code that has its place already is not sent again, unless it is a
--- policy: that may have failed. options: budget, any_version, keep_rows, strict -> the answer, nil, index; nil, err. answer.migrating: deploy.wait
--- says how it ends. answer.resent: it changed nothing, because an attempt whose answer was lost had changed it, or somebody else
+-- policy: that may have failed. options: budget, any_version, keep_rows, strict -> the answer, nil, index; nil, err.
+-- answer.migrating: deploy.wait says how it ends.
+-- answer.resent: it changed nothing, because an attempt whose answer was lost had changed it, or somebody else
 function deploy.send(client, built, expect, options)
   options = options or {}
   if expect == built.hash and built.kind ~= 'policy' then

@@ -38,6 +38,15 @@ describe('a service in ctx.state', function()
     p:says('call tictactoe.move 1 bob 1', 0, '"moves":2')
   end)
 
+  it('has why name the deploy that has added a default', function()
+    local text = "return { name = 'desk', version = %d, state = { cards = { row = '%s' } }, commands = {}, "
+      .. "init = function(ctx) ctx.state.cards[1] = { title = 'x' } end }"
+    p:says('deploy ' .. p:write('desk.lua', text:format(1, 'title')), 0)
+    p:says('deploy ' .. p:write('desk.lua', text:format(2, 'title votes:int=0')), 0)
+    p:sealed()
+    p:says('why desk.cards 1', 0, 'cause   a deploy of desk added defaults', '"votes":0')
+  end)
+
   it('has its variables in the summary of a deploy', function()
     local function deploy(vars)
       local text = ("return { name = 'poll', version = 2, vars = %s, state = { votes = 'map' }, apply = function() end }"):format(vars)

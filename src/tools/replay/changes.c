@@ -374,6 +374,16 @@ static bool drops_map(const struct changes *changes)
     return changes->was != 0 && changes->was != changes->number && changes->was != changes->renamed;
 }
 
+static bool adds_defaults(const struct machine *machine, const char *mount, const struct write *write)
+{
+    struct buffer filled = {0};
+    const bool adds = write->before.size > 0 &&
+                      vm_fill_row(machine->vm, slice_text(mount), write->key, write->before, &filled) &&
+                      slice_equal(buffer_slice(&filled), write->after);
+    buffer_close(&filled);
+    return adds;
+}
+
 /* Adds a write to those of this entry; `at` is its place in the undo list. */
 static void pack_write(struct machine *machine, tree_mark at, const struct write *write)
 {
@@ -394,6 +404,8 @@ static void pack_write(struct machine *machine, tree_mark at, const struct write
         pack_put_string(fields, "renamed", changes->renaming);
     } else if (place == NULL && name->number == changes->was && drops_map(changes)) {
         pack_put_boolean(fields, "dropped", true);
+    } else if (place == NULL && adds_defaults(machine, name->mount, write)) {
+        pack_put_boolean(fields, "defaults", true);
     }
     pack_part(changes, at, fields);
 }
