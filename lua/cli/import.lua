@@ -23,9 +23,11 @@ for name, kind in pairs(cells.OPTIONS) do import.options[name] = kind end
 local function open(shape, name, path, options, cli)
   local declared = options.through and shape.commands[name].args
   local reader = records.open(path, { format = options.format, separator = options.separator, encoding = options.encoding,
-    header_line = cli.number(options, 'header-line', 1, 2 ^ 31), key = not options.through and (options.key or 'key'),
-    column = declared and declared:match '[%w_]+' })
+    header_line = cli.number(options, 'header-line', 0, 2 ^ 31), no_quotes = options['no-quotes'], exact = options.convert ~= nil,
+    key = not options.through and not options['number-from'] and (options.key or 'key'), column = declared and declared:match '[%w_]+' })
   if reader.bytes_read == 0 then error({ message = 'the input is empty' }, 0) end -- the command before a pipe may have failed
+  require 'internal.import_options'.note_unused(options, reader)
+  if options.convert then require 'internal.records.convert'(reader, options.convert) end
   local convert = options.through and cells.caller(declared, reader, options)
     or cells.importer(shape.rows[name], reader, options)
   return reader, function()
@@ -81,7 +83,7 @@ function import.file(c, target, path, options, cli)
     sender.look(c, job)
     local shape, why = interface.of(c, mount)
     local reader, next_row = open(shape or error(why, 0), name, path, options, cli)
-    notes, job.reads_ahead = reader.notes, reader.size ~= nil
+    notes, job.reads_ahead, job.input = reader.notes, reader.size ~= nil, reader
     if reader.size then sys.on_interrupt() end -- a read from a pipe may block, so there Ctrl-C just ends the process
     sender.send(c, job, next_row, function()
       if sys.interrupted() then error({ message = 'interrupted', exit = 130 }, 0) end
@@ -89,7 +91,10 @@ function import.file(c, target, path, options, cli)
     end)
   end, function(e) return type(e) == 'table' and e or debug.traceback(e, 2) end)
   clear()
-  for _, note in ipairs(notes) do cli.say('note: ', note) end
+  for _, note in ipairs(notes) do
+    local text = type(note) == 'string' and note or ok and note()
+    if text then cli.say('note: ', text) end
+  end
   if job.last_id then
     cli.say(('note: ctx.id() of %s %s after %.0f, the greatest number in the imported keys'):format(mount,
       job.dry_run and 'would continue' or 'now continues', job.last_id))

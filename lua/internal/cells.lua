@@ -1,33 +1,42 @@
 -- internal/cells.lua: converts the records of a file (internal/records.lua) to rows of a map, and rows to records. lua/help/data.md has the
 -- rules; internal/cell.lua converts single cells.
 local cell, schemas, wire = require 'internal.cell', require 'internal.schema', require 'tidelock.wire'
-local escape, new_table = require 'internal.escape', require 'table.new'
+local column_types, escape, new_table = require 'internal.column_types', require 'internal.escape', require 'table.new'
 
 local cells = {}
 
 --- The command-line options that say how a file is read.
-cells.OPTIONS = { format = 'value', separator = 'value', encoding = 'value', ['header-line'] = 'value',
-  key = 'value', types = 'value', decimal = 'value', ['drop-zeros'] = 'flag', ['list-separator'] = 'value' }
+cells.OPTIONS = {}
+for name, option in pairs(require 'internal.import_options'.ALL) do cells.OPTIONS[name] = option.kind end
 cells.USAGE = [[
   --format F           csv, json or jsonl; by default, the content decides
-  --separator C   --encoding NAME   --header-line N     for a CSV file, if they are not detected
+  --separator C   --encoding NAME   --header-line N     for a CSV file, if they are not detected; line 0: it has no header
+  --no-quotes          a quote in a CSV file is an ordinary character
   --key COLUMN         the column with the keys (key); id:int gives its type, and a,b makes a list of two
+  --number-from N      the file has no keys: give its rows the keys N, N+1, ...
+  --convert FILE.lua   pass each record through the function that this file returns
   --types C:TYPE,...   types of columns that the schema does not declare, like zip:text; notes:skip leaves a column out
   --decimal MARK       point or comma, for numbers like 1,234
   --drop-zeros         read 007 as the number 7
   --list-separator S   what separates the elements of a list in a cell]]
 
-local WHOLE, EXPIRES, COLUMNS_MAX = '$value', '$expires', 1000
+local WHOLE, EXPIRES, INDEX, COLUMNS_MAX = '$value', '$expires', '_index', 1000
 local MARKED = '$marked' -- an empty column, which says that the file has the cells of cell.write_marked
 local ANY, KEY, TIME = { type = 'any', optional = true }, { type = 'key' }, { type = 'int', optional = true }
 local OPEN = { type = 'map', fields = {}, open = true } -- a map without a schema
 local DECIMALS = { point = '.', comma = ',', ['.'] = '.', [','] = ',' }
+local LUA_TYPES = { text = 'string', chars = 'string', int = 'number', number = 'number', ms = 'number', bool = 'boolean', map = 'table' }
 local SPELLED = { int = true, number = true, ms = true, bool = true, flag = true } -- types that JSON files often have in strings
 
 local function fail(line, column, message, ...) error({ message = message:format(...), line = line, column = column }, 0) end
 local function shown(text) return '"' .. escape.line(#text > 60 and text:sub(1, 60) .. '...' or text) .. '"' end
 local function fold(name) return (name:lower():gsub('[ -]', '_')) end
 local function empty_map() return (select(2, wire.unpack '\128')) end
+
+-- Adds a note about a topic, unless there is one already.
+local function note(reader, topic, message, ...)
+  if not reader.notes[topic] then reader.notes[topic], reader.notes[#reader.notes + 1] = true, message:format(...) end
+end
 
 -- 'zip:text' -> 'zip', 'text'
 local function split_type(text)
@@ -48,13 +57,17 @@ end
 ---@field field schema.Field
 ---@field slot? string its name in a row; nil: the row does not hold it
 ---@field key? integer its place in the key
+---@field given? boolean an option or the header gives its type
+---@field untyped? boolean nothing gives its type
+---@field read? fun(text: string, style: cell.Style, field: schema.Field): any, string?
+---@field seen? table<string, integer> the first line with each kind of cell (column_types.lua)
 
 -- Returns the style of a file, and a function that says what a column of this name is: a cells.Column; nil if it is skipped.
 local function planner(row, reader, options, keys)
   local style = { decimal = DECIMALS[options.decimal], commas = (reader.separator or ',') == ',', drop_zeros = options['drop-zeros'],
     list_separator = options['list-separator'] ~= '' and options['list-separator'] or nil }
   if options.decimal and not style.decimal then fail(nil, nil, '--decimal takes point or comma') end
-  local types, places = {}, {}
+  local types, places, used = {}, {}, {}
   for word in (options.types or ''):gmatch '[^,]+' do
     local name, kind = split_type(word)
     types[fold(name)] = kind or fail(nil, nil, '--types: %s is not COLUMN:TYPE; the types are text int number bool map any skip', shown(word))
@@ -63,21 +76,34 @@ local function planner(row, reader, options, keys)
     local name, kind = split_type(word)
     places[fold(name)], types[fold(name)] = i, kind or types[fold(name)]
   end
+  for name in pairs(types) do
+    table.insert(reader.notes, function()
+      if used[name] then return nil end
+      return ('the type for %s in --types or --key has no effect: no column has this name, or the schema gives it another'):format(shown(name))
+    end)
+  end
   return style, function(title, at)
     local name, kind = split_type(title)
     kind = types[fold(name)] or kind
-    if kind == 'skip' then return nil end
     local field, key = declared(row, name), places[fold(name)]
+    if types[fold(name)] then used[fold(name)] = kind == 'skip' or not field or field.type == kind end
+    if kind == 'skip' then return nil end
+    local given = kind and not field
     local slot = field and field.name or row.open and name ~= EXPIRES and not (key and fold(name) == 'key') and name or nil
     field = field or kind and { type = kind, optional = true } or key and KEY or name == EXPIRES and TIME or ANY
-    return { name = name, at = at, key = key, field = field, slot = slot }
+    return { name = name, at = at, key = key, field = field, slot = slot, given = given }
   end
 end
 
-local function convert(column, text, style, line)
-  local value, why = cell.readers[column.field.type](text, style, column.field)
-  if value == nil then fail(line, column.at, '%s: %s %s', escape.line(column.name), shown(text), why) end
-  return value
+-- Returns the value of a cell; nil if it marks a missing value.
+local function convert(column, text, style, line, reader)
+  local value, why = (column.read or cell.readers[column.field.type])(text, style, column.field)
+  if value ~= nil then return value end
+  if not (column_types.MISSING[text] and column.slot and column.field.optional and not column.key) then
+    fail(line, column.at, '%s: %s %s%s', escape.line(column.name), shown(text), why,
+      column.field.type == 'ms' and '; a function can read dates (--convert)' or '')
+  end
+  note(reader, text, '%s is read as a missing value in columns that are not text, first on line %d', shown(text), line)
 end
 
 -- Decides what each column of a CSV file is. -> the columns, and the one that holds whole rows, if any
@@ -85,6 +111,10 @@ local function plan_columns(row, reader, plan, keys)
   local columns, seen, data, found, line = {}, {}, {}, 0, reader.header_line
   for at, title in ipairs(reader.columns) do
     local column = title ~= '' and title ~= MARKED and plan(title, at)
+    if at == 1 and title == '' and (',' .. table.concat(keys, ',')):find(',' .. INDEX) then -- pandas and R put row labels there
+      column = plan(INDEX, at)
+      if column and not declared(row, INDEX) then column.slot = nil end
+    end
     if column then
       local name = column.slot or fold(column.name)
       if seen[name] then fail(line, at, 'columns %d and %d are both %s: rename one of them', seen[name], at, shown(column.name)) end
@@ -94,8 +124,8 @@ local function plan_columns(row, reader, plan, keys)
     elseif title == MARKED then columns.marked = true end
   end
   if found ~= #keys then
-    fail(line, nil, 'there is no column %s: name the column of the keys with --key; the columns are %s', shown(table.concat(keys, ',')),
-      escape.line(table.concat(reader.columns, ', ')))
+    fail(line, nil, 'there is no column %s: name the column of the keys with --key, or use --number-from 1; the columns are %s%s',
+      shown(table.concat(keys, ',')), reader.columns[1] == '' and INDEX or '', escape.line(table.concat(reader.columns, ', ')))
   end
   local only = #data == 1 and data[1]
   if only and (only.name == WHOLE or not row.fields or row == OPEN and fold(only.name) == 'value' and keys.default) then
@@ -106,7 +136,8 @@ local function plan_columns(row, reader, plan, keys)
   if not row.fields then fail(line, nil, 'a row of this map is one value: leave out all other columns with --types COLUMN:skip') end
   for _, column in ipairs(data) do
     if not column.slot then
-      fail(line, column.at, 'no field %s is declared: rename the column, or leave it out with --types COLUMN:skip', shown(column.name))
+      fail(line, column.at, 'no field %s is declared: rename the column, leave it out with --types COLUMN:skip, or use --convert',
+        shown(column.name))
     end
   end
   return columns
@@ -120,7 +151,13 @@ end
 
 local function from_csv(row, reader, style, plan, keys)
   local columns, whole = plan_columns(row, reader, plan, keys)
-  for _, column in ipairs(columns) do column.read = column.field and cell.readers[column.field.type] end
+  local undeclared = {}
+  for _, column in ipairs(columns) do
+    column.read, column.untyped = column.field and cell.readers[column.field.type], column.field == ANY
+    if column.slot and not declared(row, column.name) or column == whole and row == OPEN then undeclared[#undeclared + 1] = column end
+  end
+  -- Not for calls: if appended records changed a type, the first record would look new, and all calls would be repeated.
+  if undeclared[1] and not keys.calls and not columns.marked then column_types.choose(undeclared, reader, style, row ~= OPEN) end
   for _, column in ipairs(columns.marked and columns or {}) do column.read = column.read and cell.marked_reader(column.read) end
   return function(record, line)
     local key, value, expires = keys[2] and {}, not whole and new_table(0, #columns), nil ---@type any, any, integer?
@@ -128,10 +165,15 @@ local function from_csv(row, reader, style, plan, keys)
       local column = columns[i]
       local text, item = record[column.at], nil
       if not column.read then
-        if text ~= '' then fail(line, column.at, '%s is in a column without a name: name it in the header', shown(text)) end
+        if column.at == 1 and text:find '^%d+$' then
+          note(reader, INDEX, 'the unnamed first column is left out as an index of pandas or R; to keep it, name it or use --key _index:int')
+        elseif text ~= '' then
+          fail(line, column.at, '%s is in a column without a name: name it in the header%s', shown(text),
+            column.at == 1 and ', or use --key _index' or '')
+        end
       elseif text ~= '' or keeps_empty(column) then
         item = column.read(text, style, column.field)
-        if item == nil then convert(column, text, style, line) end
+        if item == nil then convert(column, text, style, line, reader) end
       elseif column.key or column == whole then fail(line, column.at, '%s is empty', escape.line(column.name)) end
       if column.slot then value[column.slot] = item
       elseif column == whole then value = item
@@ -150,26 +192,34 @@ local function is_envelope(record, row)
 end
 
 local function from_json(row, reader, style, plan, keys)
+  local from_cells = reader.columns ~= nil -- a function has made the records of a CSV file
   local key_column = reader.keyed and keys[1] and plan(keys[1])
   local columns = setmetatable({}, { __mode = 'v' }) -- weak, because each record may have new names
   return function(record, line)
     if type(record) ~= 'table' or record[1] ~= nil then fail(line, nil, 'a record must be an object, like {"key":"a","name":"Anna"}') end
     if key_column and record.value ~= nil then -- the names of an object are always strings
-      return SPELLED[key_column.field.type] and convert(key_column, record.key, style, line) or record.key, record.value
+      return SPELLED[key_column.field.type] and convert(key_column, record.key, style, line, reader) or record.key, record.value
     end
     if keys.default and is_envelope(record, row) then return record.key, record.value, record.expires end
     local key, value, found = {}, {}, 0
     for name, item in pairs(record) do
       local column = columns[name] or plan(name)
       columns[name] = column
-      if column and type(item) == 'string' and SPELLED[column.field.type] then
-        if item == '' then item = nil else item = convert(column, item, style, line) end
+      if column and type(item) == 'string' and (from_cells or SPELLED[column.field.type]) then
+        if item == '' and not keeps_empty(column) then item = nil
+        elseif column.field ~= ANY and column.field ~= KEY then item = convert(column, item, style, line, reader) end
+      elseif column and column.given and (LUA_TYPES[column.field.type] or type(item)) ~= type(item) then
+        note(reader, 'types', 'line %d: %s stays a %s, because --types and --key convert only strings to numbers and booleans; use --convert',
+          line, shown(name), type(item))
       end
       if column and column.key and item ~= nil then key[column.key], found = item, found + 1 end
       if column and (column.slot or not column.key) then value[column.slot or name] = item end
     end
-    if found ~= #keys then fail(line, nil, 'there is no field %s: name the field of the keys with --key', shown(table.concat(keys, ','))) end
+    if found ~= #keys then
+      fail(line, nil, 'there is no field %s: name the field of the keys with --key, or use --number-from 1', shown(table.concat(keys, ',')))
+    end
     if not keys[2] then key = key[1] end
+    if type(key) == 'table' and key[1] == nil and next(key) then fail(line, nil, 'the key is an object: take a part of it with --convert') end
     return key, next(value) == nil and empty_map() or value
   end
 end
@@ -177,20 +227,30 @@ end
 ---@return fun(record: any, line: integer): any, any, integer?
 local function converter(row, reader, options, keys)
   local style, plan = planner(row, reader, options, keys)
-  if reader.format == 'csv' then return from_csv(row, reader, style, plan, keys) end
+  if reader.format == 'csv' and not reader.converted then return from_csv(row, reader, style, plan, keys) end
   return from_json(row, reader, style, plan, keys)
 end
 
 --- Returns the function that makes a row of a record. Both raise { message, line, column }.
 ---@param schema? string the `row` of the map, as in interface.of(client, mount).rows[map]
----@param reader { format: string, columns?: string[], separator?: string, header_line?: integer, keyed?: boolean }
+---@param reader records.Reader its `next` may be replaced
 ---@param options table see cells.OPTIONS
 ---@return fun(record: any, line: integer): tidelock.key, tidelock.value, integer?
 function cells.importer(schema, reader, options)
+  local row, from = schema and schemas.row(schema) or OPEN, options['number-from']
+  if from then
+    if options.key then fail(nil, nil, 'give --key or --number-from, not both') end
+    if not from:find '^%d+$' or #from > 15 then fail(nil, nil, '--number-from takes a whole number, like 1') end
+    local convert_record, key = converter(row, reader, options, {}), tonumber(from) - 1
+    return function(record, line)
+      key = key + 1
+      return key, select(2, convert_record(record, line))
+    end
+  end
   local keys = { default = not options.key or split_type(options.key) == 'key' }
   for word in (options.key or 'key'):gmatch '[^,]+' do keys[#keys + 1] = word end
   if not keys[1] then fail(nil, nil, '--key needs the name of a column') end
-  return converter(schema and schemas.row(schema) or OPEN, reader, options, keys)
+  return converter(row, reader, options, keys)
 end
 
 --- Works like `importer`, but the function returns the packed arguments of a command. Without `args`, the record is the only argument.
@@ -201,7 +261,7 @@ function cells.caller(declaration, reader, options)
   for _, arg in ipairs(list) do
     row.fields[arg.name] = arg.rest and { name = arg.name, type = 'list', of = arg.type, optional = true } or arg
   end
-  local convert_record = converter(row, reader, options, {})
+  local convert_record = converter(row, reader, options, { calls = true })
   return function(record, line)
     local _, named = convert_record(record, line)
     if not declaration then return wire.pack { named } end

@@ -14,6 +14,7 @@ local BATCH_ROWS, BATCH_BYTES, ARGS_BYTES = 1000, 128 * 1024, 1024 * 1024 - 1024
 ---@field dry_run? boolean
 ---@field restart? boolean
 ---@field reads_ahead? boolean reading never blocks, so it can go on while a batch is on its way
+---@field input records.Reader its `first` identifies the input in place of the first row, which a changed function would change
 ---@field position string as the cluster has it
 ---@field had integer rows of the map at the start
 ---@field has integer rows of the map now
@@ -92,20 +93,22 @@ function import.send(c, job, next_row, progress)
   local number, state, done, first, hash = job.position:match '^(%d+) (%l+) (%d+) (%x*) (%x*)$'
   local next_chunk = chunks_of(next_row)
   local chunk, ahead = next_chunk(), nil
-  local run = { number = (number or 0) + 1, first = xxh3(chunk[1] or ''), limit = BATCH_ROWS }
+  local run = { number = (number or 0) + 1, first = job.input.first or xxh3(chunk[1] or ''), limit = BATCH_ROWS }
+  local same_first = first == run.first or first == xxh3(chunk[1] or '')
   -- Rows may be stored again, for example after a mistake has changed them. Calls must not be repeated by accident.
-  local resumes = not job.restart and (state == 'open' or job.calls and (run.first == first or not chunk[1]))
+  local resumes = not job.restart and (state == 'open' or job.calls and (same_first or not chunk[1]))
   local skip = resumes and tonumber(done) or 0
   if not job.calls and job.had < skip then skip = 0 end -- the map may have been cleared since
   job.sent, job.skipped = 0, skip
-  while chunk.count + #chunk < skip and not chunk.last and run.first == first do
+  while chunk.count + #chunk < skip and not chunk.last and same_first do
     progress()
     chunk = next_chunk()
   end
   if skip > 0 and (chunk.count + #chunk < skip or hash_up_to(chunk, skip - chunk.count) ~= hash) then
     job.differs = true
-    error({ exit = 6, message = ('it does not begin with the %.0f records that an earlier import sent to %s; give the same input and options '
-      .. 'to continue, or --restart to begin at the first record'):format(skip, job.target) }, 0)
+    error({ exit = 6, message = ('it does not begin with the %.0f records that an earlier import sent to %s; give the same input%s '
+      .. 'to continue, or --restart to begin at the first record')
+      :format(skip, job.target, job.input.first and ', options and function' or ' and options') }, 0)
   end
   function c.await(...) -- converts the next chunk while the cluster applies this one
     ahead = ahead or job.reads_ahead and not chunk.last and { pcall(next_chunk) }

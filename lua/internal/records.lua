@@ -6,7 +6,9 @@ local input_of = require 'internal.records.input'
 ---@field format? string csv, json or jsonl; by default the file's ending decides, or else its first character
 ---@field separator? string one character, or `tab`
 ---@field encoding? string any name that iconv knows
----@field header_line? integer
+---@field header_line? integer 0: there is no header, and the columns are named 1, 2, ...
+---@field no_quotes? boolean CSV: a quote is an ordinary character
+---@field exact? boolean JSON: a number that Lua cannot hold becomes a string
 ---@field key? string|false COLUMN[:TYPE][,...], which helps to find the header; false if records have no keys
 ---@field column? string if they have none: another column that the header probably names
 
@@ -16,7 +18,11 @@ local input_of = require 'internal.records.input'
 ---@field separator? string
 ---@field header_line? integer
 ---@field keyed? boolean the file is one JSON object, and each member becomes the record { key = name, value = value }
----@field notes string[] what was skipped, for the user; complete after the last record
+---@field crlf? boolean the header is the first line, and ends with CR LF
+---@field converted? boolean the records come from the user's function (records/convert.lua)
+---@field first? string if so, a hash of the first record that it got
+---@field again? fun(): records.Reader opens the file once more; nil for a pipe
+---@field notes (string|fun(): string?)[] for the user; a function is called after the last record
 ---@field bytes_read integer
 ---@field size? integer nil for a pipe
 ---@field next fun(): any, integer? returns a record and its line, or nil at the end
@@ -34,6 +40,7 @@ function records.open(path, options)
   if options.format and not FORMATS[options.format] then error({ message = '--format is csv, json or jsonl' }, 0) end
   local reader = { notes = {}, bytes_read = 0 }
   local input = input_of(path, options.encoding, reader)
+  input.exact, reader.again = options.exact, reader.size and path ~= '-' and function() return records.open(path, options) end or nil
   local first = input.text:match '%S'
   reader.format = FORMATS[options.format or path:lower():match '%.(%a+)$']
     or not first and 'jsonl' or first:find '[[{]' and 'json' or 'csv'

@@ -169,23 +169,26 @@ static const char *push_quoted(lua_State *L, const char *at, const char *end)
     return at != NULL ? at + 1 : NULL;
 }
 
-/* csv_row(text, at, separator, trim) -> the cells, and the position after the line end, or #text + 2 if there is none;
- * or nil, the position of a faulty quoted cell, and whether it is closed. `trim` drops spaces around unquoted cells. */
+/* csv_row(text, at, separator, trim, plain) -> the cells, and the position after the line end, or #text + 2 if there is
+ * none; or nil, the position of a faulty quoted cell, and whether it is closed. `trim` drops spaces around unquoted
+ * cells. With `plain`, a quote is an ordinary character. */
 static int text_csv_row(lua_State *L)
 {
     const char *text, *end, *at = check_place(L, &text, &end);
     const char separator = *luaL_checkstring(L, 3);
     const bool trim = lua_toboolean(L, 4);
+    const bool plain = lua_toboolean(L, 5);
     lua_createtable(L, 8, 0);
     for (int count = 1;; count++, at++) {
         const char *const first = at + strspn(at, " ");
-        const char *const from = *first == '"' ? push_quoted(L, first, end) : trim ? first : at;
+        const bool quoted = *first == '"' && !plain;
+        const char *const from = quoted ? push_quoted(L, first, end) : trim ? first : at;
         for (at = from; at != NULL && at < end && *at != separator && *at != '\n' && *at != '\r';)
             at++;
         const char *to = at;
-        while ((trim || *first == '"') && to != from && to[-1] == ' ')
+        while ((trim || quoted) && to != from && to[-1] == ' ')
             to--;
-        if (*first != '"') {
+        if (!quoted) {
             lua_pushlstring(L, from, (size_t)(to - from));
         } else if (from == NULL || to != from) {
             lua_pushnil(L);

@@ -3,7 +3,7 @@
 local split = require 'tidelock.text_file'.csv_row
 local find, match, sub = string.find, string.match, string.sub
 
-local TITLES_MAX = 50
+local TITLES_MAX, NO_QUOTES = 50, '; if the file does not quote its cells, use --no-quotes'
 local TOTALS = { total = true, totals = true, ['grand total'] = true, sum = true, summe = true, gesamt = true }
 
 local function trim(text) return match(text, '^%s*(.*%S)') or '' end
@@ -13,15 +13,16 @@ local function is_empty(cells, from)
 end
 
 -- Returns the likeliest header for one separator: the first row that names the key, else the first with two names, else the first.
-local function candidate(input, separator, key, rows)
+local function candidate(input, separator, key, rows, plain)
   local at, best = input.at, nil
   for _ = 1, rows do
-    local cells, after = split(input.text, at, separator)
+    local cells, after = split(input.text, at, separator, false, plain)
     if not cells then break end
     local names, has_key = 0, false
     for _, cell in ipairs(cells) do
       if find(cell, '%S') then names, has_key = names + 1, has_key or trim(cell):lower():gsub(':%l+$', '') == key end
     end
+    has_key = has_key or key == '_index' and cells[1] == '' and names > 0 -- the name that cells.lua gives to an unnamed first column
     has_key = has_key and (not best or best.names == 1 or names > best.names) -- below a row as wide, it is data
     -- The earliest row with the key wins, because a cell of the data may contain the key's name between other separators.
     local row = { at = at, separator = separator, names = names, score = names + (has_key and (2 ^ 24 - at) * 2 ^ 24 or 0) }
@@ -47,7 +48,7 @@ local function find_header(input, key, options)
   -- Without a known column, nothing would show later that the header was wrong, so any second reading is an error.
   local known, best, tie = key or options.column, nil, nil
   for separator in (given or ',;\t|'):gmatch '.' do
-    local row = candidate(input, separator, known and known:lower(), options.header_line and 1 or TITLES_MAX)
+    local row = candidate(input, separator, known and known:lower(), options.header_line and 1 or TITLES_MAX, options.no_quotes)
     if row and best and row.names > 1 and (row.score == best.score or not known and best.names > 1) then tie = separator
     elseif row and (not best or row.score > best.score) then best, tie = row, nil end
   end
@@ -71,27 +72,43 @@ return function(input, key, reader, options)
     table.insert(reader.notes, ('line %d is the header, and the lines above it are skipped (--header-line)'):format(input.line(header_at)))
   end
   input.at = header_at
-  local padded = false
+  local padded, warned = false, false
+  -- A stray quote that another one closes leaves a row of the right width. Its cell then has a line end and a row's worth of separators.
+  local function check_quotes(cells, line)
+    for _, cell in ipairs(cells) do
+      if not warned and find(cell, '[\r\n]') and select(2, cell:gsub('[%' .. separator .. ']', '')) >= #cells - 1 then
+        warned = true
+        table.insert(reader.notes, ('line %d: a quoted cell runs to line %d, and may have swallowed rows%s')
+          :format(line, input.line(input.at - 1), NO_QUOTES))
+      end
+    end
+  end
   local function next_row()
     while input.at <= #input.text or not input.ended do
       local at = input.at
-      local cells, after, closed = split(input.text, at, separator, padded)
+      local cells, after, closed = split(input.text, at, separator, padded, options.no_quotes)
       if cells and (after <= #input.text + 1 or input.ended) then
         input.at = after
         if not is_empty(cells, 1) then return cells, at end
-      elseif closed then input.fail(after, 'text follows the closing quote of this cell; write a quote within a cell as ""')
-      elseif input.ended then input.fail(after, 'this quote is never closed')
+      elseif closed then input.fail(after, 'text follows the closing quote of this cell; write a quote within a cell as ""' .. NO_QUOTES)
+      elseif input.ended then input.fail(after, 'this quote is never closed' .. NO_QUOTES)
       else input.more() end
     end
   end
-  local columns = next_row() or error({ message = 'the file is empty; a CSV file begins with the names of its columns' }, 0)
+  local columns, first_at = next_row()
+  if not columns then error({ message = 'the file is empty; a CSV file begins with the names of its columns' }, 0) end
   local header_line, spaced = input.line(header_at), 0
+  reader.crlf = header_line == 1 and sub(input.text, input.at - 2, input.at - 1) == '\r\n'
+  if options.header_line == 0 then
+    input.at = first_at
+    for i in ipairs(columns) do columns[i] = tostring(i) end
+  else check_quotes(columns, header_line) end
   for i, name in ipairs(columns) do columns[i], spaced = trim(name), spaced + (trim(name) == name and 0 or 1) end
   while columns[#columns] == '' do columns[#columns] = nil end
   local width = #columns
   -- Spaces around the separators of the header are layout, so they are layout in the rows too.
   padded = spaced >= math.max(1, width - 1)
-  reader.columns, reader.separator, reader.header_line = columns, separator, header_line
+  reader.columns, reader.separator, reader.header_line = columns, separator, options.header_line ~= 0 and header_line or nil
   local last = ''
   return function()
     local cells, at = next_row()
@@ -101,11 +118,13 @@ return function(input, key, reader, options)
     if #cells ~= width then
       if #cells < width or not is_empty(cells, width + 1) then
         local advice = #cells < width and 'complete or remove the row' or 'quote cells that contain the separator'
-        input.fail(at, ('this row has %d cell%s, but the header on line %d has %d; %s, or check --separator and --header-line')
-          :format(#cells, #cells == 1 and '' or 's', header_line, width, advice))
+        input.fail(at, ('this row has %d cell%s, but %s %d has %d; %s, or check --separator and --header-line')
+          :format(#cells, #cells == 1 and '' or 's', reader.header_line and 'the header on line' or 'line', header_line, width, advice))
       end
       for i = #cells, width + 1, -1 do cells[i] = nil end
     end
-    return cells, input.line(at)
+    local line = input.line(at)
+    if input.line(input.at - 1) > line then check_quotes(cells, line) end
+    return cells, line
   end
 end

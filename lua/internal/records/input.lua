@@ -36,13 +36,14 @@ end
 ---@field text string the window
 ---@field at integer its first unread position
 ---@field ended? boolean the window reaches the end of the file
+---@field exact? boolean a JSON number that Lua cannot hold becomes a string
 ---@field more fun() drops the text before `at`, which becomes 1, and appends more
 ---@field line fun(at: integer): integer the line of a position; positions must not decrease
 ---@field fail fun(at: integer, message: string)
 
 ---@param path string
 ---@param encoding? string
----@param progress { bytes_read: integer, size: integer? }
+---@param progress { bytes_read: integer, size: integer?, notes: table }
 ---@return records.Input
 return function(path, encoding, progress)
   local file, why = io.stdin, nil ---@type file*?, string?
@@ -59,7 +60,15 @@ return function(path, encoding, progress)
   end
   local head = read(CHUNK)
   for pattern, what in pairs(NOT_TEXT) do if (head or ''):find(pattern) then fail('the file is ' .. what) end end
-  for _, one in ipairs(ENCODINGS) do if (head or ''):find(one[1]) then encoding = one[2] break end end
+  for _, one in ipairs(ENCODINGS) do
+    if (head or ''):find(one[1]) then
+      if encoding and not one[2]:gsub('-', ''):find(encoding:upper():gsub('-', ''), 1, true) then
+        table.insert(progress.notes, ('--encoding has no effect, because the first bytes show that the text is %s'):format(one[2]))
+      end
+      encoding = one[2]
+      break
+    end
+  end
   local decode = decoder(encoding or 'UTF-8')
   local first, invalid = decode(head)
   local input = { text = first:gsub('^\239\187\191', ''), at = 1, ended = not head }

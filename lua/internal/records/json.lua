@@ -2,7 +2,7 @@
 local wire, value_end = require 'tidelock.wire', require 'tidelock.text_file'.json_end
 local find, match, sub, byte, char = string.find, string.match, string.sub, string.byte, string.char
 
-local LOOKAHEAD = 4 * 2 ^ 20
+local LOOKAHEAD, LONG = 4 * 2 ^ 20, '%d' .. ('[%d.]'):rep(15)
 
 -- Moves to the next character that is not white space, and returns it; nil at the end of the file.
 local function peek(input)
@@ -22,6 +22,20 @@ local function take(input, sign)
   return true
 end
 
+local function quote_if_long(number)
+  local whole, digits = match(number, '^%-?(%d+)$'), match(number, '^[-0.]*([%d.]*)'):gsub('%.', '')
+  if #digits > 17 or whole and (#whole > 16 or #whole == 16 and whole > '9007199254740992') then return '"' .. number .. '"' end
+end
+
+-- Puts quotes around the numbers that have more digits than a Lua number holds.
+local function quote_long_numbers(text)
+  local in_string = false
+  return (text:gsub('(\\?["\\]?)([^"\\]*)', function(sign, rest)
+    if sign == '"' then in_string = not in_string end
+    if not in_string then return sign .. rest:gsub('%-?%d[%d.eE+-]*', quote_if_long) end
+  end))
+end
+
 -- Reads the next value, and returns it with its line.
 local function read_value(input)
   if not peek(input) then input.fail(input.at, 'the JSON ends too early; is the file complete?') end
@@ -31,11 +45,12 @@ local function read_value(input)
     after = value_end(input.text, input.at)
   end
   local at, line, text = input.at, input.line(input.at), sub(input.text, input.at, (after or 0) - 1)
-  local packed, why = wire.json_pack(text, true)
+  local packed, why = wire.json_pack(input.exact and find(text, LONG) and quote_long_numbers(text) or text, true)
   if not packed then
     local what, lines, column = match(why, '^must be JSON: (.*) %(l?i?n?e? ?(%d*),? ?column (%d+)%)$')
     for _ = 2, tonumber(lines) or 1 do at = find(input.text, '\n', at, true) + 1 end
     for _ = 2, tonumber(column) do at = match(input.text, '^.[\128-\191]*()', at) or at end
+    if find(input.text, '^%-?' .. LONG, at) then what = what .. '; with --convert, such a number is read as a string' end
     input.fail(at, ('invalid JSON%s: %s'):format(input.line(at) > line and ' in the record from line ' .. line or '', what))
   end
   input.at = at + #text
@@ -90,7 +105,7 @@ local function walk(input, shape, notes, emit)
     if peek(input) and #input.text - input.at < 4096 and not input.ended then input.more() end
     if not find(input.text, '^%[%s*{', input.at) then return read_value(input) end
     if wrapped then input.fail(input.at, ('both "%s" and "%s" hold records; select one, for example with jq'):format(wrapped, name)) end
-    wrapped, notes[1] = name, ('the records are those in "%s"; if the whole object is one record, use --format jsonl'):format(name)
+    wrapped, notes[#notes + 1] = name, ('the records are those in "%s"; if the whole object is one record, use --format jsonl'):format(name)
     each_item(input, ']', record)
   end
   if shape == 'records' then while peek(input) do record() end
@@ -107,7 +122,9 @@ return function(input, key, reader)
   local first, lines = peek(input), reader.format == 'jsonl'
   if not first and not lines then error({ message = 'the file is empty; JSON without records is []' }, 0) end
   local shape = first == '[' and 'array' or first == '{' and not lines and shape_of(input, key) or 'records'
-  if shape == 'keyed' then reader.notes[1] = 'each member of the object is a row; if the whole object is one record, use --format jsonl' end
+  if shape == 'keyed' then
+    table.insert(reader.notes, 'each member of the object is a row; if the whole object is one record, use --format jsonl')
+  end
   reader.format, reader.keyed = shape == 'records' and 'jsonl' or 'json', shape == 'keyed'
   return coroutine.wrap(function()
     walk(input, shape, reader.notes, function(record, line)
