@@ -249,6 +249,11 @@ void metrics_end(struct metrics *metrics, const struct client_mark *mark, const 
         count_error(metrics, command, answer, from);
 }
 
+void metrics_note_live_failure(struct metrics *metrics, struct slice name, struct slice error)
+{
+    notable_add(&metrics->notable, name, 0, &(struct client_answer){.definite = true, .value = error});
+}
+
 void metrics_pack_notable(const struct metrics *metrics, struct buffer *out)
 {
     notable_pack(&metrics->notable, out);

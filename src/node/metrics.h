@@ -42,6 +42,9 @@ void metrics_end(struct metrics *metrics, const struct client_mark *mark, const 
 /* Counts a job of the log that has come back. */
 void metrics_logged(struct metrics *metrics, const struct log_job *job);
 
+/* Keeps the error of a live query for tidelock.notable. */
+void metrics_note_live_failure(struct metrics *metrics, struct slice name, struct slice error);
+
 /* Appends the last requests that were refused or slow (tidelock.notable). */
 void metrics_pack_notable(const struct metrics *metrics, struct buffer *out);
 

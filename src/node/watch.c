@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "node/metrics.h"
 #include "node/node_private.h"
 #include "replica/watch.h"
 #include "wire/error.h"
@@ -77,11 +78,17 @@ static void tell_live(void *context, void *client, const struct replica_live *an
     buffer_close(&params);
 }
 
+static void note_failure(void *context, struct slice name, struct slice error)
+{
+    metrics_note_live_failure(((struct node *)context)->metrics, name, error);
+}
+
 void live_env(struct replica_env *env)
 {
     env->live_begin = begin;
     env->live_takes = takes;
     env->live_tell = tell_live;
+    env->live_failed = note_failure;
 }
 
 /* Ends the live query that this request of the client began; REPLICA_LIVE_ALL: all of it. Returns false if there is none. */

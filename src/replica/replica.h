@@ -97,6 +97,8 @@ struct replica_env {
      * hears of the newest answer. */
     bool (*live_takes)(void *context, void *follower, const struct replica_live *answer);
     void (*live_tell)(void *context, void *follower, const struct replica_live *answer);
+    /* A live query has failed with another error than in its previous run. `error` is not redacted. May be NULL. */
+    void (*live_failed)(void *context, struct slice name, struct slice error);
     /* The log has failed, or this directory does not belong here: the process must end with this one last line.
      * exit_code: 1 for a failed log, or REPLICA_EXIT_CONFIG. Nothing is called afterwards. */
     void (*fatal)(void *context, int exit_code, const char *sentence);

@@ -77,6 +77,7 @@ struct live_query {
     struct live_follower *followers;
     uint64_t late_at;     /* boot_ms by which it must have run, since it was hit; 0: it has run */
     uint64_t pause_until; /* boot_ms */
+    uint64_t failure;     /* the hash of the error of its last run; 0: none */
     uint32_t next;        /* the number of the next one in its queue, or among the free ones; 0: none */
     uint32_t next_alike;  /* the same among those in its bucket */
 };
@@ -124,7 +125,7 @@ struct live_queries {
     uint64_t ask_at;      /* The boot_ms at which those are tried again. */
     /* The request table calls this in place of env.reply when a request for a live query ends. */
     void (*answered)(struct replica *replica, const struct pending *request, bool ok, uint64_t index,
-                     struct slice value);
+                     struct slice value, struct slice unredacted);
 };
 
 /* Whether this node is current enough for its live queries and watches (streams.c). Times are boot_ms.

@@ -413,8 +413,17 @@ static uint64_t lane_due_at(const struct replica *replica, enum live_kind kind)
     return lane->free_at_us / 1000;
 }
 
+/* Reports an error once, however often the query runs into it. A shared query's followers run their own after a failure. */
+static void note_failure(struct replica *replica, struct live_query *query, bool ok, struct slice error)
+{
+    const uint64_t failure = ok ? 0 : hash_answer(false, error);
+    if (!ok && !query->shared && failure != query->failure && replica->env.live_failed != NULL)
+        replica->env.live_failed(replica->env.context, slice_make(query->bytes.data, query->name_size), error);
+    query->failure = failure;
+}
+
 static void answered(struct replica *replica, const struct pending *request, bool ok, uint64_t index,
-                     struct slice value)
+                     struct slice value, struct slice unredacted)
 {
     const uint32_t number = request->live;
     struct live_query *query = query_of(replica, number);
@@ -442,6 +451,7 @@ static void answered(struct replica *replica, const struct pending *request, boo
             end_denied(replica, number);
             query->of_tasks = !query->of_tasks;
         }
+        note_failure(replica, query, ok, unredacted);
         tell(replica, query, &answer, hash);
         if (first)
             begin_follower(replica, request, &answer, hash);

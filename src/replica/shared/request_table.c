@@ -70,7 +70,7 @@ void request_end(struct replica *replica, struct pending *request, bool ok, bool
     if (!ok && request->origin == 0 && request->of_end_user && user_redact_error(value, &redacted))
         value = buffer_slice(&redacted);
     if (request->live != 0) {
-        replica->live.answered(replica, request, ok, index, value);
+        replica->live.answered(replica, request, ok, index, value, full);
     } else if (request->origin != 0) {
         answers_send(replica, request, ok, definite, index, value);
     } else if (request->client != REPLICA_NOBODY) {
