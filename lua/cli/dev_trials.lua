@@ -9,6 +9,7 @@ methods.__index = methods
 -- process that ends with its parent.
 function trials.serve(word, ...)
   if not sys.end_with_parent() then return end
+  require 'cli.dev_log'.silence()
   local deploy, list = require 'internal.deploy', {}
   for _, one in ipairs { word, ... } do
     local built = deploy.build(one)

@@ -89,13 +89,14 @@ describe('a loop that logs', function()
         .. 'commands = { log = function(ctx, n) for i = 1, n do ctx.log("line %d", i) end end } }' }
       m:call('m.log', 5000)
       m:call('m.log', 3)]]
-    local pipe = assert(io.popen('LOG=1 ' .. core.luajit .. "-e '" .. code:gsub("'", [['"'"']]) .. "' 2>&1"))
+    local log = os.tmpname() -- a pipe that is full would lose lines
+    finally(function() os.remove(log) end)
+    os.execute('LOG=1 ' .. core.luajit .. "-e '" .. code:gsub("'", [['"'"']]) .. "' 2> " .. log)
     local lines, told = 0, 0
-    for line in pipe:lines() do
+    for line in io.lines(log) do
       if line:find('service: m: line %d+$') then lines = lines + 1 end
       if line:find('more than 1000 lines', 1, true) then told = told + 1 end
     end
-    pipe:close()
     assert.same({ 1003, 1 }, { lines, told })
   end)
 end)

@@ -18,6 +18,7 @@
 #include "machine/apply/tokens.h"
 #include "script/host/browse.h"
 #include "script/language/scratch.h"
+#include "script/language/traceback.h"
 #include "wire/admin.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -56,7 +57,9 @@ enum vm_outcome machine_ask(struct machine *machine, const struct vm_limits *lim
                                    .claims = machine->claims};
     const tree_mark before = tree_savepoint(machine->tree);
     vm_begin(machine->vm, &facts, limits);
+    traceback_set_run(limits->budget < machine->limits.budget ? RUN_QUERY_SLICE : RUN_QUERY, 0);
     enum vm_outcome outcome = vm_call(machine->vm, name, args, true, &machine->result);
+    traceback_set_run(RUN_ENTRY, 0);
     vm_end(machine->vm);
     CHECK_EQ(tree_savepoint(machine->tree), before);
     machine->query_timed = vm_read_clock(machine->vm);
@@ -212,7 +215,9 @@ void machine_try(struct machine *machine, struct slice name, struct slice args, 
         machine->entry = &next;
         machine->parts = 0;
         vm_events_clear(machine->vm);
+        traceback_set_run(RUN_DRY, 0);
         outcome = try_request(machine, &next, name, args, ticket);
+        traceback_set_run(RUN_ENTRY, 0);
         if (outcome == VM_OK)
             show_tried(machine);
         tree_rollback(machine->tree, 0);

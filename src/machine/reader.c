@@ -12,6 +12,7 @@
 #include "machine/machine_private.h"
 #include "machine/snapshot/snapshot_private.h"
 #include "script/module/bundle.h"
+#include "script/language/traceback.h"
 #include "state/view.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -242,7 +243,9 @@ static enum vm_outcome ask_reader(struct reader *reader, const struct machine_fr
     vm_set_view(reader->vm, frozen->view);
     vm_note_reads(reader->vm, notes);
     vm_begin(reader->vm, &facts, &frozen->limits);
+    traceback_set_run(RUN_QUERY, 0);
     enum vm_outcome outcome = vm_call(reader->vm, name, args, true, &reader->answer);
+    traceback_set_run(RUN_ENTRY, 0);
     vm_end(reader->vm);
     vm_note_reads(reader->vm, NULL);
     vm_set_view(reader->vm, NULL);

@@ -20,6 +20,7 @@
 #include "script/language/sandbox.h"
 #include "script/language/slots.h"
 #include "script/language/value.h"
+#include "script/language/traceback.h"
 #include "script/host/row_check.h"
 #include "script/host/ctx.h"
 #include "script/host/open_rows.h"
@@ -164,6 +165,7 @@ static void log_text(lua_State *L, const char *mount)
     }
     line[to] = 0;
     LOG(LOG_INFO, "service", "%s: %s", mount, line);
+    traceback_print(L, line);
 }
 
 /* For all arguments that are texts: they are copied, or read as numbers. */

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "rows/host_rows.h"
 #include "script/language/held.h"
+#include "script/language/traceback.h"
 #include "script/module/bundle.h"
 #include "script/host/ctx_state.h"
 #include "script/host/index.h"
@@ -440,7 +441,9 @@ static enum status mount_once(void *context, uint64_t rules, enum dialect dialec
     mounting.mount = mount;
     struct load load = {
         .bundle = bundle, .mode = mounting.mode, .take = take_service, .context = &mounting, .why = mounting.why};
+    traceback_set_run(RUN_LOAD, mount->hash.lo);
     const enum status status = load_module(vm, &load);
+    traceback_set_run(RUN_ENTRY, 0);
     if (status == STATUS_OK)
         vm_note_texts(vm);
     else

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/embed.h"
 #include "base/memory.h"
+#include "base/trace.h"
 #include "script/host/map.h"
 #include "script/host/open_rows.h"
 #include "script/host/state_limit.h"
@@ -162,6 +163,21 @@ static int host_now(lua_State *L)
 static int host_fail(lua_State *L)
 {
     return fail(L, luaL_checkstring(L, 1), "%s", luaL_checkstring(L, 2));
+}
+
+/* host.report(kind, name, id, code, message): tells the debug log that a task or a flow has ended with an error.
+ * lua/cli/dev_log.lua reads that line. The id is a string or a number. */
+static int host_report(lua_State *L)
+{
+    char id[100];
+    if (lua_type(L, 3) == LUA_TNUMBER)
+        snprintf(id, sizeof id, "%.0f", lua_tonumber(L, 3));
+    else
+        snprintf(id, sizeof id, "%s", lua_tostring(L, 3));
+    LOG(LOG_DEBUG, "machine", "the %s %s.%s failed at entry %llu: %s: %s (id %s)", lua_tostring(L, 1),
+        vm_of(L)->current->name, lua_tostring(L, 2), (unsigned long long)vm_of(L)->entry.index, lua_tostring(L, 4),
+        lua_type(L, 5) == LUA_TSTRING ? lua_tostring(L, 5) : "", id);
+    return 0;
 }
 
 /* host.admit([is_new_work]): refuses what a command has added if the state is full. Internal maps do not check this. */
@@ -482,6 +498,7 @@ static const luaL_Reg host_functions[] = {{"map", host_map},
                                           {"cancel", host_cancel},
                                           {"now", host_now},
                                           {"fail", host_fail},
+                                          {"report", host_report},
                                           {"admit", host_admit},
                                           {"fit", host_fit},
                                           {"room", host_room},

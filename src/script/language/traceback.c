@@ -8,6 +8,7 @@
 #include "script/language/lua_state.h"
 #include "script/language/place.h"
 #include "wire/error.h"
+#include "wire/user.h"
 
 enum { FRAMES_MAX = 16, FRAME_BYTES = 200, LEVELS_MAX = 500, KEPT = 64, LOGGED_BYTES = 600 };
 
@@ -31,6 +32,54 @@ static _Thread_local struct {
 static _Thread_local bool keeps;
 static struct record kept[KEPT]; /* a ring: in the simulator, other calls fail before a client gets its answer */
 static size_t kept_count;
+
+static _Thread_local enum traceback_run run_now;
+static _Thread_local uint64_t loaded_code;
+
+void traceback_set_run(enum traceback_run run, uint64_t code)
+{
+    run_now = run;
+    loaded_code = code;
+}
+
+void traceback_print(lua_State *L, const char *text)
+{
+    static const char *const runs[] = {"an entry", "a query", "a query", "a dry run", "a load"};
+    const struct vm *vm = vm_of(L);
+    char place[FRAME_BYTES] = "";
+    lua_Debug frame;
+    if (!log_is_on(LOG_DEBUG))
+        return;
+    /* place_push would allocate in Lua's heap, which the log level must not affect. */
+    for (int level = 1; place[0] == 0 && level < LEVELS_MAX && lua_getstack(L, level, &frame) != 0; level++)
+        if (lua_getinfo(L, "Sl", &frame) != 0 && frame.currentline > 0 &&
+            strcmp(frame.source, "=" PLACE_INTERNAL) != 0)
+            snprintf(place, sizeof place, "%s:%d: ", frame.short_src, frame.currentline);
+    /* The seed distinguishes the timers of one entry. */
+    const bool loads = run_now == RUN_LOAD;
+    LOG(LOG_DEBUG, "service", "%s printed at entry %llu (%llx.%llu): %s%s", runs[run_now],
+        (unsigned long long)(loads ? 0 : vm->entry.index),
+        (unsigned long long)(loads ? loaded_code : vm->entry.seed), (unsigned long long)(loads ? 0 : vm->lines),
+        place, text);
+}
+
+/* True if the debug log needs the refusals of this call, because its client may get only a fixed sentence. */
+static bool may_hide_errors(const struct vm *vm)
+{
+    return !keeps && user_is_end_user(vm->entry.user);
+}
+
+static bool is_reported(const struct vm *vm, struct slice error, struct slice code)
+{
+    if (run_now == RUN_QUERY_SLICE && vm->budget.fault == BUDGET_SPENT && !keeps)
+        return false;
+    if (slice_is(code, "SCRIPT_ERROR") || slice_is(code, "BUDGET") || slice_is(code, "DEPTH"))
+        return true;
+    struct buffer redacted = {0};
+    const bool is_hidden = may_hide_errors(vm) && user_redact_error(error, &redacted);
+    buffer_close(&redacted);
+    return is_hidden;
+}
 
 void traceback_keep(void)
 {
@@ -96,7 +145,7 @@ void traceback_note(lua_State *L)
         return;
     if (lua_type(L, 1) == LUA_TSTRING)
         message.data = (const uint8_t *)lua_tolstring(L, 1, &message.size);
-    else if (lua_istable(L, 1) && slice_is(read_field(L, "code"), "SCRIPT_ERROR"))
+    else if (lua_istable(L, 1) && (slice_is(read_field(L, "code"), "SCRIPT_ERROR") || may_hide_errors(vm)))
         message = read_field(L, "message");
     if (message.data == NULL)
         return;
@@ -117,7 +166,7 @@ void traceback_report(const struct vm *vm, struct slice error, const char *kind,
 {
     struct slice code, message, data;
     if ((!keeps && !log_is_on(LOG_DEBUG)) || error_unpack(error, &code, &message, &data) != STATUS_OK ||
-        !(slice_is(code, "SCRIPT_ERROR") || slice_is(code, "BUDGET") || slice_is(code, "DEPTH")))
+        !is_reported(vm, error, code))
         return;
     struct record *record = &latest.record;
     record->index = vm->entry.index;
@@ -129,8 +178,9 @@ void traceback_report(const struct vm *vm, struct slice error, const char *kind,
     if (keeps)
         kept[kept_count++ % KEPT] = *record;
     if (name.size > 0)
-        LOG(LOG_DEBUG, "service", "the %s %.*s failed at entry %llu: %.*s: %.*s%s", kind, (int)name.size,
-            (const char *)name.data, (unsigned long long)record->index, (int)code.size, (const char *)code.data,
+        LOG(LOG_DEBUG, "service", "the %s %.*s failed at entry %llu: %.*s: %.*s%s",
+            run_now == RUN_DRY ? "dry run" : kind, (int)name.size, (const char *)name.data,
+            (unsigned long long)record->index, (int)code.size, (const char *)code.data,
             (int)(message.size < LOGGED_BYTES ? message.size : LOGGED_BYTES), (const char *)message.data,
             record->text);
 }

@@ -14,6 +14,21 @@ struct vm;
 
 enum { TRACEBACK_BYTES = 1200 };
 
+/* Why a thread runs a service's code. The debug log says so, because only entries run on every node. */
+enum traceback_run {
+    RUN_ENTRY,
+    RUN_QUERY,
+    RUN_QUERY_SLICE, /* with part of its budget; it runs again if that is too little */
+    RUN_DRY,
+    RUN_LOAD
+};
+
+/* Sets this for the calling thread. `code`: with RUN_LOAD, the hash of the bundle. */
+void traceback_set_run(enum traceback_run run, uint64_t code);
+
+/* Writes a line that the service has printed to the debug log, with its place. lua/cli/dev_log.lua reads that line. */
+void traceback_print(struct lua_State *L, const char *text);
+
 /* Records tracebacks from now on, and keeps those of the last errors. For tools; only one thread of a process may call it. */
 void traceback_keep(void);
 
@@ -21,7 +36,8 @@ void traceback_keep(void);
 void traceback_note(struct lua_State *L);
 
 /* A call has ended with the packed `error`. If that is SCRIPT_ERROR, BUDGET or DEPTH, traceback_find knows it from now on, and
- * the debug log gets it, unless `name` is empty. lua/cli/dev_log.lua reads that line. */
+ * the debug log gets it, unless `name` is empty. The log also gets any other error that an end user may not see.
+ * lua/cli/dev_log.lua reads that line. */
 void traceback_report(const struct vm *vm, struct slice error, const char *kind, struct slice name);
 
 /* Returns the traceback of the latest error of entry `index` (0: of any) whose message `text` quotes, to be appended to the

@@ -148,6 +148,7 @@ local function finish(id, row, state, how, packed)
   if ended.unhandled then flows:put({ 'unhandled', id }, true, kept) end
   if how ~= 'error' then return end
   local err = unpack(packed)
+  host.report('flow', row.name, id, err.code, err.message)
   flows:put({ 'error', id }, true, kept)
   counters:put('last_error', { id = id, name = row.name, at = now(), code = work.shorten(err.code, 64),
     message = work.shorten(err.message or '', SMALL_BYTES) })
@@ -252,6 +253,7 @@ local function conclude(id, row, ok, result, err)
   if bug then
     steps:del({ id, row.steps })
     row.steps = row.steps - 1
+    host.report('flow', row.name, id, bug.code, bug.message)
     return put_failed(id, row, bug)
   end
   if ok then ok, result = pcall(raise_returned, result, err) end

@@ -179,6 +179,7 @@ local function give_up(name, id, row, err)
   local notes = row[NOTES] or NO_NOTES
   err.definite = not (notes.unsure or notes.restored or id <= task_life.restored_up_to())
   note(row, 'error', err)
+  host.report('task', name, id, err.code, err.message)
   finish(name, id, row)
 end
 
