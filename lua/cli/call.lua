@@ -7,6 +7,7 @@ local manual, offers, pack_args, words = require 'cli.manual', require 'cli.offe
 -- request says why.
 local DEFAULT_MS, LOOK_MS, TELL_MS = 5000, 1000, 2000
 local STALE_MS = 500 -- for a list that one node alone can give
+local SESSION_MS = 30000
 local LOOKS = 8 -- status may wait for this many hanging nodes, one after the other
 
 local call = {
@@ -28,6 +29,7 @@ tidelock call [MOUNT]                              what the running services off
   --session ID       run the command once, however often it is sent; ID comes from tidelock.session_open
   --seq N            the command's number in the session (default: the clock, in microseconds): if you send a number again, you get the
                      first answer; a higher number says that you have the answers of all lower ones
+  --as NAME          act as this end user of tidelock dev, which prints what to export first (tidelock help users)
   --dry-run          run it on the leader, and undo it: {"answer":value,"events":[[topic,key,data],...]}
   --traceparent TEXT a W3C trace context (or TRACEPARENT; tidelock help tracing)
   --json             print {"ok":value,"index":n} or {"error":{...}}
@@ -281,7 +283,7 @@ function call.near_argument(cli)
 end
 
 local list_options = { to = true, timeout = true, read = true, json = true, ['cluster-key'] = true, ['tls-ca'] = true, ['tls-cert'] = true,
-  ['tls-key'] = true, ['token-file'] = true }
+  ['tls-key'] = true, ['token-file'] = true, as = true }
 
 -- Lists what the running services offer. name: nil, or 'kv' or 'kv.' for one service. -> exit status. Ends the command if there is nothing to
 -- list, for then the line lacks a command.
@@ -316,6 +318,20 @@ local function list_offers(name, options, cli, is_query)
   return 0
 end
 
+-- Sends a command that needs a session in a new one. The session is left to expire, because ending it would undo what such a command
+-- usually does, like taking a lock. Adds the session to `flags`. -> as client:raw
+local function in_session(c, name, packed, flags, note)
+  local session, refused = c:session { ttl = SESSION_MS }
+  if not session then
+    refused.definite = true -- the command was not sent again
+    return nil, refused
+  end
+  flags.session, flags.seq, flags.done_below = session.id, 1, 1
+  local value, err, index = c:raw(name, packed, flags, flags.dry_run)
+  if value and note then note(('it ran in a new session, which expires in %d s: --session %s'):format(SESSION_MS / 1000, session.id)) end
+  return value, err, index
+end
+
 function call.go(list, cli, is_query)
   local began = sys.now()
   local line, bad = words.read(list, is_query)
@@ -331,6 +347,7 @@ function call.go(list, cli, is_query)
   local given, wrong = words.place(line, declared, call.near_argument(cli))
   if not given then cli.stop(2, wrong) end
   local options, packed = given.options, nil
+  if options.as then client.token = require 'cli.dev_users'.credential(options, cli) end
   call.check_read(options, cli)
   if options.batch then
     if name or is_query then cli.stop(2, '--batch goes with call, and without the name of a command') end
@@ -352,6 +369,9 @@ function call.go(list, cli, is_query)
   if is_query then flags.query = true end
   if options.read then flags.read = options.read end
   local value, err, index = c:raw(name, packed, flags, is_query or tries)
+  if not value and err.code == 'NO_SESSION' and not flags.session and not is_query then
+    value, err, index = in_session(c, name, packed, flags, call.noter(options, cli))
+  end
   c:close()
   if not value then
     local code = call.exit_code(err, is_query or tries)

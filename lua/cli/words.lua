@@ -12,7 +12,7 @@
 local words = {}
 
 local own = { to = 'value', timeout = 'value', read = 'value', batch = 'value', json = 'flag', text = 'flag',
-  session = 'value', seq = 'value', ['dry-run'] = 'flag', file = 'value', help = 'flag', traceparent = 'value',
+  session = 'value', seq = 'value', ['dry-run'] = 'flag', file = 'value', help = 'flag', traceparent = 'value', as = 'value',
   ['cluster-key'] = 'value', ['tls-ca'] = 'value', ['tls-cert'] = 'value', ['tls-key'] = 'value', ['token-file'] = 'value' }
 
 ---@class cli.Line
@@ -175,7 +175,7 @@ local function place_option(line, given, both, declared, at, near)
   local name, value = split(line.rest[at])
   local place, arg
   for i, one in ipairs(declared or {}) do if one.name == name then place, arg = i, one end end
-  local was_the_commands = name == 'traceparent' and (arg or not declared) -- in version 0.2.0, which lacks this option
+  local was_the_commands = (name == 'traceparent' or name == 'as') and (arg or not declared) -- in versions that lack these options
   if own[name] and not (arg and name == 'file') and not was_the_commands then
     if name == 'help' and not arg then return nil, '--help stands alone (tidelock help call)' end
     if name == 'file' and not declared and not line.name:find('^tidelock%.') then

@@ -1,0 +1,78 @@
+-- cli/dev_users.lua: lets `tidelock call --as NAME` act as an end user of `tidelock dev`.
+--
+-- dev writes its users' credentials to a file, and --as only reads one from there. A node verifies it like any other, so it is worthless
+-- in a cluster that does not trust the secret of this dev.
+local json, quote = require 'tidelock.json', require 'internal.shell'.quote
+
+local dev_users = {}
+
+local VARIABLE, DEFAULT_NAME = 'TIDELOCK_DEV_USERS', 'ann'
+
+---@alias cli.dev_user { name: string, role: string?, credential: string? }
+
+--- Returns the first user whom a function admits.
+---@param list cli.dev_user[]
+---@param allow string|{ role: string }|false|nil as the function declares it
+---@return cli.dev_user?
+function dev_users.admitted(list, allow)
+  for _, one in ipairs(allow and list or {}) do
+    if type(allow) ~= 'table' or allow.role == one.role then return one end
+  end
+end
+
+--- Adds users to those of --users until each function with `allow` admits one: ann, and one named after each missing role.
+---@param list cli.dev_user[]
+---@param files string[] the services
+---@return cli.dev_user[] list
+function dev_users.complete(list, files)
+  local names = {}
+  for _, one in ipairs(list) do names[one.name] = true end
+  for _, file in ipairs(files) do
+    local shape = assert(assert(require 'internal.deploy'.build(file, 'machine', true)).shape)
+    for _, rules in ipairs { shape.allow_of_commands, shape.allow_of_queries } do
+      for _, allow in pairs(rules) do
+        if allow and not list[1] then list[1], names[DEFAULT_NAME] = { name = DEFAULT_NAME }, true end
+        if type(allow) == 'table' and not dev_users.admitted(list, allow) then
+          local name = allow.role
+          while names[name] do name = name .. '_' end
+          list[#list + 1], names[name] = { name = name, role = allow.role }, true
+        end
+      end
+    end
+  end
+  return list
+end
+
+--- Writes the users' credentials to a file that only its owner can read.
+---@param list cli.dev_user[]
+---@param dir string
+---@return string line the shell command that lets --as find the file
+function dev_users.save(list, dir)
+  local credentials, path = {}, dir .. '/users.json'
+  for _, one in ipairs(list) do credentials[one.name] = one.credential end
+  local saved, why = require 'tidelock.cluster_key'.save(path, json.encode(credentials), true)
+  if not saved then error(path .. ': ' .. why, 0) end
+  if path:sub(1, 1) ~= '/' then path = (os.getenv 'PWD' or '.') .. '/' .. path end
+  return ('  export %s=%s\n'):format(VARIABLE, quote(path))
+end
+
+--- Returns the credential for --as, or ends the command.
+---@param options table
+---@param cli table
+---@return string
+function dev_users.credential(options, cli)
+  if options['token-file'] then cli.stop(2, '--as and --token-file both say who calls; give only one') end
+  local file = io.open(os.getenv(VARIABLE) or '', 'rb')
+  local _, credentials = pcall(json.decode, file and file:read '*a' or '')
+  if file then file:close() end
+  if type(credentials) ~= 'table' then
+    return cli.stop(78, '--as needs the users of tidelock dev; run dev with --users ', options.as, ', and export ', VARIABLE, ' as it prints')
+  end
+  if type(credentials[options.as]) == 'string' then return credentials[options.as] end
+  local names = {}
+  for name in pairs(credentials) do names[#names + 1] = tostring(name) end
+  table.sort(names)
+  return cli.stop(2, '--as ', options.as, ': dev has only the users ', table.concat(names, ', '), '; add others with dev --users')
+end
+
+return dev_users
