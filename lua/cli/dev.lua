@@ -1,4 +1,4 @@
--- cli/dev.lua: runs a cluster on this machine, in a temporary directory, until Ctrl-C.
+-- cli/dev.lua: runs a cluster on this machine, in a temporary directory or that of a project, until Ctrl-C.
 local sys, client, deploy = require 'tidelock.sys', require 'tidelock.client', require 'internal.deploy'
 local cells, removed_rows = require 'internal.cells', require 'cli.removed_rows'
 local check, text_file = require 'cli.check', require 'tidelock.text_file'
@@ -6,6 +6,7 @@ local dev_trials, dev_workers, http_files = require 'cli.dev_trials', require 'c
 local audience, dev_script, setting = require 'cli.audience', require 'cli.dev_script', require 'tools.cluster.script_options'
 local quote, source_names, users = require 'internal.shell'.quote, require 'internal.source_names', require 'cli.users'
 local dev_log, modules = require 'cli.dev_log', require 'cli.modules'
+local dev_options, dev_project, dev_remigrate = require 'cli.dev_options', require 'cli.dev_project', require 'cli.dev_remigrate'
 
 local PAGES_S, PAGES_SHOWN, REBUILD_S = 0.5, 10, 1
 
@@ -21,8 +22,10 @@ local function files_of(built)
   return list
 end
 
--- Watches the files of the deployed modules. trials: of cli/dev_trials.lua -> a function to call from time to time
-local function watcher(cluster, words, trials, cli)
+-- Watches the files of the deployed modules, and first deploys those that differ from the cluster's. trials: of cli/dev_trials.lua
+-- -> a function to call from time to time
+local function watcher(cluster, project, words, trials, cli)
+  local remigrate = dev_remigrate.new(cluster, project, cli)
   local c = cluster.back:client(nil, 10000) -- the page is served while this client waits
   local watched = {}
   for i, word in ipairs(words) do
@@ -46,9 +49,11 @@ local function watcher(cluster, words, trials, cli)
       one.retry_at = sys.now() + REBUILD_S
       return saved and cli.say(one.mount, ': ', err.message, '; dev deploys it when the cluster answers again')
     end
+    local finish_backup = remigrate:prepare(before, built)
     -- Unchanged code is sent too, by expecting no hash: a save that undoes a mistake must clear the error on the nodes' pages.
     local answer, refused, index = deploy.send(c, built, before.hash ~= built.hash and before.hash or '', { any_version = true })
     if answer and answer.migrating then answer, refused = deploy.wait(c, built, answer, index) end
+    finish_backup(answer)
     if not answer then return cli.say(one.mount, ' was not deployed: ', refused.code, ': ', refused.message) end
     cli.say(('%s deployed again, from entry %.0f on'):format(one.mount, index))
     for _, line in ipairs(deploy.diff(before, built)) do cli.say('  ', line) end
@@ -60,12 +65,22 @@ local function watcher(cluster, words, trials, cli)
     removed_rows.tell(removed, one.mount, { to = cluster.to }, cli)
     local note = deploy.saved_rows(before, built)
     if note then cli.say('note: ', note) end
+    remigrate:offer(before, built)
     local _, misfits = deploy.misfits(c, one.mount)
     if misfits then cli.say('note: ', misfits) end
     check.warn({ built }, cli.say)
     trials:begin(one.word)
   end
+  local function catch_up()
+    for _, one in ipairs(watched) do
+      local built = deploy.build(one.word, one.kind)
+      local before = built and deploy.before(c, built)
+      if not (built and before and before.hash == built.hash) then redeploy(one, true) end
+    end
+  end
+  if project.resumed then catch_up() end
   return function()
+    if remigrate:poll() then catch_up() end
     for _, one in ipairs(watched) do
       local saved = false
       for _, file in ipairs(one.files) do
@@ -101,8 +116,9 @@ local function page_watcher(c, path, shown, cli)
   end
 end
 
-local OPTIONS = { nodes = 'value', ['http-files'] = 'value', show = 'value', work = 'many', trace = 'value', users = 'value',
-  seed = 'many', key = 'many', policy = 'value', zones = 'value' }
+local OPTIONS = { nodes = 'value', ['http-files'] = 'value', show = 'value', work = 'many', users = 'value',
+  seed = 'many', key = 'many', policy = 'value', zones = 'value', data = 'value', port = 'value', reset = 'flag' }
+for name, kind in pairs(dev_options.kinds) do OPTIONS[name] = kind end
 for name, kind in pairs(cells.OPTIONS) do OPTIONS[name] = OPTIONS[name] or kind end
 
 -- Finds the map of each --seed. -> a list of { target, path, options }
@@ -150,24 +166,11 @@ local function status_watcher(cluster, on_work, cli)
   end
 end
 
--- Returns the ports where commands look for nodes by default. -> a list; nil: a process already listens on one of them
-local function default_ports(nodes)
-  local ports = {}
-  for i = 1, math.max(nodes, #client.DEFAULT_PORTS) do
-    local port = client.DEFAULT_PORTS[1] + i - 1
-    local door = sys.listen(port)
-    if not door then return nil end
-    door:close()
-    ports[i] = i <= nodes and port or nil
-  end
-  return ports
-end
-
 -- Starts a cluster and waits for its leader. `tidelock bench` uses it, too. proxied: its links can be cut. hooks: policy, format and
--- zones, as for tidelock.cluster. -> the cluster, true if it uses `ports`; nil, nil, why
+-- zones, as for tidelock.cluster; token: for its clients; fixed: no other ports will do. -> the cluster, true if it uses `ports`; nil, nil, why
 local function begin(nodes, machines, flags, ports, proxied, hooks)
   hooks = hooks or {}
-  client.token, require 'tidelock.transport'.files = '', {} -- the credentials in the environment are of another cluster
+  client.token, require 'tidelock.transport'.files = hooks.token or '', {} -- the credentials in the environment are of another cluster
   local made, c = pcall(require 'tidelock.cluster', { nodes = nodes, machines = machines, direct = not proxied, flags = flags,
     ports = ports, policy = hooks.policy, format = hooks.format, zones = hooks.zones })
   if not made then return nil, nil, tostring(c) end
@@ -185,7 +188,7 @@ local function begin(nodes, machines, flags, ports, proxied, hooks)
   local raced = false -- another process took a port meanwhile
   for _, n in ipairs(c:nodes()) do raced = raced or n.exit == 75 end
   c:close()
-  if ports and raced and not sys.interrupted() then return begin(nodes, machines, flags, nil, proxied, hooks) end
+  if ports and raced and not hooks.fixed and not sys.interrupted() then return begin(nodes, machines, flags, nil, proxied, hooks) end
   return nil, nil, ok and 'interrupted' or tostring(why)
 end
 
@@ -229,11 +232,11 @@ local function unset_line()
 end
 
 -- Prints what to type in another terminal, even if that was last used with another cluster.
-local function say_how(c, files, pages, found, url, credentials)
-  local export = '  export TIDELOCK_TO=' .. c.to .. '\n'
+local function say_how(c, files, pages, found, url, credentials, data)
+  local export = '  export TIDELOCK_TO=' .. c.to .. (data and '   # or: . ' .. quote(data .. '/env') or '') .. '\n'
   local one, count = #c:nodes() == 1, require 'cli.cli'.count
   local lines = { ('%s %s in %s with %s. Ctrl-C ends %s. In another terminal:\n\n'):format(count(#c:nodes(), 'node'), one and 'runs' or 'run',
-    c.dir, count(#files, 'service'), one and 'it' or 'them'), found and '' or export, unset_line(),
+    data or c.dir, count(#files, 'service'), one and 'it' or 'them'), found and '' or export, unset_line(),
     '  ', quote(sys.exe()), ' status\n' }
   for _, word in ipairs(files) do add_calls(lines, word) end
   local first = c.to:match('^[^,]+')
@@ -244,24 +247,25 @@ local function say_how(c, files, pages, found, url, credentials)
     if file[1]:find '%.html$' and i <= PAGES_SHOWN then lines[#lines + 1] = ('Your page: http://%s/files/%s\n'):format(first, file[1]) end
   end
   lines[#lines + 1] = found and '\nCommands find these nodes by themselves, unless TIDELOCK_TO names others there; then first:\n\n' .. export
-    or '\nWithout the first line commands go to other nodes: somebody has the ports where they look by themselves, 7301 to 7303.\n'
+    or '\nWithout the first line commands go to other nodes: by themselves they look at the ports 7301 to 7303.\n'
   io.stdout:write(table.concat(lines), credentials)
   io.stdout:flush()
 end
 
 return {
-  summary = 'run a temporary cluster on this machine, to try a service', part = 'Start', pages = 'running deploy demos tasks',
+  summary = 'run a cluster on this machine, to try or develop a service', part = 'Start', pages = 'running deploy demos tasks',
   usage = [[
 tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH] [--seed FILE]... [--show PORT] [--trace FILE] [--users NAME,...]
-             [--work TASK=COMMAND]... [--policy FILE] [--format FILE.lua] [--zones LIST]
+             [--work TASK=COMMAND]... [--policy FILE] [--format FILE.lua] [--zones LIST] [--data DIR] [--reset] [--port N]
 
   tidelock dev examples/kv.lua
-  tidelock dev examples/guests.lua
+  tidelock dev examples/guests.lua --data .guests.dev
   tidelock dev examples/kv.lua examples/policy_spares.lua examples/formats/jsonl.lua --nodes 5
 
 The nodes listen on 127.0.0.1:7301 and the next ports, where commands look for nodes. If another process uses these ports, the nodes take
 others, and dev prints what to type. When you save the file, dev deploys it again, whatever its version; its migrate runs if the version has
-changed. Without a migrate, rows stay as the version before left them. Ctrl-C ends the nodes and deletes their data.
+changed. Without a migrate, rows stay as the version before left them. Ctrl-C ends the nodes and deletes their data, unless --data
+is given. After you edit a migration, dev says how to run it again on the earlier rows. Pages from any port of localhost may call the nodes.
 dev deploys with an admin token of its own, tidelock-dev, so you can limit what clients without a token may do.
 dev prints each script error once, with its traceback, and each timer that fails.
 
@@ -271,17 +275,23 @@ them. It tries each new format with a snapshot, and prints the error if a snapsh
 dev also serves a live picture of the nodes. There you can kill, pause and restart them, cut links, and save what you did as a script.
 
   --nodes N            how many nodes run, 1 to 9 (3)
+  --data DIR           keep the rows, ports and credentials in this directory, and continue with them at the next start
+  --reset              with --data: delete the data first, and keep the ports
+  --port N             the port of node 1; the others follow it. With --data, the default is that of the last start, or a free one
   --policy FILE        the same as naming the file, but it must be a membership policy
                        A snapshot format can follow --format, if its name ends with .lua
   --zones LIST         with a policy: the zones that the nodes get in turn, separated by commas (a,b,c)
   --seed FILE          import this file at the start (tidelock help data), into the map named like it, or the only one;
-                       MOUNT.MAP=FILE names the map
+                       MOUNT.MAP=FILE names the map. With --data, each map is seeded only once
   --show PORT          the port of the picture on 127.0.0.1 (7400, or any free port)
   --http-files PATH    a page of your own, or a folder with its files. The nodes show it to browsers below /files/, as you saved it last.
                        The default is NAME.html beside a service NAME.lua
-  --trace FILE         all nodes append the spans of sampled requests to this file (tidelock help tracing)
   --users NAME,...     print a credential for each of these end users; bob:staff has the role staff (tidelock help users)
   --work TASK=COMMAND  run a worker for TASK or MOUNT.TASK, as tidelock work --concurrency 4 does. COMMAND is split at spaces
+
+These options of tidelock start apply to all nodes:
+
+]] .. dev_options.usage .. [[
 
 These options of tidelock import apply to all files of --seed; --key may also be given once for each:
 
@@ -293,29 +303,31 @@ These options of tidelock import apply to all files of --seed; --key may also be
     if format then options.format = nil end
     if options.format and not options.seed then cli.stop(2, '--format expects a snapshot format, FILE.lua, or goes with --seed') end
     if #words == 0 then cli.stop(2, 'dev which file? like: tidelock dev examples/kv.lua') end
-    local nodes = cli.number(options, 'nodes', 1, 9) or 3
     local sorted = modules.sort(words, { policy = options.policy, format = format }, cli, 1)
     local files, zones = sorted.services, modules.zones(options, sorted, cli)
     if not files[1] then cli.stop(2, 'a cluster needs a service, too; name one, or write one with tidelock new NAME') end
     require('cli.start').bundle(modules.files(sorted), cli, 1, cli.say) -- for its warnings
-    local hooks = { policy = sorted.policy, format = sorted.format, zones = zones and {} }
-    for id = 1, zones and nodes or 0 do hooks.zones[id] = zones[(id - 1) % #zones + 1] end
     local machines, commands = {}, dev_workers.parse(options.work, cli)
     local seeds = seeds_of(options, files, cli)
     local logins, credentials = options.users and users.parse_for_dev(options.users, cli), ''
     for i, word in ipairs(files) do machines[i] = word end
     options['http-files'] = options['http-files'] or page_beside(files)
     local path, pages = options['http-files'], http_files.of(options, cli)
+    local flags = { dev_log.FLAG, path and '--http-files', path }
+    dev_options.add_flags(flags, options, cli)
+    local project = dev_project.open(options, cli)
+    local state, nodes = project.state, project.state.nodes
+    local hooks = { policy = sorted.policy, format = sorted.format, zones = zones and {}, token = state.token, fixed = project.ports }
+    for id = 1, zones and nodes or 0 do hooks.zones[id] = zones[(id - 1) % #zones + 1] end
     local watchers, script = audience.new(), dev_script.new(nodes, files, hooks)
     watchers:listen(cli.number(options, 'show', 1, 65535), cli)
     function watchers.script() return script:text() end
     function setting.on_control(control) script:add(control, sys.now() * 1000) end
-    setting.audience = watchers.link
+    setting.audience, setting.data = watchers.link, options.data
     sys.on_interrupt()
-    local flags = { dev_log.FLAG, path and '--http-files', path }
-    if options.trace then flags[#flags + 1], flags[#flags + 2] = '--trace', options.trace end
-    local c, found, why = begin(nodes, machines, flags, default_ports(nodes), nodes > 1, hooks)
+    local c, found, why = begin(nodes, machines, flags, project.ports or dev_project.default_ports(nodes), nodes > 1, hooks)
     if not c then cli.stop(sys.interrupted() and 130 or 1, cli.lines(why)) end
+    project.dir = project.dir or c.dir
     local trials = dev_trials.new(files)
     local function finish(code)
       trials:close()
@@ -324,19 +336,27 @@ These options of tidelock import apply to all files of --seed; --key may also be
     end
     c:wait_equal()
     local watches, watch = pcall(function() -- before printing that the cluster is up
-      client.token = require('cli.token').add_for_dev(c.to)
-      if logins then credentials = users.add_for_dev(c.to, logins) end
-      return watcher(c, modules.files(sorted), trials, cli)
+      for _, n in ipairs(project.resumed and c:nodes() or {}) do c.back.write_file(n.log, '') end -- the replay has logged old errors
+      state.token = state.token or require('cli.token').add_for_dev(c.to)
+      client.token = state.token
+      project:save()
+      project:write('env', 'export TIDELOCK_TO=' .. c.to .. '\n')
+      if logins then credentials = users.add_for_dev(c.to, logins, state.secret) end
+      return watcher(c, project, modules.files(sorted), trials, cli)
     end)
     if not watches then
       finish()
-      cli.stop(sys.interrupted() and 130 or 1, cli.lines(watch))
+      cli.stop(sys.interrupted() and 130 or 1, cli.lines(type(watch) == 'table' and watch.text or watch))
     end
     for _, seed in ipairs(seeds) do
-      local status = require 'cli.import'.file(assert(client.new(c.to, { timeout = 60000 })), seed.target, seed.path, seed.options, cli)
+      local status = state.seeded[seed.target] and 0
+        or require 'cli.import'.file(assert(client.new(c.to, { timeout = 60000 })), seed.target, seed.path, seed.options, cli)
       if status ~= 0 then return finish(status) end
+      if state.seeded[seed.target] then cli.say('--seed ', seed.path, ' is skipped, because an earlier start has seeded ', seed.target) end
     end
-    say_how(c, files, pages, found, watchers.url, credentials)
+    for _, seed in ipairs(seeds) do state.seeded[seed.target] = true end
+    project:save()
+    say_how(c, files, pages, found and c:node(1).port == client.DEFAULT_PORTS[1], watchers.url, credentials, options.data)
     for _, word in ipairs(files) do trials:begin(word) end
     local watch_status, watch_pages = status_watcher(c, dev_workers.new(c, commands, cli), cli), page_watcher(c, path, pages, cli)
     local watch_logs = dev_log.watcher(c, cli)

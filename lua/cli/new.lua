@@ -5,7 +5,8 @@ local sys, from, types = require 'tidelock.sys', require 'cli.new_from', require
 local MODULE = [[
 -- NAME.lua: counts things by name. A beginning: change it into what you need.
 --
---   tidelock dev NAME.lua                      three nodes on this machine
+--   tidelock dev NAME.lua --data .NAME.dev     three nodes on this machine, which keep their data
+--   . .NAME.dev/env                            in another terminal: use these nodes
 --   tidelock call NAME.add apples 3
 --   tidelock query NAME.get apples
 --   tidelock check NAME.lua                    what would be refused
@@ -304,6 +305,7 @@ return {
       cli.say('next: tidelock test ', quote(files[2].path), '; tidelock check ', path, '; tidelock deploy --', hook, ' ', path)
       return
     end
-    cli.say('next: tidelock test ', quote(files[2].path), '; tidelock sim ', quote(files[3].path), '; tidelock dev ', quote(files[1].path))
+    cli.say('next: tidelock test ', quote(files[2].path), '; tidelock sim ', quote(files[3].path), '; tidelock dev ', quote(files[1].path),
+      ' --data ', quote((files[1].path:gsub('([^/]*)%.lua$', '.%1.dev'))))
   end,
 }

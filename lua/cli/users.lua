@@ -1,5 +1,5 @@
 -- cli/users.lua: manages the issuers whose credentials log end users in.
-local sys, wire, base64, json = require 'tidelock.sys', require 'tidelock.wire', require 'tidelock.base64', require 'tidelock.json'
+local wire, base64, json = require 'tidelock.wire', require 'tidelock.base64', require 'tidelock.json'
 local call = require 'cli.call'
 
 local users = {
@@ -22,7 +22,7 @@ tidelock users distrust ISSUER                                    refuse its cre
     timeout = 'value', json = 'flag' },
 }
 
-local KEYS_BYTES_MAX, DEV_SECONDS = 1024 * 1024, 30 * 24 * 3600
+local KEYS_BYTES_MAX, DEV_EXPIRES = 1024 * 1024, 4102444800 -- the year 2100
 
 --- Converts a JSON Web Key (RFC 7517) to the form of wire/issuer.h.
 ---@param jwk table
@@ -107,18 +107,19 @@ function users.parse_for_dev(text, cli)
   return list
 end
 
---- Trusts the issuer dev with a new secret.
+--- Trusts the issuer dev with a secret. The same secret gives the same credentials.
 ---@param to string the addresses of the nodes
 ---@param list { name: string, role: string? }[]
+---@param secret string
 ---@return string text a credential for each user, to print
-function users.add_for_dev(to, list)
-  local c, secret = assert(require 'tidelock.client'.new(to, { timeout = 20000 })), sys.secret()
+function users.add_for_dev(to, list, secret)
+  local c = assert(require 'tidelock.client'.new(to, { timeout = 20000 }))
   local added, err = c:call('tidelock.users', 'dev', 'dev', { role = 'role' }, { { 'dev', 'HS256', secret, '' } })
   c:close()
   if not added then error('dev could not make its users: ' .. tostring(err), 0) end
   local lines = { '\nTo act as a user, show the credential as a token:\n\n' }
   for _, one in ipairs(list) do
-    local payload = json.encode { iss = 'dev', aud = 'dev', sub = one.name, role = one.role, exp = math.floor(sys.wall()) + DEV_SECONDS }
+    local payload = json.encode { iss = 'dev', aud = 'dev', sub = one.name, role = one.role, exp = DEV_EXPIRES }
     local credential = assert(require 'tidelock.cluster_key'.sign('dev', secret, payload))
     lines[#lines + 1] = ('  export TIDELOCK_TOKEN=%s   # dev|%s%s\n'):format(credential, one.name, one.role and ', role ' .. one.role or '')
   end

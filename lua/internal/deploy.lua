@@ -386,13 +386,14 @@ function deploy.holds_all_up(before, built, rows)
     .. "its end. Change some thousand in a step, or use upgrade_row (tidelock help deploy)"):format(built.mount, count)
 end
 
--- Returns the text of a module's migrate function, as far as indentation shows it, and whether it looks at its version argument; nil: there is
--- none.
-local function migrate_text(files)
+-- Returns the text of a module's migrate function, or of the function `name`, as far as indentation shows it, and whether it looks at its
+-- version argument; nil: there is none.
+local function migrate_text(files, name)
+  name = name or 'migrate'
   for _, file in ipairs(files or {}) do
     local source = '\n' .. file[2]
     for at, indent, head in source:gmatch '\n()([ \t]*)([^\n]*)' do
-      local args = head:match 'migrate%s*=%s*function%s*%((.-)%)' or head:match 'function%s+[%w_.]+%.migrate%s*%((.-)%)'
+      local args = head:match(name .. '%s*=%s*function%s*%((.-)%)') or head:match('function%s+[%w_.]+%.' .. name .. '%s*%((.-)%)')
       if args then
         local last = source:find('\n' .. indent .. 'end%f[^%w_]', at)
         local text, version = last and source:sub(at, last), args:match ',%s*([%w_]+)'
@@ -416,6 +417,19 @@ function deploy.migrates_again(before, built)
     old.version)
 end
 
+--- True if the new code keeps the version, and may have another migrate or upgrade_row.
+---@param before table the deployed code, as deploy.look returns it
+---@param built table
+---@return boolean
+function deploy.edits_migration(before, built)
+  if not before.shape or before.hash == built.hash or before.shape.version ~= built.shape.version then return false end
+  for _, name in ipairs { 'migrate', 'upgrade_row' } do
+    local text = migrate_text(built.files, name)
+    if built.shape[name] and (not text or text ~= migrate_text(before.files, name)) then return true end
+  end
+  return false
+end
+
 --- Says what became of the rows, if that may surprise, where `tidelock dev` put a saved file in force. It takes any version, also a lower one.
 ---@param before table what was in force, as deploy.look gives it
 ---@param built table
@@ -429,8 +443,8 @@ function deploy.saved_rows(before, built)
   end
   if new.version < old.version and not new.migrate and shared_map(old, new) then
     return ('rows stay as version %.0f left them, and version %.0f may not understand them. Save it as version %.0f with a migrate that '
-      .. 'changes them back (its `from` is %.0f then), or end dev and start it again, without rows%s'):format(old.version, new.version,
-      old.version + 1, new.version,
+      .. 'changes them back (its `from` is %.0f then), or end dev and start it again, without rows (with --data, add --reset)%s'):format(
+      old.version, new.version, old.version + 1, new.version,
       old.migrate and (' (version %.0f again would run its migrate on them a second time)'):format(old.version) or '')
   end
   return deploy.goes_back(before, built) or deploy.keeps_rows(before, built) or deploy.migrates_again(before, built)

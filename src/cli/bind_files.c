@@ -448,6 +448,18 @@ static int files_recover(lua_State *L)
     return push_report(L, &report);
 }
 
+/* lock(directory) -> true: this process holds the lock of a data directory until it ends. Fails with LOCKED. */
+static int files_lock(lua_State *L)
+{
+    static struct disk *held;
+    struct buffer why = {0};
+    const enum status status = disk_posix_open(luaL_checkstring(L, 1), false, true, &held, &why);
+    if (status != STATUS_OK)
+        return fail(L, status, &why);
+    lua_pushboolean(L, true);
+    return 1;
+}
+
 /* who(directory) -> { id, address, cluster, joins: no cluster has let it in yet, half: a recover did not end }. Fails with LOCKED if the directory is in use. */
 static int files_who(lua_State *L)
 {
@@ -482,13 +494,9 @@ static int files_who(lua_State *L)
 
 int bind_files(lua_State *L)
 {
-    static const luaL_Reg functions[] = {{"inspect", files_inspect},
-                                         {"raw", files_raw},
-                                         {"begin", files_begin},
-                                         {"restore", files_restore},
-                                         {"recover", files_recover},
-                                         {"who", files_who},
-                                         {NULL, NULL}};
+    static const luaL_Reg functions[] = {
+        {"inspect", files_inspect}, {"raw", files_raw}, {"begin", files_begin}, {"restore", files_restore},
+        {"recover", files_recover}, {"who", files_who}, {"lock", files_lock},   {NULL, NULL}};
     make_part_type(L);
     lua_newtable(L);
     luaL_register(L, NULL, functions);

@@ -115,7 +115,10 @@ static const char *take_http_origin(struct settings *settings, const char *value
 {
     const char *rest = value + strspn(value, ALNUM);
     settings->node.http_origins = options_join(settings, settings->node.http_origins, ",", value);
-    const bool valid = rest != value && strncmp(rest, "://", 3) == 0 && consists_of(rest + 3, ALNUM ".:[]-");
+    const char *end = rest + strspn(rest, ":/");
+    const bool has_scheme = rest != value && end == rest + 3 && strncmp(rest, "://", 3) == 0;
+    end += strspn(end, ALNUM ".:[]-");
+    const bool valid = has_scheme && end > rest + 3 && (*end == 0 || strcmp(end - 1, ":*") == 0);
     return valid || strcmp(value, "*") == 0 ? NULL
                                             : "write it as browsers do, without a path: https://shop.example";
 }

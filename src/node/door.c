@@ -152,11 +152,29 @@ static bool is_page_of_member(const struct node *node, struct slice origin, bool
     return is_member(node, slice_text(address));
 }
 
+/* True if the list has the origin with "*" for its port. That also covers the scheme's default port. */
+static bool is_listed_for_any_port(const char *list, struct slice origin)
+{
+    char pattern[NET_HOST_MAX];
+    size_t size = origin.size;
+    while (size > 0 && origin.data[size - 1] >= '0' && origin.data[size - 1] <= '9')
+        size--;
+    size = size > 0 && origin.data[size - 1] == ':' ? size - 1 : origin.size;
+    if (size == 0 || size + 2 > sizeof pattern)
+        return false;
+    memcpy(pattern, origin.data, size);
+    pattern[size] = ':';
+    pattern[size + 1] = '*';
+    return is_listed(list, slice_make(pattern, size + 2));
+}
+
 static bool allows_origin(void *context, struct slice origin, bool encrypted)
 {
     const struct node *node = context;
     return is_listed(node->options->http_origins, slice_text("*")) ||
-           is_listed(node->options->http_origins, origin) || is_page_of_member(node, origin, encrypted);
+           is_listed(node->options->http_origins, origin) ||
+           is_listed_for_any_port(node->options->http_origins, origin) ||
+           is_page_of_member(node, origin, encrypted);
 }
 
 static bool knows_host(void *context, struct slice name)

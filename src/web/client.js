@@ -221,8 +221,12 @@ class Connection {
     this.socket = socket
     this.url = url
     this.onClose = onClose
+    // A browser does not tell a page that its origin was refused.
+    const origin = globalThis.location?.origin
+    const isCrossOrigin = origin && !url.startsWith(`${origin.replace('http', 'ws')}/`)
+    const originHint = isCrossOrigin ? `; if the node runs, it may need --http-origin ${origin}` : ''
     socket.onmessage = (/** @type {MessageEvent} */ event) => this.receive(event.data)
-    socket.onerror = (/** @type {ErrorEvent} */ event) => this.close((event.message || 'the connection failed')
+    socket.onerror = (/** @type {ErrorEvent} */ event) => this.close((event.message || `the connection failed${originHint}`)
       + (/ 403$/.test(event.message) && url.startsWith('ws:') ? '; if the cluster has a key, connect with TLS (the option ca)' : ''))
     socket.onclose = () => this.close('the connection was closed')
   }

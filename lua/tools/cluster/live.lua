@@ -4,6 +4,7 @@
 -- leaves it out. Only the simulator can cause faults of disks and clocks: here they are refused with an error that names it.
 local sys, client, tasks, reasons = require 'tidelock.sys', require 'tidelock.client', require 'tools.cluster.tasks', require 'internal.reasons'
 local world, proxy, node_facts = require 'tools.native.world', require 'tools.cluster.proxy', require 'tools.cluster.node_facts'
+local setting = require 'tools.cluster.script_options'
 
 local live, node = {}, {}
 live.__index, node.__index = live, node
@@ -231,7 +232,7 @@ function live.open(cluster, options)
     local port = given[id] or free_port()
     doors[id] = { id = id, listen = options.direct and port or free_port(), port = port }
     self.list[id] = setmetatable({ id = id, port = port, member = '127.0.0.1:' .. doors[id].listen, cluster = cluster, live = self,
-      data = self.dir .. '/n' .. id, log = self.dir .. '/n' .. id .. '.log' }, node)
+      data = (setting.data or self.dir) .. '/n' .. id, log = self.dir .. '/n' .. id .. '.log' }, node)
     addresses[id] = self.list[id]:address()
     if id <= self.founders then members[id] = id .. '=' .. self.list[id].member end
   end
@@ -286,8 +287,13 @@ function live:restore(one)
     local command = ('rm -rf "%s"'):format(n.data)
     if id <= self.founders then command = ('%s; "%s" restore "%s" --data "%s" >> "%s" 2>&1'):format(command, sys.exe(), file, n.data, n.log) end
     if os.execute(command) ~= 0 then return nil, n:said():match('([^\n]+)\n*$') end
-    n.formed, n.joined, n.left = nil, nil, nil
   end
+  return self:start_restored()
+end
+
+-- Starts the founders from directories that a restore has made. -> true
+function live:start_restored()
+  for _, n in ipairs(self.list) do n.formed, n.joined, n.left = nil, nil, nil end
   self.cluster.recording:restored()
   self.machines, self.hooks = {}, {} -- the snapshot has the code
   for id = 1, self.founders do self.list[id]:start() end

@@ -1,0 +1,36 @@
+-- cli/dev_options.lua: the options of `tidelock start` that `tidelock dev` passes on to all its nodes.
+local node, start = require 'tidelock.node', require 'cli.start'
+
+local dev_options = { kinds = {}, usage = '' }
+
+-- dev sets these itself, or depends on their defaults: it reads the nodes' logs, and connects without encryption.
+local RESERVED = ' id data listen advertise cluster machine format policy join token-file config zone record http-files log-level log-format '
+  .. 'key tls-cert tls-key tls-ca allow-plain insecure '
+
+for _, row in ipairs(start.rows) do
+  if not RESERVED:find(' ' .. row.name .. ' ', 1, true) then
+    dev_options.kinds[row.name] = start.options[row.name]
+    dev_options.usage = ('%s  --%-21s  %s\n'):format(dev_options.usage, row.name .. ' ' .. row.argument, row.help)
+  end
+end
+
+--- Adds the given options and the local origins to the flags of the nodes. Ends the command if a value is invalid.
+---@param flags string[]
+---@param options table
+---@param cli table
+function dev_options.add_flags(flags, options, cli)
+  local given = {}
+  for name, kind in pairs(dev_options.kinds) do
+    given[name] = options[name]
+    for _, value in ipairs(kind == 'many' and options[name] or { options[name] }) do
+      flags[#flags + 1] = '--' .. name .. (kind == 'flag' and '' or '=' .. value)
+    end
+  end
+  local valid, code, why = node.check(given)
+  if not valid then cli.stop(code, why) end
+  for _, host in ipairs { 'localhost', '127.0.0.1', '[::1]' } do
+    for _, scheme in ipairs { 'http', 'https' } do flags[#flags + 1] = ('--http-origin=%s://%s:*'):format(scheme, host) end
+  end
+end
+
+return dev_options

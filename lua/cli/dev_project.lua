@@ -1,0 +1,133 @@
+-- cli/dev_project.lua: the directory in which `tidelock dev --data` keeps a cluster from one run to the next.
+local sys, json, files, client = require 'tidelock.sys', require 'tidelock.json', require 'tidelock.files', require 'tidelock.client'
+local write_atomically, quote = require 'tidelock.cluster_key'.save, require 'internal.shell'.quote
+
+---@class cli.dev_state
+---@field nodes? integer
+---@field port? integer of node 1
+---@field token? string dev's admin token, once the cluster has it
+---@field secret? string signs the credentials of --users
+---@field seeded? table<string, boolean> by MOUNT.MAP
+---@field before? { mount: string, version: integer, time: string } the deploy that before.snapshot precedes
+---@field discarded? integer the number of files discarded-N.snapshot
+---@field restoring? boolean the nodes' directories are being replaced by before.snapshot
+
+---@class cli.dev_project
+---@field dir string without --data, dev sets it to the cluster's temporary directory
+---@field state cli.dev_state
+---@field ports? integer[] nil: any will do
+---@field resumed? boolean an earlier run has formed the cluster
+local project = {}
+project.__index = project
+
+local STATE_FILE, STOP_SECONDS, PORT_TRIES = 'tidelock-dev.json', 10, 20
+
+---@param first integer
+---@param count integer
+---@return integer[]? ports nil: one is in use
+---@return integer? busy
+local function free_ports(first, count)
+  local ports = {}
+  for port = first, first + count - 1 do
+    local socket = sys.listen(port)
+    if not socket then return nil, port end
+    socket:close()
+    ports[#ports + 1] = port
+  end
+  return ports
+end
+
+--- Returns the ports where commands look for nodes by default, unless a process listens on one of them.
+---@param nodes integer
+---@return integer[]?
+function project.default_ports(nodes)
+  local ports = free_ports(client.DEFAULT_PORTS[1], math.max(nodes, #client.DEFAULT_PORTS))
+  return ports and { unpack(ports, 1, nodes) }
+end
+
+--- Replaces a file of the project. Only its owner can read it.
+---@param name string
+---@param text string
+function project:write(name, text)
+  local saved, why = write_atomically(self.dir .. '/' .. name, text, true)
+  if not saved then error({ exit = 1, text = ('%s/%s: %s'):format(self.dir, name, why) }, 0) end
+end
+
+function project:save() self:write(STATE_FILE, json.encode(self.state)) end
+
+---@param name string
+function project:remove(name) os.execute('rm -rf -- ' .. quote(self.dir .. '/' .. name)) end
+
+--- Replaces the directories of the stopped nodes with before.snapshot. If dev is killed meanwhile, its next start does it again.
+function project:restore()
+  self.state.restoring = true
+  self:save()
+  for id = 1, self.state.nodes do
+    self:remove('n' .. id)
+    local done, why = files.restore(self.dir .. '/before.snapshot', self.dir .. '/n' .. id)
+    if not done then error({ exit = 1, text = why }, 0) end
+  end
+  self.state.restoring = nil
+  self:save()
+end
+
+--- Creates the directory if necessary, locks it and reads its state.
+---@param self cli.dev_project
+---@param cli table
+local function load(self, cli)
+  local dir, path = self.dir, self.dir .. '/' .. STATE_FILE
+  local made, why = sys.mkdir(dir)
+  if not made then cli.stop(78, '--data ', why) end
+  if os.execute('test -f ' .. quote(path)) ~= 0 then
+    if os.execute(('test -d %s && test -z "$(ls -A -- %s 2>&1)"'):format(quote(dir), quote(dir))) ~= 0 then
+      cli.stop(78, '--data ', dir, ': this is not a directory that dev has made; name a new or empty one')
+    end
+    write_atomically(path, '{}', false) -- of two devs that start at once, the lock admits one
+  end
+  local locked, refusal, status = files.lock(dir)
+  if not locked then cli.stop(78, status == 'LOCKED' and refusal:gsub('that node', 'that dev') or refusal) end
+  local read, state = pcall(function() return json.decode(assert(io.open(path)):read '*a') end)
+  if not read or type(state) ~= 'table' then cli.stop(78, path, ' cannot be read; delete ', dir, ' to start again') end
+  self.state = state --[[@as cli.dev_state]]
+  self:write('.gitignore', '*\n')
+  local deadline = sys.now() + STOP_SECONDS
+  for id = 1, state.nodes or 0 do -- the nodes of a killed dev take a moment to stop
+    repeat
+      refusal, status = select(2, files.who(dir .. '/n' .. id))
+      if status == 'LOCKED' and sys.now() > deadline then cli.stop(78, refusal) end
+    until status ~= 'LOCKED'
+  end
+end
+
+--- Opens the project of --data, --port, --nodes and --reset, or ends the command.
+---@param options table
+---@param cli table
+---@return cli.dev_project
+function project.open(options, cli)
+  local nodes, port = cli.number(options, 'nodes', 1, 9), cli.number(options, 'port', 1, 65535 - 8)
+  local self = setmetatable({ dir = options.data, state = {} }, project)
+  if options.reset and not self.dir then cli.stop(2, '--reset needs --data DIR; without it, dev always starts empty') end
+  if self.dir then load(self, cli) end
+  local old, busy = self.state, nil
+  nodes, port = nodes or old.nodes or 3, port or old.port
+  if old.token and nodes ~= old.nodes and not options.reset then
+    cli.stop(2, self.dir, ' has ', cli.count(old.nodes, 'node'), '; omit --nodes, or add --reset to delete its data')
+  end
+  for _ = 1, port and 1 or self.dir and PORT_TRIES or 0 do
+    if not self.ports then self.ports, busy = free_ports(port or assert(sys.free_port()), nodes) end
+  end
+  if busy then cli.stop(75, 'cannot listen on port ', tostring(busy), '; stop the program that uses it, or choose other ports with --port') end
+  if self.dir and (options.reset or not old.token) then -- without a token, the first start has failed, and left no data
+    for id = 1, old.nodes or 0 do self:remove('n' .. id) end
+    for i = 1, old.discarded or 0 do self:remove(('discarded-%d.snapshot'):format(i)) end
+    self:remove 'before.snapshot'
+    self.state = {}
+  end
+  local state = self.state
+  state.nodes, state.port, state.secret = nodes, self.ports and self.ports[1], state.secret or sys.secret()
+  state.seeded, self.resumed = state.seeded or {}, state.token ~= nil
+  if state.restoring then self:restore() elseif self.dir then self:save() end
+  return self
+end
+
+return project

@@ -1,0 +1,147 @@
+-- `tidelock dev` from one run to the next: its data, ports and credentials, local origins, and a migration that is being edited.
+local P = require 'spec.support.processes'
+local sh = P.sh
+
+local SERVICE = [[
+local m = { name = 'app', version = %d, state = { rows = 'map' }, commands = {}, queries = {} }
+function m.commands.set(ctx, key, value) ctx.db.rows:put(key, value) end
+function m.commands.boom() error 'boom' end
+function m.queries.get(ctx, key) return ctx.db.rows:get(key) end
+m.queries.me = { allow = 'guests', run = function(ctx) return ctx.user end }
+%s
+return m
+]]
+local function times(factor)
+  return ('function m.migrate(ctx)\n  for key, n in ctx.db.rows:pairs() do ctx.db.rows:put(key, n * %d) end\nend'):format(factor)
+end
+
+describe('dev', function()
+  local p, pid, to
+
+  local function write(version, more)
+    p:write('new', SERVICE:format(version, more or ''))
+    os.rename(p:path 'new', p:path 'app.lua')
+  end
+
+  local function start(options)
+    p:write('said', '')
+    local _, started = sh(('TMPDIR=%s %s dev %s %s >> %s 2>&1 & echo $!'):format(p.dir, P.BIN, p:path 'app.lua', options, p:path 'said'))
+    pid = tonumber(started)
+    p:wait('dev is ready', function() return p:read 'said':find 'In a browser' or p:read 'said':find 'tidelock: ' end)
+    to = assert(p:read 'said':match 'export TIDELOCK_TO=(%S+)', p:read 'said')
+    return p:read 'said'
+  end
+
+  local function stop(signal)
+    if pid then sh(('kill -%s %d; while kill -0 %d 2> /dev/null; do sleep 0.05; done'):format(signal, pid, pid)) end
+    pid = nil
+  end
+
+  local function run(words, token)
+    return select(2, sh(('TIDELOCK_TOKEN=%s TIDELOCK_TO=%s %s %s 2>&1'):format(token or '', to, P.BIN, words)))
+  end
+
+  -- Returns what dev says from the action on, once that includes `last`.
+  local function after(last, action, ...)
+    local offset = #p:read 'said'
+    action(...)
+    p:wait(last, function() return p:read 'said':find(last, offset + 1, true) end)
+    return p:read 'said':sub(offset + 1)
+  end
+
+  before_each(function()
+    p = P.new(0)
+    write(1)
+  end)
+
+  after_each(function()
+    stop 'INT'
+    p:close()
+  end)
+
+  it('keeps rows, ports and credentials through kill -9 and Ctrl-C, deploys what was edited meanwhile, and resets', function()
+    local options = ('--data %s --users ann --seed %s'):format(p:path 'data', p:write('rows.csv', 'key,$value\nmilk,2\n'))
+    local ann, first = start(options):match 'TIDELOCK_TOKEN=(%S+)', to
+    local guest = select(2, sh(("curl -sS --json '[]' %s/v1/guest"):format(to:match '[^,]+'))):match '"token":"([^"]+)"'
+    local name = run('query app.me', guest)
+    assert.matches('guest|', name)
+    run 'call app.boom'
+    run 'call app.set milk 5'
+    p:says(('dev %s %s --reset'):format(p:path 'app.lua', options), 78, 'is in use by pid ' .. pid)
+    p:says(('dev %s --port %s'):format(p:path 'app.lua', to:match ':(%d+)'), 75, 'cannot listen on port')
+    stop 'KILL'
+
+    write(2, times(10))
+    assert.equal(ann, start(options):match 'TIDELOCK_TOKEN=(%S+)')
+    assert.equal(first, to)
+    assert.equal('50\n', run 'query app.get milk')
+    assert.equal(name, run('query app.me', guest))
+    assert.equal('dev|ann\n', run('query app.me', ann))
+    local boss = run 'token add boss --role admin':match 'tidelock_%x+'
+    run 'token add anonymous --role other=read'
+    assert.matches('DENIED', run 'query app.get milk')
+    assert.falsy(p:read 'said':find 'FAILED', 'an error of the last run is shown again')
+    stop 'INT'
+
+    p:says(('dev %s %s --nodes 1'):format(p:path 'app.lua', options), 2, 'has 3 nodes')
+    start(options)
+    assert.equal('50\n', select(2, sh(('. %s; TIDELOCK_TOKEN=%s %s query app.get milk'):format(p:path 'data/env', boss, P.BIN))))
+    stop 'INT'
+
+    p:write('data/mine', 'kept')
+    start(options .. ' --reset --nodes 1')
+    assert.equal(first:match '[^,]+', to)
+    assert.equal('2\n', run 'query app.get milk')
+    assert.same({ 'kept', '*\n' }, { p:read 'data/mine', p:read 'data/.gitignore' })
+  end)
+
+  it('refuses a directory that is something else, and wrong options', function()
+    local dev = 'dev ' .. p:path 'app.lua'
+    sh('mkdir -p ' .. p:path 'other/n1')
+    p:says(dev .. ' --reset --data ' .. p:path 'other', 78, 'not a directory that dev has made')
+    assert.equal('n1\n', (select(2, sh('ls -A ' .. p:path 'other'))))
+    p:says(dev .. ' --data ' .. p:path 'app.lua', 78, 'not a directory that dev has made')
+    p:says(dev .. ' --reset', 2, '--reset needs --data')
+    p:says(dev .. " --http-origin 'http://*.example'", 2, 'write it as browsers do')
+  end)
+
+  it('admits local origins and those of --http-origin, and no others', function()
+    start '--nodes 1 --http-origin https://shop.example'
+    local function status(headers, path)
+      return select(2, sh(("curl -s -o /dev/null -w '%%{http_code}' %s http://%s/v1/%s"):format(headers, to, path)))
+    end
+    local upgrade = " -H 'Connection: Upgrade' -H 'Upgrade: websocket' -H 'Sec-WebSocket-Version: 13' -m 0.5"
+      .. " -H 'Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=='"
+    for origin, admitted in pairs { ['http://localhost:5173'] = true, ['https://127.0.0.1'] = true, ['http://[::1]:80'] = true,
+      ['https://shop.example'] = true, ['https://shop.example:444'] = false, ['http://localhost.example:5173'] = false,
+      ['http://127.0.0.11'] = false, ['http://localhost:1.example:2'] = false, null = false } do
+      local header = ("-H 'Origin: %s'"):format(origin)
+      assert.equal(admitted and '204' or '403', status(header .. " -X OPTIONS -H 'Access-Control-Request-Method: POST'", 'guest'), origin)
+      if not admitted then assert.equal('403', status(header .. upgrade:gsub('0%.5', '20'), 'socket'), origin) end
+    end
+    p:wait('a WebSocket', function() return status("-H 'Origin: http://localhost:5173'" .. upgrade, 'socket') == '101' end)
+    assert.equal('421', status("-H 'Host: rebound.example' -H 'Origin: http://localhost:5173'", 'status'))
+  end)
+
+  for _, kept in ipairs { true, false } do
+    it('migrates the earlier rows again on request, and keeps a backup of the later writes' .. (kept and ', with --data' or ''), function()
+      local options = kept and '--data ' .. p:path 'data' or '--nodes 1'
+      start(options)
+      run 'call app.set tea 3'
+      after('deployed again', write, 2)
+      run 'call app.set late 7'
+      local request = after('/remigrate\n', write, 2, times(10)):match '  (touch [^\n]+)'
+      assert.equal('3\n', run 'query app.get tea')
+      local discarded = after('deployed again', sh, request):match 'in the backup (%S+)'
+      assert.same({ '30\n', 'null\n' }, { run 'query app.get tea', run 'query app.get late' })
+      assert.equal(0, (sh(('%s snapshot inspect %s --raw | grep -qa late'):format(P.BIN, discarded))))
+      if kept then
+        stop 'INT'
+        start(options)
+      end
+      after('/remigrate\n', write, 2, 'function m.upgrade_row(_, _, n) return n + 1 end')
+      after('deployed again', sh, request)
+      assert.equal('4\n', run 'query app.get tea')
+    end)
+  end
+end)
