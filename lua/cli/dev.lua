@@ -5,7 +5,7 @@ local check, text_file = require 'cli.check', require 'tidelock.text_file'
 local dev_trials, dev_workers, http_files = require 'cli.dev_trials', require 'cli.dev_workers', require 'cli.http_files'
 local audience, dev_script, setting = require 'cli.audience', require 'cli.dev_script', require 'tools.cluster.script_options'
 local quote, source_names, users = require 'internal.shell'.quote, require 'internal.source_names', require 'cli.users'
-local dev_log, modules = require 'cli.dev_log', require 'cli.modules'
+local dev_log, dev_users, modules = require 'cli.dev_log', require 'cli.dev_users', require 'cli.modules'
 local dev_options, dev_project, dev_remigrate = require 'cli.dev_options', require 'cli.dev_project', require 'cli.dev_remigrate'
 
 local PAGES_S, PAGES_SHOWN, REBUILD_S = 0.5, 10, 1
@@ -22,9 +22,9 @@ local function files_of(built)
   return list
 end
 
--- Watches the files of the deployed modules, and first deploys those that differ from the cluster's. trials: of cli/dev_trials.lua
--- -> a function to call from time to time
-local function watcher(cluster, project, words, trials, cli)
+-- Watches the files of the deployed modules, and first deploys those that differ from the cluster's. trials: of cli/dev_trials.lua;
+-- watch_logs: of cli/dev_log.lua -> a function to call from time to time
+local function watcher(cluster, project, words, trials, watch_logs, cli)
   local remigrate = dev_remigrate.new(cluster, project, cli)
   local c = cluster.back:client(nil, 10000) -- the page is served while this client waits
   local watched = {}
@@ -80,7 +80,10 @@ local function watcher(cluster, project, words, trials, cli)
   end
   if project.resumed then catch_up() end
   return function()
-    if remigrate:poll() then catch_up() end
+    if remigrate:poll() then
+      watch_logs(true)
+      catch_up()
+    end
     for _, one in ipairs(watched) do
       local saved = false
       for _, file in ipairs(one.files) do
@@ -204,8 +207,8 @@ local function words_of(args)
   return table.concat(words, ' ')
 end
 
--- Adds a line for each command and query of a service.
-local function add_calls(lines, word)
+-- Adds a line for each command and query of a service. logins: dev's end users
+local function add_calls(lines, word, logins)
   local built = assert(deploy.build(word, 'machine', true))
   for _, verb in ipairs { 'call', 'query' } do
     local kind = verb == 'call' and 'commands' or 'queries'
@@ -213,8 +216,9 @@ local function add_calls(lines, word)
     for name in pairs(all) do names[#names + 1] = not internal[name] and name or nil end
     table.sort(names)
     for _, name in ipairs(names) do
-      local words = words_of(all[name])
-      lines[#lines + 1] = ('  %s %s %s.%s%s\n'):format(quote(sys.exe()), verb, built.mount, name, words ~= '' and ' ' .. words or '')
+      local words, user = words_of(all[name]), dev_users.admitted(logins, built.shape['allow_of_' .. kind][name])
+      lines[#lines + 1] = ('  %s %s%s %s.%s%s\n'):format(quote(sys.exe()), verb, user and ' --as ' .. quote(user.name) or '', built.mount, name,
+        words ~= '' and ' ' .. words or '')
     end
     if built.shape[verb == 'call' and 'apply' or 'query'] then -- the service handles names itself
       lines[#lines + 1] = ('  %s %s %s.NAME ARG...\n'):format(quote(sys.exe()), verb, built.mount)
@@ -232,13 +236,13 @@ local function unset_line()
 end
 
 -- Prints what to type in another terminal, even if that was last used with another cluster.
-local function say_how(c, files, pages, found, url, credentials, data)
+local function say_how(c, files, pages, found, url, logins, credentials, data)
   local export = '  export TIDELOCK_TO=' .. c.to .. (data and '   # or: . ' .. quote(data .. '/env') or '') .. '\n'
   local one, count = #c:nodes() == 1, require 'cli.cli'.count
   local lines = { ('%s %s in %s with %s. Ctrl-C ends %s. In another terminal:\n\n'):format(count(#c:nodes(), 'node'), one and 'runs' or 'run',
-    data or c.dir, count(#files, 'service'), one and 'it' or 'them'), found and '' or export, unset_line(),
+    data or c.dir, count(#files, 'service'), one and 'it' or 'them'), found and '' or export, unset_line(), logins.export or '',
     '  ', quote(sys.exe()), ' status\n' }
-  for _, word in ipairs(files) do add_calls(lines, word) end
+  for _, word in ipairs(files) do add_calls(lines, word, logins) end
   local first = c.to:match('^[^,]+')
   lines[#lines + 1] = ('  curl %s      # the same over HTTP\n'):format(first)
   lines[#lines + 1] = ('\nIn a browser, http://%s/ shows the cluster, and has a form for each command and query.\n'):format(first)
@@ -267,7 +271,9 @@ others, and dev prints what to type. When you save the file, dev deploys it agai
 changed. Without a migrate, rows stay as the version before left them. Ctrl-C ends the nodes and deletes their data, unless --data
 is given. After you edit a migration, dev says how to run it again on the earlier rows. Pages from any port of localhost may call the nodes.
 dev deploys with an admin token of its own, tidelock-dev, so you can limit what clients without a token may do.
-dev prints each script error once, with its traceback, and each timer that fails.
+dev prints the output of print and ctx.log, each script error with its traceback, the errors that end users may not see, and each timer,
+task or flow that fails. It prints at most 20 of these for one line or function in 10 seconds, and counts the others. A query that keeps
+failing in the same way is shown once; so is one that prints the same on the same state within a second.
 
 One file may be a membership policy, and one a snapshot format; dev recognizes them by their contents, and also deploys them when you save
 them. It tries each new format with a snapshot, and prints the error if a snapshot or the policy fails.
@@ -299,6 +305,7 @@ These options of tidelock import apply to all files of --seed; --key may also be
   options = OPTIONS,
   begin = begin,
   run = function(options, words, cli)
+    dev_log.silence()
     local format = options.format and options.format:lower():find '%.lua$' and options.format
     if format then options.format = nil end
     if options.format and not options.seed then cli.stop(2, '--format expects a snapshot format, FILE.lua, or goes with --seed') end
@@ -309,7 +316,7 @@ These options of tidelock import apply to all files of --seed; --key may also be
     require('cli.start').bundle(modules.files(sorted), cli, 1, cli.say) -- for its warnings
     local machines, commands = {}, dev_workers.parse(options.work, cli)
     local seeds = seeds_of(options, files, cli)
-    local logins, credentials = options.users and users.parse_for_dev(options.users, cli), ''
+    local logins, credentials = dev_users.complete(options.users and users.parse_for_dev(options.users, cli) or {}, files), ''
     for i, word in ipairs(files) do machines[i] = word end
     options['http-files'] = options['http-files'] or page_beside(files)
     local path, pages = options['http-files'], http_files.of(options, cli)
@@ -335,14 +342,17 @@ These options of tidelock import apply to all files of --seed; --key may also be
       return code
     end
     c:wait_equal()
+    local watch_logs = dev_log.watcher(c, cli, project.resumed)
     local watches, watch = pcall(function() -- before printing that the cluster is up
-      for _, n in ipairs(project.resumed and c:nodes() or {}) do c.back.write_file(n.log, '') end -- the replay has logged old errors
       state.token = state.token or require('cli.token').add_for_dev(c.to)
       client.token = state.token
       project:save()
-      project:write('env', 'export TIDELOCK_TO=' .. c.to .. '\n')
-      if logins then credentials = users.add_for_dev(c.to, logins, state.secret) end
-      return watcher(c, project, modules.files(sorted), trials, cli)
+      if logins[1] then
+        credentials = users.add_for_dev(c.to, logins, state.secret)
+        logins.export = dev_users.save(logins, project.dir)
+      end
+      project:write('env', 'export TIDELOCK_TO=' .. c.to .. '\n' .. (logins.export or ''))
+      return watcher(c, project, modules.files(sorted), trials, watch_logs, cli)
     end)
     if not watches then
       finish()
@@ -356,10 +366,9 @@ These options of tidelock import apply to all files of --seed; --key may also be
     end
     for _, seed in ipairs(seeds) do state.seeded[seed.target] = true end
     project:save()
-    say_how(c, files, pages, found and c:node(1).port == client.DEFAULT_PORTS[1], watchers.url, credentials, options.data)
+    say_how(c, files, pages, found and c:node(1).port == client.DEFAULT_PORTS[1], watchers.url, logins, credentials, options.data)
     for _, word in ipairs(files) do trials:begin(word) end
     local watch_status, watch_pages = status_watcher(c, dev_workers.new(c, commands, cli), cli), page_watcher(c, path, pages, cli)
-    local watch_logs = dev_log.watcher(c, cli)
     while not sys.interrupted() do
       c:sleep(200)
       watch_logs()

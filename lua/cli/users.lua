@@ -109,7 +109,7 @@ end
 
 --- Trusts the issuer dev with a secret. The same secret gives the same credentials.
 ---@param to string the addresses of the nodes
----@param list { name: string, role: string? }[]
+---@param list cli.dev_user[] each gets its credential
 ---@param secret string
 ---@return string text a credential for each user, to print
 function users.add_for_dev(to, list, secret)
@@ -120,8 +120,8 @@ function users.add_for_dev(to, list, secret)
   local lines = { '\nTo act as a user, show the credential as a token:\n\n' }
   for _, one in ipairs(list) do
     local payload = json.encode { iss = 'dev', aud = 'dev', sub = one.name, role = one.role, exp = DEV_EXPIRES }
-    local credential = assert(require 'tidelock.cluster_key'.sign('dev', secret, payload))
-    lines[#lines + 1] = ('  export TIDELOCK_TOKEN=%s   # dev|%s%s\n'):format(credential, one.name, one.role and ', role ' .. one.role or '')
+    one.credential = assert(require 'tidelock.cluster_key'.sign('dev', secret, payload))
+    lines[#lines + 1] = ('  export TIDELOCK_TOKEN=%s   # dev|%s%s\n'):format(one.credential, one.name, one.role and ', role ' .. one.role or '')
   end
   return table.concat(lines)
 end

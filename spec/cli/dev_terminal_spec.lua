@@ -1,0 +1,117 @@
+-- What `tidelock dev` prints: the calls to try, and what its services print or fail with.
+local P = require 'spec.support.processes'
+
+local SERVICE = [[
+local m = { name = 'app', version = %d, commands = {}, queries = {}, tasks = { mail = { tries = 1 } }, flows = {},
+  state = { cards = { row = 'title owner' }, seen = 'map' } }
+print('loading', m.version)
+function m.init(ctx) ctx.log('init %%d', 1) end
+m.commands.add = { allow = 'guests', args = 'title', run = function(ctx, title)
+  ctx.db.cards:put(ctx.id(), { title = title, owner = ctx.user }) return ctx.user end }
+m.commands.join = { allow = 'users', session = true, args = 'room', run = function(ctx) ctx.db.seen:put(ctx.session, ctx.user) return 'in' end }
+m.commands.ban = { allow = { role = 'staff' }, args = '', run = function(ctx) return ctx.claims.role end }
+m.queries.me = { allow = 'users', args = '', run = function(ctx) return ctx.user end }
+m.commands.t_say = { args = 'text', run = function(ctx, text) for _ = 1, 2 do print(text) end end }
+m.commands.t_need = { allow = 'users', args = '', run = function(ctx) ctx.db.cards:need(404) end }
+m.commands.t_loop = function() for i = 1, 500 do print('hot', i) end end
+m.commands.t_work = function(ctx) ctx.task('mail', 1) ctx.start('trip', 'f1') ctx.after(1, 'tick') ctx.after(1, 'tick') end
+m.timers = { tick = function() print('tick') end }
+function m.flows.trip() error { code = 'SOLD_OUT', message = 'no seat' } end
+m.queries.t_long = function() print('begun') local n = 0 for i = 1, 300000 do n = n + i %% 3 end return n end
+m.queries.t_live = { allow = 'users', args = '', run = function(ctx) if ctx.db.cards:len() > 1 then error('the cause') end return 'fine' end }
+%s
+return m
+]]
+
+describe("dev's terminal", function()
+  local p, pid, exports
+
+  local function start()
+    p:write('said', '')
+    local line = 'TMPDIR=%s %s dev %s --data %s --work mail=false > %s 2>&1 & echo $!'
+    pid = tonumber(select(2, P.sh(line:format(p.dir, P.BIN, p:path 'app.lua', p:path 'data', p:path 'said'))):match '%d+')
+    p:wait('dev is ready', function() return p:read 'said':find 'TIDELOCK_TOKEN=' end)
+    exports = p:read 'said':match 'export TIDELOCK_TO=%S+' .. '; ' .. p:read 'said':match 'export TIDELOCK_DEV_USERS=%S+' .. '; '
+  end
+  local function stop() P.sh(('kill -INT %d; while kill -0 %d 2> /dev/null; do sleep 0.05; done'):format(pid, pid)) end
+
+  setup(function()
+    p = P.new(0)
+    p:write('app.lua', SERVICE:format(1, ''))
+    start()
+  end)
+
+  teardown(function()
+    stop()
+    p:close()
+  end)
+
+  local function run(words) return select(2, P.sh(('%s%s %s 2>&1'):format(exports, P.BIN, words))) end
+  local function count(pattern) return select(2, p:read 'said':gsub(pattern, '')) end
+  local function await(pattern) p:wait(pattern, function() return count(pattern) > 0 end) end
+
+  it('has calls that work as printed', function()
+    local answers = {}
+    for line, name in p:read 'said':gmatch '\n  (%S+ %l+ [^\n]-app%.(%l+)%f[ \n][^\n]*)' do
+      answers[name] = select(2, P.sh(exports .. line .. ' 2> /dev/null'))
+    end
+    assert.same({ add = 'dev|ann\n', join = 'in\n', ban = 'staff\n', me = 'dev|ann\n' }, answers)
+    assert.equal('dev|staff\n', run 'query app.me --as staff':match '[^\n]*\n$')
+    assert.matches('dev has only the users ann, staff', run 'query --as eve app.me')
+    assert.matches('--as needs the users of tidelock dev', select(2, P.sh(P.BIN .. ' query --as ann app.me 2>&1')), 1, true)
+  end)
+
+  it('shows the error of a live query once, which the user cannot see and the node keeps', function()
+    local to = exports:match 'TIDELOCK_TO=([^,]+)'
+    local _, started = P.sh(('%s%s query --to %s --as ann --live app.t_live > %s 2>&1 & echo $!'):format(exports, P.BIN, to, p:path 'live'))
+    finally(function() P.sh('kill ' .. started:match '%d+') end)
+    p:wait('the first answer', function() return p:read 'live':find 'fine' end)
+    for _ = 1, 4 do run 'call --as ann app.add x' end
+    p:wait('the error', function() return p:read 'live':find 'only its operators' end)
+    await 'the query app.t_live FAILED at entry %d+: SCRIPT_ERROR: app.lua:17: the cause'
+    assert.falsy(p:read 'live':find 'the cause')
+    local notable = run('query tidelock.notable --to ' .. to)
+    assert.equal(1, select(2, notable:gsub('"command":"app.t_live",[^}]*"message":"app.lua:17: the cause"', '')))
+  end)
+
+  it('shows prints and failures once for three nodes, as text and within bounds', function()
+    run [[call app.t_say "$(printf 'a\033[2J')"]]
+    run 'call --dry-run app.t_say trial'
+    run 'call --as ann app.t_need'
+    run 'query app.t_long'
+    run 'call app.t_loop'
+    run 'call app.t_work'
+    await 'the task app.mail FAILED at entry %d+: '
+    p:write('new', SERVICE:format(2, "function m.migrate() print('migrating') error('stuck') end"))
+    os.rename(p:path 'new', p:path 'app.lua')
+    await 'migrating'
+    run 'call app.t_say last'
+    await 'last\n'
+    for pattern, times in pairs { ['app.lua:3: loading 1\n'] = 1, loading = 2, ['app.lua:3: loading 2\n'] = 1, ['app.lua:4: init 1\n'] = 1,
+      ['app.lua:10: a\\x1b%[2J\n'] = 2, ['\27'] = 0, ['app.lua:10: trial\n'] = 2, ['app.lua:16: begun\n'] = 1, BUDGET = 0,
+      ['app.t_need FAILED at entry %d+: NOT_FOUND: [^\n]*404[^\n]*\n?[^\n]*\n?[^\n]*app.lua:11'] = 1, ['app.lua:14: tick\n'] = 2,
+      ['the flow app.trip FAILED at entry %d+: SOLD_OUT: no seat'] = 1, ['the task app.mail FAILED'] = 1, ['t_live FAILED'] = 1,
+      ['app.lua:18: migrating\n'] = 1, ['app.lua:18: stuck'] = 1 } do
+      assert.equal(times, count(pattern), pattern .. '\n' .. p:read 'said')
+    end
+    assert.is_true(count 'app.lua:12: hot' >= 20 and count 'app.lua:12: hot' <= 40)
+  end)
+
+  it('does not show them again when the nodes replay their logs', function()
+    stop()
+    p:write('app.lua', SERVICE:format(1, ''))
+    start()
+    run 'call app.t_say again'
+    await 'again\n[^\n]*again\n'
+    assert.same({ 0, 0, 0 }, { count 'FAILED', count 'app.lua:10: last', count 'init 1' }, p:read 'said')
+  end)
+
+  it('shows the prints of a migration that runs again on a restored state', function()
+    p:write('new', SERVICE:format(2, "function m.migrate() print('moving') end"))
+    os.rename(p:path 'new', p:path 'app.lua')
+    await 'moving'
+    for _ = 1, 20 do run 'call app.t_say later' end
+    p:write('data/remigrate', '')
+    p:wait('the second migration', function() return count 'moving' == 2 end)
+  end)
+end)
