@@ -31,6 +31,8 @@ function http_files.read(path)
   table.sort(found)
   local list, room = {}, BYTES_MAX
   for i, one in ipairs(found) do
+    local data = one:match '^(.*)/tidelock%-dev%.json$'
+    if data then return nil, ('%s has the data and secrets of dev; name a --data outside %s, or one that begins with a dot'):format(data, path) end
     local file, why = io.open(one, 'rb')
     if not file then return nil, why end
     local bytes = file:read(room + 1) or ''
