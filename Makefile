@@ -140,7 +140,8 @@ CORE_OBJ := $(call objects,$(CORE_SRC)) $(BUILD)/embed.o $(FOREIGN)
 # Workloads of the simulator that only specs run.
 SPEC_OBJ := $(patsubst %.c,$(BUILD)/%.o,$(wildcard spec/support/sim/*.c))
 EXAMPLES := $(wildcard examples/*.lua examples/*.sh examples/spec/*.lua examples/formats/*.lua examples/demos/*.lua examples/demos/*/*.lua)
-EMBED    := $(sort $(shell find lua src/web src/script/work -type f ! -name '.*' 2>/dev/null) $(EXAMPLES))
+CLIENT_JS := build/src/web/client.js
+EMBED    := $(sort $(shell find lua src/web src/script/work -type f ! -name '.*' ! -path 'src/web/client*' 2>/dev/null) $(EXAMPLES) $(CLIENT_JS))
 BYTECODE := $(patsubst %.lua,build/%.luac,$(filter lua/cli/% lua/tools/% lua/internal/% lua/tidelock/%,$(EMBED)))
 Q        := $(if $(V),,@)
 
@@ -214,6 +215,9 @@ build/bytecode: src/cli/bytecode.c Makefile | deps
 
 $(BYTECODE): build/%.luac: %.lua build/bytecode
 	@mkdir -p $(@D) && build/bytecode $< > $@
+
+$(CLIENT_JS): src/package/join_client.sh src/web/client.js src/web/client $(wildcard src/web/client/*.js)
+	@mkdir -p $(@D) && sh $< > $@
 
 $(BUILD)/embed.S: $(BYTECODE) $(EMBED) $(DECLARATIONS) $(COMMIT_MODULE) $(BUILD)/embed.list
 	@$(call embed,$(BYTECODE) $(EMBED) $(DECLARATIONS) $(COMMIT_MODULE) $(if $(LAB_FILES),$$(find $(LAB_WEB) -type f | sort))) > $@

@@ -20,7 +20,7 @@ local DRIVERS = {
   command = function(directory) return ('%scommand %s %s/attempts.socket'):format(PYTHON, P.BIN, directory) end,
   javascript = function(directory)
     local modules = npm()
-    assert(P.sh(('cp src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(directory, modules, directory)) == 0)
+    assert(P.sh(('cp build/src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(directory, modules, directory)) == 0)
     return ('node %sdriver.mjs %s/client.mjs'):format(HERE, directory)
   end,
 }

@@ -8,7 +8,7 @@ describe('the JavaScript client of an end user', function()
 
   lazy_setup(function()
     p = P.new(1)
-    assert(P.sh(('cp src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(p.dir, modules, p.dir)) == 0)
+    assert(P.sh(('cp build/src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(p.dir, modules, p.dir)) == 0)
     p:write('tally.lua', [[return { name = 'tally', version = 1, state = { count = 'map' },
       commands = { add = { allow = 'guests', run = function(ctx) return ctx.db.count:add(ctx.user, 1) end },
         reset = function(ctx) ctx.db.count:clear() end },

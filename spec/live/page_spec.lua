@@ -8,7 +8,9 @@ describe('the page', function()
   local p
   local files = {}
   setup(function()
-    for name in select(2, P.sh 'ls src/web'):gmatch('%S+') do files[name] = assert(io.open('src/web/' .. name, 'rb')):read('*a') end
+    for name in select(2, P.sh 'ls -p src/web | grep -v /'):gmatch('%S+') do
+      files[name] = assert(io.open((name == 'client.js' and 'build/src/web/' or 'src/web/') .. name, 'rb')):read('*a')
+    end
     p = P.new(1)
     p:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. p.line)
     p:ready()

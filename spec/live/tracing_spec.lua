@@ -122,7 +122,7 @@ with tidelock.connect(%q, discover=False) as db:
 
   it('get the context from the JavaScript client', function()
     local modules, traceparent = npm(), new_traceparent()
-    P.sh(('cp src/web/client.js %s && ln -s %s/node_modules %s'):format(p:path 'client.mjs', modules, p.dir))
+    P.sh(('cp build/src/web/client.js %s && ln -s %s/node_modules %s'):format(p:path 'client.mjs', modules, p.dir))
     local script = p:write('main.mjs', ([[
       import { connect } from './client.mjs'
       const db = connect(%q, { discover: false })

@@ -8,7 +8,8 @@ version=$1 out=$2
 tools=$(sh spec/support/npm/install.sh) || { echo "$tools"; exit 1; }
 umask 022
 rm -rf "$out" && mkdir -p "$out/package"
-cp src/web/client.js LICENSE "$out/package"
+sh src/package/join_client.sh > "$out/package/client.js"
+cp LICENSE "$out/package"
 cp lua/help/clients.md "$out/package/README.md"
 cd "$out/package"
 

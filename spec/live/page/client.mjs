@@ -60,7 +60,7 @@ await browser.step('a page that is left ends its session', async () => {
 })
 
 await browser.step('a page of another origin is refused', async () => {
-  const site = createServer((_, response) => response.setHeader('Content-Type', 'text/javascript').end(readFileSync('src/web/client.js')))
+  const site = createServer((_, response) => response.setHeader('Content-Type', 'text/javascript').end(readFileSync('build/src/web/client.js')))
   await once(site.listen(0, '127.0.0.1').unref(), 'listening')
   await page.go(`http://127.0.0.1:${site.address().port}/`)
   assert.equal(await outcome(`import('/client.js').then(({ connect }) => connect('localhost:${port}', { timeout: 2000 }).kv.count())`),

@@ -1,0 +1,98 @@
+// One WebSocket to one node.
+import { TidelockError, failure, now } from './common.js'
+import { encode, reviver } from './values.js'
+/** @import { Stream } from './stream.js' */
+
+/** @typedef {(error: TidelockError | undefined, value?: any, index?: number) => void} Reply */
+
+// One WebSocket. Replies are callbacks, not promises, so that they run in order with the notifications around them.
+export class Connection {
+  /** @type {Map<number, Reply>} */
+  replies = new Map()
+  /** @type {Map<number, Stream>} by the id of the request that opened them */
+  streams = new Map()
+  /** @type {Record<string, { commands: object, queries: object, open: boolean }>} */
+  services = {}
+  lastId = 0
+  ready = false
+  closed = false
+  current = false // as of the last ping
+  healthy = false // it also knows a leader
+  openedAt = now()
+  pingedAt = now()
+  /** @type {{ since: number, ticks: number } | undefined} the silence since the handshake began, or since an unanswered ping */
+  silence = { since: now(), ticks: 0 }
+
+  /**
+   * @param {any} socket
+   * @param {string} url
+   * @param {(error: TidelockError) => void} onClose
+   */
+  constructor(socket, url, onClose) {
+    this.socket = socket
+    this.url = url
+    this.onClose = onClose
+    // A browser does not tell a page that its origin was refused.
+    const origin = globalThis.location?.origin
+    const isCrossOrigin = origin && !url.startsWith(`${origin.replace('http', 'ws')}/`)
+    const originHint = isCrossOrigin ? `; if the node runs, it may need --http-origin ${origin}` : ''
+    socket.onmessage = (/** @type {MessageEvent} */ event) => this.receive(event.data)
+    socket.onerror = (/** @type {ErrorEvent} */ event) => this.close((event.message || `the connection failed${originHint}`)
+      + (/ 403$/.test(event.message) && url.startsWith('ws:') ? '; if the cluster has a key, connect with TLS (the option ca)' : ''))
+    socket.onclose = () => this.close('the connection was closed')
+  }
+
+  /**
+   * @param {string} name
+   * @param {string} args as JSON
+   * @param {object} options
+   * @param {Reply} reply
+   */
+  send(name, args, options, reply) {
+    const id = ++this.lastId
+    this.replies.set(id, reply)
+    this.socket.send(`[0,${id},${JSON.stringify(name)},${args},${JSON.stringify(options)}]`)
+    return id
+  }
+
+  /** @type {(name: string, args?: unknown[], options?: object) => Promise<any>} */
+  ask = (name, args = [], options = {}) => new Promise((resolve, reject) => {
+    if (this.closed) reject(failure('LOST', 'the connection was closed'))
+    else this.send(name, encode(args), options, (error, value) => error ? reject(error) : resolve(value))
+  })
+
+  /** @param {string} json */
+  receive(json) {
+    if (this.closed) return
+    let message
+    try {
+      message = [...JSON.parse(json, json.includes('{"$') ? reviver : undefined)]
+    } catch {
+      return this.close('this is not a tidelock node')
+    }
+    this.silence &&= { since: now(), ticks: 0 }
+    if (message[0] === 1) {
+      const [, id, error, value, index] = message
+      const reply = this.replies.get(id)
+      this.replies.delete(id)
+      return reply?.(error ? new TidelockError(error) : undefined, value, index)
+    }
+    const [, name, params] = message
+    if (name === 'tidelock.goodbye') this.close('the node has shut down', true)
+    else this.streams.get(name.startsWith('tidelock.live') ? params[0].live : params.at(-1))?.receive(name, params)
+  }
+
+  /**
+   * @param {string} reason
+   * @param {boolean} definite the node has accepted none of the unanswered requests
+   */
+  close(reason, definite = false) {
+    if (this.closed) return
+    this.closed = true
+    if (this.socket.terminate) this.socket.terminate() // `ws` would wait 30 s for a hung node
+    else this.socket.close()
+    const message = `${this.url}: ${reason}`
+    this.onClose(failure('NO_LEADER', message))
+    for (const reply of this.replies.values()) reply(failure(definite ? 'NO_LEADER' : 'LOST', message, definite))
+  }
+}

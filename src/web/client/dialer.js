@@ -1,0 +1,176 @@
+// Finds a healthy node, and keeps a connection to it.
+import { backoff, failure, host, messageOf, notify, now } from './common.js'
+import { Connection } from './connection.js'
+import { Credentials } from './credentials.js'
+/** @import { TidelockError } from './common.js' */
+/** @import { Engine } from './engine.js' */
+/** @import { Options, State } from '../client.js' */
+
+export const PATIENCE_MS = 1500 // for a sign of life; it doubles while all nodes are too slow
+const SETTLED_MS = 1000 // a connection of this age is not a failed attempt
+
+/** @type {(address: string, tls: boolean) => string} */
+function socketUrl(address, tls) {
+  const url = new URL(address.includes('://') ? address.replace(/^http/i, 'ws') : `${tls ? 'wss' : 'ws'}://${address}`)
+  if (!/^wss?:$/.test(url.protocol)) throw new TypeError(`${address} is not an address: use HOST:PORT or an http or https URL`)
+  return `${url.origin}${url.pathname.replace(/\/?$/, '/')}v1/socket`
+}
+
+/** @param {Options} options */
+async function socketClass({ WebSocket, ca }) {
+  if (WebSocket) return WebSocket
+  if (host.WebSocket && (!ca || !host.process?.versions?.node)) return host.WebSocket
+  const name = 'ws' // not a literal, so that bundlers leave it out
+  return (await import(/* webpackIgnore: true */ /* @vite-ignore */ name)).default
+}
+
+// Keeps one connection open, and replaces it when its node dies, hangs or cannot serve.
+export class Dialer {
+  /** @type {Connection | undefined} */
+  connection
+  /** @type {State} */
+  state = 'connecting'
+  error = failure('NO_LEADER', 'no node has answered') // why the last connection ended
+  failures = 0 // connections since the last settled one
+  timeouts = 0 // those that ended in silence
+  denials = 0 // those that refused the token
+  cluster = '' // whose members were discovered
+  /** @type {any} */
+  timer
+
+  /**
+   * @param {readonly string[]} addresses
+   * @param {Options} options
+   * @param {Engine} engine
+   */
+  constructor(addresses, options, engine) {
+    if (addresses.length === 0) throw new TypeError('connect needs at least one address')
+    if (typeof options.ca === 'string' && options.ca && !options.ca.includes('-----BEGIN'))
+      throw new TypeError('ca must be the contents of a PEM file, not its path: pass readFileSync(path)')
+    this.options = options
+    this.engine = engine
+    this.tls = Boolean(options.tls || options.ca || host.location?.protocol === 'https:' || addresses.some(one => /^(https|wss):/i.test(one)))
+    this.seeds = this.urls = addresses.map(address => socketUrl(address, this.tls))
+    this.discover = options.discover !== false && this.seeds.every(url => url === socketUrl(new URL(url).origin, this.tls))
+    this.url = ''
+    this.credentials = new Credentials(options, [...this.seeds].sort()[0])
+    this.socketClass = socketClass(options)
+    this.dial()
+  }
+
+  async dial() {
+    clearTimeout(this.timer)
+    this.timer = undefined
+    const Socket = await this.socketClass.catch(() => undefined)
+    const problem = await this.credentials.load().catch(error => failure('DENIED', `cannot get a token: ${messageOf(error)}`))
+    if (this.state === 'closed') return
+    if (problem) return this.redial(problem)
+    if (!Socket) return this.engine.close(failure('BAD_REQUEST', 'this client needs the package ws here: run npm install ws'))
+    const url = this.url = this.urls[(this.urls.indexOf(this.url) + 1) % this.urls.length]
+    try {
+      const socket = Socket === host.WebSocket ? new Socket(url) : new Socket(url, { ca: this.options.ca })
+      const connection = this.connection = new Connection(socket, url, error => this.redial(error))
+      socket.onopen = () => this.greet(connection).catch(error => this.refused(connection, error))
+    } catch (error) {
+      this.redial(failure('NO_LEADER', `${url}: ${/** @type {Error} */ (error).message}`))
+    }
+  }
+
+  /** @param {TidelockError} error */
+  redial(error) {
+    this.connection = undefined
+    if (this.state === 'closed') return
+    this.error = error
+    // Every address gets an attempt before the pause grows.
+    this.timer = setTimeout(() => this.dial(), backoff(Math.floor(this.failures++ / this.urls.length)))
+    this.engine.disconnected()
+    this.report('connecting', error)
+    if (this.failures < 3 * this.urls.length) return
+    // This is no ordinary failover. A client that has never connected, or a worker without calls, would otherwise say nothing.
+    if (this.failures === 3 * this.urls.length) notify(this.options.onState, this.state, error)
+    for (const worker of this.engine.workers) worker.warn(error)
+  }
+
+  /** @param {Connection} connection */
+  async greet(connection) {
+    const identity = await this.credentials.present(connection)
+    const [pong, services] = await Promise.all([connection.ask('tidelock.ping'),
+      connection.ask('tidelock.commands', [], { read: 'stale', timeout_ms: 1000 }).catch(() => ({}))]) // a starting node may not answer
+    if (connection.closed) return
+    this.denials = 0
+    this.engine.actAs(identity)
+    connection.services = services
+    connection.ready = true
+    this.examine(connection, pong)
+  }
+
+  /** @type {(connection: Connection, error: TidelockError) => void} */
+  refused(connection, error) {
+    connection.close(error.message)
+    if (error.code !== 'DENIED') return
+    // One node may not know a new token yet, so each is asked. A renewed credential gets a round of its own.
+    const limit = this.urls.length * (this.credentials.renew(++this.denials % this.urls.length === 0) ? 2 : 1)
+    if (this.denials < limit) return
+    this.engine.failAll(error)
+    if (this.denials === limit && this.state !== 'closed') notify(this.options.onState, this.state, error)
+  }
+
+  /** @type {(connection: Connection, pong: { cluster: string, leader: number, addresses: string[], current: boolean }) => void} */
+  examine(connection, { cluster, leader, addresses, current }) {
+    // Behind a tunnel or a proxy, a member's address may lead to another cluster.
+    if (cluster !== this.cluster && !this.seeds.includes(connection.url)) return connection.close('it is not a member of this cluster')
+    connection.silence = undefined
+    connection.current = current
+    connection.healthy = current && Boolean(leader)
+    if (connection.healthy) for (const worker of this.engine.workers) worker.inOutage = false
+    if (this.discover && addresses.length > 0) {
+      this.cluster = cluster
+      this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
+    }
+    if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = 0
+    if (connection.healthy && now() - connection.pingedAt < PATIENCE_MS / 2) this.timeouts = 0 // a slow link still needs the patience
+    if (!current && this.urls.length > 1 || !connection.healthy && this.engine.needsLeader()) this.leave('the node has no leader')
+    if (connection.closed) return
+    if (current) this.report('connected')
+    else this.report('connecting', failure('NO_LEADER', `${connection.url}: the node is not up to date`))
+    this.engine.flush()
+  }
+
+  /**
+   * Moves to the next node. Once all have been tried it stays for a while at each, which can still answer stale reads.
+   * @param {string} reason
+   */
+  leave(reason) {
+    const { connection } = this
+    if (connection && (this.failures < this.urls.length - 1 || now() - connection.openedAt >= SETTLED_MS)) connection.close(reason)
+  }
+
+  /** @param {number} interval ms between pings */
+  check(interval) {
+    const { connection } = this
+    if (connection?.silence) {
+      const patience = PATIENCE_MS * 2 ** Math.min(4, Math.floor(this.timeouts / this.urls.length))
+      // The first tick after this process has slept comes before the messages that arrived meanwhile.
+      if (now() - connection.silence.since < patience || ++connection.silence.ticks < 2) return
+      this.timeouts++
+      connection.close('the node does not answer')
+    } else if (connection && now() - connection.pingedAt >= interval) {
+      connection.pingedAt = now()
+      connection.silence = { since: now(), ticks: 0 }
+      connection.send('tidelock.ping', '[]', {}, (error, pong) => error ? connection.close(error.message) : this.examine(connection, pong))
+    }
+  }
+
+  // The page is visible again, or the network is back.
+  wake() {
+    if (this.timer) this.dial()
+    else this.check(0)
+  }
+
+  /** @type {(state: State, error?: TidelockError) => void} */
+  report(state, error) {
+    if (state === this.state || this.state === 'closed') return
+    this.state = state
+    notify(this.options.onState, state, error)
+  }
+}

@@ -1,0 +1,53 @@
+// Values as JSON, in the form that nodes read and write.
+import { failure } from './common.js'
+/** @import { Args } from '../client.js' */
+
+const MESSAGE_BYTES_MAX = 2 * 1024 * 1024 - 1024 // a node closes the connection at 2 MiB
+
+/**
+ * Returns the key of an object that has the form in which JSON carries bytes, or a map that is not an object.
+ * @type {(value: any) => string | undefined}
+ */
+const tagOf = value => ['$base64', '$map'].find(tag => value?.[tag] !== undefined && Object.keys(value).length === 1)
+
+/**
+ * A replacer for JSON.stringify that writes values as the nodes do, and rejects those that JSON would silently change.
+ * @this {any}
+ * @param {string} key
+ * @param {any} value
+ */
+export function replacer(key, value) {
+  const original = this[key] // `value` has been through Buffer's toJSON
+  if (original instanceof Uint8Array) return { $base64: btoa(Array.from(original, byte => String.fromCharCode(byte)).join('')) }
+  if (value instanceof Set || value instanceof ArrayBuffer || typeof value === 'number' && !Number.isFinite(value))
+    throw new TypeError(`${value} has no JSON form`)
+  if (value instanceof Map) return { $map: [...value] }
+  return tagOf(value) ? { $map: Object.entries(value) } : value
+}
+
+/**
+ * The matching reviver for JSON.parse. A map with a key that is not UTF-8 becomes a Map.
+ * @type {(key: string, value: any) => any}
+ */
+export function reviver(_, value) {
+  const tag = tagOf(value)
+  if (!tag) return value
+  if (tag === '$base64') return Uint8Array.from(atob(value.$base64), letter => letter.charCodeAt(0))
+  return value.$map.every((/** @type {unknown[]} */ [key]) => typeof key === 'string') ? Object.fromEntries(value.$map) : new Map(value.$map)
+}
+
+/** @type {(args?: Args) => readonly unknown[]} */
+export const listOf = (args = []) => Array.isArray(args) ? args : args?.constructor === Object && Object.keys(args).length === 0 ? [] : [args]
+
+/** @param {unknown} value */
+export function encode(value) {
+  let json
+  try {
+    json = JSON.stringify(value, replacer)
+  } catch (error) {
+    throw failure('BAD_ARGS', `the arguments cannot be sent: ${/** @type {Error} */ (error).message}`)
+  }
+  if (json.length * 3 > MESSAGE_BYTES_MAX && new TextEncoder().encode(json).length > MESSAGE_BYTES_MAX)
+    throw failure('TOO_LARGE', 'the arguments are larger than 2 MiB as JSON')
+  return json
+}

@@ -1,0 +1,316 @@
+// Runs tasks.
+import { TEMPORARY, TaskError, backoff, failure, messageOf, notify, now } from './common.js'
+import { encode } from './values.js'
+import { Stream } from './stream.js'
+/** @import { TidelockError } from './common.js' */
+/** @import { Engine } from './engine.js' */
+/** @import { Handler, Task, WorkOptions } from '../client.js' */
+
+const REPORT_LENGTH = 256 * 1024 // characters in a batch of outcomes; the arguments of a call may have 1 MiB
+const HUNG_MS = 1000 // after its timeout, a handler has this long to end
+const HUNG_MAX = 100 // hung handlers that take no slot
+const QUIET_MS = 10_000 // without onError, a worker prints each code of a failed attempt once in this time
+const DELAY_MAX_MS = 2 ** 31 - 1 // a longer timer fires at once
+const OUTAGE = ['NO_LEADER', 'TIMEOUT', 'LOST']
+const UNACCEPTABLE = ['BAD_ARGS', 'BAD_REQUEST', 'TOO_LARGE', 'BUDGET'] // a report would be refused again because of its contents
+
+/**
+ * @typedef {object} Attempt
+ * @property {Task} task
+ * @property {string} lease
+ * @property {AbortController} controller
+ * @property {number} deadline
+ * @property {number} leasedUntil the cluster does not let the lease expire before this time
+ * @property {string} outcome as JSON
+ * @property {{ code: string, message: string, data?: unknown, definite?: boolean, retry?: boolean }} [error] of the outcome
+ * @property {boolean} [hung]
+ * @property {boolean} [rejected]
+ * @property {boolean} [repeated] a report whose answer was lost may have counted
+ * @property {number} [pause] ms before its last report, while the state is full
+ */
+
+// Takes tasks while it has free slots, and reports their outcomes. An attempt keeps its slot until its report is answered, which bounds the
+// memory. At most one take and one report are in progress, so whatever accumulates meanwhile forms the next batch.
+export class TaskWorker {
+  /** @type {Map<number, Attempt>} the attempts whose leases are renewed, by task id */
+  held = new Map()
+  /** @type {Attempt[]} those that wait for the next report */
+  finished = []
+  busy = 0 // attempts that are not reported yet
+  hung = 0 // those whose handlers run on after their timeouts
+  updates = 0 // of the live query
+  ready = 0 // the update that announced tasks, or 0 if there are none
+  taking = false
+  reporting = false
+  stopping = false
+  leaseMs = 0
+  /** @type {any} */
+  renewer
+  lastCode = '' // an error that persists is passed to onError only once
+  inOutage = false // likewise, although the codes of an outage vary
+  printed = { until: 0, codes: new Set() }
+  unfollow = () => {}
+  onStopped = () => {}
+  /** @type {Promise<void>} */
+  stopped = new Promise(resolve => { this.onStopped = resolve })
+
+  /**
+   * @param {Engine} engine
+   * @param {string} name
+   * @param {Handler} handler
+   * @param {WorkOptions} options
+   */
+  constructor(engine, name, handler, { concurrency = 1, onError }) {
+    if (typeof name !== 'string' || !/^[^.]+\.[^.]+$/.test(name)) throw new TypeError('the name must be MOUNT.TASK, such as shop.charge')
+    if (typeof handler !== 'function') throw new TypeError('a worker needs a handler')
+    if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > 1000) throw new RangeError('concurrency must be from 1 to 1,000')
+    this.engine = engine
+    this.name = name
+    this.handler = handler
+    this.concurrency = concurrency
+    this.hasCallback = Boolean(onError)
+    this.onError = onError ?? ((error, task) => console.error('worker of %s: %s', name, error.code === 'UNKNOWN_COMMAND' && !task
+      ? `the cluster has no task ${name}; waiting for a deploy that declares it` : `${error.code}: ${error.message}`))
+    this.follow(0)
+    engine.workers.add(this)
+  }
+
+  /** @param {number} failures in a row, as while the service is not deployed */
+  follow(failures) {
+    const onValue = (/** @type {unknown} */ value) => {
+      failures = 0
+      this.lastCode = ''
+      this.ready = value ? ++this.updates : 0
+      this.advance()
+    }
+    const onError = (/** @type {TidelockError} */ error) => {
+      this.ready = 0
+      if (error.ended) {
+        const timer = setTimeout(() => this.follow(failures + 1), backoff(failures))
+        this.unfollow = () => clearTimeout(timer)
+      }
+      this.warn(error)
+    }
+    const args = (/** @type {string | undefined} */ id) => encode([`${this.name}.ready`, [], id ?? null])
+    this.unfollow = this.engine.follow(new Stream(this.engine, 'tidelock.live', args, onValue, { onError }))
+  }
+
+  freeSlots() {
+    return this.concurrency - this.busy + Math.min(this.hung, HUNG_MAX)
+  }
+
+  advance() {
+    if (!this.reporting && this.finished.length > 0) this.reportFinished()
+    if (this.taking) return
+    if (!this.stopping && this.ready && this.freeSlots() > 0) this.take()
+    if (!this.stopping || this.busy > this.hung) return
+    clearInterval(this.renewer)
+    this.engine.workers.delete(this)
+    this.onStopped()
+  }
+
+  async take() {
+    this.taking = true
+    const { ready } = this, began = now(), lease = Array.from({ length: 3 }, () => Math.random().toString(36).slice(2)).join('')
+    // After a lost answer, the tasks are no longer ready, and only the same lease gets them.
+    const answer = await this.repeat('take', encode([lease, this.freeSlots()]),
+      code => this.stopping || !this.ready && !TEMPORARY.includes(code)).then(({ value }) => value, () => undefined)
+    if (answer?.tasks.length > 0 && this.engine.workers.has(this)) {
+      this.renewEvery(answer.lease_ms)
+      for (const taken of answer.tasks) this.run(taken, lease, began, answer.timeout_ms)
+    } else if (this.ready === ready) {
+      this.ready = 0
+    }
+    this.taking = false
+    this.advance()
+  }
+
+  /** @type {(taken: Omit<Task, 'signal'> & { input: unknown }, lease: string, began: number, timeout: number) => Promise<void>} */
+  async run({ id, key, attempt: number, input, traceparent }, lease, began, timeout) {
+    const controller = new AbortController(), task = { id, key, attempt: number, traceparent, signal: controller.signal }
+    /** @type {Attempt} */
+    const attempt = { task, lease, controller, deadline: began + timeout, leasedUntil: began + this.leaseMs, outcome: '' }
+    this.abort(this.held.get(id), 'LOST', 'the task has a newer attempt')
+    this.held.set(id, attempt)
+    this.busy++
+    /** @type {any} */
+    let timer = setTimeout(() => {
+      timer = setTimeout(() => this.giveUp(attempt), HUNG_MS)
+      this.abort(attempt, 'TIMEOUT', 'the attempt has timed out')
+    }, Math.min(timeout, DELAY_MAX_MS))
+    timer.unref?.()
+    let outcome
+    try {
+      outcome = { result: await this.handler.call(undefined, input, task) }
+    } catch (error) {
+      const { code, data, definite, retry } = error instanceof TaskError ? error : new TaskError('WORKER_ERROR')
+      outcome = { error: attempt.error = { code, message: messageOf(error), data, definite, retry } }
+      if (!this.hasCallback) this.printFailure(task, code, error instanceof TaskError ? messageOf(error) : error)
+      else if (!(error instanceof TaskError)) notify(this.onError, error, task)
+    }
+    clearTimeout(timer)
+    if (attempt.hung) this.hung--
+    this.end(attempt, outcome)
+    this.finished.push(attempt)
+    queueMicrotask(() => this.advance()) // attempts that end together share a report
+  }
+
+  /** @type {(task: Task, code: string, detail: unknown) => void} */
+  printFailure({ id, attempt }, code, detail) {
+    if (now() >= this.printed.until) this.printed = { until: now() + QUIET_MS, codes: new Set() }
+    if (!this.printed.codes.has(code)) console.error('worker of %s: task %d, attempt %d: %s:', this.name, id, attempt, code, detail)
+    this.printed.codes.add(code)
+  }
+
+  /** @type {(attempt: Attempt, outcome: object) => void} */
+  end(attempt, outcome) {
+    const { id, key, attempt: number } = attempt.task
+    try {
+      attempt.outcome = encode({ id, key, attempt: number, ...outcome })
+    } catch (error) {
+      this.reject(attempt, error)
+    }
+  }
+
+  /** @param {Attempt} attempt */
+  giveUp(attempt) {
+    attempt.hung = true
+    this.tell(attempt, 'HANDLER_HUNG', 'the handler still runs after its timeout'
+      + (++this.hung > HUNG_MAX ? `, and keeps its slot because ${HUNG_MAX} others hang; restart the worker` : ', so its slot is freed'))
+    this.advance()
+  }
+
+  /** @type {(attempt: Attempt, code: string, message: string) => void} */
+  tell({ task }, code, message) {
+    notify(this.onError, failure(code, `task ${task.id} (key ${task.key}): ${message}`, false), task)
+  }
+
+  /** @type {(attempt: Attempt | undefined, code: string, message: string) => void} */
+  abort(attempt, code, message) {
+    if (!attempt || this.held.get(attempt.task.id) !== attempt) return
+    this.held.delete(attempt.task.id)
+    if (attempt.outcome) return // its own report may have ended the lease
+    attempt.leasedUntil = 0
+    attempt.controller.abort(new TaskError(code, message))
+  }
+
+  /**
+   * Replaces an outcome that cannot be sent or stored. An error only loses its data. A result ends the task, because another
+   * attempt would repeat the effect and fail in the same way.
+   * @type {(attempt: Attempt, cause: unknown) => void}
+   */
+  reject(attempt, cause) {
+    if (attempt.error?.data !== undefined) {
+      attempt.error = { ...attempt.error, data: undefined, message: `(its data was dropped) ${attempt.error.message}` }
+      return this.end(attempt, { error: attempt.error })
+    }
+    const error = attempt.error = { code: 'BAD_RESULT', message: messageOf(cause), retry: false }
+    this.end(attempt, { error })
+    attempt.rejected = true
+    notify(this.onError, new TaskError(error.code, error.message, error), attempt.task)
+  }
+
+  async reportFinished() {
+    this.reporting = true
+    let length = 0
+    const batch = this.finished.splice(0, this.finished.filter((one, i) => (length += one.outcome.length) <= REPORT_LENGTH || i === 0).length)
+    await this.report(batch)
+    this.reporting = false
+    this.advance()
+  }
+
+  /** @type {(batch: Attempt[]) => Promise<void>} */
+  async report(batch) {
+    try {
+      const { value: counted } = await this.repeat('report', `[[${batch.map(one => one.outcome)}]]`,
+        code => UNACCEPTABLE.includes(code) || code === 'QUOTA' || this.stopping && (code === 'DENIED' || code === 'UNKNOWN_COMMAND'), batch)
+      for (const [i, one] of batch.entries()) {
+        // While the lease holds, the answer false to a repetition means that the first report has counted.
+        if (counted[i] || one.error || one.repeated && now() < Math.min(one.leasedUntil, one.deadline)) continue
+        this.tell(one, 'NOT_COUNTED', `the task had already ended, so its result ${one.repeated ? 'may not have counted' : 'did not count'}`)
+      }
+    } catch (/** @type {any} */ error) {
+      const isRefused = UNACCEPTABLE.includes(error.code), isFull = error.code === 'QUOTA'
+      if ((isRefused || isFull) && batch.length > 1) return void await Promise.all(batch.map(one => this.report([one])))
+      if (isFull) return this.postpone(batch[0], error)
+      if (isRefused && !batch[0].rejected) {
+        this.reject(batch[0], error)
+        return this.report(batch)
+      }
+      for (const one of batch) this.tell(one, error.code, `the outcome was not reported: ${error.message}`)
+    }
+    for (const one of batch) if (this.held.get(one.task.id) === one) this.held.delete(one.task.id)
+    this.busy -= batch.length
+  }
+
+  /**
+   * Reports an outcome that a full state has refused again later, and alone, so that smaller ones pass.
+   * @type {(attempt: Attempt, error: TidelockError) => void}
+   */
+  postpone(attempt, error) {
+    if (!attempt.pause) this.tell(attempt, 'QUOTA', `the worker keeps the outcome until there is room: ${error.message}`)
+    attempt.pause = Math.min(2 * (attempt.pause ?? 50), 5000)
+    setTimeout(() => this.report([attempt]).then(() => this.advance()), attempt.pause)
+  }
+
+  /** @param {number} leaseMs a deploy may change it */
+  renewEvery(leaseMs) {
+    if (leaseMs === this.leaseMs) return
+    this.leaseMs = leaseMs
+    clearInterval(this.renewer)
+    const interval = Math.min(leaseMs / 3, 60_000)
+    this.renewer = setInterval(async () => {
+      const attempts = [...this.held.values()], began = now()
+      if (attempts.length === 0) return
+      try {
+        const leases = encode([[...new Set(attempts.map(one => one.lease))]])
+        const ids = new Set((await this.engine.request(`${this.name}.renew`, leases, { timeout: Math.max(interval, 1000) }, 'work')).value)
+        for (const one of attempts) {
+          if (ids.has(one.task.id)) one.leasedUntil = began + leaseMs
+          else this.abort(one, 'LOST', 'the task was cancelled, or its lease ran out')
+        }
+      } catch (/** @type {any} */ error) {
+        this.warn(error)
+      }
+    }, interval)
+  }
+
+  /** @type {(action: string, args: string, isFinal: (code: string) => boolean, batch?: Attempt[]) => Promise<{ value: any }>} */
+  async repeat(action, args, isFinal, batch = []) {
+    for (let failures = 0; ; failures++) {
+      try {
+        const answer = await this.engine.request(`${this.name}.${action}`, args, {}, 'work')
+        for (const one of batch) one.repeated ||= /** @type {{ repeated?: boolean }} */ (answer).repeated
+        return answer
+      } catch (/** @type {any} */ error) {
+        for (const one of batch) one.repeated ||= !error.definite
+        if (this.engine.dialer.state === 'closed' || isFinal(error.code)) throw error
+        this.warn(error)
+        await new Promise(resolve => setTimeout(resolve, backoff(failures)))
+      }
+    }
+  }
+
+  /** @param {TidelockError} error */
+  warn(error) {
+    const isOutage = OUTAGE.includes(error.code)
+    if (isOutage ? !this.inOutage : error.code !== this.lastCode && error.code !== 'CLOSED') notify(this.onError, error)
+    if (isOutage) this.inOutage = true
+    else this.lastCode = error.code
+  }
+
+  stop() {
+    this.stopping = true
+    this.unfollow()
+    this.advance()
+    return this.stopped
+  }
+
+  // The client is closed, so no outcome can be reported.
+  close() {
+    this.stop()
+    clearInterval(this.renewer)
+    this.engine.workers.delete(this)
+    for (const attempt of this.held.values()) this.abort(attempt, 'CLOSED', 'the client is closed')
+  }
+}
