@@ -97,6 +97,7 @@ static void take_turn(struct node *node)
         return;
     metrics_time_passes(node->metrics);
     clients_resume(node->clients);
+    live_steps_turn(node);
     live_sync_turn(node);
     const struct replica_time now = node_time(); /* behind those above, which read the clocks themselves */
     service_manager_turn(&node->service_manager, node->replica, now);

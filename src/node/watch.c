@@ -5,6 +5,7 @@
 #include "base/memory_budget.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
+#include "replica/live_steps.h"
 #include "replica/watch.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -18,8 +19,9 @@ enum {
 
 /* Clients that follow live queries: tidelock.live and its notifications.
  *
- *     [0, live, "tidelock.live", [name, args?, from?]] -> [1, live, nil, {live, id, index, value}]
+ *     [0, live, "tidelock.live", [name, args?, ...]]   -> [1, live, nil, {live, id, index, value}]
  *     then, whenever the answer has changed           -> [2, "tidelock.live", [{live, id, index, value}]]
+ *     with the option `steps`, when all results agree -> [2, "tidelock.step", [index]]
  *     if it must end                                  -> [2, "tidelock.live_end", [{live, error}]]
  *
  * The replica has all that is kept of a live query (replica/requests/live.c); here is only the way to the clients. A live
@@ -51,8 +53,10 @@ static struct output_key key_of(const struct replica_live *answer)
 
 static bool takes(void *context, void *client, const struct replica_live *answer)
 {
-    (void)context;
-    if (client_pending(client) > PENDING_BYTES_MAX)
+    const struct node *node = context;
+    /* A large result must not keep out the rest of its step, or a slow reader would never complete one. */
+    if (client_pending(client) > PENDING_BYTES_MAX &&
+        (answer == NULL || !replica_live_in_step(node->replica, client, answer->index)))
         return false;
     if (answer == NULL)
         return client_has_room(client, NET_SMALL_BYTES + 1, NULL);
@@ -76,6 +80,20 @@ static void tell_live(void *context, void *client, const struct replica_live *an
                                                 .tail = tail,
                                                 .key = key_of(answer)});
     buffer_close(&params);
+}
+
+static void tell_step(void *client, uint64_t index)
+{
+    uint8_t bytes[16];
+    struct buffer params = {.data = bytes, .capacity = sizeof bytes}; /* never grows */
+    pack_array(&params, 1);
+    pack_u64(&params, index);
+    client_tell(client, &(struct client_notice){.method = "tidelock.step", .params = buffer_slice(&params)});
+}
+
+void live_steps_turn(struct node *node)
+{
+    replica_live_steps(node->replica, tell_step);
 }
 
 static void note_failure(void *context, struct slice name, struct slice error)

@@ -47,4 +47,7 @@ bool watch_gone(struct node *node, struct client *client);
 /* Sets the functions by which the replica sends the answers of live queries (tidelock.live) to clients. */
 void live_env(struct replica_env *env);
 
+/* Sends the steps of live queries that are due. Call it before replica_turn, which runs the queries that the others need. */
+void live_steps_turn(struct node *node);
+
 #endif

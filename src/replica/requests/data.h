@@ -46,7 +46,24 @@ struct live_follower {
     uint64_t request;                    /* as env.live_begin set it */
     uint64_t told;                       /* the hash of the answer that it has */
     raft_index index;                    /* the latest at which that answer was computed */
+    struct live_base *base;              /* that answer, if a patch can start from it */
+    bool patches, steps;                 /* the options of its request */
     bool behind;                         /* it did not take the last one */
+};
+
+/* A client that has new results, and waits to hear that all of its results show one state (replica/live_steps.h).
+ *
+ * Under constant writes, queries that run at their own pace may never agree. So the queries of a client that has waited are
+ * run together, in one job. Until the next such attempt, the client gets no result that is newer than theirs.
+ */
+struct live_step {
+    struct owned owned; /* by the client */
+    struct live_step *next;
+    raft_index index; /* The index of the last result that the client got. */
+    uint32_t attempts;
+    uint64_t attempt_at;   /* The boot_ms from which the next attempt may begin. */
+    uint64_t attempt_turn; /* live_queries.turns at the last attempt. */
+    raft_index pinned;     /* The index at which that attempt runs; 0 until its first result. */
 };
 
 /* Whose query it is. Each has its own queue and its own part of the node. */
@@ -69,11 +86,13 @@ struct live_query {
     uint32_t name_size;
     uint32_t ticket_size;
     enum live_kind kind;
-    bool shared;        /* end users of one kind follow it together; in place of a ticket it has the kind */
-    uint32_t residents; /* followers whose `home` it is */
-    uint16_t user_slot; /* in live_queries.of_user */
-    bool by_name;       /* its only argument is a map of all by name (requests/names.c) */
-    bool of_tasks;      /* at its last answer, it was a query that the host adds to a service with tasks */
+    bool shared;         /* end users of one kind follow it together; in place of a ticket it has the kind */
+    uint32_t residents;  /* followers whose `home` it is */
+    uint16_t user_slot;  /* in live_queries.of_user */
+    bool by_name;        /* its only argument is a map of all by name (requests/names.c) */
+    bool of_tasks;       /* at its last answer, it was a query that the host adds to a service with tasks */
+    bool migrating;      /* its last run found the mount busy */
+    uint64_t begun_turn; /* live_queries.turns when its last run began */
     struct live_follower *followers;
     uint64_t late_at;     /* boot_ms by which it must have run, since it was hit; 0: it has run */
     uint64_t pause_until; /* boot_ms */
@@ -116,6 +135,13 @@ struct live_queries {
     bool all_hit;                         /* The code, a limit or the whole state has changed. */
     struct buffer ended;                  /* The numbers that the machine has yet to forget, as uint32_t. */
     uint64_t serial;                      /* The serial of the last answer (struct replica_live). */
+
+    struct owners bases; /* Finds a struct live_base by its hash. */
+    size_t base_bytes;
+    struct owners step_of; /* Finds the struct live_step of a client. */
+    struct live_step *steps;
+    uint64_t turns; /* Counts live_turn. Runs that begin in one turn go to the machine together. */
+    size_t extra;   /* Runs in progress that are `live_extra`. */
 
     struct owners clients; /* Finds the followers of a client. */
     size_t followers;

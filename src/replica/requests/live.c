@@ -22,8 +22,10 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "replica/live_steps.h"
 #include "replica/reads/reads.h"
 #include "replica/replica_private.h"
+#include "replica/requests/live_bases.h"
 #include "replica/shared/gate.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/shared.h"
@@ -41,6 +43,9 @@ enum {
     FOLLOWER_BYTES = 512,        /* a node takes one follower for so many bytes of MEMORY_STREAMS */
     LIVE_PAUSE_MS = 20,          /* after a run, before the next one of the same query */
     LIVE_ASK_MS = 50,            /* between two looks at followers that are behind */
+    STEP_WAIT_MS = 40,           /* before the first attempt at a step (struct live_step); it doubles with each */
+    STEP_ATTEMPTS_MAX = 6,       /* then the client gets its step anyway, because a frozen view would be worse */
+    EXTRA_RUNS_MAX = 256,        /* at once, for all attempts */
     LIVE_RUN_TIMEOUT_MS = 600000 /* a run that is so late is begun anew */
 };
 
@@ -193,6 +198,7 @@ static void drop_follower(struct replica *replica, struct live_follower *followe
     owners_remove(&follower->owned);
     replica->live.followers--;
     replica->live.behind -= follower->behind;
+    live_base_release(replica, follower->base);
     mem_free(follower);
 }
 
@@ -254,23 +260,106 @@ bool replica_live_stop(struct replica *replica, const void *context, uint64_t re
     return found;
 }
 
-/* A result holds until its query is hit, so only the queries that a write has changed delay the follower. */
+/* Returns the last index at which the follower's result is known to hold, and runs its query if only that can show `wanted`. A
+ * result holds until its query is hit, so only the queries that a write has changed delay the follower. */
+static raft_index holds_until(struct replica *replica, const struct live_follower *follower, raft_index wanted)
+{
+    const struct live_query *query = query_of(replica, follower->query);
+    const bool will_run = replica->live.all_hit || query->hit || query->state == LIVE_RUNNING || follower->behind;
+    if (query->tracked && !will_run)
+        return replica->applier.applied;
+    if (!will_run && follower->index < wanted && wanted <= replica->applier.applied)
+        hit(replica, follower->query);
+    return follower->index;
+}
+
 raft_index replica_live_reached(struct replica *replica, const void *context, raft_index wanted)
 {
     const struct live_queries *live = &replica->live;
     raft_index reached = replica->applier.applied;
     for (struct owned *owned = NULL; (owned = owners_next(&live->clients, context, owned)) != NULL;) {
-        const struct live_follower *follower = (const struct live_follower *)owned;
-        const struct live_query *query = query_of(replica, follower->query);
-        const bool will_run = live->all_hit || query->hit || query->state == LIVE_RUNNING || follower->behind;
-        if (query->tracked && !will_run)
-            continue;
-        if (!will_run && follower->index < wanted && wanted <= replica->applier.applied)
-            hit(replica, follower->query);
-        reached = follower->index < reached ? follower->index : reached;
+        const raft_index until = holds_until(replica, (const struct live_follower *)owned, wanted);
+        reached = until < reached ? until : reached;
     }
     return reached;
 }
+
+/* --- steps ------------------------------------------------------------------------------------------------------------- */
+
+static struct live_step *step_of(const struct replica *replica, const void *client)
+{
+    return (struct live_step *)owners_next(&replica->live.step_of, client, NULL);
+}
+
+/* Returns the client's followers that have asked for steps, one after the other, from NULL to NULL. */
+static const struct live_follower *next_in_step(const struct replica *replica, const struct live_step *step,
+                                                const struct live_follower *after)
+{
+    do
+        after = (const struct live_follower *)owners_next(&replica->live.clients, step->owned.owner,
+                                                          (const struct owned *)after);
+    while (after != NULL && !after->steps);
+    return after;
+}
+
+/* Notes that the follower has got a new result. */
+static void await_step(struct replica *replica, const struct live_follower *follower)
+{
+    struct live_queries *live = &replica->live;
+    if (!follower->steps)
+        return;
+    struct live_step *step = step_of(replica, follower->owned.owner);
+    if (step == NULL) {
+        step = mem_zalloc(1, sizeof *step);
+        *step = (struct live_step){.next = live->steps, .attempt_at = replica->now.boot_ms + STEP_WAIT_MS};
+        owners_add(&live->step_of, &step->owned, follower->owned.owner);
+        live->steps = step;
+    }
+    step->index = follower->index;
+}
+
+/* True if a result, whose run began in `turn`, is newer than those of the client's attempt at a step. */
+static bool overtakes_step(struct replica *replica, const struct live_follower *follower, raft_index index,
+                           uint64_t turn)
+{
+    struct live_step *step = follower->steps ? step_of(replica, follower->owned.owner) : NULL;
+    if (step == NULL || step->attempts == 0)
+        return false;
+    if (step->pinned == 0 && turn >= step->attempt_turn)
+        step->pinned = index;
+    return step->pinned != 0 && index > step->pinned;
+}
+
+bool replica_live_in_step(const struct replica *replica, const void *follower, uint64_t index)
+{
+    const struct live_step *step = step_of(replica, follower);
+    return step != NULL && step->index == index;
+}
+
+void replica_live_steps(struct replica *replica, void (*tell)(void *follower, uint64_t index))
+{
+    for (struct live_step **place = &replica->live.steps, *step = NULL; (step = *place) != NULL;) {
+        const struct live_follower *follower = NULL;
+        raft_index index = 0; /* stays 0 if the client has gone */
+        bool agree = true;
+        while ((follower = next_in_step(replica, step, follower)) != NULL)
+            index = follower->index > index ? follower->index : index;
+        while ((follower = next_in_step(replica, step, follower)) != NULL)
+            agree &=
+                query_of(replica, follower->query)->migrating || holds_until(replica, follower, index) >= index;
+        if (!agree && step->attempts <= STEP_ATTEMPTS_MAX) {
+            place = &step->next;
+            continue;
+        }
+        if (index > 0)
+            tell(step->owned.owner, index);
+        *place = step->next;
+        owners_remove(&step->owned);
+        mem_free(step);
+    }
+}
+
+/* --- results ----------------------------------------------------------------------------------------------------------- */
 
 /* Tells answers apart. No answer has the hash 0. */
 static uint64_t hash_answer(bool ok, struct slice value)
@@ -292,31 +381,57 @@ void replica_live_pack(const struct replica_live *answer, struct buffer *out)
         pack_put_boolean(fields, "known", true);
     pack_put_u64(fields, "live", answer->request);
     if (answer->ok && !answer->known)
-        pack_put_packed(fields, "value", answer->value);
+        pack_put_packed(fields, answer->serial & LIVE_SERIAL_OF_PATCH ? "patch" : "value", answer->value);
 }
 
-/* Tells all followers of the query who have an older answer that differs. */
-static void tell(struct replica *replica, struct live_query *query, struct replica_live *answer, uint64_t hash)
+/* Sends a patch if there is one from the follower's base to `base`, which is that of the answer or NULL. */
+static void tell_follower(struct replica *replica, struct live_follower *follower, struct replica_live answer,
+                          struct live_base *base)
+{
+    struct live_base *old = follower->base;
+    answer.request = follower->request;
+    if (live_base_patch(replica, old, base)) {
+        answer.value = buffer_slice(&old->patch);
+        answer.serial = old->patch_serial;
+    }
+    follower->index = answer.index;
+    follower->base = base;
+    if (base != NULL)
+        base->holders++;
+    await_step(replica, follower);
+    replica->env.live_tell(replica->env.context, follower->owned.owner, &answer);
+    live_base_release(replica, old);
+}
+
+/* Tells all followers of the query who have an older answer that differs. Its run began in `turn`. */
+static void tell(struct replica *replica, struct live_query *query, const struct replica_live *answer,
+                 uint64_t hash, uint64_t turn)
 {
     struct live_queries *live = &replica->live;
+    struct live_base *base = NULL;
+    bool wants_base = answer->ok; /* It is made once, and only if a follower asks for patches. */
     for (struct live_follower *follower = query->followers; follower != NULL; follower = follower->next) {
         if (answer->index < follower->index)
             continue;
-        if (follower->told == hash) {
+        const bool too_new = overtakes_step(replica, follower, answer->index, turn);
+        if (follower->told == hash && !too_new) {
             follower->index = answer->index;
             continue;
         }
-        const bool takes = replica->env.live_takes(replica->env.context, follower->owned.owner, answer);
+        const bool takes = !too_new && replica->env.live_takes(replica->env.context, follower->owned.owner, answer);
         live->behind -= follower->behind;
         follower->behind = !takes;
         live->behind += follower->behind;
         if (!takes)
             continue;
         follower->told = hash;
-        follower->index = answer->index;
-        answer->request = follower->request;
-        replica->env.live_tell(replica->env.context, follower->owned.owner, answer);
+        if (follower->patches && wants_base) {
+            base = live_base_hold(replica, answer->value);
+            wants_base = false;
+        }
+        tell_follower(replica, follower, *answer, follower->patches ? base : NULL);
     }
+    live_base_release(replica, base);
 }
 
 static void begin_follower(struct replica *replica, const struct pending *request, struct replica_live *answer,
@@ -333,12 +448,20 @@ static void begin_follower(struct replica *replica, const struct pending *reques
     if (context == NULL)
         return;
     struct live_follower *follower = mem_zalloc(1, sizeof *follower);
-    *follower = (struct live_follower){
-        .home = request->live, .request = answer->request, .told = hash, .index = answer->index};
+    *follower = (struct live_follower){.home = request->live,
+                                       .request = answer->request,
+                                       .told = hash,
+                                       .index = answer->index,
+                                       .patches = request->live_patches,
+                                       .steps = request->live_steps};
+    /* A client that resumes has the text of another node, whose version may write the same value differently. */
+    if (follower->patches && answer->ok && request->known != hash)
+        follower->base = live_base_hold(replica, value);
     link_follower(replica, follower, request->live);
     count_for_user(replica, request->live, 1);
     query->residents++;
     owners_add(&replica->live.clients, &follower->owned, context);
+    await_step(replica, follower);
     streams_begin(replica);
     replica->live.followers++;
 }
@@ -439,6 +562,7 @@ static void answered(struct replica *replica, const struct pending *request, boo
         query->late_at = 0;
     /* The machine learns only later what a long query has read. */
     query->tracked = is_answer(ok, index, value) && !request->is_long;
+    query->migrating = !ok && index > 0 && has_code(value, ERROR_BUSY);
     if (is_answer(ok, index, value)) {
         const uint64_t hash = hash_answer(ok, value);
         struct replica_live answer = {.index = index,
@@ -452,7 +576,7 @@ static void answered(struct replica *replica, const struct pending *request, boo
             query->of_tasks = !query->of_tasks;
         }
         note_failure(replica, query, ok, unredacted);
-        tell(replica, query, &answer, hash);
+        tell(replica, query, &answer, hash, request->live_turn);
         if (first)
             begin_follower(replica, request, &answer, hash);
     } else if (first) {
@@ -468,6 +592,11 @@ static void answered(struct replica *replica, const struct pending *request, boo
         replica->live.asking--;
         if (query->hit)
             hit(replica, number); /* while it had no followers */
+    } else if (request->live_extra) {
+        query->asking--;
+        replica->live.extra--;
+        if (query->hit)
+            hit(replica, number);
     } else if (ok && is_urgent(query)) {
         replica->live.lanes[query->kind].running--;
         query->state = LIVE_QUIET;
@@ -484,7 +613,8 @@ static void answered(struct replica *replica, const struct pending *request, boo
     forget_unused(replica, number);
 }
 
-static void run(struct replica *replica, uint32_t number)
+/* Returns the request of a new run, or NULL if too many requests are in progress. */
+static struct pending *begin_run(struct replica *replica, uint32_t number)
 {
     struct live_query *query = query_of(replica, number);
     const struct live_query *home =
@@ -498,21 +628,59 @@ static void run(struct replica *replica, uint32_t number)
                            .by_name = query->by_name,
                            .query_only = true};
     CHECK(request_read_ticket(slice_make(args + args_size, home->ticket_size), &from));
-    query->hit = false;
-    query->state = LIVE_RUNNING;
-    replica->live.lanes[query->kind].running++;
     const uint64_t token = request_add(replica, REPLICA_NOBODY, 0, &from, false);
-    if (token == 0) { /* too many requests are in progress */
+    if (token == 0)
+        return NULL;
+    struct pending *request = request_of(replica, token);
+    request->live = number;
+    request->live_turn = query->begun_turn = replica->live.turns;
+    request_read_again(replica, request, 0); /* the present state will do */
+    return request;
+}
+
+/* Runs the other queries of a client along with one whose turn it is. The first attempts spare those that are not hit. */
+static void attempt_step(struct replica *replica, struct live_step *step)
+{
+    struct live_queries *live = &replica->live;
+    if (step == NULL || replica->now.boot_ms < step->attempt_at || live->extra > EXTRA_RUNS_MAX / 2 ||
+        !replica->env.live_takes(replica->env.context, step->owned.owner, NULL))
+        return;
+    step->attempt_at = replica->now.boot_ms + ((uint64_t)STEP_WAIT_MS << step->attempts++);
+    step->attempt_turn = live->turns;
+    step->pinned = 0;
+    for (const struct live_follower *follower = NULL;
+         live->extra < EXTRA_RUNS_MAX && (follower = next_in_step(replica, step, follower)) != NULL;) {
+        struct live_query *query = query_of(replica, follower->query);
+        const bool spared =
+            step->attempts <= 2 && query->tracked && query->state == LIVE_QUIET && !follower->behind;
+        struct pending *request =
+            spared || query->begun_turn == live->turns ? NULL : begin_run(replica, follower->query);
+        if (request == NULL)
+            continue;
+        request->live_extra = true;
+        query->asking++;
+        live->extra++;
+    }
+}
+
+static void run(struct replica *replica, uint32_t number)
+{
+    struct live_query *query = query_of(replica, number);
+    if (begin_run(replica, number) == NULL) {
         query->hit = true;
-        replica->live.lanes[query->kind].running--;
         query->state = LIVE_PAUSING;
         query->pause_until = replica->now.boot_ms + LIVE_PAUSE_MS;
         push(replica, &replica->live.pausing, number);
         return;
     }
-    struct pending *request = request_of(replica, token);
-    request->live = number;
-    request_read_again(replica, request, 0); /* the present state will do */
+    query->hit = false;
+    query->state = LIVE_RUNNING;
+    replica->live.lanes[query->kind].running++;
+    if (replica->live.steps == NULL)
+        return;
+    for (const struct live_follower *follower = query->followers; follower != NULL; follower = follower->next)
+        if (follower->steps)
+            attempt_step(replica, step_of(replica, follower->owned.owner));
 }
 
 /* --- the turn ---------------------------------------------------------------------------------------------------------- */
@@ -605,6 +773,7 @@ void live_turn(struct replica *replica)
         end_all(replica);
     if (live->count == 0)
         return;
+    live->turns++;
     tell_ended(replica);
     if (live->all_hit)
         hit_all(replica);
@@ -667,15 +836,33 @@ static bool is_nil(struct pack_reader *reader)
     return true;
 }
 
-/* Reads [name, args or nil, id or nil]. Returns why it cannot, or NULL. */
-static const char *read_args(struct slice packed, struct request *query, raft_index *index, uint64_t *hash)
+struct live_options {
+    bool patches, steps;
+};
+
+static bool read_options(struct pack_reader *reader, struct live_options *options)
+{
+    uint32_t count = 0;
+    struct slice name;
+    bool valid = pack_read_map(reader, &count) == STATUS_OK;
+    while (valid && count-- > 0 && (valid = pack_read_text(reader, &name) == STATUS_OK)) {
+        const bool is_steps = slice_equal(name, slice_text("steps"));
+        valid = (is_steps || slice_equal(name, slice_text("patches"))) &&
+                pack_read_boolean(reader, is_steps ? &options->steps : &options->patches) == STATUS_OK;
+    }
+    return valid;
+}
+
+/* Reads [name, args or nil, id or nil, options or nil]. Returns why it cannot, or NULL. */
+static const char *read_args(struct slice packed, struct request *query, raft_index *index, uint64_t *hash,
+                             struct live_options *options)
 {
     static const uint8_t no_args = 0x90;
     struct pack_reader reader = pack_reader_make(packed);
     uint32_t count = 0;
     struct slice id;
     query->args = slice_make(&no_args, 1);
-    if (pack_read_array(&reader, &count) != STATUS_OK || count < 1 || count > 3 ||
+    if (pack_read_array(&reader, &count) != STATUS_OK || count < 1 || count > 4 ||
         pack_read_text(&reader, &query->name) != STATUS_OK)
         return "tidelock.live takes a query's name, a list of its arguments, and the id of the answer that you "
                "have";
@@ -688,6 +875,8 @@ static const char *read_args(struct slice packed, struct request *query, raft_in
     }
     if (count > 2 && !is_nil(&reader) && (pack_read_text(&reader, &id) != STATUS_OK || !read_id(id, index, hash)))
         return "the id of an answer is INDEX-HASH, as a live query brings it";
+    if (count > 3 && !is_nil(&reader) && !read_options(&reader, options))
+        return "the options of a live query are a map with the booleans patches and steps";
     static const char own[] = "tidelock.";
     if (query->name.size >= sizeof own - 1 && memcmp(query->name.data, own, sizeof own - 1) == 0)
         return "only queries of services can be live: ask for this one again from time to time";
@@ -731,8 +920,9 @@ void replica_live(struct replica *replica, uint64_t client, const struct request
     struct request query = *from;
     raft_index index = 0;
     uint64_t hash = 0;
+    struct live_options options = {0};
     clock_advance(replica, now);
-    const char *why = read_args(from->args, &query, &index, &hash);
+    const char *why = read_args(from->args, &query, &index, &hash, &options);
     if (why == NULL && (from->dry_run || from->session.size > 0))
         why = "dry runs and sessions are for a service's commands";
     if (why != NULL) {
@@ -759,6 +949,8 @@ void replica_live(struct replica *replica, uint64_t client, const struct request
     count_for_user(replica, request->live, 1);
     request->known = hash;
     request->live_since = index;
+    request->live_patches = options.patches;
+    request->live_steps = options.steps;
     query_of(replica, request->live)->asking++;
     live->asking++;
     request_route(replica, token);
@@ -776,6 +968,7 @@ void live_free_all(struct replica *replica)
     for (uint32_t number = 1; number < live->count; number++)
         while (query_of(replica, number)->followers != NULL)
             drop_follower(replica, query_of(replica, number)->followers);
+    replica_live_steps(replica, NULL); /* without followers, it only frees them */
     for (uint32_t number = 1; number < live->count; number++)
         buffer_close(&query_of(replica, number)->bytes);
     mem_free(live->of_user);
@@ -791,5 +984,5 @@ void live_check_invariants(const struct replica *replica)
     for (enum live_kind kind = LIVE_OF_TOKEN; kind < LIVE_KINDS; kind++)
         running += live->lanes[kind].running;
     CHECK(running <= LIVE_RUNS_MAX + 2 * USER_RUNS_MAX && live->behind <= live->followers);
-    CHECK(running + live->asking <= replica->requests.count);
+    CHECK(running + live->extra + live->asking <= replica->requests.count);
 }

@@ -66,6 +66,9 @@ struct pending {
     uint32_t live;         /* it is for the live query of this number; 0: for none */
     uint64_t known;        /* the hash of the answer that the new follower of a live query has; 0: none */
     raft_index live_since; /* the index of that answer */
+    uint64_t live_turn;    /* live_queries.turns when this run of a live query began; 0 for a new follower's */
+    bool live_patches, live_steps; /* the options of the new follower */
+    bool live_extra;               /* the run is out of its query's turn, for a client's step */
     /* replica->applier.access_version, when this node admitted it; ACCESS_UNSEEN: only the node that forwarded it has */
     uint64_t access_version;
     uint64_t user_mark; /* as in struct request */

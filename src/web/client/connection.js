@@ -18,6 +18,9 @@ export class Connection {
   closed = false
   current = false // as of the last ping
   healthy = false // it also knows a leader
+  liveOptions = false // the node knows patches and steps
+  message = '' // the last one, as JSON
+  onStep = () => {}
   openedAt = now()
   pingedAt = now()
   /** @type {{ since: number, ticks: number } | undefined} the silence since the handshake began, or since an unanswered ping */
@@ -71,6 +74,7 @@ export class Connection {
       return this.close('this is not a tidelock node')
     }
     this.silence &&= { since: now(), ticks: 0 }
+    this.message = json
     if (message[0] === 1) {
       const [, id, error, value, index] = message
       const reply = this.replies.get(id)
@@ -79,6 +83,7 @@ export class Connection {
     }
     const [, name, params] = message
     if (name === 'tidelock.goodbye') this.close('the node has shut down', true)
+    else if (name === 'tidelock.step') this.onStep()
     else this.streams.get(name.startsWith('tidelock.live') ? params[0].live : params.at(-1))?.receive(name, params)
   }
 

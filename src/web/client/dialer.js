@@ -100,6 +100,7 @@ export class Dialer {
     this.denials = 0
     this.engine.actAs(identity)
     connection.services = services
+    connection.liveOptions = Boolean(pong.live_options)
     connection.ready = true
     this.examine(connection, pong)
   }

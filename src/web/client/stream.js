@@ -4,6 +4,9 @@ import { TEMPORARY, TidelockError, notify } from './common.js'
 /** @import { Engine } from './engine.js' */
 /** @import { WatchOptions } from '../client.js' */
 
+const REFUSALS_MAX = 8 // BUSY so many times in a row is no passing state, and other live queries continue without this one
+const USER_LIMIT = /^this user has \d+ live queries/ // 0.3.0 tells this BUSY from others only by its text
+
 // A live query or a watch. `position` is the id of the last result or event, from which any node can resume it.
 export class Stream {
   /** @type {string | undefined} */
@@ -15,6 +18,10 @@ export class Stream {
   connection
   /** @type {string[]} the nodes that cannot resume from the position */
   lacking = []
+  refused = false
+  onRefused = () => {}
+  /** @type {((result: any, connection: Connection) => void) | undefined} gets a live query's results in place of `onItem` */
+  onResult
 
   /**
    * @param {Engine} engine
@@ -43,6 +50,7 @@ export class Stream {
       if (error) return this.interrupted(error)
       this.engine.unopened.delete(this)
       this.attempts = 0
+      this.refused = false
       this.lacking = []
       if (isLive(this)) this.receive(this.name, [first])
       else this.started(first.from)
@@ -62,7 +70,8 @@ export class Stream {
   receive(name, [first, topic, key, data]) {
     if (name === 'tidelock.live') {
       this.position = first.id
-      if (first.error) notify(this.onError, new TidelockError({ ...first.error, index: first.index }))
+      if (this.onResult) this.onResult(first, /** @type {Connection} */ (this.connection))
+      else if (first.error) notify(this.onError, new TidelockError({ ...first.error, index: first.index }))
       else if (!first.known) notify(this.onItem, first.value ?? null, first.index)
     } else if (name === 'tidelock.event' || name === 'tidelock.position') {
       this.position = first
@@ -83,8 +92,12 @@ export class Stream {
       if (connection.healthy || !this.lacking.includes(connection.url)) this.lacking.push(connection.url)
       if (this.lacking.length >= engine.dialer.urls.length) return this.end(error)
       connection.close(error.message)
+    } else if (error.code === 'BUSY' && USER_LIMIT.test(error.message) && (!this.position || this.attempts >= 2 * REFUSALS_MAX)) {
+      this.end(error) // one that resumes has waited, because the node may have counted those of the previous connection
     } else if (TEMPORARY.includes(error.code)) {
+      this.refused = error.code === 'BUSY' && this.attempts >= REFUSALS_MAX
       engine.postpone(this, error)
+      if (this.refused) this.onRefused()
     } else {
       this.end(error)
     }

@@ -57,6 +57,8 @@ async def dial(url: str, tls: ssl.SSLContext | None, timeout: float) -> 'Connect
 class Connection:
     def __init__(self, url: str, socket: Any):
         self.url, self.open, self._socket, self._last_id = url, True, socket, 0
+        self.live_options = False  # whether the node knows steps
+        self.on_step: Callable[[Connection], None] = lambda _: None
         self._listeners: dict[int, Listener] = {}
         self._unsent: dict[int, str] = {}
         self._queued, self.closed = Signal(), Signal()
@@ -135,6 +137,8 @@ class Connection:
             kind, contents = ('error', read_error(message[2])) if message[2] else ('result', message[3:])
         elif message[1] == 'tidelock.goodbye':
             return self.close('was closed by a node that shuts down', definite=True)
+        elif message[1] == 'tidelock.step':
+            return self.on_step(self)
         else:
             _, kind, contents = message
             request = contents[0]['live'] if kind.startswith('tidelock.live') else contents[-1]

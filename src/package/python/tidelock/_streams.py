@@ -1,6 +1,7 @@
 """Live queries and watches, which resume on each new connection from the last id that they received."""
 import asyncio
 import math
+import re
 from collections import deque
 from time import monotonic
 from typing import Any, NamedTuple
@@ -10,6 +11,8 @@ from ._link import Link
 from ._values import TEMPORARY, Error, decode, encode, read_error
 
 BUFFER_BYTES = 4 * 2 ** 20
+REFUSALS_MAX = 10  # BUSY so many times in a row is no passing state, and other live queries continue without this one
+USER_LIMIT = re.compile(r'this user has \d+ live queries')  # 0.3.0 tells this BUSY from others only by its text
 
 
 class Event(NamedTuple):
@@ -28,15 +31,15 @@ class Subscription:
         self._link, self._args, self._after, self._items = link, decode(encode(args)), after, items
         self.changed = Signal()
         self.latest: Any = None
-        self.started = self.closed = self._paused = False
+        self.started = self.closed = self.refused = self._paused = False
         self.accepted_by: Connection | None = None
         self._ending: Error | None = None  # of the current attempt
-        self._failure: Error | None = None  # for the consumer, after the last item
+        self.failure: Error | None = None  # for the consumer, after the last item
         self.task = asyncio.get_running_loop().create_task(self._follow())
 
     def close(self, failure: Error | None = None) -> None:
         if not self.closed:
-            self._failure, self.closed = failure, True
+            self.failure, self.closed = failure, True
         if not failure:
             self._items.clear()
         self.task.cancel()
@@ -44,7 +47,7 @@ class Subscription:
 
     async def start(self) -> None:
         await self.changed.until(lambda: self.started or self.closed)
-        if self._failure and not self.started:
+        if self.failure and not self.started:
             self.take()
 
     async def wait(self, deadline: float) -> None:
@@ -62,7 +65,7 @@ class Subscription:
         except IndexError:
             if not closed:
                 return []
-            item, self._failure = self._failure or EOFError('the stream is closed'), None
+            item, self.failure = self.failure or EOFError('the stream is closed'), None
         if isinstance(item, Exception):
             raise item
         return [item]
@@ -78,11 +81,16 @@ class Subscription:
                 if self._after != after:
                     failures = compacted = 0
                 failures, compacted = failures + 1, compacted + (error.code == 'COMPACTED')
+                # One that resumes waits first, because the node may still count those of the previous connection.
+                at_limit = USER_LIMIT.match(error.message) and (not self.started or failures >= 3 * REFUSALS_MAX)
                 if error.code == 'COMPACTED' and compacted < len(self._link.urls):
                     self._link.move()  # another node may still have the events
-                elif error.code not in TEMPORARY or not self.started and monotonic() >= deadline:
+                elif error.code not in TEMPORARY or at_limit or not self.started and monotonic() >= deadline:
                     error.definite = True
                     return self.close(error)
+                if error.code == 'BUSY' and failures >= REFUSALS_MAX:
+                    self.refused = True
+                    self._refused()
                 await back_off(failures)
 
     async def _attempt(self, connection: Connection, deadline: float) -> None:
@@ -93,7 +101,7 @@ class Subscription:
             if kind == 'error':
                 self._ending = contents
             else:
-                self.started, self.accepted_by = True, connection
+                self.started, self.refused, self.accepted_by = True, False, connection
                 self._receive(kind, contents, size)
             if self._paused or self._ending:
                 self.accepted_by = None
@@ -102,7 +110,7 @@ class Subscription:
 
         self._ending = None
         timeout_ms = int(min(max(1, self._link.timeout * 1000), 600_000))
-        request = connection.send(self.request, encode(self._arguments()), {'timeout_ms': timeout_ms}, listen)
+        request = connection.send(self.request, encode(self._arguments(connection)), {'timeout_ms': timeout_ms}, listen)
         try:
             if not await self.changed.until(lambda: self.started or self._ending, deadline + 0.25):
                 raise Error('TIMEOUT', f'{connection.url} did not answer in time')
@@ -114,11 +122,14 @@ class Subscription:
         if self._ending:
             raise self._ending
 
-    def _arguments(self) -> list[Any]:
+    def _arguments(self, connection: Connection) -> list[Any]:
         raise NotImplementedError
 
     def _receive(self, kind: str, contents: Any, size: int) -> None:
         raise NotImplementedError
+
+    def _refused(self) -> None:
+        """Is called when `refused` has become true."""
 
 
 class Live(Subscription):
@@ -128,7 +139,7 @@ class Live(Subscription):
     def __init__(self, link: Link, name: str, args: tuple[Any, ...]):
         super().__init__(link, [name, args], None, deque(maxlen=1))
 
-    def _arguments(self) -> list[Any]:
+    def _arguments(self, connection: Connection) -> list[Any]:
         return [*self._args, self._after]
 
     def _receive(self, kind: str, contents: Any, size: int) -> None:
@@ -137,6 +148,9 @@ class Live(Subscription):
             self._ending = read_error(result['error'])
             return
         self._after = result['id']
+        self._deliver(result)
+
+    def _deliver(self, result: dict[str, Any]) -> None:
         if not result.get('known'):
             self.latest = read_error(result['error']) if 'error' in result else result.get('value')
             self._items.append(self.latest)
@@ -151,7 +165,7 @@ class Watch(Subscription):
         mount, _, topic = what.partition('.')
         super().__init__(link, [mount, topic or None, prefix], after, deque())
 
-    def _arguments(self) -> list[Any]:
+    def _arguments(self, connection: Connection) -> list[Any]:
         return [*self._args, self._after, True, True]
 
     def _receive(self, kind: str, contents: Any, size: int) -> None:
