@@ -485,7 +485,8 @@ function client:call(name, ...)
 end
 
 --- Opens a session, whose commands run once, even if they are sent again.
----@param options? { ttl?: integer, renew?: boolean } ms of silence after which it ends (30000); whether a new one then replaces it
+---@param options? { ttl?: integer, renew?: boolean, on_lost?: fun() } ms of silence after which it ends (30000); whether a new one then
+--- replaces it; what to call when it may be gone
 ---@return tidelock.session? session
 ---@return tidelock.error? error
 function client:session(options) return require 'tidelock.session'.open(self, options) end

@@ -352,3 +352,44 @@ describe('a session more than there may be', function()
     assert.equal(294, m:query('m.len'))
   end)
 end)
+
+describe('an ordered session', function()
+  local function open(m) return m:entry(6, machine.pack { 'open_ordered', 600000, '', ('a'):rep(48) }) end
+
+  it('needs runtime 4', function()
+    local ok, err = open(machine.new { m = module, runtime = 3 })
+    assert.same({ false, 'BAD_ARGS' }, { ok, err.code })
+  end)
+
+  it('runs commands in the order of seq, however attempts are delayed, repeated and given up', function()
+    snapshot.with_disk(function(disk)
+      for seed = 1, seeds.some(20) do
+        local random, m = core.random(seed), machine.new { m = module }
+        m:limit('session_answers', 3)
+        local s = select(2, open(m))
+        local attempts, done_below, last_run, runs, answered = {}, 1, 0, 0, {}
+        for at = 1, 400 do
+          attempts[#attempts + 1] = { seq = done_below + random(5) - 1, done_below = done_below }
+          local one = attempts[math.max(1, #attempts + 1 - random(6))]
+          local ok, value = m:ticket(s, one.seq, one.done_below, 'm.add', 1)
+          if m:query 'm.n' > runs then
+            assert(one.seq > last_run, 'a command ran after a later one')
+            assert(one.seq == last_run + 1 or one.seq <= done_below, 'a command overtook one that the client still needs')
+            last_run, runs = one.seq, runs + 1
+          end
+          assert(ok or value.code == 'BUSY' or one.seq < done_below)
+          answered[one.seq] = answered[one.seq] or ok
+          if random(20) == 1 then done_below = done_below + 1 end -- given up
+          while answered[done_below] do done_below = done_below + 1 end
+          if at == 200 then
+            assert.equal('OK', (snapshot.take(m, disk, 'a')))
+            local term, now = m.term, m.now
+            m = assert(snapshot.build(disk, 'a'))
+            m.term, m.now = term, now
+          end
+        end
+        assert(runs > 10, 'the session is jammed')
+      end
+    end)
+  end)
+end)

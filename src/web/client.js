@@ -25,7 +25,7 @@ export { replacer, reviver } from './client/values.js'
  * @property {string | Uint8Array} [ca] in Node, the PEM certificates to trust; implies `tls`
  * @property {number} [ttl] ms for which the session outlives a silent client (30,000; 180,000 in a page)
  * @property {(state: State, error?: TidelockError) => void} [onState]
- * @property {() => void} [onSessionLost] the session has expired, and the next command opens another
+ * @property {() => void} [onSessionLost] the session has ended, or the cluster may soon end it; the next command opens another
  * @property {any} [WebSocket] a class to use instead of the global one or that of the package `ws`
  */
 /** @typedef {{ timeout?: number, read?: 'linearizable' | 'lease' | 'stale', traceparent?: string }} CallOptions */
@@ -47,6 +47,12 @@ export { replacer, reviver } from './client/values.js'
  * @property {number} [concurrency] tasks at once, from 1 (the default) to 1,000
  * @property {(error: any, task?: Task) => void} [onError] gets the handler's exceptions other than TaskError, and the worker's problems
  */
+/**
+ * @typedef {object} HeldSession
+ * @property {string} id what services see as `ctx.session`
+ * @property {boolean} alive false, for good, from before the cluster can let the session expire
+ * @property {AbortSignal} signal aborts when `alive` turns false
+ */
 /** @typedef {{ stop: () => Promise<void> }} Worker `stop` takes no more tasks, and waits until the running ones are reported */
 /**
  * @typedef {object} Client
@@ -56,6 +62,7 @@ export { replacer, reviver } from './client/values.js'
  * @property {(name: string, args: Args, onValue: (value: any, index: number) => void, onError?: OnError) => () => void} live
  * @property {(what: string, onEvent: (event: WatchEvent) => void, options?: WatchOptions) => () => void} watch `MOUNT` or `MOUNT.TOPIC`
  * @property {(name: string, handler: Handler, options?: WorkOptions) => Worker} work runs the tasks `MOUNT.TASK`
+ * @property {() => Promise<HeldSession>} currentSession the session of the next commands; it is opened if necessary
  * @property {State} state
  * @property {() => Promise<void>} close
  */
@@ -119,6 +126,7 @@ export function connect(addresses = defaultAddresses(), options = {}) {
       const worker = new TaskWorker(engine, name, handler, options)
       return { stop: () => worker.stop() }
     },
+    currentSession: async () => (await engine.request('currentSession', [], {}, 'hold')).value,
     get state() { return engine.dialer.state },
     close: () => engine.close(),
   }

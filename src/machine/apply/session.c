@@ -301,11 +301,25 @@ bool session_can_keep(const struct machine *machine, struct buffer *answer)
     return false;
 }
 
-/* Whether a seq that comes for the first time may run. */
-static bool has_room(const struct machine *machine, const struct session_ticket *ticket, struct buffer *result)
+/* Whether a new seq is the next of an ordered session. Its `count` answers have no gaps, and begin at done_below. */
+static bool has_turn(const struct session_ticket *ticket, uint64_t count, struct buffer *result)
+{
+    char text[160];
+    const uint64_t next = (ticket->facts.done_below > 0 ? ticket->facts.done_below : 1) + count;
+    if (ticket->seq == next || !session_id_is_ordered(ticket->session))
+        return true;
+    snprintf(text, sizeof text,
+             "an earlier command of this session, seq %llu, has not run; send it first, or pass it with done_below",
+             (unsigned long long)next);
+    error_pack(result, ERROR_BUSY, text);
+    return false;
+}
+
+/* Whether a session that keeps `count` answers may keep another. */
+static bool has_room(const struct machine *machine, const struct session_ticket *ticket, uint64_t count,
+                     struct buffer *result)
 {
     char text[200];
-    uint64_t count = count_answers(machine->tree, ticket->session);
     const bool user_is_full = ticket->facts.bytes >= USER_SESSION_BYTES && user_is_end_user(ticket->user);
     if (count < machine->limits.session_answers && ticket->facts.bytes < machine->limits.session_bytes &&
         !user_is_full && (count == 0 || fits_state(machine, 0)))
@@ -344,7 +358,9 @@ static enum session_verdict judge(struct machine *machine, struct session_ticket
     }
     if (find_answer(machine->tree, ticket, outcome, result))
         return SESSION_ANSWERED;
-    return has_room(machine, ticket, result) ? SESSION_RUN : SESSION_ANSWERED;
+    const uint64_t count = count_answers(machine->tree, ticket->session);
+    return has_turn(ticket, count, result) && has_room(machine, ticket, count, result) ? SESSION_RUN
+                                                                                       : SESSION_ANSWERED;
 }
 
 enum session_verdict session_enter(struct machine *machine, struct session_ticket *ticket, enum vm_outcome *outcome,
@@ -599,7 +615,7 @@ static enum vm_outcome make_rooms(struct machine *machine, bool by_owner)
 /* --- entries ---------------------------------------------------------------------------------------------------------- */
 
 static enum vm_outcome open_session(struct machine *machine, const struct entry *entry, uint64_t ttl_ms,
-                                    struct slice user, struct slice suffix, struct buffer *result)
+                                    struct slice user, struct slice suffix, bool ordered, struct buffer *result)
 {
     char text[SESSION_TEXT_MAX];
     if (ttl_ms < SESSION_TTL_MIN_MS || ttl_ms > SESSION_TTL_MAX_MS)
@@ -612,6 +628,8 @@ static enum vm_outcome open_session(struct machine *machine, const struct entry 
                  (const char *)suffix.data);
     else
         session_id_short(machine->cluster_id, entry->index, user, text);
+    if (ordered)
+        session_id_set_ordered(text);
     const enum vm_outcome room =
         of_user ? make_room_for_user(machine, slice_text(text), result) : make_rooms(machine, suffix.size > 0);
     if (room != VM_OK)
@@ -670,14 +688,15 @@ enum vm_outcome session_apply(struct machine *machine, const struct entry *entry
     if (pack_read_array(&reader, &count) != STATUS_OK || count < 2 ||
         count > (machine->limits.runtime >= 3 ? 4u : 3u) || pack_read_text(&reader, &verb) != STATUS_OK)
         return refuse(result, ERROR_BAD_ARGS, "a session's entry is [verb, session or ttl_ms]");
-    if (slice_equal(verb, slice_text("open"))) {
+    const bool ordered = machine->limits.runtime >= 4 && slice_equal(verb, slice_text("open_ordered"));
+    if (ordered || slice_equal(verb, slice_text("open"))) {
         if (pack_read_u64(&reader, &ttl_ms) != STATUS_OK)
             ttl_ms = 0;
         if (count >= 3 && pack_read_text(&reader, &user) != STATUS_OK)
             user = (struct slice){0};
         if (count == 4 && pack_read_text(&reader, &suffix) != STATUS_OK)
             suffix = (struct slice){0};
-        return open_session(machine, entry, ttl_ms, user, suffix, result);
+        return open_session(machine, entry, ttl_ms, user, suffix, ordered, result);
     }
     bool ends = slice_equal(verb, slice_text("end"));
     if (!ends && !slice_equal(verb, slice_text("keep")))

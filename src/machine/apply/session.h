@@ -6,6 +6,8 @@
  * A seq below the highest done_below that was seen, and any ticket of a session that is unknown, ended or out of time,
  * is SESSION_EXPIRED, and nothing runs.
  *
+ * In an ordered session (runtime 4), a new seq runs only if each lower one has run or is below done_below. Otherwise it is BUSY.
+ *
  * A session lives until its ttl has passed since its last entry in cluster time, or since the first entry of a term
  * (time without a leader does not count). From that moment on it is refused, by the stamp; a later entry DUE takes it
  * away and runs on_session_end. One that was refused once is not granted more time by a new term.
@@ -66,7 +68,7 @@ bool session_can_keep(const struct machine *machine, struct buffer *answer);
 void session_keep_answer(struct machine *machine, const struct session_ticket *ticket, enum vm_outcome outcome,
                          struct slice answer);
 
-/* Applies an entry SESSION. Answers: "open" the session's text, "keep" and "end" true. */
+/* Applies an entry SESSION. Answers: "open" and "open_ordered" the session's text, "keep" and "end" true. */
 enum vm_outcome session_apply(struct machine *machine, const struct entry *entry, struct buffer *result);
 
 /* Extends the payload [verb, argument] of a SESSION by the name of the client's token and the suffix of a new session's id.

@@ -34,6 +34,17 @@ bool session_id_is_long(struct slice id)
     return id.size > SESSION_SUFFIX_DIGITS;
 }
 
+void session_id_set_ordered(char id[SESSION_TEXT_MAX])
+{
+    if (session_id_is_long(slice_text(id)))
+        id[strlen(id) - SESSION_SUFFIX_DIGITS - 1] = '_';
+}
+
+bool session_id_is_ordered(struct slice id)
+{
+    return session_id_is_long(id) && id.data[id.size - SESSION_SUFFIX_DIGITS - 1] == '_';
+}
+
 bool session_id_has_owner(struct slice id, uint64_t credential)
 {
     char owner[OWNER_DIGITS + 1];

@@ -29,6 +29,10 @@ void session_id_of_user(bool guest, struct slice suffix, char id[SESSION_TEXT_MA
 bool session_id_is_long(struct slice id);
 bool session_id_has_owner(struct slice id, uint64_t credential);
 
+/* An ordered session has "_" instead of "-" in its id, so its row needs no field for that. A short id is never ordered. */
+void session_id_set_ordered(char id[SESSION_TEXT_MAX]);
+bool session_id_is_ordered(struct slice id);
+
 /* Returns a number that all sessions of one credential share, and that two credentials rarely do. Short ids have 0. */
 uint16_t session_id_owner(struct slice id);
 

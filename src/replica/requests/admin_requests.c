@@ -29,13 +29,18 @@
 
 static const char *encode_open(struct slice args, struct buffer *payload)
 {
-    struct pack_reader reader;
+    struct pack_reader reader = pack_reader_make(args);
+    struct slice word;
+    uint32_t count = 0;
     uint64_t ttl_ms = 0;
-    if (!session_read_argument(args, "ttl_ms", &reader) || pack_read_u64(&reader, &ttl_ms) != STATUS_OK ||
-        ttl_ms < SESSION_TTL_MIN_MS || ttl_ms > SESSION_TTL_MAX_MS)
+    const bool ordered = pack_read_array(&reader, &count) == STATUS_OK && count == 2;
+    if ((!ordered && !session_read_argument(args, "ttl_ms", &reader)) ||
+        pack_read_u64(&reader, &ttl_ms) != STATUS_OK || ttl_ms < SESSION_TTL_MIN_MS || ttl_ms > SESSION_TTL_MAX_MS)
         return "tidelock.session_open takes ttl_ms, a whole number from 100 to 604800000";
+    if (ordered && (pack_read_text(&reader, &word) != STATUS_OK || !slice_equal(word, slice_text("ordered"))))
+        return "tidelock.session_open takes ttl_ms, and then only the word ordered";
     pack_array(payload, 2);
-    pack_name(payload, "open");
+    pack_text(payload, slice_text(ordered ? "open_ordered" : "open")); /* older runtimes refuse the verb */
     pack_u64(payload, ttl_ms);
     return NULL;
 }

@@ -39,6 +39,7 @@
  *       math.randomseed (script/language/seeded.h); table.new, clear, foreach and foreachi; %a
  *       stored rows get new defaults, and must fit only when migrate ends (machine/code/fitting.h)
  *       an import moves ctx.id past the ids in its keys (machine/apply/import.h)
+ *       ordered sessions (machine/apply/session.h)
  *       time zones (script/module/time_zones.h); HMAC
  *       a policy waits for the zones and tags of members, and its transfers are spaced out (machine/membership/policy.c)
  *

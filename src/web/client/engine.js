@@ -1,8 +1,12 @@
 // Sends calls and streams over the connection, and sends them again when it is replaced.
-import { TEMPORARY, TidelockError, backoff, failure, host, notify, now } from './common.js'
+import { TEMPORARY, backoff, failure, host, now } from './common.js'
 import { encode, listOf } from './values.js'
 import { Dialer, PATIENCE_MS } from './dialer.js'
+import { Sequencer } from './sequencer.js'
+import { moment } from './session.js'
 import { Stream, isLive } from './stream.js'
+/** @import { TidelockError } from './common.js' */
+/** @import { Moment, Session } from './session.js' */
 /** @import { Connection, Reply } from './connection.js' */
 /** @import { TaskWorker } from './worker.js' */
 /** @import { CallOptions, OnError, Options } from '../client.js' */
@@ -11,15 +15,13 @@ const TICK_MS = 250
 const PING_BUSY_MS = 500, PING_IDLE_MS = 2000 // between pings, with and without calls in progress
 const GRACE_MS = 250 // after a call's timeout, for the node's own and more precise error
 const CALLS_MAX = 10_000
-const WINDOW = 500 // commands above `done_below`; a session keeps 1,000 results by default
 
-/** @typedef {{ id: string, seq: number, pending: Set<number>, usedAt: number }} Session `pending` is in ascending order */
 /**
  * @typedef {object} Call
  * @property {string} name
  * @property {string} args as JSON
- * @property {'query' | 'command' | 'admin' | 'session' | 'work'} [kind] `admin` may change the cluster without a session, so it cannot be
- *   repeated; `work` is idempotent, and its caller encodes the arguments
+ * @property {'query' | 'command' | 'admin' | 'session' | 'work' | 'hold'} [kind] `admin` may change the cluster without a session, so it
+ *   cannot be repeated; `work` is idempotent, and its caller encodes the arguments; `hold` only waits for a session
  * @property {string} [read]
  * @property {string} [traceparent]
  * @property {number} order
@@ -28,6 +30,7 @@ const WINDOW = 500 // commands above `done_below`; a session keeps 1,000 results
  * @property {number} attempts
  * @property {any} [timer]
  * @property {{ session: Session, seq: number }} [ticket]
+ * @property {Moment} [sentAt] of the last attempt
  * @property {boolean} [sent] an attempt is unanswered
  * @property {boolean} [unknown] an earlier attempt may have had an effect
  * @property {boolean} [described] its kind is from interfaces that were read for it
@@ -46,15 +49,10 @@ export class Engine {
   unopened = new Set()
   /** @type {Set<Call | Stream>} to be sent as soon as there is a connection */
   due = new Set()
-  /** @type {Set<Call>} commands that wait for a sequence number */
-  unnumbered = new Set()
   /** @type {Set<Call>} successful commands that wait for live queries to open */
   unsynced = new Set()
   /** @type {Set<TaskWorker>} */
   workers = new Set()
-  /** @type {Session | undefined} */
-  session
-  sessionRequested = false
   /** @type {string | undefined} the user or token of the last connection */
   identity
   order = 0
@@ -66,47 +64,18 @@ export class Engine {
    */
   constructor(addresses, options) {
     this.options = options
-    this.ttl = options.ttl ?? (host.document ? 180_000 : 30_000) // a hidden page's timers may run only once a minute
+    const ttl = options.ttl ?? (host.document ? 180_000 : 30_000) // a hidden page's timers may run only once a minute
+    this.sequencer = new Sequencer(this, ttl)
     this.dialer = new Dialer(addresses, options, this)
-    this.ticker = setInterval(() => this.tick(), Math.min(TICK_MS, this.ttl / 6))
+    this.ticker = setInterval(() => this.tick(), Math.min(TICK_MS, ttl / 20))
     const { signal } = this.listeners
     for (const type of ['online', 'pageshow', 'visibilitychange']) host.addEventListener?.(type, () => this.dialer.wake(), { signal })
-    host.addEventListener?.('pagehide', () => this.endSession(), { signal })
+    host.addEventListener?.('pagehide', () => this.sequencer.end(), { signal })
   }
 
   tick() {
     this.dialer.check(this.calls.size > 0 ? PING_BUSY_MS : PING_IDLE_MS)
-    const { session } = this
-    if (!session || this.sessionRequested || now() - session.usedAt < this.ttl / 3) return
-    this.requestSession('tidelock.session_keep', session.id, () => {}, error => {
-      if (error.code === 'SESSION_EXPIRED') this.expire(session)
-    })
-    session.usedAt = now()
-  }
-
-  /** @type {(name: string, argument: unknown, onValue: (value: any) => void, onError: OnError) => void} */
-  requestSession(name, argument, onValue, onError) {
-    this.sessionRequested = true
-    this.request(name, [argument], {}, 'session').then(({ value }) => onValue(value), onError).then(() => {
-      this.sessionRequested = false
-      this.flush()
-    })
-  }
-
-  openSession() {
-    const opened = (/** @type {string} */ id) => { this.session = { id, seq: 0, pending: new Set(), usedAt: now() } }
-    this.requestSession('tidelock.session_open', this.ttl, opened, error => {
-      if (TEMPORARY.includes(error.code) && error.code !== 'PARKED') return // flush() asks again while commands wait
-      const refusal = () => new TidelockError({ ...error, message: error.message, definite: true })
-      for (const call of this.unnumbered) if (!this.reclassify(call, error)) this.finish(call, refusal())
-    })
-  }
-
-  /** @param {Session} session */
-  expire(session) {
-    if (this.session !== session) return
-    this.session = undefined
-    notify(this.options.onSessionLost)
+    this.sequencer.tick()
   }
 
   /**
@@ -119,13 +88,7 @@ export class Engine {
     this.identity = identity
     if (identity === previous) return
     for (const call of [...this.calls]) this.finish(call, failure('DENIED', 'the user has changed since this call was made'))
-    if (this.session) this.expire(this.session)
-  }
-
-  async endSession() {
-    const { session, dialer: { connection } } = this
-    this.session = undefined
-    if (session && connection?.ready) await connection.ask('tidelock.session_end', [session.id]).catch(() => {})
+    this.sequencer.lose()
   }
 
   /** @type {(name: string, args?: any, options?: CallOptions, kind?: Call['kind']) => Promise<{ value: any, index: number }>} */
@@ -140,6 +103,7 @@ export class Engine {
       const call = { name, args: json, kind, read, traceparent, order: ++this.order, timeout, deadline: 0, attempts: 0, resolve, reject }
       this.startClock(call)
       this.calls.add(call)
+      if (!kind) this.sequencer.add(call) // it keeps its place while its kind is unknown
       this.due.add(call)
       this.flush()
     })
@@ -149,11 +113,14 @@ export class Engine {
   startClock(call) {
     clearTimeout(call.timer)
     call.deadline = now() + call.timeout
-    call.timer = setTimeout(() => {
-      const { connection, error } = this.dialer
-      const unsent = connection?.ready ? failure('NO_LEADER', 'the cluster did not accept the call in time') : error
-      this.finish(call, call.sent ? failure('TIMEOUT', 'no answer came in time', call.kind === 'query') : call.error ?? unsent)
-    }, call.timeout + GRACE_MS)
+    call.timer = setTimeout(() => this.timeOut(call), call.timeout + GRACE_MS)
+  }
+
+  /** @param {Call} call */
+  timeOut(call) {
+    const { connection, error } = this.dialer
+    const unsent = connection?.ready ? failure('NO_LEADER', 'the cluster did not accept the call in time') : error
+    this.finish(call, call.sent ? failure('TIMEOUT', 'no answer came in time', call.kind === 'query') : call.error ?? unsent)
   }
 
   /** @param {Stream} stream */
@@ -178,21 +145,13 @@ export class Engine {
       if (item instanceof Stream) item.open(connection)
       else if (item.result) this.unsynced.add(item)
       else if (!(item.kind ??= kindOf(item, connection))) this.describe(item, connection)
-      else if (item.kind === 'command' && !item.ticket) this.unnumbered.add(item)
-      else this.send(item, connection)
+      else if (item.kind === 'command' || item.kind === 'hold') this.sequencer.add(item)
+      else {
+        this.sequencer.remove(item)
+        this.send(item, connection)
+      }
     }
-    for (const call of this.unnumbered) {
-      if (!connection.current) break // a command that was never sent fails with a definite error
-      const { session } = this
-      if (!session && !this.sessionRequested) this.openSession()
-      if (!session || session.seq - doneBelow(session) >= WINDOW) break
-      // A new watch starts at the present, so it would miss the events of a command that overtook it.
-      if (this.waitsFor(call, stream => !isLive(stream) && !stream.position && stream.attempts === 0)) break
-      this.unnumbered.delete(call)
-      call.ticket = { session, seq: ++session.seq }
-      session.pending.add(session.seq)
-      this.send(call, connection)
-    }
+    this.sequencer.flush(connection)
     for (const call of this.unsynced) {
       if (this.waitsFor(call, isLive)) break
       this.unsynced.delete(call)
@@ -226,8 +185,6 @@ export class Engine {
       : call.kind === 'command' && code === 'DENIED' && !index && !call.unknown
     if (!suspect || call.described || call.name.startsWith('tidelock.')) return false
     if (this.dialer.connection) this.dialer.connection.services = {}
-    this.release(call)
-    this.unnumbered.delete(call)
     call.kind = undefined
     call.described = true
     this.due.add(call)
@@ -243,29 +200,31 @@ export class Engine {
   /** @type {(call: Call, connection: Connection) => void} */
   send(call, connection) {
     const { ticket, result } = call, timeout_ms = Math.ceil(call.deadline - now())
-    if (timeout_ms <= 0) return // its timer is about to end it
+    if (timeout_ms <= 0 && !ticket) return // its timer is about to end it
     /** @type {Reply} */
     const reply = (error, value, index = 0) => {
       call.sent = false
       if (!this.calls.has(call)) return
+      if (ticket) this.sequencer.answered(call, error)
       if (error) this.failed(call, error, connection)
       else this.succeeded(call, { value, index })
       this.flush()
     }
     call.sent = true
     if (result) return void connection.send('tidelock.live_sync', `[${result.index}]`, { timeout_ms }, reply)
-    if (ticket) ticket.session.usedAt = now()
-    const options = ticket ? { session: ticket.session.id, seq: ticket.seq, done_below: doneBelow(ticket.session) }
+    call.sentAt = moment()
+    const options = ticket ? { session: ticket.session.id, seq: ticket.seq, done_below: ticket.session.doneBelow() }
       : call.kind === 'query' ? { query: true, read: call.read } : {}
-    connection.send(call.name, call.args, { timeout_ms, traceparent: call.traceparent, ...options }, reply)
+    connection.send(call.name, call.args, { timeout_ms: Math.max(1, timeout_ms), traceparent: call.traceparent, ...options }, reply)
   }
 
   /** @type {(call: Call, result: { value: any, index: number }) => void} */
   succeeded(call, result) {
     if (call.result) return this.waitsFor(call, isLive) ? void this.unsynced.add(call) : this.finish(call) // the node may have ended one
     call.result = call.kind === 'work' ? Object.assign(result, { repeated: call.unknown }) : result
+    if (call.kind === 'session') Object.assign(result, { sentAt: call.sentAt })
     if (call.kind !== 'command' || ![...this.streams].some(isLive)) return this.finish(call)
-    this.release(call)
+    this.sequencer.remove(call)
     this.startClock(call)
     call.order = ++this.order // live queries that begin later see the write anyway
     this.unsynced.add(call)
@@ -277,10 +236,8 @@ export class Engine {
     if (error.code === 'UNKNOWN_COMMAND') error.message = error.message.replace('no query', 'no command or query') // see describe()
     if (this.reclassify(call, error)) return
     if (call.ticket && error.code === 'SESSION_EXPIRED') {
-      this.expire(call.ticket.session)
-      if (call.unknown) return this.finish(call, error)
-      this.release(call) // no attempt has run, so the next session may have it
-      return void this.due.add(call)
+      this.sequencer.lose(call.ticket.session)
+      return call.unknown ? this.finish(call, error) : void this.due.add(call) // no attempt has run, so the next session may have it
     }
     if (!TEMPORARY.includes(error.code) || call.kind === 'admin' && !error.definite) return this.finish(call, error)
     call.error = error
@@ -296,19 +253,16 @@ export class Engine {
    */
   postpone(item, error) {
     const { connection } = this.dialer
-    setTimeout(() => {
+    const retry = () => {
       if (item instanceof Stream ? !this.streams.has(item) || item.connection : !this.calls.has(item)) return
       this.due.add(item)
       this.flush()
-    }, backoff(item.attempts++))
+    }
+    if (!(item instanceof Stream) && item.ticket && item.kind) this.sequencer.stall()
+    else setTimeout(retry, backoff(item.attempts))
+    item.attempts++
     if (connection && (error.code !== 'BUSY' || item.attempts % 10 === 0)) this.dialer.leave(error.message)
     this.flush()
-  }
-
-  /** @param {Call} call */
-  release(call) {
-    call.ticket?.session.pending.delete(call.ticket.seq)
-    call.ticket = undefined
   }
 
   /** @type {(call: Call, error?: TidelockError) => void} */
@@ -316,13 +270,13 @@ export class Engine {
     // A refusal says nothing about an earlier attempt, unless it is the result that the log has stored for this sequence number.
     const stored = call.ticket && error?.index && error.code !== 'SESSION_EXPIRED' && error.code !== 'BUSY'
     clearTimeout(call.timer)
-    this.release(call)
-    for (const set of [this.calls, this.due, this.unnumbered, this.unsynced]) set.delete(call)
+    this.sequencer.remove(call)
+    for (const set of [this.calls, this.due, this.unsynced]) set.delete(call)
     if (call.result) call.resolve(call.result)
     else if (error?.definite && (call.sent && call.kind !== 'query' || call.unknown && !stored))
       call.reject(failure('LOST', `the outcome is unknown: an attempt got no answer, and then ${error.code}: ${error.message}`, false))
     else if (error) call.reject(error)
-    if (this.unnumbered.size > 0) queueMicrotask(() => this.flush()) // the window may have moved
+    if (this.sequencer.unsent.size > 0 || this.sequencer.stalled) queueMicrotask(() => this.flush()) // the window may have moved
   }
 
   disconnected() {
@@ -353,14 +307,11 @@ export class Engine {
     for (const worker of this.workers) worker.close()
     const hangUp = () => dialer.connection?.close('the client is closed')
     const timer = setTimeout(hangUp, PATIENCE_MS)
-    await this.endSession()
+    await this.sequencer.end()
     clearTimeout(timer)
     hangUp()
   }
 }
-
-/** @type {(session: Session) => number} */
-const doneBelow = session => session.pending.values().next().value ?? session.seq + 1
 
 /** @type {(call: Call, connection: Connection) => Call['kind']} */
 function kindOf({ name, read }, { services }) {

@@ -127,12 +127,14 @@ class Worker:
 
 
 class Client:
-    """Has the options and methods of `tidelock.aio.Client`. `on_state` and `on_error` run on the background thread, and must not block."""
+    """Has the options and methods of `tidelock.aio.Client`. Callbacks run on the background thread, and must not block."""
 
     def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | None = None, ca: Authority | None = None,
-                 timeout: float = 10, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None):
+                 timeout: float = 10, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None,
+                 on_session_lost: Callable[[], object] | None = None):
         async def create() -> aio.Client:
-            return aio.Client(addresses, token=token, ca=ca, timeout=timeout, discover=discover, session_ttl=session_ttl, on_state=on_state)
+            return aio.Client(addresses, token=token, ca=ca, timeout=timeout, discover=discover, session_ttl=session_ttl, on_state=on_state,
+                              on_session_lost=on_session_lost)
 
         self._loop = _loop_of(os.getpid())
         self._client = self._loop.run(create)
@@ -150,6 +152,9 @@ class Client:
 
     def batch(self, calls: Iterable[tuple[str, Sequence[Any]]], *, timeout: float | None = None, traceparent: str | None = None) -> list[Any]:
         return list(self.call('tidelock.batch', *calls, timeout=timeout, traceparent=traceparent))
+
+    def current_session(self) -> aio.Session:
+        return self._loop.run(self._client.current_session)
 
     def live(self, name: str, *args: Any) -> Stream[Any]:
         return Stream(self, self._loop.run(lambda: self._client.live(name, *args)))

@@ -70,7 +70,7 @@ class Link:
         raise Error('NO_LEADER', '; '.join(['no node is reachable', *(f'{url}: {why}' for url, why in self._failures.items())]))
 
     async def request(self, name: str, args: str, options: dict[str, Any], deadline: float, repeatable: bool = True,
-                      ticket: Callable[[bool], dict[str, Any]] | None = None) -> tuple[Any, int]:
+                      ticket: Callable[[bool], dict[str, Any]] | None = None, on_send: Callable[[], object] = lambda: None) -> tuple[Any, int]:
         """Tries until there is an answer or the deadline has passed. Only a repeatable request is sent after an unknown outcome.
 
         `ticket` returns the options for an attempt in a session, given whether an earlier attempt may have run.
@@ -78,7 +78,9 @@ class Link:
         unsure, failures = False, 0
         while True:
             try:
-                return await (await self.connected(deadline)).ask(name, args, {**options, **ticket(unsure)} if ticket else options, deadline)
+                connection = await self.connected(deadline)
+                on_send()
+                return await connection.ask(name, args, {**options, **ticket(unsure)} if ticket else options, deadline)
             except Error as error:
                 # Queries have no effect. The session requests that this client repeats have none that the caller depends on.
                 error.definite |= repeatable and not ticket

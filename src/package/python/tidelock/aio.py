@@ -10,15 +10,16 @@ from typing import Any, AsyncIterator, Callable, Generator, Generic, Iterable, L
 
 from ._connection import back_off
 from ._link import Authority, Link, State
+from ._sequencer import Place, Sequencer
+from ._session import Session
 from ._streams import Event, Live, Subscription, Watch
 from ._values import TEMPORARY, Error, encode
 from ._worker import Handler, OnError, Task, TaskError, Worker
 
-__all__ = ['Client', 'Error', 'Event', 'Stream', 'Task', 'TaskError', 'Worker', 'connect']
+__all__ = ['Client', 'Error', 'Event', 'Session', 'Stream', 'Task', 'TaskError', 'Worker', 'connect']
 
 T = TypeVar('T')
 Read = Literal['linearizable', 'lease', 'stale']
-COMMANDS_MAX = 256  # in progress at once; a session stores 1,000 results by default
 
 
 class _Name:
@@ -93,12 +94,6 @@ class Stream(_Stream[T]):
             raise StopAsyncIteration from None
 
 
-class _Session:
-    def __init__(self, id: str):
-        self.id, self.seq = id, 0
-        self.waiting: set[int] = set()
-
-
 class Client:
     """A client of one cluster, which connects in the background. Times are in seconds.
 
@@ -109,22 +104,22 @@ class Client:
     discover:    whether to use the addresses of the other members, too
     session_ttl: how long the session outlives a client that has lost contact
     on_state:    is called in the event loop with each new `state`
+    on_session_lost: is called there when the session has ended, or the cluster may soon end it
     """
 
     def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | None = None, ca: Authority | None = None,
-                 timeout: float = 10, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None):
+                 timeout: float = 10, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None,
+                 on_session_lost: Callable[[], object] | None = None):
         if addresses is None:
             addresses = os.environ.get('TIDELOCK_TO', '').strip() or '127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303'
         self._link = Link(addresses.replace(',', ' ').split() if isinstance(addresses, str) else addresses,
                           (os.environ.get('TIDELOCK_TOKEN', '') if token is None else token).strip(),
                           ca or os.environ.get('TIDELOCK_TLS_CA') or None, timeout, discover, on_state)
-        self._session_ttl = session_ttl
-        self._session: _Session | None = None
-        self._keeper: asyncio.Task[None] | None = None
+        self._sequencer = Sequencer(self._link, session_ttl, on_session_lost)
         self._interfaces: dict[str, dict[str, Any]] = {}
         self._subscriptions: set[Subscription] = set()
         self._workers: set[asyncio.Task[None]] = set()
-        self._preparing, self._commands = asyncio.Lock(), asyncio.Semaphore(COMMANDS_MAX)
+        self._preparing = asyncio.Lock()
 
     @property
     def state(self) -> State:
@@ -143,21 +138,28 @@ class Client:
         text, options = encode(args), {'traceparent': traceparent} if traceparent else {}
         if name.startswith('tidelock.') and name != 'tidelock.batch' and not read:  # these take no session
             return (await self._link.request(name, text, options, deadline, repeatable=False))[0]
-        if read or name == 'tidelock.batch':
-            return await self._run(name, text, options, read, deadline)
-        is_query = await self._is_query(name, deadline)
+        is_query = None
         try:
-            return await self._run(name, text, options, 'linearizable' if is_query else None, deadline)
+            with self._sequencer.place() as place:  # taken before the first wait, so that later commands cannot overtake
+                if read or name == 'tidelock.batch':
+                    return await self._run(place, name, text, options, read, deadline)
+                is_query = await self._is_query(name, deadline)
+                return await self._run(place, name, text, options, 'linearizable' if is_query else None, deadline)
         except Error as error:
             # A query gets UNKNOWN_COMMAND if the node applied the deploy after it had accepted the request.
-            if error.code not in (('BAD_REQUEST', 'UNKNOWN_COMMAND') if is_query else ('DENIED',)) or not error.definite:
+            if is_query is None or error.code not in (('BAD_REQUEST', 'UNKNOWN_COMMAND') if is_query else ('DENIED',)) or not error.definite:
                 raise
             self._interfaces.clear()  # a deploy may have turned a query into a command, or the reverse
             if await self._is_query(name, deadline) == is_query:
                 if error.code == 'UNKNOWN_COMMAND':  # see _is_query
                     raise Error(error.code, error.message.replace('no query', 'no command or query'), index=error.index) from None
                 raise
-        return await self._run(name, text, options, None if is_query else 'linearizable', deadline)
+        with self._sequencer.place() as place:
+            return await self._run(place, name, text, options, None if is_query else 'linearizable', deadline)
+
+    async def current_session(self) -> Session:
+        """Returns the session of the next commands, and opens it if necessary."""
+        return await self._sequencer.current(monotonic() + self._link.timeout)
 
     async def batch(self, calls: Iterable[tuple[str, Sequence[Any]]], *, timeout: float | None = None,
                     traceparent: str | None = None) -> list[Any]:
@@ -189,15 +191,10 @@ class Client:
             worker.cancel()
         for subscription in self._subscriptions:
             subscription.close()
-        session, self._session = self._session, None
         try:
-            if session:
-                with contextlib.suppress(Error):  # the session then expires by itself
-                    await self._link.request('tidelock.session_end', encode([session.id]), {}, monotonic() + 0.5)
+            await self._sequencer.close()
         finally:
             self._link.close()
-            if self._keeper:
-                self._keeper.cancel()
 
     async def __aenter__(self) -> 'Client':
         return self
@@ -238,57 +235,15 @@ class Client:
                             raise
         return not is_command()
 
-    async def _run(self, name: str, args: str, options: dict[str, Any], read: Read | None, deadline: float) -> Any:
+    async def _run(self, place: Place, name: str, args: str, options: dict[str, Any], read: Read | None, deadline: float) -> Any:
         """Runs a query, or without `read` a command."""
         if read:
+            self._sequencer.leave(place)
             return (await self._link.request(name, args, {**options, 'query': True, 'read': read}, deadline))[0]
-        async with _holding(self._commands, deadline):
-            result, index = await self._command(name, args, options, deadline)
+        result, index = await self._sequencer.run(place, name, args, options, deadline)
+        self._sequencer.leave(place)
         await self._sync(index, deadline)
         return result
-
-    async def _command(self, name: str, args: str, options: dict[str, Any], deadline: float) -> tuple[Any, int]:
-        seq = 0
-
-        def ticket(may_have_run: bool) -> dict[str, Any]:
-            """A refused command takes a new number: its old one would keep the session from discarding later results."""
-            nonlocal seq
-            if not may_have_run:
-                session.waiting.discard(seq)
-                seq = session.seq = session.seq + 1
-                session.waiting.add(seq)
-            return {'session': session.id, 'seq': seq, 'done_below': min(session.waiting)}
-
-        while True:
-            session, seq = self._session or await self._open_session(deadline), 0
-            try:
-                return await self._link.request(name, args, options, deadline, ticket=ticket)
-            except Error as error:
-                # This code means that no attempt has run. After an attempt that may have, the link reports LOST.
-                if error.code != 'SESSION_EXPIRED' or monotonic() >= deadline:
-                    raise
-                if self._session is session:
-                    self._session = None
-            finally:
-                session.waiting.discard(seq)
-
-    async def _open_session(self, deadline: float) -> _Session:
-        async with _holding(self._preparing, deadline):
-            if not self._session:
-                id, _ = await self._link.request('tidelock.session_open', encode([int(self._session_ttl * 1000)]), {}, deadline)
-                self._session = _Session(id)
-                self._keeper = self._keeper or asyncio.create_task(self._keep_sessions())
-            return self._session
-
-    async def _keep_sessions(self) -> None:
-        while self.state != 'closed':
-            await asyncio.sleep(self._session_ttl / 3)
-            if session := self._session:
-                try:
-                    await self._link.request('tidelock.session_keep', encode([session.id]), {}, monotonic() + self._session_ttl)
-                except Error as error:
-                    if error.code == 'SESSION_EXPIRED' and self._session is session:
-                        self._session = None
 
     async def _sync(self, index: int, deadline: float) -> None:
         """Waits until the live queries have received the write at `index`. The command has succeeded, so this never fails."""
@@ -308,7 +263,7 @@ class Client:
 
 
 @contextlib.asynccontextmanager
-async def _holding(lock: asyncio.Lock | asyncio.Semaphore, deadline: float) -> AsyncIterator[None]:
+async def _holding(lock: asyncio.Lock, deadline: float) -> AsyncIterator[None]:
     try:
         async with asyncio.timeout(deadline + 0.25 - monotonic()):  # the holder's error at the same deadline says more
             await lock.acquire()

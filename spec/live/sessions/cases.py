@@ -1,0 +1,81 @@
+"""cases.py CASE DIRECTORY ADDRESSES PID...: the cases of ../sessions_spec.lua."""
+import asyncio
+import json
+import os
+import signal
+import sys
+import time
+import unittest.mock
+
+import tidelock
+from tidelock._connection import Connection
+
+name, _, addresses, *pids = sys.argv[1:]
+real_ask, refusals = Connection.ask, [1, 2]
+
+
+async def busy_ask(self, name, args, *rest):
+    """Refuses the first two attempts of the number 3, and all of the number 0, as a busy node would."""
+    if name == 'journal.add' and ((n := json.loads(args)[1]) == 0 or n == 3 and refusals and refusals.pop()):
+        await asyncio.sleep(0.001)
+        raise tidelock.Error('BUSY', 'busy')
+    return await real_ask(self, name, args, *rest)
+
+
+Connection.ask = busy_ask
+
+
+async def fails(call):
+    try:
+        await call
+    except tidelock.Error:
+        return
+    raise AssertionError('the call succeeded')
+
+
+async def order():
+    async with tidelock.aio.connect(addresses, timeout=60) as db:
+        def add(first, last):
+            return [db.journal.add('py', n) for n in range(first, last + 1)]
+
+        await asyncio.gather(*add(1, 10), db.batch([('journal.add', ['py', 11])]), *add(12, 20))
+        await asyncio.gather(fails(db.call('journal.add', 'py', 0, timeout=0.2)), fails(db.journal.unknown()), *add(21, 30))
+
+        session = await db.current_session()
+        await db.call('tidelock.session_end', session.id)
+        await asyncio.gather(*add(31, 40))
+        assert not session.alive
+
+        leader = int(pids[(await db.call('tidelock.ping'))['leader'] - 1])
+        os.kill(leader, signal.SIGSTOP)
+        try:
+            await asyncio.gather(*add(41, 100))
+        finally:
+            os.kill(leader, signal.SIGCONT)
+        assert (seen := await db.journal.all('py')) == list(range(1, 101)), seen
+
+
+async def burst():
+    """The answers exceed what a session keeps."""
+    async with tidelock.aio.connect(addresses, timeout=60) as db:
+        await asyncio.gather(*(db.journal.add('pyburst', n, 'x' * 2000) for n in range(1, 151)))
+        seen = await db.journal.all('pyburst')
+        assert (seen if '_' in (await db.current_session()).id else sorted(seen)) == list(range(1, 151)), seen
+
+
+async def notice():
+    losses = asyncio.Queue()
+    async with tidelock.aio.connect(addresses, timeout=60, on_session_lost=lambda: losses.put_nowait(1)) as db:
+        first = await db.current_session()
+        assert first.alive
+        with unittest.mock.patch('time.time', return_value=time.time() + 25):  # the machine has slept, and its monotonic clock stood still
+            assert not first.alive
+        await first.wait_lost()
+        await losses.get()
+        second = await db.current_session()
+        assert second.alive and not first.alive
+        await fails(db.call('tidelock.session_keep', first.id))
+    assert second.lost.is_set() and losses.empty()
+
+
+asyncio.run(globals()[name]())

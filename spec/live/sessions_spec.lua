@@ -1,0 +1,56 @@
+-- The order of a client's commands, and its notice of a lost session, at real nodes. The cases are in sessions/.
+local P = require 'spec.support.processes'
+local npm = require 'spec.support.npm'
+
+local MACHINES = '--machine spec/live/sessions/journal.lua --machine examples/election.lua --machine examples/presence.lua'
+local PROGRAMS = { JavaScript = 'node spec/live/sessions/cases.mjs',
+  Python = 'env PYTHONPATH=src/package/python /usr/bin/python3 -B -W error spec/live/sessions/cases.py' }
+PROGRAMS['JavaScript and Python'] = PROGRAMS.JavaScript -- it starts a candidate of each
+
+-- Starts a node of each binary before the cases of this block. -> a function that declares a case
+local function cluster(binaries, prepare)
+  local p, addresses, pids = nil, {}, {}
+  lazy_setup(function()
+    p = P.new(#binaries)
+    assert(P.sh(('cp build/src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(p.dir, npm(), p.dir)) == 0)
+    for id, binary in ipairs(binaries) do
+      p.binary = binary == 'this' and P.BIN or P.released(binary)
+      p:start(id, 'n' .. id, ('%s --cluster %s'):format(MACHINES, p.line))
+      addresses[id], pids[id] = '127.0.0.1:' .. p.ports[id], p.pids[id].pid
+    end
+    p.binary = P.BIN
+    p:ready()
+    if prepare then prepare(p) end
+  end)
+  lazy_teardown(function() p:close() end)
+  return function(title, language, case)
+    it(('%s, in %s'):format(title, language), function()
+      if language == 'Lua' then return p:says(('run spec/live/sessions/%s.lua'):format(case), 0) end
+      local status, said = P.sh(('timeout 40 %s %s %s %s %s 2>&1')
+        :format(PROGRAMS[language], case, p.dir, table.concat(addresses, ','), table.concat(pids, ' ')))
+      assert.same({ 0, '' }, { status, said })
+    end)
+  end
+end
+
+describe('a client of three nodes', function()
+  local case = cluster { 'this', 'this', 'this' }
+  for _, language in ipairs { 'JavaScript', 'Python' } do
+    case('keeps its order through BUSY, a timeout, a new session and a hung leader', language, 'order')
+  end
+end)
+
+local function small_sessions(p) p:says('call tidelock.limits session_bytes 65536 --timeout 60000', 0) end
+
+describe('a client of one node', function()
+  local case = cluster({ 'this' }, small_sessions)
+  for _, language in ipairs { 'JavaScript', 'Python' } do case('completes a burst that fills its session', language, 'burst') end
+  for _, language in ipairs { 'JavaScript', 'Python', 'Lua' } do case('gives up a session by its own clock', language, 'notice') end
+  case('stays present when its session is replaced', 'JavaScript', 'presence')
+  case('never leads together with another when links are cut', 'JavaScript and Python', 'election')
+end)
+
+describe('a client of a cluster that has a node of version 0.3.0', function()
+  local case = cluster({ 'this', '0.3.0' }, small_sessions)
+  for _, language in ipairs { 'JavaScript', 'Python' } do case('completes a burst that fills its session', language, 'burst') end
+end)
