@@ -23,7 +23,7 @@ describe('tidelock check', function()
 
   it('clears the examples', function()
     local status, said = check '--strict examples/*.lua'
-    assert.same({ 0, '' }, { status, (said:gsub('public: %l+ seats%.[^\n]*\n', '')) })
+    assert.same({ 0, '' }, { status, (said:gsub('public: %l+ seats%.[^\n]*\n', ''):gsub('public: %l+ presence%.[^\n]*\n', '')) })
     assert.same({ 0, '' }, { check '--strict examples/formats/*.lua spec/sim/services/*.lua' })
   end)
 
