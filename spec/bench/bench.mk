@@ -17,6 +17,9 @@ bench-live: all ## the same with and without 10,000 quiet live queries (ROUNDS=3
 bench-fanout: all ## a write's wait during a fan-out, and a live answer's delay at a follower (CLIENTS=9990 ROUNDS=9)
 	@$(RUN_BENCH) spec/bench/fanout.lua $(or $(CLIENTS),9990) $(or $(ROUNDS),9)
 
+bench-board: all ## the bytes and the delays of a live query of 500 cards on a slow link (SECONDS_EACH=20)
+	@sh spec/support/npm/install.sh > /dev/null && node spec/bench/board.mjs $(BUILD)/tidelock $(or $(SECONDS_EACH),20)
+
 bench-users: all ## one end user's latency while others flood the node (SECONDS_EACH=5)
 	@$(RUN_BENCH) spec/bench/users.lua $(or $(SECONDS_EACH),5)
 

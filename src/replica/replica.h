@@ -120,6 +120,7 @@ struct replica_live {
     char id[REPLICA_LIVE_ID_BYTES];
     bool ok;            /* else the service refused, and `value` is the error map */
     bool known;         /* the client has this answer already; `value` is empty */
+    bool patch;         /* `value` is a patch from the follower's last answer (replica/requests/live_bases.h) */
     bool ended;         /* there will be no more answers: `value` is an error map that says why; no index, no id */
     struct slice value; /* borrowed for the call */
 };
@@ -306,8 +307,8 @@ void replica_request_ready(struct replica *replica, uint64_t client, const struc
                            struct replica_time now);
 
 /* Begins tidelock.live: a query whose answer the client hears again whenever it changes (replica/requests/live.c).
- * `request` has the arguments [name, args or nil, id or nil]. env.live_begin answers it, or env.reply if it is
- * refused. */
+ * `request` has the arguments [name, args or nil, id or nil, options or nil]. env.live_begin answers it, or
+ * env.reply if it is refused. */
 void replica_live(struct replica *replica, uint64_t client, const struct request *request, struct replica_time now);
 
 /* Appends an answer as clients get it: a map {id, index, live}, and `value`, or the service's `error`, or `known`. If the

@@ -114,10 +114,7 @@ export function connect(addresses = defaultAddresses(), options = {}) {
     request: (name, args, options) => engine.request(name, args, options),
     call: async (name, args, options) => (await engine.request(name, args, options)).value,
     batch: async (calls, options) => client.call('tidelock.batch', calls.map(([name, args]) => [name, listOf(args)]), options),
-    live(name, args, onValue, onError) {
-      const query = encode([name, listOf(args)]).slice(1, -1)
-      return engine.follow(new Stream(engine, 'tidelock.live', id => `[${query},${encode(id ?? null)}]`, onValue, { onError }))
-    },
+    live: (name, args, onValue, onError) => engine.lives.subscribe(encode([name, listOf(args)]).slice(1, -1), onValue, onError),
     watch(what, onEvent, options = {}) {
       const [mount, topic] = what.split(/\.(.+)/s), filter = encode([mount, topic, options.prefix]).slice(1, -1)
       return engine.follow(new Stream(engine, 'tidelock.watch', id => `[${filter},${encode(id ?? null)},true,true]`, onEvent, options))

@@ -381,7 +381,7 @@ void replica_live_pack(const struct replica_live *answer, struct buffer *out)
         pack_put_boolean(fields, "known", true);
     pack_put_u64(fields, "live", answer->request);
     if (answer->ok && !answer->known)
-        pack_put_packed(fields, answer->serial & LIVE_SERIAL_OF_PATCH ? "patch" : "value", answer->value);
+        pack_put_packed(fields, answer->patch ? "patch" : "value", answer->value);
 }
 
 /* Sends a patch if there is one from the follower's base to `base`, which is that of the answer or NULL. */
@@ -390,7 +390,8 @@ static void tell_follower(struct replica *replica, struct live_follower *followe
 {
     struct live_base *old = follower->base;
     answer.request = follower->request;
-    if (live_base_patch(replica, old, base)) {
+    answer.patch = live_base_patch(replica, old, base);
+    if (answer.patch) {
         answer.value = buffer_slice(&old->patch);
         answer.serial = old->patch_serial;
     }

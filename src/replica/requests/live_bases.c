@@ -53,7 +53,7 @@ bool live_base_patch(struct replica *replica, struct live_base *from, const stru
         return false;
     if (from->patch_to != to->serial) {
         from->patch_to = to->serial;
-        from->patch_serial = LIVE_SERIAL_OF_PATCH | ++replica->live.serial;
+        from->patch_serial = ++replica->live.serial;
         buffer_clear(&from->patch);
         return patch_write(&from->patch, buffer_slice(&from->text), buffer_slice(&to->text));
     }

@@ -8,9 +8,6 @@
 #include "base/owners.h"
 #include "base/slice.h"
 
-/* This bit is set in the serial of a struct replica_live whose value is a patch. */
-#define LIVE_SERIAL_OF_PATCH (UINT64_C(1) << 63)
-
 struct live_base {
     struct owned owned; /* The owner is the hash of the text. */
     size_t holders;

@@ -4,6 +4,7 @@ import { encode, listOf } from './values.js'
 import { Dialer, PATIENCE_MS } from './dialer.js'
 import { Sequencer } from './sequencer.js'
 import { moment } from './session.js'
+import { LiveQueries } from './live.js'
 import { Stream, isLive } from './stream.js'
 /** @import { TidelockError } from './common.js' */
 /** @import { Moment, Session } from './session.js' */
@@ -57,6 +58,8 @@ export class Engine {
   identity
   order = 0
   listeners = new AbortController()
+  /** @type {LiveQueries} */
+  lives = new LiveQueries(this)
 
   /**
    * @param {readonly string[]} addresses
@@ -193,7 +196,7 @@ export class Engine {
 
   /** @type {(call: Call, matters: (stream: Stream) => boolean) => boolean} */
   waitsFor(call, matters) {
-    for (const stream of this.unopened) if (stream.order < call.order && matters(stream)) return true
+    for (const stream of this.unopened) if (stream.order < call.order && !stream.refused && matters(stream)) return true
     return false
   }
 
@@ -220,7 +223,8 @@ export class Engine {
 
   /** @type {(call: Call, result: { value: any, index: number }) => void} */
   succeeded(call, result) {
-    if (call.result) return this.waitsFor(call, isLive) ? void this.unsynced.add(call) : this.finish(call) // the node may have ended one
+    if (call.result && this.waitsFor(call, isLive)) return void this.unsynced.add(call) // the node has ended one
+    if (call.result) return this.lives.whenShown(() => this.finish(call))
     call.result = call.kind === 'work' ? Object.assign(result, { repeated: call.unknown }) : result
     if (call.kind === 'session') Object.assign(result, { sentAt: call.sentAt })
     if (call.kind !== 'command' || ![...this.streams].some(isLive)) return this.finish(call)

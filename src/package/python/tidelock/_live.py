@@ -46,6 +46,7 @@ class _Shared(Live):
             self._queries.step(self.accepted_by)
 
     def _refused(self) -> None:
+        self.changed.notify()
         self._queries.advance()
 
 

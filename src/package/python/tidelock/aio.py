@@ -12,7 +12,8 @@ from ._connection import back_off
 from ._link import Authority, Link, State
 from ._sequencer import Place, Sequencer
 from ._session import Session
-from ._streams import Event, Live, Subscription, Watch
+from ._live import LiveQueries
+from ._streams import Event, Subscription, Watch
 from ._values import TEMPORARY, Error, encode
 from ._worker import Handler, OnError, Task, TaskError, Worker
 
@@ -118,6 +119,7 @@ class Client:
         self._sequencer = Sequencer(self._link, session_ttl, on_session_lost)
         self._interfaces: dict[str, dict[str, Any]] = {}
         self._subscriptions: set[Subscription] = set()
+        self._lives = LiveQueries(self._link)
         self._workers: set[asyncio.Task[None]] = set()
         self._preparing = asyncio.Lock()
 
@@ -168,7 +170,7 @@ class Client:
 
     def live(self, name: str, *args: Any) -> Stream[Any]:
         """Follows a query. A slow consumer skips to the latest result."""
-        return self._stream(Live(self._link, name, args))
+        return self._stream(self._lives.subscribe(name, args))
 
     def watch(self, what: str, *, prefix: str | bytes | None = None, after: str | None = None) -> Stream[Event]:
         """Follows the events of 'MOUNT' or 'MOUNT.TOPIC' whose keys have the prefix, from now on or after an event's id."""
@@ -189,7 +191,7 @@ class Client:
         """Ends the streams and the session. Calls in progress fail, and workers abandon their attempts."""
         for worker in self._workers:
             worker.cancel()
-        for subscription in self._subscriptions:
+        for subscription in (*self._subscriptions, *self._lives.shared.values()):
             subscription.close()
         try:
             await self._sequencer.close()
@@ -247,14 +249,15 @@ class Client:
 
     async def _sync(self, index: int, deadline: float) -> None:
         """Waits until the live queries have received the write at `index`. The command has succeeded, so this never fails."""
-        lives = [one for one in self._subscriptions if isinstance(one, Live)]
+        lives = list(self._lives.shared.values())
         while any(not live.closed for live in lives) and monotonic() < deadline:
             try:
                 connection = await self._link.connected(deadline)
                 for live in lives:
-                    await live.changed.until(lambda: live.accepted_by is connection or live.closed or not connection.open, deadline)
+                    await live.changed.until(lambda: live.settled_on(connection) or not connection.open, deadline)
                 await connection.ask('tidelock.live_sync', f'[{index}]', {}, deadline)
-                if all(live.accepted_by is connection or live.closed for live in lives):
+                if all(live.settled_on(connection) for live in lives):
+                    await self._lives.shown(deadline)
                     return
             except Error as error:
                 if error.code not in TEMPORARY:

@@ -1,0 +1,52 @@
+"""The cases of live_clients_spec.lua: python3 live.py CASE ADDRESS."""
+import asyncio
+import json
+import sys
+import urllib.request
+
+import tidelock
+
+case, address = sys.argv[1:]
+
+
+def guest():
+    request = urllib.request.Request(f'http://{address}/v1/guest', b'[]', {'Content-Type': 'application/json'})
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+        return tidelock.aio.connect(address, token=json.load(response)['token'], timeout=60)
+
+
+async def sharing():
+    async with guest() as db:
+        same = [await db.live('board.count', 'key') for _ in range(70)]
+        others = await asyncio.gather(*(db.live('board.count', f'key {i}') for i in range(69)), return_exceptions=True)
+        assert [one.code for one in others if isinstance(one, tidelock.Error)] == ['BUSY'] * 6
+        same.pop().close()
+        [count] = await db.batch([('board.add', ['key'])])
+        assert [one.value for one in same] == [count] * 69
+    async with tidelock.aio.connect(address, timeout=60) as db:
+        first = await db.live('board.cards')
+        first.value.clear()
+        assert len((await db.live('board.cards')).value) == 500
+
+
+async def together():
+    async def write():
+        while writing:
+            await writer.call('board.raise')
+
+    async with tidelock.aio.connect(address, timeout=60) as db, tidelock.aio.connect(address, timeout=60) as writer:
+        lives, writing = [await db.live('board.slow' if key == 2 else 'board.count', key) for key in range(1, 6)], True
+        writers = asyncio.gather(*(write() for _ in range(8)))
+        for step in range(12):
+            await lives[0].next(60)
+            assert len({one.value for one in lives}) == 1, [one.value for one in lives]
+            if step % 4 == 0:
+                db._link.move()
+                before = await writer.board.count(1)
+                await db.call('board.raise')
+                assert all(one.value > before for one in lives)
+        writing = False
+        await writers
+
+
+asyncio.run(globals()[case]())
