@@ -320,7 +320,7 @@ function cluster:session(options)
       repeat
         tasks.sleep(session.ttl / 3)
         if session.closed then return end
-        kept, why = keeper:call('tidelock.session_keep', session.id)
+        kept, why = session:keep(keeper)
       until not kept and why.code == 'SESSION_EXPIRED'
     end)
   end

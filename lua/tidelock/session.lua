@@ -34,13 +34,15 @@ local function use(self, client, ticket, ...)
   client.ticket = ticket
   local value, err, index = client:call(...)
   client.ticket = before
-  if self.id == id and not err then self.renewed_at = sent_at end
+  if self.id == id and not err and sent_at.steady > self.renewed_at.steady then self.renewed_at = sent_at end
   if self.id == id and err and err.code == 'SESSION_EXPIRED' and client == self.client then lose(self) end
   return value, err, index
 end
 
 -- Returns an object for an existing session, by its text. `seq`: the last number that was used (0).
-function session.of(text, seq) return setmetatable({ id = text, seq = seq or 0, waiting = {} }, session) end
+function session.of(text, seq)
+  return setmetatable({ id = text, seq = seq or 0, waiting = {}, renewed_at = { steady = -math.huge, wall = 0 } }, session)
+end
 
 -- Opens a session. -> a session | nil, error. If the answer is lost, an unused session remains until its ttl has passed.
 function session.open(client, options)
@@ -104,9 +106,10 @@ end
 function session:call(...) return self:call_by(self.client, ...) end
 
 --- Renews the ttl.
+---@param client? tidelock.client another client with the same token or key
 ---@return true? kept
 ---@return tidelock.error? error
-function session:keep() return use(self, self.client, nil, 'tidelock.session_keep', self.id) end
+function session:keep(client) return use(self, client or self.client, nil, 'tidelock.session_keep', self.id) end
 
 --- Whether the cluster must still have the session, by this machine's clocks. Once that is false, the session is not used again.
 ---@return boolean
