@@ -59,10 +59,10 @@ class LiveQueries:
 
     def subscribe(self, name: str, args: tuple[Any, ...]) -> Subscription:
         key = encode([name, args])
-        query = self.shared.get(key)
-        if not query or query.closed:
-            query = self.shared[key] = _Shared(self, name, args)
-            query.task.add_done_callback(lambda _: self._forget(key, query))
+        if key not in self.shared or self.shared[key].closed:
+            self.shared[key] = _Shared(self, name, args)
+            self.shared[key].task.add_done_callback(lambda _: self._forget(key, query))
+        query: _Shared = self.shared[key]
         view = _View(self.link, [], None, deque(maxlen=1))
         view.task.add_done_callback(lambda _: self._leave(query, view))
         query.views.add(view)
@@ -77,9 +77,10 @@ class LiveQueries:
     def advance(self) -> None:
         """Shows the held results, if the node has said that they agree and no query on display is missing there."""
         if self.held and self.agreed_on and all(query.settled_on(self.agreed_on) for query in self.shared.values() if query.started):
-            for query, query.shown in self.held.items():
+            for query, result in self.held.items():
+                query.shown = result
                 for view in query.views:
-                    view.show(query.shown)
+                    view.show(result)
             self.held.clear()
         if not self.held:
             self._advances += 1
