@@ -83,7 +83,7 @@ function verbs.now() return ('%.3f'):format(sys.now() * 1000) end
 -- Publishes a line of the recording. Frequent kinds wait for the next poll. Others go at once, because the script may block next.
 function verbs.line(self, text, subject)
   local kind = subject:match '^%S*'
-  if kind == 'cluster' then self.backlog = backlog.new() end
+  if subject:find '^cluster *$' then self.backlog = backlog.new() end -- a further cluster has its number in the subject
   self.backlog:add(text, subject)
   if self.viewers[1] then self.unsent[#self.unsent + 1] = text end
   if not backlog.frequent[kind] then flush(self) end

@@ -77,6 +77,26 @@ describe('a shown script', function()
     end)
   end
 
+  it('shows several clusters, directs controls to each, and waits at the prompts of all', function()
+    start('run --show=PORT ' .. p:write('two.lua', [[
+      local cluster, options = require 'tidelock.cluster', { nodes = 1, machine = 'examples/counter.lua' }
+      local a, b = cluster(options), cluster(options)
+      a:prompt('of the first')
+      b:prompt('of the second')
+      a:note('alive: %s %s', a:node(1):alive(), b:node(1):alive())]]))
+    await('events', 'of the first')
+    control '{"do":"kill","node":1,"cluster":2}'
+    control('{"do":"kill","node":1,"cluster":3}', 'not open')
+    control '{"do":"continue"}'
+    await('events', 'of the second')
+    control '{"do":"continue"}'
+    await('events', 'alive: true false')
+    local late = p:stream(url .. 'events', { { '"ended"' } })
+    assert.equal(2, select(2, late:gsub('"kind":"cluster"', '')))
+    assert.matches('"cluster":2', late:match '{[^{]*of the second[^}]*}')
+    assert.equal(0, interrupt())
+  end)
+
   it('refuses other origins, foreign hosts and malformed controls', function()
     start('run --show=PORT ' .. p:write('fails.lua', "error('no luck')"))
     await('events', 'no luck')

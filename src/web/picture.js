@@ -4,7 +4,7 @@ import { draw, setText } from './dom.js'
 export const NODE = 27, RING = NODE + 5 // radii
 
 /** @typedef {{ x: number, y: number }} Point */
-/** @typedef {{ node: (id: number, byKey: boolean) => void, link: (a: number, b: number) => void }} Handlers */
+/** @typedef {{ node: (id: number, byKey: boolean, cluster?: number) => void, link: (a: number, b: number, cluster?: number) => void }} Handlers */
 
 /**
  * Returns a group that works as a button, for the mouse and for the keyboard.
@@ -41,10 +41,13 @@ export class Picture {
    * @param {number} radius of the circle
    * @param {(places: Point[]) => number[]} frame returns the viewBox; the nodes are centred on the origin
    * @param {Handlers} [on] without handlers, nodes and links are not buttons
+   * @param {{ prefix?: string, order?: number[] }} [options] of the elements' ids; the nodes' ids, clockwise from the top
    */
-  constructor(figure, count, radius, frame, on) {
-    const angles = Array.from({ length: count }, (_, i) => 2 * Math.PI * i / count), lowest = Math.max(...angles.map(one => -Math.cos(one)))
+  constructor(figure, count, radius, frame, on, { prefix = '', order } = {}) {
+    const angles = Array.from({ length: count }, (_, i) => 2 * Math.PI * (order?.indexOf(i + 1) ?? i) / count)
+    const lowest = Math.max(...angles.map(one => -Math.cos(one)))
     this.on = on
+    this.prefix = prefix
     this.places = angles.map(angle => ({ x: radius * Math.sin(angle), y: radius * ((1 - lowest) / 2 - Math.cos(angle)) }))
     this.nodes = this.places.map((place, i) => this.drawNode(i + 1, place))
     this.links = this.places.flatMap((_, a) => this.places.slice(a + 1).map((__, i) => this.drawLink(a + 1, a + i + 2)))
@@ -63,8 +66,8 @@ export class Picture {
     const above = y < -1 // labels point away from the links
     const term = draw('text', { class: 'term', y: 15 }), role = draw('text', { class: 'role', y: above ? -RING - 8 : RING + 17 })
     const answer = draw('text', { class: 'answer', y: above ? -RING - 26 : RING + 38 })
-    const element = this.group({ class: 'node', id: `node-${id}`, transform: `translate(${x} ${y})` }, byKey => this.on?.node(id, byKey),
-      draw('circle', { class: 'halo', r: RING + 4 }), draw('circle', { class: 'body', r: NODE }),
+    const element = this.group({ class: 'node', id: `${this.prefix}node-${id}`, transform: `translate(${x} ${y})` },
+      byKey => this.on?.node(id, byKey), draw('circle', { class: 'halo', r: RING + 4 }), draw('circle', { class: 'body', r: NODE }),
       draw('text', { class: 'id', y: 1 }, String(id)), term, role, answer)
     return { element, term, role, answer }
   }
@@ -74,9 +77,10 @@ export class Picture {
     const from = this.places[a - 1], to = this.places[b - 1], start = along(from, to, RING + 4), end = along(to, from, RING + 4)
     const line = (/** @type {string} */ name) => draw('line', { class: name, x1: start.x, y1: start.y, x2: end.x, y2: end.y })
     // Links across the circle may meet in its middle.
-    const middle = along(from, to, Math.hypot(to.x - from.x, to.y - from.y) * (2 * (b - a) === this.places.length ? 0.4 : 0.5))
+    const middle = along(from, to, Math.hypot(to.x - from.x, to.y - from.y) * (Math.hypot(from.x + to.x, from.y + to.y) < 1 ? 0.4 : 0.5))
     const sign = draw('text', { x: middle.x, y: middle.y + 5 }), title = draw('title')
-    const element = this.group({ class: 'link', id: `link-${a}-${b}` }, () => this.on?.link(a, b), title, line('reach'), line('wire'), sign)
+    const element = this.group({ class: 'link', id: `${this.prefix}link-${a}-${b}` }, () => this.on?.link(a, b),
+      title, line('reach'), line('wire'), sign)
     return { a, b, element, sign, title }
   }
 

@@ -1,6 +1,6 @@
 // Folds the lines of a recording into a scene: the state of the cluster after those lines, and the history that the timeline draws.
 
-const NODES_MAX = 32, RECENT_MAX = 12, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
+const NODES_MAX = 32, CLUSTERS_MAX = 32, RECENT_MAX = 12, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
 
 /** @typedef {{ at: number, kind: string, [field: string]: any }} Line */
 /** @typedef {'ok' | 'refused' | 'unknown'} Outcome */
@@ -42,6 +42,8 @@ export class Scene {
   /** @type {Map<number, Record<Outcome, number>>} outcomes by the start of a slot of time */ slots = new Map()
   /** @type {{ at: number, node?: number, sort: 'step' | 'fault' | 'change', text: string }[]} */ marks = []
   /** @type {{ at: number, ok: boolean, text: string } | undefined} */ verdict
+  /** @type {Scene[]} this scene has the first cluster of a script, and the steps, notes and prompts of all */ clusters = [this]
+  /** @type {Scene} the cluster on which the script has acted last */ active = this
   totals = { ok: 0, refused: 0, unknown: 0 }
   saves = false // the server offers what the presenter did as a script
   slotMs = 1
@@ -68,8 +70,20 @@ export class Scene {
     return this.cut.some(([a, b]) => a === from && b === to)
   }
 
+  /** Adds a line of a further cluster, whose number it has. @param {Line} line */
+  addToCluster({ cluster, ...line }) {
+    if (line.kind === 'cluster' && cluster <= CLUSTERS_MAX) this.clusters[cluster - 1] = new Scene()
+    const scene = this.clusters[cluster - 1]
+    scene?.add(line)
+    this.at = Math.max(this.at, line.at)
+    if (['prompt', 'continued', 'step', 'note'].includes(line.what ?? line.kind)) this.add(line)
+    if (scene && line.kind === 'script') this.active = scene
+  }
+
   /** @param {Line} line */
   add(line) {
+    if (line.cluster > 1) return this.addToCluster(line)
+    if (line.kind === 'script') this.active = this
     const node = this.node(line.node)
     this.at = Math.max(this.at, line.at)
     if (node) this.addToNode(node, line)

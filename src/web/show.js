@@ -1,4 +1,5 @@
 // Starts the live show: follows the lines of a running script or of `tidelock dev`, and sends what the presenter does.
+import { prefixOf } from './clusters.js'
 import { make, setText } from './dom.js'
 import { Scene, textOf } from './scene.js'
 import { drawTimeline, secondsOf } from './timeline.js'
@@ -24,18 +25,20 @@ async function control(action, fields) {
 }
 
 /** @param {number} a @param {number} b */
-function toggleLink(a, b) {
-  control(scene.isCut(a, b) || scene.isCut(b, a) ? 'reconnect' : 'cut', { a, b })
+function toggleLink(a, b, cluster = 1) {
+  const one = scene.clusters[cluster - 1]
+  control(one.isCut(a, b) || one.isCut(b, a) ? 'reconnect' : 'cut', { a, b, cluster })
 }
 
 /** @param {number} id @param {boolean} byKey */
-function openMenu(id, byKey) {
+function openMenu(id, byKey, cluster = 1) {
   if (!connected || scene.verdict) return
-  const { running, paused } = scene.nodes[id - 1], menu = byId('menu'), box = byId(`node-${id}`).querySelector('.body').getBoundingClientRect()
+  const { running, paused } = scene.clusters[cluster - 1].nodes[id - 1], menu = byId('menu')
+  const box = byId(`${prefixOf(cluster)}node-${id}`).querySelector('.body').getBoundingClientRect()
   const actions = !running ? ['start'] : ['kill', paused ? 'resume' : 'pause']
   menu.replaceChildren(...actions.map(name => make('button', { type: 'button', name, click() {
     menu.hidePopover()
-    control(name, { node: id })
+    control(name, { node: id, cluster })
   } }, `${name[0].toUpperCase()}${name.slice(1)} node ${id}`)))
   menu.showPopover()
   menu.style.left = `${Math.min(box.right + 8, document.documentElement.clientWidth - menu.offsetWidth - 8)}px`
@@ -60,7 +63,7 @@ function showTime() {
   const now = scene.at + (performance.now() - heardAt) * speed
   const end = scene.verdict ? Math.max(1, now) : (Math.floor(now / SPAN_MS) + 1) * SPAN_MS
   setText(byId('clock'), secondsOf(now, scene.pace?.paused ? 3 : 1))
-  drawTimeline(byId('timeline'), scene, { begin: scene.verdict ? 0 : Math.max(0, end - WINDOW_MS), now, end })(now)
+  drawTimeline(byId('timeline'), scene.active, { begin: scene.verdict ? 0 : Math.max(0, end - WINDOW_MS), now, end })(now)
   showStatus()
 }
 
@@ -84,7 +87,7 @@ function connect() {
     if (!connected) scene = new Scene() // every connection begins with the lines so far
     connected = true
     for (const line of JSON.parse(data)) {
-      if (line.kind === 'cluster') scene = new Scene()
+      if (line.kind === 'cluster' && !line.cluster) scene = new Scene()
       scene.add(line)
       heardAt = performance.now()
     }

@@ -1,6 +1,8 @@
 // Shows a scene: the caption, the picture, each node's log and answers, calls, and changes. show.js and run.js add their own controls.
+import { Clusters } from './clusters.js'
 import { make, setText } from './dom.js'
 import { Picture } from './picture.js'
+import { drawRegions, orderOf } from './regions.js'
 import { textOf } from './scene.js'
 import { secondsOf } from './timeline.js'
 
@@ -89,17 +91,15 @@ function showLists({ totals, open, calls, marks }) {
 }
 
 export class Viewer {
-  /** @type {Picture | undefined} */ picture
-
   /** @param {HTMLElement} root @param {import('./picture.js').Handlers} [on] for clicks in the picture */
   constructor(root, on) {
-    this.on = on
     const list = (/** @type {string} */ id, /** @type {any[]} */ ...title) => make('section', {}, make('h3', {}, ...title), make('ol', { id }))
     root.prepend(make('div', { id: 'story' }, make('h2', { id: 'caption', 'aria-live': 'polite' }), make('ul', { id: 'notes' })),
       make('figure', { id: 'picture' }),
       make('div', { id: 'facts' }, make('section', {}, make('table', { id: 'nodes' })),
         list('calls', 'Calls', make('span', { id: 'totals' })), list('changes', 'Events'),
         make('section', {}, make('figure', { id: 'timeline' }))))
+    this.clusters = new Clusters(byId('picture'), on)
   }
 
   /** @param {Scene} scene */
@@ -109,27 +109,32 @@ export class Viewer {
     byId('caption').classList.toggle('long', scene.step.length > CAPTION_MAX)
     byId('notes').replaceChildren(...scene.notes.slice(-NOTES).map(note => make('li', {}, shorten(note))))
     byId('facts').dataset.size = scene.nodes.length > 5 ? 'many' : scene.nodes.length > 3 ? 'some' : 'few'
-    if (scene.nodes.length > 0) this.showPicture(scene)
-    showTable(scene)
-    showLists(scene)
+    this.clusters.show(scene, (one, view) => this.showPicture(one, view))
+    showTable(scene.active)
+    showLists(scene.active)
   }
 
-  /** @param {Scene} scene */
-  showPicture(scene) {
+  /** @param {Scene} scene of one cluster @param {import('./clusters.js').View} view */
+  showPicture(scene, view) {
     const count = scene.nodes.length, radius = Math.max(92, 21 * count), [pin] = scene.pins.keys()
     const frame = (/** @type {import('./picture.js').Point[]} */ places) => {
       const x = Math.max(60, ...places.map(place => place.x)) + 64, y = Math.max(40, -places[0].y) + 78
       return [-x, -y, 2 * x, 2 * y]
     }
-    if (this.picture?.nodes.length !== count) this.picture = new Picture(byId('picture'), count, radius, frame, this.on)
+    const zones = scene.nodes.map((_, i) => textOf(scene.cluster?.zones?.[i] ?? ''))
+    if (view.shape !== JSON.stringify(zones)) {
+      view.shape = JSON.stringify(zones)
+      view.picture = new Picture(view.figure, count, radius, frame, view.on, { prefix: view.prefix, order: orderOf(zones) })
+      if (zones.some(Boolean)) drawRegions(view.picture, zones, radius)
+    }
     for (const node of scene.nodes) {
-      const { answer } = this.picture.showNode(node.id, scene.roleOf(node), node.term), { text, looks } = answerOf(scene, node, pin)
+      const { answer } = view.picture.showNode(node.id, scene.roleOf(node), node.term), { text, looks } = answerOf(scene, node, pin)
       answer.setAttribute('class', looks)
       setText(answer, shorten(text, ANSWER_MAX))
     }
-    this.picture.showLinks((from, to) => scene.isCut(from, to))
+    view.picture.showLinks((from, to) => scene.isCut(from, to))
     const absent = scene.nodes.map(node => ['removed', 'not started'].includes(scene.roleOf(node)))
-    for (const { a, b, element } of this.picture.links) element.classList.toggle('unused', absent[a - 1] || absent[b - 1])
+    for (const { a, b, element } of view.picture.links) element.classList.toggle('unused', absent[a - 1] || absent[b - 1])
   }
 }
 

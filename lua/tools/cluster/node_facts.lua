@@ -24,6 +24,14 @@ function node_facts.flags(facts)
   return flags, tags
 end
 
+---@param options table
+---@return string[]? zones of all nodes, '' for one that has none; nil if no node has one
+function node_facts.zones(options)
+  local zones = {}
+  for id = 1, options.nodes do zones[id] = (options.zones or {})[id] or '' end
+  return next(options.zones or {}) and zones
+end
+
 local FORMS = { zones = "zones are strings by the ids of nodes: { 'a', 'b', 'c' }",
   tags = "tags are maps of strings by the ids of nodes: { [2] = { disk = 'ssd' } }" }
 

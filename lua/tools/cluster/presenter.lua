@@ -1,4 +1,4 @@
--- tools/cluster/presenter.lua: connects a script's cluster to its audience (cli/audience.lua): prompts, the page's lines and controls.
+-- tools/cluster/presenter.lua: connects a script's clusters to its audience (cli/audience.lua): prompts, the page's lines and controls.
 --
 -- The audience is served only while all tasks wait. That adds no task and no turn of tasks, so watching does not change a simulation.
 local controls, pace = require 'tools.cluster.controls', require 'tools.cluster.pace'
@@ -11,14 +11,16 @@ local POLL_MS, PROMPT_MS = 20, 3600000
 local CALLS_MAX = 4 -- published one by one in POLL_MS
 
 local function link(...) return setting.audience and setting.audience(...) end
-local stage ---@type table? the state of the cluster that is presented
+local stages = {} -- the states of the open clusters, oldest first. They share `prompts`, `pace`, and the page's clock, which began at `origin`
+local stage ---@type table? the first of them, which serves the audience
 
 local function publish(line, count)
   local packed = wire.pack(line) -- much faster than recording.encode, which orders the fields
   local text = packed and wire.pack_json(packed) or recording.encode(line)
   if count then text = ('{"count":%d,'):format(count) .. text:sub(2) end
   local outcome = line.kind == 'reply' and (line.ok and 'ok' or line.definite and 'failed' or 'unknown')
-  link('line', text, line.kind .. ' ' .. (line.node or '') .. ' ' .. (outcome or line.pin or line.mount or ''))
+  link('line', text, line.kind .. ' ' .. (line.node or '') .. ' ' .. (outcome or line.pin or line.mount or '')
+    .. ' ' .. (line.cluster or ''))
 end
 
 local function publish_summary(self)
@@ -47,19 +49,37 @@ local function forward(self, line)
   if self.pace then self.pace:recorded(line.kind) end
 end
 
+-- The page shows a further cluster beside the first one, so its lines get its number and the time of the first.
+local function on_page(self, line)
+  if self.number == 1 then return line end
+  local copy = { cluster = self.number }
+  for name, value in pairs(line) do copy[name] = value end
+  copy.at = math.floor(line.at + self.c.started - self.origin)
+  return copy
+end
+
+local function find(field, value)
+  for i, one in ipairs(stages) do if one[field] == value then return one, i end end
+end
+
 local function apply(self, control)
-  local verb, c = control['do'], self.c
+  local verb = control['do']
   if verb == 'continue' then
     if not self.prompts[1] then error('no prompt is waiting', 0) end
     table.remove(self.prompts, 1).done = true
   elseif pace.controls[verb] then
     if not self.pace then error(verb .. ' needs virtual time: tidelock run --mode sim', 0) end
     pace.controls[verb](self.pace, control)
+  elseif verb == 'heal' and not control.cluster then
+    for _, one in ipairs(stages) do apply(self, { ['do'] = verb, cluster = one.number }) end
   elseif controls[verb] then
+    local c = (find('number', control.cluster or 1) or error('that cluster is not open', 0)).c
     -- A step may be waiting for what the presenter has broken, so repairs are always allowed.
     local is_fault = verb == 'kill' or verb == 'pause' or verb == 'cut'
-    if is_fault and c.open_steps > 0 and not self.prompts[1] then
-      error('the script is in the middle of a step; wait for its end or a prompt', 0)
+    for _, one in ipairs(stages) do
+      if is_fault and one.c.open_steps > 0 and not self.prompts[1] then
+        error('the script is in the middle of a step; wait for its end or a prompt', 0)
+      end
     end
     c.by_hand = true
     controls[verb](c, control)
@@ -71,12 +91,12 @@ end
 
 -- Serves the audience for at most `ms`, and applies a control. Returns true if that control may concern the script's tasks.
 local function poll(self, ms)
-  publish_summary(self)
+  for _, one in ipairs(stages) do publish_summary(one) end
   local text = link('poll', tostring(ms), self.prompts[1] and 'keys')
   if not text then return false end
   local control = json.decode(text) --[[@as table]]
   local ok, why = pcall(apply, self, control)
-  self.c.by_hand = nil
+  for _, one in ipairs(stages) do one.c.by_hand = nil end
   link('answer', not ok and tostring(why):gsub('^%S+%.lua:%d+: ', '') or nil)
   return ok and not pace.controls[control['do']]
 end
@@ -108,24 +128,32 @@ local function idle(driver, at, waiting)
   if not (stage and stage.pace and keep_pace(stage)) then driver.idle(at, waiting) end
 end
 
--- Presents a cluster that was just opened, in place of any earlier one.
+-- Presents a cluster that was just opened: beside the open ones, or on an empty page if there are none.
 ---@param c table
 function presenter.attach(c)
   if not setting.audience then return end
   local self = { c = c, shown = link 'shown', prompts = {}, polled = 0, window = 0, calls = 0, published = {}, summarized = 0 }
   local function publish_pace(speed, paused) publish { at = c:time(), kind = 'pace', speed = speed, paused = paused } end
-  stage, self.pace = self, c.mode == 'sim' and pace.new(publish_pace) or nil
+  self.number, self.origin, self.pace = 1, c.started, c.mode == 'sim' and pace.new(publish_pace) or nil
+  if stage then
+    self.prompts, self.origin, self.pace = stage.prompts, stage.origin, stage.pace
+    repeat self.number = self.number + 1 until not find('number', self.number)
+  end
+  stages[#stages + 1], stage = self, stage or self
   tasks.idle_by(idle)
   if self.pace then function c.back.between() return keep_pace(self) end end
   if not self.shown then return end
-  c.recording:follow(function(line) if stage == self then forward(self, line) end end)
+  c.recording:follow(function(line) forward(self, on_page(self, line)) end)
+  if stage ~= self then return end
   if self.pace then publish_pace(1, false) end
   if setting.on_control then publish { at = c:time(), kind = 'saving' } end
 end
 
 ---@param c table a cluster that was closed
 function presenter.detach(c)
-  if stage and stage.c == c then stage = nil end
+  local _, place = find('c', c)
+  if place then table.remove(stages, place) end
+  stage = stages[1]
 end
 
 -- c:prompt(text): waits for Enter or the page while other tasks go on. Without an audience it returns at once.
@@ -133,7 +161,7 @@ end
 ---@param text string
 function presenter.prompt(c, text)
   if type(text) ~= 'string' then error("prompt: give a string, like c:prompt('Now we kill the leader')", 2) end
-  local self = stage and stage.c == c and link 'attended' and stage
+  local self = find('c', c) and link 'attended' and stage
   c.recording:add('prompt', { text = text })
   c.back.say(('%6.2f s  %s%s\n'):format(c:time() / 1000, text, self and '  [Enter]' or ''))
   if self then

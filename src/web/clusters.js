@@ -1,0 +1,39 @@
+// Draws the clusters of a scene side by side. Each has a view: a figure with a picture, and handlers that name the cluster.
+import { make, setText } from './dom.js'
+import { textOf } from './scene.js'
+
+/** @typedef {import('./scene.js').Scene} Scene */
+/** @typedef {import('./picture.js').Handlers} Handlers */
+/** @typedef {{ figure: HTMLElement, prefix: string, on?: Handlers, picture?: import('./picture.js').Picture, shape?: string }} View */
+
+/** Returns what the ids of a cluster's elements begin with. @param {number} cluster */
+export const prefixOf = cluster => cluster > 1 ? `cluster-${cluster}-` : ''
+
+export class Clusters {
+  /** @type {View[]} */ views = []
+
+  /** @param {HTMLElement} root @param {Handlers} [on] */
+  constructor(root, on) {
+    this.root = root
+    this.on = on
+  }
+
+  /** @param {number} cluster @returns {View} */
+  addView(cluster) {
+    const figure = make('div'), { on } = this
+    this.root.append(make('div', { class: 'cluster' }, make('h3'), figure))
+    return { figure, prefix: prefixOf(cluster),
+      on: on && { node: (id, byKey) => on.node(id, byKey, cluster), link: (a, b) => on.link(a, b, cluster) } }
+  }
+
+  /** @param {Scene} scene @param {(scene: Scene, view: View) => void} showPicture */
+  show({ clusters, active }, showPicture) {
+    for (const { figure } of this.views.splice(clusters.length)) figure.parentElement.remove()
+    clusters.forEach((one, i) => {
+      const view = this.views[i] ??= this.addView(i + 1)
+      view.figure.parentElement.classList.toggle('active', one === active)
+      setText(view.figure.previousElementSibling, textOf(one.cluster?.title ?? ''))
+      if (one.nodes.length > 0) showPicture(one, view)
+    })
+  }
+}
