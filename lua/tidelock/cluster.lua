@@ -13,6 +13,7 @@ local tasks, calls, settled = require 'tools.cluster.tasks', require 'tools.clus
 local sessions, setting = require 'tidelock.session', require 'tools.cluster.script_options'
 local recording, pins, presenter = require 'tools.cluster.recording', require 'tools.cluster.pins', require 'tools.cluster.presenter'
 local node_facts = require 'tools.cluster.node_facts'
+local call_lines = require 'tools.cluster.call_lines'
 
 local cluster, handle = {}, {}
 cluster.__index, handle.__index = cluster, handle
@@ -175,20 +176,13 @@ local function ask(self, options, verb, name, ...)
   local c, free = take(self, options.node)
   c.timeout, c.read = options.timeout or self.timeout, options.read
   local stale = verb == 'query' and options.read == 'stale'
-  local call = not stale and self.calls:began(c.name, name, ...)
-  self.requests = self.requests + 1
-  local request = self.requests
-  if call then -- the history has copies, which the script cannot change later
-    self.recording:add_call { at = call.began, kind = 'request', request = request, name = name, args = { unpack(call.args, 1, call.args.n) } }
-  end
+  local call = (stale and self.calls.describe or self.calls.began)(self.calls, c.name, name, ...)
+  local request = call_lines.began(self, call, options, verb == 'query')
   local value, err, index
   if options.session and verb == 'call' then value, err, index = options.session:call_by(c, name, ...)
   else value, err, index = c[verb](c, name, ...) end
-  if call then
-    self.calls:ended(call, value, err)
-    self.recording:add_call { at = call.ended, kind = 'reply', request = request, ok = not err, definite = not err or err.definite == true,
-      value = err and { code = err.code, message = err.message, data = err.data } or call.value }
-  end
+  self.calls:ended(call, value, err)
+  call_lines.ended(self, call, request, c)
   free[#free + 1] = c
   if err then return nil, err end -- no third value, because assert would raise it
   if verb == 'call' and value == nil then value = true end -- so that assert(c:call(...)) raises only for real errors
@@ -280,21 +274,22 @@ function cluster:restore(which)
 end
 
 local reads = { linearizable = true, lease = true, stale = true }
-local with_keys = { timeout = true, node = true, read = true, session = true }
+local with_keys = { name = true, timeout = true, node = true, read = true, session = true }
 
 -- Returns an object with c:call and c:query under other conditions: within `timeout` ms, at one node, with read = 'lease' or 'stale', or
 -- exactly once in a session.
 function cluster:with(options)
   for key in pairs(options) do
-    if not with_keys[key] then error('with: unknown key ' .. tostring(key) .. '; there are node, read, session, timeout', 2) end
+    if not with_keys[key] then error('with: unknown key ' .. tostring(key) .. '; there are name, node, read, session, timeout', 2) end
   end
   local session = options.session
   if type(session) == 'string' then session = sessions.of(session)
   elseif session ~= nil and getmetatable(session) ~= sessions then error('with: session is what c:session{} gave, or its text', 2) end
   if options.timeout ~= nil and not is_whole(options.timeout, 1, 3600000) then error('with: timeout must be a whole number of ms', 2) end
+  if options.name ~= nil and (type(options.name) ~= 'string' or options.name == '') then error("with: name is a string, like 'Ann'", 2) end
   if options.read ~= nil and not reads[options.read] then error("with: read is 'linearizable', 'lease' or 'stale'", 2) end
   return setmetatable({ cluster = self, options = { timeout = options.timeout, read = options.read, session = session,
-    node = options.node and pick(self, options.node) } }, handle)
+    name = options.name, node = options.node and pick(self, options.node) } }, handle)
 end
 
 function handle:call(name, ...) return ask(self.cluster, self.options, 'call', name, ...) end

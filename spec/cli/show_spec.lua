@@ -153,6 +153,18 @@ describe('a shown script', function()
     assert.is_true(lines < 250, lines)
   end)
 
+  it('publishes a rare call under load with its name', function()
+    start('run --mode sim --show=PORT ' .. p:write('load.lua', OPEN .. [[
+      for _ = 1, 50 do c:go(function() for _ = 1, 10 do c:call('counter.add', 'votes') end end) end
+      c:sleep(1)
+      assert(c:with { name = 'Ann' }:call('counter.add', 'rare'))
+      assert(not c:call('counter.nothing', 'refused'))]]))
+    await('events', '"ended"')
+    for _, text in ipairs { '"client":"Ann"', '"name":"counter.nothing"', '"args":["refused"]' } do
+      assert.truthy(p:read 'events':find(text, 1, true), text)
+    end
+  end)
+
   it('does not wait at a prompt without an audience', function()
     local file = p:write('talk.lua', TALK)
     p:says('run --mode sim ' .. file .. ' -- --show < /dev/null', 0, '"Break" it\n', 'arguments\t--\t--show\n')

@@ -1,4 +1,5 @@
 // Folds the lines of a recording into a scene: the state of the cluster after those lines, and the history that the timeline draws.
+import { Callers } from './callers.js'
 
 const NODES_MAX = 32, CLUSTERS_MAX = 32, RECENT_MAX = 12, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
 
@@ -38,12 +39,12 @@ export class Scene {
   /** @type {Map<number, string>} labels by pin */ pins = new Map()
   /** @type {string[]} since the last step */ notes = []
   /** @type {Map<number, Line>} requests without a reply */ open = new Map()
-  /** @type {{ request?: Line, reply: Line, outcome: Outcome }[]} the latest */ calls = []
   /** @type {Map<number, Record<Outcome, number>>} outcomes by the start of a slot of time */ slots = new Map()
   /** @type {{ at: number, node?: number, sort: 'step' | 'fault' | 'change', text: string }[]} */ marks = []
   /** @type {{ at: number, ok: boolean, text: string } | undefined} */ verdict
   /** @type {Scene[]} this scene has the first cluster of a script, and the steps, notes and prompts of all */ clusters = [this]
   /** @type {Scene} the cluster on which the script has acted last */ active = this
+  callers = new Callers()
   totals = { ok: 0, refused: 0, unknown: 0 }
   saves = false // the server offers what the presenter did as a script
   slotMs = 1
@@ -87,6 +88,7 @@ export class Scene {
     const node = this.node(line.node)
     this.at = Math.max(this.at, line.at)
     if (node) this.addToNode(node, line)
+    this.callers.add(line, this.open)
     switch (line.kind) {
       case 'cluster': this.cluster = line; this.node(line.nodes); break
       case 'members': this.addMembers(line); break
@@ -162,7 +164,6 @@ export class Scene {
   /** In a thinned recording, one reply stands for `count` of them. @param {Line} reply */
   addReply(reply) {
     const outcome = reply.ok ? 'ok' : reply.definite ? 'refused' : 'unknown', count = reply.count ?? 1
-    keep(this.calls, { request: this.open.get(reply.request), reply, outcome }, RECENT_MAX)
     this.open.delete(reply.request)
     this.totals[outcome] += count
     this.slot(reply.at)[outcome] += count

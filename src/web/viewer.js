@@ -1,4 +1,5 @@
 // Shows a scene: the caption, the picture, each node's log and answers, calls, and changes. show.js and run.js add their own controls.
+import { drawCallers, listCalls } from './calls.js'
 import { Clusters } from './clusters.js'
 import { make, setText } from './dom.js'
 import { Picture } from './picture.js'
@@ -9,7 +10,6 @@ import { secondsOf } from './timeline.js'
 const NOTES = 2, LISTED = 8, ANSWER_MAX = 14, TEXT_MAX = 300 // lines, lines, characters in the picture, characters elsewhere
 const CAPTION_MAX = 64 // characters that fit a line in large type
 const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
-const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
 
 /** @typedef {import('./scene.js').Scene} Scene */
 /** @typedef {import('./scene.js').Node} Node */
@@ -24,15 +24,8 @@ const shorten = (text, most = TEXT_MAX) => text.length > most ? `${text.slice(0,
 /** @param {number} [count] */
 const numberOf = count => count?.toLocaleString('en') ?? '–'
 
-/** @param {any} error */
-const errorText = error => textOf(error?.code ?? error)
-
 /** @param {Line} [shown] */
 const answerText = shown => !shown ? '' : shown.error ? textOf(shown.error).split(':')[0] : textOf(shown.value ?? undefined)
-
-/** @param {Line} [request] it is missing where a thinned recording only counts replies */
-const callText = (request, count = 1) => request ? shorten([request.name, ...Array.from(request.args ?? [])].map(textOf).join(' '))
-  : count === 1 ? 'a call' : `${numberOf(count)} calls`
 
 /** Says where a scene runs. @param {Scene} scene */
 export const worldOf = ({ cluster }) => !cluster ? '' : cluster.mode === 'sim' ? `virtual time, seed ${cluster.seed}` : 'real processes'
@@ -77,15 +70,11 @@ function showTable(scene) {
 }
 
 /** @param {Scene} scene */
-function showLists({ totals, open, calls, marks }) {
-  const item = (/** @type {keyof SIGNS} */ outcome, /** @type {string} */ call, result = '') =>
-    make('li', { class: outcome }, make('b', {}, SIGNS[outcome]), make('span', {}, call), make('em', {}, shorten(result)))
+function showLists(scene) {
+  const { totals, marks } = scene
   byId('totals').replaceChildren(...Object.entries(totals).map(([outcome, count]) =>
     make('span', { class: count > 0 && outcome }, `${numberOf(count)} ${outcome}`)))
-  byId('calls').replaceChildren(...[...open.values()].slice(-1).map(request => item('waiting', callText(request), 'waiting')),
-    ...calls.slice(-LISTED).reverse().map(({ request, reply, outcome }) =>
-      item(outcome, callText(request, reply.count),
-        !reply.ok ? errorText(reply.value ?? outcome) : (reply.value ?? null) === null ? 'ok' : `→ ${textOf(reply.value)}`)))
+  listCalls(byId('calls'), scene)
   byId('changes').replaceChildren(...marks.filter(mark => mark.sort !== 'step').slice(-LISTED).reverse().map(({ at, sort, text }) =>
     make('li', { class: sort }, make('small', {}, secondsOf(at, 1)), make('span', { title: shorten(text) }, shorten(text)))))
 }
@@ -112,6 +101,7 @@ export class Viewer {
     this.clusters.show(scene, (one, view) => this.showPicture(one, view))
     showTable(scene.active)
     showLists(scene.active)
+    dispatchEvent(new CustomEvent('scene', { detail: scene })) // for dev.js
   }
 
   /** @param {Scene} scene of one cluster @param {import('./clusters.js').View} view */
@@ -132,6 +122,7 @@ export class Viewer {
       answer.setAttribute('class', looks)
       setText(answer, shorten(text, ANSWER_MAX))
     }
+    drawCallers(view.picture, scene)
     view.picture.showLinks((from, to) => scene.isCut(from, to))
     const absent = scene.nodes.map(node => ['removed', 'not started'].includes(scene.roleOf(node)))
     for (const { a, b, element } of view.picture.links) element.classList.toggle('unused', absent[a - 1] || absent[b - 1])

@@ -36,10 +36,16 @@ local function copy(value)
   return ok and result or value
 end
 
--- Records the begin of a call -> the argument for `ended`.
-function calls:began(client, name, ...)
+-- Describes a call that begins now. -> the argument for `ended`
+function calls:describe(client, name, ...)
   local one = { client = client, name = name, args = { n = select('#', ...), ... }, began = self.now() }
   for i = 1, one.args.n do one.args[i] = copy(one.args[i]) end
+  return one
+end
+
+-- Like `describe`, and includes the call in the check.
+function calls:began(...)
+  local one = self:describe(...)
   if #self.list < CALLS_MAX then self.list[#self.list + 1] = one else self.full = true end
   return one
 end

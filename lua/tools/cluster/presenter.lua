@@ -9,6 +9,7 @@ local presenter = {}
 
 local POLL_MS, PROMPT_MS = 20, 3600000
 local CALLS_MAX = 4 -- published one by one in POLL_MS
+local SUMMARIES_MAX = 8 -- the last one also counts all further clients and names
 
 local function link(...) return setting.audience and setting.audience(...) end
 local stages = {} -- the states of the open clusters, oldest first. They share `prompts`, `pace`, and the page's clock, which began at `origin`
@@ -24,12 +25,21 @@ local function publish(line, count)
 end
 
 local function publish_summary(self)
-  if self.summarized > 0 then publish(self.last_reply, self.summarized) end
-  self.summarized = 0
+  if not self.summaries[1] then return end
+  for _, summary in ipairs(self.summaries) do publish(summary.reply, summary.count) end
+  self.summaries = {}
+end
+
+-- Counts a successful reply with those of the same client and name. `summaries` is a list, and a map by that key.
+local function summarize(self, reply)
+  local summaries, key = self.summaries, reply.client and ('%s %s'):format(reply.client, reply.name) or tostring(reply.name)
+  local summary = summaries[key] or summaries[SUMMARIES_MAX] or { count = 0 }
+  if summary.count == 0 then summaries[key], summaries[#summaries + 1] = summary, summary end
+  summary.reply, summary.count = reply, summary.count + 1
 end
 
 -- Nobody can read thousands of calls a second, and publishing them would slow the script down. Beyond CALLS_MAX, requests are left out,
--- and one reply with a count stands for those that succeeded.
+-- and a reply with a count stands for those that succeeded.
 local function forward(self, line)
   if line.kind == 'request' then
     if line.at >= self.window + POLL_MS then self.window, self.calls = line.at, 0 end
@@ -37,10 +47,7 @@ local function forward(self, line)
     if self.calls > CALLS_MAX then return end
     self.published[line.request] = true
   elseif line.kind == 'reply' then
-    if line.ok and not self.published[line.request] then
-      self.last_reply, self.summarized = line, self.summarized + 1
-      return
-    end
+    if line.ok and not self.published[line.request] then return summarize(self, line) end
     self.published[line.request] = nil
   end
   publish_summary(self)
@@ -132,7 +139,7 @@ end
 ---@param c table
 function presenter.attach(c)
   if not setting.audience then return end
-  local self = { c = c, shown = link 'shown', prompts = {}, polled = 0, window = 0, calls = 0, published = {}, summarized = 0 }
+  local self = { c = c, shown = link 'shown', prompts = {}, polled = 0, window = 0, calls = 0, published = {}, summaries = {} }
   local function publish_pace(speed, paused) publish { at = c:time(), kind = 'pace', speed = speed, paused = paused } end
   self.number, self.origin, self.pace = 1, c.started, c.mode == 'sim' and pace.new(publish_pace) or nil
   if stage then

@@ -18,7 +18,8 @@ local function copy(line)
   return result
 end
 
---- Keeps, in each slice of time, the last progress and answers of each node, and the last call with each outcome. Its reply gets a `count`.
+--- Keeps, in each slice of time, the last progress and answers of each node, and the last call with each name and outcome. Its reply
+--- gets a `count`.
 ---@param lines table[]
 ---@return table[]
 local function thin(lines)
@@ -27,7 +28,8 @@ local function thin(lines)
     local line = lines[i]
     local kind, keep = line.kind, true
     if kind == 'reply' or kind == 'progress' or kind == 'shown' then
-      local key = ('%d %s %s %s %s %s'):format(line.at / slice_ms, kind, line.node, line.pin, line.ok, line.definite)
+      local key = ('%d %s %s %s %s %s'):format(line.at / slice_ms, kind, line.node or line.name, line.pin or line.client ~= nil, line.ok,
+        line.definite)
       keep = latest[key] == nil
       if keep then line = copy(line) latest[key] = line end
       if kind == 'reply' then latest[key].count, wanted[line.request] = (keep and 0 or latest[key].count) + (line.count or 1), keep end

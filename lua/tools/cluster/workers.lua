@@ -1,6 +1,7 @@
 -- tools/cluster/workers.lua: the workers of a script's cluster (c:work): processes of `tidelock work`, or Lua handlers within the script.
 local client, sys, transport = require 'tidelock.client', require 'tidelock.sys', require 'tidelock.transport'
 local tasks, worker = require 'tools.cluster.tasks', require 'tidelock.worker'
+local call_lines = require 'tools.cluster.call_lines'
 
 local STOP_MS, TURN_MS = 600000, 100
 
@@ -8,6 +9,9 @@ local STOP_MS, TURN_MS = 600000, 100
 ---@field package [string] any
 local workers = {}
 workers.__index = workers
+
+---@param state 'running'|'killed'|'stopped'
+local function record(self, state) self.cluster.recording:add('worker', { client = self.label, task = self.name, state = state }) end
 
 -- Starts `tidelock work` with the credentials that the script's own clients use. Its command finds this binary as `tidelock`.
 ---@return integer pid
@@ -39,7 +43,15 @@ local function run_inside(self)
     end
     return ...
   end
-  function own.call(...) return unless_killed(call(unless_killed(...))) end
+  function own.call(_, name, ...)
+    unless_killed()
+    local one = c.calls:describe(self.label, name) -- without the leases, which tell a viewer nothing
+    local request = call_lines.began(c, one, { name = self.label })
+    local value, err, index = call(own, name, ...)
+    c.calls:ended(one, nil, err)
+    call_lines.ended(c, one, request, own)
+    return unless_killed(value, err, index)
+  end
   c.single[#c.single + 1], c.leases = own, (c.leases or 0) + 1
   loop = worker.new(own, self.name, self.handler, { concurrency = self.options.concurrency, stop = unless_killed,
     on_error = self.options.on_error or function() end }, ('script-%d'):format(c.leases))
@@ -62,6 +74,7 @@ function workers:start()
   if self:alive() then error('the worker runs already', 2) end
   if type(self.handler) == 'function' then run_inside(self) else self.pid, self.exit = spawn(self), nil end
   self.cluster:happened('worker', nil, 'start a worker of ' .. self.name)
+  record(self, 'running')
   return self
 end
 
@@ -78,6 +91,7 @@ end
 function workers:kill()
   self:close()
   self.cluster:happened('worker', nil, 'kill a worker of ' .. self.name)
+  record(self, 'killed')
   return self
 end
 
@@ -85,12 +99,13 @@ end
 function workers:stop()
   if self.loop then self.loop:stop() elseif self:alive() then sys.kill(self.pid, 'TERM') end
   self.cluster:wait('the worker to stop', STOP_MS, function() return not self:alive() end)
+  record(self, 'stopped')
 end
 
 ---@param c table the cluster
 ---@param name string 'MOUNT.TASK'
 ---@param handler tidelock.handler|string[] a function, or the words of a command
----@param options? { concurrency?: integer, on_error?: function, log?: string }
+---@param options? { concurrency?: integer, on_error?: function, log?: string, name?: string }
 ---@return tidelock.cluster_worker
 function workers.new(c, name, handler, options)
   if type(handler) ~= 'function' and (type(handler) ~= 'table' or not handler[1]) then
@@ -98,6 +113,8 @@ function workers.new(c, name, handler, options)
   end
   if type(handler) == 'table' and c.mode == 'sim' then error("work: a command cannot run in mode 'sim'; give a function", 2) end
   local self = setmetatable({ cluster = c, name = name, handler = handler, options = options or {} }, workers)
+  c.workers = (c.workers or 0) + 1
+  self.label = tostring(self.options.name or 'worker ' .. c.workers)
   c.single[#c.single + 1] = self
   return self:start()
 end
