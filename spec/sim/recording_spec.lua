@@ -79,11 +79,55 @@ describe('the recording', function()
     assert.equal(play(code), play("c:show('kv.get', 'a') c.back.between = function() end\n" .. code))
   end)
 
+  for mode, tag in pairs { sim = '', live = ' #long' } do
+    it(('has only frames that Raft allows, in mode %s%s'):format(mode, tag), function()
+      local trace = p:path 'trace.jsonl'
+      local status, said = P.sh(('timeout 300 %s run --mode %s spec/sim/frames/record.lua %s 2>&1 < /dev/null'):format(P.BIN, mode, trace))
+      assert.equal(0, status, said)
+      assert.equal('all frames are possible\n', select(2, P.sh(('%s run spec/sim/frames/check.lua %s 2>&1'):format(P.BIN, trace))))
+    end)
+  end
+
+  it('has the terms and commands at the end of each log, and the entries that were overwritten', function()
+    assert.equal('kv.set a <b>\\"1 | kv.set b ... | kv.set c {"d":[1]}\n2\ntrue\t(noop)\n', play [[
+      local old, logs = c:leader(), {}
+      c.recording:follow(function(line) if line.kind == 'progress' then logs[line.node] = line end end)
+      assert(c:call('kv.set', 'a', '<b>"1'))
+      c:partition({ old }, 'rest')
+      c:sleep(100)
+      c:with { node = old, timeout = 100 }:call('kv.set', 'b', ('x'):rep(5000))
+      c:with { node = old, timeout = 100 }:call('kv.set', 'c', { d = { 1 } })
+      local before = logs[old.id]
+      print(table.concat(before.commands, ' | ', #before.commands - 2))
+      c:wait_leader { not_node = old }
+      c:heal()
+      c:wait_equal()
+      list('overwritten', function(line) return line.node == old.id and line.last == before.last and line.last - line.first + 1 end)
+      local after = logs[old.id]
+      print(after.runs[#after.runs][2] > before.runs[#before.runs][2], after.commands[#after.commands - (after.last - before.last + 1)])]])
+  end)
+
+  it('has messages only while it is followed, and a bounded number of them under load', function()
+    assert.equal('0\ntrue\ttrue\n', play [[
+      local count, with_entries, began = 0, 0, nil
+      local function take(line)
+        if line.kind ~= 'message' then return end
+        assert(line.arrives > line.at and line.to ~= line.node)
+        count, with_entries = count + 1, with_entries + (line.type == 'AppendEntries' and line.entries > 0 and 1 or 0)
+      end
+      assert(c:call('kv.set', 'a', 1))
+      c.recording:follow(take)
+      print(count)
+      began = c:time()
+      for i = 1, 300 do assert(c:call('kv.set', 'a', i)) end
+      print(with_entries > 20, count <= 4 * (18 + (c:time() - began) / 25))]])
+  end)
+
   it('drops old calls but no roles, and keeps the totals and the last progress', function()
     assert.equal('true\ttrue\t3\t250000\t7\n', run('run', [[
       local recording = require 'tools.cluster.recording'.new(function() return 0 end, function() end)
       recording:add('cluster')
-      recording:add('progress', { node = 2, applied = 7 })
+      recording:add('progress', { node = 2, last = 7, commit = 7, applied = 7 })
       for i = 1, 250000 do
         if i % 100000 == 1 then recording:add('state', { node = 1, term = i }) end
         recording:add('reply', { request = i, ok = true, definite = true })

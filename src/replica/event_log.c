@@ -3,19 +3,124 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "base/escape.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/shared.h"
 #include "wire/json_write.h"
+#include "wire/pack.h"
 
-enum { PROGRESS_MS = 50, IDS_BYTES = RAFT_MEMBERS_MAX * 21 + 1 };
+/* After a quiet time, BURST changes are reported at once, so that each stage of a single command is visible. */
+enum { PROGRESS_MS = 50, BURST = 10, RUNS_MAX = 4, WORD_BYTES = 32, IDS_BYTES = RAFT_MEMBERS_MAX * 21 + 1 };
 
-void event_log_state(struct replica *replica)
+/* Appends the next value as JSON, but a string without its quotes. Returns false if it is missing or too long. */
+static bool add_word(struct buffer *text, struct pack_reader *reader)
+{
+    struct slice value;
+    const size_t at = text->size;
+    if (pack_skip(reader, PACK_SKIP_DEPTH, &value) != STATUS_OK || value.size > EVENT_LABEL_BYTES ||
+        json_write_at_most(text, value, at == 0 ? EVENT_LABEL_BYTES : WORD_BYTES) != STATUS_OK)
+        return false;
+    if (text->data[at] == '"' && text->size > at + 2) {
+        text->size -= 2;
+        memmove(text->data + at, text->data + at + 1, text->size - at);
+    }
+    return true;
+}
+
+/* Describes a command by its name and the arguments that fit, and any other entry by its kind. */
+static void label_entry(struct event_label *label, const struct entry *entry)
+{
+    struct pack_reader reader = pack_reader_make(entry->payload);
+    struct buffer text = {0};
+    uint32_t left = 0;
+    label->index = entry->index;
+    snprintf(label->text, sizeof label->text, "(%s)", entry_kind_name(entry->kind));
+    bool fits = entry->kind == ENTRY_COMMAND && add_word(&text, &reader) &&
+                pack_read_any_array(&reader, &left) == STATUS_OK;
+    for (; fits && text.size + sizeof " ..." <= sizeof label->text; left--) {
+        snprintf(label->text, sizeof label->text, "%.*s%s", (int)text.size, text.data, left > 0 ? " ..." : "");
+        buffer_append_byte(&text, ' ');
+        fits = left > 0 && add_word(&text, &reader);
+    }
+    buffer_close(&text);
+}
+
+/* The cache forgets entries before the next report is due, so they are described when they arrive. */
+static void label_entries(struct replica *replica, raft_index first, raft_index last)
+{
+    struct entry entry;
+    for (raft_index index = last; index >= first && last - index < EVENT_LABELS; index--) {
+        const struct chunk *chunk = cache_find(&replica->log.cache, index);
+        if (chunk != NULL && entry_peek(chunk_records(chunk, index, index), &entry) == STATUS_OK)
+            label_entry(&replica->event_log.labels[index % EVENT_LABELS], &entry);
+    }
+}
+
+/* Appends `[a,b]` to a list that is open. */
+static void add_pair(struct buffer *line, uint64_t a, uint64_t b)
+{
+    char pair[48];
+    snprintf(pair, sizeof pair, "%s[%" PRIu64 ",%" PRIu64 "]", line->data[line->size - 1] == '[' ? "" : ",", a, b);
+    buffer_append_text(line, pair);
+}
+
+/* Appends the first index and the term of at most `count` runs of entries that end at `last`, oldest first. */
+static void add_runs(struct buffer *line, const struct raft *raft, raft_index last, int count)
+{
+    const raft_term term = raft != NULL && count > 0 ? raft_term_at(raft, last) : 0;
+    raft_index before = 0, first = last;
+    if (term == 0)
+        return;
+    while (before + 1 < first) {
+        const raft_index middle = before + (first - before) / 2;
+        *(raft_term_at(raft, middle) == term ? &first : &before) = middle;
+    }
+    add_runs(line, raft, before, count - 1);
+    add_pair(line, first, term);
+}
+
+static void log_progress(struct replica *replica)
 {
     struct event_log *told = &replica->event_log;
-    if (told->sink.line == NULL)
-        return;
+    struct buffer line = {0};
+    struct raft_status status = {0};
+    char text[6 * EVENT_LABEL_BYTES];
+    told->last = replica->log.last_index;
+    told->commit = replica->core.effects.commit_index;
+    told->applied = replica->applier.applied;
+    snprintf(text, sizeof text,
+             "{\"kind\":\"progress\",\"last\":%" PRIu64 ",\"commit\":%" PRIu64 ",\"applied\":%" PRIu64
+             ",\"runs\":[",
+             told->last, told->commit, told->applied);
+    buffer_append_text(&line, text);
+    add_runs(&line, replica->core.raft, told->last, RUNS_MAX);
+    buffer_append_text(&line, "],\"matches\":[");
+    if (replica->core.raft != NULL)
+        raft_get_status(replica->core.raft, &status);
+    for (size_t i = 0; i < status.peers_count; i++)
+        add_pair(&line, status.peers[i].id, status.peers[i].match_index);
+    buffer_append_text(&line, "],\"commands\":[");
+    raft_index first = told->last + 1;
+    while (first > 1 && told->labels[(first - 1) % EVENT_LABELS].index == first - 1)
+        first--;
+    for (raft_index index = first; index <= told->last; index++) {
+        const char *label = told->labels[index % EVENT_LABELS].text;
+        buffer_append_byte(&line, '"');
+        buffer_append(&line, text, escape_json(text, sizeof text, label, strlen(label)));
+        buffer_append_text(&line, index < told->last ? "\"," : "\"");
+    }
+    buffer_append(&line, "]}", sizeof "]}");
+    told->sink.line(told->sink.context, (const char *)line.data);
+    buffer_close(&line);
+}
+
+/* The log follows each change at once: lua/tools/cluster/logs.lua relies on knowing it at the start of a term. */
+static void log_state(struct replica *replica)
+{
+    struct event_log *told = &replica->event_log;
     const raft_term term = replica->core.effects.term;
     const char *role = replica->repair.log != NULL  ? "mending"
                        : replica->core.raft == NULL ? "forming"
@@ -25,6 +130,27 @@ void event_log_state(struct replica *replica)
     told->role = role;
     told->term = term;
     TRACE(&told->sink, "{\"kind\":\"state\",\"role\":\"%s\",\"term\":%" PRIu64 "}", role, term);
+    log_progress(replica);
+}
+
+void event_log_step(struct replica *replica)
+{
+    struct event_log *told = &replica->event_log;
+    if (told->sink.line == NULL)
+        return;
+    const struct raft_write *write = &replica->core.effects.write;
+    const bool cut = write->number != 0 && write->cut_from != 0, reset = write->number != 0 && write->reset;
+    if (reset)
+        memset(told->labels, 0, sizeof told->labels);
+    if (write->number != 0 && write->source != RAFT_APPEND_NONE)
+        label_entries(replica, write->first, write->last);
+    if (cut)
+        TRACE(&told->sink, "{\"kind\":\"overwritten\",\"first\":%" PRIu64 ",\"last\":%" PRIu64 "}", write->cut_from,
+              told->seen);
+    told->seen = replica->log.last_index;
+    log_state(replica);
+    if (cut || reset)
+        log_progress(replica);
 }
 
 static void list_ids(const struct members *members, enum member_role role, char ids[IDS_BYTES])
@@ -94,7 +220,8 @@ uint64_t replica_log_events(struct replica *replica, uint64_t now_ms)
     struct event_log *told = &replica->event_log;
     if (told->sink.line == NULL)
         return UINT64_MAX;
-    event_log_state(replica);
+    told->seen = replica->log.last_index;
+    log_state(replica);
     log_members(replica);
     log_snapshot(replica);
     log_service(replica);
@@ -103,12 +230,9 @@ uint64_t replica_log_events(struct replica *replica, uint64_t now_ms)
         return UINT64_MAX;
     if (now_ms < told->progress_due)
         return told->progress_due;
-    told->progress_due = now_ms + PROGRESS_MS;
-    told->last = last;
-    told->commit = commit;
-    told->applied = replica->applier.applied;
-    TRACE(&told->sink,
-          "{\"kind\":\"progress\",\"last\":%" PRIu64 ",\"commit\":%" PRIu64 ",\"applied\":%" PRIu64 "}", last,
-          commit, told->applied);
+    if (told->progress_due + BURST * PROGRESS_MS < now_ms)
+        told->progress_due = now_ms - BURST * PROGRESS_MS;
+    told->progress_due += PROGRESS_MS;
+    log_progress(replica);
     return UINT64_MAX;
 }

@@ -8,7 +8,8 @@
 
 #include "replica/replica.h"
 
-/* Reports a new role or term. Call it after each step of the core, because one turn can both win and lose a term. */
-void event_log_state(struct replica *replica);
+/* Reports a new role or term, and overwritten entries. Call it after each step of the core, because one turn can both
+ * win and lose a term. */
+void event_log_step(struct replica *replica);
 
 #endif

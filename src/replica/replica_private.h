@@ -75,6 +75,8 @@ struct replica_config {
     bool limits_clock_jumps;
 };
 
+enum { EVENT_LABELS = 8, EVENT_LABEL_BYTES = 64 };
+
 /* What this node has reported to a recording, so that it reports each change once (event_log.c). */
 struct event_log {
     struct trace_sink sink; /* Without a function, nothing is reported. */
@@ -85,6 +87,11 @@ struct event_log {
     uint64_t taken, installed;
     raft_index last, commit, applied;
     uint64_t progress_due; /* The time before which these three are not reported again. */
+    raft_index seen;       /* The end of the log after the previous step. */
+    struct event_label {
+        raft_index index;
+        char text[EVENT_LABEL_BYTES];
+    } labels[EVENT_LABELS]; /* The last entries, each at its index modulo EVENT_LABELS. */
 };
 
 struct replica {

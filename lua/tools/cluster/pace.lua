@@ -4,10 +4,10 @@ pace.__index, pace.controls = pace, controls
 
 local LAG_MS, WAIT_MS = 100, 50 -- of the wall clock
 local STEP_MS = 5000 -- virtual time after which a step ends if nothing happens
-local SPEED_MIN, SPEED_MAX = 0.01, 100
+local SPEED_MIN, SPEED_MAX = 0.001, 100
 
 -- Kinds of lines that do not end a step.
-local routine = { request = true, reply = true, progress = true }
+local routine = { request = true, reply = true, progress = true, message = true }
 
 ---@param changed fun(speed: number, paused: boolean)
 function pace.new(changed) return setmetatable({ speed = 1, paused = false, now = 0, due = 0, changed = changed }, pace) end

@@ -2,7 +2,7 @@
 --
 -- Every view of a run is a function of these lines. lua/help/scripts.md describes their kinds. The nodes report their own events
 -- (src/replica/event_log.c), in both modes as JSON lines. This file merges them with the lines that the script adds.
-local wire = require 'tidelock.wire'
+local logs, wire = require 'tools.cluster.logs', require 'tidelock.wire'
 
 local recording = {}
 recording.__index = recording
@@ -10,22 +10,23 @@ recording.__index = recording
 -- The number of lines that are kept of the frequent kinds, and separately of all other kinds, so that load does not displace roles.
 local LINES_MAX = 200000
 local frequent = { request = true, reply = true, progress = true, shown = true }
+local MESSAGES_MAX = 20000
 
-local function class_of(line) return frequent[line.kind] and 'frequent' or 'rare' end
+local function class_of(line) return line.kind == 'message' and 'message' or frequent[line.kind] and 'frequent' or 'rare' end
 
 --- Makes an empty recording.
 ---@param now fun(): number ms since the cluster was opened
 ---@param read fun(): string?, number? the lines that the nodes have written since the last call, and what to add to their times
 function recording.new(now, read)
-  return setmetatable({ now = now, read = read, lines = {}, calls = {}, followers = {}, counts = { frequent = 0, rare = 0 }, at = 0, up = {},
-    code = {}, members_index = -1, service_index = -1, removed = {} }, recording)
+  return setmetatable({ now = now, read = read, lines = {}, calls = {}, followers = {}, counts = { frequent = 0, rare = 0, message = 0 },
+    at = 0, up = {}, logs = logs.new(), code = {}, members_index = -1, service_index = -1, removed = {} }, recording)
 end
 
 -- Returns the part of the cluster's current state that a line sets. A later line with the same subject replaces it.
 local function subject(line)
   local kind = line.kind == 'stopped' and 'state' or line.kind
   if kind == 'reply' then return ('reply %s %s'):format(line.ok, line.definite) end
-  if kind == 'request' or kind == 'script' or kind == 'snapshot' then return nil end
+  if kind == 'request' or kind == 'script' or kind == 'snapshot' or kind == 'overwritten' or kind == 'message' then return nil end
   return ('%s %s %s'):format(kind, line.node or '', line.pin or line.mount or '')
 end
 
@@ -56,8 +57,9 @@ local function append(self, line, at)
   line.at, self.ended = self.at, line.kind == 'ended'
   local class = class_of(line)
   self.lines[#self.lines + 1], self.counts[class] = line, self.counts[class] + 1
-  if self.counts[class] > LINES_MAX then
-    drop(self, LINES_MAX / 2, function(one) return class_of(one) == class end)
+  local most = class == 'message' and MESSAGES_MAX or LINES_MAX
+  if self.counts[class] > most then
+    drop(self, most / 2, function(one) return class_of(one) == class end)
     self.lines[1].thinned = true
   end
   for _, follower in ipairs(self.followers) do follower(line) end
@@ -95,6 +97,16 @@ end
 
 function merge.state(self, event, at)
   self.up[event.node] = true
+  self.logs:state(event)
+  append(self, event, at)
+end
+
+function merge.progress(self, event, at)
+  for _, line in ipairs(self.logs:progress(event)) do append(self, line, at) end
+end
+
+function merge.message(self, event, at)
+  event.arrives = event.arrives + at - event.at
   append(self, event, at)
 end
 
@@ -163,7 +175,7 @@ end
 
 --- Prepares for a restored cluster, whose log can be shorter than the previous one.
 function recording:restored()
-  self.members_index, self.service_index, self.members, self.removed = -1, 0, nil, {}
+  self.members_index, self.service_index, self.members, self.removed, self.logs = -1, 0, nil, {}, logs.new()
 end
 
 -- A call is recorded even if its arguments cannot be sent.

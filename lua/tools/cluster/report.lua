@@ -7,6 +7,7 @@ local escape, recording = require 'internal.escape', require 'tools.cluster.reco
 local report = {}
 
 local UNTHINNED_MAX, SLICES = 10000, 500 -- a recording with more lines is thinned in this many slices of time
+local MESSAGES_MAX, AFTER_MS = 4000, 200 -- of more messages, only those are kept that follow an event within this time
 local LINE_MAX, TEXT_MAX, BYTES_MAX = 2048, 1000, 4 * 1024 * 1024 -- bytes of a line, of a string in a longer line, of all lines
 local POLICY = "default-src 'none'; script-src 'unsafe-inline' data:; style-src 'unsafe-inline'; img-src data:"
 
@@ -19,15 +20,25 @@ local function copy(line)
 end
 
 --- Keeps, in each slice of time, the last progress and answers of each node, and the last call with each name and outcome. Its reply
---- gets a `count`.
+--- gets a `count`. The logs of all nodes change at one moment, so that they still fit together.
 ---@param lines table[]
+---@param slices integer
 ---@return table[]
-local function thin(lines)
-  local slice_ms, latest, wanted, result = math.max(1, lines[#lines].at / SLICES), {}, {}, {}
+function report.thin(lines, slices)
+  local slice_ms, latest, wanted, result = math.max(1, lines[#lines].at / slices), {}, {}, {}
+  local logs ---@type { at: number, place: integer, has: table<integer, boolean> }? the moment for earlier progress
   for i = #lines, 1, -1 do
     local line = lines[i]
     local kind, keep = line.kind, true
-    if kind == 'reply' or kind == 'progress' or kind == 'shown' then
+    if kind == 'state' or kind == 'prompt' or logs and line.at < logs.at - slice_ms then logs = nil end
+    if kind == 'progress' then
+      logs, keep = logs or { at = line.at, place = #result + 1, has = {} }, false
+      if not logs.has[line.node] then
+        logs.has[line.node], line = true, copy(line)
+        line.at = logs.at
+        table.insert(result, logs.place, line)
+      end
+    elseif kind == 'reply' or kind == 'shown' then
       local key = ('%d %s %s %s %s %s'):format(line.at / slice_ms, kind, line.node or line.name, line.pin or line.client ~= nil, line.ok,
         line.definite)
       keep = latest[key] == nil
@@ -59,16 +70,35 @@ local function encode(line)
   return (json:gsub('<', '\\u003c'))
 end
 
---- The last line is always kept, because it has the verdict.
 ---@param lines table[]
+---@return table[] lines with at most MESSAGES_MAX messages
+---@return integer others how many are no messages
+local function few_messages(lines)
+  local all, kept, event_at, result = 0, 0, 0, {}
+  for _, line in ipairs(lines) do all = all + (line.kind == 'message' and 1 or 0) end
+  for _, line in ipairs(lines) do
+    if line.kind == 'state' or line.kind == 'script' then event_at = line.at end
+    local wanted = line.kind == 'message' and kept < MESSAGES_MAX and (all <= MESSAGES_MAX or line.at < event_at + AFTER_MS)
+    if wanted then kept = kept + 1 end
+    if wanted or line.kind ~= 'message' then result[#result + 1] = line end
+  end
+  return result, #lines - all
+end
+
+--- The last line is always kept, because it has the verdict.
+---@param all table[]
+---@param thinned boolean?
 ---@return string
-local function bounded_text(lines)
-  if #lines > UNTHINNED_MAX then lines = thin(lines) end
+local function bounded_text(all, thinned)
+  local lines, others = few_messages(all)
+  thinned = thinned or others > UNTHINNED_MAX
+  if thinned then lines = report.thin(lines, SLICES) end
   local parts, bytes = {}, 0
   for i = 1, #lines - 1 do
     parts[i] = encode(lines[i])
     bytes = bytes + #parts[i] + 1
     if bytes > BYTES_MAX then
+      if not thinned then return bounded_text(all, true) end
       parts[i] = encode { at = lines[i].at, kind = 'script', what = 'step', text = 'The report is full: the rest of the run is left out' }
       break
     end

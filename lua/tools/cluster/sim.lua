@@ -26,9 +26,11 @@ local function call(f, ...) f(...) end
 local function run_world(self, at)
   local cluster = self.cluster
   local sliced = self.between or cluster.recording.followers[1]
+  self.world:record_messages(cluster.recording.followers[1] ~= nil)
   repeat
+    local slice = self.slow_motion and 1 or SLICE_MS
     local left = math.max(1, math.ceil(at - driver.now()))
-    local broken = self.world:run(sliced and math.min(left, SLICE_MS - self.world:now() % SLICE_MS) or left)
+    local broken = self.world:run(sliced and math.min(left, slice - self.world:now() % slice) or left)
     cluster.recording:poll()
     if broken then error(('the simulator found a broken promise: %s (seed %.0f)'):format(broken, self.seed), 0) end
     local news = self.world:stopped_for_news()

@@ -116,7 +116,7 @@ function terminal_view.start(cluster)
   end
   cluster.recording:follow(function(line)
     ended = ended or line.kind == 'ended'
-    if terminal_view.update(picture, line) or ended then draw() end
+    if terminal_view.update(picture, line) and not line.partial or ended then draw() end
   end)
 end
 

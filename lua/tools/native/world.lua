@@ -68,6 +68,8 @@ end
 
 function methods:stopped_for_news() return C.replica_world_stopped_for_news(self.w) end
 
+function methods:record_messages(on) C.replica_world_record_messages(self.w, on) end
+
 -- Returns the events of the nodes since the last call, as JSON lines; nil: there are none.
 function methods:events()
   local events = C.replica_world_take_events(self.w)

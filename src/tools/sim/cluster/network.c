@@ -51,6 +51,8 @@ static void put(struct world_end *end, const struct slice *parts, size_t count)
     uint64_t at = end->wire->world->now + delay(end->wire->world);
     end->last_at = at > end->last_at ? at : end->last_at;
     add(end, WORLD_BYTES, end->last_at, bytes);
+    if (end->wire->world->records_messages && bytes > 0)
+        world_record_message(end, slice_make(end->stream.data + end->stream.size - bytes, bytes));
 }
 
 /* This side is closed now, and the other does not know. */

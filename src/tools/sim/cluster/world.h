@@ -175,6 +175,8 @@ bool replica_world_stopped_for_news(const struct replica_world *world);
 /* With options.record: returns the events of the nodes since the last call, as JSON lines (replica_log_events). They are
  * valid until the world is used again. */
 struct slice replica_world_take_events(struct replica_world *world);
+/* With options.record: whether those events include the Raft messages between the nodes. */
+void replica_world_record_messages(struct replica_world *world, bool on);
 uint64_t replica_world_now(const struct replica_world *world);
 uint64_t replica_world_hash(const struct replica_world *world);
 uint64_t replica_world_events(const struct replica_world *world);

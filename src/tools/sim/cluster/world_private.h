@@ -192,7 +192,9 @@ struct replica_world {
     struct invariant_checker *checker;
     struct world_replies *replies;
     struct transcript transcript;
-    struct buffer recorded;   /* with options.record: the events of the nodes that were not taken yet */
+    struct buffer recorded; /* with options.record: the events of the nodes that were not taken yet */
+    bool records_messages;  /* ... and the messages, each link's not before its message_due */
+    uint64_t message_due[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
     bool stopped_for_news;    /* the last replica_world_run_to_news did */
     struct buffer log;        /* the applied entries, if they are kept */
     struct buffer log_events; /* and their events (replica/state/events.h) */
@@ -228,6 +230,8 @@ void world_trace_end(struct world_node *node);
 void world_trace_state(struct world_node *node);
 /* The sink for the events of a replica; its context is the struct world_node. It needs options.record, not a transcript. */
 void world_record(void *node, const char *event);
+/* Records a frame that is on its way to `end`, if it is a Raft message. */
+void world_record_message(const struct world_end *end, struct slice frame);
 /* A snapshot was "taken", so that it counts, or "installed". */
 void world_trace_snapshot(struct world_node *node, const char *what, raft_index index);
 void world_trace_log_job(struct world_node *node, const struct log_job *job, bool ran);

@@ -33,6 +33,44 @@ void world_record(void *node, const char *event)
     transcript_gather(out, event + 1);
 }
 
+void replica_world_record_messages(struct replica_world *world, bool on)
+{
+    world->records_messages = on && world->options.record;
+}
+
+/* Under load, each link records one message in MESSAGE_MS, after a burst. Types have the names that the lab draws. */
+void world_record_message(const struct world_end *end, struct slice frame)
+{
+    enum { MESSAGE_MS = 25, BURST_MS = 16 * MESSAGE_MS };
+    static const char *const types[] = {"RequestVote", "VoteReply",       "AppendEntries",
+                                        "AppendReply", "InstallSnapshot", "TimeoutNow"};
+    struct replica_world *world = end->wire->world;
+    const uint32_t from = end->wire->ends[1 - end->side].node;
+    struct message message;
+    size_t used = 0;
+    if (from == REPLICA_WORLD_NOBODY || end->node == REPLICA_WORLD_NOBODY)
+        return;
+    uint64_t *due = &world->message_due[from][end->node];
+    if (*due > world->now + BURST_MS || message_decode(frame, &message, &used) != STATUS_OK ||
+        message.type != MESSAGE_RAFT)
+        return;
+    *due = (*due > world->now ? *due : world->now) + MESSAGE_MS;
+    const struct raft_message *raft = &message.raft;
+    char detail[48] = "", event[200];
+    if (raft->type == RAFT_APPEND_ENTRIES)
+        snprintf(detail, sizeof detail, ",\"entries\":%" PRIu64,
+                 raft->append_entries.last_index - raft->append_entries.prev_log_index);
+    else if (raft->type == RAFT_VOTE_RESPONSE || raft->type == RAFT_APPEND_RESPONSE)
+        snprintf(detail, sizeof detail, ",\"success\":%s",
+                 (raft->type == RAFT_VOTE_RESPONSE ? raft->vote_response.granted : raft->append_response.success)
+                     ? "true"
+                     : "false");
+    snprintf(event, sizeof event,
+             "{\"kind\":\"message\",\"type\":\"%s\",\"to\":%u,\"arrives\":%" PRIu64 ",\"term\":%" PRIu64 "%s}",
+             types[raft->type], end->node + 1, end->last_at, raft->term, detail);
+    world_record(&world->nodes[from], event);
+}
+
 struct slice replica_world_take_events(struct replica_world *world)
 {
     const struct slice events = buffer_slice(&world->recorded);
