@@ -5,7 +5,7 @@ local BIN = select(2, P.sh('realpath ' .. P.BIN)):gsub('%s', '')
 local VERDICTS = { checkout = 'and charged each card once', deploy = 'are in the new format; 0 calls failed',
   failover = 'found on every node (all)', grow = '0 missing',
   lock = "Bob's write is intact", partition = 'are linearizable', snapshot = 'restored all 200 rows',
-  stale = 'the history is linearizable' }
+  overwrite = '2 nodes dropped entries', stale = 'the history is linearizable' }
 
 local p
 before_each(function()
@@ -28,7 +28,7 @@ end
 
 describe('tidelock demo', function()
   it('lists, completes and prints demos of under 60 lines', function()
-    local names = 'checkout deploy failover grow lock partition snapshot stale '
+    local names = 'checkout deploy failover grow lock overwrite partition snapshot stale '
     assert.equal(names, (select(2, P.sh(BIN .. ' demo 2> /dev/null')):gsub(' [^\n]*\n', ' ')))
     assert.equal(names, (select(2, tidelock '--complete demo ""'):gsub('\t[^\n]*\n', ' ')))
     for name in names:gmatch '%S+' do
