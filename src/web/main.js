@@ -11,6 +11,8 @@ import { showTasks } from './tasks.js'
 import { askForToken } from './token.js'
 
 startEvents(document.getElementById('events'))
+// A build without clang has neither the lab nor its lessons.
+fetch('page/lessons.json').then(answer => { document.getElementById('lab').hidden = !answer.ok }, reportError)
 
 let version // of the node when the page began
 

@@ -51,7 +51,7 @@ await resize(1280, 800)
 await prefer({ 'prefers-color-scheme': 'light' })
 
 await step('01 begins with the tour', async () => {
-  await until(find('.offer') + ' && true') // then the links of the header stay where they are
+  await until(`${find('.offer')} && !${find('#lab')}.hidden`) // then the links of the header stay where they are
   await click('a[href="page/lab.html"]')
   await titled('How a write is committed')
   assert.equal(await run(`${find('#picture .hinted')}.id`), 'node-1')
