@@ -2,6 +2,7 @@
 import { make, setText } from './dom.js'
 import { readLines } from './recording.js'
 import { Scene, textOf } from './scene.js'
+import { listenToKeys, resumeAt, stopsOf } from './story.js'
 import { drawTimeline, secondsOf } from './timeline.js'
 import { byId, say, showSpeed, Viewer, worldOf } from './viewer.js'
 
@@ -19,7 +20,7 @@ const GROUPS = {
 
 const viewer = new Viewer(byId('viewer'))
 const boxes = Object.keys(GROUPS).map(name => make('input', { type: 'checkbox', name, checked: name === 'requests', change: filterLines }))
-let run // { lines, whole: the scene after all lines, begin, end }
+let run // { lines, whole: the scene after all lines, begin, end, stops, summary: looks and text of the headline }
 let moment // { at, scene, count: of the lines in that scene }
 let listed, mark, timer
 
@@ -51,12 +52,18 @@ function filterLines() {
   showLines()
 }
 
-function seek(at) {
-  if (!moment || at < moment.at) moment = { scene: new Scene(), count: 0 }
+// Several prompts can have one time, so a stop is a number of lines. Shows the scene at a time, but after at most `most` lines.
+function seek(at, most = Infinity) {
+  at = Math.min(at, run.lines[most - 1]?.at ?? at)
+  if (!moment || at < moment.at || most < moment.count) moment = { scene: new Scene(), count: 0 }
   moment.at = Math.min(at, run.end)
   moment.scene.node(run.whole.nodes.length)
-  while (run.lines[moment.count]?.at <= moment.at) moment.scene.add(run.lines[moment.count++])
+  while (moment.count < most && run.lines[moment.count]?.at <= moment.at) moment.scene.add(run.lines[moment.count++])
   viewer.show(moment.scene)
+  const { prompt } = moment.scene
+  say(byId('headline'), ...prompt ? ['prompt', textOf(prompt.text ?? '')] : run.summary)
+  byId('back').disabled = moment.at <= run.begin && !(moment.count > run.stops[0])
+  byId('continue').disabled = moment.count === run.lines.length
   mark(moment.at)
   byId('moment').value = moment.at
   setText(byId('clock'), secondsOf(moment.at, 2))
@@ -73,21 +80,37 @@ function playOrPause() {
     pause()
     return showLines()
   }
-  if (moment.at >= run.end) seek(run.begin)
+  if (moment.count === run.lines.length) seek(run.begin, 1)
+  const stop = nextStop()
+  if (run.stops.includes(moment.count)) seek(resumeAt(run.lines, moment.count), stop)
   let last = performance.now()
   timer = setInterval(() => {
     const at = moment.at + (performance.now() - last) * byId('speed').value
     last = performance.now()
-    if (at >= run.end) pause()
-    seek(at)
+    if (at >= (run.lines[stop - 1]?.at ?? run.end)) pause()
+    seek(at, stop)
   }, FRAME_MS)
   setText(byId('play'), 'Pause')
 }
 
-function choose(at) {
+function choose(at, most) {
   pause()
-  seek(at)
+  seek(at, most)
 }
+
+const nextStop = () => run.stops.find(stop => stop > moment.count)
+
+// Next plays up to the next prompt. A second Next, or a reader who prefers no motion, goes there at once.
+function goNext() {
+  if (timer || isStill()) choose(run.end, nextStop())
+  else playOrPause()
+}
+
+function goBack() {
+  choose(run.end, run.stops.findLast(stop => stop < moment.count) ?? 1)
+}
+
+const isStill = () => matchMedia('(prefers-reduced-motion: reduce)').matches
 
 function showTimeline() {
   if (!run) return
@@ -97,6 +120,7 @@ function showTimeline() {
 
 function showParts(visible) {
   for (const id of ['viewer', 'player', 'shown']) byId(id).hidden = !visible
+  for (const id of ['back', 'continue']) byId(id).hidden = !visible || run.stops.length === 0
   byId('help').hidden = visible
 }
 
@@ -105,19 +129,19 @@ function showRun(text, name) {
   for (const line of lines) whole.add(line)
   whole.finish()
   const { verdict, totals, nodes } = whole, failed = verdict?.ok === false
-  run = { lines, whole, begin, end: Math.max(begin + 1, whole.at) }
+  run = { lines, whole, begin, end: Math.max(begin + 1, whole.at), stops: stopsOf(lines) }
   moment = undefined
   listed = []
   document.title = textOf(name ?? whole.cluster?.title ?? 'A recorded run')
   setText(byId('title'), document.title)
   setText(byId('world'), worldOf(whole))
-  say(byId('headline'), failed ? 'bad' : verdict ? 'good' : '', failed ? `Failed at ${secondsOf(verdict.at)}: ${verdict.text}`
+  run.summary = [failed ? 'bad' : verdict ? 'good' : '', failed ? `Failed at ${secondsOf(verdict.at)}: ${verdict.text}`
     : `${nodes.length} node${nodes.length === 1 ? '' : 's'}, ${secondsOf(run.end - begin, 1)}; `
-      + `requests: ${totals.ok} ok, ${totals.refused} refused, ${totals.unknown} unknown`)
+      + `requests: ${totals.ok} ok, ${totals.refused} refused, ${totals.unknown} unknown`]
   showParts(true)
   Object.assign(byId('moment'), { min: Math.floor(begin), max: Math.ceil(run.end) })
   showTimeline()
-  choose(failed ? verdict.at : begin)
+  choose(failed ? verdict.at : begin, failed ? undefined : run.stops[0])
   filterLines()
 }
 
@@ -138,6 +162,9 @@ byId('kinds').append(...boxes.map(box => make('label', {}, box, ' ', box.name)))
 byId('file').addEventListener('change', event => event.target.files[0] && open(event.target.files[0]))
 byId('moment').addEventListener('input', event => choose(event.target.valueAsNumber))
 byId('play').addEventListener('click', playOrPause)
+byId('back').addEventListener('click', goBack)
+byId('continue').addEventListener('click', goNext)
+listenToKeys()
 addEventListener('keydown', event => {
   if (event.key !== ' ' || !run || event.target.matches('button, select, input:not([type=range])')) return
   event.preventDefault()
@@ -153,5 +180,5 @@ addEventListener('resize', showTimeline)
 if (byId('recording')) {
   byId('open').hidden = true
   showRun(byId('recording').textContent)
-  if (run.whole.verdict?.ok !== false && !matchMedia('(prefers-reduced-motion: reduce)').matches) playOrPause()
+  if (run.whole.verdict?.ok !== false && !isStill() && !moment.scene.prompt) playOrPause()
 }

@@ -2,6 +2,7 @@
 import { Callers } from './callers.js'
 
 const NODES_MAX = 32, CLUSTERS_MAX = 32, RECENT_MAX = 12, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
+const NOTES_MAX = 200
 
 /** @typedef {{ at: number, kind: string, [field: string]: any }} Line */
 /** @typedef {'ok' | 'refused' | 'unknown'} Outcome */
@@ -38,6 +39,8 @@ export class Scene {
   /** @type {number[][]} */ cut = []
   /** @type {Map<number, string>} labels by pin */ pins = new Map()
   /** @type {string[]} since the last step */ notes = []
+  /** @type {string[]} the steps and notes since the last prompt, before the current step */ earlier = []
+  prompted = false // since the last step
   /** @type {Map<number, Line>} requests without a reply */ open = new Map()
   /** @type {Map<number, Record<Outcome, number>>} outcomes by the start of a slot of time */ slots = new Map()
   /** @type {{ at: number, node?: number, sort: 'step' | 'fault' | 'change', text: string }[]} */ marks = []
@@ -101,7 +104,7 @@ export class Scene {
       case 'request': if (this.open.size < OPEN_MAX) this.open.set(line.request, line); break
       case 'reply': this.addReply(line); break
       case 'pin': this.pins.set(line.pin, textOf(line.label)); break
-      case 'prompt': this.prompt = line; break
+      case 'prompt': this.prompt = line; this.prompted = true; break
       case 'continued': this.prompt = undefined; break
       case 'saving': this.saves = true; break
       case 'pace': this.pace = line; break
@@ -155,8 +158,11 @@ export class Scene {
   /** @param {Line} line */
   addScript(line) {
     const text = textOf(line.text)
-    if (line.what === 'note') return keep(this.notes, text, RECENT_MAX)
-    if (line.what === 'step') Object.assign(this, { step: text, notes: [] })
+    if (line.what === 'note') return keep(this.notes, text, NOTES_MAX)
+    if (line.what === 'step') {
+      const earlier = this.prompted ? [] : [...this.earlier, this.step, ...this.notes].filter(Boolean).slice(-NOTES_MAX)
+      Object.assign(this, { step: text, notes: [], earlier, prompted: false })
+    }
     const repairs = ['start', 'join', 'resume', 'heal', 'reconnect'].includes(line.what)
     this.mark(line, line.what === 'step' ? 'step' : repairs ? 'change' : 'fault', line.by_hand ? `${text} (by hand)` : text)
   }

@@ -5,9 +5,10 @@ import { make, setText } from './dom.js'
 import { Picture } from './picture.js'
 import { drawRegions, orderOf } from './regions.js'
 import { textOf } from './scene.js'
+import { showNotes } from './story.js'
 import { secondsOf } from './timeline.js'
 
-const NOTES = 2, LISTED = 8, ANSWER_MAX = 14, TEXT_MAX = 300 // lines, lines, characters in the picture, characters elsewhere
+const LISTED = 8, ANSWER_MAX = 16, TEXT_MAX = 300 // lines, characters in the picture, characters elsewhere
 const CAPTION_MAX = 64 // characters that fit a line in large type
 const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
 
@@ -96,7 +97,7 @@ export class Viewer {
     const leader = scene.nodes.filter(node => scene.roleOf(node) === 'leader').sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0]
     setText(byId('caption'), shorten(scene.step || (leader ? `Node ${leader.id} leads term ${leader.term}` : 'No node leads')))
     byId('caption').classList.toggle('long', scene.step.length > CAPTION_MAX)
-    byId('notes').replaceChildren(...scene.notes.slice(-NOTES).map(note => make('li', {}, shorten(note))))
+    showNotes(byId('notes'), scene)
     byId('facts').dataset.size = scene.nodes.length > 5 ? 'many' : scene.nodes.length > 3 ? 'some' : 'few'
     this.clusters.show(scene, (one, view) => this.showPicture(one, view))
     showTable(scene.active)

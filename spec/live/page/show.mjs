@@ -85,7 +85,18 @@ await step('presents a demo up to a prompt', async () => {
   assert.match(await text('#calls .ok'), /kv\.set key-\d+/)
 })
 
+await step('goes back to an earlier prompt', async () => {
+  await press('ArrowLeft')
+  await says('#status.past', /kill the leader/)
+  assert.equal(await run(find('.node.down')), null)
+  assert.ok(await run(`${find('#back')}.disabled && ${find('#heal')}.disabled`))
+  await click('#continue')
+  await says('#status.prompt', /restart/)
+  assert.ok(await run(`{ const style = getComputedStyle(${find('#continue:hover')}); style.color !== style.backgroundColor }`))
+})
+
 await step('presents a demo to its end', async () => {
+  await tell(await run(`${find('.node.down')}.id.slice(5)`), 'start', ':not(.down)')
   await click('#continue')
   await says('#status.good', /has ended/)
   const answers = await texts('#nodes td.answer')
@@ -106,6 +117,7 @@ await step('follows the next run and holds virtual time', async () => {
     assert(c:snapshot(c:leader()))
     c:step('</script><!--<script><i>', function() c:note('<i>&amp;') end)
     c:prompt('<i>Go on')
+    for _, word in ipairs { 'one', 'two', 'three' } do c:note(word) end
     c:report { html = '${directory}/talk.html', svg = '${directory}/talk.svg', title = '</title><i>' }
     error('<i>no luck', 0)`)
   started = await start('run', '--mode', 'sim', `${directory}/talk.lua`, `--show=${port}`)
@@ -173,6 +185,14 @@ await step('plays a report from a file', async () => {
   await page.go(pathToFileURL(`${directory}/talk.html`).href)
   await says('#caption', /^<\/script><!--<script><i>$/)
   assert.equal(await text('h1'), '</title><i>')
+  await says('#headline.prompt', /^<i>Go on$/)
+  assert.equal(await text('#play'), 'Play')
+  assert.equal(await text('#notes'), '<i>&amp;')
+  await click('#continue')
+  await until(`${find('#continue')}.disabled`)
+  assert.deepEqual(await texts('#notes li'), ['<i>&amp;', 'one', 'two', 'three'])
+  await click('#back')
+  await says('#headline.prompt', /^<i>Go on$/)
   assert.equal(await text('#notes'), '<i>&amp;')
   await run(`${find('#moment')}.focus()`)
   await press('Home')
