@@ -7,7 +7,9 @@ local simulated = bank.mode == 'sim'
 if simulated then bank:close() end -- a simulation has only one cluster, so there the bank is a second service
 local c = cluster { title = 'A checkout', machines = { shop = 'examples/checkout.lua', bank = simulated and 'examples/mock_bank.lua' or nil } }
 if simulated then bank = c end
-c:show('shop.ended')
+c:guard()
+c:show { 'shop.ended', label = 'shop', text = function(ended) return (ended.shipped or 0) .. ' shipped' end }
+bank:show { 'bank.totals', label = 'bank', text = function(totals) return totals.charges .. ' charges' end }
 
 -- Starts a worker that pays at the bank, and then takes `delay` seconds to finish. A simulation cannot run a command.
 ---@param delay integer

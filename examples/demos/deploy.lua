@@ -2,6 +2,7 @@
 --
 --   tidelock demo deploy        (or: tidelock run examples/demos/deploy.lua)
 local c = require 'tidelock.cluster' { title = 'A deploy under load', nodes = 3, machines = { kv = 'examples/kv.lua' } }
+c:guard()
 c:show('kv.count')
 c:show('kv.get', 'colour')
 assert(c:call('kv.set', 'colour', 'teal'))

@@ -3,6 +3,7 @@
 --   tidelock demo failover        (or: tidelock run examples/demos/failover.lua [WRITES])
 local c = require 'tidelock.cluster' { title = 'A failover', nodes = 3, machines = { kv = 'examples/kv.lua' } }
 local WRITES = tonumber(arg[1]) or 1000
+c:guard()
 c:show('kv.count')
 
 -- One client writes new keys throughout, and remembers those that the cluster acknowledged.
@@ -24,8 +25,7 @@ end
 c:note('Node %d leads three nodes, and a client writes', c:wait_leader().id)
 wait_for_writes()
 
-c:prompt('Next, we kill the leader')
-local old = c:leader()
+local old = c:prompt('Next, we kill the leader', { kill = c:leader() }) or c:leader()
 c:step(('kill -9 of node %d, after %d writes'):format(old.id, #acknowledged), function()
   old:kill()
   c:note('The other two elect node %d, and the client continues', c:wait_leader { not_node = old }.id)

@@ -3,8 +3,8 @@
 --   tidelock demo grow        (or: tidelock run examples/demos/grow.lua)
 local c = require 'tidelock.cluster' { title = 'Growing by a policy', nodes = 6, founders = 1,
   machines = { kv = 'examples/kv.lua' }, policy = 'examples/policy_autopilot.lua' }
+c:guard()
 c:show('kv.count')
-
 local acknowledged, done = {}, false
 local client = c:go(function()
   for n = 1, math.huge do

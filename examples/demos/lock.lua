@@ -3,8 +3,9 @@
 --   tidelock demo lock        (or: tidelock run examples/demos/lock.lua)
 local c = require 'tidelock.cluster' { title = 'A lock with fencing', nodes = 3,
   machines = { lock = 'examples/lock.lua', file = 'examples/demos/services/fenced_file.lua' } }
-c:show('lock.holder', 'report')
-c:show('file.read')
+c:guard()
+c:show { 'lock.holder', 'report', label = 'lock', text = function(lease) return ('%s, token %d'):format(lease.owner, lease.token) end }
+c:show { 'file.read', label = 'file' }
 
 local ada = c:step('Ada takes the lock, and writes the file with her token', function()
   local lease = assert(c:call('lock.acquire', 'report', 'ada', { ttl = '5s' }))
@@ -17,20 +18,20 @@ end)
 local stalled = false
 c:go(function()
   while not stalled do
-    c:call('lock.renew', 'report', ada.token)
+    c:with { timeout = 1000 }:call('lock.renew', 'report', ada.token)
     c:sleep(200)
   end
 end)
 
 c:prompt('Next, Bob asks for the lock')
 c:step('Bob waits in the queue', function()
-  assert(c:call('lock.acquire', 'report', 'bob', { ttl = '1h', wait = true }).place == 1, 'two clients hold the lock')
+  assert(c:call('lock.acquire', 'report', 'bob', { ttl = '30d', wait = true }).place == 1, 'two clients hold the lock')
 end)
 
-c:prompt("Next, Ada's process stalls, and the leader dies too")
+local old = c:prompt("Next, Ada's process stalls, and the leader dies too", { kill = c:leader() }) or c:leader()
 local bob = c:step('Ada stops renewing her lease, and the leader is killed', function()
   stalled = true
-  local old = c:leader():kill()
+  old:kill()
   local lease = c:wait('the lease to expire', 30000, function()
     local holder = c:query('lock.holder', 'report')
     return holder and holder.owner == 'bob' and holder

@@ -5,6 +5,7 @@
 -- An argument names a file for the report.
 local c = require 'tidelock.cluster' { title = 'A minority partition', nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'sim' }
 assert(c:call('kv.set', 'side', 'nobody'))
+c:guard()
 c:show('kv.get', 'side')
 
 -- Four clients read, write and swap three keys throughout. The cluster object records every answer.

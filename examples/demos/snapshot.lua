@@ -4,6 +4,7 @@
 local c = require 'tidelock.cluster' { title = 'A snapshot in a Lua format', nodes = 3, machines = { kv = 'examples/kv.lua' },
   snapshots = { keep = 10 } }
 local ROWS = 200
+c:guard()
 c:show('kv.count')
 
 c:step('We deploy a snapshot format in Lua: one line of JSON for each row', function()
@@ -11,18 +12,20 @@ c:step('We deploy a snapshot format in Lua: one line of JSON for each row', func
   c:wait_equal()
 end)
 
-c:prompt('Next, we kill a follower and write without it')
-local behind = c:node(c:leader().id % 3 + 1)
-local had = behind:status().last
-c:step(('Node %d misses %d writes'):format(behind.id, ROWS), function()
+local behind, had = c:node(c:leader().id % 3 + 1), 0
+local function write_without_it()
+  had = c:wait_commit()
   behind:kill()
   for n = 1, ROWS do
     assert(c:call('kv.set', 'key-' .. n, n))
     c:sleep(5)
   end
-end)
+end
+c:prompt(('Next, we kill node %d and write without it'):format(behind.id), { kill = behind })
+c:step(('Node %d misses %d writes'):format(behind.id, ROWS), write_without_it)
 
 c:prompt('Next, the other nodes take snapshots and compact their logs')
+if behind:alive() then c:step(('Node %d was restarted too early, so it misses the writes again'):format(behind.id), write_without_it) end
 c:step("Each node runs the format's write function, and verifies the file with its read function", function()
   for _, node in ipairs(c:nodes()) do
     if node ~= behind then
@@ -31,6 +34,7 @@ c:step("Each node runs the format's write function, and verifies the file with i
       c:note('Node %d wrote %d bytes, and its log now starts after entry %d', node.id, snapshot.bytes, node:status().base)
     end
   end
+  c:note('The rows begin: %s', assert(c:snapshot_text(c:leader())):match('^.-\n.-\n'):gsub('\n', ' ') .. '...')
 end)
 
 c:prompt(('No log has the entries after %d any more. Next, we restart node %d'):format(had, behind.id))

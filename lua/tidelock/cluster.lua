@@ -14,6 +14,7 @@ local sessions, setting = require 'tidelock.session', require 'tools.cluster.scr
 local recording, pins, presenter = require 'tools.cluster.recording', require 'tools.cluster.pins', require 'tools.cluster.presenter'
 local node_facts = require 'tools.cluster.node_facts'
 local call_lines = require 'tools.cluster.call_lines'
+local guard = require 'tools.cluster.guard'
 
 local cluster, handle = {}, {}
 cluster.__index, handle.__index = cluster, handle
@@ -353,7 +354,7 @@ end
 
 -- --- time and recorded events ---
 
-function cluster.sleep(_, ms) tasks.sleep(ms) end
+function cluster.sleep(_, ms) tasks.sleep(guard.stretch(ms)) end
 
 -- Runs f at the same time as the following code. -> a task; its wait() returns the results of f
 function cluster.go(_, f, ...) return tasks.go(f, ...) end
@@ -397,7 +398,10 @@ function cluster:step(title, f)
   return end_step(self, f())
 end
 
-cluster.prompt = presenter.prompt
+cluster.prompt, cluster.guard = presenter.prompt, guard.enable
+
+-- Returns what the snapshot format has written into the node's newest snapshot; nil, why.
+function cluster:snapshot_text(which) return require 'tools.native.snapshot_text'(pick(self, which)) end
 
 -- Writes the recording as a web page, an animation or JSON lines: report{ html = FILE, svg = FILE, trace = FILE, title = TEXT }.
 function cluster:report(options) return require 'tools.cluster.report'.write(self, options) end

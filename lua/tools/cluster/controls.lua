@@ -24,12 +24,40 @@ local function link_of(c, control)
   return a.id, b.id, c.cuts[a.id * 100 + b.id], c.cuts[b.id * 100 + a.id]
 end
 
-function controls.kill(c, control) running(c, control.node):kill() end
+--- Lets the script's next call of this method do nothing if the node is still as the presenter has left it.
+---@param node table
+---@param method string
+---@param alive boolean the state in which the call is done already
+---@param result any
+local function count_as_done(node, method, alive, result)
+  node[method] = function(self)
+    if self:alive() ~= alive then return getmetatable(self)[method](self) end
+    self[method] = nil
+    return result
+  end
+end
+
+--- Notes a fault for tools/cluster/guard.lua, which repairs it after the prompt.
+---@param c table
+---@param fault { node: integer?, a: integer?, b: integer? }
+local function note_fault(c, fault)
+  if c.hand_faults then table.insert(c.hand_faults, fault) end
+end
+
+function controls.kill(c, control)
+  local node = running(c, control.node):kill()
+  count_as_done(node, 'kill', false, node)
+  count_as_done(node, 'stop', false, 0)
+  count_as_done(node, 'pause', false, node)
+  count_as_done(node, 'resume', false, node)
+  note_fault(c, { node = node.id })
+end
 
 function controls.pause(c, control)
   local node = running(c, control.node)
   refuse_if(node.paused, 'node %d is already paused', node.id)
   node:pause()
+  note_fault(c, { node = node.id })
 end
 
 function controls.resume(c, control)
@@ -45,12 +73,14 @@ function controls.start(c, control)
   refuse_if(node.left, 'node %d was removed from the cluster', node.id)
   refuse_if(not node.joined, 'node %d has not joined yet; only the script can add it', node.id)
   node:start()
+  count_as_done(node, 'start', true, node)
 end
 
 function controls.cut(c, control)
   local a, b, there, back = link_of(c, control)
   refuse_if(there and back, 'the link between %d and %d is already cut', a, b)
   c:cut(a, b)
+  note_fault(c, { a = a, b = b })
 end
 
 function controls.reconnect(c, control)

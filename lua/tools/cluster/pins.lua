@@ -20,23 +20,50 @@ function pins.new(cluster)
   return self
 end
 
+local option_types = { field = 'string', text = 'function', label = 'string' }
+
 --- Pins a query. Raises errors at the line of the script.
----@param name string
+---@param first string|table its name, which its arguments follow; or { name, args..., field = NAME, text = function, label = TEXT }
 ---@return integer pin
-function pins:add(name, ...)
-  if type(name) ~= 'string' then error("show: takes the name of a query and its arguments, like c:show('kv.get', 'colour')", 3) end
-  if #self.list == PINS_MAX then error(('show: at most %d queries can be pinned'):format(PINS_MAX), 3) end
-  local args, why = wire.pack { ... }
-  if not args then error('show: ' .. why, 3) end
-  local words = { name }
-  for i = 1, select('#', ...) do
-    local word = select(i, ...)
-    words[i + 1] = type(word) == 'string' and word or wire.pack_json(wire.pack(word))
+function pins:add(first, ...)
+  local how = type(first) == 'table' and first or { first, ... }
+  local name, count = how[1], how == first and #how or 1 + select('#', ...)
+  if type(name) ~= 'string' or how == first and ... ~= nil then
+    error("show: takes the name of a query and its arguments, like c:show('kv.get', 'colour')", 3)
   end
-  self.list[#self.list + 1] = { name = name, args = args, answers = {} }
-  self.cluster.recording:add('pin', { pin = #self.list, label = table.concat(words, ' ') })
+  for key, value in pairs(how) do
+    if type(key) ~= 'number' and type(value) ~= option_types[key] then
+      error(('show: cannot use %s; the options are field = NAME, text = function(answer), label = TEXT'):format(tostring(key)), 3)
+    end
+  end
+  if #self.list == PINS_MAX then error(('show: at most %d queries can be pinned'):format(PINS_MAX), 3) end
+  local args, why = wire.pack { unpack(how, 2, count) }
+  if not args then error('show: ' .. why, 3) end
+  local words = {}
+  for i = 1, count do words[i] = type(how[i]) == 'string' and how[i] or wire.pack_json(wire.pack(how[i])) end
+  self.list[#self.list + 1] = { name = name, args = args, answers = {}, field = how.field, text = how.text }
+  self.cluster.recording:add('pin', { pin = #self.list, label = how.label or how.field or table.concat(words, ' ') })
   self.due = true
   return #self.list
+end
+
+--- Returns what a pin shows of an answer. Nil stays nil, because a replica may not have the row yet.
+---@param pin table
+---@param packed string
+---@return string? packed
+---@return table? err
+local function choose(pin, packed)
+  local _, value = wire.unpack(wire.rough(packed))
+  local ok, result = pcall(function()
+    if value ~= nil and pin.field then
+      if type(value) ~= 'table' then error('the answer has no fields', 0) end
+      value = value[pin.field]
+    end
+    if value ~= nil and pin.text then value = pin.text(value) end
+    return assert(wire.pack(value))
+  end)
+  if ok then return result end
+  return nil, { code = 'BAD_PIN', message = tostring(result) }
 end
 
 local function ask(self, node)
@@ -44,6 +71,7 @@ local function ask(self, node)
     local packed, err = node:peek(pin.name, pin.args)
     self.silent[node.id] = not packed and not err
     if self.silent[node.id] then break end
+    if packed and (pin.field or pin.text) then packed, err = choose(pin, packed) end
     if packed and #packed > VALUE_BYTES_MAX then
       packed, err = nil, { code = 'TOO_LARGE', message = ('a pinned answer can have at most %d bytes'):format(VALUE_BYTES_MAX) }
     end

@@ -1,7 +1,7 @@
 -- tools/cluster/presenter.lua: connects a script's clusters to its audience (cli/audience.lua): prompts, the page's lines and controls.
 --
 -- The audience is served only while all tasks wait. That adds no task and no turn of tasks, so watching does not change a simulation.
-local controls, pace = require 'tools.cluster.controls', require 'tools.cluster.pace'
+local controls, guard, pace = require 'tools.cluster.controls', require 'tools.cluster.guard', require 'tools.cluster.pace'
 local json, wire, recording = require 'tidelock.json', require 'tidelock.wire', require 'tools.cluster.recording'
 local setting, tasks = require 'tools.cluster.script_options', require 'tools.cluster.tasks'
 
@@ -81,6 +81,8 @@ local function apply(self, control)
     for _, one in ipairs(stages) do apply(self, { ['do'] = verb, cluster = one.number }) end
   elseif controls[verb] then
     local c = (find('number', control.cluster or 1) or error('that cluster is not open', 0)).c
+    if guard.on and not self.prompts[1] then error('this script allows that only at a prompt', 0) end
+    guard.wake()
     -- A step may be waiting for what the presenter has broken, so repairs are always allowed.
     local is_fault = verb == 'kill' or verb == 'pause' or verb == 'cut'
     for _, one in ipairs(stages) do
@@ -138,6 +140,7 @@ end
 -- Presents a cluster that was just opened: beside the open ones, or on an empty page if there are none.
 ---@param c table
 function presenter.attach(c)
+  guard.add(c)
   if not setting.audience then return end
   local self = { c = c, shown = link 'shown', prompts = {}, polled = 0, window = 0, calls = 0, published = {}, summaries = {} }
   local function publish_pace(speed, paused) publish { at = c:time(), kind = 'pace', speed = speed, paused = paused } end
@@ -166,18 +169,22 @@ end
 -- c:prompt(text): waits for Enter or the page while other tasks go on. Without an audience it returns at once.
 ---@param c table
 ---@param text string
-function presenter.prompt(c, text)
+---@param options? { kill: table|integer } the node that the script kills next
+---@return table? node that node, if the presenter has killed it
+function presenter.prompt(c, text, options)
   if type(text) ~= 'string' then error("prompt: give a string, like c:prompt('Now we kill the leader')", 2) end
+  local victim = type(options) == 'table' and options.kill and c:node(options.kill) or nil
+  if type(options) == 'table' and not victim then error('prompt: the only option is { kill = NODE }', 2) end
   local self = find('c', c) and link 'attended' and stage
   c.recording:add('prompt', { text = text })
   c.back.say(('%6.2f s  %s%s\n'):format(c:time() / 1000, text, self and '  [Enter]' or ''))
-  if self then
+  local killed = guard.prompt(self and function()
     if self.pace and not self.shown then self.pace:restart(c:time()) end
     local ticket = {}
     self.prompts[#self.prompts + 1] = ticket
     repeat until tasks.wait(tasks.now() + PROMPT_MS, function() return ticket.done end)
-  end
-  c.recording:add('continued', {})
+  end, victim, function() c.recording:add('continued', {}) end)
+  return killed
 end
 
 return presenter

@@ -238,7 +238,7 @@ function methods:answer_mismatch(name, bytes)
 end
 
 -- Returns the bytes that the format wrote into a snapshot which is known to be intact.
-local function format_output(disk, name)
+function machine.format_output(disk, name)
   local reader, section, piece, ended = ffi.new 'struct snapshot_reader *[1]', ffi.new 'uint32_t[1]', ffi.new 'struct slice', ffi.new 'bool[1]'
   local pieces = {}
   assert(C.snapshot_reader_open(disk, name, reader, native.buffer()) == C.STATUS_OK)
@@ -260,7 +260,7 @@ function methods:through(format)
   C.machine_thaw(self.m, frozen)
   local made, wrong = nil, reason(taken, why)
   if taken == C.STATUS_OK then made, wrong = build(disk, 'snapshot', self.options, why) end
-  local output = made and format and format_output(disk, 'snapshot')
+  local output = made and format and machine.format_output(disk, 'snapshot')
   disk.free(disk)
   return made, wrong, output
 end

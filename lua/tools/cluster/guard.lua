@@ -1,0 +1,80 @@
+-- tools/cluster/guard.lua: c:guard, which keeps a presenter from breaking a script, by mouse or by a long pause.
+--
+-- The mouse then works only at prompts, and each prompt ends by repairing what was broken during it. While nobody does anything at a
+-- prompt, the script's tasks slow down, so that its data and its history stay small.
+local tasks = require 'tools.cluster.tasks'
+
+local guard = { on = false }
+
+local QUIET_MS, SLEEP_MS, SETTLE_MS, POLL_MS = 20000, 1000, 20000, 20
+
+local clusters = {} -- all that were opened
+local rehearsal_ms = 0
+local quiet_since ---@type number? set during a prompt
+
+---@param c table a cluster that was just opened
+function guard.add(c) clusters[#clusters + 1] = c end
+
+--- c:guard { rehearse = ms }
+---@param options? { rehearse: number? } how long a prompt lasts without an audience
+function guard.enable(_, options)
+  for key, ms in pairs(type(options) == 'table' and options or { options }) do
+    if key ~= 'rehearse' or type(ms) ~= 'number' or not (ms >= 0 and ms < 2^53) then error('guard: takes nothing, or { rehearse = ms }', 2) end
+  end
+  guard.on, rehearsal_ms = true, options and options.rehearse or 0
+end
+
+--- Returns how long c:sleep(ms) lasts.
+---@param ms number
+---@return number
+function guard.stretch(ms) return quiet_since and tasks.now() - quiet_since > QUIET_MS and math.max(ms, SLEEP_MS) or ms end
+
+--- Brings the tasks back to full speed, so that the audience sees what a control does to them.
+function guard.wake() quiet_since = quiet_since and tasks.now() end
+
+--- Returns a function that repairs what the mouse breaks from now on. It leaves the node `spared` down.
+---@param c table
+---@param spared table?
+---@return fun()
+local function checkpoint(c, spared)
+  c.hand_faults = {}
+  return function()
+    local faults, nodes = c.hand_faults, {}
+    c.hand_faults = nil
+    if c.recording.ended or not faults[1] then return end
+    for _, fault in ipairs(faults) do
+      local node = c.list[fault.node]
+      if fault.a and c.cuts[fault.a * 100 + fault.b] then c:reconnect(fault.a, fault.b)
+      elseif node and node.paused then node:resume()
+      elseif node and node ~= spared and not node:alive() and not node.left then node:start() end
+    end
+    for _, node in ipairs(c.list) do nodes[#nodes + 1] = node:alive() and not node.paused and node or nil end
+    -- The script expects nodes that answer and know their leader. Its own faults may prevent that, so the deadline is no error.
+    local deadline = tasks.now() + SETTLE_MS
+    for _, node in ipairs(nodes) do
+      while tasks.now() < deadline and node:alive() do
+        local status = node:status()
+        if status and (status.leader ~= 0 or next(c.cuts) or spared) then break end
+        tasks.sleep(POLL_MS)
+      end
+    end
+  end
+end
+
+--- Runs a prompt.
+---@param wait fun()? waits for the audience, if there is one
+---@param victim table? the node that the script is about to kill
+---@param continued fun() is called before the repairs
+---@return table? victim if the presenter has killed it
+function guard.prompt(wait, victim, continued)
+  local repairs = {}
+  for i, c in ipairs(guard.on and clusters or {}) do repairs[i] = checkpoint(c, victim) end
+  quiet_since = guard.on and tasks.now() or nil
+  if wait then wait() elseif rehearsal_ms > 0 then tasks.sleep(rehearsal_ms) end
+  quiet_since = nil
+  continued()
+  for _, repair in ipairs(repairs) do repair() end
+  return victim and not victim:alive() and victim or nil
+end
+
+return guard

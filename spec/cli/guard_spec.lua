@@ -1,0 +1,75 @@
+-- A presenter cannot break a demo: long pauses at prompts, and the mouse. Also pins that choose a field or a text.
+local P = require 'spec.support.processes'
+
+local OPEN = "local c = require 'tidelock.cluster' { machines = { kv = 'examples/kv.lua' } }\n"
+
+local p
+before_each(function() p = P.new(1) end)
+after_each(function() p:close() end)
+
+describe('a guarded demo', function()
+  for _, name in ipairs { 'checkout', 'deploy', 'failover', 'grow', 'lock', 'partition', 'snapshot' } do
+    it(('%s survives a long pause at each prompt #long'):format(name), function()
+      local source, found = select(2, P.sh(('cat examples/demos/%s.lua'):format(name))):gsub('c:guard%(%)', 'c:guard { rehearse = 40000 }')
+      assert.equal(1, found)
+      local said = p:says('run --mode sim ' .. p:write('demo.lua', source), 0)
+      assert.is_true(tonumber(said:match '([%d.]+) s  Verdict') > 80, said)
+    end)
+  end
+
+  it('slows its tasks down at a quiet prompt, and only there', function()
+    p:says('run --mode sim ' .. p:write('quiet.lua', OPEN .. [[
+      c:guard { rehearse = 30000 }
+      local turns = 0
+      c:go(function() while true do c:sleep(100) turns = turns + 1 end end)
+      c:prompt('wait')
+      assert(turns > 200 and turns < 220, turns)
+      c:sleep(3000)
+      assert(turns > 225, turns)
+      assert(not pcall(c.guard, c, { rehearsal = 1 }) and not pcall(c.guard, c, 5))]]), 0)
+  end)
+
+  it('counts a kill and a restart by mouse as done, and repairs other faults', function()
+    local url = ('http://127.0.0.1:%d/'):format(p.ports[1])
+    local function await(text) p:wait(text, function() return p:read 'show.said':find(text, 1, true) end) end
+    local function control(body, expected)
+      assert.matches(expected or '"ok":true', (select(2, P.sh(([[curl -sS -m 60 -d '{"do":%s}' %scontrol]]):format(body, url)))))
+    end
+    p:background(('run --mode sim --show=%d %s'):format(p.ports[1], p:write('talk.lua', OPEN .. [[
+      c:guard()
+      local dead = c:prompt('first', { kill = c:node(1) })
+      dead:kill()
+      assert(c:call('kv.set', 'a', 1))
+      c:prompt('second')
+      dead:start()
+      c:wait_equal()
+      print('again:', pcall(dead.start, dead))
+      while true do c:sleep(1000) end]])), 'show')
+    await(url)
+    P.sh(('curl -sN -m 300 %sevents > /dev/null 2>&1 & true'):format(url))
+    await 'first'
+    for _, body in ipairs { '"speed","speed":20', '"kill","node":1', '"kill","node":2', '"pause","node":3', '"cut","a":2,"b":3',
+      '"continue"' } do control(body) end
+    await 'second'
+    control '"start","node":1'
+    control '"continue"'
+    await 'node 1 runs already'
+    assert.matches('again:\tfalse', p:read 'show.said')
+    control('"kill","node":1', 'only at a prompt')
+  end)
+end)
+
+describe('a pin', function()
+  it('shows a field or a text of an answer, and says what is wrong with it', function()
+    p:says('run --mode sim ' .. p:write('pins.lua', OPEN .. [[
+      assert(c:call('kv.set', 'a', { token = 7, padding = ('x'):rep(5000) }))
+      c:show { 'kv.get', 'a', field = 'token' }
+      c:show { 'kv.get', 'a', label = 'lease', text = function(row) return 'token ' .. row.token end }
+      c:show { 'kv.count', field = 'size' }
+      c:wait_equal()
+      c:sleep(200)
+      c.recording:follow(function(line) if line.pin then print(line.pin, line.label or line.value or line.error) end end)
+      print(pcall(c.show, c, { 'kv.get', 'a', feld = 'token' }))]]), 0,
+      '1\ttoken\n', '1\t7\n', '2\tlease\n', '2\ttoken 7\n', '3\tBAD_PIN: the answer has no fields\n', 'cannot use feld')
+  end)
+end)
