@@ -319,7 +319,10 @@ bool replica_has_token(const struct replica *replica, const uint8_t *hash)
 
 bool replica_knows_access(const struct replica *replica)
 {
-    return trust_in_tokens(replica) == TRUST_ALL;
+    /* The first leader of a cluster has yet to propose the founding services, whose rules admit end users. */
+    const bool is_forming =
+        replica->initial_code.count > 0 && !replica->initial_code.dropped && !replica_has_code(replica);
+    return trust_in_tokens(replica) == TRUST_ALL && !is_forming;
 }
 
 struct slice replica_issuers(const struct replica *replica)
@@ -401,7 +404,7 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
         return false;
     if (!rules_admit(replica, request, slice_equal(request->name, admin_rows[ADMIN_batch].name))) {
         /* Code that this node has yet to apply may admit the call. */
-        if (trust_in_tokens(replica) != TRUST_ALL || replica->notes.last_code > replica->applier.applied)
+        if (!replica_knows_access(replica) || replica->notes.last_code > replica->applier.applied)
             return refuse_as_behind(replica, refusal);
         (void)snprintf(refusal->why, sizeof refusal->why, "%s", user_denial(request->user));
         return false;
