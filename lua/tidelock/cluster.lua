@@ -12,7 +12,8 @@
 local tasks, calls, settled = require 'tools.cluster.tasks', require 'tools.cluster.call_history', require 'tools.cluster.is_idle'
 local sessions, setting = require 'tidelock.session', require 'tools.cluster.script_options'
 local recording, pins, presenter = require 'tools.cluster.recording', require 'tools.cluster.pins', require 'tools.cluster.presenter'
-local node_facts = require 'tools.cluster.node_facts'
+local node_facts, known = require 'tools.cluster.node_facts', require 'tools.cluster.options'
+local link_delays, users = require 'tools.cluster.links', require 'tools.cluster.users'
 local call_lines = require 'tools.cluster.call_lines'
 local guard = require 'tools.cluster.guard'
 
@@ -25,9 +26,6 @@ local running = {} -- open clusters, in the order in which they were opened
 
 -- --- opening ---
 
-local keys = { mode = true, nodes = true, machine = true, machines = true, flags = true, timeout = true, seed = true,
-  direct = true, founders = true, policy = true, ports = true, priorities = true, snapshots = true, title = true,
-  format = true, tags = true, zones = true }
 local snapshot_keys = { bytes = true, entries = true, every = true, keep = true }
 
 local function is_whole(number, low, high)
@@ -38,12 +36,8 @@ end
 local function check(options)
   local function wrong(text) error('cluster: ' .. text, 4) end
   if type(options) ~= 'table' then wrong("takes a table, like { nodes = 3, machine = 'kv.lua' }") end
-  for key in pairs(options) do
-    if not keys[key] then
-      wrong('unknown key ' .. tostring(key) .. '; there are direct, flags, format, founders, machine, machines, mode, nodes, policy, '
-        .. 'ports, priorities, seed, snapshots, tags, timeout, title, zones')
-    end
-  end
+  local unknown = known.unknown(options)
+  if unknown then wrong(unknown) end
   local mode = options.mode or 'live'
   if mode ~= 'live' and mode ~= 'sim' then wrong("mode '" .. tostring(mode) .. "' is not there; 'live' and 'sim' are") end
   mode = setting.mode or mode
@@ -60,6 +54,12 @@ local function check(options)
   if options.title ~= nil and type(options.title) ~= 'string' then wrong('title must be a string') end
   if options.machines ~= nil and type(options.machines) ~= 'table' then wrong("machines must be a table: { kv = 'kv.lua' }") end
   if not options.machine and not next(options.machines or {}) then wrong("no machine; give machine = 'kv.lua'") end
+  if options.machine and options.machines then wrong("give either machine or machines, like machines = { 'kv.lua', 'lock.lua' }") end
+  for key, word in pairs(type(options.flags or {}) == 'table' and (options.flags or {}) or { false }) do
+    if type(key) ~= 'number' or type(word) ~= 'string' and type(word) ~= 'number' then
+      wrong('flags are a list of arguments for all nodes; zones, tags and priorities are by node')
+    end
+  end
   local invalid = node_facts.check(options, nodes or 3)
   if invalid then wrong(invalid) end
   for id, priority in pairs(options.priorities or {}) do
@@ -93,8 +93,12 @@ local function open(options, prepared)
   how.nodes = setting.nodes or options.nodes or 3
   local self = setmetatable({ mode = mode, timeout = options.timeout or 10000, free = {}, single = {}, clients = 0, requests = 0,
     cuts = {}, open_steps = 0 }, cluster)
+  local links, why = link_delays.new(how, mode)
+  self.links, self.zones = links or error('cluster: ' .. why, 2), node_facts.zones(how)
   self.back = require(mode == 'sim' and 'tools.cluster.sim' or 'tools.cluster.live').open(self, how)
   running[#running + 1] = self
+  self.links:apply(self.back)
+  known.note_ignored(options, mode, self.back.say)
   self.list, self.dir, self.to, self.seed = self.back.list, self.back.dir, self.back.to, self.back.seed
   self.calls = calls.new(function() return self:time() end)
   self.recording = recording.new(function() return self.started and self:time() or 0 end, function()
@@ -103,7 +107,7 @@ local function open(options, prepared)
     return events, events and base - self.started
   end)
   self.recording:add('cluster', { title = options.title or setting.file or 'A cluster of tidelock', mode = mode, seed = self.seed,
-    nodes = #self.list })
+    nodes = #self.list, zones = self.zones })
   for id = 1, how.founders or #self.list do self.list[id]:start() end
   self.started = self.back.now()
   presenter.attach(self)
@@ -126,6 +130,13 @@ end
 
 function cluster:nodes() return self.list end
 function cluster:node(id) return type(id) == 'table' and id or self.list[id] end
+
+-- Returns the nodes of a zone.
+function cluster:zone(name)
+  local list = {}
+  for id, zone in ipairs(self.zones or {}) do list[#list + 1] = zone == name and self.list[id] or nil end
+  return list[1] and list or error(('zone: no node is in %s; see the option zones'):format(tostring(name)), 2)
+end
 
 for _, verb in ipairs { 'start', 'kill', 'stop', 'pause', 'resume', 'snapshot' } do
   cluster[verb] = function(self, which, ...)
@@ -161,20 +172,20 @@ end
 -- --- clients ---
 
 -- Returns a client that no other task uses: of one node, or of all.
-local function take(self, one)
-  local place = one and one.id or 0
+local function take(self, one, token)
+  local place = (one and one.id or 0) .. ' ' .. (token or '')
   self.free[place] = self.free[place] or {}
   local found = table.remove(self.free[place])
   if not found then
     self.clients = self.clients + 1
     found = self.back:client(one, self.timeout)
-    found.name = 'c' .. self.clients
+    found.name, found.token = 'c' .. self.clients, token or found.token
   end
   return found, self.free[place]
 end
 
 local function ask(self, options, verb, name, ...)
-  local c, free = take(self, options.node)
+  local c, free = take(self, options.node, options.token)
   c.timeout, c.read = options.timeout or self.timeout, options.read
   local stale = verb == 'query' and options.read == 'stale'
   local call = (stale and self.calls.describe or self.calls.began)(self.calls, c.name, name, ...)
@@ -228,16 +239,9 @@ function cluster:undeploy(mount, options)
   return done, nil, index
 end
 
-local change_keys = { add = true, by = true, demote = true, promote = true, remove = true, replace = true }
-
 -- Converts the argument of change_members to the form for tidelock.members_change. A node that may need an invitation gets its address.
 local function read_changes(self, what)
   local changes = {}
-  for key in pairs(type(what) == 'table' and what or {}) do
-    if not change_keys[key] then
-      error(('change_members: unknown key %s; there are add, by, demote, promote, remove, replace'):format(key), 3)
-    end
-  end
   for _, verb in ipairs { 'add', 'promote', 'demote', 'remove', 'replace' } do
     local list = what[verb]
     for _, which in ipairs(type(list) == 'table' and not list.id and list or { list }) do
@@ -270,48 +274,47 @@ function cluster:restore(which)
   self.cuts, self.cuts_changed = {}, next(self.cuts) ~= nil
   local done, why = self.back:restore(one)
   if not done then return nil, { code = 'IO', message = why, definite = false } end
+  self.links:apply(self.back)
   self:happened('restore', one.id, ('a new cluster begins with the snapshot of node %d'):format(one.id))
   return snapshot
 end
 
 local reads = { linearizable = true, lease = true, stale = true }
-local with_keys = { name = true, timeout = true, node = true, read = true, session = true }
 
 -- Returns an object with c:call and c:query under other conditions: within `timeout` ms, at one node, with read = 'lease' or 'stale', or
--- exactly once in a session.
+-- exactly once in a session, or as a user or a token.
 function cluster:with(options)
-  for key in pairs(options) do
-    if not with_keys[key] then error('with: unknown key ' .. tostring(key) .. '; there are name, node, read, session, timeout', 2) end
-  end
   local session = options.session
   if type(session) == 'string' then session = sessions.of(session)
   elseif session ~= nil and getmetatable(session) ~= sessions then error('with: session is what c:session{} gave, or its text', 2) end
   if options.timeout ~= nil and not is_whole(options.timeout, 1, 3600000) then error('with: timeout must be a whole number of ms', 2) end
   if options.name ~= nil and (type(options.name) ~= 'string' or options.name == '') then error("with: name is a string, like 'Ann'", 2) end
   if options.read ~= nil and not reads[options.read] then error("with: read is 'linearizable', 'lease' or 'stale'", 2) end
-  return setmetatable({ cluster = self, options = { timeout = options.timeout, read = options.read, session = session,
-    name = options.name, node = options.node and pick(self, options.node) } }, handle)
+  local token, why = users.token(self, options)
+  if why then error('with: ' .. why, 2) end
+  return setmetatable({ cluster = self, options = { token = token, timeout = options.timeout, read = options.read, session = session,
+    name = options.name, user = options.user, node = options.node and pick(self, options.node) } }, handle)
 end
 
 function handle:call(name, ...) return ask(self.cluster, self.options, 'call', name, ...) end
 function handle:query(name, ...) return ask(self.cluster, self.options, 'query', name, ...) end
 
 -- Makes a client for one purpose. It is closed with the cluster.
-local function own_client(self, one, timeout)
+local function own_client(self, one, timeout, token)
   local c = self.back:client(one, timeout)
-  self.single[#self.single + 1] = c
+  self.single[#self.single + 1], c.token = c, token or c.token
   return c
 end
 
 -- Opens a session: c:session{ ttl = ms, keep = false }. It is kept alive until session:close(), or until the cluster is closed. Use it in
 -- c:with{ session = s }, or with its own call method. -> tidelock/session.lua; nil, error
-function cluster:session(options)
-  local c = own_client(self, nil, self.timeout)
+local function open_session(self, options, token)
+  local c = own_client(self, nil, self.timeout, token)
   local session, err = c:session(options)
   if not session then return nil, err end
   if (options or {}).keep ~= false then
     tasks.go(function()
-      local keeper = own_client(self, nil, session.ttl)
+      local keeper = own_client(self, nil, session.ttl, token)
       local kept, why
       repeat
         tasks.sleep(session.ttl / 3)
@@ -322,6 +325,9 @@ function cluster:session(options)
   end
   return session
 end
+
+function cluster:session(options) return open_session(self, options) end
+function handle:session(options) return open_session(self.cluster, options, self.options.token) end
 
 -- Watches events: c:watch('kv.changed', { prefix, from, node }). -> tidelock/watch.lua
 function cluster:watch(what, options)
@@ -334,7 +340,7 @@ end
 -- Follows a query: c:live('kv.get', 'a'), or c:with{ node = 1 }:live('kv.get', 'a'). -> tidelock/live.lua
 function handle:live(name, ...)
   local options = self.options
-  local c = own_client(self.cluster, options.node, options.timeout or self.cluster.timeout)
+  local c = own_client(self.cluster, options.node, options.timeout or self.cluster.timeout, options.token)
   c.read = options.read
   local live, err = c:live(name, ...)
   self.cluster.single[#self.cluster.single + 1] = live
@@ -569,16 +575,25 @@ function cluster:lose(share)
     all.overtaken or 0))
 end
 
--- slow(node, { disk = ms, script = ms, snapshots = ms }): the longest time for a write, an entry, a step of a snapshot. slow{ links = ms }: the
--- longest delay between nodes.
+-- slow(node, { disk = ms, script = ms, snapshots = ms }): the longest time for a write, an entry, a step of a snapshot; and `links`, the
+-- longest delay to and from it. slow{ links = ms }: the longest delay between nodes, or `from` and `to` a node or a zone.
 function cluster:slow(which, how)
-  if type(which) == 'table' and which.links then
+  if type(which) == 'table' and (which.from or which.to) then
+    local function place(given) return type(given) == 'table' and pick(self, given, 3).id or given end
+    local from, to = place(which.from), place(which.to)
+    must('slow', self.links:slow(self.back, from, to, which.links))
+    self:happened('slow', nil, ('links from %s to %s take up to %g ms'):format(from or 'any node', to or 'any node', which.links))
+  elseif type(which) == 'table' and which.links then
     must('slow', self.back:slow(nil, { links = which.links }))
     self:happened('slow', nil, ('links take up to %g ms'):format(which.links))
   else
     local one = pick(self, which)
     if type(how) ~= 'table' then error('slow: say what, like { disk = 50 }', 2) end
-    must('slow', self.back:slow(one, how))
+    if how.disk or how.script or how.snapshots or not how.links then must('slow', self.back:slow(one, how)) end
+    if how.links then
+      must('slow', self.links:slow(self.back, one.id, nil, how.links))
+      self.links:slow(self.back, nil, one.id, how.links)
+    end
     self:happened('slow', one.id)
   end
   self.slowed = true
@@ -616,6 +631,7 @@ function cluster:heal()
   for _, a in ipairs(self.list) do
     for _, b in ipairs(self.list) do if a ~= b then cut(self, a, b, false) end end
   end
+  self.links:heal(self.back)
   if self.losing then self.back:lose(0, 0, 0) end
   if self.slowed then self.back:slow(nil, {}) end
   for _, n in ipairs(self.list) do
@@ -648,5 +664,8 @@ end
 function cluster.close_all(failure)
   while running[1] do running[#running]:close(failure) end
 end
+
+known.enforce(cluster)
+known.enforce(handle)
 
 return setmetatable(cluster, { __call = function(_, options) return open(options) end })

@@ -4,8 +4,8 @@ local P, pty = require 'spec.support.processes', require 'spec.support.pty'
 local BIN = select(2, P.sh('realpath ' .. P.BIN)):gsub('%s', '')
 local VERDICTS = { checkout = 'and charged each card once', deploy = 'are in the new format; 0 calls failed',
   failover = 'found on every node (all)', grow = '0 missing',
-  lock = "Bob's write is intact", partition = 'are linearizable', snapshot = 'restored all 200 rows',
-  overwrite = '2 nodes dropped entries', stale = 'the history is linearizable' }
+  lock = "Bob's write is intact", partition = 'are linearizable', region = 'followed the policy',
+  snapshot = 'restored all 200 rows', overwrite = '2 nodes dropped entries', stale = 'the history is linearizable' }
 
 local p
 before_each(function()
@@ -28,7 +28,7 @@ end
 
 describe('tidelock demo', function()
   it('lists, completes and prints demos of under 60 lines', function()
-    local names = 'checkout deploy failover grow lock overwrite partition snapshot stale '
+    local names = 'checkout deploy failover grow lock overwrite partition region snapshot stale '
     assert.equal(names, (select(2, P.sh(BIN .. ' demo 2> /dev/null')):gsub(' [^\n]*\n', ' ')))
     assert.equal(names, (select(2, tidelock '--complete demo ""'):gsub('\t[^\n]*\n', ' ')))
     for name in names:gmatch '%S+' do
@@ -74,6 +74,7 @@ describe('a demo fails', function()
     ['if the migration loses a value #long'] = { 'deploy.lua', 'kv_v2.lua', 's/value, revision = 1/0, revision = 1/', 'is lost' },
     ['if the format loses rows #long'] = { 'snapshot.lua', 'formats/jsonl.lua', '/:put(key/d', 'snapshot.lua:' },
     ['if a swap is not atomic #long'] = { 'partition.lua', 'kv.lua', '/if now ~= old/d;s/return new end/return old end/', 'linearizable' },
+    ['if the policy prefers another region #long'] = { 'region.lua', 'demos/services/nearest.lua', 's/asia = 3/asia = 0/', 'a leader in' },
     ['if a voter lacks a write #long'] = { 'grow.lua', 'kv.lua', LOSE_SEVEN, 'is lost' },
   } do
     it(title, function()

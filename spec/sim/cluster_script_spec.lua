@@ -139,7 +139,7 @@ describe('a script on virtual time', function()
     assert.truthy(said:find('late.lua:2: cluster: mode \'sim\' starts the script over', 1, true), said)
     assert.truthy(said:find('--mode sim', 1, true), said)
     status, said = tidelock('run --mode live ' .. write('live.lua', code .. 'print(c.mode, c.seed) c:close()'))
-    assert.same({ 0, 'live\tnil\n' }, { status, said })
+    assert.same({ 0, "note: the option seed has no effect in mode 'live'\nlive\tnil\n" }, { status, said })
   end)
 
   it('names the seed that failed', function()
@@ -425,7 +425,7 @@ describe('report', function()
       c:report { html = '@/notes.html', svg = '@/notes.svg' }]]):gsub('@', dir), nil)
     assert.equal(0, status, said)
     local totals, lines = { ['true'] = 0, ['false'] = 0 }, select(2, split 'calls.html')
-    for count, ok in lines:gmatch '"count":(%d+),"definite":true,"ok":(%a+)' do totals[ok] = totals[ok] + tonumber(count) end
+    for count, ok in lines:gmatch '"count":(%d+),"definite":true,[^\n]-"ok":(%a+)' do totals[ok] = totals[ok] + tonumber(count) end
     assert.same({ ['true'] = 8001, ['false'] = 4000 }, totals)
     assert.truthy(#lines < 90000, #lines)
     lines = select(2, split 'notes.html')
@@ -450,11 +450,12 @@ describe('report', function()
     assert.truthy(said:find('--html is for a script', 1, true), said)
   end)
 
-  it('ignores the options that only real processes have', function()
+  it('notes the options that only real processes have', function()
     local file = write('live.lua', [[local c = require 'tidelock.cluster' { machine = 'examples/kv.lua', ports = { 7301, 7302, 7303 },
       flags = { '--http-files', 'examples/guests.html' }, direct = true }
       print(c.mode, (c:call('kv.set', 'a', 1)))]])
-    assert.same({ 0, 'sim\ttrue\n' }, { tidelock('run --mode sim ' .. file) })
+    local notes = ('direct flags ports '):gsub('(%a+) ', "note: the option %1 has no effect in mode 'sim'\n")
+    assert.same({ 0, notes .. 'sim\ttrue\n' }, { tidelock('run --mode sim ' .. file) })
   end)
 
   it('does not begin with more nodes than there can be', function()

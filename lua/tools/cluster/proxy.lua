@@ -5,7 +5,7 @@
 -- names its sender (wire/message.h), and carries that node's messages one way. Any other connection is a client's, and is only forwarded.
 -- While a node's own port refuses connections, its port here does too, so that the others notice its end as they would without a proxy.
 -- Orders come as lines on the control port, and each gets a line as answer: "cut FROM TO on|off", "lose LOST DOUBLED OVERTAKEN" (fractions of
--- the core's frames), "delay MS" (the maximum; 0: no delay).
+-- the core's frames), "delay MS" (the maximum; 0: no delay), "link FROM TO LATENCY DELAY" (ms; a DELAY other than 0 replaces that of all links).
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 
 local proxy = {}
@@ -14,6 +14,7 @@ local PENDING_MAX, IDLE_SECONDS, MARK = 4 * 1024 * 1024, 3600, '\193'
 local START_SECONDS, REOPEN_SECONDS = 30, 0.02
 
 local cuts, loss, delay = {}, { lost = 0, doubled = 0, overtaken = 0 }, 0
+local links, PLAIN = {}, { latency = 0 } -- by 'FROM TO'
 local pairs_open = {} -- connections, by the accepted socket
 
 -- Makes one direction: bytes from `source` go to `sink`.
@@ -30,9 +31,10 @@ end
 
 local function add(way, bytes)
   if bytes == '' then return end
-  local now = sys.now()
+  local link = links[way.name] or PLAIN
+  local most = link.delay or delay
   -- Later data must not arrive earlier.
-  way.due = math.max(way.due, delay > 0 and now + math.random(delay) / 1000 or now)
+  way.due = math.max(way.due, sys.now() + (link.latency + (most > 0 and math.random(most) or 0)) / 1000)
   way.queue[#way.queue + 1] = { bytes = bytes, due = way.due }
   way.bytes = way.bytes + #bytes
 end
@@ -71,7 +73,7 @@ local function take(one, bytes)
     local size, kind, from = wire.link_frame(way.input:sub(2))
     if size == nil then return true end
     if kind ~= 'hello' then return false end
-    one.from = from
+    one.from, way.name, one.back.name = from, from .. ' ' .. one.to, one.to .. ' ' .. from
     if cuts[from .. ' ' .. one.to] then return false end
     add(way, MARK)
     way.input = way.input:sub(2)
@@ -135,7 +137,7 @@ local function accept(door)
 end
 
 local function obey(line)
-  local word, a, b, c = line:match('^(%a+) (%S+) ?(%S*) ?(%S*)$')
+  local word, a, b, c, d = line:match('^(%a+) (%S+) ?(%S*) ?(%S*) ?(%S*)$')
   if word == 'cut' then
     cuts[a .. ' ' .. b] = c == 'on' or nil
     for _, one in pairs(pairs_open) do
@@ -143,6 +145,7 @@ local function obey(line)
     end
   elseif word == 'lose' then loss = { lost = tonumber(a), doubled = tonumber(b), overtaken = tonumber(c) }
   elseif word == 'delay' then delay = tonumber(a)
+  elseif word == 'link' then links[a .. ' ' .. b] = { latency = tonumber(c), delay = d ~= '0' and tonumber(d) or nil }
   else return 'what?' end
   return 'ok'
 end
@@ -239,6 +242,8 @@ function remote:order(format, ...)
   until answer:find('\n', 1, true)
   assert(answer == 'ok\n', answer)
 end
+
+function remote:link(...) self:order('link %d %d %d %d', ...) end
 
 function remote:close()
   self.socket:close()

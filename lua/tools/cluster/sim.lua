@@ -1,6 +1,6 @@
 -- tools/cluster/sim.lua: the nodes of a cluster in mode 'sim': replicas in a simulated world, on virtual time.
 --
--- Only one world is open at a time, and the script's clock is the world's. Scripts get here through lua/tools/cluster/prelude.lua.
+-- Each cluster has a world, and the script's clock is that of the oldest. Scripts get here through lua/tools/cluster/prelude.lua.
 local world, wire, machines = require 'tools.native.world', require 'tidelock.wire', require 'tidelock.node'
 local reasons, node_facts = require 'internal.reasons', require 'tools.cluster.node_facts'
 local client, tasks, setting = require 'tidelock.client', require 'tools.cluster.tasks', require 'tools.cluster.script_options'
@@ -13,33 +13,39 @@ local LINKS_MS, WRITE_MS, APPLY_MS, SNAPSHOT_MS, ELECTION_MS, HEARTBEAT_MS = 3, 
 local SNAPSHOT_BYTES, SNAPSHOT_KEEP = 64 * 1024 * 1024, 100000 -- the defaults of `tidelock start`
 local SLICE_MS = 10
 
-local open     -- the open world; its `base`: virtual ms when it began
+local opened = {} -- the open clusters, oldest first; the `base` of each: virtual ms when its world began
 local clock = 0 -- virtual ms while no world is open
 
 local driver = {}
-function driver.now() return open and open.base + open.world:now() or clock end
+local function time_of(self) return self.base + self.world:now() end
+function driver.now() return opened[1] and time_of(opened[1]) or clock end
 
 local function call(f, ...) f(...) end
 
 -- Runs the world until `at`, or until it has news. The script must not continue between slices: it could notice something earlier than in a
 -- run that nobody watches. Pins are read at fixed times for the same reason.
-local function run_world(self, at)
+local function run_world(self, at, between)
   local cluster = self.cluster
-  local sliced = self.between or cluster.recording.followers[1]
+  local sliced = between or cluster.recording.followers[1]
   self.world:record_messages(cluster.recording.followers[1] ~= nil)
   repeat
     local slice = self.slow_motion and 1 or SLICE_MS
-    local left = math.max(1, math.ceil(at - driver.now()))
+    local left = math.max(1, math.ceil(at - time_of(self)))
     local broken = self.world:run(sliced and math.min(left, slice - self.world:now() % slice) or left)
     cluster.recording:poll()
     if broken then error(('the simulator found a broken promise: %s (seed %.0f)'):format(broken, self.seed), 0) end
     local news = self.world:stopped_for_news()
     if cluster.pins and self.world:now() % SLICE_MS == 0 then cluster.pins:refresh(call) end
-  until self.between and self.between() or news or driver.now() >= at
+  until between and between() or news or time_of(self) >= at
 end
 
+-- Several worlds advance by 1 ms at a time, so that none is ahead when another has news.
 function driver.idle(at)
-  if open then run_world(open, at) else clock = at end
+  local first = opened[1]
+  if first then run_world(first, opened[2] and driver.now() + 1 or at, first.between) else clock = at end
+  for i = 2, #opened do
+    while time_of(opened[i]) < driver.now() do run_world(opened[i], driver.now()) end
+  end
   setting.clock(WALL_START_MS + driver.now())
 end
 
@@ -58,6 +64,18 @@ function own:connect()
   return true
 end
 
+local function refuse(entry, code, message) entry.refusal = wire.pack { code = code, message = message } end
+
+-- Answers tidelock.guest, which a real node does outside its replica.
+local function admit_guest(one, entry)
+  local allowed, backing = one.world:allows_guests(one.id), one.backing
+  if allowed == nil then return refuse(entry, 'NO_LEADER', 'this node has not caught up with a leader: try again, or ask another') end
+  if not allowed then return refuse(entry, 'DENIED', "no deployed command or query has allow = 'guests' (tidelock help users)") end
+  backing.guests = backing.guests + 1
+  local user = ('guest|%032x'):format(backing.guests)
+  entry.said = wire.pack { token = backing:credential(user), user = user }
+end
+
 -- Sends a request to a node. A paused node gets it when it continues.
 local function deliver(one, entry)
   entry.world = one.world
@@ -65,9 +83,15 @@ local function deliver(one, entry)
     one.held[#one.held + 1] = entry
   elseif entry.name == 'tidelock.status' then
     entry.said = one.world:status(one.id)
+  elseif entry.name == 'tidelock.guest' then
+    admit_guest(one, entry)
   else
-    entry.number = one.world:request(one.id, entry.name, entry.args, entry.timeout, entry.read, entry.query, entry.dry_run,
-      entry.session, entry.seq, entry.done_below)
+    local token = entry.from.token
+    local caller = one.backing.callers[token]
+    local number, code, why = one.world:request(one.id, entry.name, entry.args, entry.timeout, entry.read, entry.query, entry.dry_run,
+      entry.session, entry.seq, entry.done_below, caller, caller and '' or token and require 'tidelock.hash'.sha256(token))
+    if not number then return refuse(entry, code, why) end
+    entry.number = number
     if entry.name == 'tidelock.live' then entry.from.followed, entry.from.followed_world = entry.number, one.world end
   end
 end
@@ -95,6 +119,7 @@ function own:receive(id, deadline)
     -- A restore begins another world, which does not know the request.
     if entry.died or entry.world and entry.world ~= self.to.world then return { 'died' } end
     if entry.said then return { 'ok', entry.said, 0 } end
+    if entry.refusal then return { 'error', entry.refusal, 0, true } end
     if not entry.number then return nil end
     local kind, value, index, definite = self.to.world:reply(entry.number)
     return kind and { kind, value, index, definite }
@@ -169,7 +194,8 @@ function own:is_well()
 end
 
 function own:unwatch()
-  local current = open and open.world -- an earlier world is freed
+  local backing = self.list[1].backing
+  local current = not backing.closed and backing.world -- an earlier world is freed
   if self.seen and self.seen_world == current then current:unwatch(self.seen) end
   if self.followed and self.followed_world == current then current:unfollow(self.followed) end
   self.seen_world, self.followed_world = nil, nil
@@ -360,10 +386,12 @@ end
 -- A viewer may set `between` in the result: a function that is called every 10 virtual ms, and returns true if it has changed the cluster.
 -- Beside the options of a cluster: world, other options for tools/native/world.lua; prepare(world), called before any node starts.
 function virtual.open(cluster, options)
-  if open then error("cluster: in mode 'sim' one cluster is there at a time: close the other first", 0) end
-  local self = setmetatable({ list = {}, seed = setting.seed or options.seed or 1, base = 0 }, virtual)
+  if opened[1] and (setting.trace or setting.html) then
+    error('cluster: --trace and --html record one cluster at a time: close the other first, or call c:report of each', 0)
+  end
+  local self = setmetatable({ list = {}, seed = setting.seed or options.seed or 1, base = 0, callers = {}, guests = 0 }, virtual)
   local snapshots = options.snapshots or {}
-  self.begins = { seed = self.seed, nodes = options.nodes, bundles = bundles(options),
+  self.begins = { seed = self.seed + #opened, nodes = options.nodes, bundles = bundles(options), sweep_rows = 0,
     founders = options.founders or options.nodes, delay_ms = LINKS_MS,
     write_ms = WRITE_MS, apply_ms = APPLY_MS, election_ms = ELECTION_MS, heartbeat_ms = HEARTBEAT_MS, snapshot_ms = SNAPSHOT_MS,
     snapshot_bytes = snapshots.bytes or SNAPSHOT_BYTES, snapshot_entries = snapshots.entries or 0, snapshot_every = snapshots.every or 0,
@@ -371,12 +399,16 @@ function virtual.open(cluster, options)
   self.options = options
   for name, value in pairs(options.world or {}) do self.begins[name] = value end
   self.world = begin_world(self)
+  if opened[1] then
+    self.base = driver.now() - self.world:now()
+    for id = 1, options.nodes do self.world:skew(id, self.base) end
+  end
   if options.prepare then options.prepare(self.world) end
   self.cluster, self.founders = cluster, options.founders or options.nodes
   for id = 1, options.nodes do
     self.list[id] = setmetatable({ id = id, name = 'node ' .. id, cluster = cluster, world = self.world, backing = self, held = {} }, node)
   end
-  open = self
+  opened[#opened + 1] = self
   setting.clock(WALL_START_MS + driver.now())
   return self
 end
@@ -410,6 +442,13 @@ function virtual:events() return self.world:events(), self.base end
 -- A client of all nodes may begin with any of them: it knows only addresses.
 function virtual:client(one, timeout) return new_client(one and { one } or self.list, timeout) end
 
+-- Returns a token that stands for an end user.
+function virtual:credential(user, role)
+  local token = ('simulated %s %s'):format(user, role or '')
+  self.callers[token] = wire.pack(require 'tools.native.machine'.ticket { user = user, claims = { role = role } })
+  return token
+end
+
 function virtual.now() return driver.now() end
 virtual.say, virtual.write_file = setting.say, setting.write_file
 
@@ -434,7 +473,7 @@ function virtual:slow(of, how)
 end
 
 function virtual:skew(one, ms)
-  self.world:skew(one.id, ms)
+  self.world:skew(one.id, type(ms) == 'number' and self.base + ms or ms)
   return true
 end
 
@@ -449,7 +488,8 @@ function virtual.corrupt(one, file, at, bytes)
 end
 
 function virtual:close()
-  clock, open = driver.now(), nil
+  clock, self.closed = driver.now(), true
+  for i = #opened, 1, -1 do if opened[i] == self then table.remove(opened, i) end end
   self.world:close()
 end
 

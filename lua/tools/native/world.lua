@@ -172,8 +172,11 @@ local reads = { linearizable = C.READ_LINEARIZABLE, lease = C.READ_LEASE, stale 
 
 local request = ffi.new 'struct request'
 
+local function byte_of(digits) return string.char(tonumber(digits, 16)) end
+
 -- Sends a request with a packed list of arguments. caller: a packed ticket with its user and claims. Returns its number.
-function methods:request(id, name, args, timeout_ms, read, query_only, dry_run, session, seq, done_below, caller)
+-- With `token`, a SHA-256 in hex or '' for an end user, the node first checks the caller's rights. A refusal returns nil, its code and its message.
+function methods:request(id, name, args, timeout_ms, read, query_only, dry_run, session, seq, done_below, caller, token)
   ffi.fill(request, ffi.sizeof(request))
   assert(C.request_read_ticket(native.slice(caller or ''), request))
   request.name, request.args, request.timeout_ms = native.slice(name), native.slice(args), whole('timeout', timeout_ms, 0, 4e9)
@@ -181,7 +184,21 @@ function methods:request(id, name, args, timeout_ms, read, query_only, dry_run, 
   request.read = reads[read or 'linearizable'] or error(('read: there is no %s'):format(tostring(read)), 0)
   request.session, request.seq = native.slice(session or ''), whole('seq', session and seq or 0, 0, WHOLE_MAX)
   request.done_below = whole('done_below', session and done_below or 0, 0, WHOLE_MAX)
+  local replica = token and C.replica_world_replica(self.w, node_of(self, id))
+  if replica ~= nil then
+    local who, refusal = ffi.new 'struct replica_caller', ffi.new 'struct replica_refusal'
+    if token ~= '' then who.token = native.slice((token:gsub('..', byte_of))).data end
+    if not C.replica_admits(replica, who, request, refusal) then
+      return nil, ffi.string(C.error_row(refusal.code).name), ffi.string(refusal.why)
+    end
+  end
   return C.replica_world_ask(self.w, node_of(self, id), request)
+end
+
+-- Returns whether a node issues guests' credentials; nil: it cannot know yet.
+function methods:allows_guests(id)
+  local replica = C.replica_world_replica(self.w, node_of(self, id))
+  if replica ~= nil and (C.replica_allows_guests(replica) or C.replica_knows_access(replica)) then return C.replica_allows_guests(replica) end
 end
 
 -- Returns 'ok', 'error' or 'died', the packed value or error map, index, definite; nil: there is no reply yet.
@@ -237,6 +254,10 @@ function methods:lose(...)
 end
 
 function methods:delay(ms) C.replica_world_delay(self.w, math.max(1, slow_ms('links', ms))) end
+
+function methods:link(from, to, latency_ms, delay_ms)
+  C.replica_world_link(self.w, node_of(self, from), node_of(self, to), slow_ms('latency', latency_ms), slow_ms('links', delay_ms))
+end
 
 -- ms of a write, of an entry, of a step of a snapshot
 function methods:slow(id, disk, script, snapshots)

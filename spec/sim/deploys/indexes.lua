@@ -6,7 +6,9 @@
 local company = require 'company'
 local HERE = 'spec/sim/indexes/'
 local VERSIONS = 5
-local c = require 'tidelock.cluster' { mode = 'sim', nodes = 3, timeout = 4000, machines = { shop = HERE .. 'v5.lua' },
+-- The seed chooses how few rows an entry sweeps, so that small maps take many entries.
+local c = require 'tidelock.cluster'.open_prepared { world = { sweep_rows = false },
+  nodes = 3, timeout = 4000, machines = { shop = HERE .. 'v5.lua' },
   snapshots = { entries = 20 + math.random(60), keep = math.random(60) } }
 
 local serial = 0

@@ -5,7 +5,9 @@
 -- die, are cut off and join. model.lua judges the results. One seed is one such life.
 local company, model = require 'company', require 'model'
 local HERE = 'spec/sim/deploys/'
-local c = require 'tidelock.cluster' { mode = 'sim', nodes = 4, founders = 3, timeout = 4000,
+-- The seed chooses how few rows an entry sweeps, so that small maps take many entries.
+local c = require 'tidelock.cluster'.open_prepared { world = { sweep_rows = false },
+  nodes = 4, founders = 3, timeout = 4000,
   machines = { tenant = HERE .. 'first.lua', beside = HERE .. 'beside.lua' },
   snapshots = { entries = 20 + math.random(60), keep = math.random(60) } }
 

@@ -19,6 +19,11 @@ static uint32_t new_request(struct replica_world *world, const struct world_node
     return at;
 }
 
+const struct replica *replica_world_replica(const struct replica_world *world, uint32_t node)
+{
+    return world->nodes[node].replica;
+}
+
 uint32_t replica_world_ask(struct replica_world *world, uint32_t number, const struct request *request)
 {
     struct world_node *node = &world->nodes[number];

@@ -10,9 +10,15 @@
 
 enum { STALL_MS = 5, SPLIT_PARTS = 125000 };
 
-static uint64_t delay(struct replica_world *world)
+/* Draws the time that bytes take to reach `end`. */
+static uint64_t delay(const struct world_end *end)
 {
-    return prng_between(&world->prng, 1, world->options.delay_ms_max);
+    struct replica_world *world = end->wire->world;
+    const uint32_t from = end->wire->ends[1 - end->side].node;
+    const bool outside = from == REPLICA_WORLD_NOBODY || end->node == REPLICA_WORLD_NOBODY;
+    const struct world_link link = outside ? (struct world_link){0} : world->links[from][end->node];
+    return link.latency_ms +
+           prng_between(&world->prng, 1, link.delay_ms_max > 0 ? link.delay_ms_max : world->options.delay_ms_max);
 }
 
 static struct world_node *node_of(const struct world_end *end)
@@ -48,7 +54,7 @@ static void put(struct world_end *end, const struct slice *parts, size_t count)
         buffer_append(&end->stream, parts[i].data, parts[i].size);
         bytes += parts[i].size;
     }
-    uint64_t at = end->wire->world->now + delay(end->wire->world);
+    uint64_t at = end->wire->world->now + delay(end);
     end->last_at = at > end->last_at ? at : end->last_at;
     add(end, WORLD_BYTES, end->last_at, bytes);
     if (end->wire->world->records_messages && bytes > 0)
@@ -227,7 +233,7 @@ static void dial(struct world_node *node, uint32_t to, node_id id)
     }
     struct world_wire *wire = new_wire(world, node->number, to);
     wire->to_id = id;
-    wire->ends[1].last_at = world->now + delay(world);
+    wire->ends[1].last_at = world->now + delay(&wire->ends[1]);
     add(&wire->ends[1], WORLD_ACCEPT, wire->ends[1].last_at, 0);
     wire->ends[0].link = link_opened(node->replica, id, false, &wire->ends[0], world_time(node));
 }
@@ -245,7 +251,7 @@ void world_wires_dial_bulk(struct world_node *node, node_id peer)
     }
     struct world_wire *wire = new_wire(world, node->number, to);
     wire->bulk = true;
-    wire->ends[1].last_at = world->now + delay(world);
+    wire->ends[1].last_at = world->now + delay(&wire->ends[1]);
     add(&wire->ends[1], WORLD_ACCEPT, wire->ends[1].last_at, 0);
     wire->ends[0].link = link_opened(node->replica, peer, true, &wire->ends[0], world_time(node));
 }
@@ -426,7 +432,7 @@ static void break_wire(struct world_wire *wire)
         wire->ends[side].gap |= wire->ends[side].stream.size > 0;
         buffer_clear(&wire->ends[side].stream);
         if (!wire->ends[side].closed)
-            add(&wire->ends[side], WORLD_END, world->now + delay(world), 0);
+            add(&wire->ends[side], WORLD_END, world->now + delay(&wire->ends[side]), 0);
     }
 }
 
@@ -461,6 +467,12 @@ void replica_world_cut(struct replica_world *world, uint32_t from, uint32_t to, 
     world->cut[from][to] = cut;
     if (cut)
         replica_world_break(world, from, to);
+}
+
+void replica_world_link(struct replica_world *world, uint32_t from, uint32_t to, uint32_t latency_ms,
+                        uint32_t delay_ms_max)
+{
+    world->links[from][to] = (struct world_link){latency_ms, delay_ms_max};
 }
 
 void replica_world_reject(struct replica_world *world, bool rejects)

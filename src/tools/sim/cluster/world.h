@@ -255,6 +255,11 @@ void replica_world_lose(struct replica_world *world, struct replica_world_loss l
 void replica_world_babble(struct replica_world *world, uint32_t node, uint32_t parts);
 /* Bytes are on their way for 1 to this many ms. */
 void replica_world_delay(struct replica_world *world, uint32_t delay_ms_max);
+/* Bytes from one node to another take latency_ms longer. A delay_ms_max other than 0 replaces that of the world for them. */
+void replica_world_link(struct replica_world *world, uint32_t from, uint32_t to, uint32_t latency_ms,
+                        uint32_t delay_ms_max);
+/* Returns the replica of a node, to check a client's rights as a real node's port does; NULL if the node is down. */
+const struct replica *replica_world_replica(const struct replica_world *world, uint32_t node);
 
 /* Opens a connection to a node from outside and sends these bytes; -> its number. */
 uint32_t replica_world_say(struct replica_world *world, uint32_t node, struct slice bytes);

@@ -176,6 +176,9 @@ struct replica_world {
     struct world_wire *wires; /* youngest first */
     uint32_t wires_count;
     bool cut[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
+    struct world_link {
+        uint32_t latency_ms, delay_ms_max; /* see replica_world_link */
+    } links[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
     bool rejects; /* cuts refuse connections */
     bool stalled[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
     uint32_t room[REPLICA_WORLD_NODES_MAX]
