@@ -404,7 +404,12 @@ function cluster:step(title, f)
   return end_step(self, f())
 end
 
-cluster.prompt, cluster.guard = presenter.prompt, guard.enable
+cluster.guard = guard.enable
+
+function cluster:prompt(text, options)
+  guard.settle()
+  return presenter.prompt(self, text, options)
+end
 
 -- Returns what the snapshot format has written into the node's newest snapshot; nil, why.
 function cluster:snapshot_text(which) return require 'tools.native.snapshot_text'(pick(self, which)) end

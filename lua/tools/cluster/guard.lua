@@ -6,7 +6,7 @@ local tasks = require 'tools.cluster.tasks'
 
 local guard = { on = false }
 
-local QUIET_MS, SLEEP_MS, SETTLE_MS, POLL_MS = 20000, 1000, 20000, 20
+local QUIET_MS, SLEEP_MS, SETTLE_MS, RECOVER_MS, POLL_MS = 20000, 1000, 250, 20000, 20
 
 local clusters = {} -- all that were opened
 local rehearsal_ms = 0
@@ -50,7 +50,7 @@ local function checkpoint(c, spared)
     end
     for _, node in ipairs(c.list) do nodes[#nodes + 1] = node:alive() and not node.paused and node or nil end
     -- The script expects nodes that answer and know their leader. Its own faults may prevent that, so the deadline is no error.
-    local deadline = tasks.now() + SETTLE_MS
+    local deadline = tasks.now() + RECOVER_MS
     for _, node in ipairs(nodes) do
       while tasks.now() < deadline and node:alive() do
         local status = node:status()
@@ -59,6 +59,11 @@ local function checkpoint(c, spared)
       end
     end
   end
+end
+
+--- Lets followers and pins catch up before a prompt, because a report stops there with the picture of that moment.
+function guard.settle()
+  if guard.on then tasks.sleep(SETTLE_MS) end
 end
 
 --- Runs a prompt.

@@ -34,6 +34,17 @@ await browser.step('an operator pages through held tasks, whose inputs stay text
   assert.equal(await page.run('document.querySelector("#tasks-section img")'), null)
 }, page)
 
+await browser.step('names and states stay whole on a phone', async () => {
+  await page.send('Emulation.setDeviceMetricsOverride', { width: 390, height: 844, deviceScaleFactor: 1, mobile: false })
+  assert.deepEqual(await page.run(`[...new Set([...document.querySelectorAll('#tasks-rows :is(td:nth-child(2), b)')].map(cell => {
+    const range = document.createRange()
+    range.selectNodeContents(cell)
+    return range.getClientRects().length
+  }))]`), [1])
+  await page.run('document.getElementById("tasks-rows").scrollIntoView()')
+}, page)
+await page.send('Emulation.setDeviceMetricsOverride', { width: 1400, height: 1000, deviceScaleFactor: 1, mobile: false })
+
 let failed, running
 
 await browser.step('after the release, it shows running and failed tasks', async () => {
