@@ -22,6 +22,7 @@ end)
 c:prompt(('The majority has elected node %d. Next, it gets a write'):format(new.id))
 c:step('The majority commits other entries at the same indexes', function()
   assert(c:with { node = c:wait_leader { not_node = old } }:call('kv.set', 'x', 'kept'))
+  c:sleep(300)
 end)
 
 c:prompt('Which entries survive when we repair the network?')

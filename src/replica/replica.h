@@ -221,7 +221,7 @@ void replica_turn(struct replica *replica, struct replica_time now);
 /* Call replica_turn no later than this boot_ms. UINT64_MAX: never. */
 uint64_t replica_wake_at(const struct replica *replica);
 
-/* Reports to options.events what has changed: role, members, code, snapshots, and at most every 50 ms the indexes of the
+/* Reports to options.events what has changed: role, members, code, snapshots, and about every 50 ms the end of the
  * log. Call it after a turn, with the time of any steady clock. Returns when to call it again; UINT64_MAX: after a turn. */
 uint64_t replica_log_events(struct replica *replica, uint64_t now_ms);
 

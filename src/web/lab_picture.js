@@ -7,7 +7,7 @@ const WIDTH = 440, HEIGHT = 384, CIRCLE = 150
 const GAP = 21, SHOWN_MAX = 4 // between the messages of a way; how many of them are drawn
 const LEAVE_MS = 350
 
-const moveTo = (element, { x, y }) => { element.style.transform = `translate(${x.toFixed(1)}px, ${y.toFixed(1)}px)` }
+export const moveTo = (element, { x, y }) => { element.style.transform = `translate(${x.toFixed(1)}px, ${y.toFixed(1)}px)` }
 
 function frame(places) {
   const top = Math.min(-HEIGHT / 2, places[0].y - 54)
@@ -22,6 +22,16 @@ function looksOf(message) {
   return { AppendEntries: ['beat', '♥'], InstallSnapshot: ['asks', 'S'], TimeoutNow: ['asks', '!'] }[message.type] ?? ['asks', '?']
 }
 
+// Draws a message that points from one place to another. With use(byKey), it is a button. The viewer shares it (messages.js).
+export function drawMessage(message, from, to, label, use) {
+  const [looks, sign] = looksOf(message), turn = Math.atan2(to.y - from.y, to.x - from.x) * 180 / Math.PI
+  const properties = { class: `message ${looks}`, 'aria-label': label }
+  const parts = [draw('title', {}, label), draw('path', { d: 'M7 -6L16 0L7 6Z', transform: `rotate(${turn})` }),
+    looks.startsWith('entries') ? draw('rect', { x: -9, y: -9, width: 18, height: 18, rx: 3 }) : draw('circle', { r: 9 }),
+    draw('text', { y: 4 }, String(sign))]
+  return use ? button(properties, use, ...parts) : draw('g', properties, ...parts)
+}
+
 export class LabPicture extends Picture {
   // on: { node(id, byKey), link(a, b), message(id, byKey) }
   constructor(figure, count, on) {
@@ -33,13 +43,9 @@ export class LabPicture extends Picture {
   }
 
   drawMessage(message) {
-    const [looks, sign] = looksOf(message), label = `${message.type} from ${message.from} to ${message.to}: ${sayMessage(message)}`
+    const label = `${message.type} from ${message.from} to ${message.to}: ${sayMessage(message)}`
     const from = this.places[message.from - 1], to = this.places[message.to - 1]
-    const turn = Math.atan2(to.y - from.y, to.x - from.x) * 180 / Math.PI
-    const element = button({ class: `message ${looks}`, 'aria-label': label }, byKey => this.on.message(message.id, byKey),
-      draw('title', {}, label), draw('path', { d: 'M7 -6L16 0L7 6Z', transform: `rotate(${turn})` }),
-      looks.startsWith('entries') ? draw('rect', { x: -9, y: -9, width: 18, height: 18, rx: 3 }) : draw('circle', { r: 9 }),
-      draw('text', { y: 4 }, String(sign)))
+    const element = drawMessage(message, from, to, label, byKey => this.on.message(message.id, byKey))
     moveTo(element, along(from, to, NODE, 10))
     this.flying.append(element)
     return { element, to }

@@ -4,7 +4,7 @@ const COLOURS = 8
 
 export const termClass = term => `term-${term % COLOURS}`
 
-const entries = (first, last) => first === last ? `entry ${first}` : `entries ${first} to ${last}`
+export const entries = (first, last) => first === last ? `entry ${first}` : `entries ${first} to ${last}`
 
 // Returns 'leader', 'candidate', 'pre-candidate', 'follower', 'learner', 'no member' or 'down'.
 export function roleOf(node) {

@@ -1,5 +1,6 @@
 // Starts the page that plays a recorded run, and lists the lines around the moment. A report is this page with its recording inside.
 import { make, setText } from './dom.js'
+import { SLOW } from './messages.js'
 import { readLines } from './recording.js'
 import { Scene, textOf } from './scene.js'
 import { listenToKeys, resumeAt, stopsOf } from './story.js'
@@ -14,7 +15,7 @@ const FRAME_MS = 40
 // Kinds of lines that one can leave out; the others are few.
 const GROUPS = {
   requests: ['request', 'reply', 'begin', 'end'],
-  messages: ['send', 'receive', 'lose', 'hold', 'double'],
+  messages: ['message', 'send', 'receive', 'lose', 'hold', 'double'],
   log: ['write', 'synced', 'read', 'marked', 'compacted', 'commit', 'apply', 'applied', 'taken', 'installed', 'check', 'progress', 'shown'],
 }
 
@@ -60,6 +61,7 @@ function seek(at, most = Infinity) {
   moment.scene.node(run.whole.nodes.length)
   while (moment.count < most && run.lines[moment.count]?.at <= moment.at) moment.scene.add(run.lines[moment.count++])
   viewer.show(moment.scene)
+  viewer.showMessages(moment.scene, !timer || byId('speed').value <= SLOW ? moment.at : undefined)
   const { prompt } = moment.scene
   say(byId('headline'), ...prompt ? ['prompt', textOf(prompt.text ?? '')] : run.summary)
   byId('back').disabled = moment.at <= run.begin && !(moment.count > run.stops[0])

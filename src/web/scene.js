@@ -1,8 +1,10 @@
 // Folds the lines of a recording into a scene: the state of the cluster after those lines, and the history that the timeline draws.
 import { Callers } from './callers.js'
+import { entries } from './lab_words.js'
+import { Commands } from './logs.js'
 
 const NODES_MAX = 32, CLUSTERS_MAX = 32, RECENT_MAX = 12, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
-const NOTES_MAX = 200
+const NOTES_MAX = 200, MESSAGES_MAX = 500
 
 /** @typedef {{ at: number, kind: string, [field: string]: any }} Line */
 /** @typedef {'ok' | 'refused' | 'unknown'} Outcome */
@@ -18,6 +20,7 @@ const NOTES_MAX = 200
  * @property {number} [last]
  * @property {number} [commit]
  * @property {number} [snapshot]
+ * @property {Line} [progress] the latest, with the terms and commands at the end of the log
  * @property {Map<number, Line>} answers by pin
  * @property {Span[]} spans
  */
@@ -43,11 +46,13 @@ export class Scene {
   prompted = false // since the last step
   /** @type {Map<number, Line>} requests without a reply */ open = new Map()
   /** @type {Map<number, Record<Outcome, number>>} outcomes by the start of a slot of time */ slots = new Map()
-  /** @type {{ at: number, node?: number, sort: 'step' | 'fault' | 'change', text: string }[]} */ marks = []
+  /** @type {{ at: number, node?: number, sort: 'step' | 'fault' | 'change' | 'overwrite', text: string }[]} */ marks = []
   /** @type {{ at: number, ok: boolean, text: string } | undefined} */ verdict
   /** @type {Scene[]} this scene has the first cluster of a script, and the steps, notes and prompts of all */ clusters = [this]
   /** @type {Scene} the cluster on which the script has acted last */ active = this
   callers = new Callers()
+  /** @type {Line[]} the latest */ messages = []
+  commands = new Commands()
   totals = { ok: 0, refused: 0, unknown: 0 }
   saves = false // the server offers what the presenter did as a script
   slotMs = 1
@@ -123,7 +128,9 @@ export class Scene {
       case 'state': Object.assign(node, { running: true, role: textOf(line.role), term: line.term }); break
       case 'stopped': case 'crash': case 'fatal': case 'refuse': Object.assign(node, { running: false, paused: false }); break
       case 'script': if (line.what === 'pause' || line.what === 'resume') node.paused = line.what === 'pause'; break
-      case 'progress': node.last = line.last; node.commit = line.commit; return
+      case 'progress': Object.assign(node, { last: line.last, commit: line.commit, progress: line }); return this.commands.add(line)
+      case 'overwritten': return this.mark(line, 'overwrite', `node ${node.id} overwrites ${entries(line.first, line.last)}`)
+      case 'message': return keep(this.messages, line, MESSAGES_MAX)
       case 'write': node.last = line.last ?? node.last; return
       case 'commit': node.commit = line.index; return
       case 'shown': node.answers.set(line.pin, line); return
@@ -190,7 +197,7 @@ export class Scene {
     return slot
   }
 
-  /** @param {Line} line @param {'step' | 'fault' | 'change'} sort @param {string} text */
+  /** @param {Line} line @param {'step' | 'fault' | 'change' | 'overwrite'} sort @param {string} text */
   mark({ at, node }, sort, text) {
     keep(this.marks, { at, node, sort, text }, HISTORY_MAX)
   }

@@ -1,12 +1,13 @@
 // Starts the live show: follows the lines of a running script or of `tidelock dev`, and sends what the presenter does.
 import { prefixOf } from './clusters.js'
 import { make, setText } from './dom.js'
+import { SLOW } from './messages.js'
 import { Scene, textOf } from './scene.js'
 import { listenToKeys, stopsOf } from './story.js'
 import { drawTimeline, secondsOf } from './timeline.js'
 import { byId, say, showSpeed, Viewer, worldOf } from './viewer.js'
 
-const TICK_MS = 200, RETRY_MS = 1000, REFUSAL_MS = 5000
+const TICK_MS = 200, FRAME_MS = 25, RETRY_MS = 1000, REFUSAL_MS = 5000
 const SPAN_MS = 10000, WINDOW_MS = 120000 // the timeline grows in steps of the first, up to the second
 const LINES_MAX = 300000 // beyond this, the page connects again, and gets the server's thinned lines
 
@@ -86,6 +87,12 @@ function showTime() {
   showStatus()
 }
 
+function showMessages() {
+  const speed = scene.pace?.speed ?? 1, paused = scene.pace?.paused
+  const moves = connected && !scene.verdict && !past && (paused || speed <= SLOW)
+  viewer.showMessages(scene, moves ? scene.at + (paused ? 0 : (performance.now() - heardAt) * speed) : undefined)
+}
+
 function show() {
   frame = 0
   document.title = textOf(scene.cluster?.title ?? 'tidelock')
@@ -158,4 +165,5 @@ addEventListener('mousedown', event => {
 addEventListener('keydown', onKey)
 listenToKeys()
 setInterval(showTime, TICK_MS)
+setInterval(showMessages, FRAME_MS)
 connect()

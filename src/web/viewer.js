@@ -2,6 +2,8 @@
 import { drawCallers, listCalls } from './calls.js'
 import { Clusters } from './clusters.js'
 import { make, setText } from './dom.js'
+import { drawLogs } from './logs.js'
+import { showMessages } from './messages.js'
 import { Picture } from './picture.js'
 import { drawRegions, orderOf } from './regions.js'
 import { textOf } from './scene.js'
@@ -10,6 +12,7 @@ import { secondsOf } from './timeline.js'
 
 const LISTED = 8, ANSWER_MAX = 16, TEXT_MAX = 300 // lines, characters in the picture, characters elsewhere
 const CAPTION_MAX = 64 // characters that fit a line in large type
+const OTHER_SHARE = 0.15 // of the table's width, for a column that is no part of the logs
 const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
 
 /** @typedef {import('./scene.js').Scene} Scene */
@@ -42,32 +45,23 @@ function answerOf(scene, node, pin) {
   return { text, looks: `answer ${old ? 'old' : differs ? 'differs' : ''}` }
 }
 
-/** @param {Scene} scene @param {Node} node @param {number} longest the end of the longest log */
-function rowOf(scene, node, longest) {
-  const role = scene.roleOf(node), last = node.last === undefined ? undefined : Math.max(node.last, node.commit ?? 0)
-  const bars = Object.entries({ stored: last, committed: node.commit, snapshot: node.snapshot }).map(([name, index = 0]) => {
-    const bar = make('i', { class: name })
-    bar.style.width = `${100 * Math.min(index, last ?? 0) / longest}%`
-    return bar
-  })
+/** @param {Scene} scene @param {Node} node @param {HTMLElement[]} cells of its log */
+function rowOf(scene, node, cells) {
+  const role = scene.roleOf(node)
   const answers = [...scene.pins.keys()].map(pin => answerOf(scene, node, pin))
   return make('tr', { id: `row-${node.id}`, class: role.replaceAll(' ', '-') },
     make('th', { scope: 'row' }, make('b', {}, String(node.id)), ' ', make('span', {}, role)),
-    make('td', { class: 'log' }, make('div', {}, ...bars)),
-    make('td', { class: 'commit' }, numberOf(node.commit)), make('td', { class: 'last' }, numberOf(last)),
+    ...cells,
     ...answers.map(({ text, looks }) => make('td', { class: looks, title: shorten(text) }, shorten(text))))
 }
 
 /** @param {Scene} scene */
 function showTable(scene) {
-  const longest = Math.max(1, ...scene.nodes.map(node => Math.max(node.last ?? 0, node.commit ?? 0)))
-  const head = (/** @type {string} */ name, /** @type {any[]} */ ...content) => make('th', { scope: 'col', class: name }, ...content)
-  const legend = Object.entries({ snapshot: 'snapshot', committed: 'committed', stored: 'pending' })
-    .map(([name, text]) => make('small', {}, make('i', { class: name }), text))
+  const { heads, rows } = drawLogs(scene, byId('nodes').clientWidth * Math.max(0.2, 1 - OTHER_SHARE * (1 + scene.pins.size)))
+  const head = (/** @type {string} */ name, /** @type {string} */ text) => make('th', { scope: 'col', class: name, title: text }, text)
   byId('nodes').replaceChildren(
-    make('thead', {}, make('tr', {}, head('who', 'node'), head('log', 'log', ...scene.pins.size > 1 ? [] : legend), head('commit', 'commit'),
-      head('last', 'end'), ...[...scene.pins.values()].map(label => head('answer', shorten(label))))),
-    make('tbody', {}, ...scene.nodes.map(node => rowOf(scene, node, longest))))
+    make('thead', {}, make('tr', {}, head('who', 'node'), ...heads, ...[...scene.pins.values()].map(label => head('answer', shorten(label))))),
+    make('tbody', {}, ...scene.nodes.map((node, i) => rowOf(scene, node, rows[i]))))
 }
 
 /** @param {Scene} scene */
@@ -105,6 +99,11 @@ export class Viewer {
     dispatchEvent(new CustomEvent('scene', { detail: scene })) // for dev.js
   }
 
+  /** @param {Scene} scene @param {number} [now] the moment whose messages are drawn; without it, none are */
+  showMessages({ clusters }, now) {
+    this.clusters.views.forEach(({ picture }, i) => picture && clusters[i] && showMessages(clusters[i], picture, now))
+  }
+
   /** @param {Scene} scene of one cluster @param {import('./clusters.js').View} view */
   showPicture(scene, view) {
     const count = scene.nodes.length, radius = Math.max(92, 21 * count), [pin] = scene.pins.keys()
@@ -132,7 +131,7 @@ export class Viewer {
 
 /** Fills the menu of speeds, and selects one. @param {number} speed */
 export function showSpeed(speed) {
-  const speeds = [...new Set([0.02, 0.1, 0.25, 0.5, 1, 2, 5, 20, speed])].sort((a, b) => a - b)
+  const speeds = [...new Set([0.005, 0.02, 0.1, 0.25, 0.5, 1, 2, 5, 20, speed])].sort((a, b) => a - b)
   if (byId('speed').value === String(speed)) return
   byId('speed').replaceChildren(...speeds.map(one => make('option', { value: one, selected: one === speed }, `${one}×`)))
 }

@@ -4,7 +4,7 @@ pace.__index, pace.controls = pace, controls
 
 local LAG_MS, WAIT_MS = 100, 50 -- of the wall clock
 local STEP_MS = 5000 -- virtual time after which a step ends if nothing happens
-local SPEED_MIN, SPEED_MAX = 0.001, 100
+local SPEED_MIN, SLOW, SPEED_MAX = 0.001, 0.25, 100
 
 -- Kinds of lines that do not end a step.
 local routine = { request = true, reply = true, progress = true, message = true }
@@ -36,6 +36,9 @@ end
 -- Starts pacing at this virtual time, so that the wall clock need not catch up with time that has passed unpaced.
 ---@param now number virtual ms
 function pace:restart(now) self.now, self.due = now, 0 end
+
+-- Returns true if people can follow single messages.
+function pace:is_slow() return self.paused or self.speed <= SLOW end
 
 ---@param kind string of a line that was just recorded
 function pace:recorded(kind)

@@ -41,6 +41,7 @@ end
 -- Nobody can read thousands of calls a second, and publishing them would slow the script down. Beyond CALLS_MAX, requests are left out,
 -- and a reply with a count stands for those that succeeded.
 local function forward(self, line)
+  if line.kind == 'message' and not self.pace:is_slow() then return end
   if line.kind == 'request' then
     if line.at >= self.window + POLL_MS then self.window, self.calls = line.at, 0 end
     self.calls = self.calls + 1
@@ -129,6 +130,7 @@ local function keep_pace(self)
       if poll(self, wait or 0) then return true end
     end
   until not wait
+  self.c.back.slow_motion = self.pace:is_slow()
   return false
 end
 

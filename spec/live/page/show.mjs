@@ -105,6 +105,32 @@ await step('presents a demo to its end', async () => {
   assert.equal(await started.stop('The final picture'), 0)
 })
 
+await step('shows entries that are overwritten', async () => {
+  started = await start('run', '--mode', 'sim', 'examples/demos/overwrite.lua', `--show=${port}`)
+  await says('#status.prompt', /All logs are equal/)
+  const old = await leader()
+  await click('#continue')
+  await says('#status.prompt', /has elected/)
+  await click('#continue')
+  await says('#status.prompt', /Which entries survive/)
+  assert.deepEqual((await texts(`#row-${old} .entry.open span`)).filter(one => one.startsWith('set')), ['set x lost1', 'set x lost2'])
+  await until(`[...document.querySelectorAll('#nodes .entry.committed span')].filter(one => one.textContent === 'set x kept').length === 3`)
+})
+
+await step('shows messages in slow motion', async () => {
+  const choose = speed => run(`${find('#speed')}.value = '${speed}'; ${find('#speed')}.dispatchEvent(new Event('change'))`)
+  await choose(0.02)
+  await until(find('#picture .message'))
+  if (folder) await page.shoot(`${folder}/show-message.png`)
+  await choose(1)
+  await click('#continue')
+  await says('#status.good', /has ended/)
+  assert.doesNotMatch(await text('#nodes'), /lost/)
+  assert.equal(await run(`document.querySelectorAll('#changes .overwrite').length`), 2)
+  await until(find('#timeline .overwrite'))
+  assert.equal(await started.stop('The final picture'), 0)
+})
+
 await step('follows the next run and holds virtual time', async () => {
   writeFileSync(`${directory}/talk.lua`, `
     local c = require 'tidelock.cluster' { nodes = 5, founders = 4, machines = { kv = 'examples/kv.lua' } }
