@@ -3,7 +3,7 @@ import { Callers } from './callers.js'
 import { entries } from './lab_words.js'
 import { Commands } from './logs.js'
 
-const NODES_MAX = 32, CLUSTERS_MAX = 32, RECENT_MAX = 12, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
+const NODES_MAX = 32, CLUSTERS_MAX = 32, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
 const NOTES_MAX = 200, MESSAGES_MAX = 500
 
 /** @typedef {{ at: number, kind: string, [field: string]: any }} Line */

@@ -150,8 +150,8 @@ function onKey(event) {
   button.click()
 }
 
-byId('back').addEventListener('click', () => visit(pastStops().findLast(stop => stop < (past?.stop ?? Infinity))))
-byId('continue').addEventListener('click', () => past ? visit(pastStops().find(stop => stop > past.stop)) : control('continue'))
+byId('back').addEventListener('click', () => visit(pastStops().filter(stop => stop < (past?.stop ?? Infinity)).at(-1)))
+byId('continue').addEventListener('click', () => past ? visit(pastStops()[stops.indexOf(past.stop) + 1]) : control('continue'))
 for (const id of ['step', 'heal']) byId(id).addEventListener('click', () => control(id))
 byId('hold').addEventListener('click', () => control(scene.pace?.paused ? 'play' : 'hold'))
 byId('speed').addEventListener('change', () => {
