@@ -2,6 +2,7 @@
 local c = require 'tidelock.cluster' { title = 'Three regions', nodes = 5, machines = { kv = 'examples/kv.lua' },
   policy = 'examples/demos/services/nearest.lua', zones = { 'europe', 'europe', 'america', 'america', 'asia' },
   latency = { { 'europe', 'america', 40 }, { 'america', 'asia', 70 }, { 'europe', 'asia', 110 } } }
+c:guard()
 c:show('kv.count')
 
 local written = 0
@@ -20,13 +21,13 @@ c:step('The policy wants the leader in Europe, or else in America', function() w
 
 c:prompt('Next, Europe loses power')
 c:step('Europe is gone, so a majority now needs Asia', function()
-  for _, node in ipairs(c:zone 'europe') do if node:alive() then node:kill() end end
+  for _, node in ipairs(c:zone 'europe') do node:kill() end
   write_in 'america'
 end)
 
 c:prompt('Raft would keep this leader. Next, Europe returns')
 c:step('Europe catches up, and the policy moves the leader back', function()
-  for _, node in ipairs(c:zone 'europe') do if not node:alive() then node:start() end end
+  for _, node in ipairs(c:zone 'europe') do node:start() end
   write_in 'europe'
 end)
 
