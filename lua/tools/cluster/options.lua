@@ -9,6 +9,7 @@ local KEYS = {
   cut = { [3] = 'one_way' },
   deploy = { [2] = 'any_version budget keep_rows kind strict' },
   lose = { 'doubled lost overtaken' },
+  prompt = { [2] = 'kill' },
   report = { 'html svg title trace' },
   session = { 'keep renew ttl' },
   slow = { 'from links to', 'disk links script snapshots' },
