@@ -4,7 +4,16 @@ import { textOf } from './scene.js'
 
 /** @typedef {import('./scene.js').Scene} Scene */
 /** @typedef {import('./picture.js').Handlers} Handlers */
-/** @typedef {{ figure: HTMLElement, prefix: string, on?: Handlers, picture?: import('./picture.js').Picture, shape?: string }} View */
+/**
+ * @typedef {object} View
+ * @property {HTMLElement} box
+ * @property {HTMLElement} title
+ * @property {HTMLElement} figure
+ * @property {string} prefix
+ * @property {Handlers} [on]
+ * @property {import('./picture.js').Picture} picture from the first showPicture on
+ * @property {string} [shape] the nodes and zones for which the picture was made
+ */
 
 /** Returns what the ids of a cluster's elements begin with. @param {number} cluster */
 export const prefixOf = cluster => cluster > 1 ? `cluster-${cluster}-` : ''
@@ -20,19 +29,19 @@ export class Clusters {
 
   /** @param {number} cluster @returns {View} */
   addView(cluster) {
-    const figure = make('div'), { on } = this
-    this.root.append(make('div', { class: 'cluster' }, make('h3'), figure))
-    return { figure, prefix: prefixOf(cluster),
-      on: on && { node: (id, byKey) => on.node(id, byKey, cluster), link: (a, b) => on.link(a, b, cluster) } }
+    const title = make('h3'), figure = make('div'), box = make('div', { class: 'cluster' }, title, figure), { on } = this
+    this.root.append(box)
+    return /** @type {View} */ ({ box, title, figure, prefix: prefixOf(cluster),
+      on: on && { node: (id, byKey) => on.node(id, byKey, cluster), link: (a, b) => on.link(a, b, cluster) } })
   }
 
   /** @param {Scene} scene @param {(scene: Scene, view: View) => void} showPicture */
   show({ clusters, active }, showPicture) {
-    for (const { figure } of this.views.splice(clusters.length)) figure.parentElement.remove()
+    for (const { box } of this.views.splice(clusters.length)) box.remove()
     clusters.forEach((one, i) => {
       const view = this.views[i] ??= this.addView(i + 1)
-      view.figure.parentElement.classList.toggle('active', one === active)
-      setText(view.figure.previousElementSibling, textOf(one.cluster?.title ?? ''))
+      view.box.classList.toggle('active', one === active)
+      setText(view.title, textOf(one.cluster?.title ?? ''))
       if (one.nodes.length > 0) showPicture(one, view)
     })
   }

@@ -5,7 +5,7 @@
 -- names its sender (wire/message.h), and carries that node's messages one way. Any other connection is a client's, and is only forwarded.
 -- While a node's own port refuses connections, its port here does too, so that the others notice its end as they would without a proxy.
 -- Orders come as lines on the control port, and each gets a line as answer: "cut FROM TO on|off", "lose LOST DOUBLED OVERTAKEN" (fractions of
--- the core's frames), "delay MS" (the maximum; 0: no delay), "link FROM TO LATENCY DELAY" (ms; a DELAY other than 0 replaces that of all links).
+-- the core's frames), "delay MS" (the maximum; 0: no delay), "link FROM TO LATENCY DELAY" (ms; a DELAY above 0 replaces the common one).
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 
 local proxy = {}

@@ -175,7 +175,7 @@ local request = ffi.new 'struct request'
 local function byte_of(digits) return string.char(tonumber(digits, 16)) end
 
 -- Sends a request with a packed list of arguments. caller: a packed ticket with its user and claims. Returns its number.
--- With `token`, a SHA-256 in hex or '' for an end user, the node first checks the caller's rights. A refusal returns nil, its code and its message.
+-- With `token`, a SHA-256 in hex or '' for an end user, the node first checks the caller's rights. A refusal returns nil, code, message.
 function methods:request(id, name, args, timeout_ms, read, query_only, dry_run, session, seq, done_below, caller, token)
   ffi.fill(request, ffi.sizeof(request))
   assert(C.request_read_ticket(native.slice(caller or ''), request))
