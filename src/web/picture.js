@@ -4,7 +4,8 @@ import { draw, setText } from './dom.js'
 export const NODE = 27, RING = NODE + 5 // radii
 
 /** @typedef {{ x: number, y: number }} Point */
-/** @typedef {{ node: (id: number, byKey: boolean, cluster?: number) => void, link: (a: number, b: number, cluster?: number) => void }} Handlers */
+/** @typedef {{ node: (id: number, byKey: boolean, cluster?: number) => void,
+ *   link: (a: number, b: number, cluster?: number) => void }} Handlers */
 
 /**
  * Returns a group that works as a button, for the mouse and for the keyboard.

@@ -21,7 +21,8 @@ export function drawRegions({ svg, places }, zones, radius) {
     const [x, y] = point(middle, outer - 14), turn = 360 * middle / zones.length + (y > centre ? 180 : 0)
     return draw('g', { class: `region tint-${i % TINTS}` }, draw('title', {}, zone),
       draw('path', { d: `M ${spoke} ${point(from)} ${arc(middle)} ${arc(to)} Z` }),
-      draw('text', { transform: `translate(${x} ${y}) rotate(${turn})`, y: 5 }, zone.length > NAME_MAX ? `${zone.slice(0, NAME_MAX - 1)}…` : zone))
+      draw('text', { transform: `translate(${x} ${y}) rotate(${turn})`, y: 5 },
+        zone.length > NAME_MAX ? `${zone.slice(0, NAME_MAX - 1)}…` : zone))
   }))
   svg.setAttribute('viewBox', [-outer, centre - outer, 2 * outer, 2 * outer].join(' '))
 }
