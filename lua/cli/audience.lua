@@ -52,6 +52,7 @@ local function route(self, path, body)
     return self.script and { status = 200, type = 'text/plain; charset=utf-8', body = self.script() }
       or { status = 404, body = 'only tidelock dev saves a script' }
   end
+  if self.files and self.files[path] then return self.files[path] end
   local bytes, type, policy = pages.web(path == '/' and '/page/show.html' or path)
   return bytes and { status = 200, type = type, policy = policy, body = bytes } or { status = 404, body = 'the page is at /' }
 end

@@ -6,6 +6,7 @@ local dev_trials, dev_workers, http_files = require 'cli.dev_trials', require 'c
 local audience, dev_script, setting = require 'cli.audience', require 'cli.dev_script', require 'tools.cluster.script_options'
 local quote, source_names, users = require 'internal.shell'.quote, require 'internal.source_names', require 'cli.users'
 local dev_log, dev_users, modules = require 'cli.dev_log', require 'cli.dev_users', require 'cli.modules'
+local dev_calls, dev_page = require 'cli.dev_calls', require 'cli.dev_page'
 local dev_options, dev_project, dev_remigrate = require 'cli.dev_options', require 'cli.dev_project', require 'cli.dev_remigrate'
 
 local PAGES_S, PAGES_SHOWN, REBUILD_S = 0.5, 10, 1
@@ -245,8 +246,8 @@ local function say_how(c, files, pages, found, url, logins, credentials, data)
   for _, word in ipairs(files) do add_calls(lines, word, logins) end
   local first = c.to:match('^[^,]+')
   lines[#lines + 1] = ('  curl %s      # the same over HTTP\n'):format(first)
-  lines[#lines + 1] = ('\nIn a browser, http://%s/ shows the cluster, and has a form for each command and query.\n'):format(first)
-  lines[#lines + 1] = ('To watch the nodes, and to kill them or cut their links by hand, open %s\n'):format(url)
+  lines[#lines + 1] = ('\nIn a browser, %s shows each node with its log and data. There you can call the service, and break the cluster.\n')
+    :format(url)
   for i, file in ipairs(pages or {}) do
     if file[1]:find '%.html$' and i <= PAGES_SHOWN then lines[#lines + 1] = ('Your page: http://%s/files/%s\n'):format(first, file[1]) end
   end
@@ -278,7 +279,8 @@ failing in the same way is shown once; so is one that prints the same on the sam
 One file may be a membership policy, and one a snapshot format; dev recognizes them by their contents, and also deploys them when you save
 them. It tries each new format with a snapshot, and prints the error if a snapshot or the policy fails.
 
-dev also serves a live picture of the nodes. There you can kill, pause and restart them, cut links, and save what you did as a script.
+dev also serves a page with each node's log and data, the calls of all clients, and a form for each command and query. There you can kill,
+pause and restart nodes, cut links, and save what you did as a script.
 
   --nodes N            how many nodes run, 1 to 9 (3)
   --data DIR           keep the rows, ports and credentials in this directory, and continue with them at the next start
@@ -289,7 +291,7 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
   --zones LIST         with a policy: the zones that the nodes get in turn, separated by commas (a,b,c)
   --seed FILE          import this file at the start (tidelock help data), into the map named like it, or the only one;
                        MOUNT.MAP=FILE names the map. With --data, each map is seeded only once
-  --show PORT          the port of the picture on 127.0.0.1 (7400, or any free port)
+  --show PORT          the port of dev's page on 127.0.0.1 (7400, or any free port)
   --http-files PATH    a page of your own, or a folder with its files. The nodes show it to browsers below /files/, as you saved it last.
                        The default is NAME.html beside a service NAME.lua
   --users NAME,...     print a credential for each of these end users; bob:staff has the role staff (tidelock help users)
@@ -334,7 +336,7 @@ These options of tidelock import apply to all files of --seed; --key may also be
     sys.on_interrupt()
     local c, found, why = begin(nodes, machines, flags, project.ports or dev_project.default_ports(nodes), nodes > 1, hooks)
     if not c then cli.stop(sys.interrupted() and 130 or 1, cli.lines(why)) end
-    project.dir = project.dir or c.dir
+    project.dir, watchers.files = project.dir or c.dir, dev_page.files(c)
     local trials = dev_trials.new(files)
     local function finish(code)
       trials:close()
@@ -367,6 +369,7 @@ These options of tidelock import apply to all files of --seed; --key may also be
     for _, seed in ipairs(seeds) do state.seeded[seed.target] = true end
     project:save()
     say_how(c, files, pages, found and c:node(1).port == client.DEFAULT_PORTS[1], watchers.url, logins, credentials, options.data)
+    dev_calls.watch(c)
     for _, word in ipairs(files) do trials:begin(word) end
     local watch_status, watch_pages = status_watcher(c, dev_workers.new(c, commands, cli), cli), page_watcher(c, path, pages, cli)
     while not sys.interrupted() do

@@ -1,15 +1,23 @@
-// The page's client. It stays with the node, or the proxy, that served the page.
+// The page's client. It stays with the node, or the proxy, that served the page. In the frame of dev's page, it follows the chosen node.
 import { connect } from './client.js'
 import { storedToken } from './token.js'
 
 /** @type {Set<() => void>} */
 const listeners = new Set()
 
-export const db = connect(new URL('.', location.href).href, {
-  token: storedToken(),
-  discover: false,
-  onState: () => listeners.forEach(listener => listener()),
-})
+/** @type {Map<string, import('./client.js').Client>} A client stays open, so that its streams continue. */
+const clients = new Map()
+
+function chosenClient() {
+  const address = frameElement?.getAttribute('data-node') ?? frameElement?.getAttribute('data-nodes')?.split(',')[0]
+    ?? new URL('.', location.href).href
+  if (!clients.has(address))
+    clients.set(address, connect(address, { token: storedToken(), discover: false, onState: () => listeners.forEach(listener => listener()) }))
+  return clients.get(address)
+}
+
+export let db = chosenClient()
+if (frameElement) new MutationObserver(() => { db = chosenClient() }).observe(frameElement, { attributes: true })
 
 /** @type {import('./client.js').CallOptions} The page shows this node's own state, so it also works without a leader. */
 export const STALE = { read: 'stale', timeout: 3000 }
@@ -21,7 +29,8 @@ export const STALE = { read: 'stale', timeout: 3000 }
  * @returns {() => void} ends the stream and resets the button
  */
 export function showFollowed(button, stop) {
-  const show = () => { button.textContent = db.state === 'connected' ? 'Stop' : 'Stop (no connection)' }
+  const client = db
+  const show = () => { button.textContent = client.state === 'connected' ? 'Stop' : 'Stop (no connection)' }
   button.setAttribute('aria-pressed', 'true')
   listeners.add(show)
   show()

@@ -16,8 +16,11 @@ local stages = {} -- the states of the open clusters, oldest first. They share `
 local stage ---@type table? the first of them, which serves the audience
 
 local function publish(line, count)
+  local own = line.count -- cli/backlog.lua expects a count at the beginning
+  line.count, count = nil, count or own
   local packed = wire.pack(line) -- much faster than recording.encode, which orders the fields
   local text = packed and wire.pack_json(packed) or recording.encode(line)
+  line.count = own
   if count then text = ('{"count":%d,'):format(count) .. text:sub(2) end
   local outcome = line.kind == 'reply' and (line.ok and 'ok' or line.definite and 'failed' or 'unknown')
   link('line', text, line.kind .. ' ' .. (line.node or '') .. ' ' .. (outcome or line.pin or line.mount or '')
@@ -35,7 +38,7 @@ local function summarize(self, reply)
   local summaries, key = self.summaries, reply.client and ('%s %s'):format(reply.client, reply.name) or tostring(reply.name)
   local summary = summaries[key] or summaries[SUMMARIES_MAX] or { count = 0 }
   if summary.count == 0 then summaries[key], summaries[#summaries + 1] = summary, summary end
-  summary.reply, summary.count = reply, summary.count + 1
+  summary.reply, summary.count = reply, summary.count + (reply.count or 1)
 end
 
 -- Nobody can read thousands of calls a second, and publishing them would slow the script down. Beyond CALLS_MAX, requests are left out,

@@ -261,6 +261,16 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it("calls the service on dev's page, and shows each replica while nodes fail", function()
+    local p = P.new(0)
+    finally(function() p:close() end)
+    p:background('dev examples/kv.lua', 'dev', ('TMPDIR=%s '):format(p.dir))
+    p:wait('dev is ready', function() return p:read 'dev.said':find 'In a browser' end)
+    local code, said = P.sh(('node spec/live/page/dev.mjs %s %s %s %s 2>&1'):format(p:read 'dev.said':match 'In a browser, (%S+)', P.BIN,
+      p:read 'dev.said':match 'TIDELOCK_TO=(%S+)', os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+  end)
+
   it('hears from an EventSource what all clients are told', function()
     local p = P.new(3)
     finally(function() p:close() end)

@@ -1,0 +1,25 @@
+-- cli/dev_page.lua: the page of `tidelock dev`: the live show, and beside it a frame with the node's page (src/web/dev.js).
+--
+-- dev serves both, so the page does not depend on any node. The frame calls the chosen node directly, with the rights of any other client.
+local pages = require 'tidelock.pages'
+
+local dev_page = {}
+
+--- Returns what the audience's server answers in place of its own files, by path.
+---@param cluster table
+---@return table<string, table>
+function dev_page.files(cluster)
+  local show, type, policy = pages.web '/page/show.html'
+  local frame = ('<section id="service"><nav aria-label="Replica"></nav><iframe title="Services and data" src="node" data-nodes="%s"></iframe>'
+    .. '</section>'):format(cluster.to)
+  show = show:gsub('<script', '<script type="module" src="page/dev.js"></script>%0', 1) -- first, so that it misses no scene
+    :gsub('</head>', '<link rel="stylesheet" href="page/dev.css">%0'):gsub('</body>', frame .. '%0')
+  local sockets = cluster.to:gsub('[^,]+', 'ws://%0'):gsub(',', ' ')
+  return {
+    ['/'] = { status = 200, type = type, policy = policy .. "; frame-src 'self'", body = show },
+    ['/node'] = { status = 200, type = type, body = pages.web '/page/index.html':gsub('<body', '%0 class="framed"'),
+      policy = policy:gsub("frame%-ancestors 'none'", "frame-ancestors 'self'"):gsub("connect%-src 'self'", '%0 ' .. sockets) },
+  }
+end
+
+return dev_page
