@@ -19,7 +19,7 @@ c:step(('Node %d appends two entries, but 2 of 5 cannot commit'):format(old.id),
   new = c:wait_leader { not_node = old }
 end)
 
-c:prompt(('The majority has elected node %d. Next, it gets a write'):format(new.id))
+c:prompt(('The majority has elected node %d. Next, it gets a write'):format(assert(new).id))
 c:step('The majority commits other entries at the same indexes', function()
   assert(c:with { node = c:wait_leader { not_node = old } }:call('kv.set', 'x', 'kept'))
   c:sleep(300)

@@ -21,7 +21,7 @@ export class Callers {
 
   /** Returns the `count` callers that were active last, or all others. @param {number} count */
   recent(count, others = false) {
-    const all = [...this.byName.values()], latest = all.toSorted((a, b) => b.at - a.at).slice(0, count)
+    const all = [...this.byName.values()], latest = [...all].sort((a, b) => b.at - a.at).slice(0, count)
     return all.filter(caller => latest.includes(caller) !== others)
   }
 
@@ -30,7 +30,9 @@ export class Callers {
     if (line.kind === 'worker') Object.assign(this.touch(String(line.client), line.at), { task: String(line.task), state: String(line.state) })
     if (line.kind !== 'request' && line.kind !== 'reply') return
     const outcome = line.kind === 'request' ? 'waiting' : line.ok ? 'ok' : line.definite ? 'refused' : 'unknown'
-    const call = { ...open.get(line.request), count: 1, ...line, outcome }, caller = this.touch(String(call.client ?? ''), line.at)
+    /** @type {Call} */
+    const call = { ...open.get(line.request), count: 1, ...line, outcome }
+    const caller = this.touch(String(call.client ?? ''), line.at)
     if (outcome !== 'waiting' || caller.name !== '' || !caller.call) caller.call = call // some unnamed client nearly always waits
     if (outcome === 'waiting') return
     const [first, second] = this.calls.filter(old => call.at - old.at < REPEAT_MS

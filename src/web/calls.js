@@ -65,18 +65,20 @@ function drawArrow(from, node, call) {
  * @param {Picture} picture @param {Scene} scene
  */
 export function drawCallers(picture, { callers, nodes }) {
-  if (!layers.has(picture)) {
-    const layer = { box: picture.svg.getAttribute('viewBox').split(' ').map(Number), arrows: draw('g'), cards: draw('g', { class: 'callers' }) }
+  let layer = layers.get(picture)
+  if (!layer) {
+    layer = { box: picture.svg.getAttribute('viewBox').split(' ').map(Number), arrows: draw('g'), cards: draw('g', { class: 'callers' }) }
     picture.nodes[0].element.before(layer.arrows, layer.cards)
     layers.set(picture, layer)
   }
-  const { box: [left, top, width, height], arrows, cards } = layers.get(picture), shown = callers.recent(CARDS_MAX)
+  const { box: [left, top, width, height], arrows, cards } = layer, shown = callers.recent(CARDS_MAX)
   const added = shown.length > 0 ? WIDTH + GAP + REACH : 0, needed = shown.length * (HEIGHT + GAP), tall = Math.max(height, needed)
   const x = left - added + GAP, yOf = (/** @type {number} */ i) => top + (height - needed + GAP) / 2 + i * (HEIGHT + GAP)
   picture.svg.setAttribute('viewBox', [left - added, top - (tall - height) / 2, width + added, tall].join(' '))
   cards.replaceChildren(...shown.map((caller, i) => drawCard(caller, x, yOf(i))))
   arrows.replaceChildren(...shown.flatMap(({ call, state = 'running' }, i) => {
-    const node = state === 'running' && (call?.outcome !== 'ok' || nodes[call.to - 1]?.running) && picture.places[call?.to - 1]
+    if (!call) return []
+    const node = state === 'running' && (call.outcome !== 'ok' || nodes[call.to - 1]?.running) && picture.places[call.to - 1]
     return node ? [drawArrow({ x: x + WIDTH, y: yOf(i) + HEIGHT / 2 }, node, call)] : []
   }))
 }

@@ -25,8 +25,9 @@ end
 ---@return table request
 function call_lines.began(cluster, call, options, is_query)
   cluster.requests = cluster.requests + 1
-  local request = { at = call.began, kind = 'request', request = cluster.requests, name = call.name, args = { unpack(call.args, 1, call.args.n) },
-    client = options.name or options.user, to = options.node and options.node.id, read = is_query and (options.read or 'linearizable') or nil }
+  local request = { at = call.began, kind = 'request', request = cluster.requests, name = call.name,
+    args = { unpack(call.args, 1, call.args.n) }, client = options.name or options.user,
+    to = options.node and options.node.id, read = is_query and (options.read or 'linearizable') or nil }
   cluster.recording:add_call(request)
   return request
 end
@@ -38,7 +39,8 @@ end
 ---@param c table the client that made the call
 function call_lines.ended(cluster, call, request, c)
   local err = call.err
-  cluster.recording:add_call { at = call.ended, kind = 'reply', request = request.request, ok = not err, definite = not err or err.definite == true,
+  cluster.recording:add_call { at = call.ended, kind = 'reply', request = request.request, ok = not err,
+    definite = not err or err.definite == true,
     value = err and { code = err.code, message = err.message, data = err.data } or call.value,
     name = request.name, args = err and request.args, client = request.client, read = request.read,
     to = request.to or not (err and client.may_pass(err)) and node_of(cluster, c) or nil, ms = math.floor((call.ended - call.began) * 10) / 10 }

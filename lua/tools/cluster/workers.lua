@@ -114,7 +114,7 @@ function workers.new(c, name, handler, options)
   if type(handler) == 'table' and c.mode == 'sim' then error("work: a command cannot run in mode 'sim'; give a function", 2) end
   local self = setmetatable({ cluster = c, name = name, handler = handler, options = options or {} }, workers)
   c.workers = (c.workers or 0) + 1
-  self.label = tostring(self.options.name or 'worker ' .. c.workers)
+  self.label = tostring(self.options.name or ('worker ' .. c.workers))
   c.single[#c.single + 1] = self
   return self:start()
 end
