@@ -184,7 +184,7 @@ function presenter.prompt(c, text, options)
   c.recording:add('prompt', { text = text })
   c.back.say(('%6.2f s  %s%s\n'):format(c:time() / 1000, text, self and '  [Enter]' or ''))
   local killed = guard.prompt(self and function()
-    if self.pace and not self.shown then self.pace:restart(c:time()) end
+    if self.pace and not self.shown then self.pace:restart(self.c:time()) end
     local ticket = {}
     self.prompts[#self.prompts + 1] = ticket
     repeat until tasks.wait(tasks.now() + PROMPT_MS, function() return ticket.done end)
