@@ -7,7 +7,8 @@ after_each(function() p:close() end)
 
 -- Runs a script, which prints fields of the recorded lines with list(kind, field, ...). Its output must have the other arguments.
 local function record(mode, machine, script, ...)
-  p:says(('run --mode %s %s'):format(mode, p:write('calls.lua', ("local c = require 'tidelock.cluster' { machine = '%s' }\n"):format(machine) .. [[
+  p:says(('run --mode %s %s'):format(mode, p:write('calls.lua',
+    ("local c = require 'tidelock.cluster' { machine = '%s' }\n"):format(machine) .. [[
     local function list(kind, ...)
       local fields = { ... }
       c.recording:follow(function(line)
