@@ -2,6 +2,7 @@
 --
 --   tidelock demo overwrite --show        (with --mode sim, a low speed shows the messages)
 local c = require 'tidelock.cluster' { title = 'A log is overwritten', nodes = 5, machines = { kv = 'examples/kv.lua' } }
+c:guard()
 c:show('kv.get', 'x')
 assert(c:call('kv.set', 'x', 'first'))
 c:wait_equal()

@@ -2,6 +2,7 @@
 --
 --   tidelock demo stale        (or: tidelock run examples/demos/stale.lua)
 local c = require 'tidelock.cluster' { title = 'Stale or linearizable', nodes = 3, machine = 'examples/kv.lua' }
+c:guard()
 c:show('kv.get', 'score')
 local leader = c:leader()
 local far = c:node(leader.id == 3 and 1 or 3)

@@ -75,7 +75,9 @@ function guard.prompt(wait, victim, continued)
   local repairs = {}
   for i, c in ipairs(guard.on and clusters or {}) do repairs[i] = checkpoint(c, victim) end
   quiet_since = guard.on and tasks.now() or nil
-  if wait then wait() elseif rehearsal_ms > 0 then tasks.sleep(rehearsal_ms) end
+  if wait then wait() end
+  -- One long sleep would look to the simulator's watchdog like a script that hangs.
+  for left = wait and 0 or rehearsal_ms, 1, -SLEEP_MS do tasks.sleep(math.min(left, SLEEP_MS)) end
   quiet_since = nil
   continued()
   for _, repair in ipairs(repairs) do repair() end
