@@ -9,7 +9,7 @@ local dev_page = {}
 ---@param cluster table
 ---@return table<string, table>
 function dev_page.files(cluster)
-  local show, type, policy = pages.web '/page/show.html'
+  local show, type, policy = assert(pages.web '/page/show.html')
   local frame = ('<section id="service"><nav aria-label="Replica"></nav><iframe title="Services and data" src="node" data-nodes="%s"></iframe>'
     .. '</section>'):format(cluster.to)
   show = show:gsub('<script', '<script type="module" src="page/dev.js"></script>%0', 1) -- first, so that it misses no scene
@@ -17,7 +17,7 @@ function dev_page.files(cluster)
   local sockets = cluster.to:gsub('[^,]+', 'ws://%0'):gsub(',', ' ')
   return {
     ['/'] = { status = 200, type = type, policy = policy .. "; frame-src 'self'", body = show },
-    ['/node'] = { status = 200, type = type, body = pages.web '/page/index.html':gsub('<body', '%0 class="framed"'),
+    ['/node'] = { status = 200, type = type, body = assert(pages.web '/page/index.html'):gsub('<body', '%0 class="framed"'),
       policy = policy:gsub("frame%-ancestors 'none'", "frame-ancestors 'self'"):gsub("connect%-src 'self'", '%0 ' .. sockets) },
   }
 end

@@ -1,7 +1,7 @@
 // The part of dev's page that chooses the replica whose data and forms the frame shows. connection.js follows the frame's `data-node`.
 import { make } from './dom.js'
 
-const frame = document.querySelector('iframe'), addresses = frame.dataset.nodes.split(',')
+const frame = /** @type {HTMLElement} */ (document.querySelector('iframe')), addresses = (frame.dataset.nodes ?? '').split(',')
 const buttons = addresses.map((_, i) => make('button', { type: 'button', id: `replica-${i + 1}`, click: () => choose(i) }, String(i + 1)))
 let chosen = 0
 
@@ -13,11 +13,12 @@ function choose(index) {
 }
 
 // A node that is cut off can still be chosen, because its old data is worth seeing.
-addEventListener('scene', (/** @type {CustomEvent<import('./scene.js').Scene>} */ { detail: { nodes } }) => {
+addEventListener('scene', event => {
+  const { nodes } = /** @type {CustomEvent<import('./scene.js').Scene>} */ (event).detail
   buttons.forEach((button, i) => { button.disabled = !nodes[i]?.running || Boolean(nodes[i].paused) })
   const running = buttons.findIndex(button => !button.disabled)
   if (buttons[chosen].disabled && running >= 0) choose(running)
 })
 
-document.querySelector('#service nav').append('Data and calls at node', ...buttons)
+document.querySelector('#service nav')?.append('Data and calls at node', ...buttons)
 choose(0)
