@@ -158,6 +158,19 @@ describe('a shadow', function()
     assert.same({}, both.found)
   end)
 
+  it('gives the real rows the defaults of the new version', function()
+    local text = [[
+      local s = { name = 's', version = %d, state = { rows = { row = 'name %s', index = { name = 'name' } } }, commands = {} }
+      function s.commands.put(ctx) ctx.db.rows:put(1, { name = 'a' }) end
+      function s.commands.votes(ctx) return %s end
+      return s]]
+    local both = begin(machine.new { s = text:format(1, '', '0') }, text:format(2, 'votes:int=0', 'ctx.db.rows:get(1).votes + 0'))
+    both:call 'put'
+    both.found = {}
+    both:call 'votes'
+    assert.same({}, both.found)
+  end)
+
   it('goes on when the real code writes to a map that the new version does not name', function()
     local both = lamp 's.state.spare = nil function s.commands.spare() return 1 end'
     both:call 'spare'

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "machine/apply/run_entry.h"
+#include "script/module/bundle.h"
 #include "state/key.h"
 #include "tools/replay/pair_private.h"
 #include "tools/replay/stored_rows.h"
@@ -144,6 +145,18 @@ static void mend_deadlines(struct pair *pair)
 
 /* --- rows ------------------------------------------------------------------------------------------------------------- */
 
+/* Returns the real machine's row, with the defaults that the tried version would have given it. The result may be in `scratch`. */
+static struct slice wanted_row(const struct pair *pair, struct slice key, struct buffer *scratch)
+{
+    struct machine *machine = pair->sides[OTHER].machine;
+    const struct slice row = get(pair, REAL, key);
+    struct slice mount;
+    const bool filled = row.data != NULL && machine->limits.runtime >= 4 &&
+                        bundle_mount(buffer_slice(&pair->bundle), &mount) == STATUS_OK &&
+                        vm_fill_row(machine->vm, mount, key, row, scratch);
+    return filled ? buffer_slice(scratch) : row;
+}
+
 /* Replaces the shared rows whose bytes differ, and takes the old ones out of their indexes. */
 static void replace_rows(struct pair *pair, struct buffer *replaced)
 {
@@ -153,9 +166,11 @@ static void replace_rows(struct pair *pair, struct buffer *replaced)
     struct tree_cursor *cursor =
         tree_cursor_open(pair->touched, slice_make(first, sizeof first), (struct slice){0}, false);
     while (tree_cursor_next(cursor, &key, &value)) {
-        const struct slice wanted = get(pair, REAL, key);
+        if (!is_shared_row(pair, OTHER, key))
+            continue;
+        const struct slice wanted = wanted_row(pair, key, &pair->read[REAL]);
         const struct slice had = get(pair, OTHER, key);
-        if (!is_shared_row(pair, OTHER, key) || slice_equal(wanted, had))
+        if (slice_equal(wanted, had))
             continue;
         if (had.data != NULL)
             vm_forget_row(pair->sides[OTHER].machine->vm, key, had);
@@ -177,7 +192,7 @@ static void mend_rows(struct pair *pair)
     struct pack_reader reader = pack_reader_make(buffer_slice(&replaced));
     while (replaced.size > 0 && pack_read_text(&reader, &key) == STATUS_OK) {
         machine_begin(machine, &entry, 0, NULL);
-        const bool indexed = vm_index_row(machine->vm, key, get(pair, REAL, key)) == VM_OK;
+        const bool indexed = vm_index_row(machine->vm, key, wanted_row(pair, key, &pair->read[REAL])) == VM_OK;
         vm_end(machine->vm);
         if (!indexed)
             pair_mark(&pair->sides[OTHER], key, true);
