@@ -5,7 +5,7 @@ local seeds = require 'spec.support.seeds'
 local snapshot = require 'spec.support.snapshot'
 local C = core.load 'machine/machine.h'
 
-local DEPLOY, MIGRATE = 8, 9
+local DEPLOY, MIGRATE, RUNTIME = 8, 9, 14
 
 local function module(version, declared, more)
   return ([[
@@ -156,6 +156,44 @@ describe('a new schema on a large map', function()
     while m:status().waiting do step(m) end
     assert.equal('BUSY', select(2, send(m, module(3, "{ row = 'room votes:int=9' }"))).code)
     assert.equal(7, snapshot.query(m, 't.get', 20).votes)
+  end)
+
+  it('is exported with its defaults while they are being stored', function()
+    local m = start(20)
+    assert(send(m, module(2, "{ row = 'room votes:int=7' }")))
+    while m:status().waiting do step(m) end
+    snapshot.with_disk(function(disk)
+      assert.equal('OK', snapshot.take(m, disk, 'a'))
+      for _, from in ipairs { { machine = m }, { part = { disk = function() return disk, 'a' end } } } do
+        local file = io.tmpfile()
+        assert(require 'tools.native.map_export'(from, 't', 'cards', file, false))
+        file:seek 'set'
+        assert.equal(19, select(2, file:read '*a':gsub('"votes":7', '')))
+        file:close()
+      end
+    end)
+  end)
+
+  it('is checked by the next deploy if the runtime has risen while it waited', function()
+    local m = start(10, 3)
+    assert(send(m, module(2, DEFAULT)))
+    assert(m:entry(RUNTIME, machine.pack(4)))
+    while is_busy(m) do step(m) end
+    assert.is_nil(deploy(m, module(3, DEFAULT)))
+    assert.same({ 7, 9 }, { m:query('t.get', 2).votes, #m:query('t.by', 'votes', 7) })
+  end)
+
+  it('keeps replicas equal if one restarts during a migration that is then undone', function()
+    local m = start(10)
+    assert(send(m, module(2, DEFAULT, 'function m.migrate() end')))
+    local other = restarted(m)
+    for _, one in ipairs { m, other } do
+      assert(one:entry(DEPLOY, machine.pack { kind = 'machine', mount = 't', expect = one:code_hash 't', abort = true }))
+      while one:status().migrating do step(one) end
+      assert(send(one, module(2, DEFAULT)))
+      step(one)
+    end
+    assert.equal(m:digest(), other:digest())
   end)
 
   it('serves throughout, and ends with exact rows, indexes and counts, whatever is written or restarted meanwhile', function()

@@ -152,7 +152,7 @@ void fitting_end(struct machine *machine, struct slice mount)
         const bool was_checked = is_unchecked(machine, mount, &schema);
         if (was_checked && schema.has_defaults && fitting.fit.added_bytes > 0)
             pack_u64(&lacking, schema.number);
-        list(machine, mount, &schema, !was_checked || fitting.fit.misfits == 0);
+        list(machine, mount, &schema, !was_checked || (fitting.exists && fitting.fit.misfits == 0));
     }
     if (lacking.size > 0)
         defaults_begin(machine, mount, buffer_slice(&lacking));

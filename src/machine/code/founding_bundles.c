@@ -103,8 +103,10 @@ static enum vm_outcome mount_bundle(struct machine *machine, const struct entry 
         vm_unmount(machine->vm, mount);
     else
         schedule_follow(machine, mount);
-    if (outcome == VM_OK)
+    if (outcome == VM_OK) {
+        fitting_begin(machine, false); /* init has written all rows, so they fit */
         fitting_end(machine, mount);
+    }
     return outcome;
 }
 

@@ -262,6 +262,7 @@ static enum vm_outcome take_some_back(struct machine *machine, bool note, struct
     migration_del(machine, "back");
     migration_del(machine, "indexed");
     migration_del(machine, "fitting");
+    sweep_load(machine); /* a node that started meanwhile has seen old indexes, which are now in use again */
     if (open_work_is_checking(
             machine)) /* the journal may have restored indexes that were built while the version waited */
         indexes_abandon(machine, slice_text(machine->migration.mount));

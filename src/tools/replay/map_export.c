@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "machine/apply/defaults.h"
 #include "machine/apply/run_entry.h"
 #include "machine/machine_private.h"
 #include "machine/snapshot/snapshot_private.h"
@@ -18,7 +19,7 @@ struct exporting {
     struct map_export *export;
     struct machine *machine; /* NULL: the rows come from a file */
     uint64_t now_ms;
-    bool upgrades; /* the mount has upgrade_row */
+    bool upgrades; /* the mount has upgrade_row, or its defaults are being stored */
     struct buffer key, packed, line;
 };
 
@@ -42,7 +43,11 @@ static void note_host_row(struct exporting *exporting, struct slice key, struct 
     char mount[HOST_TEXT_BYTES];
     char map[HOST_TEXT_BYTES];
     uint64_t number = 0;
-    if (!host_texts(key, mount, map) || strcmp(mount, export->mount) != 0)
+    if (!host_texts(key, mount, map))
+        return;
+    if (row_number(key) == HOST_MIGRATION && strcmp(mount, "defaults") == 0)
+        exporting->upgrades |= slice_equal(defaults_mount(value), slice_text(export->mount));
+    if (strcmp(mount, export->mount) != 0)
         return;
     if (row_number(key) == HOST_BUNDLES)
         buffer_append(&export->bundle, value.data, value.size);
