@@ -32,7 +32,9 @@ function http_files.read(path)
   local list, room = {}, BYTES_MAX
   for i, one in ipairs(found) do
     local data = one:match '^(.*)/tidelock%-dev%.json$'
-    if data then return nil, ('%s has the data and secrets of dev; name a --data outside %s, or one that begins with a dot'):format(data, path) end
+    if data then
+      return nil, ('%s has the data and secrets of dev; name a --data outside %s, or one that begins with a dot'):format(data, path)
+    end
     local file, why = io.open(one, 'rb')
     if not file then return nil, why end
     local bytes = file:read(room + 1) or ''
