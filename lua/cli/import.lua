@@ -20,13 +20,14 @@ Stores each record as a row, as put does; the map's schema converts the cells. I
 for name, kind in pairs(cells.OPTIONS) do import.options[name] = kind end
 
 -- Opens the file. -> its reader, and a function that returns the next packed row and its line
-local function open(shape, name, path, options, cli)
+local function open(shape, name, path, options, free_number, cli)
   local declared = options.through and shape.commands[name].args
   local reader = records.open(path, { format = options.format, separator = options.separator, encoding = options.encoding,
     header_line = cli.number(options, 'header-line', 0, 2 ^ 31), no_quotes = options['no-quotes'], exact = options.convert ~= nil,
     key = not options.through and not options['number-from'] and (options.key or 'key'), column = declared and declared:match '[%w_]+' })
   if reader.bytes_read == 0 then error({ message = 'the input is empty' }, 0) end -- the command before a pipe may have failed
   require 'internal.import_options'.note_unused(options, reader)
+  reader.free_number = free_number
   if options.convert then require 'internal.records.convert'(reader, options.convert) end
   local convert = options.through and cells.caller(declared, reader, options)
     or cells.importer(shape.rows[name], reader, options)
@@ -63,6 +64,8 @@ local function report(err, job, path, options, cli)
   if options.json or job.dry_run or not job.sent or job.differs or options.temporary then return code end
   local done = job.skipped + job.sent
   if done == 0 and err.definite ~= false then cli.say('nothing was imported')
+  elseif err.code == 'EXISTS' and job.numbered then
+    cli.say(cli.thousands(done), ' records are imported; import the others from a file of their own, with --restart and a higher --number-from')
   else cli.say(('%s%s records are imported; the same command continues after them'):format(err.definite == false and 'at least ' or '',
     cli.thousands(done))) end
   return code
@@ -76,13 +79,14 @@ end
 ---@return integer status
 function import.file(c, target, path, options, cli)
   local mount, name = target:match '^([^.]*)%.(.*)$'
-  local job = { target = target, calls = options.through ~= nil, dry_run = options['dry-run'], restart = options.restart }
+  local job = { target = target, calls = options.through ~= nil, dry_run = options['dry-run'], restart = options.restart,
+    numbered = not options.through and options['number-from'] or nil }
   local tell, clear = snapshot.progress(cli)
   local notes = {}
   local ok, err = xpcall(function()
     sender.look(c, job)
     local shape, why = interface.of(c, mount)
-    local reader, next_row = open(shape or error(why, 0), name, path, options, cli)
+    local reader, next_row = open(shape or error(why, 0), name, path, options, job.free_number, cli)
     notes, job.reads_ahead, job.input = reader.notes, reader.size ~= nil, reader
     if reader.size then sys.on_interrupt() end -- a read from a pipe may block, so there Ctrl-C just ends the process
     sender.send(c, job, next_row, function()

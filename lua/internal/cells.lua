@@ -124,8 +124,9 @@ local function plan_columns(row, reader, plan, keys)
     elseif title == MARKED then columns.marked = true end
   end
   if found ~= #keys then
-    fail(line, nil, 'there is no column %s: name the column of the keys with --key, or use --number-from 1; the columns are %s%s',
-      shown(table.concat(keys, ',')), reader.columns[1] == '' and INDEX or '', escape.line(table.concat(reader.columns, ', ')))
+    fail(line, nil, 'there is no column %s: name the column of the keys with --key, or use --number-from %.0f; the columns are %s%s',
+      shown(table.concat(keys, ',')), reader.free_number or 1,
+      reader.columns[1] == '' and INDEX or '', escape.line(table.concat(reader.columns, ', ')))
   end
   local only = #data == 1 and data[1]
   if only and (only.name == WHOLE or not row.fields or row == OPEN and fold(only.name) == 'value' and keys.default) then
@@ -216,7 +217,9 @@ local function from_json(row, reader, style, plan, keys)
       if column and (column.slot or not column.key) then value[column.slot or name] = item end
     end
     if found ~= #keys then
-      fail(line, nil, 'there is no field %s: name the field of the keys with --key, or use --number-from 1', shown(table.concat(keys, ',')))
+      fail(line, nil, '%s %s: name the field of the keys with --key, or use --number-from %.0f', reader.converted
+        and 'the function of --convert must return a key, but its record has no field' or 'there is no field', shown(table.concat(keys, ',')),
+        reader.free_number or 1)
     end
     if not keys[2] then key = key[1] end
     if type(key) == 'table' and key[1] == nil and next(key) then fail(line, nil, 'the key is an object: take a part of it with --convert') end

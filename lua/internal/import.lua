@@ -11,6 +11,8 @@ local BATCH_ROWS, BATCH_BYTES, ARGS_BYTES = 1000, 128 * 1024, 1024 * 1024 - 1024
 ---@class import.Job
 ---@field target string
 ---@field calls boolean the target is a command
+---@field numbered? string --number-from: the keys are invented, so they must replace no row
+---@field free_number integer is above the numeric keys that the map had at the start
 ---@field dry_run? boolean
 ---@field restart? boolean
 ---@field reads_ahead? boolean reading never blocks, so it can go on while a batch is on its way
@@ -27,12 +29,13 @@ local BATCH_ROWS, BATCH_BYTES, ARGS_BYTES = 1000, 128 * 1024, 1024 * 1024 - 1024
 -- Sends rows[from..to]. -> nil, or the error
 local function request(c, job, after, rows, from, to, dry_run)
   local count = to - from + 1
-  local args = table.concat { '\149', wire.pack(job.target), wire.pack(job.calls), wire.pack(job.position or ''), wire.pack(after),
-    string.char(0xDC, math.floor(count / 256), count % 256), table.concat(rows, '', from, to) }
+  local args = table.concat { '\149', wire.pack(job.target), wire.pack(job.numbered and 'new' or job.calls), wire.pack(job.position or ''),
+    wire.pack(after), string.char(0xDC, math.floor(count / 256), count % 256), table.concat(rows, '', from, to) }
   local value, err, index = c:raw('tidelock.import', args, { dry_run = dry_run }, dry_run)
   if not value then return err end
   local _, answer = wire.unpack(dry_run and wire.parts(value)[2] or value)
   job.position, job.has, job.index = answer.position, answer.rows, index
+  job.free_number = job.free_number or (answer.last_number or 0) + 1
   if answer.last_id then job.last_id = math.max(answer.last_id, job.last_id or 0) end -- the batches of a dry run do not see each other
 end
 
@@ -45,6 +48,7 @@ function import.look(c, job)
   if not err then return end
   if err.code == 'NOT_FOUND' then err.message = ('%s: %s; see tidelock code %s'):format(job.target, err.message, job.target:match '[^.]*') end
   if err.code == 'UNKNOWN_COMMAND' then err.message = 'import needs runtime 3: upgrade all members to version 0.3.0 or later' end
+  if err.code == 'BAD_ARGS' and job.numbered then err.message = '--number-from needs runtime 4: upgrade all members to 0.4.0 or later' end
   error(err, 0)
 end
 
@@ -99,6 +103,10 @@ function import.send(c, job, next_row, progress)
   local resumes = not job.restart and (state == 'open' or job.calls and (same_first or not chunk[1]))
   local skip = resumes and tonumber(done) or 0
   if not job.calls and job.had < skip then skip = 0 end -- the map may have been cleared since
+  if job.numbered and skip == 0 and job.free_number > math.max(1, tonumber(job.numbered) or 0) then -- rather now than after some batches
+    error({ code = 'EXISTS', definite = true, message = ('%s has keys up to %.0f, and numbered rows must come after them: use --number-from %.0f')
+      :format(job.target, job.free_number - 1, job.free_number) }, 0)
+  end
   job.sent, job.skipped = 0, skip
   while chunk.count + #chunk < skip and not chunk.last and same_first do
     progress()

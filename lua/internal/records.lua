@@ -21,6 +21,7 @@ local input_of = require 'internal.records.input'
 ---@field crlf? boolean the header is the first line, and ends with CR LF
 ---@field converted? boolean the records come from the user's function (records/convert.lua)
 ---@field first? string if so, a hash of the first record that it got
+---@field free_number? integer what errors suggest for --number-from
 ---@field again? fun(): records.Reader opens the file once more; nil for a pipe
 ---@field notes (string|fun(): string?)[] for the user; a function is called after the last record
 ---@field bytes_read integer

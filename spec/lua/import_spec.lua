@@ -27,6 +27,16 @@ describe('an entry IMPORT', function()
     assert.equal(2, m:query('t.get', 'k'))
   end)
 
+  it('replaces no row with a batch of new ones, from runtime 4 on', function()
+    local function add(rows) return (select(2, m:entry(17, machine.pack { 't.rows', 'new', '', '', rows }))) end
+    assert.equal(7, add { { 7.5, 'first' }, { 3, 'first' }, { 'text', 1 }, { 10 ^ 13, 1 } }.last_number)
+    local err = add { { 2, 'second' }, { 3, 'second' } }
+    assert.same({ 'EXISTS', 2, 'first' }, { err.code, err.command, m:query('t.get', 3), (m:query('t.get', 2)) })
+    m = machine.new { t = module(1), runtime = 3 }
+    assert.equal('BAD_ARGS', add {}.code)
+    assert.is_nil(import('t.rows', '', '', { { 1, 1 } }).last_number)
+  end)
+
   it('leaves neither rows nor a position if one row exceeds the quota', function()
     m:limit('quota', 1000)
     local err = import('t.rows', '', 'a', { { 'small', 1 }, { 'large', ('x'):rep(2000) } })

@@ -51,6 +51,9 @@ local function read_value(input)
     for _ = 2, tonumber(lines) or 1 do at = find(input.text, '\n', at, true) + 1 end
     for _ = 2, tonumber(column) do at = match(input.text, '^.[\128-\191]*()', at) or at end
     if find(input.text, '^%-?' .. LONG, at) then what = what .. '; with --convert, such a number is read as a string' end
+    if find(input.text, '^null', at) and find(what, 'list', 1, true) then
+      input.fail(at, 'a stored list cannot contain null; remove or replace it in the file, for example with jq')
+    end
     input.fail(at, ('invalid JSON%s: %s'):format(input.line(at) > line and ' in the record from line ' .. line or '', what))
   end
   input.at = at + #text

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "machine/apply/run_entry.h"
 #include "machine/apply/session.h"
+#include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "rows/roles.h"
 #include "state/key.h"
@@ -21,16 +22,27 @@ static const char usage[] = "tidelock.import takes MOUNT.MAP or MOUNT.COMMAND, t
 
 struct batch {
     struct slice target, before, after, rows, ticket;
-    bool calls;
+    bool calls, only_new;
 };
+
+/* Reads true for calls, false for rows, or "new" for rows that must replace none. */
+static bool read_mode(struct pack_reader *reader, struct batch *batch)
+{
+    struct pack_reader ahead = *reader;
+    struct slice word;
+    batch->calls = false;
+    batch->only_new = pack_read_text(&ahead, &word) == STATUS_OK && slice_equal(word, slice_text("new"));
+    if (batch->only_new)
+        *reader = ahead;
+    return batch->only_new || pack_read_boolean(reader, &batch->calls) == STATUS_OK;
+}
 
 static bool read_batch(struct slice payload, struct batch *batch)
 {
     struct pack_reader reader = pack_reader_make(payload);
     uint32_t count = 0;
     if (pack_read_array(&reader, &count) != STATUS_OK || count != 5 ||
-        pack_read_text(&reader, &batch->target) != STATUS_OK ||
-        pack_read_boolean(&reader, &batch->calls) != STATUS_OK ||
+        pack_read_text(&reader, &batch->target) != STATUS_OK || !read_mode(&reader, batch) ||
         pack_read_text(&reader, &batch->before) != STATUS_OK ||
         pack_read_text(&reader, &batch->after) != STATUS_OK || batch->after.size > POSITION_BYTES_MAX ||
         pack_skip(&reader, PACK_SKIP_DEPTH, &batch->rows) != STATUS_OK)
@@ -47,8 +59,50 @@ const char *import_encode(struct slice args, struct buffer *payload)
     return read_batch(args, &batch) ? NULL : usage;
 }
 
+/* True if the map has a row, not yet expired, with the key of this one. */
+static bool is_taken(const struct machine *machine, uint32_t map, struct slice row)
+{
+    struct pack_reader fields = pack_reader_make(row);
+    struct buffer key = {0};
+    struct slice value;
+    uint8_t head[ROW_NUMBER_BYTES];
+    uint32_t count = 0;
+    row_number_write(head, map);
+    buffer_append(&key, head, sizeof head);
+    const bool taken = pack_read_array(&fields, &count) == STATUS_OK && row_key_unpack(&fields, false, &key) &&
+                       tree_get(machine->tree, buffer_slice(&key), &value) &&
+                       deadline_split(&value) > machine->now_ms;
+    buffer_close(&key);
+    return taken;
+}
+
+/* Returns the whole part of the greatest number from 1 to id_limit with which a key of the map begins; 0: none. */
+static uint64_t last_number(struct machine *machine, uint32_t map)
+{
+    struct buffer lo = {0}, hi = {0};
+    struct key_reader elements = {0};
+    struct key_element element = {0};
+    struct slice key, value;
+    row_bounds(map, &lo, &hi);
+    buffer_clear(&hi);
+    buffer_append(&hi, lo.data, lo.size);
+    key_append_number(&lo, 1);
+    key_append_number(&hi, id_limit);
+    struct tree_cursor *cursor = tree_cursor_open(machine->tree, buffer_slice(&lo), buffer_slice(&hi), true);
+    if (tree_cursor_next(cursor, &key, &value))
+        elements.rest = row_key(key);
+    const bool found =
+        elements.rest.size > 0 && key_read(&elements, &element) == STATUS_OK && element.type == KEY_NUMBER;
+    tree_cursor_close(cursor);
+    buffer_close(&elements.scratch);
+    buffer_close(&lo);
+    buffer_close(&hi);
+    return found ? (uint64_t)element.number : 0;
+}
+
 /* All rows share one budget, so a batch delays other writes no longer than one command can. */
-static enum vm_outcome apply_rows(struct machine *machine, const struct batch *batch, struct buffer *result)
+static enum vm_outcome apply_rows(struct machine *machine, const struct batch *batch, uint32_t map,
+                                  struct buffer *result)
 {
     struct pack_reader reader = pack_reader_make(batch->rows);
     const struct vm_mark mark = vm_savepoint(machine->vm);
@@ -59,8 +113,11 @@ static enum vm_outcome apply_rows(struct machine *machine, const struct batch *b
     CHECK(pack_read_array(&reader, &count) == STATUS_OK);
     for (; outcome == VM_OK && pack_skip(&reader, PACK_SKIP_DEPTH, &row) == STATUS_OK; done++) {
         buffer_clear(&answer);
-        outcome = batch->calls ? machine_call(machine, batch->target, row, &answer)
-                               : vm_put(machine->vm, batch->target, row, &answer);
+        if (batch->only_new && is_taken(machine, map, row))
+            outcome = machine_refuse(&answer, ERROR_EXISTS, "the map already has a row with this key");
+        else
+            outcome = batch->calls ? machine_call(machine, batch->target, row, &answer)
+                                   : vm_put(machine->vm, batch->target, row, &answer);
     }
     if (outcome == VM_REFUSED) {
         machine_name_command(&answer, done);
@@ -152,7 +209,8 @@ enum vm_outcome import_apply(struct machine *machine, struct slice payload, cons
 {
     struct batch batch;
     struct session_ticket ticket;
-    if (machine->limits.runtime < 3 || !read_batch(payload, &batch) || !session_read_ticket(batch.ticket, &ticket))
+    if (machine->limits.runtime < 3 || !read_batch(payload, &batch) ||
+        !session_read_ticket(batch.ticket, &ticket) || (batch.only_new && machine->limits.runtime < 4))
         return machine_refuse(result, ERROR_BAD_ARGS, usage);
     const uint32_t map = batch.calls ? 0 : vm_map_number(machine->vm, batch.target);
     if (batch.calls ? vm_find_command(machine->vm, batch.target) == NULL : map == 0)
@@ -168,7 +226,7 @@ enum vm_outcome import_apply(struct machine *machine, struct slice payload, cons
     uint64_t last_id = 0;
     if (!tracked || slice_equal(position, batch.before)) {
         machine_begin(machine, machine->entry, 0, from != NULL ? from : &ticket);
-        outcome = apply_rows(machine, &batch, result);
+        outcome = apply_rows(machine, &batch, map, result);
         if (outcome == VM_OK && !batch.calls && machine->limits.runtime >= 4)
             last_id = reserve_ids(machine, &batch);
         vm_end(machine->vm);
@@ -187,6 +245,9 @@ enum vm_outcome import_apply(struct machine *machine, struct slice payload, cons
         pack_put_u64(fields, "rows", batch.calls ? 0 : row_count(machine->tree, map, (struct slice){0}));
         if (last_id > 0)
             pack_put_u64(fields, "last_id", last_id);
+        const uint64_t last = batch.calls || tracked || machine->limits.runtime < 4 ? 0 : last_number(machine, map);
+        if (last > 0)
+            pack_put_u64(fields, "last_number", last);
     }
     buffer_close(&key);
     buffer_close(&value);

@@ -4,7 +4,8 @@
  * host row with its position, a text that only the client interprets. A batch applies only at the position that it names, and
  * replaces it, so a batch that is sent twice applies once.
  *
- * From runtime 4 on, a batch of rows also moves the mount's ctx.id past the whole numbers of up to 12 digits in its keys.
+ * From runtime 4 on, a batch of rows also moves the mount's ctx.id past the whole numbers of up to 12 digits in its keys, and a
+ * batch of "new" rows is refused if it would replace one.
  */
 #ifndef MACHINE_APPLY_IMPORT_H
 #define MACHINE_APPLY_IMPORT_H
