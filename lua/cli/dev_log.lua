@@ -6,12 +6,14 @@ local dev_log = {}
 dev_log.FLAG = '--log-level=debug' -- at this level, a node logs script errors with tracebacks (src/script/language/traceback.h)
 
 local PERIOD_S, SOURCE_MAX, PERIOD_MAX = 10, 20, 200 -- the reports shown in one period: of one line or function, and of all
+local CALL_QUIET_S = 600
 
 -- The log lines to print; the first match counts. A pattern captures the entry. `repeats` says why the same report may come again:
 --   entry  all nodes run the entry, and a node runs it again when it restarts
 --   load   a node loads the same code several times
 --   rerun  a long query starts again on another thread
 --   live   a live query fails at every change
+--   call   a page repeats a refused call
 local KINDS = {
   { pattern = '^service: an entry printed at entry (%d+) ', repeats = 'entry' },
   { pattern = '^service: a load printed at entry (%d+) ', repeats = 'load' },
@@ -19,6 +21,7 @@ local KINDS = {
   { pattern = '^service: the command %S+ failed at entry (%d+): ', repeats = 'entry' },
   { pattern = '^service: the query %S+ failed at entry (%d+): ', repeats = 'live' },
   { pattern = '^service: the dry run %S+ failed at entry (%d+): ' },
+  { pattern = "^access: an end user's call of .* failed at entry (%d+): ", repeats = 'call' },
   { pattern = '^machine: [^:]* failed at entry (%d+): ', repeats = 'entry' }, -- timers, tasks, flows and callbacks
   { pattern = '^machine: mount %S+ is .* from entry (%d+) on$', repeats = 'entry', is_deploy = true },
 }
@@ -82,6 +85,10 @@ function dev_log.watcher(cluster, cli, resumed)
     if seen then
       if seen[text] or repeats == 'entry' and report.entry < last_entry then return false end
       seen[text] = true
+    elseif repeats == 'call' then
+      local key = text:gsub(' at entry %d+', '', 1)
+      if quiet_until[key] then return false end
+      quiet_until[key] = sys.now() + CALL_QUIET_S
     elseif repeats == 'rerun' then
       if sys.now() < (quiet_until[text] or 0) then return false end
       quiet_until[text] = sys.now() + 1

@@ -354,6 +354,33 @@ function deploy.changed_schemas(before, built)
   return old and new and not (new.migrate or new.upgrade_row) and changed_maps(old, new) or nil
 end
 
+-- Appends 'PATH.NAME=DEFAULT' for each field of `new` with a default that rows of the schema `old` may lack.
+local function list_new_defaults(list, path, old, new)
+  for _, name in ipairs(sorted(new.fields or {})) do
+    local was, is = (old.fields or {})[name] or { optional = true }, new.fields[name]
+    if is.default ~= nil and was.optional and was.default == nil then
+      list[#list + 1] = ('%s.%s=%s'):format(path, name, wire.pack_json(wire.pack(is.default)))
+    end
+    list_new_defaults(list, path .. '.' .. name, was, is)
+  end
+end
+
+--- Warns about a possible mistake: the conversion may rely on defaults that a skipped version would have stored.
+---@param before table the deployed code, as deploy.look returns it
+---@param built table
+---@return string? warning
+function deploy.skips_defaults(before, built)
+  local old, new = before.shape, built.shape
+  if not (old and new and (new.migrate or new.upgrade_row)) or new.version <= old.version + 1 then return nil end
+  local row, kept, fields = require 'internal.schema'.row, under_new_names(old.state or {}, renamed_maps(old, new)), {}
+  for _, map in ipairs(sorted(new.state or {})) do
+    if kept[map] ~= nil and new.state[map] then list_new_defaults(fields, map, kept[map] and row(kept[map]) or {}, row(new.state[map])) end
+  end
+  return fields[1] and ('this deploy skips from version %.0f to %.0f, so %s sees rows without the defaults %s. If it reads such a field, first '
+    .. 'write `if row.FIELD == nil then row.FIELD = DEFAULT end` there, or deploy each version in turn'):format(old.version, new.version,
+    new.migrate and 'migrate' or 'upgrade_row', table.concat(fields, ', '))
+end
+
 --- Asks which stored rows did not fit their schemas at the mount's latest deploy.
 ---@param client table
 ---@param mount string

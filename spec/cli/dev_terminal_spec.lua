@@ -97,6 +97,21 @@ describe("dev's terminal", function()
     assert.is_true(count 'app.lua:12: hot' >= 20 and count 'app.lua:12: hot' <= 40)
   end)
 
+  it("says once why an end user's call is refused", function()
+    for _ = 1, 2 do run 'call --as ann app.t_say x' run 'call --as ann app.typo' run 'call --as ann app.ban' end
+    run 'call app.t_say refused'
+    await 'refused\n'
+    for name, why in pairs { t_say = 'allow', typo = 'no deployed', ban = 'allow' } do
+      assert.equal(1, count("an end user's call of app." .. name .. ' FAILED at entry %d+: DENIED: [^\n]*' .. why), p:read 'said')
+    end
+  end)
+
+  it('warns of the defaults that skipped versions would have stored', function()
+    p:write('new', (SERVICE:format(5, "function m.migrate() error('no') end"):gsub('title owner', '%0 votes:int=0')))
+    os.rename(p:path 'new', p:path 'app.lua')
+    await 'warning: [^\n]*without the defaults cards.votes=0.*was not deployed'
+  end)
+
   it('does not show them again when the nodes replay their logs', function()
     stop()
     p:write('app.lua', SERVICE:format(1, ''))

@@ -11,6 +11,8 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
+#include "base/escape.h"
+#include "base/trace.h"
 #include "machine/apply/tokens.h"
 #include "machine/code/deploy.h"
 #include "replica/replica_private.h"
@@ -189,7 +191,19 @@ static bool is_for_end_users(enum admin_id id)
 
 static bool rule_admits(const struct replica *replica, const struct request *request, struct slice name)
 {
-    return user_rule_admits(catalog_rule(replica->applier.catalog, name), request->user, request->claims);
+    char text[80];
+    if (user_rule_admits(catalog_rule(replica->applier.catalog, name), request->user, request->claims))
+        return true;
+    /* The answer hides which names exist. `tidelock dev` shows this line to the developer. */
+    if (log_is_on(LOG_DEBUG) && user_is_end_user(request->user)) {
+        (void)escape_line(text, sizeof text, (const char *)name.data, name.size);
+        LOG(LOG_DEBUG, "access", "an end user's call of %s failed at entry %llu: DENIED: %s", text,
+            (unsigned long long)replica->applier.applied,
+            catalog_find(replica->applier.catalog, name) == CATALOG_UNKNOWN
+                ? "no deployed command or query has this name"
+                : "it has no `allow` that admits this user (tidelock help users)");
+    }
+    return false;
 }
 
 /* Applies to every client: it alone decides for an end user, and it keeps all others from internal functions. */
