@@ -58,9 +58,9 @@ function command.client(options, cli)
   return call.client(options, cli, options.timeout or 60000)
 end
 
--- Prints the outcome. changed: { client, mount } of a service that was deployed or removed, which may have removed rows.
+-- Prints the outcome. changed: { client, mount, same } of a service that was deployed or removed; same: its code was in force already.
 function command.done(options, value, index, text, cli, changed)
-  local removed = changed and removed_rows.ask(changed.client, changed.mount, cli)
+  local removed = changed and not changed.same and removed_rows.ask(changed.client, changed.mount, cli)
   local misfits, note
   if changed then misfits, note = deploy.misfits(changed.client, changed.mount) end
   if options.json then
@@ -70,7 +70,7 @@ function command.done(options, value, index, text, cli, changed)
   else
     cli.say(text)
     removed_rows.tell(removed, changed and changed.mount, options, cli)
-    if note then cli.say('warning: ', note) end
+    if note then cli.say('warning: ', changed.same and 'at its deploy, ' or '', note) end
   end
   return 0
 end
@@ -90,17 +90,14 @@ local function tell(options, before, built, what, rows)
   for _, line in ipairs(deploy.diff(before, built, rows)) do out:write('  ', line, '\n') end
 end
 
--- Explains that a service gets a new mount, if the name of one that is there was probably meant: one with the same module, or a similar name.
+-- Explains that a service gets a new mount, if the name of one that has the same module was probably meant.
 -- nil: it does not seem so, or no node knows
 local function stands_beside(c, built, path, cli)
-  local names, likely = {}, nil
+  local names = {}
   for _, one in ipairs(deploy.list(c) or {}) do
-    if one.kind == 'machine' then
-      names[#names + 1] = one.mount
-      if one.name == built.shape.name then likely = likely or one.mount end
-    end
+    if one.kind == 'machine' and one.name == built.shape.name then names[#names + 1] = one.mount end
   end
-  likely = cli.nearest(built.mount, names) or likely
+  local likely = cli.nearest(built.mount, names) or names[1]
   return likely and ('there is no mount %s: this deploy makes one, and %s stays as it is; to replace it: tidelock deploy %s'):format(
     built.mount, likely, require 'internal.shell'.quote(likely .. '=' .. path))
 end
@@ -204,8 +201,14 @@ local function bring(options, c, built, before, how, cli)
     local code, entry = see_through(options, c, built, answer, index, how.ends, cli)
     if code ~= 0 then return code end
     index = entry
-  elseif answer.unchanged and not answer.resent then
-    return command.done(options, answer, 0, how.what .. ': this very code is in force', cli)
+  end
+  local misfits = answer.unchanged and options.strict and select(2, deploy.misfits(c, built.mount))
+  if misfits then
+    return call.refused(options, { code = 'CONFLICT', definite = true,
+      message = 'this very code is in force, and the rows were not counted again; at its deploy, ' .. misfits }, cli)
+  elseif answer.unchanged and not (answer.resent or answer.migrating) then
+    return command.done(options, answer, 0, how.what .. ': this very code is in force', cli,
+      before.shape and { client = c, mount = built.mount, same = true })
   end
   return command.done(options, answer, index, ('%s is version %.0f%s%s'):format(how.what, answer.version, answer.resent and '' or at(index),
     before.hash ~= built.hash and replaced(before, built) or ''), cli, before.shape and { client = c, mount = built.mount })
@@ -282,6 +285,8 @@ function command.run(options, words, cli)
   local beside = kind == 'machine' and before.hash == '' and not options.json and stands_beside(c, built, words[1]:match '[^=]*$', cli)
   if beside then cli.say('note: ', beside) end
   require('cli.check').warn({ built }, cli.say, options['dry-run'] or kind == 'policy')
+  local skipped = deploy.skips_defaults(before, built)
+  if skipped then cli.say('warning: ', skipped) end
   local back = deploy.goes_back(before, built)
   local kept = not back and (deploy.keeps_rows(before, built) or deploy.migrates_again(before, built))
   if back then cli.say(back) elseif kept then cli.say('note: ', kept) end

@@ -177,9 +177,30 @@ return price
     says('deploy --strict ' .. write('desk.lua', text:format(2, 'title owner')), 6, 'CONFLICT: 3 rows do not fit', 'cards 1: owner is missing')
     says('deploy ' .. write('desk.lua', text:format(2, 'title owner')), 0, 'warning: 3 stored rows do not fit the new schema, such as cards 1')
     says('deploy --json ' .. write('desk.lua', text:format(3, 'title owner')), 0, '"misfits":{"example":"cards 1: owner is missing","rows":3}')
+    says('deploy ' .. dir .. '/desk.lua', 0, 'this very code is in force', 'warning: at its deploy, 3 stored rows do not fit')
+    says('deploy --json ' .. dir .. '/desk.lua', 0, '"unchanged":true', '"misfits":{')
+    says('deploy --strict ' .. dir .. '/desk.lua', 6, 'not counted again; at its deploy, 3 stored rows do not fit')
     says('deploy --strict ' .. write('desk.lua', text:format(4, 'title owner=nobody')), 0)
+    says('deploy --strict ' .. dir .. '/desk.lua', 0, 'this very code is in force')
     says('query desk.get', 0, '"owner":"nobody"')
     says('undeploy desk --yes', 0)
+  end)
+
+  it('warns of the defaults that a migrate misses when versions are skipped, and names the row at which it fails', function()
+    local function file(version, row, body)
+      return write('skip.lua', ("return { name = 'skip', version = %d, state = { u = { row = 'name old=a %s' } }, queries = { q = function() end }, "
+        .. "init = function(ctx) for id = 1, 3 do ctx.db.u:put(id, { name = 'x' }) end end, migrate = function(ctx) %s end }")
+        :format(version, row, body or ''))
+    end
+    says('deploy ' .. file(1, ''), 0)
+    assert.not_matches('skips', says('deploy --dry-run ' .. file(2, 'active:bool=true'), 0))
+    assert.not_matches('skips', says('deploy --dry-run ' .. file(3, '[plan]'), 0))
+    says('deploy ' .. file(2, '', "for id in ctx.db.u:pairs() do assert(id < 2, 'bad') end"), 1, 'bad; the last row that a loop read is u 2')
+    assert.not_matches('last row', says('deploy ' .. file(2, '', "for _ in ctx.db.u:pairs() do end error 'bad'"), 1))
+    for _, how in ipairs { ' --dry-run', '' } do
+      says('deploy ' .. file(3, 'active:bool=false') .. how, 0, 'from version 1 to 3, so migrate sees rows without the defaults u.active=false.')
+    end
+    says('undeploy skip --yes', 0)
   end)
 
   it('takes what was only saved in another way for the same code', function()
@@ -242,6 +263,7 @@ return price
     local note = 'note: there is no mount shpo: this deploy makes one, and shop stays as it is; to replace it: tidelock deploy shop=' .. dir
     for _, how in ipairs { ' --dry-run', '' } do says('deploy shpo=' .. shop(2) .. how, 0, note .. '/shop.lua\n') end
     says('undeploy shpo --yes', 0)
+    assert.not_matches('deploy shop=', says('deploy --dry-run shpo=examples/kv.lua', 0))
     assert.falsy(says('deploy ' .. shop(2), 0, 'shop is version 2 from entry ', ' on, in place of version 1\n'):find('note: there is', 1, true))
     says('deploy shpo=' .. shop(2) .. ' --json', 0, '{"ok":{')
     for _, mount in ipairs { 'shpo', 'shop' } do says('undeploy ' .. mount .. ' --yes', 0) end

@@ -220,8 +220,14 @@ static bool take_any(lua_State *L, struct map_loop *loop, uint64_t *deadline_ms)
         if (passed > 0)
             budget_charge(L, passed * MAP_CHARGE_ROW);
     } while (found && (moved ? skips_moved(L, loop, key, value) : has_come(L, loop, key, value)));
+    if (vm->migrate_row != NULL)
+        buffer_clear(vm->migrate_row);
     if (!found)
         return false;
+    if (vm->migrate_row != NULL) {
+        buffer_append(vm->migrate_row, loop->map->name, strlen(loop->map->name) + 1);
+        buffer_append(vm->migrate_row, key.data + loop->map->head_size, key.size - loop->map->head_size);
+    }
     loop->left--;
     map_charge(L, vm, key.size + value.size);
     if (vm->took_row != NULL)

@@ -6,9 +6,11 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "rows/host_rows.h"
+#include "rows/row_text.h"
 #include "script/host/ctx_state.h"
 #include "script/host/index.h"
 #include "script/module/pristine.h"
+#include "wire/error.h"
 #include "wire/pack.h"
 
 struct vm_aside {
@@ -172,6 +174,27 @@ static int make_ctx(lua_State *L)
     return 0;
 }
 
+/* Adds vm.migrate_row to a SCRIPT_ERROR. The open loops cannot tell the row: the collector closes those that were left early. */
+static void name_row(struct slice row, struct buffer *error)
+{
+    struct slice code, message, data;
+    struct buffer text = {0};
+    if (error_unpack(buffer_slice(error), &code, &message, &data) != STATUS_OK || data.size > 0 ||
+        !slice_equal(code, slice_text("SCRIPT_ERROR")))
+        return;
+    const size_t name_size = strlen((const char *)row.data);
+    buffer_append(&text, message.data, message.size);
+    buffer_append_text(&text, "; the last row that a loop read is ");
+    buffer_append(&text, row.data, name_size);
+    buffer_append_byte(&text, ' ');
+    row_text_key(&text, slice_make(row.data + name_size + 1, row.size - name_size - 1));
+    buffer_clear(error);
+    const struct pack_fields fields = pack_fields(error);
+    pack_put_string(fields, "code", "SCRIPT_ERROR");
+    pack_put_text(fields, "message", buffer_slice(&text));
+    buffer_close(&text);
+}
+
 enum vm_outcome vm_migrate(struct vm *vm, struct slice name, double from_version, const struct vm_old_map *old,
                            size_t old_count, struct buffer *result)
 {
@@ -185,16 +208,21 @@ enum vm_outcome vm_migrate(struct vm *vm, struct slice name, double from_version
         vm_starve(vm);
         return VM_PARK;
     }
-    struct buffer args = {0};
+    struct buffer args = {0}, row = {0};
     pack_array(&args, 1);
     pack_number(&args, from_version);
     mount->ctx[0] = wider;
     vm->migrating = true;
     vm->defers_schemas = vm->runtime >= 4;
     vm->wrote_misfit = false;
+    vm->migrate_row = vm->runtime >= 4 ? &row : NULL;
     vm->old_maps = old;
     vm->old_maps_count = old_count;
     enum vm_outcome outcome = vm_run_hook(vm, mount, mount->migrate_ref, buffer_slice(&args), result);
+    if (outcome == VM_REFUSED && row.size > 0)
+        name_row(buffer_slice(&row), result);
+    buffer_close(&row);
+    vm->migrate_row = NULL;
     vm->migrating = vm->defers_schemas = false;
     vm->old_maps = NULL;
     vm->old_maps_count = 0;

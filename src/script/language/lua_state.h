@@ -125,6 +125,8 @@ struct vm {
     bool migrating;                         /* it is the module's migrate, or a call from there */
     bool defers_schemas;                    /* migrate may write rows that do not fit yet, except inside a pcall */
     bool wrote_misfit;
+    struct buffer
+        *migrate_row; /* the name of a map, a zero, and the key that a loop of migrate is at; NULL: not wanted */
     struct map_loop *filter;           /* the loop whose `where` looks for a row; NULL: none */
     const char *index_runs;            /* the name of the index whose function runs; NULL: none does */
     const struct vm_old_map *old_maps; /* maps of the module before, which migrate and on_expire see */

@@ -38,7 +38,8 @@
  *       load of source text (script/module/loaded_code.h); pcall may return what was raised (script/module/require.h)
  *       math.randomseed (script/language/seeded.h); table.new, clear, foreach and foreachi; %a
  *       stored rows get new defaults, and must fit only when migrate ends (machine/code/fitting.h)
- *       an import moves ctx.id past the ids in its keys (machine/apply/import.h)
+ *       an import moves ctx.id past the ids in its keys, and can refuse to replace rows (machine/apply/import.h)
+ *       the SCRIPT_ERROR of a migrate names the last row that a loop read
  *       time zones (script/module/time_zones.h); HMAC
  *       a policy waits for the zones and tags of members, and its transfers are spaced out (machine/membership/policy.c)
  *
