@@ -104,8 +104,8 @@ function import.send(c, job, next_row, progress)
   local skip = resumes and tonumber(done) or 0
   if not job.calls and job.had < skip then skip = 0 end -- the map may have been cleared since
   if job.numbered and skip == 0 and job.free_number > math.max(1, tonumber(job.numbered) or 0) then -- rather now than after some batches
-    error({ code = 'EXISTS', definite = true, message = ('%s has keys up to %.0f, and numbered rows must come after them: use --number-from %.0f')
-      :format(job.target, job.free_number - 1, job.free_number) }, 0)
+    error({ code = 'EXISTS', definite = true, message = ('%s has keys up to %.0f, and numbered rows must come after them: '
+      .. 'use --number-from %.0f'):format(job.target, job.free_number - 1, job.free_number) }, 0)
   end
   job.sent, job.skipped = 0, skip
   while chunk.count + #chunk < skip and not chunk.last and same_first do

@@ -188,7 +188,8 @@ return price
 
   it('warns of the defaults that a migrate misses when versions are skipped, and names the row at which it fails', function()
     local function file(version, row, body)
-      return write('skip.lua', ("return { name = 'skip', version = %d, state = { u = { row = 'name old=a %s' } }, queries = { q = function() end }, "
+      return write('skip.lua', ("return { name = 'skip', version = %d, state = { u = { row = 'name old=a %s' } }, "
+        .. 'queries = { q = function() end }, '
         .. "init = function(ctx) for id = 1, 3 do ctx.db.u:put(id, { name = 'x' }) end end, migrate = function(ctx) %s end }")
         :format(version, row, body or ''))
     end
@@ -198,7 +199,7 @@ return price
     says('deploy ' .. file(2, '', "for id in ctx.db.u:pairs() do assert(id < 2, 'bad') end"), 1, 'bad; the last row that a loop read is u 2')
     assert.not_matches('last row', says('deploy ' .. file(2, '', "for _ in ctx.db.u:pairs() do end error 'bad'"), 1))
     for _, how in ipairs { ' --dry-run', '' } do
-      says('deploy ' .. file(3, 'active:bool=false') .. how, 0, 'from version 1 to 3, so migrate sees rows without the defaults u.active=false.')
+      says('deploy ' .. file(3, 'active:bool=false') .. how, 0, '1 to 3, so migrate sees rows without the defaults u.active=false.')
     end
     says('undeploy skip --yes', 0)
   end)
