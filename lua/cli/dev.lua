@@ -247,6 +247,7 @@ local function say_how(c, files, pages, found, url, logins, credentials, data)
   lines[#lines + 1] = ('  curl %s      # the same over HTTP\n'):format(first)
   lines[#lines + 1] = ('\nIn a browser, http://%s/ shows the cluster, and has a form for each command and query.\n'):format(first)
   lines[#lines + 1] = ('To watch the nodes, and to kill them or cut their links by hand, open %s\n'):format(url)
+  if not one then lines[#lines + 1] = 'The nodes reach each other through a proxy of dev, so status lists other ports.\n' end
   for i, file in ipairs(pages or {}) do
     if file[1]:find '%.html$' and i <= PAGES_SHOWN then lines[#lines + 1] = ('Your page: http://%s/files/%s\n'):format(first, file[1]) end
   end
@@ -316,7 +317,7 @@ These options of tidelock import apply to all files of --seed; --key may also be
     require('cli.start').bundle(modules.files(sorted), cli, 1, cli.say) -- for its warnings
     local machines, commands = {}, dev_workers.parse(options.work, cli)
     local seeds = seeds_of(options, files, cli)
-    local logins, credentials = dev_users.complete(options.users and users.parse_for_dev(options.users, cli) or {}, files), ''
+    if options.users then users.parse_for_dev(options.users, cli) end -- the project must not keep a wrong list
     for i, word in ipairs(files) do machines[i] = word end
     options['http-files'] = options['http-files'] or page_beside(files)
     local path, pages = options['http-files'], http_files.of(options, cli)
@@ -324,6 +325,7 @@ These options of tidelock import apply to all files of --seed; --key may also be
     dev_options.add_flags(flags, options, cli)
     local project = dev_project.open(options, cli)
     local state, nodes = project.state, project.state.nodes
+    local logins, credentials = dev_users.complete(state.users and users.parse_for_dev(state.users, cli) or {}, files), ''
     local hooks = { policy = sorted.policy, format = sorted.format, zones = zones and {}, token = state.token, fixed = project.ports }
     for id = 1, zones and nodes or 0 do hooks.zones[id] = zones[(id - 1) % #zones + 1] end
     local watchers, script = audience.new(), dev_script.new(nodes, files, hooks)

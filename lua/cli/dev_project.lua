@@ -7,6 +7,7 @@ local write_atomically, quote = require 'tidelock.cluster_key'.save, require 'in
 ---@field port? integer of node 1
 ---@field token? string dev's admin token, once the cluster has it
 ---@field secret? string signs the credentials of --users
+---@field users? string the last --users
 ---@field seeded? table<string, boolean> by MOUNT.MAP
 ---@field before? { mount: string, version: integer, time: string } the deploy that before.snapshot precedes
 ---@field discarded? integer the number of files discarded-N.snapshot
@@ -125,6 +126,7 @@ function project.open(options, cli)
   end
   local state = self.state
   state.nodes, state.port, state.secret = nodes, self.ports and self.ports[1], state.secret or sys.secret()
+  state.users = options.users or old.users
   state.seeded, self.resumed = state.seeded or {}, state.token ~= nil
   if state.restoring then self:restore() elseif self.dir then self:save() end
   return self

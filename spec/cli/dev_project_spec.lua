@@ -84,7 +84,9 @@ describe('dev', function()
     stop 'INT'
 
     p:says(('dev %s %s --nodes 1'):format(p:path 'app.lua', options), 2, 'has 3 nodes')
-    start(options)
+    assert.matches('# dev|bob, role staff', start(('--data %s --users bob:staff'):format(p:path 'data')))
+    stop 'INT'
+    assert.matches('through a proxy.*# dev|bob, role staff', start('--data ' .. p:path 'data'))
     assert.equal('50\n', select(2, sh(('. %s; TIDELOCK_TOKEN=%s %s query app.get milk'):format(p:path 'data/env', boss, P.BIN))))
     stop 'INT'
 
