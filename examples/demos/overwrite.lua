@@ -11,7 +11,6 @@ c:prompt('All logs are equal. Next, we cut off the leader and one follower')
 local old, new = c:leader(), nil
 c:step(('Node %d appends two entries, but 2 of 5 cannot commit'):format(old.id), function()
   c:partition({ old, c:node(old.id % #c:nodes() + 1) }, 'rest')
-  c:sleep(100)
   for i = 1, 2 do
     local ok, err = c:with { node = old, timeout = 200 }:call('kv.set', 'x', 'lost' .. i)
     assert(not ok, 'the minority acknowledged a write')

@@ -19,7 +19,6 @@ end)
 c:prompt('Next, we cut off the node of Bob and Cat, and a goal is scored')
 c:step(('Node %d is cut off, and misses the goal'):format(far.id), function()
   c:partition({ far }, 'rest')
-  c:sleep(100) -- until the open connections have broken
   assert(referee:call('kv.set', 'score', '1:0'))
   assert(ann:query('kv.get', 'score') == '1:0', 'Ann has missed the goal')
   assert(bob:query('kv.get', 'score') == '0:0', 'the goal has crossed the partition')

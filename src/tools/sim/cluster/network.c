@@ -465,8 +465,11 @@ bool replica_world_break_bulk(struct replica_world *world, uint32_t from, uint32
 void replica_world_cut(struct replica_world *world, uint32_t from, uint32_t to, bool cut)
 {
     world->cut[from][to] = cut;
-    if (cut)
-        replica_world_break(world, from, to);
+    for (struct world_wire *wire = world->wires; cut && wire != NULL; wire = wire->next)
+        if (wire->ends[0].node == from && wire->ends[1].node == to) {
+            break_wire(wire);
+            wire->ends[0].gap = wire->ends[1].gap = true; /* nothing crosses while the ends have not noticed yet */
+        }
 }
 
 void replica_world_link(struct replica_world *world, uint32_t from, uint32_t to, uint32_t latency_ms,
