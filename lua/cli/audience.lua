@@ -52,6 +52,7 @@ local function route(self, path, body)
     return self.script and { status = 200, type = 'text/plain; charset=utf-8', body = self.script() }
       or { status = 404, body = 'only tidelock dev saves a script' }
   end
+  if self.files and self.files[path] then return self.files[path] end
   local bytes, type, policy = pages.web(path == '/' and '/page/show.html' or path)
   return bytes and { status = 200, type = type, policy = policy, body = bytes } or { status = 404, body = 'the page is at /' }
 end
@@ -83,7 +84,7 @@ function verbs.now() return ('%.3f'):format(sys.now() * 1000) end
 -- Publishes a line of the recording. Frequent kinds wait for the next poll. Others go at once, because the script may block next.
 function verbs.line(self, text, subject)
   local kind = subject:match '^%S*'
-  if kind == 'cluster' then self.backlog = backlog.new() end
+  if subject:find '^cluster *$' then self.backlog = backlog.new() end -- a further cluster has its number in the subject
   self.backlog:add(text, subject)
   if self.viewers[1] then self.unsent[#self.unsent + 1] = text end
   if not backlog.frequent[kind] then flush(self) end

@@ -1,6 +1,10 @@
 // Folds the lines of a recording into a scene: the state of the cluster after those lines, and the history that the timeline draws.
+import { Callers } from './callers.js'
+import { entries } from './lab_words.js'
+import { Commands } from './logs.js'
 
-const NODES_MAX = 32, RECENT_MAX = 12, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
+const NODES_MAX = 32, CLUSTERS_MAX = 32, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
+const NOTES_MAX = 200, MESSAGES_MAX = 500
 
 /** @typedef {{ at: number, kind: string, [field: string]: any }} Line */
 /** @typedef {'ok' | 'refused' | 'unknown'} Outcome */
@@ -16,6 +20,7 @@ const NODES_MAX = 32, RECENT_MAX = 12, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OP
  * @property {number} [last]
  * @property {number} [commit]
  * @property {number} [snapshot]
+ * @property {Line} [progress] the latest, with the terms and commands at the end of the log
  * @property {Map<number, Line>} answers by pin
  * @property {Span[]} spans
  */
@@ -37,11 +42,17 @@ export class Scene {
   /** @type {number[][]} */ cut = []
   /** @type {Map<number, string>} labels by pin */ pins = new Map()
   /** @type {string[]} since the last step */ notes = []
+  /** @type {string[]} the steps and notes since the last prompt, before the current step */ earlier = []
+  prompted = false // since the last step
   /** @type {Map<number, Line>} requests without a reply */ open = new Map()
-  /** @type {{ request?: Line, reply: Line, outcome: Outcome }[]} the latest */ calls = []
   /** @type {Map<number, Record<Outcome, number>>} outcomes by the start of a slot of time */ slots = new Map()
-  /** @type {{ at: number, node?: number, sort: 'step' | 'fault' | 'change', text: string }[]} */ marks = []
+  /** @type {{ at: number, node?: number, sort: 'step' | 'fault' | 'change' | 'overwrite', text: string }[]} */ marks = []
   /** @type {{ at: number, ok: boolean, text: string } | undefined} */ verdict
+  /** @type {Scene[]} this scene has the first cluster of a script, and the steps, notes and prompts of all */ clusters = [this]
+  /** @type {Scene} the cluster on which the script has acted last */ active = this
+  callers = new Callers()
+  /** @type {Line[]} the latest */ messages = []
+  commands = new Commands()
   totals = { ok: 0, refused: 0, unknown: 0 }
   saves = false // the server offers what the presenter did as a script
   slotMs = 1
@@ -68,11 +79,24 @@ export class Scene {
     return this.cut.some(([a, b]) => a === from && b === to)
   }
 
+  /** Adds a line of a further cluster, whose number it has. @param {Line} line */
+  addToCluster({ cluster, ...line }) {
+    if (line.kind === 'cluster' && cluster <= CLUSTERS_MAX) this.clusters[cluster - 1] = new Scene()
+    const scene = this.clusters[cluster - 1]
+    scene?.add(line)
+    this.at = Math.max(this.at, line.at)
+    if (['prompt', 'continued', 'step', 'note'].includes(line.what ?? line.kind)) this.add(line)
+    if (scene && line.kind === 'script') this.active = scene
+  }
+
   /** @param {Line} line */
   add(line) {
+    if (line.cluster > 1) return this.addToCluster(line)
+    if (line.kind === 'script') this.active = this
     const node = this.node(line.node)
     this.at = Math.max(this.at, line.at)
     if (node) this.addToNode(node, line)
+    this.callers.add(line, this.open)
     switch (line.kind) {
       case 'cluster': this.cluster = line; this.node(line.nodes); break
       case 'members': this.addMembers(line); break
@@ -85,7 +109,7 @@ export class Scene {
       case 'request': if (this.open.size < OPEN_MAX) this.open.set(line.request, line); break
       case 'reply': this.addReply(line); break
       case 'pin': this.pins.set(line.pin, textOf(line.label)); break
-      case 'prompt': this.prompt = line; break
+      case 'prompt': this.prompt = line; this.prompted = true; break
       case 'continued': this.prompt = undefined; break
       case 'saving': this.saves = true; break
       case 'pace': this.pace = line; break
@@ -104,7 +128,9 @@ export class Scene {
       case 'state': Object.assign(node, { running: true, role: textOf(line.role), term: line.term }); break
       case 'stopped': case 'crash': case 'fatal': case 'refuse': Object.assign(node, { running: false, paused: false }); break
       case 'script': if (line.what === 'pause' || line.what === 'resume') node.paused = line.what === 'pause'; break
-      case 'progress': node.last = line.last; node.commit = line.commit; return
+      case 'progress': Object.assign(node, { last: line.last, commit: line.commit, progress: line }); return this.commands.add(line)
+      case 'overwritten': return this.mark(line, 'overwrite', `node ${node.id} overwrites ${entries(line.first, line.last)}`)
+      case 'message': return keep(this.messages, line, MESSAGES_MAX)
       case 'write': node.last = line.last ?? node.last; return
       case 'commit': node.commit = line.index; return
       case 'shown': node.answers.set(line.pin, line); return
@@ -139,8 +165,11 @@ export class Scene {
   /** @param {Line} line */
   addScript(line) {
     const text = textOf(line.text)
-    if (line.what === 'note') return keep(this.notes, text, RECENT_MAX)
-    if (line.what === 'step') Object.assign(this, { step: text, notes: [] })
+    if (line.what === 'note') return keep(this.notes, text, NOTES_MAX)
+    if (line.what === 'step') {
+      const earlier = this.prompted ? [] : [...this.earlier, this.step, ...this.notes].filter(Boolean).slice(-NOTES_MAX)
+      Object.assign(this, { step: text, notes: [], earlier, prompted: false })
+    }
     const repairs = ['start', 'join', 'resume', 'heal', 'reconnect'].includes(line.what)
     this.mark(line, line.what === 'step' ? 'step' : repairs ? 'change' : 'fault', line.by_hand ? `${text} (by hand)` : text)
   }
@@ -148,7 +177,6 @@ export class Scene {
   /** In a thinned recording, one reply stands for `count` of them. @param {Line} reply */
   addReply(reply) {
     const outcome = reply.ok ? 'ok' : reply.definite ? 'refused' : 'unknown', count = reply.count ?? 1
-    keep(this.calls, { request: this.open.get(reply.request), reply, outcome }, RECENT_MAX)
     this.open.delete(reply.request)
     this.totals[outcome] += count
     this.slot(reply.at)[outcome] += count
@@ -169,7 +197,7 @@ export class Scene {
     return slot
   }
 
-  /** @param {Line} line @param {'step' | 'fault' | 'change'} sort @param {string} text */
+  /** @param {Line} line @param {'step' | 'fault' | 'change' | 'overwrite'} sort @param {string} text */
   mark({ at, node }, sort, text) {
     keep(this.marks, { at, node, sort, text }, HISTORY_MAX)
   }

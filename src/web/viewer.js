@@ -1,13 +1,19 @@
 // Shows a scene: the caption, the picture, each node's log and answers, calls, and changes. show.js and run.js add their own controls.
+import { drawCallers, listCalls } from './calls.js'
+import { Clusters } from './clusters.js'
 import { make, setText } from './dom.js'
+import { drawLogs } from './logs.js'
+import { showMessages } from './messages.js'
 import { Picture } from './picture.js'
+import { drawRegions, orderOf } from './regions.js'
 import { textOf } from './scene.js'
+import { showNotes } from './story.js'
 import { secondsOf } from './timeline.js'
 
-const NOTES = 2, LISTED = 8, ANSWER_MAX = 14, TEXT_MAX = 300 // lines, lines, characters in the picture, characters elsewhere
+const LISTED = 8, ANSWER_MAX = 16, TEXT_MAX = 300 // lines, characters in the picture, characters elsewhere
 const CAPTION_MAX = 64 // characters that fit a line in large type
+const OTHER_SHARE = 0.15 // of the table's width, for a column that is no part of the logs
 const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
-const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
 
 /** @typedef {import('./scene.js').Scene} Scene */
 /** @typedef {import('./scene.js').Node} Node */
@@ -22,15 +28,8 @@ const shorten = (text, most = TEXT_MAX) => text.length > most ? `${text.slice(0,
 /** @param {number} [count] */
 const numberOf = count => count?.toLocaleString('en') ?? '–'
 
-/** @param {any} error */
-const errorText = error => textOf(error?.code ?? error)
-
 /** @param {Line} [shown] */
 const answerText = shown => !shown ? '' : shown.error ? textOf(shown.error).split(':')[0] : textOf(shown.value ?? undefined)
-
-/** @param {Line} [request] it is missing where a thinned recording only counts replies */
-const callText = (request, count = 1) => request ? shorten([request.name, ...Array.from(request.args ?? [])].map(textOf).join(' '))
-  : count === 1 ? 'a call' : `${numberOf(count)} calls`
 
 /** Says where a scene runs. @param {Scene} scene */
 export const worldOf = ({ cluster }) => !cluster ? '' : cluster.mode === 'sim' ? `virtual time, seed ${cluster.seed}` : 'real processes'
@@ -46,60 +45,45 @@ function answerOf(scene, node, pin) {
   return { text, looks: `answer ${old ? 'old' : differs ? 'differs' : ''}` }
 }
 
-/** @param {Scene} scene @param {Node} node @param {number} longest the end of the longest log */
-function rowOf(scene, node, longest) {
-  const role = scene.roleOf(node), last = node.last === undefined ? undefined : Math.max(node.last, node.commit ?? 0)
-  const bars = Object.entries({ stored: last, committed: node.commit, snapshot: node.snapshot }).map(([name, index = 0]) => {
-    const bar = make('i', { class: name })
-    bar.style.width = `${100 * Math.min(index, last ?? 0) / longest}%`
-    return bar
-  })
+/** @param {Scene} scene @param {Node} node @param {HTMLElement[]} cells of its log */
+function rowOf(scene, node, cells) {
+  const role = scene.roleOf(node)
   const answers = [...scene.pins.keys()].map(pin => answerOf(scene, node, pin))
   return make('tr', { id: `row-${node.id}`, class: role.replaceAll(' ', '-') },
     make('th', { scope: 'row' }, make('b', {}, String(node.id)), ' ', make('span', {}, role)),
-    make('td', { class: 'log' }, make('div', {}, ...bars)),
-    make('td', { class: 'commit' }, numberOf(node.commit)), make('td', { class: 'last' }, numberOf(last)),
+    ...cells,
     ...answers.map(({ text, looks }) => make('td', { class: looks, title: shorten(text) }, shorten(text))))
 }
 
 /** @param {Scene} scene */
 function showTable(scene) {
-  const longest = Math.max(1, ...scene.nodes.map(node => Math.max(node.last ?? 0, node.commit ?? 0)))
-  const head = (/** @type {string} */ name, /** @type {any[]} */ ...content) => make('th', { scope: 'col', class: name }, ...content)
-  const legend = Object.entries({ snapshot: 'snapshot', committed: 'committed', stored: 'pending' })
-    .map(([name, text]) => make('small', {}, make('i', { class: name }), text))
+  const { heads, rows } = drawLogs(scene, byId('nodes').clientWidth * Math.max(0.2, 1 - OTHER_SHARE * (1 + scene.pins.size)))
+  const head = (/** @type {string} */ name, /** @type {string} */ text) => make('th', { scope: 'col', class: name, title: text }, text)
   byId('nodes').replaceChildren(
-    make('thead', {}, make('tr', {}, head('who', 'node'), head('log', 'log', ...scene.pins.size > 1 ? [] : legend), head('commit', 'commit'),
-      head('last', 'end'), ...[...scene.pins.values()].map(label => head('answer', shorten(label))))),
-    make('tbody', {}, ...scene.nodes.map(node => rowOf(scene, node, longest))))
+    make('thead', {}, make('tr', {}, head('who', 'node'), ...heads, ...[...scene.pins.values()].map(label => head('answer', shorten(label))))),
+    make('tbody', {}, ...scene.nodes.map((node, i) => rowOf(scene, node, rows[i]))))
 }
 
 /** @param {Scene} scene */
-function showLists({ totals, open, calls, marks }) {
-  const item = (/** @type {keyof SIGNS} */ outcome, /** @type {string} */ call, result = '') =>
-    make('li', { class: outcome }, make('b', {}, SIGNS[outcome]), make('span', {}, call), make('em', {}, shorten(result)))
+function showLists(scene) {
+  const { totals, marks } = scene
   byId('totals').replaceChildren(...Object.entries(totals).map(([outcome, count]) =>
     make('span', { class: count > 0 && outcome }, `${numberOf(count)} ${outcome}`)))
-  byId('calls').replaceChildren(...[...open.values()].slice(-1).map(request => item('waiting', callText(request), 'waiting')),
-    ...calls.slice(-LISTED).reverse().map(({ request, reply, outcome }) =>
-      item(outcome, callText(request, reply.count),
-        !reply.ok ? errorText(reply.value ?? outcome) : (reply.value ?? null) === null ? 'ok' : `→ ${textOf(reply.value)}`)))
+  listCalls(byId('calls'), scene)
   byId('changes').replaceChildren(...marks.filter(mark => mark.sort !== 'step').slice(-LISTED).reverse().map(({ at, sort, text }) =>
     make('li', { class: sort }, make('small', {}, secondsOf(at, 1)), make('span', { title: shorten(text) }, shorten(text)))))
 }
 
 export class Viewer {
-  /** @type {Picture | undefined} */ picture
-
   /** @param {HTMLElement} root @param {import('./picture.js').Handlers} [on] for clicks in the picture */
   constructor(root, on) {
-    this.on = on
     const list = (/** @type {string} */ id, /** @type {any[]} */ ...title) => make('section', {}, make('h3', {}, ...title), make('ol', { id }))
     root.prepend(make('div', { id: 'story' }, make('h2', { id: 'caption', 'aria-live': 'polite' }), make('ul', { id: 'notes' })),
       make('figure', { id: 'picture' }),
       make('div', { id: 'facts' }, make('section', {}, make('table', { id: 'nodes' })),
         list('calls', 'Calls', make('span', { id: 'totals' })), list('changes', 'Events'),
         make('section', {}, make('figure', { id: 'timeline' }))))
+    this.clusters = new Clusters(byId('picture'), on)
   }
 
   /** @param {Scene} scene */
@@ -107,35 +91,47 @@ export class Viewer {
     const leader = scene.nodes.filter(node => scene.roleOf(node) === 'leader').sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0]
     setText(byId('caption'), shorten(scene.step || (leader ? `Node ${leader.id} leads term ${leader.term}` : 'No node leads')))
     byId('caption').classList.toggle('long', scene.step.length > CAPTION_MAX)
-    byId('notes').replaceChildren(...scene.notes.slice(-NOTES).map(note => make('li', {}, shorten(note))))
+    showNotes(byId('notes'), scene)
     byId('facts').dataset.size = scene.nodes.length > 5 ? 'many' : scene.nodes.length > 3 ? 'some' : 'few'
-    if (scene.nodes.length > 0) this.showPicture(scene)
-    showTable(scene)
-    showLists(scene)
+    this.clusters.show(scene, (one, view) => this.showPicture(one, view))
+    showTable(scene.active)
+    showLists(scene.active)
+    dispatchEvent(new CustomEvent('scene', { detail: scene })) // for dev.js
   }
 
-  /** @param {Scene} scene */
-  showPicture(scene) {
+  /** @param {Scene} scene @param {number} [now] the moment whose messages are drawn; without it, none are */
+  showMessages({ clusters }, now) {
+    this.clusters.views.forEach(({ picture }, i) => picture && clusters[i] && showMessages(clusters[i], picture, now))
+  }
+
+  /** @param {Scene} scene of one cluster @param {import('./clusters.js').View} view */
+  showPicture(scene, view) {
     const count = scene.nodes.length, radius = Math.max(92, 21 * count), [pin] = scene.pins.keys()
     const frame = (/** @type {import('./picture.js').Point[]} */ places) => {
       const x = Math.max(60, ...places.map(place => place.x)) + 64, y = Math.max(40, -places[0].y) + 78
       return [-x, -y, 2 * x, 2 * y]
     }
-    if (this.picture?.nodes.length !== count) this.picture = new Picture(byId('picture'), count, radius, frame, this.on)
+    const zones = scene.nodes.map((_, i) => textOf(scene.cluster?.zones?.[i] ?? ''))
+    if (view.shape !== JSON.stringify(zones)) {
+      view.shape = JSON.stringify(zones)
+      view.picture = new Picture(view.figure, count, radius, frame, view.on, { prefix: view.prefix, order: orderOf(zones) })
+      if (zones.some(Boolean)) drawRegions(view.picture, zones, radius)
+    }
     for (const node of scene.nodes) {
-      const { answer } = this.picture.showNode(node.id, scene.roleOf(node), node.term), { text, looks } = answerOf(scene, node, pin)
+      const { answer } = view.picture.showNode(node.id, scene.roleOf(node), node.term), { text, looks } = answerOf(scene, node, pin)
       answer.setAttribute('class', looks)
       setText(answer, shorten(text, ANSWER_MAX))
     }
-    this.picture.showLinks((from, to) => scene.isCut(from, to))
+    drawCallers(view.picture, scene)
+    view.picture.showLinks((from, to) => scene.isCut(from, to))
     const absent = scene.nodes.map(node => ['removed', 'not started'].includes(scene.roleOf(node)))
-    for (const { a, b, element } of this.picture.links) element.classList.toggle('unused', absent[a - 1] || absent[b - 1])
+    for (const { a, b, element } of view.picture.links) element.classList.toggle('unused', absent[a - 1] || absent[b - 1])
   }
 }
 
 /** Fills the menu of speeds, and selects one. @param {number} speed */
 export function showSpeed(speed) {
-  const speeds = [...new Set([0.02, 0.1, 0.25, 0.5, 1, 2, 5, 20, speed])].sort((a, b) => a - b)
+  const speeds = [...new Set([0.005, 0.02, 0.1, 0.25, 0.5, 1, 2, 5, 20, speed])].sort((a, b) => a - b)
   if (byId('speed').value === String(speed)) return
   byId('speed').replaceChildren(...speeds.map(one => make('option', { value: one, selected: one === speed }, `${one}×`)))
 }

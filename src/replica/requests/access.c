@@ -11,6 +11,8 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
+#include "base/escape.h"
+#include "base/trace.h"
 #include "machine/apply/tokens.h"
 #include "machine/code/deploy.h"
 #include "replica/replica_private.h"
@@ -84,6 +86,16 @@ static struct slice deployed_mount(struct slice args)
     return mount.size > 0 ? mount : slice_text("*");
 }
 
+/* Whether these arguments of tidelock.code ask for the misfits. Their example has the key of a row, which may be a secret. */
+static bool asks_for_misfits(struct slice args)
+{
+    struct pack_reader reader = pack_reader_make(args);
+    struct slice text;
+    uint32_t count = 0;
+    return pack_read_array(&reader, &count) == STATUS_OK && pack_read_text(&reader, &text) == STATUS_OK &&
+           pack_read_text(&reader, &text) == STATUS_OK && slice_equal(text, slice_text("misfits"));
+}
+
 static struct need of_host(const struct request *request)
 {
 #define ROLE(name, role, ...) ACCESS_##role,
@@ -95,6 +107,8 @@ static struct need of_host(const struct request *request)
         (row->scope == SCOPE_NO_ARGUMENTS && !slice_equal(request->args, slice_make(&no_arguments, 1))))
         return admin;
     struct need need = {roles[row->id], {0}};
+    if (row->id == ADMIN_code && asks_for_misfits(request->args))
+        need.role = ACCESS_DEPLOY;
     if (row->scope == SCOPE_ALL_MOUNTS)
         need.mount = admin.mount;
     if (row->scope == SCOPE_NAMED_MOUNT)
@@ -189,7 +203,19 @@ static bool is_for_end_users(enum admin_id id)
 
 static bool rule_admits(const struct replica *replica, const struct request *request, struct slice name)
 {
-    return user_rule_admits(catalog_rule(replica->applier.catalog, name), request->user, request->claims);
+    char text[80];
+    if (user_rule_admits(catalog_rule(replica->applier.catalog, name), request->user, request->claims))
+        return true;
+    /* The answer hides which names exist. `tidelock dev` shows this line to the developer. */
+    if (log_is_on(LOG_DEBUG) && user_is_end_user(request->user)) {
+        (void)escape_line(text, sizeof text, (const char *)name.data, name.size);
+        LOG(LOG_DEBUG, "access", "an end user's call of %s failed at entry %llu: DENIED: %s", text,
+            (unsigned long long)replica->applier.applied,
+            catalog_find(replica->applier.catalog, name) == CATALOG_UNKNOWN
+                ? "no deployed command or query has this name"
+                : "it has no `allow` that admits this user (tidelock help users)");
+    }
+    return false;
 }
 
 /* Applies to every client: it alone decides for an end user, and it keeps all others from internal functions. */
@@ -319,7 +345,10 @@ bool replica_has_token(const struct replica *replica, const uint8_t *hash)
 
 bool replica_knows_access(const struct replica *replica)
 {
-    return trust_in_tokens(replica) == TRUST_ALL;
+    /* The first leader of a cluster has yet to propose the founding services, whose rules admit end users. */
+    const bool is_forming =
+        replica->initial_code.count > 0 && !replica->initial_code.dropped && !replica_has_code(replica);
+    return trust_in_tokens(replica) == TRUST_ALL && !is_forming;
 }
 
 struct slice replica_issuers(const struct replica *replica)
@@ -401,7 +430,7 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
         return false;
     if (!rules_admit(replica, request, slice_equal(request->name, admin_rows[ADMIN_batch].name))) {
         /* Code that this node has yet to apply may admit the call. */
-        if (trust_in_tokens(replica) != TRUST_ALL || replica->notes.last_code > replica->applier.applied)
+        if (!replica_knows_access(replica) || replica->notes.last_code > replica->applier.applied)
             return refuse_as_behind(replica, refusal);
         (void)snprintf(refusal->why, sizeof refusal->why, "%s", user_denial(request->user));
         return false;
