@@ -164,7 +164,7 @@ function cli.written_on(options)
   end
 end
 
-local TOKEN_BYTES_MAX = 8 * 1024 -- LOGIN_BYTES_MAX of src/net/client/login.h
+local TOKEN_BYTES_MAX = 16 * 1024 -- LOGIN_BYTES_MAX of src/net/client/login.h
 
 -- Has clients use the token of --token-file, if that is given.
 function cli.use_token(options)
@@ -180,7 +180,7 @@ function cli.use_token(options)
         or 'certificates, and no token: these go with --tls-ca')
     end
     client.token = (text or ''):match('%S+') or cli.stop(78, '--token-file ', options['token-file'], ': it is empty')
-    if #client.token > TOKEN_BYTES_MAX then cli.stop(78, '--token-file ', options['token-file'], ': a token has at most 8 KiB') end
+    if #client.token > TOKEN_BYTES_MAX then cli.stop(78, '--token-file ', options['token-file'], ': a token has at most 16 KiB') end
     file:close()
   end
 end

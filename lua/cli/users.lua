@@ -11,15 +11,18 @@ tidelock users distrust ISSUER                                    refuse its cre
 
   tidelock users trust --issuer https://login.example --audience shop --keys jwks.json --claims email,role
 
-  --issuer URL        the claim iss of the provider's credentials, exactly
-  --audience NAME     the claim aud: your application's name or client ID at the provider
-  --keys FILE         the provider's public keys, as a JSON Web Key Set: the document at its jwks_uri
-  --claims NAME,...   the claims that services see in ctx.claims; they are written to the log (none)
-  --role-claim NAME   the claim that becomes ctx.claims.role, such as groups or realm_access.roles
-  --timeout TIME      give up after this long (5s)
-  --json              {"ok":value,"index":n} or {"error":{...}}]],
-  options = { issuer = 'value', audience = 'value', keys = 'value', claims = 'value', ['role-claim'] = 'value', to = 'value',
-    timeout = 'value', json = 'flag' },
+  --issuer URL            the claim iss of the provider's credentials, exactly
+  --audience NAME         the claim aud: your application's name or client ID at the provider; repeat it to accept several
+  --audience-claim NAME   the claim that holds the audience (aud)
+  --require NAME=VALUE    accept only credentials whose claim has this value; repeat it for more claims, or other values
+  --refuse NAME=VALUE     accept no credential whose claim has this value; may be repeated
+  --keys FILE             the provider's public keys, as a JSON Web Key Set: the document at its jwks_uri
+  --claims NAME,...       the claims that services see in ctx.claims; they are written to the log (none)
+  --role-claim NAME       the claim that becomes ctx.claims.role, such as groups or realm_access.roles
+  --timeout TIME          give up after this long (5s)
+  --json                  {"ok":value,"index":n} or {"error":{...}}]],
+  options = { issuer = 'value', audience = 'many', keys = 'value', claims = 'value', ['role-claim'] = 'value', to = 'value',
+    ['audience-claim'] = 'value', require = 'many', refuse = 'many', timeout = 'value', json = 'flag' },
 }
 
 local KEYS_BYTES_MAX, DEV_EXPIRES = 1024 * 1024, 4102444800 -- the year 2100
@@ -68,6 +71,21 @@ local function read_keys(path, cli)
   return keys
 end
 
+--- Reads --require or --refuse as a map of wire/issuer.h, or ends the command.
+---@param options table
+---@param option string
+---@param cli table
+---@return table<string, string>
+local function read_conditions(options, option, cli)
+  local map = {}
+  for _, word in ipairs(options[option] or {}) do
+    local name, value = word:match '^([^%s=]+)=(%S+)$'
+    if not name then cli.stop(2, '--', option, ' ', word, ': write NAME=VALUE without spaces, like email_verified=true') end
+    map[name] = map[name] and map[name] .. ' ' .. value or value
+  end
+  return map
+end
+
 --- Returns the arguments of tidelock.users that trust an issuer.
 ---@param options table
 ---@param cli table
@@ -77,19 +95,33 @@ local function trust(options, cli)
   local claims = {}
   for name in (options.claims or ''):gmatch '[^,%s]+' do claims[name] = name end
   claims.role = options['role-claim'] or claims.role
-  return { options.issuer, options.audience, claims, read_keys(options.keys, cli) }
+  for _, one in ipairs(options.audience) do
+    if not one:find '^%S+$' then cli.stop(2, '--audience ', one, ': write one name without spaces, and repeat the option for more') end
+  end
+  local issuer = { options.issuer, table.concat(options.audience, ' '), claims, read_keys(options.keys, cli) }
+  if options.audience[2] or options['audience-claim'] or options.require or options.refuse then -- runtime 3 knows only the short form
+    issuer[5], issuer[6], issuer[7] = options['audience-claim'] or 'aud', read_conditions(options, 'require', cli),
+      read_conditions(options, 'refuse', cli)
+  end
+  return issuer
 end
 
 --- Describes a row of tidelock.users in one line.
----@param one { issuer: string, audience: string, claims: table<string, string>, keys: { kid: string, alg: string }[] }
+---@param one table as machine/apply/issuers.h describes it
 ---@return string
 local function describe(one)
   local claims, keys = {}, {}
   for name, source in pairs(one.claims) do claims[#claims + 1] = name == source and name or name .. '=' .. source end
   table.sort(claims)
   for i, key in ipairs(one.keys) do keys[i] = ('%s (%s)'):format(key.kid ~= '' and key.kid or '-', key.alg) end
-  return ('%s  audience %s  claims %s  keys %s'):format(one.issuer, one.audience, claims[1] and table.concat(claims, ',') or '-',
-    table.concat(keys, ', '))
+  local conditions = {}
+  for _, option in ipairs { 'require', 'refuse' } do
+    for name, values in pairs(one[option] or {}) do conditions[#conditions + 1] = ('  %s %s=%s'):format(option, name, values) end
+  end
+  table.sort(conditions)
+  return ('%s  audience %s%s%s  claims %s  keys %s'):format(one.issuer, one.audience,
+    (one.audience_claim or 'aud') ~= 'aud' and ' in ' .. one.audience_claim or '', table.concat(conditions),
+    claims[1] and table.concat(claims, ',') or '-', table.concat(keys, ', '))
 end
 
 --- Reads the value of dev --users, or ends the command.

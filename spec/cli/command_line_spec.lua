@@ -226,8 +226,8 @@ end)
 describe('--token-file', function()
   it('is read whole, or refused', function()
     local script = "require 'cli.cli'.use_token { ['token-file'] = arg[1] } print(#require 'tidelock.client'.token)"
-    gives(('run %s %s'):format(write('t.lua', script), write('token', ('x'):rep(8192) .. '\n')), '8192')
-    says('status --token-file ' .. write('token', ('x'):rep(8193)), 78, 'a token has at most 8 KiB')
+    gives(('run %s %s'):format(write('t.lua', script), write('token', ('x'):rep(16384) .. '\n')), '16384')
+    says('status --token-file ' .. write('token', ('x'):rep(16385)), 78, 'a token has at most 16 KiB')
   end)
 end)
 

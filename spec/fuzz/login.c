@@ -24,7 +24,7 @@ static bool verify(struct slice credential, struct slice issuers)
     const bool valid = credential.size > 0 && login_verify(credential, trust, &login, &why) == LOGIN_VALID;
     CHECK(valid == user_is_end_user(buffer_slice(&login.user)));
     CHECK(!valid || login_holds(&login, trust));
-    CHECK(login.user.size <= USER_NAME_MAX && login.claims.size <= USER_CLAIMS_MAX);
+    CHECK(login.user.size <= USER_NAME_MAX && login.claims.size <= 2 * LOGIN_BYTES_MAX);
     CHECK(login.claims.size == 0 || pack_check(buffer_slice(&login.claims)) == STATUS_OK);
     login_close(&login);
     return valid;
@@ -34,7 +34,7 @@ static void honest(void)
 {
     struct buffer credential = {0};
     sign(slice_text(payload), &credential);
-    CHECK(issuer_check(slice_text(dev)) == NULL && verify(buffer_slice(&credential), slice_text(dev)));
+    CHECK(issuer_check(slice_text(dev), 3) == NULL && verify(buffer_slice(&credential), slice_text(dev)));
     fuzz_honest(buffer_slice(&credential));
     fuzz_honest_text(payload);
     fuzz_honest_text(dev);
@@ -44,7 +44,7 @@ static void honest(void)
 static void read_login(struct slice input)
 {
     struct buffer credential = {0};
-    const bool is_issuer = input.size > 0 && issuer_check(input) == NULL;
+    const bool is_issuer = input.size > 0 && issuer_check(input, 4) == NULL;
     sign(is_issuer ? slice_text(payload) : input, &credential);
     (void)verify(buffer_slice(&credential), is_issuer ? input : slice_text(dev));
     (void)verify(input, slice_text(dev));

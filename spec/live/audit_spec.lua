@@ -61,7 +61,7 @@ describe('a cluster with a key', function()
     for _, args in ipairs { ('["dev","dev",{},[["1","HS256","%s",""]]]'):format(secret), '["dev"]' } do
       assert.equal('true\n', curl(2, p:read('anna'):match '%S+', 'tidelock/users', args))
     end
-    assert.same({ 'token:anna: users trust: dev', 'token:anna: users distrust: dev' }, (trail(before)))
+    assert.same({ 'token:anna: users trust: dev; audience dev; keys added 1', 'token:anna: users distrust: dev' }, (trail(before)))
     local text = p:says('audit' .. as 'anna', 0)
     assert.matches('\n20%d%d%-%d%d%-%d%dT[%d:.]+Z +%d+  key +token add +saver %*=backup\n', text)
     assert.falsy(text:find(p:read('anna'):match '%S+', 1, true) or text:find(('%x'):rep(64)))

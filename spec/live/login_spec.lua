@@ -7,6 +7,7 @@ local SERVICE = [[
 local app = { name = 'app', version = 1, state = { rows = 'map' }, commands = {}, queries = {} }
 local function who(ctx) return { user = ctx.user, claims = ctx.claims } end
 app.commands.enter = { allow = 'guests', run = who }
+app.commands.staff = { allow = { role = 'staff' }, run = who }
 app.queries.who = { allow = 'guests', run = who }
 app.commands.mark = { run = function(ctx) ctx.db.rows:put('state', 'marked') end }
 app.queries.state = { allow = 'users', run = function(ctx) return ctx.db.rows:get('state') or 'none' end }
@@ -17,7 +18,7 @@ return app
 local REFUSED = {
   expired = 'has expired', endless = 'no expiry', early = 'not valid yet', audience = 'another audience', no_audience = 'another audience',
   issuer = 'is not trusted', guest = 'no trusted key', no_subject = 'needs a subject', long_subject = 'needs a subject',
-  newline = 'needs a subject', large_claims = 'exceed 1 KiB', large = 'at most 8 KiB', crit = 'crit', unsigned = 'no trusted key',
+  newline = 'needs a subject', large_claims = 'exceed 1 KiB', crit = 'crit', unsigned = 'no trusted key',
   other_key = 'signature', rs256_for_ec = 'no trusted key', ps256 = 'no trusted key', hs256 = 'no trusted key', altered = 'signature',
   zeros = 'signature', padded = 'no JSON Web Token',
 }
@@ -85,6 +86,11 @@ describe('a credential', function()
     assert.equal(before + 1, tonumber(enter 'es256':match 'Index: (%d+)'))
   end)
 
+  it('is refused beyond 16 KiB', function() -- HTTP takes no such header
+    has(select(2, sh(('TIDELOCK_TOKEN=%s %s call app.enter --to 127.0.0.1:%d%s 2>&1'):format(p:read 'large', p.BIN, p.ports[1], ca))),
+      'at most 16 KiB')
+  end)
+
   it('ends its stream when its key is retired, and not when another key is', function()
     p:stream(as('old', 'who?live'), { { '|ann', function() change(TRUST .. p:path 'new.json') end }, { 'DENIED' } })
     has(enter 'old', 'no trusted key')
@@ -143,6 +149,26 @@ describe('a credential', function()
     p:write('next_guest', token)
     has(enter 'next_guest', user)
     has(enter 'first_guest', 'DENIED')
+  end)
+end)
+
+describe("a provider's token", function()
+  it('works with the options of the manual, and the audit trail has only changes', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    p:start(1, 'n1', ('--machine %s --cluster %s'):format(p:write('app.lua', SERVICE), p.line))
+    p:ready()
+    assert.same({ 0, '' }, { sh(('node spec/live/providers.mjs %s %s 127.0.0.1:%d 2>&1'):format(p.BIN, p.dir, p.ports[1])) })
+    p:says('users list', 0, 'audience CLIENT_ID in client_id  require token_use=access  claims role=cognito:groups')
+    local function trust(words)
+      p:says(('users trust --issuer https://google.example --keys %s --audience WEB_ID %s'):format(p:path 'jwks.json', words), 0)
+      return p:says('audit', 0)
+    end
+    assert.equal(p:says('audit', 0), trust '--audience MOBILE_ID --require hd=shop.example')
+    p:write('jwks.json', (p:read 'jwks.json':gsub('"kid":"k"', '"kid":"next"')))
+    assert.equal('; audience WEB_ID; claims role=groups; require none; keys added next; keys removed k',
+      trust '--role-claim groups':match '.*google.example([^\n]*)')
+    p:says('users trust --issuer x --audience a --require hd --keys ' .. p:path 'jwks.json', 2, 'write NAME=VALUE')
   end)
 end)
 

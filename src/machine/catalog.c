@@ -26,6 +26,7 @@ struct catalog {
     struct buffer bytes;
     struct name *names;   /* open addressing */
     struct slice refused; /* in `bytes`: the last list */
+    struct buffer roles;  /* those that rules name, as packed texts without repetitions */
     size_t capacity;
     size_t mounts;
     bool has_work;
@@ -69,6 +70,8 @@ struct catalog *catalog_new(struct slice packed)
         name.rule.allow = (enum user_allow)allow;
         memcpy(name.rule.role, role.data, role.size);
         catalog->has_rule[allow] = true;
+        if (role.size > 0 && !catalog_names_role(catalog, role))
+            pack_text(&catalog->roles, role);
         name.kind = (enum catalog_kind)(kind % CATALOG_KINDS);
         name.names_at = (int)(kind / CATALOG_KINDS) - 1;
         *find(catalog, name.text) = name;
@@ -83,6 +86,7 @@ void catalog_free(struct catalog *catalog)
     if (catalog == NULL)
         return;
     buffer_close(&catalog->bytes);
+    buffer_close(&catalog->roles);
     mem_free(catalog->names);
     mem_free(catalog);
 }
@@ -128,6 +132,16 @@ const struct user_rule *catalog_rule(const struct catalog *catalog, struct slice
 bool catalog_has_rule(const struct catalog *catalog, enum user_allow allow)
 {
     return catalog->has_rule[allow];
+}
+
+bool catalog_names_role(const struct catalog *catalog, struct slice role)
+{
+    struct pack_reader reader = pack_reader_make(buffer_slice(&catalog->roles));
+    struct slice named;
+    while (catalog->roles.size > 0 && pack_read_text(&reader, &named) == STATUS_OK)
+        if (slice_equal(named, role))
+            return true;
+    return false;
 }
 
 void catalog_refused(const struct catalog *catalog, struct slice name, char *text, size_t size)

@@ -41,6 +41,9 @@ const struct user_rule *catalog_rule(const struct catalog *catalog, struct slice
 /* Whether any function has this kind of rule. */
 bool catalog_has_rule(const struct catalog *catalog, enum user_allow allow);
 
+/* Whether the rule of any function names this role. */
+bool catalog_names_role(const struct catalog *catalog, struct slice role);
+
 /* The sentence for a name that is CATALOG_REFUSED: `text` gets at most `size` bytes, zero-terminated. */
 void catalog_refused(const struct catalog *catalog, struct slice name, char *text, size_t size);
 

@@ -7,6 +7,7 @@
 #include "node/node_private.h"
 #include "node/visible.h"
 #include "node/watch.h"
+#include "replica/claims.h"
 #include "wire/admin.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -223,7 +224,7 @@ static struct replica_time arrival_time(struct node *node)
     return node->arrival_time;
 }
 
-void admin_requests_take(struct node *node, uint64_t call, struct request *request)
+static void take(struct node *node, uint64_t call, struct request *request)
 {
     struct replica_refusal refusal;
     secure_requested(node, request->encrypted);
@@ -254,4 +255,23 @@ void admin_requests_take(struct node *node, uint64_t call, struct request *reque
                      "this request changes the node, so it is no query, and has no dry run");
     else
         handlers[row->id](node, call, request);
+}
+
+void admin_requests_take(struct node *node, uint64_t call, struct request *request)
+{
+    const struct slice all = request->claims;
+    struct buffer claims = {0};
+    /* This is done for each request, so that a connection follows the rules of a new deploy. */
+    if (request->claims.size > USER_CLAIMS_MAX && node->replica != NULL) {
+        replica_shorten_claims(node->replica, request->claims, &claims);
+        request->claims = buffer_slice(&claims);
+    }
+    if (claims.size > USER_CLAIMS_MAX)
+        clients_fail(node->clients, call, ERROR_DENIED,
+                     "the claims of this user exceed 1 KiB, even with only the roles that rules name: choose fewer "
+                     "claims, or shorter roles");
+    else
+        take(node, call, request);
+    request->claims = all;
+    buffer_close(&claims);
 }

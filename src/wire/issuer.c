@@ -6,13 +6,21 @@ bool issuer_read(struct pack_reader *reader, struct issuer *issuer)
     const uint8_t *start = reader->at;
     struct slice keys;
     uint32_t count = 0;
-    if (pack_read_array(reader, &count) != STATUS_OK || count != 4 ||
+    if (pack_read_array(reader, &count) != STATUS_OK || (count != 4 && count != 7) ||
         pack_read_text(reader, &issuer->name) != STATUS_OK ||
         pack_read_text(reader, &issuer->audience) != STATUS_OK ||
         pack_skip(reader, PACK_DEPTH_MAX, &issuer->claims) != STATUS_OK ||
         pack_skip(reader, PACK_DEPTH_MAX, &keys) != STATUS_OK)
         return false;
     issuer->head = slice_make(start, (size_t)(keys.data - start));
+    issuer->audience_claim = slice_text("aud");
+    issuer->required = issuer->refused = (struct slice){0};
+    start = reader->at;
+    if (count == 7 && (pack_read_text(reader, &issuer->audience_claim) != STATUS_OK ||
+                       pack_skip(reader, PACK_DEPTH_MAX, &issuer->required) != STATUS_OK ||
+                       pack_skip(reader, PACK_DEPTH_MAX, &issuer->refused) != STATUS_OK))
+        return false;
+    issuer->tail = slice_make(start, (size_t)(reader->at - start));
     issuer->keys = pack_reader_make(keys);
     return pack_read_array(&issuer->keys, &issuer->key_count) == STATUS_OK;
 }
@@ -47,8 +55,17 @@ static bool is_word(struct slice text)
     return text.size > 0 && text.size <= ISSUER_TEXT_MAX;
 }
 
+static bool are_values(struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] < ' ' || text.data[i] > '~' ||
+            (text.data[i] == ' ' && (i == 0 || text.data[i - 1] == ' ')))
+            return false;
+    return text.size > 0 && text.size <= ISSUER_VALUES_MAX && text.data[text.size - 1] != ' ';
+}
+
 /* The names are sorted, so the claims of a user come out canonical. Lua packs an empty table as a list. */
-static bool are_claims(struct slice claims)
+static bool are_claims(struct slice claims, bool (*is_value)(struct slice text))
 {
     struct pack_reader reader = pack_reader_make(claims);
     struct pack_item map;
@@ -58,7 +75,7 @@ static bool are_claims(struct slice claims)
         return false;
     for (uint32_t i = 0; i < map.count; i++, previous = name)
         if (pack_read_text(&reader, &name) != STATUS_OK || pack_read_text(&reader, &source) != STATUS_OK ||
-            !is_word(name) || !is_word(source) || slice_compare(previous, name) >= 0)
+            !is_word(name) || !is_value(source) || slice_compare(previous, name) >= 0)
             return false;
     return map.count <= ISSUER_CLAIMS_MAX;
 }
@@ -80,19 +97,23 @@ static bool is_key(const struct issuer_key *key, struct slice issuer)
            second.size <= 4 && second.data[0] >= (second.size == 1 ? 3 : 1);
 }
 
-const char *issuer_check(struct slice packed)
+const char *issuer_check(struct slice packed, uint64_t runtime)
 {
     struct pack_reader reader = pack_reader_make(packed);
     struct issuer issuer;
     struct issuer_key key;
-    if (!issuer_read(&reader, &issuer) || pack_rest(&reader).size > 0)
+    if (!issuer_read(&reader, &issuer) || pack_rest(&reader).size > 0 || (issuer.tail.size > 0 && runtime < 4))
         return "tidelock.users takes nothing; or an issuer, to distrust it; or an issuer, an audience, a map of "
                "claims and a list of keys (tidelock help users)";
     if (!is_word(issuer.name) || memchr(issuer.name.data, '|', issuer.name.size) != NULL ||
-        !is_word(issuer.audience))
+        !(issuer.tail.size > 0 ? are_values : is_word)(issuer.audience))
         return "an issuer and an audience have 1 to 255 ASCII characters without spaces, and an issuer has no |";
-    if (!are_claims(issuer.claims))
+    if (!are_claims(issuer.claims, is_word))
         return "choose at most 16 claims, whose names have 1 to 255 ASCII characters without spaces";
+    if (issuer.tail.size > 0 && !(is_word(issuer.audience_claim) && are_claims(issuer.required, are_values) &&
+                                  are_claims(issuer.refused, are_values)))
+        return "require at most 16 claims, and refuse as many; their names and values are ASCII without spaces, "
+               "and the values of one have at most 1 KiB";
     if (issuer.key_count == 0 || issuer.key_count > ISSUER_KEYS_MAX)
         return "an issuer has 1 to 16 keys";
     for (uint32_t i = 0; i < issuer.key_count; i++)

@@ -2,6 +2,12 @@
  *
  *     [name, audience, {name in ctx.claims = name in the credential}, [[kid, algorithm, first, second], ...]]
  *
+ * From runtime 4 on, three more elements may follow:
+ *
+ *     the claim that holds the audience, {required claim = values}, {refused claim = values}
+ *
+ * Then `audience` is also a list of values: alternatives, with one space between them.
+ *
  * A key has one algorithm, so a credential cannot choose another (RFC 8725, 3.1). `first` and `second` are the members n and e of an
  * RS256 key, and x and y of an ES256 key, as bytes (RFC 7518, 6). HS256 is only for the issuers that tidelock itself signs for:
  * `first` is the secret, and `second` is empty.
@@ -14,7 +20,13 @@
 #define ISSUER_GUEST "guest"
 #define ISSUER_DEV   "dev"
 
-enum { ISSUERS_MAX = 16, ISSUER_KEYS_MAX = 16, ISSUER_CLAIMS_MAX = 16, ISSUER_TEXT_MAX = 255 };
+enum {
+    ISSUERS_MAX = 16,
+    ISSUER_KEYS_MAX = 16,
+    ISSUER_CLAIMS_MAX = 16,
+    ISSUER_TEXT_MAX = 255,
+    ISSUER_VALUES_MAX = 1024
+};
 
 /* All slices are borrowed from the packed issuer. */
 struct issuer {
@@ -22,6 +34,9 @@ struct issuer {
     struct slice audience;
     struct slice claims; /* the packed map */
     struct slice head;   /* all bytes before the keys */
+    struct slice tail;   /* all bytes after them; empty: it has the form of runtime 3 */
+    struct slice audience_claim;
+    struct slice required, refused; /* packed maps, or empty */
     struct pack_reader keys;
     uint32_t key_count;
 };
@@ -40,7 +55,7 @@ bool issuer_next_key(struct issuer *issuer, struct issuer_key *key);
 /* Finds an issuer in a sequence of them. */
 bool issuer_find(struct slice issuers, struct slice name, struct issuer *issuer);
 
-/* Returns why these bytes are no issuer that may be trusted, as a static sentence; NULL: they are one. */
-const char *issuer_check(struct slice packed);
+/* Returns why these bytes are no issuer that this runtime may trust, as a static sentence; NULL: they are one. */
+const char *issuer_check(struct slice packed, uint64_t runtime);
 
 #endif

@@ -21,6 +21,7 @@ struct json {
 
 /* for nesting in the text: one map written as "$map" takes three levels */
 enum { TEXT_DEPTH_MAX = 3 * VALUE_DEPTH_MAX };
+enum { FOREIGN_DEPTH_MAX = 24 };
 
 /* The faults of a text. The sentences are part of replicated results (json.decode), so they must not change. */
 static const char *const sentences[] = {
@@ -110,7 +111,11 @@ static bool parse_unicode(struct json *json, struct buffer *text)
     uint32_t low = 0;
     if (!parse_hex4(json, &code))
         return false;
-    if (code >= 0xD800 && code < 0xDC00) {
+    const bool has_pair = code < 0xDC00 && json->end - json->at >= 4 && memcmp(json->at, "\\u", 2) == 0 &&
+                          (json->at[2] | 32) == 'd' && (json->at[3] | 32) >= 'c';
+    if (json->null == JSON_NULL_FOREIGN && code >= 0xD800 && code <= 0xDFFF && !has_pair) {
+        code = 0xFFFD;
+    } else if (code >= 0xD800 && code < 0xDC00) {
         if (!take_word(json, "\\u") || !parse_hex4(json, &low) || low < 0xDC00 || low > 0xDFFF)
             return wrong(json, JSON_HALF_PAIR);
         code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
@@ -209,16 +214,20 @@ static bool parse_list(struct json *json, struct buffer *out, int depth, struct 
     while (good && !ended) {
         const size_t before = out->size;
         skip_blank(json);
-        if (take_word(json, "null")) {
+        const bool is_null = take_word(json, "null");
+        if (is_null) {
             good = is_argument(json, depth) || json->null == JSON_NULL_ANYWHERE ||
-                   wrong_at(json, json->at - 4, JSON_NULL_IN_LIST);
+                   json->null == JSON_NULL_FOREIGN || wrong_at(json, json->at - 4, JSON_NULL_IN_LIST);
             pack_nil(out);
         } else {
             good = parse_value(json, out, depth);
         }
         if (elements != NULL)
             note_size(elements, out->size - before);
-        count++;
+        if (json->null == JSON_NULL_FOREIGN && (is_null || depth > FOREIGN_DEPTH_MAX))
+            out->size = before;
+        else
+            count++;
         ended = good && take(json, ']');
         if (good && !ended && !take(json, ','))
             good = wrong(json, JSON_LIST_OPEN);
@@ -278,7 +287,8 @@ static bool finish_object(struct json *json, struct buffer *out, size_t start, s
     struct pack_reader reader = pack_reader_make(slice_make(out->data + start + 1, out->size - start - 1));
     struct slice name;
     struct slice text;
-    const bool single = members->size == sizeof(struct slice) && pack_read_text(&reader, &name) == STATUS_OK;
+    const bool single = json->null != JSON_NULL_FOREIGN && members->size == sizeof(struct slice) &&
+                        pack_read_text(&reader, &name) == STATUS_OK;
     if (single && slice_equal(name, slice_text("$base64"))) {
         struct buffer bytes = {0};
         size_t wrong = 0;
@@ -318,17 +328,21 @@ static bool parse_object(struct json *json, struct buffer *out, int depth)
         skip_blank(json);
         if (good && take_word(json, "null")) {
             good = json->null != JSON_NULL_REFUSED || wrong_at(json, json->at - 4, JSON_NULL_IN_OBJECT);
-            if (good && json->null != JSON_NULL_ABSENT && !is_argument(json, depth)) {
+            if (good && json->null != JSON_NULL_ABSENT && json->null != JSON_NULL_FOREIGN &&
+                !is_argument(json, depth)) {
                 pack_text(out, plain);
                 pack_nil(out);
             }
         } else if (good) {
             pack_text(out, plain);
-            if (slice_equal(plain, slice_text("$map")) && depth <= TEXT_DEPTH_MAX && take(json, '['))
+            if (json->null != JSON_NULL_FOREIGN && slice_equal(plain, slice_text("$map")) &&
+                depth <= TEXT_DEPTH_MAX && take(json, '['))
                 good = parse_list(json, out, depth + 1, &pairs);
             else
                 good = parse_value(json, out, depth);
         }
+        if (json->null == JSON_NULL_FOREIGN && depth > FOREIGN_DEPTH_MAX)
+            out->size = before;
         if (out->size > before)
             note_size(&members, out->size - before);
         ended = good && take(json, '}');
@@ -383,9 +397,12 @@ static bool parse_number(struct json *json, struct buffer *out)
     }
     if (json->longest == NUMBER_LONG && item.bytes.size > NUMBER_LONG)
         return wrong_at(json, from, JSON_LONG_NUMBER);
-    if (convert_number(&item, json->longest, &number) != NULL)
+    if (convert_number(&item, json->longest, &number) == NULL)
+        pack_number(out, number);
+    else if (json->null == JSON_NULL_FOREIGN)
+        pack_text(out, item.bytes);
+    else
         return wrong_at(json, from, JSON_INEXACT);
-    pack_number(out, number);
     return true;
 }
 

@@ -16,8 +16,17 @@
  * JSON_NULL_ARGUMENTS: the text is the list of a call's arguments, or an object with their names. There, null is an
  * argument that is not given; within an argument it is kept.
  * JSON_NULL_KEPT: the name is packed with nil. Only the service knows whether such a field is optional.
- * JSON_NULL_ANYWHERE: the text is a message of the RPC protocol. Every null becomes nil, and request_decode limits the depth. */
-enum json_null { JSON_NULL_REFUSED, JSON_NULL_ABSENT, JSON_NULL_ARGUMENTS, JSON_NULL_KEPT, JSON_NULL_ANYWHERE };
+ * JSON_NULL_ANYWHERE: the text is a message of the RPC protocol. Every null becomes nil, and request_decode limits the depth.
+ * JSON_NULL_FOREIGN: the text is mostly ignored, so its oddities must not get it refused. Null is left out, also from lists, as is
+ * what lies more than 24 levels deep. An inexact number becomes its text, and half a surrogate pair U+FFFD. No name is special. */
+enum json_null {
+    JSON_NULL_REFUSED,
+    JSON_NULL_ABSENT,
+    JSON_NULL_ARGUMENTS,
+    JSON_NULL_KEPT,
+    JSON_NULL_ANYWHERE,
+    JSON_NULL_FOREIGN
+};
 
 enum { JSON_WHY_BYTES = 300 };
 

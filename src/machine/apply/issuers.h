@@ -21,7 +21,8 @@ enum vm_outcome issuers_change(struct machine *machine, struct slice payload, st
 /* Appends all issuers, one after another. */
 void issuers_pack(const struct machine *machine, struct buffer *out);
 
-/* Appends a list of maps {audience, claims, issuer, keys = [{alg, kid}]}, without key material. */
+/* Appends a list of maps {audience, claims, issuer, keys = [{alg, kid}]}, without key material. An issuer of the long form
+ * also has audience_claim, refuse and require. */
 void issuers_list(const struct machine *machine, struct buffer *result);
 
 #endif

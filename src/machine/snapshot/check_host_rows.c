@@ -17,6 +17,7 @@
 #include "script/module/bundle.h"
 #include "rows/deadlines.h"
 #include "script/language/value.h"
+#include "script/language/runtime.h"
 #include "state/key.h"
 #include "wire/error.h"
 #include "wire/issuer.h"
@@ -178,7 +179,7 @@ static bool part_fits(struct pack_reader *reader, char form)
     case 'r':
         return pack_skip(reader, PACK_DEPTH_MAX, &text) == STATUS_OK && token_roles_are_sound(text);
     case 'i':
-        return pack_skip(reader, PACK_DEPTH_MAX, &text) == STATUS_OK && issuer_check(text) == NULL;
+        return pack_skip(reader, PACK_DEPTH_MAX, &text) == STATUS_OK && issuer_check(text, RUNTIME_NEWEST) == NULL;
     case 'e':
         return pack_skip(reader, PACK_DEPTH_MAX, &text) == STATUS_OK &&
                error_unpack(text, &parts[0], &parts[1], &parts[2]) == STATUS_OK;

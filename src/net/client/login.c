@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/base64.h"
+#include "base/check.h"
 #include "base/checksum.h"
 #include "net/tls/signature.h"
 #include "wire/json_read.h"
@@ -29,48 +30,64 @@ static bool decode_json(struct slice text, struct buffer *packed)
 {
     struct buffer json = {0};
     const bool good =
-        decode(text, &json) && json_to_pack(buffer_slice(&json), JSON_NULL_ABSENT, NUMBER_SHORT, packed) == NULL;
+        decode(text, &json) && json_to_pack(buffer_slice(&json), JSON_NULL_FOREIGN, NUMBER_SHORT, packed) == NULL;
     buffer_close(&json);
     return good;
 }
 
-/* Returns a member, with the type PACK_NIL if there is none. `rest` gets the elements of a list. */
-static struct pack_item item_of(const struct buffer *map, const char *name, struct pack_reader *rest)
+/* Returns a member, with the type PACK_NIL if there is none. */
+static struct pack_item item_of(const struct buffer *map, const char *name)
 {
     const struct slice value = pack_field_of(buffer_slice(map), name);
     struct pack_item item = {.type = PACK_NIL};
     if (value.size == 0)
         return item;
     struct pack_reader reader = pack_reader_make(value);
-    if (pack_read(&reader, &item) == STATUS_OK && rest != NULL)
-        *rest = reader;
+    CHECK(pack_read(&reader, &item) == STATUS_OK);
     return item;
 }
 
 static struct slice text_of(const struct buffer *map, const char *name)
 {
-    const struct pack_item item = item_of(map, name, NULL);
+    const struct pack_item item = item_of(map, name);
     return item.type == PACK_STR ? item.bytes : (struct slice){0};
 }
 
 /* Leaves *ms unchanged if the claim is absent. Returns false if it is no number. */
 static bool read_time(const struct jwt *jwt, const char *name, double *ms)
 {
-    const struct pack_item item = item_of(&jwt->payload, name, NULL);
+    const struct pack_item item = item_of(&jwt->payload, name);
     if (item.type == PACK_INT || item.type == PACK_FLOAT)
         *ms = 1000 * (item.type == PACK_INT ? (double)item.integer : item.number);
     return item.type == PACK_INT || item.type == PACK_FLOAT || item.type == PACK_NIL;
 }
 
-static bool has_audience(const struct jwt *jwt, struct slice audience)
+/* True if a claim, or an element of its list, is among `values` (wire/issuer.h). Booleans and whole numbers count as their text. */
+static bool matches(struct slice claim, struct slice values)
 {
-    struct pack_reader list;
-    struct pack_item item = item_of(&jwt->payload, "aud", &list);
-    if (item.type != PACK_ARRAY)
-        return item.type == PACK_STR && slice_equal(item.bytes, audience);
-    while (pack_read(&list, &item) == STATUS_OK && item.type == PACK_STR)
-        if (slice_equal(item.bytes, audience))
-            return true;
+    struct pack_reader reader = pack_reader_make(claim), list = reader;
+    struct slice element;
+    uint32_t count = 0;
+    if (claim.size > 0 && pack_read_array(&list, &count) == STATUS_OK)
+        reader = list;
+    while (claim.size > 0 && pack_skip(&reader, PACK_DEPTH_MAX, &element) == STATUS_OK) {
+        struct pack_item item;
+        char number[24] = "";
+        list = pack_reader_make(element);
+        CHECK(pack_read(&list, &item) == STATUS_OK);
+        if (item.type == PACK_INT)
+            (void)snprintf(number, sizeof number, "%lld", (long long)item.integer);
+        const struct slice text = item.type == PACK_STR       ? item.bytes
+                                  : item.type == PACK_BOOLEAN ? slice_text(item.boolean ? "true" : "false")
+                                                              : slice_text(number);
+        for (size_t at = 0, start = 0; at <= values.size; at++) {
+            if (at < values.size && values.data[at] != ' ')
+                continue;
+            if (slice_equal(text, slice_make(values.data + start, at - start)))
+                return true;
+            start = at + 1;
+        }
+    }
     return false;
 }
 
@@ -85,21 +102,42 @@ static bool find_key(const struct jwt *jwt, struct issuer issuer, struct issuer_
     return false;
 }
 
-/* Finds a claim by its name, or by a path such as realm_access.roles. */
+/* Finds a claim by its name, or by a path such as realm_access.roles. Names may have dots too, so each split is tried. */
 static struct slice claim(struct slice map, struct slice path)
 {
-    for (;;) {
-        const struct slice value = pack_find(map, path);
-        const uint8_t *dot = memchr(path.data, '.', path.size);
-        if (value.size > 0 || dot == NULL)
-            return value;
-        const size_t size = (size_t)(dot - path.data);
-        map = pack_find(map, slice_make(path.data, size));
-        path = slice_make(dot + 1, path.size - size - 1);
-    }
+    struct slice value = map.size > 0 ? pack_find(map, path) : map;
+    for (size_t at = 0; at < path.size && map.size > 0 && value.size == 0; at++)
+        if (path.data[at] == '.')
+            value = claim(pack_find(map, slice_make(path.data, at)),
+                          slice_make(path.data + at + 1, path.size - at - 1));
+    return value;
 }
 
-/* Returns false if the claims exceed their bounds. */
+/* True if `matches` gives `wanted` for each entry of a map from claims to values. */
+static bool all_match(const struct jwt *jwt, struct slice conditions, bool wanted)
+{
+    struct pack_reader reader = pack_reader_make(conditions);
+    struct slice path, values;
+    uint32_t count = 0;
+    if (conditions.size > 0 && pack_read_map(&reader, &count) == STATUS_OK)
+        while (pack_read_text(&reader, &path) == STATUS_OK && pack_read_text(&reader, &values) == STATUS_OK)
+            if (matches(claim(buffer_slice(&jwt->payload), path), values) != wanted)
+                return false;
+    return true;
+}
+
+/* A provider signs these with the keys, audience and subject of a login (OpenID Connect Back-Channel Logout, 2.4). The type is
+ * optional, and the event is not. */
+static bool is_logout(const struct jwt *jwt)
+{
+    const struct slice type = text_of(&jwt->header, "typ");
+    return slice_equal(type, slice_text("logout+jwt")) || slice_equal(type, slice_text("application/logout+jwt")) ||
+           claim(buffer_slice(&jwt->payload),
+                 slice_text("events.http://schemas.openid.net/event/backchannel-logout"))
+                   .size > 0;
+}
+
+/* Returns false if the claims exceed their bounds. A list of roles does not count, because each request may shorten it. */
 static bool choose_claims(const struct jwt *jwt, const struct issuer *issuer, struct buffer *claims)
 {
     struct pack_reader reader = pack_reader_make(issuer->claims);
@@ -122,12 +160,16 @@ static bool choose_claims(const struct jwt *jwt, const struct issuer *issuer, st
     buffer_append(claims, pairs.data, pairs.size);
     buffer_close(&pairs);
     reader = pack_reader_make(buffer_slice(claims));
-    return claims->size <= USER_CLAIMS_MAX && pack_skip(&reader, USER_CLAIMS_DEPTH_MAX, NULL) == STATUS_OK;
+    const struct pack_item role = item_of(claims, "role");
+    const size_t exempt = role.type == PACK_ARRAY ? pack_field_of(buffer_slice(claims), "role").size - 1 : 0;
+    return claims->size - exempt <= USER_CLAIMS_MAX && pack_skip(&reader, USER_CLAIMS_DEPTH_MAX, NULL) == STATUS_OK;
 }
 
 static uint64_t mark_of(const struct issuer *issuer, const struct issuer_key *key)
 {
-    return hash64_of_two(hash64(issuer->head.data, issuer->head.size), hash64(key->packed.data, key->packed.size));
+    const uint64_t settings =
+        hash64_of_two(hash64(issuer->head.data, issuer->head.size), hash64(issuer->tail.data, issuer->tail.size));
+    return hash64_of_two(settings, hash64(key->packed.data, key->packed.size));
 }
 
 /* Returns why the credential is refused, or NULL. */
@@ -136,12 +178,16 @@ static const char *admit(const struct jwt *jwt, const struct issuer *issuer, con
 {
     const struct slice subject = text_of(&jwt->payload, "sub");
     double begins_ms = 0;
-    if (item_of(&jwt->header, "crit", NULL).type != PACK_NIL)
+    if (item_of(&jwt->header, "crit").type != PACK_NIL)
         return "this credential needs an extension (crit) that tidelock does not have";
     if (!signature_is_valid(key, jwt->signed_text, buffer_slice(&jwt->signature)))
         return "the signature of this credential is wrong";
-    if (!has_audience(jwt, issuer->audience))
+    if (is_logout(jwt))
+        return "this is a logout token, not a login";
+    if (!matches(claim(buffer_slice(&jwt->payload), issuer->audience_claim), issuer->audience))
         return "this credential is for another audience (aud); tidelock users list shows the right one";
+    if (!all_match(jwt, issuer->required, true) || !all_match(jwt, issuer->refused, false))
+        return "this credential lacks a required claim, or has a refused one; tidelock users list shows them";
     if (!read_time(jwt, "exp", &login->ends_ms) || login->ends_ms <= (double)now_ms)
         return "this credential has expired, or has no expiry (exp): log in again";
     if (!read_time(jwt, "nbf", &begins_ms) || begins_ms > (double)now_ms + LOGIN_EARLY_MS)
@@ -179,7 +225,7 @@ enum login_verdict login_verify(struct slice credential, struct login_trust trus
     enum login_verdict verdict = LOGIN_UNKNOWN;
     if (credential.size > LOGIN_BYTES_MAX || !decode_json(parts[0], &jwt.header) ||
         !decode_json(parts[1], &jwt.payload) || !decode(parts[2], &jwt.signature))
-        *why = "this credential is no JSON Web Token of at most 8 KiB";
+        *why = "this credential is no JSON Web Token of at most 16 KiB";
     else if (!issuer_find(trust.issuers, text_of(&jwt.payload, "iss"), &issuer))
         *why =
             "the issuer (iss) of this credential is not trusted here; log in again, or get a new guest credential";

@@ -9,7 +9,7 @@
 #include "wire/issuer.h"
 
 enum {
-    LOGIN_BYTES_MAX = 8 * 1024,
+    LOGIN_BYTES_MAX = 16 * 1024,
     LOGIN_EARLY_MS = 60 * 1000 /* the issuer's clock may be so far ahead: applies to nbf, not to exp */
 };
 
@@ -21,8 +21,9 @@ struct login_trust {
 
 /* A verified credential. Zeroed: none. */
 struct login {
-    struct buffer user;   /* wire/user.h */
-    struct buffer claims; /* the chosen ones, as a canonical map; empty: none */
+    struct buffer user; /* wire/user.h */
+    struct buffer
+        claims; /* the chosen ones, as a canonical map; empty: none. Only a list of roles may make it too large. */
     double ends_ms;
     uint64_t key_mark; /* a hash of the key, and of the issuer's settings */
 };
@@ -37,7 +38,7 @@ enum login_verdict {
 enum login_verdict login_verify(struct slice credential, struct login_trust trust, struct login *login,
                                 const char **why);
 
-/* True if a verified credential has not expired, and its key is still trusted with the same audience and claims. */
+/* True if a verified credential has not expired, and its key is still trusted with the same settings. */
 bool login_holds(const struct login *login, struct login_trust trust);
 
 void login_close(struct login *login);

@@ -15,6 +15,7 @@
 #include "base/trace.h"
 #include "machine/apply/tokens.h"
 #include "machine/code/deploy.h"
+#include "replica/claims.h"
 #include "replica/replica_private.h"
 #include "replica/requests/requests.h"
 #include "replica/shared/questions.h"
@@ -241,6 +242,26 @@ static bool rules_admit(const struct replica *replica, const struct request *req
     if (row != NULL && row->id != ADMIN_live)
         return !end_user || is_for_end_users(row->id);
     return rule_admits(replica, request, row != NULL ? first_argument(request->args) : request->name);
+}
+
+void replica_shorten_claims(const struct replica *replica, struct slice claims, struct buffer *out)
+{
+    const struct slice roles = pack_field_of(claims, "role");
+    struct pack_reader reader = pack_reader_make(roles);
+    struct slice role;
+    uint32_t count = 0, kept = 0;
+    CHECK(roles.size > 0 && pack_read_array(&reader, &count) == STATUS_OK); /* login_verify bounds all else */
+    buffer_append(out, claims.data, (size_t)(roles.data - claims.data));
+    const size_t head = out->size;
+    pack_array(out, 0);
+    while (pack_skip(&reader, PACK_DEPTH_MAX, &role) == STATUS_OK) {
+        if (catalog_names_role(replica->applier.catalog, pack_text_of(role))) {
+            buffer_append(out, role.data, role.size);
+            kept++;
+        }
+    }
+    pack_set_head(out, head, 1, pack_array, kept);
+    buffer_append(out, reader.end, (size_t)(claims.data + claims.size - reader.end));
 }
 
 bool replica_allows_guests(const struct replica *replica)

@@ -25,6 +25,7 @@
 #include "replica/shared/shared.h"
 #include "replica/state/state.h"
 #include "wire/admin.h"
+#include "wire/issuer.h"
 #include "wire/pack.h"
 
 static const char *encode_open(struct slice args, struct buffer *payload)
@@ -260,10 +261,14 @@ static bool refuse_token(struct replica *replica, struct pending *request)
 
 static bool refuse_issuer(struct replica *replica, struct pending *request)
 {
-    if (replica->machine.runtime >= 3)
+    const bool is_newer = request_args(request).size > 0 && issuer_check(request_args(request), 3) != NULL &&
+                          issuer_check(request_args(request), 4) == NULL;
+    if (replica->machine.runtime >= (is_newer ? 4 : 3))
         return false;
     request_fail(replica, request, ERROR_CONFLICT,
-                 "end users need runtime 3: upgrade all members to version 0.3.0 or later");
+                 is_newer ? "several audiences and conditions on claims need runtime 4: upgrade all members to "
+                            "version 0.4.0 or later"
+                          : "end users need runtime 3: upgrade all members to version 0.3.0 or later");
     return true;
 }
 
