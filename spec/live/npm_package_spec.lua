@@ -11,8 +11,8 @@ describe('the npm package', function()
     local status, said = P.sh(('sh src/package/npm.sh 1.2.3 %s 2>&1'):format(p:path 'packed'))
     assert.equal(0, status, said)
     p:write('package.json', '{"type": "module"}')
-    status, said = inside(('npm install --no-audit --no-fund --offline ./packed/tidelock-1.2.3.tgz && ln -s %s/node_modules/ws node_modules')
-      :format(npm()))
+    status, said = inside(('npm install --no-audit --no-fund --offline ./packed/tidelock-1.2.3.tgz && test ! -e node_modules/react'
+      .. ' && for name in ws react react-test-renderer; do ln -s %s/node_modules/$name node_modules; done'):format(npm()))
     assert.equal(0, status, said)
     p:write('seats.lua', [[return { name = 'seats', version = 1,
       commands = { hold = { args = 'seat:int', returns = 'seat:int holder',
@@ -28,6 +28,26 @@ describe('the npm package', function()
     local status, said = inside(('TIDELOCK_TO=127.0.0.1:%d timeout 60 node example.js'):format(p.ports[1]))
     assert.equal(0, status, said)
     assert.equal('now 1\nnow 2\n[ 3, 3 ]\nBAD_ARGS true\n', said)
+  end)
+
+  it('has hooks that work in React', function()
+    local status, said = inside(('cp "$OLDPWD/spec/live/clients/react.mjs" . && timeout 100 node react.mjs 127.0.0.1:%d'):format(p.ports[1]))
+    assert.same({ 0, 'ok\n' }, { status, said })
+  end)
+
+  it('takes its default address from the page, and never from the URL of the module', function()
+    assert.is_nil(assert(io.open(p:path 'node_modules/tidelock/client.js')):read('*a'):find('import.meta', 1, true))
+    p:write('page.js', [[import { connect } from 'tidelock'
+      for (const page of ['http://localhost:5173/', 'http://localhost:9/files/a/', 'https://a.test/db/files/', 'https://a.test/b/']) {
+        globalThis.location = new URL(page)
+        let db
+        console.log(await new Promise(resolve => {
+          db = connect(undefined, { WebSocket: class { constructor(url) { resolve(url); throw new Error('only the URL is needed') } } })
+        }))
+        await db.close()
+      }]])
+    assert.same({ 0, 'ws://127.0.0.1:7301/v1/socket\nws://localhost:9/v1/socket\nwss://a.test/db/v1/socket\nwss://a.test/v1/socket\n' },
+      { inside 'env -u TIDELOCK_TO timeout 60 node page.js' })
   end)
 
   it('explains that ca is not a path #long', function()
@@ -53,10 +73,20 @@ db.kv.get.live({ kee: 'a' }, () => {})
 db.seets
 await db.work('a.b', (input, task) => { throw new TaskError(input.code, task.key, { retry: task.signal.aborted }) }).stop()
 db.work('a.b', (_, task) => task.kee)
+import { useLive, useSession } from 'tidelock/react'
+const plan = useLive(db.seats.plan), session: string | undefined = useSession(db).value?.id
+if (!plan.loading && !plan.error) plan.value.free.toFixed(useLive(connect().any.name, [1]).value.digits)
+useLive(db.kv.get, { key: 'a' }).error?.definite
+plan.value.free
+plan.value?.fre
+useLive(db.kv.get, { kee: 'a' })
+useLive(db.kv.get)
+useLive(db.seats.hold, [7])
 ]])
     local _, said = inside(npm() .. '/node_modules/.bin/tsc --noEmit --strict --target es2022 --module nodenext main.ts')
     local places = {}
     for file, line in said:gmatch '(%S+)%((%d+),%d+%): error' do places[#places + 1] = file .. ':' .. line end
-    assert.equal('main.ts:8 main.ts:9 main.ts:10 main.ts:11 main.ts:12 main.ts:13 main.ts:15', table.concat(places, ' '), said)
+    assert.equal('main.ts:8 main.ts:9 main.ts:10 main.ts:11 main.ts:12 main.ts:13 main.ts:15 '
+      .. 'main.ts:20 main.ts:21 main.ts:22 main.ts:23 main.ts:24', table.concat(places, ' '), said)
   end)
 end)

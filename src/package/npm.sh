@@ -8,7 +8,8 @@ version=$1 out=$2
 tools=$(sh spec/support/npm/install.sh) || { echo "$tools"; exit 1; }
 umask 022
 rm -rf "$out" && mkdir -p "$out/package"
-sh src/package/join_client.sh > "$out/package/client.js"
+sh src/package/join_client.sh | sed "/^const MODULE_URL/s/=.*/= ''/" > "$out/package/client.js"
+sed 's|\.\./web/client\.js|./client.js|' src/package/react.js > "$out/package/react.js"
 cp LICENSE "$out/package"
 cp lua/help/clients.md "$out/package/README.md"
 cd "$out/package"
@@ -21,12 +22,16 @@ cat > package.json <<END
   "license": "MIT",
   "type": "module",
   "types": "./client.d.ts",
-  "exports": { ".": { "types": "./client.d.ts", "default": "./client.js" } },
+  "exports": {
+    ".": { "types": "./client.d.ts", "default": "./client.js" },
+    "./react": { "types": "./react.d.ts", "default": "./react.js" }
+  },
   "engines": { "node": ">=18" },
-  "peerDependencies": { "ws": "^8" },
-  "peerDependenciesMeta": { "ws": { "optional": true } }
+  "peerDependencies": { "react": ">=18", "ws": "^8" },
+  "peerDependenciesMeta": { "react": { "optional": true }, "ws": { "optional": true } }
 }
 END
-"$tools/node_modules/.bin/tsc" client.js --allowJs --declaration --emitDeclarationOnly --strict --skipLibCheck --target es2022 --module nodenext
+"$tools/node_modules/.bin/tsc" client.js react.js --allowJs --declaration --emitDeclarationOnly --strict \
+  --skipLibCheck --target es2022 --module nodenext
 name=$(npm pack --silent --pack-destination ..)
 echo "made $out/$name"

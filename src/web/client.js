@@ -88,22 +88,36 @@ export { replacer, reviver } from './client/values.js'
 
 /**
  * Gives an object a property for every other name. `await` and JSON.stringify must not mistake one for their hooks.
+ * A name always gives the same object, so that React can compare queries.
  * @type {(target: object, make: (name: string) => unknown) => any}
  */
-const withAnyName = (target, make) => new Proxy(target, {
-  get: (_, name) => typeof name === 'symbol' || Object.hasOwn(target, name) || name === 'then' || name === 'toJSON'
-    ? Reflect.get(target, name) : make(name),
-})
+function withAnyName(target, make) {
+  const made = new Map()
+  return new Proxy(target, {
+    get: (_, name) => typeof name === 'symbol' || Object.hasOwn(target, name) || name === 'then' || name === 'toJSON'
+      ? Reflect.get(target, name) : made.get(name) ?? made.set(name, make(name)).get(name),
+  })
+}
+
+// src/package/npm.sh empties this: the URL of a bundled module names no node, and bundlers would copy the file that it names.
+const MODULE_URL = import.meta.url
 
 function defaultAddresses() {
-  if (/^https?:/.test(import.meta.url)) return new URL('.', import.meta.url).href
+  if (/^https?:/.test(MODULE_URL)) return new URL('.', MODULE_URL).href
+  const page = host.location
+  if (/^https?:/.test(page?.protocol)) {
+    const files = page.pathname.indexOf('/files/')
+    if (files >= 0) return page.origin + page.pathname.slice(0, files + 1)
+    if (!['localhost', '127.0.0.1', '[::1]'].includes(page.hostname)) return page.origin
+  }
   return host.process?.env?.TIDELOCK_TO?.trim() || '127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303'
 }
 
 /**
  * Returns a client at once. It connects in the background, and calls wait for that.
  * @template [S=Record<string, any>]
- * @param {string | readonly string[]} [addresses] each `HOST:PORT` or a URL; by default, the server of this module, or TIDELOCK_TO in Node
+ * @param {string | readonly string[]} [addresses] each `HOST:PORT` or a URL; by default, the node that served the module or the page,
+ *   TIDELOCK_TO in Node, or the nodes of `tidelock dev`
  * @param {Options} [options]
  * @returns {Client & Mounts<S>}
  */
