@@ -9,7 +9,7 @@ presence.commands.join = {
 }
 
 presence.queries.names = {
-  allow = 'guests', args = 'room', help = "the names of up to 100 of the room's visitors",
+  allow = 'guests', args = 'room', returns = 'list of :text', help = "the names of up to 100 of the room's visitors",
   run = function(ctx, room)
     local names = {}
     for _, visitor in ctx.db.visitors:by('room', room) do
