@@ -45,7 +45,14 @@ describe('a Redis client with Sentinel discovery', function()
     survives('node spec/live/redis/failover.mjs ' .. modules)
   end)
 
-  it('needs a token', function() assert.matches('^NOPERM', cli(2, 'sentinel masters')) end)
+  it('leaves a leader that hangs, with ioredis and node-redis', function()
+    survives('node spec/live/redis/hung_leader.mjs ' .. npm())
+  end)
+
+  it('needs a token', function()
+    assert.matches('^NOPERM', cli(2, 'sentinel masters'))
+    assert.matches('^NOPERM', cli(2, 'subscribe +switch-master'))
+  end)
 
   it('is told of no master by a node without a majority', function()
     p:stop(1, 'KILL')

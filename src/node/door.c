@@ -271,28 +271,42 @@ static bool needs_credential(void *context)
 
 void door_take_clients(struct node *node)
 {
-    const struct clients_owner owner = {
-        .request = take_request,
-        .begins = count_request,
-        .ends = count_answer,
-        .refuse = refuse,
-        .is_starting = is_starting,
-        .knows_host = knows_host,
-        .allows_origin = allows_origin,
-        .gone = take_leave,
-        .knows_token = knows_token,
-        .refused_token = count_refused_token,
-        .trust = trust,
-        .is_query = is_query,
-        .needs_credential = needs_credential,
-        .context = node,
-        .settings = {.resp_mount = node->options->resp_mount, .files = &node->options->http_files}};
+    const struct clients_owner owner = {.request = take_request,
+                                        .begins = count_request,
+                                        .ends = count_answer,
+                                        .refuse = refuse,
+                                        .is_starting = is_starting,
+                                        .knows_host = knows_host,
+                                        .allows_origin = allows_origin,
+                                        .gone = take_leave,
+                                        .knows_token = knows_token,
+                                        .refused_token = count_refused_token,
+                                        .trust = trust,
+                                        .is_query = is_query,
+                                        .needs_credential = needs_credential,
+                                        .context = node,
+                                        .settings = {.resp_mount = node->options->resp_mount,
+                                                     .resp_clients = &node->door.resp_clients,
+                                                     .files = &node->options->http_files}};
     node->clients = clients_new(node->net, &owner);
     fair_configure(clients_fair(node->clients), 0, node->door.clients_max);
 }
 
+static void announce_leader(struct node *node)
+{
+    const node_id leader = replica_leader(node->replica);
+    struct buffer status = {0};
+    if (leader == 0 || leader == node->door.leader)
+        return;
+    replica_pack_status(node->replica, &status);
+    resp_announce_leader(node->door.resp_clients, buffer_slice(&status), node->door.leader, leader);
+    buffer_close(&status);
+    node->door.leader = leader;
+}
+
 void door_turn(struct node *node, uint64_t now_ms)
 {
+    announce_leader(node);
     fair_configure(clients_fair(node->clients), replica_user_rate(node->replica), node->door.clients_max);
     const uint64_t version = replica_access_version(node->replica);
     guests_turn(node, now_ms);

@@ -16,13 +16,15 @@ struct node_options;
 
 struct door {
     size_t clients_max;
-    size_t unsent_max;       /* output that the kernel may hold for one connection before it can send it */
-    size_t links;            /* open connections of members */
-    uint64_t tokens_version; /* replica_access_version, when the tokens of all clients were looked at */
-    uint64_t anonymous;      /* replica_anonymous, then */
-    uint64_t tokens_due;     /* boot_ms of the next look */
-    uint64_t outsiders_due;  /* boot_ms from which on the log names the next one that is refused as a member */
-    bool said;               /* a log line has said that clients are refused; reset when there is room again */
+    size_t unsent_max;         /* output that the kernel may hold for one connection before it can send it */
+    size_t links;              /* open connections of members */
+    uint64_t tokens_version;   /* replica_access_version, when the tokens of all clients were looked at */
+    uint64_t anonymous;        /* replica_anonymous, then */
+    uint64_t tokens_due;       /* boot_ms of the next look */
+    uint64_t outsiders_due;    /* boot_ms from which on the log names the next one that is refused as a member */
+    uint64_t leader;           /* the last one that was announced to Redis clients; 0: none */
+    struct resp *resp_clients; /* see struct client_settings */
+    bool said;                 /* a log line has said that clients are refused; reset when there is room again */
 };
 
 /* Raises the limit of open files if the node owns the process, and computes how many clients files and memory allow. */

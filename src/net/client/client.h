@@ -19,6 +19,7 @@
 
 struct clients;
 struct fair;
+struct resp;
 struct client;
 
 enum {
@@ -105,6 +106,7 @@ struct client_protocol {
 /* The operator's choices for protocols. */
 struct client_settings {
     const char *resp_mount; /* the mount that GET and SET of Redis clients mean; NULL: such clients are refused */
+    struct resp **resp_clients; /* the head of the node's list of Redis clients, which net/resp/resp.c maintains */
     const struct operator_files *files; /* the operator's files for browsers; they may be others at each request */
 };
 

@@ -1,18 +1,33 @@
 /* net/resp/channel.c - SUBSCRIBE MOUNT.TOPIC and PSUBSCRIBE MOUNT.*: events of a service (node/watch.h). See
  * net/resp/resp_private.h.
  *
- * A message is a JSON object: {"data":DATA,"id":ID,"key":KEY}.
+ * A message is a JSON object: {"data":DATA,"id":ID,"key":KEY}. Sentinel's channels, such as +switch-master, have no watch:
+ * net/resp/sentinel.c publishes on them.
  *
  * Client libraries subscribe again after they have lost a connection, and at no other time. Some forget a channel when they get an
  * error for it, or fail at an error that answers no request. So when a watch ends, or is refused for a temporary reason, the
  * connection is closed without an error.
  */
+#include <fnmatch.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/memory.h"
 #include "net/resp/resp_private.h"
 #include "wire/error.h"
 #include "wire/json_write.h"
+
+enum { SENTINEL_NAME_BYTES = 64 }; /* of a channel or pattern of Sentinel, with the zero */
+
+/* Sentinel's channels begin with a sign, and so do patterns for them. node-redis also asks for one without its sign. */
+static bool is_sentinels(struct slice name, bool by_pattern)
+{
+    if (name.size == 0 || name.size >= SENTINEL_NAME_BYTES || memchr(name.data, '.', name.size) != NULL ||
+        memchr(name.data, 0, name.size) != NULL)
+        return false;
+    return strchr(by_pattern ? "+-[*?" : "+-", name.data[0]) != NULL ||
+           slice_equal(name, slice_text("switch-master"));
+}
 
 static struct resp_channel *find(struct resp *resp, struct slice name, bool by_pattern)
 {
@@ -93,7 +108,7 @@ static bool check_names(struct client *client, struct resp_words words, bool by_
     while (words.left > 0) {
         const struct slice name = resp_next(&words);
         struct slice mount, topic;
-        if (!split(name, by_pattern, &mount, &topic)) {
+        if (!is_sentinels(name, by_pattern) && !split(name, by_pattern, &mount, &topic)) {
             resp_wrong(client, by_pattern
                                    ? "a pattern is MOUNT.*, all events of a service"
                                    : "a channel is MOUNT.TOPIC: the events that a service emits as this topic");
@@ -126,14 +141,16 @@ static void begin_one(struct client *client, struct slice command, struct slice 
     resp->subscribing++;
     confirm(&bytes, resp, command, name, count_all(resp));
     resp_keep(client, channel->id, &bytes);
-    const uint32_t args_count = by_pattern ? 1 : 2;
-    (void)split(name, by_pattern, &mount, &topic);
+    /* For a channel of Sentinel, the request only checks that the client may ask what SENTINEL answers. */
+    const bool watches = split(name, by_pattern, &mount, &topic);
+    const uint32_t args_count = !watches ? 0 : by_pattern ? 1 : 2;
     pack_array(&bytes, args_count);
-    pack_text(&bytes, mount);
-    if (!by_pattern)
+    if (args_count > 0)
+        pack_text(&bytes, mount);
+    if (args_count > 1)
         pack_text(&bytes, topic);
-    resp_request(client, channel->id, slice_text("tidelock.watch"), buffer_slice(&bytes), args_count,
-                 RESP_FORM_SUBSCRIBED, 1);
+    resp_request(client, channel->id, slice_text(watches ? "tidelock.watch" : "tidelock.status"),
+                 buffer_slice(&bytes), args_count, RESP_FORM_SUBSCRIBED, 1);
     buffer_close(&bytes);
 }
 
@@ -159,6 +176,8 @@ static void subscribe(struct client *client, struct slice command, struct resp_w
 static void end_watch(struct client *client, const struct resp_channel *channel)
 {
     struct buffer args = {0};
+    if (is_sentinels(channel->name, channel->by_pattern))
+        return;
     pack_array(&args, 1);
     pack_u64(&args, channel->id);
     resp_request(client, 0, slice_text("tidelock.unwatch"), buffer_slice(&args), 1, RESP_FORM_SILENT, 1);
@@ -290,6 +309,28 @@ void resp_channel_tell(struct client *client, const struct client_notice *notice
         disconnect(client, "its subscription cannot continue");
     } else if (channel != NULL && strcmp(notice->method, "tidelock.event") == 0) {
         write_event(resp_between(client, channel->id, &place), resp, channel, notice->params);
+        resp_between_end(client, place);
+    }
+}
+
+void resp_channel_publish(struct client *client, const char *name, const char *message)
+{
+    const struct resp *resp = client_state(client);
+    for (const struct resp_channel *channel = resp->channels; channel != NULL; channel = channel->next) {
+        char wanted[SENTINEL_NAME_BYTES];
+        uint64_t place = 0;
+        if (resp->closing || !is_sentinels(channel->name, channel->by_pattern))
+            continue;
+        snprintf(wanted, sizeof wanted, "%.*s", (int)channel->name.size, (const char *)channel->name.data);
+        if ((channel->by_pattern ? fnmatch(wanted, name, 0) : strcmp(wanted, name)) != 0)
+            continue;
+        struct buffer *out = resp_between(client, channel->id, &place);
+        resp_push(out, channel->by_pattern ? 4 : 3, resp->version);
+        resp_text(out, slice_text(channel->by_pattern ? "pmessage" : "message"));
+        if (channel->by_pattern)
+            resp_text(out, channel->name);
+        resp_text(out, slice_text(name));
+        resp_text(out, slice_text(message));
         resp_between_end(client, place);
     }
 }

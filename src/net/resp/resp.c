@@ -15,6 +15,12 @@ enum { SETINFO_BYTES_MAX = 1024 }; /* of the CLIENT SETINFO requests of a refuse
 static void begin(struct client *client)
 {
     struct resp *resp = client_state(client);
+    resp->client = client;
+    resp->link = client_settings(client)->resp_clients;
+    resp->next = *resp->link;
+    if (resp->next != NULL)
+        resp->next->link = &resp->next;
+    *resp->link = resp;
     resp->version = RESP2;
     resp->order.least_early = UINT64_MAX;
     resp->number = client_number(client);
@@ -28,6 +34,9 @@ static void begin(struct client *client)
 static void end(struct client *client)
 {
     struct resp *resp = client_state(client);
+    *resp->link = resp->next;
+    if (resp->next != NULL)
+        resp->next->link = resp->link;
     resp_channels_close(resp);
     resp_multi_forget(resp);
     for (struct resp_kept *kept = resp->kept, *next = NULL; kept != NULL; kept = next) {

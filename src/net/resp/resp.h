@@ -18,4 +18,7 @@ enum {
 
 extern const struct client_protocol resp_protocol;
 
+/* Tells the subscribers of Sentinel's channels of a new leader. `status` is the answer to tidelock.status; old_id may be 0. */
+void resp_announce_leader(const struct resp *clients, struct slice status, uint64_t old_id, uint64_t new_id);
+
 #endif

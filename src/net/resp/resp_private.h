@@ -97,6 +97,8 @@ struct resp_order {
 
 /* The protocol's state of one client. */
 struct resp {
+    struct client *client;
+    struct resp *next, **link; /* in the list of client_settings; `link` is the pointer to this one */
     struct ordered ordered;
     struct resp_walk walk; /* over the request that is being received */
     uint64_t number;       /* CLIENT ID */
@@ -242,6 +244,8 @@ void resp_multi_finish(struct client *client);
 void resp_multi_forget(struct resp *resp);
 void resp_channel_answer(struct client *client, const struct client_call *call, const struct client_answer *answer);
 void resp_channel_tell(struct client *client, const struct client_notice *notice);
+/* Sends a message on one of Sentinel's channels, for each of the client's subscriptions that matches it. */
+void resp_channel_publish(struct client *client, const char *name, const char *message);
 /* Number of the client's patterns, or of its other channels. */
 uint32_t resp_channels_count(const struct resp *resp, bool by_pattern);
 uint32_t resp_channel_form(struct client *client, const struct client_notice *notice);

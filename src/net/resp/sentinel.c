@@ -5,6 +5,7 @@
  */
 #include <stdio.h>
 
+#include "net/resp/resp.h"
 #include "net/resp/resp_private.h"
 #include "net/socket/listener.h"
 
@@ -40,13 +41,19 @@ static void write_number(struct buffer *out, unsigned number)
     resp_text(out, slice_text(digits));
 }
 
+static bool split_address(struct slice address, char host[NET_HOST_MAX], unsigned *port)
+{
+    char whole[NET_HOST_MAX + 16];
+    snprintf(whole, sizeof whole, "%.*s", (int)address.size, (const char *)address.data);
+    return address_split(whole, host, port) == STATUS_OK;
+}
+
 /* Writes a member's host and port, each after its field name if `named`. */
 static void write_address(struct buffer *out, struct slice address, bool named)
 {
-    char whole[NET_HOST_MAX + 16], host[NET_HOST_MAX];
+    char host[NET_HOST_MAX];
     unsigned port = 0;
-    snprintf(whole, sizeof whole, "%.*s", (int)address.size, (const char *)address.data);
-    const bool valid = address_split(whole, host, &port) == STATUS_OK;
+    const bool valid = split_address(address, host, &port);
     if (named)
         resp_text(out, slice_text("ip"));
     resp_text(out, slice_text(valid ? host : ""));
@@ -108,14 +115,22 @@ static struct cluster_view view_of(struct slice status, enum resp_version versio
     return view;
 }
 
-/* redis-py does not send the name that it wants, but looks for it in this list. The connection's name lets it choose any. */
+/* Lists the master's names for a client that does not send the one it wants, but looks for it: in SENTINEL MASTERS, or in an
+ * announcement. The connection's name lets it choose any. Returns their number. */
+static uint32_t list_names(struct slice client_name, struct slice names[3])
+{
+    names[0] = slice_text("mymaster");
+    names[1] = slice_text("tidelock");
+    names[2] = client_name;
+    return client_name.size > 0 && !slice_equal(client_name, names[0]) && !slice_equal(client_name, names[1]) ? 3
+                                                                                                              : 2;
+}
+
 static void write_masters(struct buffer *out, struct slice client_name, const struct cluster_view *view,
                           enum resp_version version)
 {
-    const struct slice names[] = {slice_text("mymaster"), slice_text("tidelock"), client_name};
-    const bool is_new =
-        client_name.size > 0 && !slice_equal(client_name, names[0]) && !slice_equal(client_name, names[1]);
-    const uint32_t count = view->master.size == 0 ? 0 : is_new ? 3 : 2;
+    struct slice names[3];
+    const uint32_t count = view->master.size == 0 ? 0 : list_names(client_name, names);
     resp_array(out, count);
     for (uint32_t i = 0; i < count; i++)
         write_master(out, names[i], view, version);
@@ -147,6 +162,58 @@ void resp_sentinel_answer(struct client *client, const struct client_call *call,
     buffer_close(&view.others);
     buffer_close(&name);
     resp_end(client, call->id);
+}
+
+struct master_switch {
+    char old_host[NET_HOST_MAX], new_host[NET_HOST_MAX];
+    unsigned old_port, new_port;
+};
+
+/* After a switch, Sentinel also reports the old master as a replica of the new one. node-redis reacts only to that. */
+static void announce_to(struct client *client, const struct master_switch *change)
+{
+    const struct resp *resp = client_state(client);
+    struct slice names[3];
+    char message[RESP_NAME_BYTES + 3 * NET_HOST_MAX + 64];
+    const uint32_t count = resp->channels == NULL ? 0 : list_names(slice_text(resp->name), names);
+    for (uint32_t i = 0; i < count; i++) {
+        const int size = (int)names[i].size;
+        const char *name = (const char *)names[i].data;
+        snprintf(message, sizeof message, "%.*s %s %u %s %u", size, name, change->old_host, change->old_port,
+                 change->new_host, change->new_port);
+        resp_channel_publish(client, "+switch-master", message);
+        snprintf(message, sizeof message, "slave %s:%u %s %u @ %.*s %s %u", change->old_host, change->old_port,
+                 change->old_host, change->old_port, size, name, change->new_host, change->new_port);
+        resp_channel_publish(client, "+slave", message);
+    }
+}
+
+/* Finds the host and port of a member in the node's status. */
+static bool find_member(struct slice status, uint64_t id, char host[NET_HOST_MAX], unsigned *port)
+{
+    struct pack_reader members = pack_reader_make(pack_field_of(status, "members"));
+    struct slice member;
+    uint32_t count = 0;
+    if (pack_read_array(&members, &count) != STATUS_OK)
+        return false;
+    for (uint32_t i = 0; i < count && pack_skip(&members, PACK_DEPTH_MAX, &member) == STATUS_OK; i++) {
+        struct pack_reader field = pack_reader_make(pack_field_of(member, "id"));
+        uint64_t found = 0;
+        if (pack_read_u64(&field, &found) == STATUS_OK && found == id)
+            return split_address(pack_field_text(member, "address"), host, port);
+    }
+    return false;
+}
+
+void resp_announce_leader(const struct resp *clients, struct slice status, uint64_t old_id, uint64_t new_id)
+{
+    struct master_switch change;
+    if (!find_member(status, new_id, change.new_host, &change.new_port))
+        return;
+    if (!find_member(status, old_id, change.old_host, &change.old_port)) /* there was none, or it was removed */
+        (void)find_member(status, new_id, change.old_host, &change.old_port);
+    for (const struct resp *resp = clients; resp != NULL; resp = resp->next)
+        announce_to(resp->client, &change);
 }
 
 /* SENTINEL REPLICAS, and ROLE, whose reply ends with the same empty list. */
