@@ -45,6 +45,8 @@ client.DEFAULT_PORTS = { 7301, 7302, 7303 }
 
 -- A node that is restarted refuses connections for a moment. After this time, a user should know.
 local ABSENT_MS = 1000
+local QUICK_MS = 250 -- an answer within this time shows that the link is not slow
+local LARGE_BYTES = 16384 -- of a request that may hold up the next one
 local MEMBERS_MS = 1000 -- between a subscription's requests for the members
 
 -- Returns TIDELOCK_TO; nil: it is not set, or empty.
@@ -98,7 +100,7 @@ end
 
 ---@class tidelock.client_options
 ---@field timeout? number ms for a request (5000)
----@field token? string TIDELOCK_TOKEN
+---@field token? string|fun(old?: string): string? TIDELOCK_TOKEN; a function is called again before its credential expires
 ---@field discover? boolean also use the addresses of the other members, as its node lists them; see client:prefer_discovery
 ---@field key? string in tidelock's own scripts: the cluster's key file. With it or `ca`, connections are encrypted
 ---@field ca? string in tidelock's own scripts: a file of certificates that the client trusts, or 'system': those that this machine trusts
@@ -117,10 +119,16 @@ function client.new(addresses, options)
   if not list then return nil, why end
   local dial, problem = transport.dialer(options)
   if not dial then return nil, problem end
+  local token = options.token or client.token or client.given_token()
   return setmetatable({ list = list, at = 1, id = 0, timeout = options.timeout or 5000, dial = dial, now = options.now,
-    seeds = options.discover and list, sleep = options.sleep,
-    token = options.token and options.token:gsub('%s+$', '') or client.token or client.given_token() }, client)
+    seeds = options.discover and list, sleep = options.sleep, link = { silences = 0 },
+    token = type(token) == 'string' and token:gsub('%s+$', '') or nil,
+    login = type(token) == 'function' and require 'tidelock.login'.new(token) or nil }, client)
 end
+
+--- Returns the factor for the times in which a node must answer. It doubles while all nodes are too slow, as on a long link.
+---@return number
+function client:slowness() return 2 ^ math.min(3, math.floor((self.link and self.link.silences or 0) / #self.list)) end
 
 --- Turns discovery on for a worker, unless the option `discover` is false. It begins only if a given address is a member's: any other may
 --- be a proxy or a tunnel, which the token must not bypass.
@@ -196,14 +204,24 @@ end
 
 -- Connects to the current server, if there is no connection. The time of the name lookup does not count towards `seconds`; it is added to
 -- self.looked_up (ms). self.distrusts: this side does not trust the server's certificate. self.reached: some server has taken a connection.
--- self.reason: why the transport failed since, if it did: 'refused', 'timeout', 'tls', 'lookup' or 'other'. -> true; nil, why
+-- self.reason: why the transport failed since, if it did: 'refused', 'timeout', 'tls', 'lookup' or 'other'. self.silent: the last wait
+-- for the server has timed out. -> true; nil, why
 function client:connect(seconds)
-  self.reason = nil
+  self.reason, self.silent = nil, nil
+  if self.login then
+    local token, problem = self.login:current()
+    if token ~= self.token then self:close() end
+    self.token = token
+    if not token then
+      self.denials = (self.denials or 0) + 1
+      return nil, problem
+    end
+  end
   if self.socket and not self.left and not is_goodbye(self.input) and self.socket:is_open() then return true end
   self:close()
   local address = self.list[self.at]
   local socket, why, looked_up, reason, distrusts = self.dial(address.host, address.port, seconds)
-  self.reason, self.distrusts = reason, distrusts
+  self.reason, self.distrusts, self.silent = reason, distrusts, reason == 'timeout'
   self.looked_up = (self.looked_up or 0) + looked_up * 1000
   self.absent_since = not socket and reason ~= 'timeout' and (self.absent_since or self.now()) or nil
   if not socket then return nil, reason == 'lookup' and why or address.name .. ': ' .. why end
@@ -215,6 +233,7 @@ function client:connect(seconds)
   -- A node of version 0.1.0 knows no tokens, and asks for none.
   if got and (not err or refused.code == 'UNKNOWN_COMMAND') then self.denials = 0 return discover(self, seconds) end
   self.denials = got and refused.code == 'DENIED' and (self.denials or 0) + 1 or 0
+  if self.login and self.denials > 0 then self.login:refuse(self.token) end
   self:close()
   return nil, address.name .. ': ' .. (got and refused.message or err or 'no answer')
 end
@@ -274,9 +293,10 @@ function client:receive(id, deadline)
         if id == 'unasked' then return true end
       end
     else
-      if self.now() >= deadline then return nil, 'timeout' end
+      self.silent = self.now() >= deadline
+      if self.silent then return nil, 'timeout' end
       local bytes, why, reason = read_until(self, deadline)
-      self.reason = reason
+      self.reason, self.silent = reason, why == 'timeout'
       if not bytes then return nil, why end
       if bytes == '' then return nil, 'the connection was closed' end
       self.input, self.sign_at = self.input .. bytes, self.now()
@@ -300,6 +320,7 @@ function client:look(ms, wants_leader, denied)
   if err and refused.code == 'DENIED' then
     -- The next request may be allowed. Or the server accepts no such connection, and closes it.
     if denied or self:look(ms, wants_leader, true) then return true end
+    if self.silent then return nil, self.list[self.at].name .. ' does not answer' end
     return nil, refused.message, err
   end
   if err then return nil, refused.message end
@@ -308,16 +329,30 @@ function client:look(ms, wants_leader, denied)
   return node or true
 end
 
+-- Asks the current server on another connection whether it is alive, because a question on this one waits behind a large message.
+---@param ms number
+---@return boolean
+local function answers_elsewhere(self, ms)
+  local other = setmetatable({ list = { self.list[self.at] }, at = 1, id = 0, dial = self.dial, token = self.token, now = self.now },
+    getmetatable(self))
+  local alive = other:connect(ms / 1000) and other:look(ms)
+  other:close()
+  return alive and true or false
+end
+
 -- Waits for the answer to request `id`. If the request may be sent elsewhere, checks a silent server, and leaves it at how.until_ms at the
 -- latest.
-local function await_answer(self, id, deadline, how)
+local function await_answer(self, id, deadline, how, is_large)
   local half = how.patience and how.patience / 2
   self.awaited = id
   while true do
     local got, err, value, index = self:receive(id, half and math.min(deadline, self.now() + half) or deadline)
     if got or err ~= 'timeout' or not half or self.now() >= deadline then return got, err, value, index end
     local well, why = self:look(math.min(half, deadline - self.now()), how.wants_leader)
-    if well and self.now() >= how.leave_at then well, why = false, self.list[self.at].name .. ' has not answered yet' end
+    local is_loaded = not well and self.link and self.silent and (is_large or self.input ~= '')
+    if is_loaded then well = answers_elsewhere(self, math.min(how.patience, deadline - self.now())) end
+    local is_arriving = well and self.link and (self.input ~= '' or self.early)
+    if well and not is_arriving and self.now() >= how.leave_at then well, why = false, self.list[self.at].name .. ' has not answered yet' end
     if not well and not self.early then return nil, why end
   end
 end
@@ -339,22 +374,34 @@ end
 -- -> 'answered', packed error or nil, packed value, index;
 -- or, with a sentence: 'unreached' (the server certainly got nothing), 'unsent' (it did not get all), 'timeout', 'lost'
 function client:attempt(name, args, options, deadline, how)
-  local before = self.looked_up or 0
-  local ok, why = self:connect(math.min(how.patience or 1000, 1000, deadline - self.now()) / 1000)
-  deadline = deadline + (self.looked_up or 0) - before
+  local before, began, slowness = self.looked_up or 0, self.now(), self:slowness()
+  local ok, why = self:connect(math.min(how.patience or math.huge, 1000 * slowness, deadline - began) / 1000)
   if ok and not how.again and is_in_doubt(self, how) then
     local denied
     ok, why, denied = self:look(how.patience or math.max(1, deadline - self.now()), how.wants_leader)
     if not ok then self:close() end
     if denied then return 'answered', denied end
   end
-  -- One node may not know a new token yet; none of them means it.
-  if not ok and (self.denials or 0) >= #self.list then return 'answered', wire.pack { code = 'DENIED', message = why, definite = true } end
+  -- On a long link, a new connection can take all of the timeout, so that no request would ever be sent.
+  if ok and slowness > 1 then self.looked_up = before + self.now() - began end
+  deadline = deadline + (self.looked_up or 0) - before
+  if not ok and self.link and self.silent then self.link.silences = self.link.silences + 1 end
+  -- One node may not know a new token yet; none of them means it. A renewed credential gets a round of its own.
+  if not ok and (self.denials or 0) >= #self.list * (self.login and 2 or 1) then
+    return 'answered', wire.pack { code = 'DENIED', message = why, definite = true }
+  end
   if not ok then return 'unreached', why end
+  local sent_at = self.now()
   local id, sent = self:post(name, args, options, how.patience or options.timeout_ms)
   if not sent then deadline = self.now() end -- the server may have sent the reason
-  local got, err, value, index = await_answer(self, id, deadline + 250, how.again and sent and how or {})
+  local got, err, value, index = await_answer(self, id, deadline + 250, how.again and sent and how or {}, #args >= LARGE_BYTES)
   self.awaited, self.early = nil, nil
+  if got and self.link and self.now() - sent_at < QUICK_MS then self.link.silences = 0 end
+  if got and err and self.login and self.login:has_expired((select(2, wire.unpack(err)))) then
+    self.login:refuse(self.token)
+    self:close()
+    return 'unreached', 'the credential has expired'
+  end
   if got and err and options.traceparent and is_unknown_option(err) then
     options.traceparent = nil
     return self:attempt(name, args, options, deadline, how)
@@ -393,7 +440,8 @@ local function manner(self, tried, options, again)
   local servers = #self.list
   if servers == 1 or wire.patience_ms == 0 then return { again = again, may_end = tried > 0 or self.socket ~= nil } end
   local round = math.floor(tried / servers)
-  return { patience = math.min(math.min(wire.patience_ms, self.timeout / 2 / servers) * 2 ^ round, self.timeout), again = again,
+  local patience = math.min(wire.patience_ms, self.timeout / 2 / servers) * math.max(2 ^ round, self:slowness())
+  return { patience = math.min(patience, self.timeout), again = again,
     wants_leader = round == 0 and options.read ~= 'stale', leave_at = options.session and self.now() + self.timeout / servers or math.huge }
 end
 

@@ -42,16 +42,24 @@ end
 local function begin(self, deadline)
   local now = self.client.now
   local began = now()
-  local within = math.max(self.patience, math.min(deadline - began, math.max(self.answer_ms or 0, ANSWER_MS)))
+  local within = math.max(self.patience, math.min(deadline - began, math.max(self.answer_ms or 0, ANSWER_MS * self.client:slowness())))
   local how, err, value = self.client:subscribe(self.request, self:args(), began + within)
   if how == 'answered' and not err then
     self.open, self.heard_at, self.patience, self.pause_ms = true, now(), PATIENCE_MS, nil
     return true, self:began(value)
   end
   if now() - began >= self.patience then self.patience = math.min(2 * self.patience, math.max(self.client.timeout, PATIENCE_MS)) end
+  local link = self.client.link
+  if how == 'timeout' and link and within >= ANSWER_MS then link.silences = link.silences + 1 end
   if how ~= 'answered' then return leave(self) end
   self.refusal = wire.error(unpacked(err))
   return nil, judge(self, self.refusal)
+end
+
+-- True for a BUSY that lasts until end users close something. Nodes tell it from others only by its text.
+---@param err? tidelock.error
+local function is_user_limit(err)
+  return err and err.code == 'BUSY' and (err.message:find '^this user has %d+ live queries' or err.message:find '^too many connections of end')
 end
 
 -- Begins one of this kind, with these fields. It gives up after the client's time-out. Exception: the client has a function `waits`, and a node
@@ -59,12 +67,12 @@ end
 function subscription.new(kind, client, self)
   -- A separate client, because this connection receives notifications.
   self.client = setmetatable({ list = client.list, at = client.at, id = 0, timeout = client.timeout, read = client.read,
-    seeds = client.seeds, parent = client, dial = client.dial, token = client.token, now = client.now, sleep = client.sleep },
-    getmetatable(client))
+    seeds = client.seeds, parent = client, dial = client.dial, token = client.token, now = client.now, sleep = client.sleep,
+    login = client.login, link = client.link }, getmetatable(client))
   self.patience = PATIENCE_MS
   setmetatable(self, kind)
   local own = self.client
-  local deadline = own.now() + own.timeout
+  local deadline, limited = own.now() + own.timeout, 0
   while true do
     local began, item = begin(self, deadline)
     if began then
@@ -72,6 +80,8 @@ function subscription.new(kind, client, self)
       return self
     end
     if item then return nil, item end
+    if is_user_limit(self.refusal) then limited = limited + 1 end
+    if limited > #own.list then return nil, self.refusal end -- each node counts for itself
     back_off(self)
     if own.now() >= deadline then
       local why = self.refusal and ': ' .. tostring(self.refusal.message) or ''
@@ -94,7 +104,7 @@ local function hear(self, deadline)
     return self:take(method, wire.parts(params))
   end
   if params == 'timeout' and now() < self.heard_at + QUIET_MS then return nil end
-  if params == 'timeout' and self.client:is_well(now() + ANSWER_MS) then self.heard_at = now() else leave(self) end
+  if params == 'timeout' and self.client:is_well(now() + ANSWER_MS * self.client:slowness()) then self.heard_at = now() else leave(self) end
 end
 
 -- Returns the next item, within ms; without an argument, it waits without limit. -> item; nil, error
@@ -123,7 +133,7 @@ end
 -- the next read resumes at another node. -> true if the request succeeded and the subscription is still open
 function subscription:catch_up(name, args, deadline)
   local client = self.client
-  local ms = math.max(1, math.floor(math.min(deadline - client.now(), ANSWER_MS)))
+  local ms = math.max(1, math.floor(math.min(deadline - client.now(), ANSWER_MS * client:slowness())))
   local id, sent = client:post(name, args, { timeout_ms = ms }, ms)
   local got, err
   if sent then got, err = client:receive(id, client.now() + ms) end

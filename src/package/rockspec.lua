@@ -8,6 +8,7 @@ local modules = {
   ['tidelock.client'] = 'lua/tidelock/client.lua',
   ['tidelock.libraries'] = 'src/package/client/tidelock/libraries.lua',
   ['tidelock.live'] = 'lua/tidelock/live.lua',
+  ['tidelock.login'] = 'lua/tidelock/login.lua',
   ['tidelock.node'] = 'src/package/client/tidelock/node.lua',
   ['tidelock.node_native'] = 'src/package/client/tidelock/node_native.lua',
   ['tidelock.node_stream'] = 'src/package/client/tidelock/node_stream.lua',

@@ -14,7 +14,7 @@ export { replacer, reviver } from './client/values.js'
 
 /** @typedef {'connecting' | 'connected' | 'closed'} State */
 /** @typedef {string | null | undefined} Token */
-/** @typedef {(refused?: string) => Token | Promise<Token>} TokenSource is called again with a token that has expired or was refused */
+/** @typedef {(refused?: string) => Token | Promise<Token>} TokenSource is called again with a token that will soon expire or was refused */
 /**
  * @typedef {object} Options
  * @property {string | TokenSource} [token] in Node, TIDELOCK_TOKEN by default, unless `guest` is set

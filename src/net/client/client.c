@@ -13,6 +13,7 @@
 #include "net/client/fair.h"
 #include "net/client/quiet.h"
 #include "wire/error.h"
+#include "wire/pack.h"
 
 enum { WINDOW_KINDS = 512 };
 
@@ -707,7 +708,17 @@ static bool is_administrative(struct slice name)
 void clients_fail(struct clients *clients, uint64_t number, enum error_code code, const char *why)
 {
     struct buffer error = {0};
-    error_pack(&error, code, why);
+    const struct client *client = clients_find_call(clients, number)->client;
+    if (code == ERROR_DENIED && client->login.user.size > 0 &&
+        !login_holds(&client->login, clients->owner.trust(clients->owner.context))) {
+        const struct pack_fields fields = pack_fields(&error);
+        pack_put_string(fields, "code", error_row(code)->name);
+        pack_put_string(fields, "message",
+                        "this credential has expired, or its key is no longer trusted: log in again");
+        pack_put_string(pack_fields(pack_put(fields, "data")), "credential", "expired");
+    } else {
+        error_pack(&error, code, why);
+    }
     clients_refuse(clients, number, buffer_slice(&error));
     buffer_close(&error);
 }

@@ -622,7 +622,7 @@ static size_t take(struct client *client, struct slice bytes, size_t *need)
     }
     state->writes = writes;
     if (serve(client, &http)) {
-        client_switch(client, &websocket_protocol);
+        websocket_begin(client, http.query);
         return size;
     }
     state->placed = false;

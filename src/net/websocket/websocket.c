@@ -10,14 +10,18 @@
 #include "base/base64.h"
 #include "base/check.h"
 #include "net/rpc/rpc.h"
+#include "wire/http_args.h"
 #include "wire/json_read.h"
 #include "wire/json_write.h"
 #include "wire/websocket.h"
+
+enum { LARGE_BYTES = 8192 }; /* as MessagePack; JSON is longer */
 
 struct websocket_client {
     struct websocket_reader reader;
     uint16_t close_code; /* 0: none was chosen */
     bool closed;         /* the close frame was written, and nothing may follow it */
+    bool announces;      /* the client has asked for tidelock.large */
 };
 
 /* --- the opening handshake --------------------------------------------------------------------------------------------- */
@@ -43,6 +47,14 @@ void websocket_write_accept(struct buffer *out, struct slice key)
     buffer_append_text(out, "\r\n\r\n");
 }
 
+void websocket_begin(struct client *client, struct slice query)
+{
+    struct slice value;
+    const bool announces = http_find_pair(query, "announce", &value);
+    client_switch(client, &websocket_protocol);
+    ((struct websocket_client *)client_state(client))->announces = announces;
+}
+
 /* --- output ------------------------------------------------------------------------------------------------------------ */
 
 static bool is_closed(struct client *client)
@@ -59,6 +71,17 @@ static void send_frame(struct client *client, unsigned first_byte, struct slice 
     buffer_append(out, payload.data, payload.size);
     websocket_frame_end(out, start);
     connection_queued(client_connection(client));
+}
+
+/* A browser shows nothing of a message until all of it has arrived, so a slow link would look like a dead one. */
+static void announce(struct client *client, size_t bytes)
+{
+    if (bytes < LARGE_BYTES || !((const struct websocket_client *)client_state(client))->announces)
+        return;
+    struct buffer *out = connection_output(client_connection(client));
+    const size_t start = websocket_frame_begin(out, WEBSOCKET_FINAL | WEBSOCKET_TEXT);
+    buffer_append_text(out, "[2,\"tidelock.large\",[]]");
+    websocket_frame_end(out, start);
 }
 
 /* Appends a frame with the JSON of a MessagePack value. Returns false, and appends nothing, if that is too large. */
@@ -123,6 +146,7 @@ static void send_answer(struct client *client, const struct request *request, co
 {
     if (is_closed(client))
         return;
+    announce(client, answer->value.size);
     if (answer->ok ? !write_result_frame(connection_output(client_connection(client)), request, answer)
                    : !write_error_frame(client, request, answer)) {
         struct buffer instead = {0};
@@ -195,6 +219,7 @@ static void tell(struct client *client, const struct client_notice *notice)
 {
     if (is_closed(client))
         return;
+    announce(client, notice->params.size + notice->tail.size);
     const bool is_result = strcmp(notice->method, "tidelock.live") == 0;
     if (!write_notice(client, notice, is_result ? clients_json_bytes_max() : SIZE_MAX / 2)) {
         struct pack_reader reader = pack_reader_make(notice->params);

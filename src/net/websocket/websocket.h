@@ -9,6 +9,9 @@
 
 extern const struct client_protocol websocket_protocol;
 
+/* Switches an HTTP client to this protocol. `query` is that of its request. */
+void websocket_begin(struct client *client, struct slice query);
+
 /* True if the value of Sec-WebSocket-Key is 16 bytes in base64. */
 bool websocket_key_is_valid(struct slice key);
 

@@ -5,6 +5,9 @@ import { encode, reviver } from './values.js'
 
 /** @typedef {(error: TidelockError | undefined, value?: any, index?: number) => void} Reply */
 
+/** @type {(socket: any) => void} `close` of the package `ws` would wait 30 s for a hung node */
+export const discard = socket => socket?.terminate ? socket.terminate() : socket?.close()
+
 // One WebSocket. Replies are callbacks, not promises, so that they run in order with the notifications around them.
 export class Connection {
   /** @type {Map<number, Reply>} */
@@ -23,7 +26,14 @@ export class Connection {
   onStep = () => {}
   openedAt = now()
   pingedAt = now()
-  /** @type {{ since: number, ticks: number } | undefined} the silence since the handshake began, or since an unanswered ping */
+  receivesLarge = false // the node has announced that the next message is large
+  sent = 0 // characters
+  confirmed = 0 // those that were sent before the last answered ping
+  /** @type {any} a second socket, which asks whether the node is alive */
+  probe
+  /** @type {(error: TidelockError) => boolean} may close the connection, and returns true if the request should be repeated */
+  onError = () => false
+  /** @type {{ since: number, ticks: number, probed?: boolean } | undefined} the silence since the handshake began, or since an unanswered ping */
   silence = { since: now(), ticks: 0 }
 
   /**
@@ -54,6 +64,7 @@ export class Connection {
   send(name, args, options, reply) {
     const id = ++this.lastId
     this.replies.set(id, reply)
+    this.sent += args.length
     this.socket.send(`[0,${id},${JSON.stringify(name)},${args},${JSON.stringify(options)}]`)
     return id
   }
@@ -75,10 +86,12 @@ export class Connection {
     }
     this.silence &&= { since: now(), ticks: 0 }
     this.message = json
+    this.receivesLarge = message[1] === 'tidelock.large'
     if (message[0] === 1) {
       const [, id, error, value, index] = message
       const reply = this.replies.get(id)
       this.replies.delete(id)
+      if (error && this.onError(error)) return reply?.(failure('NO_LEADER', error.message))
       return reply?.(error ? new TidelockError(error) : undefined, value, index)
     }
     const [, name, params] = message
@@ -94,8 +107,7 @@ export class Connection {
   close(reason, definite = false) {
     if (this.closed) return
     this.closed = true
-    if (this.socket.terminate) this.socket.terminate() // `ws` would wait 30 s for a hung node
-    else this.socket.close()
+    for (const socket of [this.socket, this.probe]) discard(socket)
     const message = `${this.url}: ${reason}`
     this.onClose(failure('NO_LEADER', message))
     for (const reply of this.replies.values()) reply(failure(definite ? 'NO_LEADER' : 'LOST', message, definite))

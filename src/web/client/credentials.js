@@ -3,18 +3,23 @@ import { host } from './common.js'
 /** @import { Connection } from './connection.js' */
 /** @import { Options, Token } from '../client.js' */
 
+/** @type {(token: string) => { iss?: string, sub?: string, exp?: number }} */
+function claimsOf(token) {
+  try {
+    const bytes = Uint8Array.from(atob(token.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')), letter => letter.charCodeAt(0))
+    return { ...JSON.parse(new TextDecoder().decode(bytes)) }
+  } catch {
+    return {}
+  }
+}
+
 /**
  * Returns the issuer and subject of a JWT that a node has accepted. Any other token is its own identity, as it is for sessions.
  * @param {string} token
  */
-function identityOf(token) {
-  try {
-    const bytes = Uint8Array.from(atob(token.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')), letter => letter.charCodeAt(0))
-    const { iss, sub } = JSON.parse(new TextDecoder().decode(bytes))
-    return iss && sub ? `${iss}|${sub}` : token
-  } catch {
-    return token
-  }
+export function identityOf(token) {
+  const { iss, sub } = claimsOf(token)
+  return iss && sub ? `${iss}|${sub}` : token
 }
 
 // What the client presents to nodes: the application's token, or else a guest's credential.
@@ -22,6 +27,8 @@ export class Credentials {
   token = ''
   guest = ''
   loaded = false
+  expires = Infinity // in Unix ms
+  renewAt = Infinity
 
   /**
    * @param {Options} options
@@ -39,6 +46,34 @@ export class Credentials {
     const { source } = this
     this.token = (typeof source === 'function' ? await source(this.token || undefined) : source)?.trim() ?? ''
     this.loaded = true
+    this.schedule()
+  }
+
+  schedule() {
+    const left = 1000 * (claimsOf(this.token).exp ?? 0) - Date.now()
+    this.expires = left > 0 && typeof this.source === 'function' ? Date.now() + left : Infinity // this machine's clock may be wrong
+    this.renewAt = this.expires - Math.min(60_000, left / 3, left - 1000)
+  }
+
+  /** Replaces a token that will soon expire, and returns true if it did. After a failure the old one stays, and is due again sooner. */
+  async refresh() {
+    const { source, token: old } = this
+    if (typeof source !== 'function' || !this.loaded || Date.now() < this.renewAt) return false
+    this.renewAt = Infinity
+    const token = await (async () => (await source(old))?.trim())().catch(() => undefined)
+    if (!this.loaded || this.token !== old) return false // a refusal has overtaken this renewal
+    this.token = token || old
+    this.schedule()
+    return this.token !== old
+  }
+
+  /**
+   * Whether a new token would help. A 0.3.0 node does not say that the old one has expired, so then the clock decides.
+   * @param {{ code: string, index?: number, data?: any }} error
+   */
+  hasExpired({ code, index, data }) {
+    if (code !== 'DENIED' || index || typeof this.source !== 'function' || !this.token) return false
+    return data?.credential === 'expired' || Date.now() >= this.expires
   }
 
   /** @type {(connection: Connection) => Promise<string>} returns the identity that the connection now has */

@@ -1,12 +1,15 @@
 // Finds a healthy node, and keeps a connection to it.
 import { backoff, failure, host, messageOf, notify, now } from './common.js'
-import { Connection } from './connection.js'
-import { Credentials } from './credentials.js'
+import { Connection, discard } from './connection.js'
+import { Credentials, identityOf } from './credentials.js'
 /** @import { TidelockError } from './common.js' */
 /** @import { Engine } from './engine.js' */
 /** @import { Options, State } from '../client.js' */
 
 export const PATIENCE_MS = 1500 // for a sign of life; it doubles while all nodes are too slow
+const TRANSFER_MS = 120_000 // for a large message, while the node is alive
+const LARGE_LENGTH = 16_384 // of requests that may hold up a ping
+const OUTAGE_MS = 5000 // without a connection, after which workers say so
 const SETTLED_MS = 1000 // a connection of this age is not a failed attempt
 
 /** @type {(address: string, tls: boolean) => string} */
@@ -34,9 +37,12 @@ export class Dialer {
   failures = 0 // connections since the last settled one
   timeouts = 0 // those that ended in silence
   denials = 0 // those that refused the token
+  downSince = now() // the last moment with a connection
   cluster = '' // whose members were discovered
   /** @type {any} */
   timer
+  /** @type {() => any} to the current node */
+  openSocket = () => {}
 
   /**
    * @param {readonly string[]} addresses
@@ -68,7 +74,8 @@ export class Dialer {
     if (!Socket) return this.engine.close(failure('BAD_REQUEST', 'this client needs the package ws here: run npm install ws'))
     const url = this.url = this.urls[(this.urls.indexOf(this.url) + 1) % this.urls.length]
     try {
-      const socket = Socket === host.WebSocket ? new Socket(url) : new Socket(url, { ca: this.options.ca })
+      this.openSocket = () => new Socket(`${url}?announce=1`, ...Socket === host.WebSocket ? [] : [{ ca: this.options.ca }])
+      const socket = this.openSocket()
       const connection = this.connection = new Connection(socket, url, error => this.redial(error))
       socket.onopen = () => this.greet(connection).catch(error => this.refused(connection, error))
     } catch (error) {
@@ -102,6 +109,12 @@ export class Dialer {
     connection.services = services
     connection.liveOptions = Boolean(pong.live_options)
     connection.ready = true
+    connection.onError = error => {
+      if (!this.credentials.hasExpired(error)) return false
+      this.credentials.loaded = false
+      connection.close(error.message)
+      return true
+    }
     this.examine(connection, pong)
   }
 
@@ -149,17 +162,55 @@ export class Dialer {
   /** @param {number} interval ms between pings */
   check(interval) {
     const { connection } = this
+    if (connection?.ready) {
+      this.downSince = now()
+      this.renewLogin()
+    } else if (now() - this.downSince >= OUTAGE_MS) {
+      for (const worker of this.engine.workers) worker.warn(this.error)
+    }
     if (connection?.silence) {
       const patience = PATIENCE_MS * 2 ** Math.min(4, Math.floor(this.timeouts / this.urls.length))
       // The first tick after this process has slept comes before the messages that arrived meanwhile.
       if (now() - connection.silence.since < patience || ++connection.silence.ticks < 2) return
+      if (this.probe(connection)) return
       this.timeouts++
       connection.close('the node does not answer')
     } else if (connection && now() - connection.pingedAt >= interval) {
       connection.pingedAt = now()
       connection.silence = { since: now(), ticks: 0 }
-      connection.send('tidelock.ping', '[]', {}, (error, pong) => error ? connection.close(error.message) : this.examine(connection, pong))
+      const { sent } = connection
+      connection.send('tidelock.ping', '[]', {}, (error, pong) => {
+        connection.confirmed = sent
+        if (error) connection.close(error.message)
+        else this.examine(connection, pong)
+      })
     }
+  }
+
+  /**
+   * If the ping may be waiting behind a large message, asks the same node on another socket. Returns false if waiting is useless.
+   * @param {Connection} connection
+   */
+  probe(connection) {
+    const isLoaded = connection.receivesLarge || connection.sent - connection.confirmed >= LARGE_LENGTH
+    if (!isLoaded || connection.silence?.probed || now() - connection.pingedAt >= TRANSFER_MS) return false
+    const silence = connection.silence = { since: now(), ticks: 0, probed: true }
+    discard(connection.probe)
+    const socket = connection.probe = this.openSocket()
+    socket.onerror = () => {}
+    socket.onopen = () => {
+      silence.probed = false
+      discard(socket)
+    }
+    return true
+  }
+
+  // A connection and its live queries outlast a renewal for the same user.
+  async renewLogin() {
+    if (!await this.credentials.refresh()) return
+    const { connection, credentials: { token } } = this
+    if (connection?.ready && identityOf(token) === this.engine.identity) connection.ask('tidelock.auth', [token]).catch(() => {})
+    else connection?.close('the login has changed')
   }
 
   // The page is visible again, or the network is back.

@@ -127,14 +127,17 @@ class Worker:
 
 
 class Client:
-    """Has the options and methods of `tidelock.aio.Client`. Callbacks run on the background thread, and must not block."""
+    """Has the options and methods of `tidelock.aio.Client`. Callbacks other than `token` run on the background thread, and must not block."""
 
-    def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | None = None, ca: Authority | None = None,
-                 timeout: float = 10, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None,
-                 on_session_lost: Callable[[], object] | None = None):
+    def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | Callable[[str | None], str] | None = None,
+                 ca: Authority | None = None, timeout: float = 10, discover: bool = True, session_ttl: float = 30,
+                 on_state: Callable[[State], object] | None = None, on_session_lost: Callable[[], object] | None = None):
+        def renew(old: str | None) -> Awaitable[str]:
+            return _in_thread(lambda: cast(Callable[[str | None], str], token)(old))
+
         async def create() -> aio.Client:
-            return aio.Client(addresses, token=token, ca=ca, timeout=timeout, discover=discover, session_ttl=session_ttl, on_state=on_state,
-                              on_session_lost=on_session_lost)
+            return aio.Client(addresses, token=renew if callable(token) else token, ca=ca, timeout=timeout, discover=discover,
+                              session_ttl=session_ttl, on_state=on_state, on_session_lost=on_session_lost)
 
         self._loop = _loop_of(os.getpid())
         self._client = self._loop.run(create)

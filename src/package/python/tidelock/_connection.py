@@ -7,7 +7,7 @@ import math
 import random
 import ssl
 from time import monotonic
-from typing import Any, Callable
+from typing import Any, Awaitable, Callable
 
 import websockets
 
@@ -59,14 +59,30 @@ class Connection:
         self.url, self.open, self._socket, self._last_id = url, True, socket, 0
         self.live_options = False  # whether the node knows steps
         self.on_step: Callable[[Connection], None] = lambda _: None
+        self.on_error: Callable[[Error], Error] = lambda error: error  # may replace a node's refusal
+        self.heard_at = monotonic()
+        self.sent = self.confirmed = 0  # characters; those before the last answered ping
+        self._note_arrivals(socket.transport)
         self._listeners: dict[int, Listener] = {}
         self._unsent: dict[int, str] = {}
         self._queued, self.closed = Signal(), Signal()
         self._tasks = [asyncio.create_task(self._read()), asyncio.create_task(self._write())]
 
+    def _note_arrivals(self, transport: Any) -> None:
+        """The library shows nothing of a message until all of it has arrived, so a slow link would look like a dead one."""
+        protocol = transport.get_protocol()
+        receive = protocol.data_received
+
+        def note(data: bytes) -> None:
+            self.heard_at = monotonic()
+            receive(data)
+
+        protocol.data_received = note
+
     def send(self, name: str, args: str, options: dict[str, Any], listener: Listener | None = None) -> int:
         """Queues a request, and returns its id. The listener is called until `forget`, and gets an error if the connection ends."""
         self._last_id += 1
+        self.sent += len(args)
         self._unsent[self._last_id] = f'[0,{self._last_id},{json.dumps(name)},{args},{json.dumps(options)}]'
         self._queued.notify()
         request = self._last_id
@@ -84,8 +100,9 @@ class Connection:
         self._listeners.pop(request, None)
         return self._unsent.pop(request, None) is None
 
-    async def ask(self, name: str, args: str, options: dict[str, Any], deadline: float) -> tuple[Any, int]:
-        """Makes one attempt, and returns its result and index."""
+    async def ask(self, name: str, args: str, options: dict[str, Any], deadline: float,
+                  extend: Callable[[], Awaitable[float]] | None = None) -> tuple[Any, int]:
+        """Makes one attempt, and returns its result and index. At the deadline, `extend` returns how much longer to wait."""
         answers: list[tuple[str, Any]] = []
         answered = Signal()
 
@@ -96,6 +113,8 @@ class Connection:
         request = self.send(name, args, {**options, 'timeout_ms': int(min(max(1, (deadline - monotonic()) * 1000), 600_000))}, listen)
         try:
             await answered.until(lambda: answers, deadline + 0.25)  # the node's own error at the deadline may be definite
+            while not answers and extend and (seconds := await extend()) > 0:
+                await answered.until(lambda: answers, monotonic() + seconds)
         finally:
             sent = self.forget(request)
         if not answers:
@@ -134,7 +153,7 @@ class Connection:
         contents: Any
         if message[0] == 1:
             request = message[1]
-            kind, contents = ('error', read_error(message[2])) if message[2] else ('result', message[3:])
+            kind, contents = ('error', self.on_error(read_error(message[2]))) if message[2] else ('result', message[3:])
         elif message[1] == 'tidelock.goodbye':
             return self.close('was closed by a node that shuts down', definite=True)
         elif message[1] == 'tidelock.step':

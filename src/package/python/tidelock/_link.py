@@ -1,19 +1,25 @@
 """Keeps a connection to a node that can serve, and repeats requests on it."""
 import asyncio
+import contextlib
+import functools
 import math
 import os
 import ssl
+import time
 from time import monotonic
 from typing import Any, Callable, Literal, Sequence
 from urllib.parse import urlsplit
 
 from ._connection import Connection, Signal, back_off, dial
+from ._login import Login, TokenSource
 from ._values import TEMPORARY, Error, encode
 
 State = Literal['connecting', 'connected', 'closed']
 Authority = str | os.PathLike[str] | ssl.SSLContext
 PING_SECONDS = 0.5
 PATIENCE_SECONDS = 0.75
+TRANSFER_SECONDS = 120  # for a large request, while the node is alive
+LARGE_LENGTH = 16_384  # of requests that may hold up a ping
 
 
 def socket_url(address: str, secure: bool) -> str:
@@ -26,7 +32,7 @@ def socket_url(address: str, secure: bool) -> str:
 
 
 class Link:
-    def __init__(self, addresses: Sequence[str], token: str | None, ca: Authority | None, timeout: float, discover: bool,
+    def __init__(self, addresses: Sequence[str], token: str | TokenSource, ca: Authority | None, timeout: float, discover: bool,
                  on_state: Callable[[State], object] | None):
         secure = bool(ca) or any(address.lower().startswith(('https:', 'wss:')) for address in addresses)
         self._tls = ca if isinstance(ca, ssl.SSLContext) else None
@@ -36,7 +42,7 @@ class Link:
         if not self.urls:
             raise ValueError('the list of addresses is empty')
         self._discover = discover and all(urlsplit(url).path == '/v1/socket' for url in self.urls)
-        self._token, self._on_state, self.timeout = token, on_state, timeout
+        self._login, self._on_state, self.timeout = Login(token), on_state, timeout
         self.state: State = 'connecting'
         self._connection: Connection | None = None
         self.changed = Signal()
@@ -44,11 +50,18 @@ class Link:
         self._cluster = ''  # whose members were discovered
         self._failures: dict[str, str] = {}
         self._denials: list[Error] = []
-        self._task = asyncio.get_running_loop().create_task(self._maintain())
+        self.loop = asyncio.get_running_loop()
+        self._task = self.loop.create_task(self._maintain())
+        self._renewer = self.loop.create_task(self._renew_login())
+
+    def check_loop(self) -> None:
+        if asyncio.get_running_loop() is not self.loop:
+            raise Error('CLOSED', 'this client belongs to another event loop: connect in each loop, or use the blocking client')
 
     def close(self) -> None:
         self._set_state('closed')
         self._task.cancel()
+        self._renewer.cancel()
         self.move()
 
     def move(self) -> None:
@@ -58,7 +71,7 @@ class Link:
 
     async def connected(self, deadline: float = math.inf) -> Connection:
         def denied() -> bool:  # a single node may not know a new token yet
-            return len(self._denials) >= len(self.urls)
+            return len(self._denials) >= len(self.urls) * (2 if self._login.source else 1)  # a renewed one gets its own round
 
         await self.changed.until(lambda: self.state == 'closed' or denied() or self._connection and self._connection.open, deadline)
         if self.state == 'closed':
@@ -123,6 +136,25 @@ class Link:
             failures += 1
             await back_off(failures // len(self.urls))
 
+    async def _renew_login(self) -> None:
+        """A connection and its live queries outlast a renewal."""
+        login = self._login
+        while login.source:
+            await asyncio.sleep(0.25)  # a longer timer would be late after the machine has slept
+            if time.time() >= login.renew_at and not login.needed:
+                with contextlib.suppress(Error):
+                    await login.renew()
+                    if self._connection and self._connection.open:
+                        self._connection.send('tidelock.auth', encode([login.token]), {})
+
+    def _examine(self, connection: Connection, error: Error) -> Error:
+        """Turns a refusal of an expired credential into a temporary error, so that the request is repeated with a new one."""
+        if not self._login.has_expired(error):
+            return error
+        self._login.needed = True
+        self.loop.call_soon(connection.close, 'has an expired credential')
+        return Error('NO_LEADER', error.message)
+
     async def _stays_healthy(self, connection: Connection) -> bool:
         try:
             if not await self._ping(connection):
@@ -137,9 +169,12 @@ class Link:
         """Returns a connection on which the node has accepted this client, and whether the node is healthy."""
         connection = None
         try:
+            if self._login.needed:
+                await self._login.renew()
             connection = await dial(url, self._tls, self._patience)
-            if self._token:
-                await connection.ask('tidelock.auth', encode([self._token]), {}, monotonic() + self._patience)
+            if self._login.token:
+                await connection.ask('tidelock.auth', encode([self._login.token]), {}, monotonic() + self._patience)
+            connection.on_error = functools.partial(self._examine, connection)
             healthy = await self._ping(connection)
         except BaseException as error:
             if connection:
@@ -152,7 +187,8 @@ class Link:
             if isinstance(error, TimeoutError):
                 self._be_more_patient()
             if isinstance(error, Error) and error.code == 'DENIED':
-                self._denials = [*self._denials[-len(self.urls):], error]
+                self._denials = [*self._denials[-2 * len(self.urls):], error]
+                self._login.needed = bool(self._login.source)
                 self.changed.notify()
             return None, False
         self._failures.pop(url, None)
@@ -164,8 +200,22 @@ class Link:
         self._patience = max(PATIENCE_SECONDS, min(self._patience * 1.5, self.timeout / 2))
 
     async def _ping(self, connection: Connection) -> bool:
+        began, sent = monotonic(), connection.sent
+
+        async def extend() -> float:
+            """The ping may be waiting behind a large answer, which shows, or behind a large request, which does not."""
+            left = connection.heard_at + self._patience - monotonic()
+            if left > 0 or sent - connection.confirmed < LARGE_LENGTH or monotonic() >= began + TRANSFER_SECONDS:
+                return left
+            try:
+                (await dial(connection.url, self._tls, 2 * self._patience)).close()
+            except Exception:
+                return 0
+            return self._patience
+
         try:
-            node, _ = await connection.ask('tidelock.ping', '[]', {}, monotonic() + self._patience)
+            node, _ = await connection.ask('tidelock.ping', '[]', {}, began + self._patience, extend)
+            connection.confirmed = sent
         except Error as error:
             if error.code == 'TIMEOUT':
                 self._be_more_patient()

@@ -10,6 +10,7 @@ from typing import Any, AsyncIterator, Callable, Generator, Generic, Iterable, L
 
 from ._connection import back_off
 from ._link import Authority, Link, State
+from ._login import TokenSource
 from ._sequencer import Place, Sequencer
 from ._session import Session
 from ._live import LiveQueries
@@ -99,7 +100,7 @@ class Client:
     """A client of one cluster, which connects in the background. Times are in seconds.
 
     addresses:   'HOST:PORT' or URLs, as a list or separated by commas; by default TIDELOCK_TO, or the nodes of `tidelock dev`
-    token:       by default TIDELOCK_TOKEN
+    token:       by default TIDELOCK_TOKEN; a function gets the old token, or None, and returns a new one for the same user
     ca:          turns on TLS: a file of trusted certificates, 'system' or an SSLContext; by default TIDELOCK_TLS_CA
     timeout:     for a call, with all its attempts
     discover:    whether to use the addresses of the other members, too
@@ -108,13 +109,13 @@ class Client:
     on_session_lost: is called there when the session has ended, or the cluster may soon end it
     """
 
-    def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | None = None, ca: Authority | None = None,
-                 timeout: float = 10, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None,
-                 on_session_lost: Callable[[], object] | None = None):
+    def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | TokenSource | None = None,
+                 ca: Authority | None = None, timeout: float = 10, discover: bool = True, session_ttl: float = 30,
+                 on_state: Callable[[State], object] | None = None, on_session_lost: Callable[[], object] | None = None):
         if addresses is None:
             addresses = os.environ.get('TIDELOCK_TO', '').strip() or '127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303'
         self._link = Link(addresses.replace(',', ' ').split() if isinstance(addresses, str) else addresses,
-                          (os.environ.get('TIDELOCK_TOKEN', '') if token is None else token).strip(),
+                          os.environ.get('TIDELOCK_TOKEN', '') if token is None else token,
                           ca or os.environ.get('TIDELOCK_TLS_CA') or None, timeout, discover, on_state)
         self._sequencer = Sequencer(self._link, session_ttl, on_session_lost)
         self._interfaces: dict[str, dict[str, Any]] = {}
@@ -126,7 +127,7 @@ class Client:
     @property
     def state(self) -> State:
         """'connected' while a node that knows a leader answers; otherwise 'connecting', or 'closed'."""
-        return self._link.state
+        return 'closed' if self._link.loop.is_closed() else self._link.state
 
     def __getattr__(self, mount: str) -> Any:
         return getattr(_Name(self, ''), mount)
@@ -136,6 +137,7 @@ class Client:
 
         `traceparent` is a W3C trace context. If the task is cancelled, the outcome of a command is unknown.
         """
+        self._link.check_loop()
         deadline = monotonic() + (self._link.timeout if timeout is None else timeout)
         text, options = encode(args), {'traceparent': traceparent} if traceparent else {}
         if name.startswith('tidelock.') and name != 'tidelock.batch' and not read:  # these take no session
@@ -161,6 +163,7 @@ class Client:
 
     async def current_session(self) -> Session:
         """Returns the session of the next commands, and opens it if necessary."""
+        self._link.check_loop()
         return await self._sequencer.current(monotonic() + self._link.timeout)
 
     async def batch(self, calls: Iterable[tuple[str, Sequence[Any]]], *, timeout: float | None = None,
@@ -170,10 +173,12 @@ class Client:
 
     def live(self, name: str, *args: Any) -> Stream[Any]:
         """Follows a query. A slow consumer skips to the latest result."""
+        self._link.check_loop()
         return self._stream(self._lives.subscribe(name, args))
 
     def watch(self, what: str, *, prefix: str | bytes | None = None, after: str | None = None) -> Stream[Event]:
         """Follows the events of 'MOUNT' or 'MOUNT.TOPIC' whose keys have the prefix, from now on or after an event's id."""
+        self._link.check_loop()
         return self._stream(Watch(self._link, what, prefix, after))
 
     def work(self, name: str, handler: Handler, *, concurrency: int = 1, on_error: OnError | None = None) -> Worker:
@@ -189,6 +194,9 @@ class Client:
 
     async def close(self) -> None:
         """Ends the streams and the session. Calls in progress fail, and workers abandon their attempts."""
+        if self._link.loop.is_closed():
+            return
+        self._link.check_loop()
         for worker in self._workers:
             worker.cancel()
         for subscription in (*self._subscriptions, *self._lives.shared.values()):
@@ -205,6 +213,7 @@ class Client:
         await self.close()
 
     def _start_worker(self, name: str, handler: Handler, concurrency: int, on_error: OnError | None, cancels: bool) -> Worker:
+        self._link.check_loop()
         worker = Worker(self._link, name, handler, concurrency, on_error, cancels)
         self._workers.add(worker._main)
         worker._main.add_done_callback(self._workers.discard)
@@ -231,7 +240,7 @@ class Client:
             async with _holding(self._preparing, deadline):
                 if not declares('queries') and not is_command():
                     try:
-                        self._interfaces[mount], _ = await self._link.request('tidelock.code', encode([mount, 'interface']), {}, deadline)
+                        self._interfaces = (await self._link.request('tidelock.commands', '[]', {}, deadline))[0] or {}
                     except Error as error:
                         if error.code in TEMPORARY or error.code == 'DENIED':
                             raise
