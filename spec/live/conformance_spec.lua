@@ -3,27 +3,13 @@
 local json = require 'dkjson'
 local P = require 'spec.support.processes'
 local closed_port = require 'spec.support.closed_port'
-local npm = require 'spec.support.npm'
+local support = require 'spec.live.conformance.drivers'
 
-local HERE = 'spec/live/conformance/'
+local HERE = support.HERE
 local MACHINE = '--machine ' .. HERE .. 'service.lua'
 local TIMES = '--heartbeat 50 --election 300'
 local LAGS = os.getenv 'LAG_MS'
-local PYTHON = 'env PYTHONPATH=src/package/python /usr/bin/python3 -B ' .. HERE .. 'driver.py '
 local ONLY_WORKERS = { asyncio = true, command = true }
-
--- Each returns the command of its driver.
-local DRIVERS = {
-  lua = function() return P.BIN .. ' run ' .. HERE .. 'driver.lua' end,
-  python = function() return PYTHON .. 'blocking' end,
-  asyncio = function() return PYTHON .. 'asyncio' end,
-  command = function(directory) return ('%scommand %s %s/attempts.socket'):format(PYTHON, P.BIN, directory) end,
-  javascript = function(directory)
-    local modules = npm()
-    assert(P.sh(('cp build/src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(directory, modules, directory)) == 0)
-    return ('node %sdriver.mjs %s/client.mjs'):format(HERE, directory)
-  end,
-}
 
 describe('every client', function()
   local p, proxy, addresses, token
@@ -37,26 +23,9 @@ describe('every client', function()
     end
   end
 
-  -- Starts a program that answers JSON lines. If it ends, `cat` takes its place, so that writing to it raises no SIGPIPE.
   local function spawn(name, command)
-    local fifo, log = p:path(name .. '.fifo'), name .. '.log'
-    assert(P.sh('mkfifo ' .. fifo) == 0)
-    local input = assert(io.popen(('timeout 500 %s > %s 2> %s; cat > /dev/null'):format(command, fifo, p:path(log)), 'w'))
-    local output = assert(io.open(fifo))
-    local program = { name = name, input = input, unanswered = 0 }
-    function program.send(request)
-      input:write(json.encode(request), '\n')
-      input:flush()
-      program.unanswered = program.unanswered + 1
-    end
-    function program.receive() -- skips the replies that a failed case has left
-      local line
-      for _ = 1, program.unanswered do line = output:read() end
-      program.unanswered = 0
-      return line and json.decode(line) or error(name .. ' has ended: ' .. p:read(log), 0)
-    end
-    programs[#programs + 1] = program
-    return program
+    programs[#programs + 1] = support.spawn(p, name, command)
+    return programs[#programs]
   end
 
   local function set_faults(faults, at)
@@ -77,18 +46,7 @@ describe('every client', function()
 
   local function query(name, driver) return (p:says(('query c.%s %s --timeout 60000'):format(name, driver.key), 0):match '%S+') end
 
-  -- Sends each driver the request that `make` returns for it, runs `meanwhile`, and passes each reply to `check`.
-  local function ask(make, check, meanwhile)
-    for _, driver in ipairs(drivers) do driver.send(make(driver)) end
-    if meanwhile then meanwhile() end
-    local failures = {}
-    for _, driver in ipairs(drivers) do
-      local reply = driver.receive()
-      local ok, why = pcall(check or type, reply, driver)
-      if not ok then failures[#failures + 1] = ('%s: %s\n%s'):format(driver.name, tostring(why), json.encode(reply)) end
-    end
-    if failures[1] then error(table.concat(failures, '\n'), 2) end
-  end
+  local function ask(make, check, meanwhile) return support.ask(drivers, make, check, meanwhile) end
 
   -- Gives each driver a new client and a new counter. By default the client knows only node 1.
   local function connect(options)
@@ -161,8 +119,8 @@ describe('every client', function()
     -- A node answers a change only after it has applied it, so changes must not go through the node that is meant to lag.
     if LAGS then p.binary = ('env TIDELOCK_TO=127.0.0.1:%d,127.0.0.1:%d %s'):format(p.ports[3], p.ports[2], P.BIN) end
     proxy = spawn('proxy', '/usr/bin/python3 ' .. HERE .. 'proxy.py ' .. table.concat(routes, ' '))
-    for name, command_of in pairs(DRIVERS) do
-      if (os.getenv 'DRIVERS' or name):find(name, 1, true) then
+    for name, command_of in pairs(support.commands) do
+      if support.is_selected(name) then
         table.insert(all_drivers, spawn(name, command_of(p.dir)))
       end
     end
@@ -483,15 +441,13 @@ describe('every client', function()
       end)
     end)
 
-    it('takes a task or reports a problem on a slow link #long', function()
-      without { command = true } -- it only reports, so the case would wait in vain
+    it('takes a task at a round trip of 2.4 s #long', function()
+      without {}
       set_faults({ delay_ms = 1200 }, use_own_cluster())
       for _, driver in ipairs(drivers) do driver.discover = false end
       work(1, "tries = 1, lease = '1m'", 10000)
       order { { result = 1 } }
-      ask(function() return { op = 'progress', attempts = 1 } end, function(reply, driver)
-        assert(not reply.late or driver.name ~= 'javascript' and reply.errors[1], 'it is silent')
-      end)
+      ask(function() return { op = 'progress', attempts = 1, timeout = 90000 } end, function(reply) assert(not reply.late, 'it takes no task') end)
       ask(function() return { op = 'stop' } end)
     end)
 

@@ -1,6 +1,6 @@
 -- Drives the Lua client; see README.md. tidelock run driver.lua
 local clients, json = require 'tidelock.client', require 'tidelock.json'
-local client, session, ttl, streams, worker, seen
+local client, session, ttl, streams, worker, seen, lives
 local ops = {}
 
 local function described(err) return { code = err.code, definite = err.definite, data = err.data } end
@@ -12,10 +12,16 @@ end
 
 function ops.connect(request)
   for _, stream in pairs(streams or {}) do stream.source:close() end
+  for _, live in ipairs(lives or {}) do live:close() end
   if client then client:close() end
+  local function login()
+    local output = assert(io.popen(request.login))
+    return output:read '*a', output:close()
+  end
   client = assert(clients.new(table.concat(request.addresses, ','),
-    { timeout = request.timeout, token = request.token:match '.+', ca = request.ca, discover = not request.worker or nil }))
-  session, ttl, streams = nil, request.ttl, {}
+    { timeout = request.timeout, token = request.login and login or request.token:match '.+', ca = request.ca,
+      discover = not request.worker and request.discover ~= false or nil }))
+  session, ttl, streams, lives = nil, request.ttl, {}, {}
   return {}
 end
 
@@ -24,6 +30,15 @@ function ops.follow(request)
     watch = { source = assert(client:watch('c.added', { prefix = request.key })), items = {} } }
   record(streams.live, streams.live.source:next())
   return {}
+end
+
+function ops.lives(request)
+  local errors = {}
+  for i = 1, request.count do
+    local live, err = client:live('c.count', request.key .. i)
+    if not live then errors[#errors + 1] = described(err) elseif request.close then live:close() else lives[#lives + 1] = live end
+  end
+  return { errors = errors }
 end
 
 local function call(request)
@@ -108,7 +123,7 @@ local function errors(code)
 end
 
 function ops.progress(request)
-  local ends = client.now() + 30000
+  local ends = client.now() + (request.timeout or 30000)
   seen.open = seen.open or request.open
   if request.forget then seen.errors = {} end
   while #seen.attempts < (request.attempts or 0) or seen.finished < (request.finished or 0) or errors(request.code) < (request.errors or 0)

@@ -1,13 +1,15 @@
 // Drives the JavaScript client; see README.md. node driver.mjs CLIENT_MODULE
+import { exec } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
+import { promisify } from 'node:util'
 const { connect, TaskError } = await import(process.argv[2])
-let db, streams, changed = () => {}, worker, seen, connected
+let db, streams, changed = () => {}, worker, seen, connected, liveErrors
 
 const described = ({ code, definite, data }) => ({ code, definite, data })
 
-async function until(condition) {
-  for (const end = Date.now() + 30000; !condition() && Date.now() < end;) await new Promise(resolve => setTimeout(resolve, 5))
+async function until(condition, timeout = 30000) {
+  for (const end = Date.now() + timeout; !condition() && Date.now() < end;) await new Promise(resolve => setTimeout(resolve, 5))
   return condition()
 }
 
@@ -40,10 +42,19 @@ async function handle(seen, input, { key, attempt, signal }) {
 
 const ops = {
   async connect(request) {
-    const { addresses, token, ca, ttl, timeout, discover } = connected = request
+    const { addresses, login, ca, ttl, timeout, discover } = connected = request
+    const token = login ? async () => (await promisify(exec)(login)).stdout : request.token
     await db?.close()
     db = connect(addresses, { token, timeout, ttl, discover, ca: ca && readFileSync(ca) })
     streams = {}
+    liveErrors = []
+  },
+  async lives({ key, count, close }) {
+    await Promise.all(Array.from({ length: count }, (_, i) => new Promise(settled => {
+      const stop = db.live('c.count', [`${key}_${close ? 'closed' : i}`], () => settled(close && stop()),
+        error => settled(liveErrors.push(described(error))))
+    })))
+    return { errors: liveErrors }
   },
   async follow({ key }) {
     const { live, watch } = streams = { live: { items: [] }, watch: { items: [] } }
@@ -52,9 +63,9 @@ const ops = {
     await new Promise(onStart =>
       db.watch('c.added', event => { watch.items.push(event.data); changed() }, { prefix: key, onStart, onError: failed(watch) }))
   },
-  async call({ name, args, count }) {
+  async call({ name, args, count, width = 4 }) {
     const results = []
-    await Promise.all([1, 2, 3, 4].map(async () => {
+    await Promise.all(Array.from({ length: width }, async () => {
       while (count-- > 0) results.push(await db.call(name, args)
         .then(value => ({ value, live: streams.live?.items.at(-1) }), error => ({ error: described(error) })))
     }))
@@ -71,11 +82,11 @@ const ops = {
   work({ name, concurrency, prints }) {
     startWorker(seen = { name, concurrency, prints, attempts: [], errors: [], running: 0, finished: 0, peak: 0 })
   },
-  async progress({ attempts = 0, finished = 0, errors = 0, code, open, flag, forget }) {
+  async progress({ attempts = 0, finished = 0, errors = 0, code, open, flag, forget, timeout }) {
     seen.open ||= open
     if (forget) seen.errors = []
     const late = !await until(() => seen.attempts.length >= attempts && seen.finished >= finished && (!flag || seen[flag])
-      && seen.errors.filter(error => !code || error.code === code).length >= errors)
+      && seen.errors.filter(error => !code || error.code === code).length >= errors, timeout)
     return { late, errors: seen.errors }
   },
   async stop() {

@@ -23,8 +23,8 @@ def described(error):
     return {'code': error.code, 'definite': error.definite, 'data': error.data}
 
 
-def until(condition, pause=0.005):
-    end = time.monotonic() + 30
+def until(condition, pause=0.005, seconds=30):
+    end = time.monotonic() + seconds
     while not condition() and time.monotonic() < end:
         time.sleep(pause)
     return condition()
@@ -34,11 +34,14 @@ class Driver:
     db = None
     changed = threading.Condition()
 
-    def connect(self, addresses, timeout, ttl, token, ca=None, worker=False, discover=True):
+    def connect(self, addresses, timeout, ttl, token, ca=None, worker=False, discover=True, login=None):
         self.connected = addresses, timeout, ttl, token, ca
         if self.db:
             self.db.close()
-        self.live, self.streams = None, {}
+        self.live, self.streams, self.held = None, {}, []
+        if login:
+            def token(_):
+                return subprocess.check_output(login, shell=True, text=True)
         self.db = tidelock.connect(addresses, token=token, ca=ca, timeout=timeout / 1000, session_ttl=ttl / 1000, discover=discover)
 
     def consume(self, items, stream):
@@ -58,7 +61,22 @@ class Driver:
         for name, items in ('live', self.live), ('watch', (event.data for event in events)):
             threading.Thread(target=self.consume, args=(items, self.streams[name]), daemon=True).start()
 
-    def call(self, name, args, count):
+    def lives(self, key, count, close=False):
+        errors = []
+
+        def start(i):
+            try:
+                live = self.db.live('c.count', f'{key}_{"closed" if close else i}')
+                live.close() if close else self.held.append(live)
+            except tidelock.Error as error:
+                errors.append(described(error))
+
+        with ThreadPoolExecutor(16) as pool:
+            list(pool.map(start, range(count)))
+        errors += [{'code': 'ENDED'} for live in self.held if live.closed]
+        return {'errors': errors}
+
+    def call(self, name, args, count, width=4):
         def once(_):
             try:
                 value = self.db.call(name, *args)
@@ -66,7 +84,7 @@ class Driver:
                 return {'error': described(error)}
             return {'value': value, 'live': self.live and self.live.value}
 
-        with ThreadPoolExecutor(4) as pool:
+        with ThreadPoolExecutor(width) as pool:
             return {'results': list(pool.map(once, range(count)))}
 
     def collect(self, last, timeout):
@@ -120,13 +138,13 @@ class Driver:
                      'prints': prints}
         self.start_worker()
 
-    def progress(self, attempts=0, finished=0, errors=0, code=None, open=False, flag=None, forget=False):
+    def progress(self, attempts=0, finished=0, errors=0, code=None, open=False, flag=None, forget=False, timeout=30000):
         seen = self.seen
         seen['open'] = seen.get('open') or open
         if forget:
             seen['errors'].clear()
         reached = until(lambda: len(seen['attempts']) >= attempts and seen['finished'] >= finished and (not flag or flag in seen)
-                        and sum(code in (None, error['code']) for error in seen['errors']) >= errors)
+                        and sum(code in (None, error['code']) for error in seen['errors']) >= errors, seconds=timeout / 1000)
         return {'late': not reached, 'errors': seen['errors']}
 
     def stop(self):

@@ -1,18 +1,21 @@
 """Forwards each member's address to its node, and injects network faults. proxy.py ADDRESS_PORT=NODE_PORT...
 
-A JSON line on stdin sets the faults, and is answered with {}: `isolated` is a node that loses its links to the other members, and
+A JSON line on stdin sets the faults, and is answered: `isolated` is a node that loses its links to the other members, and
 `refuse` disconnects all clients. An answer that contains lose-always, or a lose-once-WORD not seen before, closes its connection; with
 `lose_reports`, so does the answer that a report has counted. With `until`, the reply waits until a client of each address was sent that text.
-`delay_ms` delays all data, in each direction. LAG_MS in the environment delays what the other members send to node 1.
+`delay_ms` delays all data, in each direction. `bytes_per_second` and `latency_ms` make each connection a slow link, and the
+reply's `bytes` counts all that was forwarded. LAG_MS in the environment delays what the other members send to node 1.
 """
 import asyncio
 import json
+import math
 import os
 import re
 import sys
 
 LAG = int(os.environ.get('LAG_MS', 0)) / 1000
 faults, connections, lost, heard = {}, {}, set(), set()
+forwarded = 0
 
 
 def is_cut(sender, receiver):
@@ -26,14 +29,22 @@ def is_lost(data):
 
 
 async def pump(reader, writer, client_of, lag=0):
+    global forwarded
+    loop, due = asyncio.get_running_loop(), 0
     try:
-        while (data := await reader.read(65536)) and not (client_of and is_lost(data)):
-            await asyncio.sleep(lag + faults.get('delay_ms', 0) / 1000)
-            writer.write(data)
+        while (data := await reader.read(4096 if 'bytes_per_second' in faults else 65536)) and not (client_of and is_lost(data)):
+            await asyncio.sleep(lag + faults.get('delay_ms', 0) / 1000 + len(data) / faults.get('bytes_per_second', math.inf))
+            forwarded += len(data)
+            if 'latency_ms' in faults:
+                due = loop.time() + faults['latency_ms'] / 1000
+                loop.call_at(due, lambda data=data: writer.is_closing() or writer.write(data))
+            else:
+                writer.write(data)
             if client_of and 'until' in faults and faults['until'].encode() in data:
                 heard.add(client_of)
     except OSError:
         pass
+    await asyncio.sleep(due and due + 0.001 - loop.time())
     writer.close()
 
 
@@ -70,6 +81,6 @@ async def main():
             if 'until' not in faults or len(heard) == len(sys.argv[1:]):
                 break
             await asyncio.sleep(0.01)
-        print('{}', flush=True)
+        print(json.dumps({'bytes': forwarded}), flush=True)
 
 asyncio.run(main())

@@ -1,0 +1,69 @@
+-- Starts the drivers of the conformance suite, and talks to them (README.md).
+local json = require 'dkjson'
+local P = require 'spec.support.processes'
+local npm = require 'spec.support.npm'
+
+local HERE = 'spec/live/conformance/'
+local PYTHON = 'env PYTHONPATH=src/package/python /usr/bin/python3 -B ' .. HERE .. 'driver.py '
+
+local drivers = { HERE = HERE }
+
+-- Each returns the command of its driver.
+drivers.commands = {
+  lua = function() return P.BIN .. ' run ' .. HERE .. 'driver.lua' end,
+  python = function() return PYTHON .. 'blocking' end,
+  asyncio = function() return PYTHON .. 'asyncio' end,
+  command = function(directory) return ('%scommand %s %s/attempts.socket'):format(PYTHON, P.BIN, directory) end,
+  javascript = function(directory)
+    local modules = npm()
+    assert(P.sh(('cp build/src/web/client.js %s/client.mjs && ln -sfn %s/node_modules %s/node_modules'):format(directory, modules, directory)) == 0)
+    return ('node %sdriver.mjs %s/client.mjs'):format(HERE, directory)
+  end,
+}
+
+-- Returns the command of a driver for the client of 0.3.0.
+function drivers.released(name, directory)
+  if name == 'lua' then return P.released '0.3.0' .. ' run ' .. HERE .. 'driver.lua' end
+  assert(P.sh(('git archive 3f818255 src/web/client.js src/package/python | tar -xC %s'):format(directory)) == 0)
+  if name == 'python' then return (PYTHON:gsub('src/', directory .. '/src/')) .. 'blocking' end
+  assert(P.sh(('cp %s/src/web/client.js %s/released.mjs'):format(directory, directory)) == 0)
+  return (drivers.commands.javascript(directory):gsub('client%.mjs$', 'released.mjs'))
+end
+
+function drivers.is_selected(name) return (os.getenv 'DRIVERS' or name):find(name, 1, true) ~= nil end
+
+-- Starts a program that answers JSON lines. If it ends, `cat` takes its place, so that writing to it raises no SIGPIPE.
+function drivers.spawn(p, name, command)
+  local fifo, log = p:path(name .. '.fifo'), name .. '.log'
+  assert(P.sh('mkfifo ' .. fifo) == 0)
+  local input = assert(io.popen(('timeout 900 %s > %s 2> %s; cat > /dev/null'):format(command, fifo, p:path(log)), 'w'))
+  local output = assert(io.open(fifo))
+  local program = { name = name, input = input, unanswered = 0 }
+  function program.send(request)
+    input:write(json.encode(request), '\n')
+    input:flush()
+    program.unanswered = program.unanswered + 1
+  end
+  function program.receive() -- skips the replies that a failed case has left
+    local line
+    for _ = 1, program.unanswered do line = output:read() end
+    program.unanswered = 0
+    return line and json.decode(line) or error(name .. ' has ended: ' .. p:read(log), 0)
+  end
+  return program
+end
+
+-- Sends each driver the request that `make` returns for it, runs `meanwhile`, and passes each reply to `check`.
+function drivers.ask(list, make, check, meanwhile)
+  for _, driver in ipairs(list) do driver.send(make(driver)) end
+  if meanwhile then meanwhile() end
+  local failures = {}
+  for _, driver in ipairs(list) do
+    local reply = driver.receive()
+    local ok, why = pcall(check or type, reply, driver)
+    if not ok then failures[#failures + 1] = ('%s: %s\n%s'):format(driver.name, tostring(why), json.encode(reply):sub(1, 4000)) end
+  end
+  if failures[1] then error(table.concat(failures, '\n'), 2) end
+end
+
+return drivers

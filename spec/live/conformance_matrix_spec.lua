@@ -1,0 +1,206 @@
+-- Every client as every kind of caller, on a fast and a slow link, and at each limit (conformance/README.md).
+-- The cells without the tag `long` cover each value of each dimension. DRIVERS=lua,python selects clients.
+local P = require 'spec.support.processes'
+local closed_port = require 'spec.support.closed_port'
+local drivers = require 'spec.live.conformance.drivers'
+local users = require 'spec.support.users'
+
+local HERE = drivers.HERE
+local LINKS = { fast = {}, slow = { bytes_per_second = 125000, latency_ms = 40 } }
+local TIMEOUT_MS = 60000
+local LOGIN_SECONDS = { expiry = 4, lives = 600 } -- an idle live query of Lua would end with its login, and make room
+local QUICK = {}
+for _, cell in ipairs { 'new late fast expiry', 'new guest slow transfer', 'new guest fast requests', 'new login fast rate',
+  'new guest fast lives', 'new guest fast answers', 'new token fast refusals', '0.3.0 guest fast refusals' } do QUICK[cell] = true end
+
+for _, version in ipairs { 'new', '0.3.0' } do
+  describe(('the clients of a %s node'):format(version), function()
+    local p, proxy, issuer, token
+    local programs, clients, addresses, cell = {}, {}, {}, 0
+
+    local function ask(make, check) drivers.ask(clients, make, check) end
+
+    local function set_link(link)
+      proxy.send(link)
+      return proxy.receive().bytes
+    end
+
+    local function connect(caller, seconds)
+      cell = cell + 1
+      ask(function(client)
+        client.key, client.count = ('%s_%d'):format(client.name, cell), 0
+        local login = ('sh %smint.sh %s %s %d %s'):format(HERE, issuer.key, client.key, seconds, caller)
+        local fixed = caller == 'token' and token or caller == 'guest' and users.guest(p) or client.released and issuer:mint(client.key)
+        return { op = 'connect', addresses = addresses, token = fixed or '', login = not fixed and login or nil, discover = false,
+          timeout = TIMEOUT_MS, ttl = 120000 }
+      end)
+    end
+
+    -- Every command must succeed, and run once.
+    local function add(count, width, text)
+      ask(function(client) return { op = 'call', name = 'c.add', args = { client.key, text }, count = count, width = width } end,
+        function(reply, client)
+          local seen = {}
+          for _, result in ipairs(reply.results) do seen[assert(result.value, result.error and result.error.code).n] = true end
+          for n = client.count + 1, client.count + count do assert(seen[n], 'no command has returned ' .. n) end
+          client.count = client.count + count
+        end)
+    end
+
+    local function call(name, argument, check)
+      ask(function() return { op = 'call', name = name, args = { argument }, count = 1 } end, function(reply) check(reply.results[1]) end)
+    end
+
+    -- A client that retries a lasting refusal, or lets other calls wait for it, takes its whole timeout.
+    local function promptly(action)
+      local began = os.time()
+      action()
+      add(2)
+      assert(os.time() - began < TIMEOUT_MS / 1000 * 0.75, 'a refusal has caused a delay')
+    end
+
+    local function open_lives(count, check) ask(function(client) return { op = 'lives', key = client.key, count = count } end, check) end
+
+    local CASES = {}
+
+    function CASES.expiry(caller)
+      open_lives(1)
+      local ends = os.time() + (caller == 'late' and 4 or caller == 'login' and 6 or 0)
+      repeat
+        add(2)
+        ask(function(client) return { op = 'lives', key = client.key, count = 1, close = true } end,
+          function(reply) assert.same({}, reply.errors) end)
+      until os.time() >= ends
+      for _, client in ipairs(caller == 'login' and clients or {}) do
+        local early, expiry = client.released, 0
+        for now, next_expiry in (early and '' or p:read('issuer.pem.' .. client.key)):gmatch '(%d+) (%d+)' do
+          early, expiry = early or tonumber(now) < expiry, tonumber(next_expiry)
+        end
+        assert(early, client.name .. ' renews its login only after the expiry')
+      end
+    end
+
+    function CASES.transfer(caller, link, is_last)
+      local size = 400000
+      add(1)
+      local before = set_link(link)
+      call('c.text', size, function(result) assert.equal(size, #result.value) end)
+      call('c.measure', ('x'):rep(size), function(result) assert.equal(size, result.value) end)
+      local repeated = set_link(link) - before > (2 * #clients + 0.25) * size
+      if repeated and caller ~= 'login' and not is_last then -- a proxy that stands still on a busy machine looks like a hung node
+        connect(caller, 10)
+        return CASES.transfer(caller, link, true)
+      end
+      assert(not repeated or caller == 'login', 'a client has dropped a connection that was delivering data') -- a login may expire meanwhile
+    end
+
+    function CASES.requests() add(60, 60) end
+
+    function CASES.rate()
+      p:says('limits user_rate 40000 --timeout 60000', 0) -- 20 requests a second, and 40 at once
+      finally(function() p:says('limits user_rate 2000000 --timeout 60000', 0) end)
+      add(60, 20)
+    end
+
+    function CASES.lives(caller)
+      add(1)
+      promptly(function()
+        open_lives(66, function(reply, client)
+          -- Each live query of Lua has a connection, of which a user has 64 as well.
+          local refused = caller == 'token' and 0 or client.name == 'lua' and 3 or 2
+          assert.equal(refused, #reply.errors)
+          for _, err in ipairs(reply.errors) do assert.same({ code = 'BUSY', definite = true }, err) end
+        end)
+      end)
+    end
+
+    function CASES.answers() add(60, 60, ('x'):rep(2000)) end
+
+    function CASES.refusals()
+      promptly(function()
+        call('c.measure', ('x'):rep(2200000), function(result) assert.same({ code = 'TOO_LARGE', definite = true }, result.error) end)
+        call('c.closed', nil, function(result) assert.is_true(result.error.definite) end)
+        p:says('limits args_bytes 1024 --timeout 60000', 0)
+        finally(function() p:says('limits args_bytes 1048576 --timeout 60000', 0) end)
+        call('c.measure', ('x'):rep(2000), function(result) assert.same({ code = 'TOO_LARGE', definite = true }, result.error) end)
+      end)
+    end
+
+    -- Leaves out the known faults of 0.3.0, in its clients and in its node.
+    local function takes_part(program, case, caller)
+      if program.released then
+        return (case == 'expiry' or case == 'refusals') and caller ~= 'late' and (caller == 'token' or program.name ~= 'released_python')
+      end
+      return program ~= proxy and not (version == '0.3.0' and case == 'transfer' and program.name == 'javascript')
+    end
+
+    setup(function()
+      p = P.new(1)
+      if version ~= 'new' then p.binary = P.released(version) end
+      p:start(1, 'n1', ('--machine %smatrix.lua --cluster %s'):format(HERE, p.line))
+      local routes = {}
+      for i = 1, 3 do -- a client with several addresses is quicker to leave one
+        local port = closed_port()
+        addresses[i], routes[i] = '127.0.0.1:' .. port, port .. '=' .. p.ports[1]
+      end
+      proxy = drivers.spawn(p, 'proxy', '/usr/bin/python3 ' .. HERE .. 'proxy.py ' .. table.concat(routes, ' '))
+      programs[1] = proxy
+      for _, name in ipairs { 'lua', 'python', 'javascript' } do
+        if drivers.is_selected(name) then
+          programs[#programs + 1] = drivers.spawn(p, name, drivers.commands[name](p.dir))
+          if version == 'new' then
+            programs[#programs + 1] = drivers.spawn(p, 'released_' .. name, drivers.released(name, p.dir))
+            programs[#programs].released = true
+          end
+        end
+      end
+      p:ready()
+      issuer = users.trust(p)
+      token = p:says('token add app --role c=write --timeout 60000', 0):match 'tidelock_%w+'
+    end)
+
+    teardown(function()
+      p:close()
+      for _, program in ipairs(programs) do program.input:close() end
+    end)
+
+    for _, case in ipairs { 'expiry', 'transfer', 'requests', 'rate', 'lives', 'answers', 'refusals' } do
+      for _, caller in ipairs { 'token', 'guest', 'login', case == 'expiry' and 'late' or nil } do
+        for _, link in ipairs { 'fast', 'slow' } do
+          local name = table.concat({ version, caller, link, case }, ' ')
+          it('pass the cell ' .. name .. (QUICK[name] and '' or ' #long'), function()
+            clients = {}
+            for _, program in ipairs(programs) do clients[#clients + 1] = takes_part(program, case, caller) and program or nil end
+            set_link(LINKS[link])
+            connect(caller, LOGIN_SECONDS[case] or 10)
+            CASES[case](caller, LINKS[link])
+          end)
+        end
+      end
+    end
+
+    if version == 'new' then
+      it('name the event loop when an asyncio client is used in a second one', function()
+        local script = p:write('loops.py', [[
+import asyncio, sys, tidelock
+async def login(old):
+    return sys.argv[2]
+async def first():
+    db = tidelock.aio.connect(sys.argv[1], token=login, timeout=60)
+    print(await db.c.count('none'))
+    return db
+db = asyncio.run(first())
+try:
+    asyncio.run(db.c.count('none'))
+except tidelock.Error as error:
+    print(db.state, error)
+asyncio.run(db.close())
+]])
+        local status, said = P.sh(('PYTHONPATH=src/package/python /usr/bin/python3 -B %s 127.0.0.1:%d %s 2>&1'):format(script, p.ports[1],
+          issuer:mint 'ann'))
+        assert.equal(0, status, said)
+        assert.matches('^0\nclosed CLOSED: this client belongs to another event loop', said)
+      end)
+    end
+  end)
+end
