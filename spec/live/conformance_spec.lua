@@ -447,7 +447,8 @@ describe('every client', function()
       for _, driver in ipairs(drivers) do driver.discover = false end
       work(1, "tries = 1, lease = '1m'", 10000)
       order { { result = 1 } }
-      ask(function() return { op = 'progress', attempts = 1, timeout = 90000 } end, function(reply) assert(not reply.late, 'it takes no task') end)
+      ask(function() return { op = 'progress', attempts = 1, timeout = 90000 } end,
+        function(reply) assert(not reply.late, 'it takes no task') end)
       ask(function() return { op = 'stop' } end)
     end)
 

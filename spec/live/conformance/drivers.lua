@@ -16,7 +16,8 @@ drivers.commands = {
   command = function(directory) return ('%scommand %s %s/attempts.socket'):format(PYTHON, P.BIN, directory) end,
   javascript = function(directory)
     local modules = npm()
-    assert(P.sh(('cp build/src/web/client.js %s/client.mjs && ln -sfn %s/node_modules %s/node_modules'):format(directory, modules, directory)) == 0)
+    assert(P.sh(('cp build/src/web/client.js %s/client.mjs'):format(directory)) == 0)
+    assert(P.sh(('ln -sfn %s/node_modules %s/node_modules'):format(modules, directory)) == 0)
     return ('node %sdriver.mjs %s/client.mjs'):format(HERE, directory)
   end,
 }

@@ -33,7 +33,7 @@ export class Connection {
   probe
   /** @type {(error: TidelockError) => boolean} may close the connection, and returns true if the request should be repeated */
   onError = () => false
-  /** @type {{ since: number, ticks: number, probed?: boolean } | undefined} the silence since the handshake began, or since an unanswered ping */
+  /** @type {{ since: number, ticks: number, probed?: boolean } | undefined} since the handshake began, or since an unanswered ping */
   silence = { since: now(), ticks: 0 }
 
   /**
