@@ -13,7 +13,7 @@ function chosenClient() {
     ?? new URL('.', location.href).href
   if (!clients.has(address))
     clients.set(address, connect(address, { token: storedToken(), discover: false, onState: () => listeners.forEach(listener => listener()) }))
-  return clients.get(address)
+  return /** @type {import('./client.js').Client} */ (clients.get(address))
 }
 
 export let db = chosenClient()
