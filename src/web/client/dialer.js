@@ -194,7 +194,8 @@ export class Dialer {
   probe(connection) {
     const isLoaded = connection.receivesLarge || connection.sent - connection.confirmed >= LARGE_LENGTH
     if (!isLoaded || connection.silence?.probed || now() - connection.pingedAt >= TRANSFER_MS) return false
-    const silence = connection.silence = { since: now(), ticks: 0, probed: true }
+    const silence = { since: now(), ticks: 0, probed: true }
+    connection.silence = silence
     discard(connection.probe)
     const socket = connection.probe = this.openSocket()
     socket.onerror = () => {}

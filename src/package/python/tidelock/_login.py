@@ -4,7 +4,7 @@ import inspect
 import json
 import math
 import time
-from typing import Awaitable, Callable
+from typing import Any, Awaitable, Callable
 
 from ._values import Error
 
@@ -32,8 +32,8 @@ class Login:
         assert self.source
         expires, user = _read_claims(self.token)
         try:
-            token = self.source(self.token or None)
-            token = (token if isinstance(token, str) or not inspect.isawaitable(token) else await token).strip()
+            result: Any = self.source(self.token or None)
+            token = (await result if inspect.isawaitable(result) else result).strip()
             if self.token and _read_claims(token)[1] != user:  # a repeated call would run in the wrong name
                 raise ValueError("it is another user's; connect again for that user")
             self.token, self.needed, expires = token, False, _read_claims(token)[0]
