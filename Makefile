@@ -201,12 +201,14 @@ $(FOREIGN): $(BUILD)/llhttp/%.o: Makefile | deps
 
 # Everything under lua/ and src/web/, and the examples with their specs (tidelock new --from) become bytes in the binary (base/embed.h), anew when a file comes, goes or changes.
 # The paths lie together: who looks for one reads no page of the files.
+# The checksum makes the text differ when a file does, because ccache may not look at what .incbin reads.
 embed = { files=$$(echo $(1)); echo '.section .rodata'; i=0; for f in $$files; do \
 	   name=$${f\#$(BUILD)/}; name=$${name\#$(LAB_BUILD)/}; echo "p$$i: .asciz \"$${name\#build/}\""; i=$$((i+1)); done; i=0; for f in $$files; do \
 	   echo "d$$i: .incbin \"$$f\""; echo "e$$i: .byte 0"; i=$$((i+1)); done; \
 	   echo '.section .data.rel.ro,"aw"'; echo '.balign 8'; echo '.globl embed_files'; echo 'embed_files:'; i=0; \
 	   for f in $$files; do echo ".quad p$$i, d$$i, e$$i - d$$i"; i=$$((i+1)); done; echo '.quad 0, 0, 0'; \
 	   echo '.globl embed_files_count'; echo '.balign 8'; echo "embed_files_count: .quad $$i"; \
+	   echo ".set .Lchecksum, $$(cat $$files | cksum | cut -d' ' -f1)"; \
 	   echo '.section .note.GNU-stack,"",%progbits'; }
 
 build/bytecode: src/cli/bytecode.c Makefile | deps
