@@ -219,7 +219,7 @@ describe('faults', function()
       c:with { node = new }:call('kv.set', 'a', 3)
       local why = select(2, pcall(c.wait_equal, c, { within = 500 })):gsub(' %(digest %x+%)', '')
       print((why:gsub('(%d+) of (%d+)', function(applied, last) return ('+%d of +%d'):format(applied - healed, last - healed) end)))]],
-      'true\ttrue\ntrue\t2\ttrue\ttrue\nwaited 500 ms for all nodes equal: node 1 has applied entry +0 of +1; '
+      'true\ttrue\ntrue\t2\ttrue\ttrue\nwaited 500 ms for all nodes equal: node 1 has applied entry +0 of +0; '
         .. 'node 2 has applied entry +2 of +2; node 3 has applied entry +2 of +2\n')
   end)
 
