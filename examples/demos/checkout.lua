@@ -4,7 +4,7 @@
 local cluster, ORDERS = require 'tidelock.cluster', 4
 local bank = cluster { title = 'The bank', nodes = 1, machine = 'examples/mock_bank.lua' } -- a process of its own
 local simulated = bank.mode == 'sim'
-if simulated then bank:close() end -- a simulation has only one cluster, so there the bank is a second service
+if simulated then bank:close() end -- --html and --trace record one cluster, so there the bank is a second service
 local c = cluster { title = 'A checkout', machines = { shop = 'examples/checkout.lua', bank = simulated and 'examples/mock_bank.lua' or nil } }
 if simulated then bank = c end
 c:guard()

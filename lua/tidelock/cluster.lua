@@ -98,7 +98,7 @@ local function open(options, prepared)
   self.back = require(mode == 'sim' and 'tools.cluster.sim' or 'tools.cluster.live').open(self, how)
   running[#running + 1] = self
   self.links:apply(self.back)
-  known.note_ignored(options, mode, self.back.say)
+  known.note_ignored(options, mode, self.back.warn)
   self.list, self.dir, self.to, self.seed = self.back.list, self.back.dir, self.back.to, self.back.seed
   self.calls = calls.new(function() return self:time() end)
   self.recording = recording.new(function() return self.started and self:time() or 0 end, function()
@@ -171,16 +171,19 @@ end
 
 -- --- clients ---
 
--- Returns a client that no other task uses: of one node, or of all.
+-- Returns a client that no other task uses: of one node, or of all. Users share the clients, because a node limits their connections.
 local function take(self, one, token)
-  local place = (one and one.id or 0) .. ' ' .. (token or '')
+  local place = one and one.id or 0
   self.free[place] = self.free[place] or {}
   local found = table.remove(self.free[place])
   if not found then
     self.clients = self.clients + 1
     found = self.back:client(one, self.timeout)
-    found.name, found.token = 'c' .. self.clients, token or found.token
+    found.name, found.own_token = 'c' .. self.clients, found.token
   end
+  token = token or found.own_token
+  if token ~= found.token then found:close() end -- a connection keeps the identity with which it began
+  found.token = token
   return found, self.free[place]
 end
 
@@ -408,7 +411,7 @@ cluster.guard = guard.enable
 
 function cluster:prompt(text, options)
   guard.settle()
-  return presenter.prompt(self, text, options)
+  return presenter.prompt(self, text, options, running)
 end
 
 -- Returns what the snapshot format has written into the node's newest snapshot; nil, why.

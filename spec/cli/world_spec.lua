@@ -42,6 +42,28 @@ for _, mode in ipairs { 'live', 'sim' } do
         .. 'nobody\tnobody\tnobody\ndev|ann\tdev|ann\n')
     end)
 
+    it('a script calls as more users than a node has connections for', function()
+      local file = p:write('script.lua', [[
+        local c = require 'tidelock.cluster' { nodes = 1, machine = arg[1] }
+        for i = 1, 80 do assert(assert(c:with { user = 'dev|u' .. i }:query 'who.member') == 'dev|u' .. i) end
+        print((c:query 'who.member'))]])
+      local command = 'ulimit -n 256; %s run --mode %s %s %s < /dev/null 2>&1' -- end users get a quarter of the descriptors
+      assert.same({ 0, 'nobody\n' }, { P.sh(command:format(P.BIN, mode, file, p:write('who.lua', WHO))) })
+    end)
+
+    it('options without an effect are noted, but not on standard output', function()
+      local file = p:write('script.lua', [[
+        local c = require 'tidelock.cluster' { nodes = 1, machine = 'examples/checkout.lua', seed = 5, direct = true }
+        c:work('shop.ship', function() end, { log = 'ship.log', on_error = print }):kill()
+        if c.to then c:work('shop.ship', { 'true' }, { on_error = print }):kill() end
+        print 'done']])
+      assert.same({ 0, 'done\n' }, { P.sh(('{ %s run --mode %s %s < /dev/null 2> %s; }'):format(P.BIN, mode, file, p:path 'notes')) })
+      local log = 'note: the option log has no effect on a worker that is a function\n'
+      assert.equal(mode == 'sim' and "note: the option direct has no effect in mode 'sim'\n" .. log
+        or "note: the option seed has no effect in mode 'live'\n" .. log
+        .. 'note: the option on_error has no effect on a worker that is a command\n', p:read 'notes')
+    end)
+
     it('a cluster that is still forming does not deny a guest', function()
       gives(mode, ("assert(cluster { machine = %q }:call 'tidelock.guest')"):format(p:write('who.lua', WHO)), '')
     end)
@@ -59,6 +81,22 @@ for _, mode in ipairs { 'live', 'sim' } do
     end)
   end)
 end
+
+describe('a closed cluster', function()
+  it('is freed with its recording and its history', function()
+    gives('live', [[
+      local closed = setmetatable({}, { __mode = 'v' })
+      local function open_and_close()
+        local c = cluster { nodes = 1, machine = 'examples/kv.lua' }
+        closed[1] = c.recording
+        c:close()
+      end
+      open_and_close()
+      collectgarbage()
+      collectgarbage()
+      print(closed[1] == nil)]], 'true\n')
+  end)
+end)
 
 describe('on virtual time', function()
   it('only the named links are slow, until heal', function()

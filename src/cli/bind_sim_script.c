@@ -58,13 +58,13 @@ static struct play *play_of(lua_State *S)
 
 /* --- functions for prelude.lua ------------------------------------------------------------------------------------ */
 
-/* write(text) */
+/* write(text, to_stderr) */
 static int host_write(lua_State *S)
 {
     size_t size = 0;
     const char *text = luaL_checklstring(S, 1, &size);
     const struct play *play = play_of(S);
-    if (!play->quiet && fwrite(text, 1, size, play->trace ? stderr : stdout) != size)
+    if (!play->quiet && fwrite(text, 1, size, play->trace || lua_toboolean(S, 2) ? stderr : stdout) != size)
         return luaL_error(S, "standard output takes no more");
     return 0;
 }

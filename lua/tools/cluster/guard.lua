@@ -8,12 +8,8 @@ local guard = { on = false }
 
 local QUIET_MS, SLEEP_MS, SETTLE_MS, RECOVER_MS, POLL_MS = 20000, 1000, 250, 20000, 20
 
-local clusters = {} -- all that were opened
 local rehearsal_ms = 0
 local quiet_since ---@type number? set during a prompt
-
----@param c table a cluster that was just opened
-function guard.add(c) clusters[#clusters + 1] = c end
 
 --- c:guard { rehearse = ms }
 ---@param options? { rehearse: number? } how long a prompt lasts without an audience
@@ -67,11 +63,12 @@ function guard.settle()
 end
 
 --- Runs a prompt.
+---@param clusters table[] the open ones
 ---@param wait fun()? waits for the audience, if there is one
 ---@param victim table? the node that the script is about to kill
 ---@param continued fun() is called before the repairs
 ---@return table? victim if the presenter has killed it
-function guard.prompt(wait, victim, continued)
+function guard.prompt(clusters, wait, victim, continued)
   local repairs = {}
   for i, c in ipairs(guard.on and clusters or {}) do repairs[i] = checkpoint(c, victim) end
   quiet_since = guard.on and tasks.now() or nil

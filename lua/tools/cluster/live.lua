@@ -310,6 +310,8 @@ function live.say(text)
   io.stdout:flush()
 end
 
+function live.warn(text) io.stderr:write(text) end
+
 function live.write_file(path, text)
   local file, why = io.open(path, 'wb')
   if not file then return nil, why end

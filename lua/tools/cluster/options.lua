@@ -24,7 +24,12 @@ local KEYS = {
 
 local CLUSTER_KEYS = 'direct flags format founders latency machine machines mode nodes policy ports priorities seed snapshots tags timeout '
   .. 'title zones'
-local IGNORED = { live = { 'seed' }, sim = { 'direct', 'flags', 'ports' } }
+local IGNORED = {
+  live = { where = "in mode 'live'", 'seed' },
+  sim = { where = "in mode 'sim'", 'direct', 'flags', 'ports' },
+  ['function'] = { where = 'on a worker that is a function', 'log' },
+  command = { where = 'on a worker that is a command', 'on_error' },
+}
 
 ---@param given any
 ---@param keys? string separated by spaces; without it, those of a cluster
@@ -54,13 +59,13 @@ function options.enforce(class)
   end
 end
 
---- Prints a note for each option of a cluster that its mode cannot honour. These are no errors, so that a script runs in both modes.
+--- Prints a note for each option that a cluster or a worker cannot honour. These are no errors, so that a script runs in both modes.
 ---@param given table
----@param mode 'live'|'sim'
----@param say fun(text: string)
-function options.note_ignored(given, mode, say)
-  for _, key in ipairs(IGNORED[mode]) do
-    if given[key] then say(("note: the option %s has no effect in mode '%s'\n"):format(key, mode)) end
+---@param sort 'live'|'sim'|'function'|'command'
+---@param warn fun(text: string) writes to standard error, because the output belongs to the script
+function options.note_ignored(given, sort, warn)
+  for _, key in ipairs(IGNORED[sort]) do
+    if given[key] then warn(('note: the option %s has no effect %s\n'):format(key, IGNORED[sort].where)) end
   end
 end
 

@@ -145,7 +145,6 @@ end
 -- Presents a cluster that was just opened: beside the open ones, or on an empty page if there are none.
 ---@param c table
 function presenter.attach(c)
-  guard.add(c)
   if not setting.audience then return end
   local self = { c = c, shown = link 'shown', prompts = {}, polled = 0, window = 0, calls = 0, published = {}, summaries = {} }
   local function publish_pace(speed, paused) publish { at = c:time(), kind = 'pace', speed = speed, paused = paused } end
@@ -175,15 +174,16 @@ end
 ---@param c table
 ---@param text string
 ---@param options? { kill: table|integer } the node that the script kills next
+---@param clusters table[] all that are open
 ---@return table? node that node, if the presenter has killed it
-function presenter.prompt(c, text, options)
+function presenter.prompt(c, text, options, clusters)
   if type(text) ~= 'string' then error("prompt: give a string, like c:prompt('Now we kill the leader')", 2) end
   local victim = type(options) == 'table' and options.kill and c:node(options.kill) or nil
   if type(options) == 'table' and not victim then error('prompt: the only option is { kill = NODE }', 2) end
   local self = find('c', c) and link 'attended' and stage
   c.recording:add('prompt', { text = text })
   c.back.say(('%6.2f s  %s%s\n'):format(c:time() / 1000, text, self and '  [Enter]' or ''))
-  local killed = guard.prompt(self and function()
+  local killed = guard.prompt(clusters, self and function()
     if self.pace and not self.shown then self.pace:restart(self.c:time()) end
     local ticket = {}
     self.prompts[#self.prompts + 1] = ticket

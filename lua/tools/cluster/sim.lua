@@ -451,6 +451,7 @@ end
 
 function virtual.now() return driver.now() end
 virtual.say, virtual.write_file = setting.say, setting.write_file
+function virtual.warn(text) setting.say(text, true) end
 
 -- Writes a line to the transcript, if there is one.
 function virtual:tell(what, text, id) self.world:tell(what, text, id) end

@@ -1,7 +1,7 @@
 -- tools/cluster/workers.lua: the workers of a script's cluster (c:work): processes of `tidelock work`, or Lua handlers within the script.
 local client, sys, transport = require 'tidelock.client', require 'tidelock.sys', require 'tidelock.transport'
 local tasks, worker = require 'tools.cluster.tasks', require 'tidelock.worker'
-local call_lines = require 'tools.cluster.call_lines'
+local call_lines, known = require 'tools.cluster.call_lines', require 'tools.cluster.options'
 
 local STOP_MS, TURN_MS = 600000, 100
 
@@ -113,6 +113,7 @@ function workers.new(c, name, handler, options)
   end
   if type(handler) == 'table' and c.mode == 'sim' then error("work: a command cannot run in mode 'sim'; give a function", 2) end
   local self = setmetatable({ cluster = c, name = name, handler = handler, options = options or {} }, workers)
+  known.note_ignored(self.options, type(handler) == 'function' and 'function' or 'command', c.back.warn)
   c.workers = (c.workers or 0) + 1
   self.label = tostring(self.options.name or ('worker ' .. c.workers))
   c.single[#c.single + 1] = self
