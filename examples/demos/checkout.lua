@@ -10,6 +10,7 @@ if simulated then bank = c end
 c:guard()
 c:show { 'shop.ended', label = 'shop', text = function(ended) return (ended.shipped or 0) .. ' shipped' end }
 bank:show { 'bank.totals', label = 'bank', text = function(totals) return totals.charges .. ' charges' end }
+bank:show { 'bank.totals', label = 'bank', text = function(totals) return totals.requests .. ' requests' end }
 
 -- Starts a worker that pays at the bank, and then takes `delay` seconds to finish. A simulation cannot run a command.
 ---@param delay integer

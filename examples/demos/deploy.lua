@@ -32,6 +32,8 @@ c:step('The code goes through the log, so every node switches at the same entry'
   c:note('The migration is complete: colour is %s, at revision %d', cell.value, cell.revision)
   c:wait('writes to version 5', 60000, function() return by_new >= 300 end)
 end)
+done = true
+for _, client in ipairs(clients) do client:wait() end
 
 c:prompt('Next, we use the new compare-and-set, which takes a revision')
 c:step('Two clients try to replace revision 1 of colour', function()
@@ -40,8 +42,6 @@ c:step('Two clients try to replace revision 1 of colour', function()
   assert(not ok and err.code == 'CONFLICT', 'an outdated revision was accepted')
   c:note('The second gets %s', err.code)
 end)
-done = true
-for _, client in ipairs(clients) do client:wait() end
 c:wait_equal()
 
 local found = {}

@@ -197,7 +197,7 @@ local function ask(self, options, verb, name, ...)
   if options.session and verb == 'call' then value, err, index = options.session:call_by(c, name, ...)
   else value, err, index = c[verb](c, name, ...) end
   self.calls:ended(call, value, err)
-  call_lines.ended(self, call, request, c)
+  call_lines.ended(self, call, request, c, index)
   free[#free + 1] = c
   if err then return nil, err end -- no third value, because assert would raise it
   if verb == 'call' and value == nil then value = true end -- so that assert(c:call(...)) raises only for real errors
@@ -411,6 +411,7 @@ cluster.guard = guard.enable
 
 function cluster:prompt(text, options)
   guard.settle()
+  for _, one in ipairs(running) do if one.back.catch_up then one.back:catch_up() end end
   return presenter.prompt(self, text, options, running)
 end
 
@@ -658,6 +659,7 @@ function cluster:close(failure)
   for _, one in ipairs(running) do if one ~= self then kept[#kept + 1] = one end end
   if #kept == #running then return end
   running = kept
+  if self.back.catch_up and not failure then self.back:catch_up() end
   self.recording:add('ended', { ok = not failure, text = failure and tostring(failure) or 'the script has ended' })
   presenter.detach(self)
   if setting.html then self:report { html = setting.html } end

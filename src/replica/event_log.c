@@ -230,9 +230,11 @@ uint64_t replica_log_events(struct replica *replica, uint64_t now_ms)
         return UINT64_MAX;
     if (now_ms < told->progress_due)
         return told->progress_due;
-    if (told->progress_due + BURST * PROGRESS_MS < now_ms)
-        told->progress_due = now_ms - BURST * PROGRESS_MS;
-    told->progress_due += PROGRESS_MS;
+    if (now_ms != UINT64_MAX) { /* a report on demand does not postpone the next one */
+        if (told->progress_due + BURST * PROGRESS_MS < now_ms)
+            told->progress_due = now_ms - BURST * PROGRESS_MS;
+        told->progress_due += PROGRESS_MS;
+    }
     log_progress(replica);
     return UINT64_MAX;
 }

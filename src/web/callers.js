@@ -1,7 +1,7 @@
 // Folds the calls of a recording into what the viewer shows of them: the latest calls, and the last call of each client and worker.
 
 const CALLS_MAX = 12, CALLERS_MAX = 32
-const REPEAT_MS = 1000 // a call that recurs within this time keeps two rows, so that load does not push rare calls out of the list
+const REPEAT_MS = 1000 // like calls that follow each other within this time take two rows: a sum, and the last call
 
 /** @typedef {import('./scene.js').Line} Line */
 /** @typedef {Line & { outcome: import('./scene.js').Outcome | 'waiting' }} Call the fields of a request and of its reply */
@@ -35,7 +35,15 @@ export class Callers {
     const caller = this.touch(String(call.client ?? ''), line.at)
     if (outcome !== 'waiting' || caller.name !== '' || !caller.call) caller.call = call // some unnamed client nearly always waits
     if (outcome === 'waiting') return
-    const [first, second] = this.calls.filter(old => call.at - old.at < REPEAT_MS
+    const later = this.calls.splice(this.calls.filter(old => old.at <= call.at).length) // a success may have waited for the logs
+    if (call.count > 1) this.list({ ...call, count: call.count - 1 })
+    this.list({ ...call, count: 1 })
+    for (const one of later) this.list(one)
+  }
+
+  /** Folds only neighbours, so the list stays in order of time. @param {Call} call */
+  list(call) {
+    const [first, second] = this.calls.slice(-2).filter(old => call.at - old.at < REPEAT_MS
       && ['client', 'name', 'read', 'outcome'].every(field => old[field] === call[field]))
     if (second) second.count += this.calls.splice(this.calls.indexOf(first), 1)[0].count
     if (this.calls.push(call) > CALLS_MAX) this.calls.shift()

@@ -9,6 +9,7 @@ const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
 
 /** @typedef {import('./callers.js').Call} Call */
 /** @typedef {import('./picture.js').Picture} Picture */
+/** @typedef {import('./picture.js').Point} Point */
 /** @typedef {import('./scene.js').Scene} Scene */
 
 /** @type {WeakMap<Picture, { box: number[], arrows: SVGElement, cards: SVGElement }>} `box` is the viewBox without cards */
@@ -20,9 +21,12 @@ const shorten = (text, most = TEXT_MAX) => text.length > most ? `${text.slice(0,
 /** In recordings of 0.3.0, a reply whose request was left out has no name. @param {Call} call */
 const callText = ({ name = 'a call', args }) => shorten([name, ...Array.from(args ?? [])].map(textOf).join(' '))
 
+/** Leaves out the quotes of field names, to save room. @param {unknown} value */
+const valueText = value => typeof value === 'string' ? value : textOf(value).replace(/([{,])"(\w+)":/g, '$1 $2: ').replace(/}$/, ' }')
+
 /** @param {Call} call */
 const resultText = ({ outcome, value = null }) => shorten(outcome === 'waiting' ? outcome
-  : outcome !== 'ok' ? textOf(value?.code ?? value ?? outcome) : value === null ? 'ok' : `→ ${textOf(value)}`)
+  : outcome !== 'ok' ? textOf(value?.code ?? value ?? outcome) : value === null ? 'ok' : `→ ${valueText(value)}`)
 
 /** @param {number} ms */
 const durationText = ms => ms < 1000 ? `${ms < 10 ? ms : Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
@@ -35,10 +39,11 @@ export function listCalls(list, { open, callers }) {
   /** @type {Call[]} */
   const waiting = [...open.values()].slice(-1).map(request => ({ ...request, outcome: 'waiting' }))
   list.replaceChildren(...[...waiting, ...callers.calls.slice(-LISTED).reverse()].map(call => {
-    const text = (call.client === undefined ? '' : `${shorten(textOf(call.client))}: `) + callText(call)
-    const how = [call.count > 1 && `×${call.count.toLocaleString('en')}`, howText(call)].filter(Boolean).join(' · ')
+    const many = call.count > 1, how = many ? '' : howText(call) // arguments, node and result describe only one call
+    const text = (call.client === undefined ? '' : `${shorten(textOf(call.client))}: `)
+      + (many ? `${call.count.toLocaleString('en')} calls of ${callText({ ...call, args: [] })}` : callText(call))
     return make('li', { class: call.outcome, title: `${text}\n${how}` }, make('b', {}, SIGNS[call.outcome]),
-      make('span', {}, text, ' ', make('small', {}, how)), make('em', {}, resultText(call)))
+      make('span', {}, text, ' ', make('small', {}, how)), make('em', {}, many && call.outcome === 'ok' ? 'ok' : resultText(call)))
   }))
 }
 
@@ -48,16 +53,32 @@ function drawCard({ name, call, task, state }, x, y) {
   const text = (/** @type {string} */ looks, /** @type {number} */ left, /** @type {number} */ top, content = '', most = 28) =>
     draw('text', { class: looks, x: left, y: top }, shorten(content, most))
   const result = !shown ? state : task && shown.outcome === 'ok' ? state : resultText(shown)
+  const fits = (result?.length ?? 0) <= 17 - title.length // a longer result takes the place of the details
   return draw('g', { class: `caller ${gone ? 'gone' : shown?.outcome ?? ''}`, 'data-name': name, transform: `translate(${x} ${y})` },
     draw('rect', { width: WIDTH, height: HEIGHT, rx: task ? 1 : 10 }), text('who', 8, 19, title),
-    text('result', WIDTH - 8, 19, result, 17 - title.length), text('what', 8, 36, shown && !task ? callText(shown) : shown?.name ?? task, 24),
-    text('how', 8, 51, shown && howText(shown), 32))
+    text('result', WIDTH - 8, 19, fits ? result : shown ? SIGNS[shown.outcome] : result),
+    text('what', 8, 36, shown && !task ? callText(shown) : shown?.name ?? task, 24),
+    fits || !shown ? text('how', 8, 51, shown && howText(shown), 32) : text('long', 8, 51, result, 25))
 }
 
-/** @param {import('./picture.js').Point} from @param {import('./picture.js').Point} node @param {Call} call */
-function drawArrow(from, node, call) {
-  const point = (/** @type {number} */ back, aside = 0) => Object.values(along(node, from, RING + back, aside)).join(' ')
-  return draw('path', { class: `call ${call.outcome}`, d: `M${from.x} ${from.y}L${point(0)}M${point(9, 4)}L${point(0)}L${point(9, -4)}` })
+/** Finds the control point of the flattest curve around nodes and labels. @param {Point} from @param {Point} to @param {Point[]} places */
+function bendOf(from, to, places) {
+  const labels = places.flatMap(({ x, y }) => [-18, 18].map(dx => ({ x: x + dx, y: y + (y < -1 ? -1 : 1) * (RING + 24) })))
+  const obstacles = [...places.filter(place => place !== to), ...labels]
+  const hits = (/** @type {Point} */ bend) => Array.from({ length: 24 }, (_, i) => i / 24).filter(t => {
+    const on = (/** @type {'x' | 'y'} */ axis) => (1 - t) ** 2 * from[axis] + 2 * t * (1 - t) * bend[axis] + t * t * to[axis]
+    return obstacles.some(({ x, y }) => Math.hypot(on('x') - x, on('y') - y) < RING)
+  }).length
+  return [0, 30, -30, 60, -60, 90, -90, 130, -130, 180, -180].map(aside => along(to, from, Math.hypot(to.x - from.x, to.y - from.y) / 2, aside))
+    .reduce((best, bend) => hits(bend) < hits(best) ? bend : best)
+}
+
+/** @param {Point} from @param {Point} node @param {Call} call @param {Point[]} places of all nodes */
+function drawArrow(from, node, call, places) {
+  const bend = bendOf(from, node, places)
+  const point = (/** @type {number} */ back, aside = 0) => Object.values(along(node, bend, RING + back, aside)).join(' ')
+  return draw('path', { class: `call ${call.outcome}`,
+    d: `M${from.x} ${from.y}Q${bend.x} ${bend.y} ${point(0)}M${point(9, 4)}L${point(0)}L${point(9, -4)}` })
 }
 
 /**
@@ -79,6 +100,6 @@ export function drawCallers(picture, { callers, nodes }) {
   arrows.replaceChildren(...shown.flatMap(({ call, state = 'running' }, i) => {
     if (!call) return []
     const node = state === 'running' && (call.outcome !== 'ok' || nodes[call.to - 1]?.running) && picture.places[call.to - 1]
-    return node ? [drawArrow({ x: x + WIDTH, y: yOf(i) + HEIGHT / 2 }, node, call)] : []
+    return node ? [drawArrow({ x: x + WIDTH, y: yOf(i) + HEIGHT / 2 }, node, call, picture.places)] : []
   }))
 }

@@ -3,7 +3,8 @@ import { make } from './dom.js'
 import { columnsOf, entryOf, indexesOf, termAt } from './lab_logs.js'
 
 const SINGLE = 8 // the last indexes have a column each, if there is room
-const BRIEF = 64, WIDE = 104, TERM = 44 // pixels of a column: without a command; with one; on a small screen, which shows only terms
+const BRIEF = 64, WIDE = 104, TERM = 44 // pixels of a column: without a text; with one; on a small screen, which shows only terms
+const OTHER_SHARE = 0.15 // of the table's width, for a column that is no part of the logs; on a small screen they take more
 const COMMANDS_MAX = 2000
 
 /** @typedef {import('./scene.js').Line} Line */
@@ -36,21 +37,23 @@ function cellOf(log, [first, last], commands) {
   if (term === undefined) return make('td', { class: 'log' })
   const state = first <= log.base ? 'snapshot' : first <= log.commit ? 'committed' : 'open'
   const text = first < last ? `× ${(last - first + 1).toLocaleString('en')}` : commands.texts.get(`${first} ${term}`) ?? ''
+  if (state === 'snapshot') return make('td', { class: 'log' }, entryOf(indexesOf(first, last), '', state, [text], [], make('span', {}, state)))
   // The service's name is the same in most cells, so only the title has it.
   return make('td', { class: 'log' }, entryOf(indexesOf(first, last), term, state, [text], [],
     make('span', {}, text.replace(/^[^ .(]+\./, ''))))
 }
 
 /**
- * Returns the headings of the columns that fit into `width` pixels, and the cells of each node.
- * @param {import('./scene.js').Scene} scene @param {number} width
+ * Returns the headings of the columns that fit into a table of `table` pixels, and the cells of each node.
+ * @param {import('./scene.js').Scene} scene @param {number} table
  */
-export function drawLogs({ nodes, commands }, width) {
+export function drawLogs({ nodes, commands, pins }, table) {
   for (const { progress } of nodes) if (progress) commands.add(progress) // the last entries of a node that stands still may be forgotten
   const logs = nodes.map(logOf), ends = logs.map(log => log.last), small = matchMedia('(max-width: 56rem)').matches
+  const width = table * Math.max(0.2, 1 - OTHER_SHARE * (small ? 2.4 + 1.2 * pins.size : 1 + pins.size))
   const agreed = Math.min(...logs.filter(log => log.last > 0).map(log => log.commit))
   const isBrief = (/** @type {number[]} */ [first, last]) =>
-    first < last || !logs.some(log => /^[^(]/.test(commands.texts.get(`${first} ${termAt(log, first)}`) ?? ''))
+    first < last || !logs.some(log => !['(noop)', undefined].includes(commands.texts.get(`${first} ${termAt(log, first)}`)))
   const fit = (/** @type {number[][]} */ some) => some.reduce((sum, one) => sum + (small ? TERM : isBrief(one) ? BRIEF : WIDE), 0) <= width
   // What all nodes have committed gives way first, then the single entries, so that the place where logs differ stays in sight.
   /** @type {number[][]} */ let columns = []

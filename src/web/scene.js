@@ -50,6 +50,7 @@ export class Scene {
   /** @type {{ at: number, ok: boolean, text: string } | undefined} */ verdict
   /** @type {Scene[]} this scene has the first cluster of a script, and the steps, notes and prompts of all */ clusters = [this]
   /** @type {Scene} the cluster on which the script has acted last */ active = this
+  /** @type {Line[]} replies that are ahead of the logs */ early = []
   callers = new Callers()
   /** @type {Line[]} the latest */ messages = []
   commands = new Commands()
@@ -92,11 +93,12 @@ export class Scene {
   /** @param {Line} line */
   add(line) {
     if (line.cluster > 1) return this.addToCluster(line)
+    if (line.kind === 'reply' && this.isEarly(line) && this.early.length < OPEN_MAX) return void this.early.push(line)
     if (line.kind === 'script') this.active = this
     const node = this.node(line.node)
     this.at = Math.max(this.at, line.at)
     if (node) this.addToNode(node, line)
-    this.callers.add(line, this.open)
+    if (line.kind !== 'reply') this.callers.add(line, this.open)
     switch (line.kind) {
       case 'cluster': this.cluster = line; this.node(line.nodes); break
       case 'members': this.addMembers(line); break
@@ -108,12 +110,14 @@ export class Scene {
       case 'strike': this.mark(line, 'fault', textOf(line.fault) + (node ? `, node ${node.id}` : '')); break
       case 'request': if (this.open.size < OPEN_MAX) this.open.set(line.request, line); break
       case 'reply': this.addReply(line); break
+      case 'progress': this.addEarly(this.early.findIndex(reply => this.isEarly(reply))); break
       case 'pin': this.pins.set(line.pin, textOf(line.label)); break
       case 'prompt': this.prompt = line; this.prompted = true; break
       case 'continued': this.prompt = undefined; break
       case 'saving': this.saves = true; break
       case 'pace': this.pace = line; break
       case 'ended':
+        this.addEarly()
         this.verdict = { at: line.at, ok: line.ok, text: textOf(line.text ?? '').split('\nstack traceback:')[0] }
         this.prompt = undefined
         break
@@ -125,7 +129,10 @@ export class Scene {
   addToNode(node, line) {
     switch (line.kind) {
       case 'start': Object.assign(node, { running: true, role: 'follower' }); break
-      case 'state': Object.assign(node, { running: true, role: textOf(line.role), term: line.term }); break
+      case 'state':
+        if (line.role === 'leader' && node.role !== 'leader') this.mark(line, 'change', `node ${node.id} becomes leader in term ${line.term}`)
+        Object.assign(node, { running: true, role: textOf(line.role), term: line.term })
+        break
       case 'stopped': case 'crash': case 'fatal': case 'refuse': Object.assign(node, { running: false, paused: false }); break
       case 'script': if (line.what === 'pause' || line.what === 'resume') node.paused = line.what === 'pause'; break
       case 'progress': Object.assign(node, { last: line.last, commit: line.commit, progress: line }); return this.commands.add(line)
@@ -170,13 +177,24 @@ export class Scene {
       const earlier = this.prompted ? [] : [...this.earlier, this.step, ...this.notes].filter(Boolean).slice(-NOTES_MAX)
       Object.assign(this, { step: text, notes: [], earlier, prompted: false })
     }
-    const repairs = ['start', 'join', 'resume', 'heal', 'reconnect'].includes(line.what)
+    const repairs = ['start', 'join', 'resume', 'heal', 'reconnect'].includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
     this.mark(line, line.what === 'step' ? 'step' : repairs ? 'change' : 'fault', line.by_hand ? `${text} (by hand)` : text)
+  }
+
+  /** Busy nodes report their logs only now and then, so a reply waits until the picture shows its entry as committed. @param {Line} reply */
+  isEarly({ index }) {
+    return this.cluster !== undefined && index > Math.max(0, ...this.nodes.map(node => node.commit ?? 0))
+  }
+
+  /** Adds the first `count` replies that have waited, or all of them. */
+  addEarly(count = -1) {
+    for (const reply of this.early.splice(0, count < 0 ? Infinity : count)) this.addReply(reply)
   }
 
   /** In a thinned recording, one reply stands for `count` of them. @param {Line} reply */
   addReply(reply) {
     const outcome = reply.ok ? 'ok' : reply.definite ? 'refused' : 'unknown', count = reply.count ?? 1
+    this.callers.add(reply, this.open)
     this.open.delete(reply.request)
     this.totals[outcome] += count
     this.slot(reply.at)[outcome] += count
@@ -204,6 +222,7 @@ export class Scene {
 
   /** Counts the requests that never got a reply as unknown, at the time when they began. Call it after the last line. */
   finish() {
+    this.addEarly()
     for (const { at } of this.open.values()) this.slot(at).unknown++
     this.totals.unknown += this.open.size
     this.open.clear()

@@ -12,7 +12,6 @@ import { secondsOf } from './timeline.js'
 
 const LISTED = 8, ANSWER_MAX = 16, TEXT_MAX = 300 // lines, characters in the picture, characters elsewhere
 const CAPTION_MAX = 64 // characters that fit a line in large type
-const OTHER_SHARE = 0.15 // of the table's width, for a column that is no part of the logs
 const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
 
 /** @typedef {import('./scene.js').Scene} Scene */
@@ -57,7 +56,7 @@ function rowOf(scene, node, cells) {
 
 /** @param {Scene} scene */
 function showTable(scene) {
-  const { heads, rows } = drawLogs(scene, byId('nodes').clientWidth * Math.max(0.2, 1 - OTHER_SHARE * (1 + scene.pins.size)))
+  const { heads, rows } = drawLogs(scene, byId('nodes').clientWidth)
   const head = (/** @type {string} */ name, /** @type {string} */ text) => make('th', { scope: 'col', class: name, title: text }, text)
   byId('nodes').replaceChildren(
     make('thead', {}, make('tr', {}, head('who', 'node'), ...heads, ...[...scene.pins.values()].map(label => head('answer', shorten(label))))),
@@ -68,7 +67,7 @@ function showTable(scene) {
 function showLists(scene) {
   const { totals, marks } = scene
   byId('totals').replaceChildren(...Object.entries(totals).map(([outcome, count]) =>
-    make('span', { class: count > 0 && outcome }, `${numberOf(count)} ${outcome}`)))
+    make('span', { class: count > 0 && outcome }, `${numberOf(count)} ${outcome === 'refused' ? 'failed' : outcome}`))) // or timed out
   listCalls(byId('calls'), scene)
   byId('changes').replaceChildren(...marks.filter(mark => mark.sort !== 'step').slice(-LISTED).reverse().map(({ at, sort, text }) =>
     make('li', { class: sort }, make('small', {}, secondsOf(at, 1)), make('span', { title: shorten(text) }, shorten(text)))))

@@ -37,10 +37,11 @@ end
 ---@param call table
 ---@param request table from `began`
 ---@param c table the client that made the call
-function call_lines.ended(cluster, call, request, c)
+---@param index? integer of the command's entry, or of the state that a query has read
+function call_lines.ended(cluster, call, request, c, index)
   local err = call.err
   cluster.recording:add_call { at = call.ended, kind = 'reply', request = request.request, ok = not err,
-    definite = not err or err.definite == true,
+    definite = not err or err.definite == true, index = not err and index or nil,
     value = err and { code = err.code, message = err.message, data = err.data } or call.value,
     name = request.name, args = err and request.args, client = request.client, read = request.read,
     to = request.to or not (err and client.may_pass(err)) and node_of(cluster, c) or nil, ms = math.floor((call.ended - call.began) * 10) / 10 }

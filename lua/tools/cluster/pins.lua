@@ -92,8 +92,9 @@ end
 
 --- Asks the nodes, if their answers may have changed.
 ---@param run fun(f: function, ...) calls f(...); as a task if node:peek can wait
-function pins:refresh(run)
-  if not self.due or self.cluster:time() < self.next_at then return end
+---@param at_once? boolean even if the last round was only a moment ago
+function pins:refresh(run, at_once)
+  if not at_once and (not self.due or self.cluster:time() < self.next_at) then return end
   self.due, self.next_at = false, self.cluster:time() + ROUND_MS
   for id, node in ipairs(self.cluster.list) do
     if self.busy[id] then self.due = true -- its answer may be outdated when it arrives

@@ -31,6 +31,7 @@ function report.thin(lines, slices)
     local line = lines[i]
     local kind, keep = line.kind, true
     if kind == 'state' or kind == 'prompt' or logs and line.at < logs.at - slice_ms then logs = nil end
+    if kind == 'prompt' then latest = {} end -- its frame needs the answers and calls that came before it
     if kind == 'progress' then
       logs, keep = logs or { at = line.at, place = #result + 1, has = {} }, false
       if not logs.has[line.node] then
@@ -63,6 +64,7 @@ local function encode(line)
   if #json > LINE_MAX then
     for name, value in pairs(copy(line)) do
       if type(value) == 'string' and #value > TEXT_MAX then line[name] = escape.lines(value:sub(1, TEXT_MAX)) .. '…'
+      elseif name == 'value' and type(value) == 'table' and #value > 1 then line[name] = ('(%d items)'):format(#value)
       elseif type(value) == 'table' then line[name] = name == 'args' and { '…' } or '…' end
     end
     json = recording.encode(line)
@@ -167,6 +169,7 @@ function report.write(cluster, options)
     local done, why = cluster.back.write_file(path, text)
     if not done then error('report: ' .. tostring(why), 3) end
   end
+  if cluster.back.catch_up then cluster.back:catch_up() end
   cluster.recording:poll()
   local lines = lines_of(cluster, options.title)
   if options.html then write(options.html, report.page(lines)) end

@@ -456,6 +456,14 @@ function virtual.warn(text) setting.say(text, true) end
 -- Writes a line to the transcript, if there is one.
 function virtual:tell(what, text, id) self.world:tell(what, text, id) end
 
+--- Brings the recorded logs and pins up to this instant, for a frame that stays on the screen.
+function virtual:catch_up()
+  if self.closed then return end
+  self.world:flush_events()
+  self.cluster.recording:poll()
+  if self.cluster.pins then self.cluster.pins:refresh(call, true) end
+end
+
 function virtual:cut(from, to, on)
   self.world:cut(from.id, to.id, on)
   return true

@@ -49,7 +49,7 @@ local function run_inside(self)
     local request = call_lines.began(c, one, { name = self.label })
     local value, err, index = call(own, name, ...)
     c.calls:ended(one, nil, err)
-    call_lines.ended(c, one, request, own)
+    call_lines.ended(c, one, request, own, index)
     return unless_killed(value, err, index)
   end
   c.single[#c.single + 1], c.leases = own, (c.leases or 0) + 1

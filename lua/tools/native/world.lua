@@ -76,6 +76,9 @@ function methods:events()
   return events.size > 0 and native.text(events) or nil
 end
 
+-- Makes the nodes report the progress that they have held back.
+function methods:flush_events() C.replica_world_log_events(self.w, -1) end
+
 -- Adds a line of the script to the transcript, if there is one.
 function methods:tell(what, text, id)
   local transcript = C.replica_world_transcript(self.w)

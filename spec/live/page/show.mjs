@@ -83,6 +83,7 @@ await step('presents a demo up to a prompt', async () => {
   assert.equal(await text(`#node-${old} .role`), 'down')
   await until(`Number(${find('.node.leader .answer')}.textContent) > Number(${find('.node.down .answer')}.textContent)`)
   assert.match(await text('#calls .ok'), /kv\.set key-\d+/)
+  assert.match(await text('#changes'), /becomes leader in term/)
 })
 
 await step('goes back to an earlier prompt', async () => {
@@ -200,7 +201,7 @@ await step('plays the saved script again', async () => {
   await run(`${find('#moment')}.focus()`)
   await press('End')
   await says('#play', /Play/)
-  assert.deepEqual((await texts('#changes span')).reverse().map(one => one.split(' ')[0]).filter(word => word !== 'kv'),
+  assert.deepEqual((await texts('#changes span')).reverse().map(one => one.split(' ')[0]).filter(word => !['kv', 'node'].includes(word)),
     ['kill', 'pause', 'resume', 'start', 'cut', 'heal', 'cut'])
 })
 

@@ -13,7 +13,10 @@ for i = 1, 5 do
   end)
 end
 c:wait_leader()
-c:sleep(1000)
+for _ = 1, 10 do
+  c:sleep(103)
+  c:prompt 'A frame that stays'
+end
 local old = c:wait_leader()
 c:partition({ old, c:node(old.id % 5 + 1) }, 'rest')
 c:sleep(100)

@@ -98,11 +98,11 @@ static bool has_news(struct replica_world *world)
 }
 
 /* A real node wakes up to report the progress that it has held back. Here that would change the run. */
-static void log_progress(struct replica_world *world)
+void replica_world_log_events(struct replica_world *world, uint64_t now_ms)
 {
     for (uint32_t i = 0; i < world->options.nodes; i++)
         if (world->nodes[i].replica != NULL && world->nodes[i].paused_until <= world->now)
-            (void)replica_log_events(world->nodes[i].replica, world->now);
+            (void)replica_log_events(world->nodes[i].replica, now_ms);
 }
 
 bool replica_world_stopped_for_news(const struct replica_world *world)
@@ -120,7 +120,7 @@ const char *replica_world_run_to_news(struct replica_world *world, uint64_t ms)
         broken = replica_world_run(world, 1);
         world->stopped_for_news = broken == NULL && world->events != events && has_news(world);
         if (world->now % 25 == 0)
-            log_progress(world);
+            replica_world_log_events(world, world->now);
     }
     return broken;
 }

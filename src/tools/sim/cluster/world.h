@@ -172,6 +172,9 @@ const char *replica_world_run(struct replica_world *world, uint64_t ms);
 const char *replica_world_run_to_news(struct replica_world *world, uint64_t ms);
 /* Whether that call found news, which can also happen in its last ms. */
 bool replica_world_stopped_for_news(const struct replica_world *world);
+
+/* Calls replica_log_events for each running node. With the time UINT64_MAX, the nodes hold nothing back. */
+void replica_world_log_events(struct replica_world *world, uint64_t now_ms);
 /* With options.record: returns the events of the nodes since the last call, as JSON lines (replica_log_events). They are
  * valid until the world is used again. */
 struct slice replica_world_take_events(struct replica_world *world);
