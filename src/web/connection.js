@@ -11,9 +11,10 @@ const clients = new Map()
 function chosenClient() {
   const address = frameElement?.getAttribute('data-node') ?? frameElement?.getAttribute('data-nodes')?.split(',')[0]
     ?? new URL('.', location.href).href
-  if (!clients.has(address))
-    clients.set(address, connect(address, { token: storedToken(), discover: false, onState: () => listeners.forEach(listener => listener()) }))
-  return clients.get(address)
+  const client = clients.get(address)
+    ?? connect(address, { token: storedToken(), discover: false, onState: () => listeners.forEach(listener => listener()) })
+  clients.set(address, client)
+  return client
 }
 
 export let db = chosenClient()
