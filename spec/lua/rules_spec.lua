@@ -21,7 +21,6 @@ local failures = {
   schema = function(ctx) ctx.db.rows:put('secret', { mail = 'a', age = 'old' }) end,
   need = function(ctx) ctx.db.rows:need('secret') end,
   insert = function(ctx) for _ = 1, 2 do ctx.db.rows:insert('secret', { mail = 'a', age = 1 }) end end,
-  wrapped = function(ctx) ctx.fail('OOPS', 'it failed: ' .. select(2, pcall(error, 'secret', 2)).message) end,
   worded = function(ctx) ctx.db.rows:need('secret', 'NO_SEAT', 'no such seat') end,
   own = function(ctx) ctx.fail('CLOSED', 'closed at 12:30: come back at 9:00:00: sharp', { key = 7 }) end,
 }
@@ -129,7 +128,7 @@ describe('the rule of a function', function()
     end
     local hidden = 'the service could not complete this call; only its operators can see why'
     for how, code in pairs { bug = 'SCRIPT_ERROR', raised = 'SCRIPT_ERROR', endless = 'BUDGET', unique = 'EXISTS', schema = 'BAD_ARGS',
-      need = 'NOT_FOUND', insert = 'EXISTS', wrapped = 'OOPS' } do
+      need = 'NOT_FOUND', insert = 'EXISTS' } do
       assert.same({ code = code, message = hidden }, redacted(call(CALLERS.user, 't.fail', how)), how)
     end
     assert.same({ code = 'NO_SEAT', message = 'no such seat' }, redacted(call(CALLERS.user, 't.fail', 'worded')))

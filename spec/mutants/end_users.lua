@@ -7,7 +7,7 @@ return {
   { name = 'guests_count_as_users', fault = "A guest may call a function with allow = 'users'.",
     file = 'wire/user.c', find = 'return !user_is_guest(user) &&', replace = 'return',
     spec = 'lua/rules', case = 'is applied by the machine' },
-  { name = 'errors_keep_their_positions', fault = "An end user's error names a source position, and the key of another user's row.",
-    file = 'wire/user.c', find = '|| has_position(message) ||', replace = '|| (has_position(message) && false) ||',
-    spec = 'lua/rules', case = 'show end users neither code nor rows' },
+  { name = 'caught_errors_stay_whole', fault = "A service that quotes a caught error shows an end user the key of another user's row.",
+    file = 'script/host/ctx.c', find = 'origin_conceal(L, origin);', replace = '',
+    spec = 'lua/error_origin', case = 'for the handler of xpcall' },
 }

@@ -72,18 +72,37 @@ static bool is_fault(struct slice code)
     return row == error_row(ERROR_SCRIPT_ERROR) || row == error_row(ERROR_BUDGET) || row == error_row(ERROR_DEPTH);
 }
 
+enum exposure { SHOW_CODE, SHOW_MESSAGE, SHOW_ALL };
+
+static enum exposure guess_exposure(struct slice message, struct slice data)
+{
+    const struct slice map = map_named_by(data);
+    const bool names_row = map.size > 0 && message.size > map.size + 5 &&
+                           memcmp(message.data, map.data, map.size) == 0 &&
+                           memcmp(message.data + map.size, " has ", 5) == 0;
+    return has_position(message) || names_row ? SHOW_CODE : map.size > 0 ? SHOW_MESSAGE : SHOW_ALL;
+}
+
+void user_mark_error(struct buffer *out, size_t start, bool is_public)
+{
+    struct slice code, message, data;
+    if (error_unpack(slice_make(out->data + start, out->size - start), &code, &message, &data) == STATUS_OK &&
+        !is_fault(code) && guess_exposure(message, data) != (is_public ? SHOW_ALL : SHOW_CODE))
+        pack_put_boolean((struct pack_fields){.out = out, .start = start}, "public", is_public);
+}
+
 bool user_redact_error(struct slice error, struct buffer *out)
 {
     struct slice code, message, data;
     if (error_unpack(error, &code, &message, &data) != STATUS_OK)
         return false;
-    const struct slice map = map_named_by(data);
-    const bool names_row = map.size > 0 && message.size > map.size + 5 &&
-                           memcmp(message.data, map.data, map.size) == 0 &&
-                           memcmp(message.data + map.size, " has ", 5) == 0;
-    if (is_fault(code) || has_position(message) || names_row)
-        message = slice_text("the service could not complete this call; only its operators can see why");
-    else if (map.size == 0)
+    struct pack_reader mark = pack_reader_make(pack_field_of(error, "public"));
+    bool is_public = false;
+    const bool is_marked = pack_read_boolean(&mark, &is_public) == STATUS_OK;
+    const enum exposure exposure = is_public                     ? SHOW_ALL
+                                   : is_marked || is_fault(code) ? SHOW_CODE
+                                                                 : guess_exposure(message, data);
+    if (exposure == SHOW_ALL && !is_marked)
         return false;
     struct pack_reader batch = pack_reader_make(pack_field_of(error, "command"));
     uint64_t command = 0;
@@ -92,6 +111,8 @@ bool user_redact_error(struct slice error, struct buffer *out)
     pack_put_text(fields, "code", code);
     if (of_batch)
         pack_put_u64(fields, "command", command);
-    pack_put_text(fields, "message", message);
+    if (exposure == SHOW_ALL && data.size > 0)
+        pack_put_packed(fields, "data", data);
+    pack_put_text(fields, "message", exposure == SHOW_CODE ? slice_text(USER_HIDDEN_MESSAGE) : message);
     return true;
 }

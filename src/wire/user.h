@@ -11,7 +11,8 @@
 
 #include "base/slice.h"
 
-#define USER_GUEST_PREFIX "guest|"
+#define USER_GUEST_PREFIX   "guest|"
+#define USER_HIDDEN_MESSAGE "the service could not complete this call; only its operators can see why"
 
 enum {
     USER_NAME_MAX = 400,
@@ -52,8 +53,12 @@ bool user_rule_admits(const struct user_rule *rule, struct slice user, struct sl
 /* Returns the static message of a DENIED. It tells an end user neither whether a function exists nor which role it needs. */
 const char *user_denial(struct slice user);
 
-/* If an error could reveal code or rows, appends the form that an end user gets and returns true. The code stays, and so does all
- * that the service itself chose to say. */
+/* Records the origin of the error that `out` holds from `start` on, for user_redact_error. It adds the field `public` only if
+ * the error would otherwise be misjudged, so that most errors stay as the tests of services know them. Part of runtime 4. */
+void user_mark_error(struct buffer *out, size_t start, bool is_public);
+
+/* If an end user gets another form of an error, appends that and returns true. The code always stays. The field `public` decides
+ * about the rest. Without it the wording does, because runtime 3 did not record the origin. */
 bool user_redact_error(struct slice error, struct buffer *out);
 
 #endif

@@ -37,7 +37,12 @@ void answers_pack_lost(struct slice error, struct buffer *out)
     snprintf(text, sizeof text, "an attempt was lost, and the next one ended %.*s (%.*s): the outcome is unknown",
              (int)(code.size < 64 ? code.size : 64), (const char *)code.data,
              (int)(message.size < 300 ? message.size : 300), (const char *)message.data);
+    const size_t start = out->size;
     error_pack(out, ERROR_LOST, text);
+    const struct slice mark =
+        pack_field_of(error, "public"); /* it applies to the quoted message too (wire/user.h) */
+    if (mark.size > 0)
+        pack_put_packed((struct pack_fields){.out = out, .start = start}, "public", mark);
 }
 
 static bool send_answer(struct replica *replica, node_id to, const struct message_forwarded *answer)

@@ -60,7 +60,7 @@ int ctx_fail(lua_State *L)
     const char *why = fail_check_table(L, 4, true);
     if (why != NULL)
         return luaL_error(L, "ctx.fail: %s", why);
-    return lua_error(L);
+    return origin_raise(L, ORIGIN_SERVICE);
 }
 
 int ctx_id(lua_State *L)
@@ -413,6 +413,7 @@ static bool call_with_savepoint(lua_State *L)
         return true;
     }
     const struct vm_mount *raiser = vm->current;
+    const enum error_origin origin = vm->origins.last;
     vm->calls_open = calls_open;
     vm->querying = querying;
     vm->current = current;
@@ -435,6 +436,9 @@ static bool call_with_savepoint(lua_State *L)
     if (undoes && vm->open_count > 0)
         open_rows_rollback(L, opened);
     charge_caught(L);
+    if (origin == ORIGIN_HOST)
+        traceback_caught(L);
+    origin_conceal(L, origin);
     fail_lend(L);
     return false;
 }

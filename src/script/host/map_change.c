@@ -51,7 +51,7 @@ static int refuse_key(lua_State *L, const struct use *use, bool is_there, int co
     const char *why = fail_check_table(L, error, true);
     if (why != NULL)
         map_refuse(L, use, "%s", why);
-    return lua_error(L);
+    return origin_raise(L, message != 0 && !lua_isnil(L, message) ? ORIGIN_HOST_DATA : ORIGIN_HOST);
 }
 
 /* Pushes a copy of the row with the key at 2, or raises NOT_FOUND [-0, +1]. */

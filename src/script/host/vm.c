@@ -297,6 +297,7 @@ void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limit
     vm->footprint_allowed = vm->tree != NULL ? tree_footprint(vm->tree) : 0;
     vm->events_before = vm_mark_of(vm);
     vm->lines = 0;
+    vm->origins = (struct error_origins){0}; /* a module may have caught errors while it loaded */
     vm->prng_seeded = false;
     vm->seeded[0].on = vm->seeded[1].on = false; /* formats and policies open their calls themselves */
     vm->read_user = vm->read_clock = vm->rows.timed = vm->rows.counted = vm->met_busy = false;
@@ -357,7 +358,7 @@ static __attribute__((cold)) void raise_refusal(lua_State *L)
         lua_pushliteral(L, "FAILED");
         lua_setfield(L, -2, "code");
     }
-    lua_error(L);
+    origin_raise(L, ORIGIN_SERVICE);
 }
 
 /* Puts ctx before the arguments, calls, and leaves one result: nil, err raises err. */
@@ -487,7 +488,13 @@ static enum vm_outcome refuse(struct vm *vm, struct calling *calling, int status
     } else {
         /* No pcall is around this: without the little memory that it takes, the process would end. */
         const size_t bound = vm_bound_memory(vm, SIZE_MAX);
+        const size_t start = calling->result->size;
+        if (vm->origins.last == ORIGIN_HOST_DATA)
+            origin_conceal(L, ORIGIN_HOST_DATA);
+        const bool is_public = vm->origins.last != ORIGIN_HOST && origin_reveal(L);
         ctx_pack_error(L, calling->result);
+        if (vm->runtime >= 4 && user_is_end_user(vm->entry.user))
+            user_mark_error(calling->result, start, is_public);
         (void)vm_bound_memory(vm, bound);
     }
     return VM_REFUSED;
@@ -496,6 +503,7 @@ static enum vm_outcome refuse(struct vm *vm, struct calling *calling, int status
 void vm_end_call(struct vm *vm)
 {
     lua_settop(vm->L, 0);
+    origin_end_call(vm->L);
     if (vm->open_count > 0)
         open_rows_clear(vm);
     for (; vm->entered != NULL; vm->entered = vm->entered->next_entered) {

@@ -394,6 +394,8 @@ static int host_replay(lua_State *L)
     if (status == LUA_ERRMEM)
         budget_out_of_memory(L);
     budget_rethrow(L);
+    if (status != 0)
+        origin_conceal(L, vm->origins.last);
     lua_pushboolean(L, status == 0);
     lua_replace(L, 1);
     return lua_gettop(L);
@@ -460,6 +462,28 @@ static int host_is_refusal(lua_State *L)
     return 1;
 }
 
+/* host.for_user([true]) -> true if the call runs for an end user, else nil. With an argument, it does so from here on. */
+static int host_for_user(lua_State *L)
+{
+    vm_of(L)->origins.for_user |= lua_toboolean(L, 1);
+    origin_is_for_user(L) ? lua_pushboolean(L, 1) : lua_pushnil(L);
+    return 1;
+}
+
+/* host.conceal(err) -> what the service gets for a private error */
+static int host_conceal(lua_State *L)
+{
+    origin_conceal(L, ORIGIN_HOST);
+    return 1;
+}
+
+/* host.reveal(err) -> the error for operators, and true if end users may see it too */
+static int host_reveal(lua_State *L)
+{
+    origin_reveal(L) ? lua_pushboolean(L, 1) : lua_pushnil(L);
+    return 2;
+}
+
 /* host.derive_key(string) -> a UUID that depends on the string alone */
 static int host_derive_key(lua_State *L)
 {
@@ -518,6 +542,9 @@ static const luaL_Reg host_functions[] = {{"map", host_map},
                                           {"suspend", host_suspend},
                                           {"step", host_step},
                                           {"is_refusal", host_is_refusal},
+                                          {"for_user", host_for_user},
+                                          {"conceal", host_conceal},
+                                          {"reveal", host_reveal},
                                           {"derive_key", host_derive_key},
                                           {"traceparent", host_traceparent},
                                           {"continue_trace", host_continue_trace},

@@ -164,6 +164,7 @@ static int handle(lua_State *L)
 int fail_handle(lua_State *L)
 {
     const struct vm *vm = vm_of(L);
+    origin_note(L);
     (void)handle(L);
     if (lua_type(L, 1) == LUA_TSTRING && vm->index_runs != NULL && vm->budget.fault == BUDGET_OK) {
         vm->push_index(L);
@@ -229,6 +230,7 @@ int fail_handle_last(lua_State *L)
 {
     if (lua_type(L, 1) == LUA_TSTRING)
         return fail_handle(L);
+    origin_note(L);
     lua_settop(L, 1);
     if (vm_of(L)->budget.fault != BUDGET_OK || (lua_istable(L, 1) && fail_check_table(L, 1, false) == NULL)) {
         traceback_note(L);

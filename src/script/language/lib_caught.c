@@ -76,6 +76,10 @@ static int caught_method(lua_State *L)
 /* Plain Lua code expects a string, and writes err:match(...). */
 static int caught_index(lua_State *L)
 {
+    origin_push_field(L);
+    if (!lua_isnil(L, -1))
+        return 1;
+    lua_pop(L, 1);
     lua_pushliteral(L, "code");
     lua_rawget(L, 1);
     if (lua_type(L, 3) != LUA_TSTRING || strcmp(lua_tostring(L, 3), "SCRIPT_ERROR") != 0)

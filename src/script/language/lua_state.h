@@ -15,6 +15,7 @@
 #include "script/language/budget.h"
 #include "script/language/dialect.h"
 #include "script/language/entry.h"
+#include "script/language/error_origin.h"
 #include "script/language/runtime.h"
 #include "script/language/sample.h"
 #include "script/language/scratch.h"
@@ -106,6 +107,7 @@ struct vm {
     uint64_t footprint_allowed; /* the state may be this large even beyond the limit state_bytes */
     bool met_full_state;        /* the last internal timer was refused space; no rollback undoes this */
     struct vm_parent parent;
+    struct error_origins origins;
     struct pristine *step_copy; /* what the step that runs inside a replay can change; NULL: not needed yet */
     bool called_module_state;   /* that step has used ctx.call on a module that has variables */
 

@@ -238,7 +238,7 @@ static int sandbox_assert(lua_State *L)
     if (lua_isnoneornil(L, 2))
         return luaL_error(L, "assertion failed!");
     lua_settop(L, 2);
-    return lua_error(L);
+    return origin_raise(L, ORIGIN_SERVICE);
 }
 
 /* As Lua's; a place is found also when it was called last in a function. */
@@ -247,14 +247,14 @@ static int sandbox_error(lua_State *L)
     int64_t level = text_whole(L, 2, 1);
     lua_settop(L, 1);
     if (!lua_isstring(L, 1) || level < 1)
-        return lua_error(L);
+        return origin_raise(L, ORIGIN_SERVICE);
     if (level == 1)
         place_push(L, 1);
     else
         luaL_where(L, level < LEVEL_MAX ? (int)level : LEVEL_MAX);
     lua_insert(L, 1);
     lua_concat(L, 2);
-    return lua_error(L);
+    return origin_raise(L, ORIGIN_SERVICE);
 }
 
 static int sandbox_select(lua_State *L)

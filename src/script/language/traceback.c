@@ -98,6 +98,18 @@ static struct slice read_field(lua_State *L, const char *name)
     return text;
 }
 
+void traceback_caught(lua_State *L)
+{
+    char line[LOGGED_BYTES];
+    if (!log_is_on(LOG_DEBUG) || !origin_is_for_user(L) || vm_of(L)->replaying)
+        return;
+    lua_istable(L, -1) ? lua_getfield(L, -1, "message") : lua_pushvalue(L, -1);
+    snprintf(line, sizeof line, "caught, and hidden from the user: %s",
+             lua_isstring(L, -1) ? lua_tostring(L, -1) : "");
+    lua_pop(L, 1);
+    traceback_print(L, line);
+}
+
 static uint64_t find_site(lua_State *L)
 {
     lua_Debug frame;

@@ -29,6 +29,9 @@ void traceback_set_run(enum traceback_run run, uint64_t code);
 /* Writes a line that the service has printed to the debug log, with its place. lua/cli/dev_log.lua reads that line. */
 void traceback_print(struct lua_State *L, const char *text);
 
+/* Writes the error at the top to the debug log, if the service that catches it gets only its public form [-0, +0]. */
+void traceback_caught(struct lua_State *L);
+
 /* Records tracebacks from now on, and keeps those of the last errors. For tools; only one thread of a process may call it. */
 void traceback_keep(void);
 

@@ -17,11 +17,12 @@ local UNCERTAIN = 0 -- differs from every host.restored()
 
 -- { state, id } -> { name, since, step }, and further fields by state:
 --   open, failed  version, key, restored, steps (their number), traceparent (of ctx.start), restarts,
---                 cancelled (the number of steps before `cancel` took over)
+--                 cancelled (the number of steps before `cancel` took over), for_user (an end user has caused it)
 --   open          timer and due, tasks (for the last steps, the ids of their tasks, or false once they have ended),
 --                 awaits (names of signals), careful (the next steps get an advance each)
 --   failed        error (packed)
---   ended         result or error (packed), unhandled (a list of { name, value }, each value packed or its size)
+--   ended         result or error (packed), public (end users may see that error),
+--                 unhandled (a list of { name, value }, each value packed or its size)
 -- { 'error', id } and { 'unhandled', id } -> true, as long as an ended flow with that trouble is kept.
 local flows = work.flows_map
 -- { id, name, serial } -> the packed value of a signal that the flow has not yet waited for.
@@ -135,9 +136,10 @@ end
 
 ---@param how 'ok'|'error'|'cancelled'
 ---@param packed string the result, or else the error
-local function finish(id, row, state, how, packed)
+---@param public? boolean
+local function finish(id, row, state, how, packed, public)
   local kept = { ttl = declared[row.name].keep }
-  local ended = { name = row.name, since = now(), step = row.step, unhandled = take_unhandled(id) }
+  local ended = { name = row.name, since = now(), step = row.step, unhandled = take_unhandled(id), public = public }
   ended[how == 'ok' and 'result' or 'error'] = packed
   stop_waiting(row)
   flows:del({ state, id })
@@ -155,7 +157,7 @@ local function finish(id, row, state, how, packed)
 end
 
 local function finish_cancelled(id, row, state)
-  finish(id, row, state, 'cancelled', pack({ code = 'CANCELLED', message = 'the flow was cancelled' }, 'the error'))
+  finish(id, row, state, 'cancelled', pack({ code = 'CANCELLED', message = 'the flow was cancelled' }, 'the error'), true)
 end
 
 local function put_failed(id, row, err)
@@ -168,11 +170,14 @@ end
 local function copy_error(err) return { code = err.code, message = err.message, data = err.data, definite = err.definite } end
 
 ---Packs a refusal, or the error of a task. Raises any other error again, which makes the flow fail.
-local function pack_refusal(err)
+---@return string packed
+---@return true? public
+local function pack_refusal(caught)
+  local err, public = host.reveal(caught)
   local copy = type(err) == 'table' and host.charged(copy_error, err) or {}
-  if type(copy.code) ~= 'string' or not (host.is_refusal(copy.code) or type(copy.definite) == 'boolean') then error(err, 0) end
+  if type(copy.code) ~= 'string' or not (host.is_refusal(copy.code) or type(copy.definite) == 'boolean') then error(caught, 0) end
   copy.message = copy.message and work.shorten(host.charged(tostring, copy.message))
-  return pack(copy, 'the error')
+  return pack(copy, 'the error'), public
 end
 
 ---As in a command, returning nil and an error is a refusal.
@@ -189,7 +194,7 @@ local function run_step(ctx, id, row, name, f, ms)
   store(id, row, ms) -- first, because `f` may read or signal its own flow
   local key = ('%s %d %s'):format(row.key, row.steps, row.step)
   local ok, value = pcall(function() return raise_returned(host.call(key, is_uncertain(row), f, ctx)) end)
-  if ok then saved.result = pack(value, 'the result of the step ' .. row.step) else saved.error = pack_refusal(value) end
+  if ok then saved.result = pack(value, 'the result of the step ' .. row.step) else saved.error, saved.public = pack_refusal(value) end
   steps:put({ id, row.steps }, saved)
   return saved
 end
@@ -331,7 +336,7 @@ work.on('start', function(_, name, id, input, options)
   unfinished:add(name, 1)
   local key, uncertain = host.key(id)
   store(id, { name = name, version = host.version, key = key, restored = uncertain and UNCERTAIN or counters:get('restored'), steps = 0,
-    traceparent = host.traceparent() }, 0)
+    traceparent = host.traceparent(), for_user = host.for_user() }, 0)
   host.admit(true)
 end, COST.order)
 
@@ -369,7 +374,7 @@ work.on('flow', function(_, id)
   check_string(id, ID_BYTES, 'ctx.flow: the id', 'BAD_ARGS')
   local row, state = find(id)
   if not row then row, state = flows:get({ 'ended', id }), 'ended' end
-  return row and { name = row.name, state = state, step = row.step, result = work.unpack(row.result), error = work.unpack(row.error),
+  return row and { name = row.name, state = state, step = row.step, result = work.unpack(row.result), error = work.error_of(row),
     unhandled = flow_life.unhandled(row) }
 end)
 

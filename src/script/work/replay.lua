@@ -7,9 +7,17 @@ local NAME_BYTES, SIGNALS_MAX, TASKS_MAX = 100, 16, 100
 
 -- { state, id } -> a flow; flows.lua lists the fields.
 work.flows_map = host.map('flows')
--- { id, 0 } -> the packed input. { id, position } -> { kind, name, at[, signal][, result][, error] }; the last two are packed.
+-- { id, 0 } -> the packed input. { id, position } -> { kind, name, at[, signal][, public][, result][, error] }; the last two are packed.
 local steps = host.map('steps')
 work.steps = steps
+
+---Returns the error of a step or a flow, in the form that the service gets.
+---@param saved { error: string?, public: boolean? } `public`: the service wrote the error itself
+---@return table?
+function work.error_of(saved)
+  local err = work.unpack(saved.error)
+  return err and (saved.public and err or host.conceal(err))
+end
 
 ---Raises an error unless `value` is a UTF-8 string of 1 to `most` bytes.
 ---@param value any
@@ -79,7 +87,7 @@ end
 local function make_handle(id, row, reach)
   local function task_outcome(name, saved, position)
     if not saved then return nil end
-    if saved.error then return nil, unpack(saved.error), work.task_key(row, position, name) end
+    if saved.error then return nil, work.error_of(saved), work.task_key(row, position, name) end
     return work.unpack(saved.result)
   end
   local methods = {}
@@ -88,7 +96,7 @@ local function make_handle(id, row, reach)
     if type(f) ~= 'function' then fail('SCRIPT_ERROR', 'flow.step: takes a name and a function') end
     local saved = reach('step', name, f)
     if not saved then return nil end
-    if saved.error then error(unpack(saved.error)) end
+    if saved.error then error(work.error_of(saved)) end
     return (work.unpack(saved.result))
   end
   function methods.task(name, input)
@@ -134,7 +142,7 @@ local function list_finished(id, count)
   for position = 1, count do
     local saved = steps:get({ id, position })
     if saved.kind == 'step' or saved.kind == 'task' then
-      list[#list + 1] = { kind = saved.kind, name = saved.name, result = work.unpack(saved.result), error = work.unpack(saved.error) }
+      list[#list + 1] = { kind = saved.kind, name = saved.name, result = work.unpack(saved.result), error = work.error_of(saved) }
     end
   end
   return list
@@ -168,6 +176,7 @@ function work.replay(id, row, f, run_step)
     end
     return saved, position
   end
+  host.for_user(row.for_user)
   local flow, input = make_handle(id, row, reach), unpack(steps:get({ id, 0 }))
   local ok, result, err
   if row.cancelled then

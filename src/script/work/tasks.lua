@@ -24,7 +24,7 @@ local counters = work.counters
 --   unsure   an attempt may have had an effect          restored  the cluster of a backup may have run it, too
 --   failure  the error of `done`                        spent     attempts before the last retry by an operator
 --   lost     leases that it has lost in a row           last      its flow is being cancelled, so it gets no further attempt
---   traceparent  of the call that ordered the task
+--   traceparent  of the call that ordered the task     for_user  an end user has caused it, so `done` gets public errors
 local KEY, INPUT, SINCE, ATTEMPTS, RESULT, NOTES = 1, 2, 3, 4, 5, 6
 local NO_NOTES = {}
 
@@ -251,8 +251,9 @@ function task_life.order(name, input, flow, key, restored)
     fail('QUOTA', 'the service has 1,000,000 open tasks, which is the limit; start workers, or cancel tasks (tidelock tasks)')
   end
   if not key then key, restored = host.key(id, name) end
-  local traceparent = host.traceparent()
-  local notes = (flow or traceparent or restored) and { flow = flow, restored = restored or nil, traceparent = traceparent } or nil
+  local traceparent, for_user = host.traceparent(), task.done and host.for_user()
+  local notes = (flow or traceparent or restored or for_user)
+    and { flow = flow, restored = restored or nil, traceparent = traceparent, for_user = for_user } or nil
   put_row(tasks, name, 'ready', id, key, store(id, INPUT, packed), now(), 0, false, notes)
   return id
 end
@@ -279,6 +280,8 @@ local function run_done(ctx, name, id)
   if notes.traceparent then host.continue_trace(notes.traceparent) end
   if notes.flow then work.flows.task_ended(notes.flow, id, result, err) end -- before `done` can change `err`
   if notes.flow or err then host.fit() end
+  if notes.for_user then host.for_user(true) end
+  err = err and host.conceal(err)
   if done then return host.call(row[KEY], notes.restored, done, ctx, host.unpack(input), result and host.unpack(result), err, row[KEY]) end
 end
 
