@@ -48,9 +48,15 @@ end
 
 -- Reads what --http-files names, or ends the command with the reason. -> the list; nil: the option is not given
 function http_files.of(options, cli)
+  local fallback = options['http-fallback']
+  if fallback and not options['http-files'] then cli.stop(2, '--http-fallback needs --http-files') end
   if not options['http-files'] then return nil end
   local list, why = http_files.read(options['http-files'])
   if not list then cli.stop(2, '--http-files ', why) end
+  for _, file in ipairs(list) do
+    if file[1] == fallback and fallback:find '^[^/]+%.html$' then fallback = nil end
+  end
+  if fallback then cli.stop(2, '--http-fallback ', fallback, ': name an .html file at the top of --http-files, like index.html') end
   if why then cli.say('tidelock: --http-files ', why) end
   return list
 end

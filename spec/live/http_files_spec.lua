@@ -14,6 +14,7 @@ describe('--http-files', function()
     p:write('shown/.git/config', 'secret')
     p:write('secret.txt', 'secret')
     P.sh(('ln -s ../secret.txt %s'):format(p:path 'shown/link.txt'))
+    p:write('shown/app.html', '<!DOCTYPE html><script src=main.js></script>')
     p:start(1, 'n1', ('--http-files %s --machine examples/kv.lua --cluster %s'):format(p:path 'shown', p.line))
     p:start(2, 'n2', '--machine examples/kv.lua --cluster ' .. p.line)
     p:ready()
@@ -40,6 +41,21 @@ describe('--http-files', function()
     assert.equal(405, (get('/files/', 1, '--json []')))
   end)
 
+  it('gives each file an entity tag, and answers conditions', function()
+    local function tag_of(path, id, words) return select(3, get(path, id, words)):match 'ETag: ("%x+")\r\n' end
+    assert.equal(assert(tag_of('/client.js', 1)), tag_of('/client.js', 2))
+    assert.is_nil(tag_of '/livez')
+    for _, path in ipairs { '/files/main.js', '/client.js', '/page/index.html' } do
+      local tag = tag_of(path)
+      for field, expected in pairs { ['If-None-Match: %s'] = 304, ['If-None-Match: "a,b", W/%s'] = 304, ['If-None-Match: *'] = 304,
+        ['If-None-Match: ' .. tag_of '/files/'] = 200, ['If-Match: %s'] = 200, ['If-Match: W/%s'] = 412 } do
+        local status, body, head = get(path, 1, ("-H '%s'"):format(field:format(tag)))
+        assert.same({ expected, expected == 304 }, { status, body == '' }, field)
+        assert.equal(expected ~= 412, head:find('Cache-Control: no-cache\r\nVary: Accept, Origin\r\nETag: ' .. tag, 1, true) ~= nil, head)
+      end
+    end
+  end)
+
   it('shows nothing else', function()
     for _, path in ipairs { 'none.html', '../secret.txt', '%2e%2e/secret.txt', '.git/config', 'link.txt', 'deep%20er', 'deep%20er/', '%zz',
       'main.js/', '/main.js', 'main.js%00' } do
@@ -50,6 +66,24 @@ describe('--http-files', function()
     local status, body = get('/files/index.html', 2)
     assert.equal(404, status)
     assert.truthy(body:find('start it with --http-files', 1, true), body)
+  end)
+
+  it('answers deep links with the page of --http-fallback, but not missing assets', function()
+    local other = P.new(1)
+    finally(function() other:close() end)
+    local flags = ('--http-files %s --http-fallback '):format(p:path 'shown')
+    other:says(('start --id 1 --data %s --listen 127.0.0.1:%d %sapp.htm'):format(other:path 'n', other.ports[1], flags), 2, 'an .html file')
+    other:start(1, 'n1', flags .. 'app.html --machine examples/kv.lua --cluster ' .. other.line)
+    other:ready()
+    local function open(path, accept)
+      return (select(2, P.sh(("curl -sf -m 10 -H 'Accept: %s' http://127.0.0.1:%d/files/%s"):format(accept, other.ports[1], path))))
+    end
+    for path, base in pairs { board = '', ['board/7?a=b/c'] = '<base href="../">', ['v1.2/users/'] = '<base href="../../">' } do
+      assert.equal('<!DOCTYPE html>' .. base .. '<script src=main.js></script>', open(path, '*/*'))
+    end
+    assert.matches('<script', open('users/ann.lee', 'text/html'))
+    assert.same({ '', '', '', 'export {}\n' },
+      { open('gone.js', 'text/html'), open('board/a.png', '*/*'), open('font.ttf', '*/*'), open('main.js', 'text/html') })
   end)
 
   it('lets pages that a member shows call this node, and no others', function()

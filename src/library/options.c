@@ -196,6 +196,8 @@ const struct option_row option_rows[] = {
      .help = "a site whose pages may call this node, such as https://shop.example, or * for all"},
     {"http-files", "PATH", OPTION_PATH, OPTION_RELOADS | OPTION_START_ONLY, NOWHERE,
      .help = "a folder or a file that browsers get below /files/ (tidelock help http)"},
+    {"http-fallback", "NAME", OPTION_TEXT, OPTION_START_ONLY, AT(node.http_files.fallback),
+     .help = "the page of --http-files for addresses that have no file, such as index.html"},
     {"key", "FILE", OPTION_PATH, OPTION_RELOADS, AT(node.keys.cluster_key),
      .help = "the cluster key (tidelock key), which encrypts connections and authenticates members"},
     {"tls-cert", "FILE", OPTION_PATH, OPTION_RELOADS, AT(node.keys.certificate),

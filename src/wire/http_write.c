@@ -90,7 +90,7 @@ static void write_number(struct buffer *out, uint64_t number)
     buffer_append(out, from, (size_t)(digits + sizeof digits - from));
 }
 
-/* Only allowed sites get these fields. No cache may keep the response for another site, because of no-store. */
+/* Only allowed sites get these fields. No cache may keep the response for another site, because of no-store or Vary. */
 static void write_sharing(struct buffer *out, struct slice origin)
 {
     buffer_append_text(out, "Access-Control-Allow-Origin: ");
@@ -107,7 +107,11 @@ size_t http_write_head(struct buffer *out, const struct http_head *head)
     write_date(out);
     if (head->type != NULL)
         field(out, "Content-Type: ", head->type);
-    buffer_append_text(out, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
+    if (head->tag != NULL)
+        field(out, "Cache-Control: no-cache\r\nVary: Accept, Origin\r\nETag: ", head->tag);
+    else
+        field(out, "Cache-Control: ", "no-store");
+    field(out, "X-Content-Type-Options: ", "nosniff");
     if (head->index > 0) {
         buffer_append_text(out, "Tidelock-Index: ");
         write_number(out, head->index);

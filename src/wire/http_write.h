@@ -13,6 +13,7 @@ struct http_head {
     bool shared;         /* a page of another site may read the answer */
     struct slice origin; /* with `shared`: the origin of a page that may also send cookies; empty: none may */
     const char *policy;  /* what a browser lets the page do (Content-Security-Policy); NULL: no such field */
+    const char *tag;     /* the entity tag of a file, which caches may keep if they revalidate it; NULL: none */
     uint64_t index;      /* of the entry, or of the state that was read; 0: none */
 };
 

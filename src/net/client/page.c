@@ -1,8 +1,11 @@
 /* net/client/page.c - see net/client/page.h. */
 #include "net/client/page.h"
 
+#include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
+#include "base/checksum.h"
 #include "base/embed.h"
 #include "wire/http_args.h"
 #include "wire/http_field.h"
@@ -11,6 +14,7 @@ static const char source[] = "src/web/";
 static const char page_folder[] = "/page/";
 static const char files_folder[] = "/files/";
 static const char front[] = "index.html";
+static const char unknown_type[] = "application/octet-stream";
 
 /* The page runs its own scripts alone, makes no markup of texts, talks to this node alone, and no other site can frame it. */
 #define POLICY(scripts)                                                                                            \
@@ -55,7 +59,14 @@ static const char *type_of(struct slice name)
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
         if (ends_with(name, types[i].ending))
             return types[i].type;
-    return "application/octet-stream";
+    return unknown_type;
+}
+
+static enum page_found add_tag(struct page_file *file)
+{
+    const uint64_t hash = hash64_of_two(hash64(file->bytes.data, file->bytes.size), file->depth);
+    snprintf(file->tag, sizeof file->tag, "\"%016llx\"", (unsigned long long)hash);
+    return PAGE_FOUND;
 }
 
 static enum page_found find_embedded(struct slice name, struct page_file *file)
@@ -69,26 +80,74 @@ static enum page_found find_embedded(struct slice name, struct page_file *file)
                                    .embedded = true,
                                    .bytes = slice_make(embed_files[i].data, embed_files[i].size),
                                    .policy = slice_equal(name, slice_text(lab)) ? lab_policy : page_policy};
-        return PAGE_FOUND;
+        return add_tag(file);
     }
     return PAGE_ELSEWHERE;
 }
 
-static enum page_found find_operators(const struct operator_files *files, struct slice path, struct page_file *file)
+static const struct operator_file *find_named(const struct operator_files *files, struct slice name)
+{
+    for (size_t i = 0; i < files->count; i++)
+        if (slice_equal(files->list[i].name, name))
+            return &files->list[i];
+    return NULL;
+}
+
+/* A last segment with a dot, as in "users/ann.lee", is a missing asset unless a browser navigates to it. */
+static bool is_deep_link(struct slice path, struct slice accept, size_t *depth)
+{
+    bool has_dot = false;
+    for (size_t i = 0; i < path.size; i++) {
+        *depth += path.data[i] == '/';
+        has_dot = path.data[i] == '.' || (has_dot && path.data[i] != '/');
+    }
+    return !has_dot || (type_of(path) == unknown_type && http_prefers_html(accept));
+}
+
+static enum page_found find_operators(const struct operator_files *files, struct slice path, struct slice accept,
+                                      struct page_file *file)
 {
     struct buffer name = {0};
-    bool found = false;
+    size_t depth = 0;
     const bool readable = http_decode(path, false, &name);
     if (name.size == 0 || name.data[name.size - 1] == '/')
         buffer_append(&name, front, sizeof front - 1);
-    for (size_t i = 0; readable && !found && i < files->count; i++) {
-        const struct operator_file *one = &files->list[i];
-        found = slice_equal(one->name, buffer_slice(&name));
-        if (found)
-            *file = (struct page_file){.type = type_of(one->name), .bytes = one->bytes, .policy = operators_policy};
-    }
+    const struct operator_file *one = readable ? find_named(files, buffer_slice(&name)) : NULL;
     buffer_close(&name);
-    return found ? PAGE_FOUND : PAGE_MISSING;
+    if (one == NULL && readable && files->fallback != NULL && is_deep_link(path, accept, &depth))
+        one = find_named(files, slice_text(files->fallback));
+    if (one == NULL)
+        return PAGE_MISSING;
+    *file = (struct page_file){
+        .type = type_of(one->name), .bytes = one->bytes, .policy = operators_policy, .depth = depth};
+    return add_tag(file);
+}
+
+/* Returns the offset after the first tag that begins with `start`; 0: there is none. */
+static size_t after_tag(struct slice html, const char *start)
+{
+    const size_t size = strlen(start);
+    for (size_t i = 0; i + size < html.size; i++)
+        if (html.data[i] == '<' && strncasecmp((const char *)html.data + i, start, size) == 0) {
+            const uint8_t *end = memchr(html.data + i, '>', html.size - i);
+            return end != NULL ? (size_t)(end - html.data) + 1 : 0;
+        }
+    return 0;
+}
+
+void page_append(struct buffer *out, const struct page_file *file)
+{
+    size_t at = 0;
+    if (file->depth > 0 && after_tag(file->bytes, "<base href") == 0) {
+        at = after_tag(file->bytes, "<!doctype"); /* an element before it would cause quirks mode */
+        buffer_append(out, file->bytes.data, at);
+        buffer_append_text(out, "<base href=\"");
+        for (size_t i = 0; i < file->depth; i++)
+            buffer_append_text(out, "../");
+        buffer_append_text(out, "\">");
+    }
+    if (at < file->bytes.size)
+        buffer_append(out, file->bytes.data + at, file->bytes.size - at);
 }
 
 /* Takes `prefix` from the front of a path. */
@@ -111,5 +170,5 @@ enum page_found page_find(const struct operator_files *files, struct slice path,
         return find_embedded(slice_text("client.js"), file);
     if (below(page_folder, path, &rest))
         return find_embedded(rest, file);
-    return below(files_folder, path, &rest) ? find_operators(files, rest, file) : PAGE_ELSEWHERE;
+    return below(files_folder, path, &rest) ? find_operators(files, rest, accept, file) : PAGE_ELSEWHERE;
 }

@@ -13,6 +13,8 @@ struct page_file {
     struct slice bytes;
     const char *policy; /* what the browser lets it do; NULL: it is no file, but a plain text */
     bool embedded;      /* in the binary */
+    size_t depth;       /* of a deep link: the number of folders between "/files/" and its address */
+    char tag[20];       /* the quoted entity tag, which depends on the content alone; "": it is no file */
 };
 
 /* A file of the operator's. */
@@ -23,7 +25,8 @@ struct operator_file {
 
 struct operator_files {
     const struct operator_file *list;
-    size_t count; /* 0: the node was not told to show any */
+    size_t count;         /* 0: the node was not told to show any */
+    const char *fallback; /* the name of the page for deep links (--http-fallback); NULL: none */
 };
 
 enum page_found {
@@ -37,5 +40,9 @@ enum page_found {
  * the request. */
 enum page_found page_find(const struct operator_files *files, struct slice path, struct slice accept,
                           struct page_file *file);
+
+/* Appends the content of a file. The page for a deep link gets a relative <base>, so that its relative addresses lead below
+ * "/files/" whatever prefix a proxy adds. */
+void page_append(struct buffer *out, const struct page_file *file);
 
 #endif

@@ -283,13 +283,17 @@ static void write_file(struct client *client, const struct client_call *call, in
     struct buffer *out = http_output(client, call->id);
     struct http_head head = http_head_of(client, call, status, file->type);
     head.policy = file->policy;
+    head.tag = file->tag[0] != 0 ? file->tag : NULL;
     const size_t place = http_write_head(out, &head);
-    buffer_append(out, file->bytes.data, file->bytes.size);
+    if (status != 304)
+        page_append(out, file);
     if (file->embedded)
         embed_give_back();
-    if (file->policy == NULL && file->bytes.size > 0 && file->bytes.data[file->bytes.size - 1] != '\n')
+    if (status != 304 && file->policy == NULL && file->bytes.size > 0 &&
+        file->bytes.data[file->bytes.size - 1] != '\n')
         buffer_append_byte(out, '\n'); /* so that a shell's prompt begins a line */
-    http_write_end(out, place, (call->flags & CALL_BODILESS) != 0);
+    if (status != 304)
+        http_write_end(out, place, (call->flags & CALL_BODILESS) != 0);
     http_written(client, call->id, true);
 }
 
@@ -541,10 +545,8 @@ static bool serve(struct client *client, const struct http_request *http)
         refuse(client, &call, route.status, route.code, route.field, route.why);
     else if (route.file.type == NULL)
         client_request(client, &call, &route.request);
-    else if ((call.flags & CALL_NOT_MODIFIED) != 0)
-        write_empty(client, &call, 304, NULL);
     else
-        write_file(client, &call, 200, &route.file);
+        write_file(client, &call, route.is_cached ? 304 : 200, &route.file);
     if (state->streams && route.status != 0)
         client_stop(client, "refused");
     buffer_close(&options);

@@ -197,16 +197,30 @@ void http_route_find(const struct http_request *http, const struct operator_file
                           "this node does not decompress requests: send the body without Content-Encoding");
 }
 
-/* No response has an entity tag, so only "*" can match (RFC 9110, 13.1). A command whose client relies on a condition
- * must not run without it. */
+/* `weakly`: the prefix W/ is ignored, which a proxy adds when it compresses (RFC 9110, 8.8.3.2). */
+static bool has_tag(struct slice list, const char *tag, bool weakly)
+{
+    struct slice one;
+    while (http_next_element(&list, ',', &one)) {
+        const size_t skipped = weakly && one.size > 2 && memcmp(one.data, "W/", 2) == 0 ? 2 : 0;
+        if (slice_is(one, "*") || slice_equal(slice_make(one.data + skipped, one.size - skipped), slice_text(tag)))
+            return true;
+    }
+    return false;
+}
+
+/* Only files have entity tags, so elsewhere only "*" can match (RFC 9110, 13.1). A command whose client relies on a
+ * condition must not run without it. */
 void http_route_check_conditions(const struct http_request *http, struct http_route *route)
 {
     const struct slice match = http->fields[FIELD_IF_MATCH];
-    if ((match.data != NULL && !http_list_has(match, "*")) ||
-        (http->method == METHOD_POST && http_list_has(http->fields[FIELD_IF_NONE_MATCH], "*")))
+    route->is_cached = has_tag(http->fields[FIELD_IF_NONE_MATCH], route->file.tag, true);
+    if ((match.data != NULL && !has_tag(match, route->file.tag, false)) ||
+        (http->method == METHOD_POST && route->is_cached))
         refuse(route, 412, ERROR_CONFLICT,
-               "this node has no entity tags: leave out If-Match and If-None-Match, and check the condition in a "
-               "command");
+               route->file.tag[0] != 0 ? "the file has another entity tag than If-Match names"
+                                       : "calls have no entity tags: leave out If-Match and If-None-Match, and "
+                                         "check the condition in a command");
 }
 
 /* --- arguments and options --------------------------------------------------------------------------------------------- */

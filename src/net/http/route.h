@@ -27,6 +27,7 @@ enum http_kind {
 struct http_route {
     enum http_kind kind;
     struct page_file file; /* the whole answer; without a type: `request` is to be done, unless `status` is set */
+    bool is_cached;        /* If-None-Match names `file`, so the answer is status 304 */
     int status;            /* not 0: the request is refused with this status, `code` and `why` */
     enum error_code code;
     const char *field; /* a header line that the status requires, such as Allow; NULL: none */
