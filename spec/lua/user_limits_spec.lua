@@ -48,6 +48,14 @@ describe('an end user', function()
     assert.equal('BUDGET', call({ '', 0, 0, 'guest|1' }, 'm.spin', 20000000))
   end)
 
+  it('has a budget that its error names', function()
+    local function message(user)
+      return select(2, m:entry(4, machine.pack 'm.spin' .. machine.pack { 1e9 } .. machine.pack { '', 0, 0, user })).message
+    end
+    assert.matches('the limit user_budget$', message 'dev|ann')
+    assert.matches('is spent$', message 'worker')
+  end)
+
   it('leaves no usage to the next caller at a node where nobody waits for the answer', function()
     local C, native = machine.C, m.own
     for _, name in ipairs { 'm.who', 'tidelock.commands' } do

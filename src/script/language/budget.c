@@ -15,6 +15,7 @@
 #include "script/language/slots.h"
 #include "script/language/lua_state.h"
 #include "script/language/test_hooks.h"
+#include "wire/user.h"
 
 /* Of 65,500 that LuaJIT has; and arguments of one call beyond those that are declared. */
 enum { STACK_SLOTS = 32000, EXTRA_ARGUMENTS = 1000 };
@@ -79,6 +80,12 @@ static void set_fault(lua_State *L, struct budget *budget, enum budget_fault fau
 static void set_spent(lua_State *L, struct budget *budget)
 {
     set_fault(L, budget, budget->kept > 0 ? BUDGET_LENT : BUDGET_SPENT);
+    const struct vm *vm = vm_of(L);
+    /* The same call works for its author, who has the larger budget, so the message names the limit. */
+    if (budget->text[0] == 0 && runtime_version(L) >= 4 && user_is_end_user(vm->entry.user) &&
+        vm->limits.budget == vm->limits.user_budget)
+        snprintf(budget->text, sizeof budget->text,
+                 "the budget of instructions is spent: an end user's call has the limit user_budget");
 }
 
 static void set_too_large(lua_State *L, struct budget *budget)
