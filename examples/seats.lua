@@ -36,6 +36,11 @@ seats.commands.release = { allow = { role = 'staff' }, args = SEAT, help = 'free
   ctx.db.taken:del(seat)
 end }
 
+function seats.on_login(ctx, guest)
+  for seat in ctx.db.taken:by('user', guest) do ctx.db.taken:patch(seat, { user = ctx.user }) end
+  if ctx.db.taken:count('user', { ctx.user }) > PER_USER then ctx.fail('TOO_MANY', 'you have too many seats to keep those of the guest') end
+end
+
 -- It names no user and does not read ctx.user, so all viewers share one live query.
 seats.queries.plan = { allow = 'guests', args = '', help = 'the state of each seat', run = function(ctx)
   local plan = {}

@@ -24,6 +24,16 @@ describe('seats', function()
     assert.is_nil(refusal('hold', 7))
   end)
 
+  it('gives a guest\'s seats to the user who logs in, with their deadline', function()
+    guest(1)
+    h:call('hold', 8)
+    as 'dev|ann'
+    h:call('tidelock.adopt', ('guest|%032x'):format(1))
+    assert.same({ 7, 8 }, h:query('mine').seats)
+    h:advance(60000)
+    assert.equal('free', state(8))
+  end)
+
   it('charges once, and keeps the seat during a slow payment', function()
     h:call('buy', 7)
     assert.equal('NOT_HELD', refusal('buy', 7))

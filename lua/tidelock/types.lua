@@ -295,6 +295,7 @@ function utf8.offset(text, n, i) end
 ---@field flows? table<string, tidelock.flow_function|tidelock.flow_declaration>
 ---@field on_expire? fun(ctx: tidelock.ctx, map: string, key: tidelock.key, value: tidelock.value)
 ---@field on_session_end? fun(ctx: tidelock.ctx, session: string)
+---@field on_login? fun(ctx: tidelock.ctx, guest: string) gives the guest's rows to ctx.user, who has logged in
 ---@field apply? fun(ctx: tidelock.ctx, name: string, ...): any
 ---@field query? fun(ctx: tidelock.ctx, name: string, ...): any
 ---@field migrate? fun(ctx: tidelock.ctx, from_version: integer): string? instead of init for a new version; "more": continue in another entry

@@ -172,6 +172,34 @@ describe("a provider's token", function()
   end)
 end)
 
+describe('an issuer that 0.3.0 has stored', function()
+  it('outlasts the upgrade, and takes a second audience only after it', function()
+    local p = P.new(2)
+    finally(function() p:close() end)
+    local words = ('--machine %s --cluster %s'):format(p:write('app.lua', SERVICE), p.line)
+    local function upgrade(id)
+      p:stop(id, 'TERM')
+      p:start(id, 'n' .. id, words)
+      p:ready()
+    end
+    p.binary = P.released '0.3.0'
+    for id = 1, 2 do p:start(id, 'n' .. id, words) end
+    p:ready()
+    local enter = 'call app.enter --timeout 60000 --token-file ' .. p:write('ann', users.trust(p):mint 'ann')
+    local both = ('users trust --issuer %s --audience shop --audience app --timeout 60000 --keys %s'):format(users.ISSUER, p:path 'jwks.json')
+    p.binary = P.BIN
+    upgrade(1)
+    p:wait('a new leader', function()
+      p:run 'transfer 1'
+      return select(2, p:run(both)):find 'need runtime 4'
+    end)
+    upgrade(2)
+    p:says(enter, 0, '|ann')
+    p:wait('runtime 4', function() return p:run(both) == 0 end)
+    p:says(enter, 0, '|ann')
+  end)
+end)
+
 describe('dev --users', function()
   it('prints credentials that work', function()
     local p = P.new(0)

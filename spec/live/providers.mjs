@@ -25,7 +25,8 @@ const PROVIDERS = {
       'https://shop.example/app': { roles: ['staff'] } },
     role: ['staff'],
     accepted: [{ 'https://shop.example/app': undefined, 'https://shop.example/app.roles': ['staff'] }],
-    refused: [[{ aud: ['https://shop.auth0.example/userinfo'] }, 'audience'], [LOGOUT, 'logout'], [{ header: { typ: 'logout+jwt' } }, 'logout']],
+    refused: [[{ aud: ['https://shop.auth0.example/userinfo'] }, 'audience'], [LOGOUT, 'logout'],
+      [{ header: { typ: 'logout+jwt' } }, 'logout']],
   },
   Entra: {
     options: '--audience CLIENT_ID --role-claim groups',
@@ -39,7 +40,8 @@ const PROVIDERS = {
     options: '--audience WEB_ID --audience MOBILE_ID --require hd=shop.example',
     claims: { iss: 'https://google.example', aud: 'WEB_ID', hd: 'shop.example', email_verified: true },
     accepted: [{ aud: 'MOBILE_ID' }],
-    refused: [[{ aud: 'WEB_ID MOBILE_ID' }, 'audience'], [{ aud: 'WEB' }, 'audience'], [{ aud: '' }, 'audience'], [{ hd: undefined }, 'required']],
+    refused: [[{ aud: 'WEB_ID MOBILE_ID' }, 'audience'], [{ aud: 'WEB' }, 'audience'], [{ aud: '' }, 'audience'],
+      [{ hd: undefined }, 'required']],
   },
   Firebase: {
     options: '--audience PROJECT_ID --refuse firebase.sign_in_provider=anonymous --claims role',
@@ -59,12 +61,14 @@ const PROVIDERS = {
     claims: { iss: 'https://supabase.example/auth/v1', aud: 'authenticated', role: 'authenticated', is_anonymous: false,
       amr: [{ method: 'password', timestamp: 1 }], app_metadata: { role: 'staff' } },
     role: 'staff',
-    accepted: [[null], 2 ** 60, 1e300, '\ud83d', '\ude00\ud83d\u0001', { $base64: 1 }, { $map: [1] }, nested(80)].map(one => ({ user_metadata: { one } })),
+    accepted: [[null], 2 ** 60, 1e300, '\ud83d', '\ude00\ud83d\u0001', { $base64: 1 }, { $map: [1] }, nested(80)]
+      .map(one => ({ user_metadata: { one } })),
     refused: [[{ is_anonymous: true }, 'required']],
   },
   Clerk: {
     options: '--audience https://shop.example --audience-claim azp --claims role',
-    claims: { iss: 'https://clerk.shop.example', azp: 'https://shop.example', v: 2, fva: [7, -1], o: { id: 'org_1', rol: 'admin' }, role: 'staff' },
+    claims: { iss: 'https://clerk.shop.example', azp: 'https://shop.example', v: 2, fva: [7, -1],
+      o: { id: 'org_1', rol: 'admin' }, role: 'staff' },
     role: 'staff',
     refused: [[{ azp: undefined }, 'audience'], [{ azp: 'https://other.example' }, 'audience']],
   },

@@ -28,6 +28,7 @@ local REQUESTS = {
   { 'tidelock.session_keep', '[]', 'write' }, { 'tidelock.session_end', '[]', 'write' }, { 'tidelock.members_history', '[]', 'read' },
   { 'tidelock.metrics', '[]', 'read' }, { 'tidelock.openapi', '[]', 'read' }, { 'tidelock.join', '[]', 'admin' },
   { 'tidelock.recorded', '[1]', 'admin' }, { 'tidelock.auth', '[]', 'none' }, { 'tidelock.unwatch', '[]', 'none' },
+  { 'tidelock.adopt', '[]', 'none' },
   { 'kv.a.b', '[]', 'write' }, { 'other.a.b', '[]', 'admin' },
   { 'tidelock.audit', '[]', 'admin' }, { 'tidelock.backup_done', '[]', 'admin' },
   { 'tidelock.ping', '[]', 'read' }, { 'tidelock.live_sync', '[1]', 'read' }, { 'tidelock.code', '["kv","misfits"]', 'deploy' },

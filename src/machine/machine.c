@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "base/trace.h"
+#include "machine/apply/adoption.h"
 #include "machine/apply/import.h"
 #include "machine/apply/audit.h"
 #include "machine/apply/run_entry.h"
@@ -205,11 +206,17 @@ static enum vm_outcome apply_request(struct machine *machine, const struct entry
                            machine->limits.runtime != 3 ? "an operator had this entry skipped"
                                                         : "the command needed more memory than the nodes have, and "
                                                           "was skipped without effect; do less at a time");
+    } else if (request.ticket.user.size > 0 && adoption_refuses(machine, request.ticket.user, result)) {
+        outcome = VM_REFUSED;
     } else {
         machine_begin(machine, entry, 0, &request.ticket);
         const struct vm_mark mark = vm_savepoint(machine->vm);
-        outcome = entry->kind == ENTRY_COMMAND ? machine_call(machine, request.name, request.args, result)
-                                               : machine_call_all(machine, request.args, result);
+        if (entry->kind != ENTRY_COMMAND)
+            outcome = machine_call_all(machine, request.args, result);
+        else if (slice_equal(request.name, slice_text("tidelock.adopt")) && machine->limits.runtime >= 4)
+            outcome = adoption_apply(machine, request.ticket.user, request.args, result);
+        else
+            outcome = machine_call(machine, request.name, request.args, result);
         vm_end(machine->vm);
         if (in_session && outcome != VM_PARK && !session_can_keep(machine, result)) {
             vm_rollback(machine->vm, mark);

@@ -52,6 +52,39 @@ static void take_backup_done(struct node *node, uint64_t call, const struct requ
 }
 
 /* tidelock.auth token: the requests of this connection carry it from here on */
+/* The entry gets the guest's name, because the log must not hold a credential. */
+static void take_adopt(struct node *node, uint64_t call, const struct request *request)
+{
+    struct pack_reader reader = pack_reader_make(request->args);
+    const struct login_trust trust = {replica_issuers(node->replica), replica_access_time(node->replica)};
+    struct login guest = {0};
+    struct slice token;
+    const char *why = NULL;
+    uint32_t count = 0;
+    if (pack_read_array(&reader, &count) != STATUS_OK || count != 1 ||
+        pack_read_text(&reader, &token) != STATUS_OK || !user_is_end_user(request->user) ||
+        user_is_guest(request->user)) {
+        clients_fail(node->clients, call, ERROR_BAD_ARGS,
+                     "a user who has logged in sends tidelock.adopt with the credential of a guest");
+    } else if (login_verify(token, trust, &guest, &why) == LOGIN_UNKNOWN && !replica_knows_access(node->replica)) {
+        clients_fail(node->clients, call, ERROR_NO_LEADER,
+                     "this node has not caught up with a leader: try again, or ask another");
+    } else if (!user_is_guest(buffer_slice(&guest.user))) {
+        clients_fail(node->clients, call, ERROR_NOT_FOUND, "this is not the credential of a guest of this cluster");
+    } else {
+        struct request verified = *request;
+        struct buffer args = {0};
+        pack_array(&args, 1);
+        pack_text(&args, buffer_slice(&guest.user));
+        verified.args = buffer_slice(&args);
+        verified.by_name = false;
+        verified.read = READ_LINEARIZABLE;
+        replica_request(node->replica, call, &verified, node_time());
+        buffer_close(&args);
+    }
+    login_close(&guest);
+}
+
 static void take_auth(struct node *node, uint64_t call, const struct request *request)
 {
     struct pack_reader reader = pack_reader_make(request->args);

@@ -25,6 +25,7 @@ export { replacer, reviver } from './client/values.js'
  * @property {string | Uint8Array} [ca] in Node, the PEM certificates to trust; implies `tls`
  * @property {number} [ttl] ms for which the session outlives a silent client (30,000; 180,000 in a page)
  * @property {(state: State, error?: TidelockError) => void} [onState]
+ * @property {(user: string | undefined) => void} [onUser] `currentUser` has changed
  * @property {() => void} [onSessionLost] the session has ended, or the cluster may soon end it; the next command opens another
  * @property {any} [WebSocket] a class to use instead of the global one or that of the package `ws`
  */
@@ -63,6 +64,8 @@ export { replacer, reviver } from './client/values.js'
  * @property {(what: string, onEvent: (event: WatchEvent) => void, options?: WatchOptions) => () => void} watch `MOUNT` or `MOUNT.TOPIC`
  * @property {(name: string, handler: Handler, options?: WorkOptions) => Worker} work runs the tasks `MOUNT.TASK`
  * @property {() => Promise<HeldSession>} currentSession the session of the next commands; it is opened if necessary
+ * @property {(token: Options['token'] | null) => Promise<void>} logIn changes the user, who gets the guest's rows; null logs out
+ * @property {string | undefined} currentUser what services see as `ctx.user`, once a guest or a user has connected
  * @property {State} state
  * @property {() => Promise<void>} close
  */
@@ -138,6 +141,8 @@ export function connect(addresses = defaultAddresses(), options = {}) {
       return { stop: () => worker.stop() }
     },
     currentSession: async () => (await engine.request('currentSession', [], {}, 'hold')).value,
+    logIn: token => engine.logIn(token ?? undefined),
+    get currentUser() { return engine.user },
     get state() { return engine.dialer.state },
     close: () => engine.close(),
   }

@@ -32,6 +32,7 @@ function public.lines(is)
       end
     end
   end
+  if is.callees.on_login then lines[#lines + 1] = ('public: hook %s.on_login for users'):format(is.mount) end
   return lines
 end
 

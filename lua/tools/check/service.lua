@@ -70,6 +70,7 @@ local function entries(is)
   add('migrate', t.migrate, 'migrate', { value.number })
   add('on_expire', t.on_expire, 'command', { value.text, any, value.copy })
   add('on_session_end', t.on_session_end, 'command', { value.text })
+  add('on_login', t.on_login, 'command', { value.text })
   add('workload', t.workload, 'workload')
   add('invariant', t.invariant, 'invariant')
   for _, name in ipairs { 'observe', 'review', 'admit' } do if is.kind == 'policy' then add(name, t[name], 'policy', nil, true) end end

@@ -166,6 +166,17 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said .. p:read 'worker.said')
   end)
 
+  it('logs a guest in at oidc-provider, and keeps the seat', function()
+    local p, provider = P.new(1), closed_port()
+    finally(function() p:close() end)
+    local page = assert(io.open 'examples/seats.html'):read('*a'):gsub("ISSUER = ''", ("ISSUER = 'http://127.0.0.1:%d'"):format(provider))
+    p:start(1, 'n1', ('--machine examples/seats.lua --http-files %s --cluster %s'):format(p:write('seats.html', page), p.line))
+    p:ready()
+    local code, said = P.sh(('node spec/live/page/oidc.mjs %s %d %s %s 127.0.0.1:%d 2>&1'):format(require 'spec.support.npm'(), provider, P.BIN,
+      p.dir, p.ports[1]))
+    assert.equal(0, code, said)
+  end)
+
   it('runs the client from another origin, with bytes, bursts and a sleeping tab', function()
     local p = P.new(1)
     finally(function() p:close() end)

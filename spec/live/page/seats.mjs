@@ -63,7 +63,7 @@ await step('a user logs in, and the worker charges for a seat', async () => {
   await logIn()
   await says(user, 'user', `${issuer}|<b>ann</b>`)
   assert.equal(await user.run('location.href'), url)
-  await shows(user, 7, 'held')
+  await shows(user, 7, 'held mine') // both windows were the same guest
   await click(user, 8)
   await shows(user, 8, 'held mine')
   await click(user, 8)

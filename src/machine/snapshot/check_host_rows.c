@@ -68,6 +68,7 @@ static const struct form forms[] = {
     {HOST_MIGRATION, "waits", "t", "3UUU"},
     {HOST_JOURNAL, "row", "tn", "*"}, /* is_journal */
     {HOST_UPGRADES, NULL, "t", "u"},
+    {HOST_MEMBERSHIP, "adopted", "tt", "t"},
     {HOST_MEMBERSHIP, "alarm", "t", "v"},
     {HOST_MEMBERSHIP, "aside", "tn", "*"},
     {HOST_MEMBERSHIP, "audit", "tn", "v"},

@@ -197,7 +197,7 @@ static bool may(const struct replica *replica, const struct access_user *user, c
 /* A closed list, so a new request is denied to end users until it is added here. */
 static bool is_for_end_users(enum admin_id id)
 {
-    return id == ADMIN_auth || id == ADMIN_guest || id == ADMIN_ping || id == ADMIN_commands ||
+    return id == ADMIN_auth || id == ADMIN_guest || id == ADMIN_adopt || id == ADMIN_ping || id == ADMIN_commands ||
            id == ADMIN_live_sync || id == ADMIN_unwatch || id == ADMIN_session_open || id == ADMIN_session_keep ||
            id == ADMIN_session_end;
 }

@@ -132,7 +132,7 @@ static void serve(struct replica *replica, struct pending *request)
         request_wait(replica, request);
         return;
     }
-    if (request->batch) {
+    if (request->batch || slice_equal(request_name(request), slice_text("tidelock.adopt"))) {
         if (request->query_only)
             request_fail(replica, request, ERROR_BAD_REQUEST, "a batch is made of commands: call it");
         else

@@ -80,3 +80,16 @@ enum vm_outcome vm_session_end(struct vm *vm, struct slice name, struct slice se
     buffer_close(&args);
     return outcome;
 }
+
+enum vm_outcome vm_login(struct vm *vm, struct slice name, struct slice args, struct buffer *result)
+{
+    struct vm_mount *mount = vm_mount_find(vm, name);
+    CHECK(mount != NULL);
+    if (mount->on_login_ref == LUA_NOREF)
+        return VM_OK;
+    buffer_clear(result);
+    if (!mount->busy)
+        return vm_run_hook(vm, mount, mount->on_login_ref, args, result);
+    error_pack(result, ERROR_BUSY, "a service is being migrated; try again");
+    return VM_REFUSED;
+}

@@ -395,6 +395,7 @@ static bool take_service(lua_State *L, const struct load *load)
     mount->invariant_ref = take_function(L, module, "invariant");
     mount->on_expire_ref = take_function(L, module, "on_expire");
     mount->on_session_end_ref = take_function(L, module, "on_session_end");
+    mount->on_login_ref = vm_of(L)->load_rules >= 4 ? take_function(L, module, "on_login") : LUA_NOREF;
     mount->migrate_ref = take_function(L, module, "migrate");
     mount->upgrade_row_ref = take_function(L, module, "upgrade_row");
     take_time_zones(L, mount, module, mounting->bundle);
@@ -430,7 +431,7 @@ static enum status mount_once(void *context, uint64_t rules, enum dialect dialec
     mount->by_layout = !runtime_by_contents(vm->L);
     mount->apply_ref = mount->query_ref = mount->init_ref = LUA_NOREF;
     mount->workload_ref = mount->invariant_ref = mount->hold_ref = LUA_NOREF;
-    mount->on_expire_ref = mount->on_session_end_ref = LUA_NOREF;
+    mount->on_expire_ref = mount->on_session_end_ref = mount->on_login_ref = LUA_NOREF;
     mount->migrate_ref = mount->upgrade_row_ref = LUA_NOREF;
     mount->state_ref = mount->variables_ref = LUA_NOREF;
     for (size_t i = 0; i < 2; i++)

@@ -79,10 +79,10 @@ static void drop_ctx(lua_State *L, const struct vm_ctx *ctx)
 /* Releases the references that keep the module in Lua, so that the collector can free it. */
 static void drop_refs(lua_State *L, const struct vm_mount *mount)
 {
-    const int refs[] = {mount->apply_ref,      mount->query_ref,          mount->init_ref,
-                        mount->workload_ref,   mount->invariant_ref,      mount->hold_ref,
-                        mount->on_expire_ref,  mount->on_session_end_ref, mount->migrate_ref,
-                        mount->upgrade_row_ref};
+    const int refs[] = {mount->apply_ref,       mount->query_ref,          mount->init_ref,
+                        mount->workload_ref,    mount->invariant_ref,      mount->hold_ref,
+                        mount->on_expire_ref,   mount->on_session_end_ref, mount->migrate_ref,
+                        mount->upgrade_row_ref, mount->on_login_ref};
     for (size_t i = 0; i < sizeof refs / sizeof refs[0]; i++)
         luaL_unref(L, LUA_REGISTRYINDEX, refs[i]);
     for (size_t i = 0; i < mount->timers_count; i++)

@@ -260,6 +260,9 @@ struct slice vm_mount_of_row(const struct vm *vm, struct slice key);
 /* Calls on_session_end of a mount, if it has one. */
 enum vm_outcome vm_session_end(struct vm *vm, struct slice mount, struct slice session, struct buffer *result);
 
+/* If the mount has on_login, calls it with `args`, and replaces `result` with its answer or error. */
+enum vm_outcome vm_login(struct vm *vm, struct slice mount, struct slice args, struct buffer *result);
+
 /* Ends the entry. */
 void vm_end(struct vm *vm);
 

@@ -79,6 +79,7 @@ struct vm_mount {
     int hold_ref;      /* what calls it; LUA_NOREF until it is needed */
     int on_expire_ref;
     int on_session_end_ref;
+    int on_login_ref;
     int migrate_ref;
     int upgrade_row_ref;
     int state_ref;     /* ctx.state; LUA_NOREF before runtime 4 */

@@ -45,11 +45,10 @@ static const char *const runtime3_fields[] = {
     "query",   "timers",      "schedule", "tasks",     "flows",    "on_expire", "on_session_end",
     "migrate", "upgrade_row", "workload", "invariant", NULL};
 /* And these from runtime 4 on. script/host/mount.c checks time zones, and script/host/ctx_state.c variables and classes. */
-static const char *const newest_fields[] = {"name",        "version",  "state",     "init",           "commands",
-                                            "queries",     "apply",    "query",     "timers",         "schedule",
-                                            "tasks",       "flows",    "on_expire", "on_session_end", "migrate",
-                                            "upgrade_row", "workload", "invariant", "time_zones",     "vars",
-                                            "classes",     NULL};
+static const char *const newest_fields[] = {
+    "name",     "version",   "state",      "init",  "commands",  "queries",        "apply",   "query",
+    "timers",   "schedule",  "tasks",      "flows", "on_expire", "on_session_end", "migrate", "upgrade_row",
+    "workload", "invariant", "time_zones", "vars",  "classes",   "on_login",       NULL};
 static const char *const format_fields[] = {"name", "version", "write", "read", NULL};
 static const char *const policy_fields[] = {"name",    "version", "every", "state",
                                             "observe", "review",  "admit", NULL};
@@ -511,8 +510,9 @@ static bool has(struct shape *shape, const char *field)
 static void check_dispatch(struct shape *shape)
 {
     static const char *const functions[] = {"init",    "apply",       "query",    "on_expire", "on_session_end",
-                                            "migrate", "upgrade_row", "workload", "invariant"};
-    for (size_t i = 0; i < sizeof functions / sizeof functions[0]; i++) {
+                                            "migrate", "upgrade_row", "workload", "invariant", "on_login"};
+    /* Before runtime 4, on_login is reported as an unknown field. */
+    for (size_t i = 0; i < sizeof functions / sizeof functions[0] - (runtime_declares(shape->L) < 4); i++) {
         lua_getfield(shape->L, shape->module, functions[i]);
         if (!lua_isnil(shape->L, -1) && !lua_isfunction(shape->L, -1))
             say(shape, 0, "%s must be a function", functions[i]);

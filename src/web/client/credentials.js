@@ -41,12 +41,27 @@ export class Credentials {
   }
 
   // A token is kept until it is refused, so that a failover does not depend on the login provider.
+  /** @returns {Promise<void>} */
   async load() {
     if (this.loaded) return
     const { source } = this
-    this.token = (typeof source === 'function' ? await source(this.token || undefined) : source)?.trim() ?? ''
+    const token = typeof source === 'function' ? await source(this.token || undefined) : source
+    if (source !== this.source) return this.load() // logIn has overtaken it
+    this.token = token?.trim() ?? ''
     this.loaded = true
     this.schedule()
+  }
+
+  /** @param {Options['token']} token if it is refused or expires, a client that may be a guest becomes one */
+  replace(token) {
+    this.source = typeof token === 'string' && this.allowsGuest ? (/** @type {Token} */ refused) => refused ? undefined : token : token
+    this.token = ''
+    this.loaded = false
+  }
+
+  forgetGuest() {
+    if (this.stored() === this.guest) this.storage(storage => storage.removeItem(this.key))
+    this.guest = ''
   }
 
   schedule() {
@@ -78,6 +93,7 @@ export class Credentials {
 
   /** @type {(connection: Connection) => Promise<string>} returns the identity that the connection now has */
   async present(connection) {
+    await this.load()
     if (!this.token && this.allowsGuest && !(this.guest ||= this.stored())) {
       const { token } = await connection.ask('tidelock.guest')
       this.guest = this.stored() || token // another tab may have been faster
@@ -94,10 +110,7 @@ export class Credentials {
    */
   renew(everywhere) {
     const asGuest = !this.token && this.guest !== ''
-    if (asGuest && everywhere) {
-      if (this.stored() === this.guest) this.storage(storage => storage.removeItem(this.key))
-      this.guest = ''
-    }
+    if (asGuest && everywhere) this.forgetGuest()
     this.loaded = false
     return asGuest || typeof this.source === 'function'
   }

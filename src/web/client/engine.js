@@ -1,6 +1,7 @@
 // Sends calls and streams over the connection, and sends them again when it is replaced.
-import { TEMPORARY, backoff, failure, host, now } from './common.js'
+import { TEMPORARY, backoff, failure, host, notify, now } from './common.js'
 import { encode, listOf } from './values.js'
+import { identityOf } from './credentials.js'
 import { Dialer, PATIENCE_MS } from './dialer.js'
 import { Sequencer } from './sequencer.js'
 import { moment } from './session.js'
@@ -56,6 +57,8 @@ export class Engine {
   workers = new Set()
   /** @type {string | undefined} the user or token of the last connection */
   identity
+  /** @type {string | undefined} the same, if it is an end user */
+  user
   order = 0
   listeners = new AbortController()
   /** @type {LiveQueries} */
@@ -89,9 +92,40 @@ export class Engine {
   actAs(identity) {
     const previous = this.identity ?? identity
     this.identity = identity
-    if (identity === previous) return
+    if (identity !== previous) this.dismissUser()
+    const user = identity.includes('|') ? identity : undefined
+    if (user !== this.user) notify(this.options.onUser, this.user = user)
+  }
+
+  dismissUser() {
     for (const call of [...this.calls]) this.finish(call, failure('DENIED', 'the user has changed since this call was made'))
     this.sequencer.lose()
+  }
+
+  /**
+   * Connects again with another token, and lets its user adopt the guest. Calls that are made from now on wait for that connection.
+   * @param {Options['token']} token
+   */
+  async logIn(token) {
+    const { connection, credentials } = this.dialer, session = connection?.ready && this.sequencer.session
+    const changes = this.identity !== undefined && (typeof token !== 'string' || identityOf(token) !== this.identity)
+    credentials.replace(token)
+    if (connection) connection.ready = false
+    if (changes) {
+      this.identity = undefined
+      this.dismissUser()
+      if (session) await connection.ask('tidelock.session_end', [session.id]).catch(() => {}) // only its owner can
+    }
+    connection?.close('the login has changed')
+    await this.request('tidelock.ping', [], {}, 'query')
+    if (!token) return
+    if (!credentials.token) throw failure('DENIED', `the login was refused: ${this.dialer.error.message}`)
+    if (!this.user || !credentials.allowsGuest || !(credentials.guest ||= credentials.stored())) return
+    const { value } = await this.request('tidelock.adopt', [credentials.guest], {}, 'command').catch(error => {
+      if (error.code === 'NOT_FOUND' && !error.index) credentials.forgetGuest() // the cluster has discarded its guests
+      throw error
+    })
+    if (value) credentials.forgetGuest()
   }
 
   /** @type {(name: string, args?: any, options?: CallOptions, kind?: Call['kind']) => Promise<{ value: any, index: number }>} */
@@ -238,6 +272,10 @@ export class Engine {
   failed(call, error, connection) {
     if (call.kind === 'query') error.definite = true
     if (error.code === 'UNKNOWN_COMMAND') error.message = error.message.replace('no query', 'no command or query') // see describe()
+    if (error.code === 'DENIED' && error.data?.credential === 'adopted') {
+      this.dialer.credentials.forgetGuest()
+      if (!this.dialer.credentials.token) connection.close(error.message) // the guest has logged in elsewhere, so this is a new one
+    }
     if (this.reclassify(call, error)) return
     if (call.ticket && error.code === 'SESSION_EXPIRED') {
       this.sequencer.lose(call.ticket.session)

@@ -1,0 +1,44 @@
+-- A guest who logs in, at three real nodes. The cases are in clients/adoption.mjs.
+local P = require 'spec.support.processes'
+local npm = require 'spec.support.npm'
+
+describe('a guest who logs in', function()
+  local modules = npm()
+  local p
+
+  lazy_setup(function()
+    p = P.new(3)
+    assert(P.sh(('cp build/src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(p.dir, modules, p.dir)) == 0)
+    -- on_login is not idempotent, so a second run would show. The mount `veto` runs after `tally`.
+    p:write('tally.lua', [[return { name = 'tally', version = 1, state = { count = 'map' },
+      on_login = function(ctx, guest) ctx.db.count:add(ctx.user, ctx.db.count:get(guest) or 0) end,
+      commands = { add = { allow = 'guests', run = function(ctx) return ctx.db.count:add(ctx.user, 1) end } },
+      queries = { mine = { allow = 'guests', run = function(ctx) return { ctx.user, ctx.db.count:get(ctx.user) or 0 } end } } }]])
+    p:write('veto.lua', [[return { name = 'veto', version = 1, commands = { nothing = function() end },
+      on_login = function(ctx) if ctx.claims.role == 'vetoed' then ctx.fail('NOT_FOUND', 'vetoed') end end }]])
+    for id = 1, 3 do p:start(id, 'n' .. id, ('--machine %s --machine %s --cluster %s'):format(p:path 'tally.lua', p:path 'veto.lua', p.line)) end
+    p:ready()
+  end)
+  lazy_teardown(function() p:close() end)
+
+  for _, case in ipairs {
+    { 'live', 'keeps the rows and the live queries, and is a new guest after logging out' },
+    { 'failover', 'is adopted once if the answer is lost and the leader changes' },
+    { 'claims', 'is adopted by one user, and only with the credential' },
+    { 'veto', 'stays a guest in all services if one refuses' },
+    { 'refused', 'goes on as that guest if the token is refused' },
+    { 'tab', 'cannot go on writing in another tab' },
+  } do
+    it(case[2], function()
+      local status, said = P.sh(('timeout 120 node spec/live/clients/adoption.mjs %s %s %s %s 2>&1'):format(case[1], P.BIN, p.dir,
+        (p.line:gsub('%d=', ''))))
+      assert.equal(0, status, said)
+    end)
+  end
+
+  it('leaves a state that a backup holds, and no credential in the log', function()
+    p:says('backup ' .. p:path 'backup', 0)
+    p:says(('restore %s --data %s'):format(p:path 'backup', p:path 'restored'), 0)
+    assert.equal(1, (P.sh(("grep -rqaF -e '%s' %s"):format(p:read 'guest':sub(-40), p:path 'n1'))))
+  end)
+end)
