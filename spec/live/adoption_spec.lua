@@ -16,7 +16,8 @@ describe('a guest who logs in', function()
       queries = { mine = { allow = 'guests', run = function(ctx) return { ctx.user, ctx.db.count:get(ctx.user) or 0 } end } } }]])
     p:write('veto.lua', [[return { name = 'veto', version = 1, commands = { nothing = function() end },
       on_login = function(ctx) if ctx.claims.role == 'vetoed' then ctx.fail('NOT_FOUND', 'vetoed') end end }]])
-    for id = 1, 3 do p:start(id, 'n' .. id, ('--machine %s --machine %s --cluster %s'):format(p:path 'tally.lua', p:path 'veto.lua', p.line)) end
+    local words = ('--machine %s --machine %s --cluster %s'):format(p:path 'tally.lua', p:path 'veto.lua', p.line)
+    for id = 1, 3 do p:start(id, 'n' .. id, words) end
     p:ready()
   end)
   lazy_teardown(function() p:close() end)
