@@ -23,6 +23,9 @@ bench-board: all ## the bytes and the delays of a live query of 500 cards on a s
 bench-users: all ## one end user's latency while others flood the node (SECONDS_EACH=5)
 	@$(RUN_BENCH) spec/bench/users.lua $(or $(SECONDS_EACH),5)
 
+bench-visitors: all ## a guest and a user behind nginx, while eight addresses use up each resource (SECONDS_EACH=4)
+	@node spec/bench/visitors.mjs $(BUILD)/tidelock $(or $(SECONDS_EACH),4)
+
 bench-data: all ## import and export: the time, the client's memory, and another writer's latency (ROWS=1000000 NODES=3)
 	@$(RUN_BENCH) spec/bench/data.lua $(or $(ROWS),1000000) $(or $(NODES),3)
 

@@ -5,9 +5,15 @@ local users = require 'spec.support.users'
 local SERVICE = [[
 local function spin(ctx, n) for _ = 1, n do end return true end
 return { name = 's', version = %d, state = { rows = 'map' },
-  commands = { spin = { allow = 'guests', run = spin }, set = function(ctx, value) ctx.db.rows:put(1, value) end },
+  commands = {
+    spin = { allow = 'guests', run = spin },
+    ignore = { allow = 'guests', run = function() end },
+    typed = { allow = 'guests', args = 'n:int', run = spin },
+    set = function(ctx, value) ctx.db.rows:put(1, value) end,
+  },
   queries = {
     think = { allow = 'guests', run = spin },
+    costly = { allow = 'guests', run = function(ctx) return ctx.user and spin(ctx, ctx.db.rows:get(1) == 0 and 1 or 400000) end },
     board = { allow = %s, run = function(ctx)
       local value = ctx.db.rows:get(1)
       return value == 'user' and ctx.user or value == 'claims' and ctx.claims.email or value
@@ -105,8 +111,8 @@ describe('end users', function()
       print(c.ask(('x'):rep(400000)), (c.ask('s.think', 1)))]], issuer:mint 'malformed'))
   end)
 
-  it('leave connections: one address for other guests, guests for users, and users for operators', function()
-    assert.equal('64\tBUSY\tclosed\n25\t25\t0\n25\tBUSY\tclosed\nok\n', run [[
+  it('take connections from the visitor that has the most, and leave some to operators', function()
+    assert.equal('64\tBUSY\tclosed\n75\t37\t25\n18\tBUSY\tclosed\nok\n', run [[
       local kept, guests = {}, { guest(), guest(), guest() }
       local function fill(token)
         for count = 0, 100 do
@@ -138,6 +144,57 @@ describe('end users', function()
       print(fill_with_guests '198.51.100.1', fill_with_guests '198.51.100.2', fill_with_guests '198.51.100.3')
       fill(bob)
       print((connect().ask('s.spin', 1)))]])
+  end)
+
+  it('pay more for arguments that the service refuses than for those that it accepts', function()
+    p:says('limits user_rate 100000', 0)
+    finally(function() p:says('limits user_rate 2000000', 0) end)
+    assert.equal('ok\tok\nBAD_ARGS\tBUSY\n', run([[
+      assert(operator.ask('s.think', 1) == 'ok') -- this node has the limit now
+      for i, name in ipairs { 's.ignore', 's.typed' } do
+        local c = connect(arg[3 + i])
+        print(c.ask(name, 1, ('x'):rep(100000)), (c.ask('s.think', 1)))
+      end]], issuer:mint 'accepted', issuer:mint 'refused'))
+  end)
+
+  it('keep nobody else waiting with their reads, which end with their connections', function()
+    assert.equal('ok\n', run [[
+      local request = 'GET /v1/s/board?live&read=stale HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\n'
+        .. 'X-Forwarded-For: 192.0.2.%d\r\nLast-Event-ID: 999999999-0000000000000001\r\nTidelock-Timeout: 600000\r\n\r\n'
+      local function wait_for(count)
+        local ends = sys.now() + 20 -- less than the requests' timeout
+        while metric 'tidelock_end_user_clients' ~= count do assert(sys.now() < ends, count) end
+      end
+      wait_for(0)
+      local kept = {}
+      for i = 1, 8 do
+        local token = guest()
+        for _ = 1, 8 do
+          kept[#kept + 1] = connect().socket
+          assert(kept[#kept]:send(request:format(token, i), 60))
+        end
+      end
+      wait_for(64)
+      local other = connect(guest())
+      print((other.ask('s.think', 1)))
+      for _, socket in ipairs(kept) do socket:close() end
+      wait_for(1)]])
+  end)
+
+  it('wait for the reruns of their own live queries only', function()
+    p:says('limits user_rate 100000', 0)
+    finally(function() p:says('limits user_rate 2000000', 0) end)
+    assert.equal('true\n', run([[
+      assert(operator.ask('s.set', 0) == 'ok' and operator.ask('s.think', 1) == 'ok')
+      local heavy, light = connect(arg[4]), connect(arg[5])
+      for i = 1, 40 do assert(heavy.ask('tidelock.live', 's.costly', { i }) == 'ok') end
+      assert(light.ask('tidelock.live', 's.board') == 'ok')
+      local before = metric 'tidelock_live_runs_total'
+      for value = 1, 3 do
+        assert(operator.ask('s.set', value) == 'ok')
+        assert(light.hear() == value)
+      end
+      print(metric 'tidelock_live_runs_total' - before < 30)]], issuer:mint 'heavy', issuer:mint 'light'))
   end)
 
   it('get few guests for one address, as the proxy reports it', function()
@@ -188,6 +245,62 @@ describe('end users', function()
       set 'secret'
       print(a.hear())
       print((b.ask 's.board'))]], p.BIN, staff_only))
+  end)
+end)
+
+describe('a node with --trusted-proxy', function()
+  it('takes X-Forwarded-For from those addresses alone, and reports it from others', function()
+    local p = processes.new(1)
+    finally(function() p:close() end)
+    p:start(1, 'n1', ('--machine %s --cluster %s --trusted-proxy 127.0.0.8/29 --trusted-proxy ::1'):format(
+      p:write('s.lua', SERVICE:format(1, "'guests'")), p.line))
+    p:ready()
+    local function ask(from, visitor, times)
+      local curl = "curl -s --json '[]' --interface %s -H 'X-Forwarded-For: %s' -o /dev/null -w '%%{http_code} ' "
+        .. "'http://127.0.0.1:%d/v1/guest#[1-%d]'"
+      return select(2, p.sh(curl:format(from, visitor, p.ports[1], times)))
+    end
+    local function is_reported() return p:says('call tidelock.metrics', 0):find '\ntidelock_forwarded_for_ignored 1' ~= nil end
+    p:wait('guests are admitted', function() return ask('127.0.0.15', '192.0.2.9', 1) == '200 ' end)
+    assert.equal(('200 '):rep(160), ask('127.0.0.15', '192.0.2.1', 80) .. ask('127.0.0.15', '192.0.2.2', 80))
+    assert.is_false(is_reported())
+    assert.matches('503', ask('127.0.0.16', '192.0.2.3', 80) .. ask('127.0.0.16', '192.0.2.4', 80))
+    assert.is_true(is_reported())
+    for _, range in ipairs { 'proxy.example', '10.0.0.0/33', '10.0.0.0/', '10.0.0.1:80' } do
+      assert.matches('expects an IP address', p:says(('start --id 1 --data %s --trusted-proxy %s'):format(p:path 'none', range), 2))
+    end
+  end)
+end)
+
+describe('a node with little memory for live queries', function()
+  it('ends one of the user who has the most for a newcomer', function()
+    local p = processes.new(1)
+    finally(function() p:close() end)
+    p:start(1, 'n1', ('--machine %s --cluster %s --memory-bytes 64MiB'):format(p:write('s.lua', SERVICE:format(1, "'guests'")), p.line))
+    p:ready()
+    assert.equal('BUSY\tok\n', p:says(('run %s %d %s'):format(p:write('script.lua', PRELUDE .. [[
+      local kept, code = {}, 'ok'
+      while code == 'ok' do
+        kept[#kept + 1] = connect(guest())
+        for i = 1, 64 do code = code == 'ok' and kept[#kept].ask('tidelock.live', 's.think', { 1, i, ('x'):rep(4000) }) or code end
+      end
+      print(code, (connect(ann).ask('tidelock.live', 's.think', { 1, 1, ('x'):rep(4000) })))]]),
+      p.ports[1], users.trust(p):mint 'ann'), 0))
+  end)
+end)
+
+describe('a node that needs credentials', function()
+  it('closes a connection that shows none #long', function()
+    local p = processes.new(1)
+    finally(function() p:close() end)
+    p:says('key new ' .. p:path 'key', 0)
+    p:start(1, 'n1', ('--machine examples/kv.lua --cluster %s --key %s'):format(p.line, p:path 'key'))
+    p:says('status --wait --timeout 60000 --cluster-key ' .. p:path 'key', 0)
+    local idle = "printf 'GET /livez HTTP/1.1\\r\\nHost: localhost\\r\\n\\r\\n'"
+      .. ' | timeout 60 openssl s_client -quiet -connect 127.0.0.1:%d 2>&1'
+    local status, said = p.sh(idle:format(p.ports[1]))
+    assert.matches('HTTP/1.1 200', said)
+    assert.not_equal(124, status)
   end)
 end)
 

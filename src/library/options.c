@@ -111,6 +111,12 @@ static const char *take_http_host(struct settings *settings, const char *value)
     return consists_of(value, ALNUM ".-") ? NULL : "write a host name without port, like db.example";
 }
 
+static const char *take_trusted_proxy(struct settings *settings, const char *value)
+{
+    settings->node.trusted_proxies = options_join(settings, settings->node.trusted_proxies, ",", value);
+    return node_is_address_range(value) ? NULL : "expects an IP address, or a range like 100.64.0.0/10";
+}
+
 static const char *take_http_origin(struct settings *settings, const char *value)
 {
     const char *rest = value + strspn(value, ALNUM);
@@ -194,6 +200,8 @@ const struct option_row option_rows[] = {
      .help = "another name by which browsers may call this node, such as a proxy's"},
     {"http-origin", "ORIGIN", OPTION_TEXT, OPTION_MANY, NOWHERE, .take = take_http_origin,
      .help = "a site whose pages may call this node, such as https://shop.example, or * for all"},
+    {"trusted-proxy", "RANGE", OPTION_TEXT, OPTION_MANY, NOWHERE, .take = take_trusted_proxy,
+     .help = "a proxy's IP address or CIDR range, whose X-Forwarded-For counts (default: loopback and private ones)"},
     {"http-files", "PATH", OPTION_PATH, OPTION_RELOADS | OPTION_START_ONLY, NOWHERE,
      .help = "a folder or a file that browsers get below /files/ (tidelock help http)"},
     {"http-fallback", "NAME", OPTION_TEXT, OPTION_START_ONLY, AT(node.http_files.fallback),

@@ -60,7 +60,7 @@ void live_sync_turn(struct node *node)
         if (client != NULL && sync.sender != sender)
             reached = reached_by(node, client, sync.index);
         sender = sync.sender;
-        if (client == NULL) {
+        if (client == NULL || clients_has_left(node->clients, sync.call)) {
             clients_fail(node->clients, sync.call, ERROR_NO_LEADER,
                          "this connection is closing; resume on another");
         } else if (sync.index <= reached) {

@@ -62,9 +62,10 @@ struct node_options {
     const char *resp_mount; /* the service that GET and SET of Redis clients mean; NULL: such clients are refused */
     bool joins;             /* it has just told the cluster its address */
     struct node_keys keys;
-    bool insecure;            /* may listen on other addresses than loopback */
-    const char *http_hosts;   /* "a,b": other names by which browsers may call this node; NULL: none */
-    const char *http_origins; /* "http://a,https://b": pages of these sites may call it; "*": all; NULL: none */
+    bool insecure;               /* may listen on other addresses than loopback */
+    const char *http_hosts;      /* "a,b": other names by which browsers may call this node; NULL: none */
+    const char *http_origins;    /* "http://a,https://b": pages of these sites may call it; "*": all; NULL: none */
+    const char *trusted_proxies; /* "10.0.0.0/8,::1": their X-Forwarded-For counts; NULL: private addresses */
     struct operator_files http_files; /* what browsers get below "/files/" */
     const char *record;               /* the file for the events of this node (node/event_file.h); NULL: none */
     const char *trace; /* the file for the spans of sampled requests (node/span_file.h); NULL: none */
@@ -128,5 +129,8 @@ void node_free(struct node_handle *handle);
  * (tidelock.join), and passes its id to the second function. Both return an exit code and a sentence, like node_start. */
 int node_join_begin(const struct node_options *options, struct identity *identity, struct buffer *why);
 int node_join_end(const struct node_options *options, uint64_t cluster_id, struct buffer *why);
+
+/* True if `text` can be an element of node_options.trusted_proxies. */
+bool node_is_address_range(const char *text);
 
 #endif

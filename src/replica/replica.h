@@ -90,6 +90,8 @@ struct replica_env {
     /* True if `client` has room for an answer of `bytes` now; 0: the size is not known yet. Its query waits until then. May be
      * NULL. */
     bool (*has_room)(void *context, uint64_t client, size_t bytes);
+    /* True if the end user `client` has closed its connection. May be NULL. */
+    bool (*has_left)(void *context, uint64_t client);
     /* Gives `client` the first answer of the live query that it asked for. Returns whom the functions below shall tell;
      * NULL: the client has gone. */
     void *(*live_begin)(void *context, uint64_t client, struct replica_live *answer);

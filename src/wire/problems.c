@@ -143,6 +143,9 @@
       ("raise the limit of open files (ulimit -Hn, LimitNOFILE) to 11000")) \
     X(keys_exposed, notice, node, "", METRIC("tidelock_keys_exposed") == 1, \
       ("every user can read the node's key file"), ("run chmod o= on the files of --key and --tls-key, and " RELOAD)) \
+    X(proxy_not_trusted, notice, node, "", METRIC("tidelock_forwarded_for_ignored") == 1, \
+      ("the node ignores X-Forwarded-For from an address that is not a trusted proxy, so all guests behind it share one account"), \
+      ("if the address in its log is your proxy's, restart the node with --trusted-proxy (tidelock help public)")) \
     X(foreign_files, notice, node, "", IS_FOREIGN("log-") || IS_FOREIGN("snapshot") || IS_FOREIGN("past-"), \
       ("the data directory has foreign files, and some resemble the node's own: %.*s", TEXT("foreign_files")), \
       ("move them to another directory" DISKS))

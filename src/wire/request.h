@@ -75,6 +75,7 @@ struct request {
     uint64_t done_below; /* at most seq */
     /* Tells the node's clients apart: commands of one enter the log in their order. 0: any order will do */
     uint64_t sender;
+    uint64_t visitor; /* Identifies the account that pays for an end user (net/client/fair.h); 0: the user does. */
     struct trace_context trace;
     uint64_t forwarder_span; /* The span of the node that forwarded the request, or 0. */
 };

@@ -536,10 +536,12 @@ static uint64_t sessions_with(struct tree *tree, struct slice prefix)
     return sessions_from(tree, prefix, prefix, NULL);
 }
 
-/* Ends a session whose id begins with `prefix`: the least recently used of a sample, whose place depends on the entry. */
-static enum vm_outcome evict(struct machine *machine, struct slice prefix)
+/* Ends a session whose id begins with `prefix`: the least recently used of a sample, whose place depends on the entry. From runtime 4,
+ * it is one of the user who has the most in the sample. If the user with the prefix `own` has as many, it is one of that user's. */
+static enum vm_outcome evict(struct machine *machine, struct slice prefix, struct slice own)
 {
     char from[SESSION_TEXT_MAX];
+    uint64_t most = 0;
     struct buffer oldest = {0};
     struct session_facts facts, oldest_facts = {0};
     struct slice key, value;
@@ -552,7 +554,11 @@ static enum vm_outcome evict(struct machine *machine, struct slice prefix)
         struct key_reader reader = {.rest = row_key(key)};
         struct key_element id;
         CHECK(key_read(&reader, &id) == STATUS_OK && load(machine->tree, id.text, &facts));
-        if (i == 0 || facts.seen_ms < oldest_facts.seen_ms) {
+        const uint64_t held = machine->limits.runtime >= 4
+                                  ? sessions_with(machine->tree, slice_make(id.text.data, SESSION_USER_DIGITS))
+                                  : 1;
+        if (held > most || (held == most && facts.seen_ms < oldest_facts.seen_ms)) {
+            most = held;
             oldest_facts = facts;
             buffer_clear(&oldest);
             buffer_append(&oldest, id.text.data, id.text.size);
@@ -560,7 +566,10 @@ static enum vm_outcome evict(struct machine *machine, struct slice prefix)
         buffer_close(&reader.scratch);
     }
     tree_cursor_close(cursor);
-    const enum vm_outcome outcome = end(machine, buffer_slice(&oldest), &oldest_facts, false);
+    const bool yields = machine->limits.runtime >= 4 && own.size > 0 && own.data[0] == prefix.data[0] &&
+                        sessions_with(machine->tree, own) >= most;
+    const enum vm_outcome outcome =
+        yields ? evict(machine, own, (struct slice){0}) : end(machine, buffer_slice(&oldest), &oldest_facts, false);
     buffer_close(&oldest);
     return outcome;
 }
@@ -573,7 +582,7 @@ static struct slice lowest_kind(struct tree *tree)
     return slice_text(sessions_with(tree, slice_text("u")) > 0 ? "u" : "");
 }
 
-/* Guests may hold half of the limit `sessions`, and all end users three quarters. The new session `id` displaces one of
+/* End users may hold three quarters of the limit `sessions`; before runtime 4, guests only half. The new session `id` displaces one of
  * the same user, or else of the same or a lower kind. */
 static enum vm_outcome make_room_for_user(struct machine *machine, struct slice id, struct buffer *result)
 {
@@ -585,14 +594,14 @@ static enum vm_outcome make_room_for_user(struct machine *machine, struct slice 
     if (sessions_with(tree, id) > 0) /* only the random digits tell these ids apart */
         return refuse(result, ERROR_BUSY, "the id of the session is taken; try again");
     if (sessions_with(tree, own) >= USER_SESSIONS_MAX)
-        return evict(machine, own);
+        return evict(machine, own, (struct slice){0});
     if (session_count(tree) < limit && guests + sessions_with(tree, slice_text("u")) < limit * 3 / 4 &&
-        (!guest || guests < limit / 2))
+        (!guest || guests < limit / 2 || machine->limits.runtime >= 4))
         return VM_OK;
     const struct slice kind = lowest_kind(tree);
     if (kind.size == 0 || (guest && guests == 0))
         return refuse(result, ERROR_BUSY, "the cluster has no room for another session; try again later");
-    return evict(machine, kind);
+    return evict(machine, kind, own);
 }
 
 /* Ends sessions until there is room for one more; if there are far too many, some of them. */
@@ -606,7 +615,7 @@ static enum vm_outcome make_rooms(struct machine *machine, bool by_owner)
             break; /* the next entries end the others */
         const struct slice kind = lowest_kind(machine->tree);
         outcome = kind.size > 0
-                      ? evict(machine, kind)
+                      ? evict(machine, kind, (struct slice){0})
                       : make_room(machine, by_owner ? session_largest_owner(machine->tree) : SESSION_ANY_OWNER);
     }
     return outcome;

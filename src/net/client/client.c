@@ -1,6 +1,7 @@
 /* net/client/client.c - see net/client/client.h. */
 #include "net/client/client.h"
 
+#include <ev.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -26,7 +27,7 @@ struct window {
 
 #define NO_CALL UINT32_MAX
 
-enum { CLIENT_SCRATCH_KEEP_BYTES = 64 * 1024 };
+enum { CLIENT_SCRATCH_KEEP_BYTES = 64 * 1024, CREDENTIAL_SECONDS = 10 };
 
 struct client {
     uint64_t number;
@@ -59,7 +60,8 @@ struct client {
     struct client *next;
     struct client *previous;
     struct client *next_held;
-    struct client **held_at; /* what points to it in the list of held clients */
+    struct client **held_at;  /* what points to it in the list of held clients */
+    ev_tstamp credential_due; /* It is closed at this time unless it has shown a credential; 0: no limit. */
     struct fair_client fair;
     struct quiet_stream stream; /* see client_streams */
     max_align_t state[];        /* the protocol's */
@@ -77,7 +79,7 @@ struct call {
     uint32_t charge;       /* its part of client->charged */
     uint32_t reserved;     /* its part of clients->reserved */
     bool starts_live;
-    struct fair_account *account; /* of an end user, or NULL */
+    struct fair_call fair;
 };
 
 struct clients {
@@ -98,6 +100,7 @@ struct clients {
     size_t visitors;
     struct quiet_list *quiet;
     struct fair *fair;
+    ev_timer credentials; /* Runs each second while some client has a credential_due. */
     struct buffer scratch, output_scratch;
     uint64_t adopted;  /* clients so far */
     uint64_t arrivals; /* of bytes, so far */
@@ -311,6 +314,8 @@ static size_t flow_received(void *owner, struct connection *connection, struct s
     (void)alive;
     clients->arrival = ++clients->arrivals;
     while (used < bytes.size && !client->stopped && !connection_is_broken(connection)) {
+        if (client->fair.account != NULL && bytes.size - used > NET_AT_ONCE_BYTES)
+            fair_share_pause(&client->fair);
         if (client->yields || load(client) >= client->protocol->calls_max || !is_within(client, 1)) {
             client->yields = false;
             hold(client);
@@ -461,9 +466,41 @@ static bool on_finished(void *owner, struct connection *connection);
 static bool on_late(void *owner, struct connection *connection);
 static void on_closed(void *owner, struct connection *connection, const char *why);
 static void on_quiet(void *owner);
+static bool drop_end_user(void *context, size_t least);
 
 static const struct connection_owner client_ops = {
     .received = flow_received, .finished = on_finished, .late = on_late, .closed = on_closed};
+
+static void on_credentials_due(struct ev_loop *loop, ev_timer *timer, int events)
+{
+    struct clients *clients = timer->data;
+    const bool needed = clients->owner.needs_credential(clients->owner.context);
+    bool waits = false;
+    (void)events;
+    for (struct client *client = clients->list; client != NULL; client = client->next) {
+        if (client->credential_due == 0 || client->has_token || client->connection == NULL || client->stopped)
+            continue;
+        if (client->credential_due > ev_now(loop))
+            waits = true;
+        else if (needed)
+            client_stop(client, "has shown no credential in time");
+    }
+    if (!waits)
+        ev_timer_stop(loop, timer);
+}
+
+/* Where a credential is needed, a client without one counts for its address, and has little time to show one. */
+static void await_credential(struct client *client)
+{
+    struct clients *clients = client->clients;
+    const struct clients_owner *owner = &clients->owner;
+    if (client->connection == NULL || connection_is_proven(client->connection) ||
+        !owner->needs_credential(owner->context))
+        return;
+    fair_enter(clients->fair, &client->fair, connection_name(client->connection));
+    client->credential_due = ev_now(net_loop(clients->net)) + CREDENTIAL_SECONDS;
+    ev_timer_start(net_loop(clients->net), &clients->credentials);
+}
 
 struct clients *clients_new(struct net *net, const struct clients_owner *owner)
 {
@@ -474,8 +511,10 @@ struct clients *clients_new(struct net *net, const struct clients_owner *owner)
     clients->held_end = &clients->held;
     /* A leader also holds the requests that two followers forward to it. */
     window_init(&clients->window, memory_share(MEMORY_REQUESTS) / 3);
+    ev_timer_init(&clients->credentials, on_credentials_due, 1., 1.);
+    clients->credentials.data = clients;
     clients->quiet = quiet_new(net_loop(net), on_quiet);
-    clients->fair = fair_new(net_loop(net));
+    clients->fair = fair_new(net_loop(net), drop_end_user, clients);
     return clients;
 }
 
@@ -503,6 +542,7 @@ void clients_free(struct clients *clients)
     mem_free(clients->calls);
     quiet_free(clients->quiet);
     fair_free(clients->fair);
+    ev_timer_stop(net_loop(clients->net), &clients->credentials);
     buffer_close(&clients->scratch);
     buffer_close(&clients->output_scratch);
     mem_free(clients);
@@ -525,6 +565,7 @@ void clients_adopt(struct clients *clients, struct connection *connection, const
         client->next->previous = client;
     clients->list = client;
     connection_set_owner(connection, &client_ops, client, 0);
+    await_credential(client);
     if (protocol->begin != NULL)
         protocol->begin(client);
 }
@@ -552,7 +593,7 @@ static void on_closed(void *owner, struct connection *connection, const char *wh
     struct client *client = owner;
     LOG(LOG_DEBUG, "net", "client %s (%s): %s", connection_name(connection), client->protocol->name, why);
     client->connection = NULL;
-    fair_leave(&client->fair);
+    fair_leave(client->clients->fair, &client->fair);
     flow_release(client);
     client->clients->visitors -= client->admission == CLIENT_VISITOR;
     quiet_end(client->clients->quiet, &client->stream);
@@ -616,7 +657,7 @@ bool client_knows_host(const struct client *client, struct slice name)
 
 void client_forwarded_for(struct client *client, struct slice field)
 {
-    fair_forwarded_for(&client->fair, connection_name(client->connection), field);
+    fair_forwarded_for(client->clients->fair, &client->fair, connection_name(client->connection), field);
 }
 
 bool client_is_refused(const struct client *client)
@@ -783,7 +824,7 @@ void client_request(struct client *client, const struct client_call *own, struct
     const bool has_memory = flow_begin(client, slot, request);
     client->visits = client->admission == CLIENT_VISITOR && is_administrative(request->name);
     const enum fair_verdict verdict =
-        fair_begin(clients->fair, &client->fair, connection_name(client->connection), request, &call->account);
+        fair_begin(clients->fair, &client->fair, connection_name(client->connection), request, &call->fair);
     if (verdict == FAIR_CONNECTIONS)
         client_stop(client, "end users have too many connections");
     if (client->admission != CLIENT_ADMITTED && !client->visits)
@@ -811,6 +852,8 @@ static void change_caller(struct client *client, const uint8_t *hash, struct log
     client->has_credential = false;
     if (hash != NULL)
         memcpy(client->token, hash, sizeof client->token);
+    if (hash == NULL)
+        await_credential(client);
     if (renews)
         return;
     client->changes++;
@@ -900,8 +943,8 @@ void clients_end_anonymous(struct clients *clients)
 /* True for a connected client that is neither an operator's, nor counted as an end user's. */
 static bool is_stranger(const struct client *client)
 {
-    return client->connection != NULL && !connection_is_proven(client->connection) &&
-           client->fair.account == NULL && (!client->has_token || client->has_credential);
+    return client->connection != NULL && !connection_is_proven(client->connection) && !client->fair.is_user &&
+           (!client->has_token || client->has_credential);
 }
 
 const char *client_check_large(struct client *client, enum error_code *code)
@@ -914,7 +957,7 @@ const char *client_check_large(struct client *client, enum error_code *code)
         client->has_token ? check_token(client) : owner->knows_token(owner->context, no_token);
     if (known == CLIENT_TOKEN_KNOWN)
         return NULL;
-    fair_pause(client->clients->fair, &client->fair);
+    fair_pause(client->clients->fair, &client->fair, 0);
     *code = known == CLIENT_TOKEN_UNSURE ? ERROR_NO_LEADER : ERROR_DENIED;
     return known == CLIENT_TOKEN_UNSURE
                ? "this node is too far behind to check credentials: try again, or try another node"
@@ -926,13 +969,13 @@ void client_charge_malformed(struct client *client, struct slice bytes)
 {
     struct clients *clients = client->clients;
     struct request request = {.name = slice_text(""), .args = bytes};
-    struct fair_account *account = NULL;
+    struct fair_call call;
     name_caller(client, &request);
-    (void)fair_begin(clients->fair, &client->fair, connection_name(client->connection), &request, &account);
-    if (account != NULL)
-        fair_end(clients->fair, account, 0);
+    (void)fair_begin(clients->fair, &client->fair, connection_name(client->connection), &request, &call);
+    if (call.account != NULL)
+        fair_end(clients->fair, call, 0, true);
     else if (is_stranger(client) && clients->owner.needs_credential(clients->owner.context))
-        fair_pause(clients->fair, &client->fair);
+        fair_pause(clients->fair, &client->fair, bytes.size);
 }
 
 void clients_reply(struct clients *clients, uint64_t number, const struct client_answer *answer)
@@ -942,10 +985,11 @@ void clients_reply(struct clients *clients, uint64_t number, const struct client
     const struct client_call own = call->own;
     clients->owner.ends(clients->owner.context, &call->mark, answer, address_of(client));
     flow_end(client, call, answer);
-    if (call->account != NULL)
-        fair_end(clients->fair, call->account, answer->cost + answer->value.size);
+    /* A success without cost has run no function: a session has repeated an answer, for example. */
+    if (call->fair.account != NULL)
+        fair_end(clients->fair, call->fair, answer->cost + answer->value.size, !answer->ok || answer->cost == 0);
     else if (!answer->ok && is_stranger(client) && clients->owner.needs_credential(clients->owner.context))
-        fair_pause(clients->fair, &client->fair);
+        fair_pause(clients->fair, &client->fair, call->fair.args_bytes);
     call->client = NULL;
     call->next_free = clients->free_first;
     clients->free_first = (uint32_t)number;
@@ -961,6 +1005,12 @@ void clients_reply(struct clients *clients, uint64_t number, const struct client
         client->protocol->answer(client, &own, answer);
     if (client->finished && client->calls == 0)
         close_connection(client, client->why);
+}
+
+bool clients_has_left(struct clients *clients, uint64_t number)
+{
+    const struct call *call = clients_find_call(clients, number);
+    return call->fair.account != NULL && (call->client->connection == NULL || call->client->finished);
 }
 
 void clients_refuse(struct clients *clients, uint64_t call, struct slice error)
@@ -1055,18 +1105,42 @@ bool clients_drop_visitor(struct clients *clients)
     return oldest != NULL;
 }
 
+/* Returns the oldest connection of the visitor with the most, among those of end users or else of strangers; NULL: there is none. */
+static struct client *heaviest(const struct clients *clients, bool of_users)
+{
+    struct client *found = NULL;
+    size_t most = 0;
+    for (struct client *client = clients->list; client != NULL; client = client->next) {
+        const size_t count = client->stopped ? SIZE_MAX : fair_connections(&client->fair);
+        if (count >= most && (of_users ? client->fair.is_user
+                                       : client->admission == CLIENT_ADMITTED && is_stranger(client) &&
+                                             !connection_is_broken(client->connection))) {
+            found = client;
+            most = count;
+        }
+    }
+    return found;
+}
+
+static bool drop_end_user(void *context, size_t least)
+{
+    struct clients *clients = context;
+    struct client *client = heaviest(clients, true);
+    if (!client->stopped && fair_connections(&client->fair) <= least)
+        return false;
+    fair_leave(clients->fair, &client->fair);
+    if (!client->stopped)
+        client_stop(client, "its user or address has the most connections at a full node");
+    return true;
+}
+
 bool clients_drop_stranger(struct clients *clients)
 {
-    struct client *oldest = NULL;
-    if (!clients->owner.needs_credential(clients->owner.context))
-        return false;
-    for (struct client *client = clients->list; client != NULL; client = client->next)
-        if (client->admission == CLIENT_ADMITTED && is_stranger(client) &&
-            !connection_is_broken(client->connection))
-            oldest = client;
-    if (oldest != NULL)
-        connection_abort(oldest->connection, "has used no credential, and makes way at a full node");
-    return oldest != NULL;
+    struct client *client =
+        clients->owner.needs_credential(clients->owner.context) ? heaviest(clients, false) : NULL;
+    if (client != NULL)
+        connection_abort(client->connection, "has used no credential, and makes way at a full node");
+    return client != NULL;
 }
 
 struct fair *clients_fair(const struct clients *clients)

@@ -174,7 +174,7 @@ size_t clients_visitors(const struct clients *clients);
 /* Closes the oldest idle visitor at once. Returns false if there is none. */
 bool clients_drop_visitor(struct clients *clients);
 
-/* Where a credential is needed: closes the oldest client that has not used one. Returns false if there is none. */
+/* Where a credential is needed: closes a client that has not used one, of the address with the most. Returns false if there is none. */
 bool clients_drop_stranger(struct clients *clients);
 
 /* The limits of end users: net/client/fair.h. */
@@ -185,6 +185,9 @@ void clients_reply(struct clients *clients, uint64_t call, const struct client_a
 
 /* True if the call's client has room for an answer of `bytes` now; 0: the size is not known yet. Also true if it has gone. */
 bool clients_has_room(struct clients *clients, uint64_t call, size_t bytes);
+
+/* True if the call is an end user's, whose connection has ended or sends no more. */
+bool clients_has_left(struct clients *clients, uint64_t call);
 
 /* Ends a call with an error that had no effect; `error` is its map. */
 void clients_refuse(struct clients *clients, uint64_t call, struct slice error);

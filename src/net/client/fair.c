@@ -3,42 +3,58 @@
 
 #include <arpa/inet.h>
 #include <ev.h>
+#include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "base/platform.h"
+#include "base/trace.h"
 #include "wire/metrics_write.h"
 #include "wire/user.h"
 
 enum {
     BUCKETS = 16384,
     REQUEST_COST = 2000, /* what the node spends on any request, in instructions */
+    VALUE_COST = 50,     /* the same for parsing and decoding each value in its arguments */
+    /* Each byte of arguments costs so much more until the service has accepted it. That bounds the log that refused calls fill. */
+    DEPOSIT_PER_BYTE = 15,
     STALLED_TICKS =
         20, /* after so long without an answer, reading goes on, since a client may be waiting for a ping */
+    PAUSE_TICKS_MAX = 100,
+    BYTES_PER_TICK = 1024, /* of refused arguments, which lengthen the pause */
+    TIMEOUT_MS_MAX = 30 * 1000,
+    USER_CLIENTS_MAX = 64,
     ADDRESS_BYTES = 16
 };
 
 static const double TICK_SECONDS = 0.01;
 static const double BURST_SECONDS = 2; /* an idle account may spend the rate of so long at once */
 static const double GUEST_SECONDS = 0.5, GUEST_BURST_SECONDS = 50; /* 2 new guests a second, 100 at once */
+static const double PRICE_SECONDS = 0.25, NODE_DEBT_SECONDS = 60;  /* see charge */
+static const double IGNORED_SECONDS = 600; /* how long an ignored X-Forwarded-For is reported */
 
 struct share {
     double rates;      /* its rate, as a multiple of user_rate */
     size_t calls_wait; /* with so many in progress, its connections are not read */
     size_t calls_max;  /* new connections bring more, since their user is not known in advance */
-    size_t clients_max;
 };
+
+static const struct share of_user = {.rates = 1, .calls_wait = 4, .calls_max = 8};
+static const struct share of_address = {.rates = 4, .calls_wait = 12, .calls_max = 24};
+static const struct share of_node = {.rates = 60, .calls_wait = 16, .calls_max = 512};
 
 struct fair_account {
     const struct share *share;
-    struct fair_account *parent; /* is charged as well */
+    struct fair_account *parent; /* A guest's address, which is charged as well. */
     struct fair_account *next;   /* in its bucket */
     uint64_t key;
-    double paid_at;     /* the time at which its rate has paid for all that it has spent */
-    uint64_t active_at; /* the tick of its last answer */
+    double paid_at;        /* the time at which its rate has paid for all that it has spent */
+    uint64_t active_at;    /* the tick of its last answer */
+    uint64_t paused_until; /* The tick at which a visitor has paid for its refusals. */
     size_t calls, clients;
 };
 
@@ -47,8 +63,14 @@ struct fair {
     ev_timer timer; /* runs only while a connection waits */
     uint64_t tick;
     double rate;
-    struct share of_user, of_address, of_guests, of_all;
-    struct fair_account guests, all;
+    double paid_at;                  /* as in an account, for all visitors together */
+    double ignored_until;            /* An X-Forwarded-For was ignored IGNORED_SECONDS before this time. */
+    size_t calls, callers;           /* The requests in progress, and the visitors that have any. */
+    size_t users, guests, users_max; /* Connections. `users` includes the guests. */
+    bool (*make_room)(void *context, size_t least);
+    void *context;
+    struct fair_range *proxies;
+    size_t proxies_count;
     struct fair_account **buckets; /* the accounts of users and of addresses, or NULL */
     uint64_t verdicts[FAIR_VERDICTS];
 };
@@ -57,7 +79,7 @@ static const struct {
     const char *label, *message;
 } refusals[FAIR_VERDICTS] = {
     [FAIR_RATE] = {"rate", "too many or too costly requests (the limit user_rate); try again later"},
-    [FAIR_REQUESTS] = {"requests", "too many requests of end users are in progress; try again"},
+    [FAIR_REQUESTS] = {"requests", "too many requests of this user or address are in progress; try again"},
     [FAIR_CONNECTIONS] = {"connections", "too many connections of end users; close one, or ask another node"},
     [FAIR_NEW_GUESTS] = {"new_guests", "too many new guests from this address; try again later"}};
 
@@ -75,16 +97,10 @@ static void on_tick(struct ev_loop *loop, ev_timer *timer, int events)
     ((struct fair *)timer->data)->tick++;
 }
 
-struct fair *fair_new(struct ev_loop *loop)
+struct fair *fair_new(struct ev_loop *loop, bool (*make_room)(void *context, size_t least), void *context)
 {
     struct fair *fair = mem_zalloc(1, sizeof *fair);
-    *fair = (struct fair){.loop = loop,
-                          .of_user = {.rates = 1, .calls_wait = 4, .calls_max = 8, .clients_max = 64},
-                          .of_address = {.rates = 4, .calls_wait = 12, .calls_max = 24},
-                          .of_guests = {.rates = 20, .calls_wait = 32, .calls_max = 96},
-                          .of_all = {.rates = 60, .calls_wait = 128, .calls_max = 512},
-                          .guests = {.share = &fair->of_guests, .parent = &fair->all},
-                          .all = {.share = &fair->of_all}};
+    *fair = (struct fair){.loop = loop, .make_room = make_room, .context = context};
     ev_init(&fair->timer, on_tick);
     fair->timer.data = fair;
     return fair;
@@ -99,15 +115,16 @@ void fair_free(struct fair *fair)
             mem_free(account);
         }
     mem_free(fair->buckets);
+    mem_free(fair->proxies);
     mem_free(fair);
 }
 
 void fair_configure(struct fair *fair, uint64_t rate, size_t clients_max)
 {
+    if (fair->rate != (double)rate)
+        fair->paid_at = 0; /* the price of the old rate says nothing about the new one */
     fair->rate = (double)rate;
-    fair->of_address.clients_max = clients_max / 4;
-    fair->of_guests.clients_max = clients_max / 2;
-    fair->of_all.clients_max = clients_max * 3 / 4;
+    fair->users_max = clients_max * 3 / 4;
 }
 
 /* --- accounts --------------------------------------------------------------------------------------------------------- */
@@ -129,27 +146,63 @@ static struct fair_account *find_account(struct fair *fair, uint64_t key, double
     }
     if (*place == NULL) {
         *place = mem_zalloc(1, sizeof **place);
-        **place = (struct fair_account){.share = &fair->of_user, .key = key};
+        **place = (struct fair_account){.share = &of_user, .key = key};
     }
     return *place;
 }
 
-static void spend(struct fair_account *account, double seconds, double now)
+static struct fair_account *visitor_of(struct fair_account *account)
 {
-    account->paid_at = (account->paid_at > now ? account->paid_at : now) + seconds;
+    return account->parent != NULL ? account->parent : account;
 }
 
-static void charge(const struct fair *fair, struct fair_account *account, uint64_t cost, double now)
+static void spend(double *paid_at, double seconds, double now)
 {
-    for (; account != NULL && fair->rate > 0; account = account->parent)
-        spend(account, (double)cost / (fair->rate * account->share->rates), now);
+    *paid_at = fmax(*paid_at, now) + seconds;
 }
 
-void fair_leave(struct fair_client *client)
+/* While visitors together spend more than the node's rate, the node's debt grows, and the price with it. That lowers the rate of every
+ * account until the sum fits, which only those notice who use up theirs. */
+static void charge(struct fair *fair, struct fair_account *account, double cost, double now)
 {
+    if (fair->rate == 0)
+        return;
+    const double price = fmax(1, (fair->paid_at - now) / PRICE_SECONDS);
+    spend(&fair->paid_at, cost / (fair->rate * of_node.rates), now);
+    fair->paid_at = fmin(fair->paid_at, now + NODE_DEBT_SECONDS);
+    for (; account != NULL; account = account->parent)
+        spend(&account->paid_at, price * cost / (fair->rate * account->share->rates), now);
+}
+
+/* Takes the deposit for a call's arguments, or with `sign` -1 returns it. It has no price, so both are equal. */
+static void deposit(const struct fair *fair, struct fair_call call, double sign, double now)
+{
+    for (struct fair_account *account = call.account; account != NULL && fair->rate > 0; account = account->parent)
+        spend(&account->paid_at, sign * call.args_bytes * DEPOSIT_PER_BYTE / (fair->rate * account->share->rates),
+              now);
+}
+
+/* True if `limit` requests are in progress at the node, and this visitor has at least an equal part of them. */
+static bool has_its_part(const struct fair *fair, struct fair_account *account, size_t limit)
+{
+    return fair->calls >= limit && visitor_of(account)->calls * fair->callers >= limit;
+}
+
+size_t fair_connections(const struct fair_client *client)
+{
+    return client->account != NULL ? visitor_of(client->account)->clients : 0;
+}
+
+void fair_leave(struct fair *fair, struct fair_client *client)
+{
+    if (client->account == NULL)
+        return;
     for (struct fair_account *account = client->account; account != NULL; account = account->parent)
         account->clients--;
+    fair->users -= client->is_user;
+    fair->guests -= client->account->parent != NULL;
     client->account = NULL;
+    client->is_user = false;
 }
 
 /* --- addresses -------------------------------------------------------------------------------------------------------- */
@@ -170,13 +223,44 @@ static bool read_address(struct slice text, uint8_t address[ADDRESS_BYTES])
     return inet_pton(AF_INET, host, address + sizeof mapped_v4) == 1;
 }
 
-static bool is_private(const uint8_t address[ADDRESS_BYTES])
+bool fair_read_range(struct slice text, struct fair_range *range)
 {
-    static const uint8_t loopback[ADDRESS_BYTES] = {[15] = 1};
-    const uint8_t *v4 = address + sizeof mapped_v4;
-    if (memcmp(address, mapped_v4, sizeof mapped_v4) != 0)
-        return (address[0] & 0xfe) == 0xfc || memcmp(address, loopback, sizeof loopback) == 0;
-    return v4[0] == 127 || v4[0] == 10 || (v4[0] == 172 && v4[1] >> 4 == 1) || (v4[0] == 192 && v4[1] == 168);
+    char copy[64], *end = NULL;
+    snprintf(copy, sizeof copy, "%.*s", (int)text.size, (const char *)text.data);
+    char *slash = strchr(copy, '/');
+    const unsigned long most = strchr(copy, ':') != NULL ? 128 : 32;
+    const unsigned long bits = slash != NULL ? strtoul(slash + 1, &end, 10) : most;
+    if (slash != NULL)
+        *slash = 0;
+    memcpy(range->address, mapped_v4, sizeof mapped_v4);
+    range->bits = (unsigned)(128 - most + bits);
+    return text.size < sizeof copy && bits <= most && (slash == NULL || (end > slash + 1 && *end == 0)) &&
+           inet_pton(most == 32 ? AF_INET : AF_INET6, copy, range->address + (128 - most) / 8) == 1;
+}
+
+void fair_trust(struct fair *fair, const char *proxies)
+{
+    const char *list =
+        proxies != NULL ? proxies : "127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,::1,fc00::/7";
+    for (size_t size = 0; *list != 0; list += size + (list[size] == ',')) {
+        size = strcspn(list, ",");
+        fair->proxies = mem_realloc(fair->proxies, (fair->proxies_count + 1) * sizeof *fair->proxies);
+        fair->proxies_count += fair_read_range(slice_make(list, size), &fair->proxies[fair->proxies_count]);
+    }
+}
+
+static bool is_proxy(const struct fair *fair, const char *peer)
+{
+    uint8_t address[ADDRESS_BYTES];
+    if (!read_address(slice_text(peer), address))
+        return false;
+    for (const struct fair_range *range = fair->proxies; range < fair->proxies + fair->proxies_count; range++) {
+        const unsigned bytes = range->bits / 8, rest = range->bits % 8;
+        if (memcmp(address, range->address, bytes) == 0 &&
+            (rest == 0 || (address[bytes] ^ range->address[bytes]) >> (8 - rest) == 0))
+            return true;
+    }
+    return false;
 }
 
 /* One IPv6 subscriber has a whole /64. Never 0. */
@@ -188,24 +272,35 @@ static uint64_t address_key(struct slice text)
     return hash64(address, memcmp(address, mapped_v4, sizeof mapped_v4) == 0 ? ADDRESS_BYTES : 8) | 1;
 }
 
-void fair_forwarded_for(struct fair_client *client, const char *peer, struct slice field)
+static uint64_t origin_key(const struct fair_client *client, const char *peer)
 {
-    uint8_t address[ADDRESS_BYTES];
+    return client->forwarded_for != 0 ? client->forwarded_for : address_key(slice_text(peer));
+}
+
+void fair_enter(struct fair *fair, struct fair_client *client, const char *peer)
+{
+    fair_leave(fair, client);
+    /* The key itself counts the address's new guests. */
+    client->account = find_account(fair, ~origin_key(client, peer), now_seconds());
+    client->account->share = &of_address;
+    client->account->clients++;
+}
+
+void fair_forwarded_for(struct fair *fair, struct fair_client *client, const char *peer, struct slice field)
+{
     client->forwarded_for = 0;
-    if (field.size == 0 || !read_address(slice_text(peer), address) || !is_private(address))
+    client->untrusted = field.size > 0 && !is_proxy(fair, peer);
+    if (field.size == 0 || client->untrusted)
         return;
     size_t last = field.size; /* the proxy has added the last element; the client may have written the others */
     while (last > 0 && field.data[last - 1] != ',')
         last--;
     client->forwarded_for = address_key(slice_make(field.data + last, field.size - last));
+    if (client->account != NULL && !client->is_user)
+        fair_enter(fair, client, peer);
 }
 
 /* --- requests --------------------------------------------------------------------------------------------------------- */
-
-static uint64_t origin_key(const struct fair_client *client, const char *peer)
-{
-    return client->forwarded_for != 0 ? client->forwarded_for : address_key(slice_text(peer));
-}
 
 /* Makes the connection one of this user's. Returns false if there is no room for it.
  * Identities of guests are free, so the guests of one address also share an account. An account has one parent, so a guest has a
@@ -216,38 +311,42 @@ static bool join(struct fair *fair, struct fair_client *client, const char *peer
     const uint64_t key = hash64(user.data, user.size) ^ origin;
     if (client->account != NULL && client->account->key == key)
         return true;
-    fair_leave(client);
-    struct fair_account *parent = &fair->all;
-    if (origin != 0) {
-        parent = find_account(fair, ~origin, now); /* `origin` itself counts the address's new guests */
-        parent->share = &fair->of_address;
-        parent->parent = &fair->guests;
-    }
-    parent->clients++; /* so that the search does not free it */
+    fair_leave(fair, client);
+    if (origin != 0)
+        fair_enter(fair, client, peer); /* which also keeps the next search from freeing the address's account */
     struct fair_account *own = find_account(fair, key, now);
-    parent->clients--;
-    own->parent = parent;
-    for (const struct fair_account *account = own; account != NULL; account = account->parent)
-        if (account->clients >= account->share->clients_max)
-            return false;
-    for (struct fair_account *account = own; account != NULL; account = account->parent)
-        account->clients++;
+    own->parent = client->account;
+    own->clients++;
     client->account = own;
-    return true;
+    client->is_user = true;
+    fair->users++;
+    fair->guests += origin != 0;
+    if (own->clients <= USER_CLIENTS_MAX &&
+        (fair->users <= fair->users_max || fair->make_room(fair->context, fair_connections(client))))
+        return true;
+    fair_leave(fair, client);
+    return false;
 }
 
 static enum fair_verdict judge_new_guest(struct fair *fair, const struct fair_client *client, const char *peer)
 {
     const double now = now_seconds();
+    if (client->untrusted && now >= fair->ignored_until) {
+        fair->ignored_until = now + IGNORED_SECONDS;
+        LOG(LOG_WARN, "net", "X-Forwarded-For from %s is ignored; if that is your proxy, pass --trusted-proxy",
+            peer);
+    }
     struct fair_account *account = find_account(fair, origin_key(client, peer), now);
     if (account->paid_at + GUEST_SECONDS > now + GUEST_BURST_SECONDS)
         return FAIR_NEW_GUESTS;
-    spend(account, GUEST_SECONDS, now);
+    spend(&account->paid_at, GUEST_SECONDS, now);
     return FAIR_ADMITTED;
 }
 
-static enum fair_verdict judge(const struct fair_account *account, double now)
+static enum fair_verdict judge(const struct fair *fair, struct fair_account *account, double now)
 {
+    if (has_its_part(fair, account, of_node.calls_max))
+        return FAIR_REQUESTS;
     for (; account != NULL; account = account->parent) {
         if (account->paid_at > now + BURST_SECONDS)
             return FAIR_RATE;
@@ -257,66 +356,99 @@ static enum fair_verdict judge(const struct fair_account *account, double now)
     return FAIR_ADMITTED;
 }
 
+static double cost_of(const struct request *request)
+{
+    /* A malformed request has no name, and its bytes are no values. */
+    struct pack_reader reader = pack_reader_make(request->name.size > 0 ? request->args : request->name);
+    struct pack_item item;
+    double cost = REQUEST_COST + (double)request->args.size;
+    while (pack_rest(&reader).size > 0 && pack_read(&reader, &item) == STATUS_OK)
+        cost += VALUE_COST;
+    return cost;
+}
+
 static enum fair_verdict judge_user(struct fair *fair, struct fair_client *client, const char *peer,
-                                    const struct request *request, struct fair_account **charged)
+                                    struct request *request, struct fair_call *call)
 {
     const double now = now_seconds();
     if (!join(fair, client, peer, request->user, now))
         return FAIR_CONNECTIONS;
-    const enum fair_verdict verdict = judge(client->account, now);
+    const enum fair_verdict verdict = judge(fair, client->account, now);
     if (verdict != FAIR_ADMITTED) {
         /* Clients take a refused ping for a dead node, and a refused unwatch would leave its live query running. */
-        fair_pause(fair, client);
         const bool is_free = slice_equal(request->name, slice_text("tidelock.ping")) ||
                              slice_equal(request->name, slice_text("tidelock.unwatch"));
+        if (is_free)
+            fair_pause(fair, client, request->args.size);
         return is_free ? FAIR_ADMITTED : verdict;
     }
-    *charged = client->account;
-    charge(fair, *charged, REQUEST_COST + request->args.size, now);
-    for (struct fair_account *account = *charged; account != NULL; account = account->parent)
+    struct fair_account *visitor = visitor_of(client->account);
+    request->visitor = visitor->key;
+    request->timeout_ms = request->timeout_ms < TIMEOUT_MS_MAX ? request->timeout_ms : TIMEOUT_MS_MAX;
+    call->account = client->account;
+    charge(fair, call->account, cost_of(request), now);
+    deposit(fair, *call, 1, now);
+    fair->calls++;
+    fair->callers += visitor->calls == 0;
+    for (struct fair_account *account = call->account; account != NULL; account = account->parent)
         if (account->calls++ == 0)
             account->active_at = fair->tick;
     return FAIR_ADMITTED;
 }
 
 enum fair_verdict fair_begin(struct fair *fair, struct fair_client *client, const char *peer,
-                             const struct request *request, struct fair_account **charged)
+                             struct request *request, struct fair_call *call)
 {
     enum fair_verdict verdict = FAIR_ADMITTED;
     const bool is_operator = request->proven || request->token != NULL;
-    *charged = NULL;
+    *call = (struct fair_call){.args_bytes = (uint32_t)request->args.size};
     if (!is_operator && slice_equal(request->name, slice_text("tidelock.guest")))
         verdict = judge_new_guest(fair, client, peer);
     else if (user_is_end_user(request->user))
-        verdict = judge_user(fair, client, peer, request, charged);
-    else
-        fair_leave(client);
+        verdict = judge_user(fair, client, peer, request, call);
+    else if (is_operator || client->is_user)
+        fair_leave(fair, client);
     if (verdict != FAIR_ADMITTED) {
-        fair_pause(fair, client);
+        fair_pause(fair, client, request->args.size);
         fair->verdicts[verdict]++;
     }
     return verdict;
 }
 
-void fair_end(struct fair *fair, struct fair_account *charged, uint64_t cost)
+void fair_end(struct fair *fair, struct fair_call call, uint64_t cost, bool wasted)
 {
-    charge(fair, charged, cost, now_seconds());
-    for (struct fair_account *account = charged; account != NULL; account = account->parent) {
+    const double now = now_seconds();
+    if (!wasted)
+        deposit(fair, call, -1, now);
+    charge(fair, call.account, (double)cost, now);
+    fair->calls--;
+    fair->callers -= visitor_of(call.account)->calls == 1;
+    for (struct fair_account *account = call.account; account != NULL; account = account->parent) {
         account->calls--;
         account->active_at = fair->tick;
     }
 }
 
-void fair_pause(const struct fair *fair, struct fair_client *client)
+/* The pauses of one visitor add up, so that more connections bring it no more refusals. */
+void fair_pause(const struct fair *fair, struct fair_client *client, size_t bytes)
 {
-    client->paused_until = fair->tick + 1;
+    uint64_t *until = client->account != NULL ? &visitor_of(client->account)->paused_until : &client->paused_until;
+    const uint64_t ticks = (*until > fair->tick ? *until - fair->tick : 0) + 1 + bytes / BYTES_PER_TICK;
+    client->paused_until = *until = fair->tick + (ticks < PAUSE_TICKS_MAX ? ticks : PAUSE_TICKS_MAX);
+}
+
+void fair_share_pause(struct fair_client *client)
+{
+    client->paused_until = visitor_of(client->account)->paused_until;
 }
 
 bool fair_may_read(struct fair *fair, const struct fair_client *client)
 {
     bool waits = client->paused_until > fair->tick;
-    for (const struct fair_account *account = client->account; account != NULL; account = account->parent)
-        waits |= account->calls >= account->share->calls_wait && fair->tick < account->active_at + STALLED_TICKS;
+    for (struct fair_account *account = client->is_user ? client->account : NULL; account != NULL;
+         account = account->parent)
+        waits |= fair->tick < account->active_at + STALLED_TICKS &&
+                 (account->calls >= account->share->calls_wait || has_its_part(fair, account, of_node.calls_wait));
     if (waits && !ev_is_active(&fair->timer)) {
         ev_timer_set(&fair->timer, TICK_SECONDS, 0.);
         ev_timer_start(fair->loop, &fair->timer);
@@ -333,8 +465,11 @@ void fair_write_metrics(const struct fair *fair, struct buffer *out)
 {
     static const char name[] = "tidelock_throttled_total";
     metrics_gauge(out, "tidelock_end_user_clients", "Connections of end users, guests included.",
-                  (double)fair->all.clients);
-    metrics_gauge(out, "tidelock_guest_clients", "Connections of guests.", (double)fair->guests.clients);
+                  (double)fair->users);
+    metrics_gauge(out, "tidelock_guest_clients", "Connections of guests.", (double)fair->guests);
+    metrics_gauge(out, "tidelock_forwarded_for_ignored",
+                  "1 if a request for a guest came lately with X-Forwarded-For, but not from a trusted proxy.",
+                  now_seconds() < fair->ignored_until);
     metrics_head(out, name, "counter",
                  "Requests of end users that were refused with BUSY, by the limit that they met.");
     for (enum fair_verdict verdict = FAIR_RATE; verdict < FAIR_VERDICTS; verdict++)

@@ -88,7 +88,11 @@ struct live_query {
     enum live_kind kind;
     bool shared;         /* end users of one kind follow it together; in place of a ticket it has the kind */
     uint32_t residents;  /* followers whose `home` it is */
-    uint16_t user_slot;  /* in live_queries.of_user */
+    uint64_t queued;     /* live_queries.visitor_turns when it began to wait. */
+    uint32_t cost;       /* The cost of its last run. */
+    uint16_t visitor;    /* The slot of its user's account in live_queries.accounts. */
+    uint16_t payer;      /* The slot of the account that pays for its current run. */
+    uint16_t user_slot;  /* in live_queries.accounts */
     bool by_name;        /* its only argument is a map of all by name (requests/names.c) */
     bool of_tasks;       /* at its last answer, it was a query that the host adds to a service with tasks */
     bool migrating;      /* its last run found the mount busy */
@@ -105,6 +109,15 @@ enum { LIVE_BUCKETS = 4096 };
 
 struct live_queue {
     uint32_t first, last; /* numbers; 0: none */
+};
+
+/* What the users and visitors (net/client/fair.h) with one hash hold and owe. */
+struct live_account {
+    uint64_t paid_at_us; /* The boot time at which user_rate has paid for the visitor's runs. */
+    uint64_t turn_ended; /* live_queries.visitor_turns when the visitor last used up a turn. */
+    uint32_t turn_cost;  /* The expected cost of the runs that it has begun since. */
+    uint32_t of_visitor; /* The visitor's subscriptions. */
+    uint32_t of_user;    /* The user's subscriptions. */
 };
 
 /* The runs of one kind of query. */
@@ -128,13 +141,15 @@ struct live_queries {
     uint32_t free;                        /* The first free number, or 0. */
     OWNED_BY(requests) uint32_t *buckets; /* A hash table of the queries by their `bytes`, or NULL. */
     struct live_lane lanes[LIVE_KINDS];
-    struct live_queue pausing;            /* The queries in LIVE_PAUSING. */
-    OWNED_BY(requests) uint16_t *of_user; /* Subscriptions of end users, by a hash of the user, or NULL. */
-    raft_index code_index;                /* The applied index when `all_hit` was last set. */
-    size_t bytes;                         /* The sum of all queries' `bytes.size`. */
-    bool all_hit;                         /* The code, a limit or the whole state has changed. */
-    struct buffer ended;                  /* The numbers that the machine has yet to forget, as uint32_t. */
-    uint64_t serial;                      /* The serial of the last answer (struct replica_live). */
+    struct live_queue pausing;                        /* The queries in LIVE_PAUSING. */
+    OWNED_BY(requests) struct live_account *accounts; /* Indexed by a 16-bit hash, or NULL. */
+    uint64_t visitor_turns;                           /* Counts the turns that visitors have used up. */
+    uint32_t sampled;                                 /* The last query that make_room looked at. */
+    raft_index code_index;                            /* The applied index when `all_hit` was last set. */
+    size_t bytes;                                     /* The sum of all queries' `bytes.size`. */
+    bool all_hit;                                     /* The code, a limit or the whole state has changed. */
+    struct buffer ended; /* The numbers that the machine has yet to forget, as uint32_t. */
+    uint64_t serial;     /* The serial of the last answer (struct replica_live). */
 
     struct owners bases; /* Finds a struct live_base by its hash. */
     size_t base_bytes;

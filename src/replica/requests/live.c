@@ -40,6 +40,10 @@ enum {
     USER_LIVE_MAX = 64,          /* subscriptions of one end user */
     USER_ARGS_MAX = 4096,        /* bytes of the arguments of each */
     USER_LANE_RATES = 10,        /* the runs of each kind of end user may spend so many times user_rate */
+    LANE_BURST_MS = 1000,        /* an idle lane may spend the rate of so long at once */
+    VISITOR_BURST_MS = 100,      /* the same for a visitor, whose runs may spend user_rate */
+    VISITOR_TURN_COST = 100000,  /* after runs of this cost, a visitor's waiting queries go behind the others */
+    SAMPLED_QUERIES = 64,        /* for the visitor that holds most */
     FOLLOWER_BYTES = 512,        /* a node takes one follower for so many bytes of MEMORY_STREAMS */
     LIVE_PAUSE_MS = 20,          /* after a run, before the next one of the same query */
     LIVE_ASK_MS = 50,            /* between two looks at followers that are behind */
@@ -82,6 +86,7 @@ static void hit(struct replica *replica, uint32_t number)
     if (query->state != LIVE_QUIET || query->followers == NULL)
         return;
     query->state = LIVE_WAITING;
+    query->queued = replica->live.visitor_turns;
     push(replica, &replica->live.lanes[query->kind].waiting, number);
 }
 
@@ -163,8 +168,10 @@ static void tell_ended(struct replica *replica)
 static void count_for_user(struct replica *replica, uint32_t home, int change)
 {
     const struct live_query *query = query_of(replica, home);
-    if (query->kind != LIVE_OF_TOKEN)
-        replica->live.of_user[query->user_slot] = (uint16_t)(replica->live.of_user[query->user_slot] + change);
+    if (query->kind == LIVE_OF_TOKEN)
+        return;
+    replica->live.accounts[query->user_slot].of_user += (uint32_t)change;
+    replica->live.accounts[query->visitor].of_visitor += (uint32_t)change;
 }
 
 static void link_follower(struct replica *replica, struct live_follower *follower, uint32_t number)
@@ -216,8 +223,12 @@ static void move_follower(struct replica *replica, struct live_follower *followe
 static void share(struct replica *replica, uint32_t number)
 {
     const struct live_query *own = query_of(replica, number);
-    struct live_query wanted = {
-        .name_size = own->name_size, .ticket_size = 1, .by_name = own->by_name, .kind = own->kind, .shared = true};
+    struct live_query wanted = {.name_size = own->name_size,
+                                .ticket_size = 1,
+                                .by_name = own->by_name,
+                                .kind = own->kind,
+                                .shared = true,
+                                .payer = own->visitor};
     buffer_append(&wanted.bytes, own->bytes.data, own->bytes.size - own->ticket_size);
     buffer_append_byte(&wanted.bytes, (uint8_t)own->kind);
     const uint32_t shared = find_query(replica, wanted);
@@ -232,15 +243,17 @@ static void unshare(struct replica *replica, uint32_t number)
         move_follower(replica, query->followers, query->followers->home);
 }
 
+static void end_follower(struct replica *replica, struct live_follower *follower, struct slice error)
+{
+    const struct replica_live end = {.request = follower->request, .ended = true, .value = error};
+    replica->env.live_tell(replica->env.context, follower->owned.owner, &end);
+    drop_follower(replica, follower);
+}
+
 static void end_followers(struct replica *replica, uint32_t number, struct slice error)
 {
-    const struct live_query *query = query_of(replica, number);
-    while (query->followers != NULL) {
-        struct live_follower *follower = query->followers;
-        const struct replica_live end = {.request = follower->request, .ended = true, .value = error};
-        replica->env.live_tell(replica->env.context, follower->owned.owner, &end);
-        drop_follower(replica, follower);
-    }
+    while (query_of(replica, number)->followers != NULL)
+        end_follower(replica, query_of(replica, number)->followers, error);
 }
 
 bool replica_live_stop(struct replica *replica, const void *context, uint64_t request)
@@ -517,14 +530,41 @@ static bool is_urgent(const struct live_query *query)
            memcmp(query->bytes.data + query->name_size - size, ready, size) == 0;
 }
 
-/* End users' runs are paced by their cost, because no request of theirs pays for them. */
-static void charge_lane(struct replica *replica, enum live_kind kind, uint32_t cost)
+static void spend(const struct replica *replica, uint64_t *paid_at_us, uint32_t cost, uint64_t rates)
 {
-    struct live_lane *lane = &replica->live.lanes[kind];
     const uint64_t now_us = replica->now.boot_ms * 1000;
-    if (cost > 0)
-        lane->free_at_us = (lane->free_at_us > now_us ? lane->free_at_us : now_us) +
-                           (uint64_t)cost * 1000000 / (USER_LANE_RATES * replica->machine.user_rate);
+    *paid_at_us = (*paid_at_us > now_us ? *paid_at_us : now_us) +
+                  (uint64_t)cost * 1000000 / (rates * replica->machine.user_rate);
+}
+
+/* End users' runs are paced by their cost, because no request of theirs pays for them. */
+static void charge_run(struct replica *replica, const struct live_query *query, uint32_t cost)
+{
+    if (cost == 0 || query->kind == LIVE_OF_TOKEN)
+        return;
+    spend(replica, &replica->live.lanes[query->kind].free_at_us, cost, USER_LANE_RATES);
+    spend(replica, &replica->live.accounts[query->payer].paid_at_us, cost, 1);
+}
+
+/* Chooses a follower's visitor to pay for the next run. Returns false if each is in debt, or has had a turn while the query waited. */
+static bool find_payer(struct replica *replica, struct live_query *query)
+{
+    if (query->kind == LIVE_OF_TOKEN)
+        return true;
+    for (const struct live_follower *follower = query->followers; follower != NULL; follower = follower->next) {
+        query->payer = query_of(replica, follower->home)->visitor;
+        struct live_account *account = &replica->live.accounts[query->payer];
+        if (account->turn_ended > query->queued ||
+            account->paid_at_us / 1000 > replica->now.boot_ms + VISITOR_BURST_MS)
+            continue;
+        account->turn_cost += query->cost;
+        if (account->turn_cost >= VISITOR_TURN_COST) {
+            account->turn_cost = 0;
+            account->turn_ended = ++replica->live.visitor_turns;
+        }
+        return true;
+    }
+    return false;
 }
 
 /* Returns the boot_ms from which the lane may begin a run; UINT64_MAX: not until something else happens. */
@@ -534,7 +574,7 @@ static uint64_t lane_due_at(const struct replica *replica, enum live_kind kind)
     if (replica->shutdown.stopping || lane->waiting.first == 0 ||
         lane->running >= (kind == LIVE_OF_TOKEN ? LIVE_RUNS_MAX : USER_RUNS_MAX))
         return UINT64_MAX;
-    return lane->free_at_us / 1000;
+    return lane->free_at_us / 1000 > LANE_BURST_MS ? lane->free_at_us / 1000 - LANE_BURST_MS : 0;
 }
 
 /* Reports an error once, however often the query runs into it. A shared query's followers run their own after a failure. */
@@ -557,8 +597,9 @@ static void answered(struct replica *replica, const struct pending *request, boo
         ok && request->usage.shareable && !replica->live.all_hit && index >= replica->live.code_index;
     if (query->shared && !shareable && index > 0)
         unshare(replica, number);
+    query->cost = request->usage.cost;
     if (!first)
-        charge_lane(replica, query->kind, request->usage.cost);
+        charge_run(replica, query, request->usage.cost);
     if (ok || index > 0)
         query->late_at = 0;
     /* The machine learns only later what a long query has read. */
@@ -667,7 +708,7 @@ static void attempt_step(struct replica *replica, struct live_step *step)
 static void run(struct replica *replica, uint32_t number)
 {
     struct live_query *query = query_of(replica, number);
-    if (begin_run(replica, number) == NULL) {
+    if (!find_payer(replica, query) || begin_run(replica, number) == NULL) {
         query->hit = true;
         query->state = LIVE_PAUSING;
         query->pause_until = replica->now.boot_ms + LIVE_PAUSE_MS;
@@ -893,22 +934,56 @@ static void refuse(struct replica *replica, uint64_t client, enum error_code cod
     buffer_close(&error);
 }
 
-/* Refuses a subscription for which there is no room. Guests leave half of the node's, and other end users a quarter. */
+/* Ends a subscription of the visitor that holds most in a sample, if that is more than the visitor of `wanted` would. */
+static bool make_room(struct replica *replica, const struct live_query *wanted)
+{
+    struct live_queries *live = &replica->live;
+    uint32_t most = live->accounts[wanted->visitor].of_visitor + 1, number = 0;
+    for (int i = 0; i < SAMPLED_QUERIES && live->count > 1; i++) {
+        live->sampled = live->sampled % (uint32_t)(live->count - 1) + 1;
+        const struct live_query *query = query_of(replica, live->sampled);
+        const struct live_query *home =
+            query_of(replica, query->followers != NULL ? query->followers->home : live->sampled);
+        if (query->followers != NULL && query->kind != LIVE_OF_TOKEN &&
+            live->accounts[home->visitor].of_visitor > most) {
+            most = live->accounts[home->visitor].of_visitor;
+            number = live->sampled;
+        }
+    }
+    if (number == 0)
+        return false;
+    struct buffer error = {0};
+    error_pack(&error, ERROR_BUSY,
+               "this node is full, and this user or address has the most live queries; try another node");
+    end_follower(replica, query_of(replica, number)->followers, buffer_slice(&error));
+    forget_unused(replica, number);
+    buffer_close(&error);
+    return true;
+}
+
+/* True if one more subscription fits into so many eighths of what the node takes. */
+static bool fits(const struct live_queries *live, size_t args_size, size_t eighths)
+{
+    const size_t ended = live->ended.size / sizeof(uint32_t); /* the machine has not heard of their end */
+    const size_t count = (live->followers + live->asking + ended) * 8 / eighths;
+    const size_t bytes_max = memory_share(MEMORY_STREAMS);
+    return (count < REPLICA_LIVE_MAX || count < live->followers_max) && count < bytes_max / FOLLOWER_BYTES &&
+           (live->bytes + args_size) * 8 / eighths <= bytes_max;
+}
+
+/* Refuses a subscription for which there is no room. End users leave a quarter of the node's to tokens. One that displaces another
+ * may exceed that a little, because the other may be smaller, and is freed later. */
 static bool admit(struct replica *replica, uint64_t client, const struct live_query *query, size_t args_size)
 {
-    static const size_t quarters[LIVE_KINDS] = {[LIVE_OF_TOKEN] = 4, [LIVE_OF_USER] = 3, [LIVE_OF_GUEST] = 2};
     const struct live_queries *live = &replica->live;
-    const size_t ended = live->ended.size / sizeof(uint32_t); /* the machine has not heard of their end */
-    const size_t count = (live->followers + live->asking + ended) * 4 / quarters[query->kind];
-    const size_t bytes = (live->bytes + args_size) * 4 / quarters[query->kind];
-    const size_t bytes_max = memory_share(MEMORY_STREAMS);
-    if (query->kind != LIVE_OF_TOKEN && args_size > USER_ARGS_MAX)
+    const bool of_user = query->kind != LIVE_OF_TOKEN;
+    if (of_user && args_size > USER_ARGS_MAX)
         refuse(replica, client, ERROR_TOO_LARGE,
                "the arguments of an end user's live query may have at most 4 KiB");
-    else if (query->kind != LIVE_OF_TOKEN && live->of_user[query->user_slot] >= USER_LIVE_MAX)
+    else if (of_user && live->accounts[query->user_slot].of_user >= USER_LIVE_MAX)
         refuse(replica, client, ERROR_BUSY, "this user has 64 live queries at this node; stop one first");
-    else if ((count >= REPLICA_LIVE_MAX && count >= live->followers_max) || count >= bytes_max / FOLLOWER_BYTES ||
-             bytes > bytes_max)
+    else if (!fits(live, args_size, of_user ? 7 : 8) ||
+             (of_user && !fits(live, args_size, 6) && !make_room(replica, query)))
         refuse(replica, client, ERROR_BUSY, "too many live queries at this node; try another node");
     else
         return true;
@@ -934,8 +1009,9 @@ void replica_live(struct replica *replica, uint64_t client, const struct request
     if (user_is_end_user(from->user)) {
         wanted.kind = user_is_guest(from->user) ? LIVE_OF_GUEST : LIVE_OF_USER;
         wanted.user_slot = (uint16_t)hash64(from->user.data, from->user.size);
-        if (live->of_user == NULL)
-            live->of_user = mem_zalloc(UINT16_MAX + 1, sizeof *live->of_user);
+        wanted.payer = wanted.visitor = from->visitor != 0 ? (uint16_t)(from->visitor >> 16) : wanted.user_slot;
+        if (live->accounts == NULL)
+            live->accounts = mem_zalloc(UINT16_MAX + 1, sizeof *live->accounts);
     }
     if (!admit(replica, client, &wanted, query.args.size))
         return;
@@ -972,7 +1048,7 @@ void live_free_all(struct replica *replica)
     replica_live_steps(replica, NULL); /* without followers, it only frees them */
     for (uint32_t number = 1; number < live->count; number++)
         buffer_close(&query_of(replica, number)->bytes);
-    mem_free(live->of_user);
+    mem_free(live->accounts);
     mem_free(live->queries);
     mem_free(live->buckets);
     buffer_close(&live->ended);

@@ -95,6 +95,16 @@ static void refuse_snapshots(struct replica *replica)
     }
 }
 
+/* True for a waiting read of an end user who has left. A client that has closed only its sending side looks the same, so a read
+ * gets a second. */
+static bool is_abandoned(const struct replica *replica, const struct pending *request)
+{
+    return request->of_end_user && request->state == REQUEST_READING && request->origin == 0 &&
+           request->client != REPLICA_NOBODY && replica->env.has_left != NULL &&
+           request->deadline + 1000 <= replica->now.boot_ms + request->timeout_ms &&
+           replica->env.has_left(replica->env.context, request->client);
+}
+
 void requests_scan(struct replica *replica)
 {
     if (!requests_begin_scan(replica))
@@ -106,7 +116,7 @@ void requests_scan(struct replica *replica)
     for (uint32_t i = 0; i < replica->requests.capacity; i++) {
         struct pending *request = &replica->requests.slots[i];
         if (request->state == REQUEST_FREE || forward_gives_up(replica, request) ||
-            request->deadline > replica->now.boot_ms)
+            (request->deadline > replica->now.boot_ms && !is_abandoned(replica, request)))
             continue;
         bool sent =
             request->state == REQUEST_FORWARDED || (request->state == REQUEST_PROPOSED && request->index > 0);
