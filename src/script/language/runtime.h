@@ -42,6 +42,8 @@
  *       an import moves ctx.id past the ids in its keys, and can refuse to replace rows (machine/apply/import.h)
  *       the SCRIPT_ERROR of a migrate names the last row that a loop read
  *       errors are public or private by their origin (script/language/error_origin.h)
+ *       issuers have conditions on claims (wire/issuer.h), and the audit trail records only how they change
+ *       on_login, and adopted guests (machine/apply/adoption.h)
  *       time zones (script/module/time_zones.h); HMAC
  *       a policy waits for the zones and tags of members, and its transfers are spaced out (machine/membership/policy.c)
  *
