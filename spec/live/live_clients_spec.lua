@@ -5,6 +5,7 @@ local npm = require 'spec.support.npm'
 local JAVASCRIPT = {
   { 'sharing', 'shares identical queries, and gives each subscriber its own value', released = true },
   { 'limit', "reports an end user's 65th query, which delays no command", released = true },
+  { 'room', 'starts refused queries when another client of the user makes room', released = true },
   { 'patches', 'gets about the change when rows change and move' },
   { 'skipped', 'has the right value after the node has skipped results' },
   { 'token', 'shows one state under constant writes, also with a long query' },
@@ -15,6 +16,7 @@ local JAVASCRIPT = {
 }
 local PYTHON = {
   { 'sharing', "shares identical queries, and reports an end user's 65th", released = true },
+  { 'room', 'reports a query that has lost its place, and resumes it when there is room', released = true },
   { 'together', 'shows one state under constant writes, and after reconnecting' },
 }
 

@@ -7,7 +7,7 @@ const { connect } = await import(`${folder}/client.mjs`), Socket = createRequire
 
 // Returns a client, and what its sockets have done.
 function open(options) {
-  const wire = { bytes: 0, subscriptions: 0, sockets: [] }
+  const wire = { bytes: 0, subscriptions: 0, asked: [], sockets: [] }
   class WebSocket extends Socket {
     constructor(url) {
       super(url)
@@ -16,6 +16,7 @@ function open(options) {
     }
     send(text) {
       wire.subscriptions += text.includes('"tidelock.live"') - text.includes('"tidelock.unwatch"')
+      if (text.includes('"tidelock.live"')) wire.asked.push(JSON.parse(text)[3][1][0])
       super.send(text)
     }
   }
@@ -72,7 +73,26 @@ const cases = {
     const [db, wire] = open({ guest: true }), values = [], errors = []
     for (let i = 0; i < 70; i++) db.board.count.live([`key ${i}`], count => { values[i] = count }, error => errors.push([error.code, error.ended]))
     assert.equal(await db.board.add('key 0'), values[0])
-    assert.deepEqual([values.length, errors, wire.sockets.length], [64, Array(6).fill(['BUSY', true]), 1])
+    assert.deepEqual([values.length, errors, wire.sockets.length], [64, Array(6).fill(['BUSY', false]), 1])
+  },
+
+  async room() {
+    const { token } = await (await fetch(`http://${address}/v1/guest`,
+      { method: 'POST', body: '[]', headers: { 'Content-Type': 'application/json' } })).json()
+    const [first] = open({ token }), [db, wire] = open({ token }), shown = [], late = []
+    for (let i = 0; i < 64; i++) first.board.count.live([`first ${i}`], () => {})
+    await first.board.add('any')
+    const stops = Array.from({ length: 20 }, (_, i) =>
+      db.board.count.live([`room ${i}`], count => { shown[i] = count }, error => { shown[i] = error.code }))
+    await db.board.add('room 1')
+    db.board.count.live(['room 1'], count => late.push(count), error => late.push(error.code))
+    await until(() => wire.asked.length > 21)
+    assert.deepEqual([shown, wire.asked.slice(20, 22)], [Array(20).fill('BUSY'), ['room 0', 'room 0']])
+    stops[0]()
+    await first.close()
+    await until(() => shown.lastIndexOf('BUSY') === 0)
+    await db.board.add('room 1')
+    assert.deepEqual([late, wire.sockets.length], [['BUSY', 1, 2], 1])
   },
 
   async patches() {

@@ -1,5 +1,6 @@
 """The cases of live_clients_spec.lua: python3 live.py CASE ADDRESS."""
 import asyncio
+import contextlib
 import json
 import sys
 import urllib.request
@@ -9,10 +10,14 @@ import tidelock
 case, address = sys.argv[1:]
 
 
-def guest():
+def guest_token():
     request = urllib.request.Request(f'http://{address}/v1/guest', b'[]', {'Content-Type': 'application/json'})
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
-        return tidelock.aio.connect(address, token=json.load(response)['token'], timeout=60)
+        return json.load(response)['token']
+
+
+def guest(token=None):
+    return tidelock.aio.connect(address, token=token or guest_token(), timeout=60)
 
 
 async def sharing():
@@ -27,6 +32,30 @@ async def sharing():
         first = await db.live('board.cards')
         first.value.clear()
         assert len((await db.live('board.cards')).value) == 500
+
+
+async def room():
+    tidelock._streams.REFUSALS_MAX, tidelock._streams.ROOM_SECONDS, token = 1, 0.05, guest_token()
+    async with guest(token) as db, guest(token) as other:
+        live = await db.live('board.count', 'room')
+        count, reconnect, connected = await live.next(), asyncio.Event(), db._link.connected
+
+        async def held_back(deadline):
+            await reconnect.wait()
+            return await connected(deadline)
+
+        db._link.connected = held_back
+        db._link.move()
+        places = []
+        while len(places) < 64:
+            with contextlib.suppress(tidelock.Error):  # the node may still count the query of the closed connection
+                places.append(await other.live('board.count', f'other {len(places)}'))
+        reconnect.set()
+        [error] = await asyncio.gather(live.next(60), return_exceptions=True)
+        assert error.code == 'BUSY' and not live.closed
+        await db.board.add('any')
+        places.pop().close()
+        assert await live.next(60) == count
 
 
 async def together():

@@ -1,5 +1,5 @@
 // The application's live queries: identical ones share a stream, and all show one state of the cluster.
-import { TidelockError, notify } from './common.js'
+import { TidelockError, backoff, notify } from './common.js'
 import { encode, reviver } from './values.js'
 import { Stream } from './stream.js'
 /** @import { Connection } from './connection.js' */
@@ -43,6 +43,10 @@ export class LiveQueries {
   waiting = []
   /** @type {Connection | undefined} the connection whose step has followed the last result */
   agreedOn
+  /** @type {Set<LiveQuery>} those that the user's limit has refused, oldest first */
+  overLimit = new Set()
+  /** @type {any} until the oldest of them is tried again */
+  timer
 
   /** @param {Engine} engine */
   constructor(engine) {
@@ -73,6 +77,7 @@ export class LiveQueries {
     const query = { stream: new Stream(this.engine, 'tidelock.live', args, () => {}, { onError }), subscribers: new Set() }
     query.stream.onResult = (result, connection) => this.receive(query, result, connection)
     query.stream.onRefused = () => this.advance()
+    query.stream.onOverLimit = error => this.waitForRoom(query, error)
     this.engine.follow(query.stream)
     this.queries.set(key, query)
     return query
@@ -83,7 +88,39 @@ export class LiveQueries {
     query.stream.stop()
     this.queries.delete(key)
     this.held.delete(query)
+    this.overLimit.delete(query)
     queueMicrotask(() => this.advance())
+  }
+
+  /** @type {(query: LiveQuery, error: TidelockError) => void} */
+  waitForRoom(query, { code, message }) {
+    if (this.overLimit.has(query)) return
+    this.overLimit.add(query)
+    this.held.delete(query)
+    if (!this.timer) this.retryLater(0)
+    query.shown = query.latest = { index: 0, json: '', error: { code, message } }
+    for (const one of [...query.subscribers]) showResult(query, one)
+    this.advance()
+  }
+
+  /** @param {number} attempts */
+  retryLater(attempts) {
+    this.timer = setTimeout(() => this.retry(attempts + 1), 4 * backoff(attempts + 4))
+    this.timer.unref?.() // a closed client must not keep Node running
+  }
+
+  /**
+   * Only the oldest query asks for room, so that refusals do not use up the user's rate. If it is accepted, the next follows at once.
+   * @param {number} attempts
+   */
+  retry(attempts) {
+    const { engine } = this, [query] = this.overLimit
+    clearTimeout(this.timer)
+    this.timer = undefined
+    if (!query || engine.dialer.state === 'closed') return
+    this.retryLater(attempts)
+    if (!query.stream.connection) engine.due.add(query.stream)
+    engine.flush()
   }
 
   /** @type {(query: LiveQuery, result: any, connection: Connection) => void} */
@@ -98,6 +135,7 @@ export class LiveQueries {
     this.agreedOn = undefined
     if (connection.liveOptions) connection.onStep = () => this.step(connection)
     else this.step(connection) // 0.3.0 sends no steps
+    if (this.overLimit.delete(query)) this.retry(0)
   }
 
   /** @param {Connection} connection */

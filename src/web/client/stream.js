@@ -19,7 +19,10 @@ export class Stream {
   /** @type {string[]} the nodes that cannot resume from the position */
   lacking = []
   refused = false
+  overLimit = false // it waits until its user has room for another live query
   onRefused = () => {}
+  /** @type {(error: TidelockError) => void} must open the stream again later */
+  onOverLimit = () => {}
   /** @type {((result: any, connection: Connection) => void) | undefined} gets a live query's results in place of `onItem` */
   onResult
 
@@ -50,7 +53,7 @@ export class Stream {
       if (error) return this.interrupted(error)
       this.engine.unopened.delete(this)
       this.attempts = 0
-      this.refused = false
+      this.refused = this.overLimit = false
       this.lacking = []
       if (isLive(this)) this.receive(this.name, [first])
       else this.started(first.from)
@@ -92,8 +95,12 @@ export class Stream {
       if (connection.healthy || !this.lacking.includes(connection.url)) this.lacking.push(connection.url)
       if (this.lacking.length >= engine.dialer.urls.length) return this.end(error)
       connection.close(error.message)
-    } else if (error.code === 'BUSY' && USER_LIMIT.test(error.message) && (!this.position || this.attempts >= 2 * REFUSALS_MAX)) {
-      this.end(error) // one that resumes has waited, because the node may have counted those of the previous connection
+    } else if (error.code === 'BUSY' && (this.overLimit || USER_LIMIT.test(error.message) && (!this.position || this.attempts >= 2 * REFUSALS_MAX))) {
+      // One that resumes has waited, because the node may have counted those of the previous connection.
+      this.refused = this.overLimit = true
+      this.position = undefined // the error replaces the value, so the node must send that again
+      this.onOverLimit(error)
+      engine.flush()
     } else if (TEMPORARY.includes(error.code)) {
       this.refused = error.code === 'BUSY' && this.attempts >= REFUSALS_MAX
       engine.postpone(this, error)

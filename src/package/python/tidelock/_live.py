@@ -7,7 +7,7 @@ from typing import Any
 from ._connection import Connection, Signal
 from ._link import Link
 from ._streams import Live, Subscription
-from ._values import encode, read_error
+from ._values import Error, encode, read_error
 
 
 class _View(Subscription):
@@ -48,6 +48,15 @@ class _Shared(Live):
     def _refused(self) -> None:
         self.changed.notify()
         self._queries.advance()
+
+    def _over_limit(self, error: Error) -> None:
+        if self._after:
+            self._after = None  # the error replaces the value, so the node must send that again
+            self._queries.held.pop(self, None)
+            self.shown = pickle.dumps({'error': {'code': error.code, 'message': error.message, 'definite': True}})
+            for view in self.views:
+                view.show(self.shown)
+            self._queries.advance()
 
 
 class LiveQueries:

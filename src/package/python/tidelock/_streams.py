@@ -1,6 +1,7 @@
 """Live queries and watches, which resume on each new connection from the last id that they received."""
 import asyncio
 import math
+import random
 import re
 from collections import deque
 from time import monotonic
@@ -12,6 +13,7 @@ from ._values import TEMPORARY, Error, decode, encode, read_error
 
 BUFFER_BYTES = 4 * 2 ** 20
 REFUSALS_MAX = 10  # BUSY so many times in a row is no passing state, and other live queries continue without this one
+ROOM_SECONDS = 4  # at most, between the attempts of a live query that the user's limit keeps refusing
 USER_LIMIT = re.compile(r'this user has \d+ live queries')  # 0.3.0 tells this BUSY from others only by its text
 
 
@@ -85,13 +87,15 @@ class Subscription:
                 at_limit = USER_LIMIT.match(error.message) and (not self.started or failures >= 3 * REFUSALS_MAX)
                 if error.code == 'COMPACTED' and compacted < len(self._link.urls):
                     self._link.move()  # another node may still have the events
-                elif error.code not in TEMPORARY or at_limit or not self.started and monotonic() >= deadline:
+                elif error.code not in TEMPORARY or not self.started and (at_limit or monotonic() >= deadline):
                     error.definite = True
                     return self.close(error)
                 if error.code == 'BUSY' and failures >= REFUSALS_MAX:
                     self.refused = True
                     self._refused()
-                await back_off(failures)
+                if at_limit:
+                    self._over_limit(error)
+                await (asyncio.sleep(ROOM_SECONDS * random.uniform(0.5, 1)) if at_limit else back_off(failures))
 
     async def _attempt(self, connection: Connection, deadline: float) -> None:
         """Receives until the node ends the stream, or the consumer is too far behind."""
@@ -130,6 +134,9 @@ class Subscription:
 
     def _refused(self) -> None:
         """Is called when `refused` has become true."""
+
+    def _over_limit(self, error: Error) -> None:
+        """Is called each time that the user's limit keeps a started stream from resuming."""
 
 
 class Live(Subscription):
