@@ -6,6 +6,8 @@ local JAVASCRIPT = {
   { 'sharing', 'shares identical queries, and gives each subscriber its own value', released = true },
   { 'limit', "reports an end user's 65th query, which delays no command", released = true },
   { 'room', 'starts refused queries when another client of the user makes room', released = true },
+  { 'backlog', 'says that a command has timed out behind earlier ones' },
+  { 'loaded', 'says that a call has timed out behind a large answer' },
   { 'patches', 'gets about the change when rows change and move' },
   { 'skipped', 'has the right value after the node has skipped results' },
   { 'token', 'shows one state under constant writes, also with a long query' },

@@ -95,6 +95,26 @@ const cases = {
     assert.deepEqual([late, wire.sockets.length], [['BUSY', 1, 2], 1])
   },
 
+  async backlog() {
+    const [db, wire] = open()
+    await db.board.add('any')
+    wire.sockets[0].pause()
+    for (let i = 0; i < 600; i++) db.board.add('any')
+    await assert.rejects(db.call('board.add', ['any'], { timeout: 1 }), { code: 'NO_LEADER', definite: true, message: /behind 600 earlier/ })
+  },
+
+  async loaded() {
+    const [db, wire] = open(), message = /the link is still delivering/
+    await db.board.count('any')
+    const [socket] = wire.sockets
+    await new Promise(resolve => {
+      socket.on('message', data => data.includes('tidelock.large') && resolve(socket.removeAllListeners('message')))
+      db.board.cards()
+    })
+    await Promise.all([assert.rejects(db.call('board.add', ['any'], { timeout: 50 }), { code: 'NO_LEADER', definite: true, message }),
+      assert.rejects(db.call('board.count', ['any'], { timeout: 50 }), { code: 'TIMEOUT', definite: true, message })])
+  },
+
   async patches() {
     const [db, wire] = open(), [writer] = open()
     let shown, seed = 1

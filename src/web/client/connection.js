@@ -5,6 +5,8 @@ import { encode, reviver } from './values.js'
 
 /** @typedef {(error: TidelockError | undefined, value?: any, index?: number) => void} Reply */
 
+const LARGE_LENGTH = 16_384 // of requests that may hold up a ping
+
 /** @type {(socket: any) => void} `close` of the package `ws` would wait 30 s for a hung node */
 export const discard = socket => socket?.terminate ? socket.terminate() : socket?.close()
 
@@ -74,6 +76,11 @@ export class Connection {
     if (this.closed) reject(failure('LOST', 'the connection was closed'))
     else this.send(name, encode(args), options, (error, value) => error ? reject(error) : resolve(value))
   })
+
+  // A large request or answer may be under way.
+  isLoaded() {
+    return this.receivesLarge || this.sent - this.confirmed >= LARGE_LENGTH
+  }
 
   /** @param {string} json */
   receive(json) {

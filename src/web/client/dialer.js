@@ -8,7 +8,6 @@ import { Credentials, identityOf } from './credentials.js'
 
 export const PATIENCE_MS = 1500 // for a sign of life; it doubles while all nodes are too slow
 const TRANSFER_MS = 120_000 // for a large message, while the node is alive
-const LARGE_LENGTH = 16_384 // of requests that may hold up a ping
 const OUTAGE_MS = 5000 // without a connection, after which workers say so
 const SETTLED_MS = 1000 // a connection of this age is not a failed attempt
 
@@ -192,8 +191,7 @@ export class Dialer {
    * @param {Connection} connection
    */
   probe(connection) {
-    const isLoaded = connection.receivesLarge || connection.sent - connection.confirmed >= LARGE_LENGTH
-    if (!isLoaded || connection.silence?.probed || now() - connection.pingedAt >= TRANSFER_MS) return false
+    if (!connection.isLoaded() || connection.silence?.probed || now() - connection.pingedAt >= TRANSFER_MS) return false
     const silence = { since: now(), ticks: 0, probed: true }
     connection.silence = silence
     discard(connection.probe)

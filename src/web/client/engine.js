@@ -29,6 +29,7 @@ const CALLS_MAX = 10_000
  * @property {number} timeout
  * @property {number} deadline
  * @property {number} attempts
+ * @property {number} [behind] calls that were ahead of it in the sequencer when it was made
  * @property {any} [timer]
  * @property {{ session: Session, seq: number }} [ticket]
  * @property {Moment} [sentAt] of the last attempt
@@ -106,6 +107,7 @@ export class Engine {
       const call = { name, args: json, kind, read, traceparent, order: ++this.order, timeout, deadline: 0, attempts: 0, resolve, reject }
       this.startClock(call)
       this.calls.add(call)
+      call.behind = kind ? 0 : this.sequencer.queue.size
       if (!kind) this.sequencer.add(call) // it keeps its place while its kind is unknown
       this.due.add(call)
       this.flush()
@@ -122,8 +124,9 @@ export class Engine {
   /** @param {Call} call */
   timeOut(call) {
     const { connection, error } = this.dialer
-    const unsent = connection?.ready ? failure('NO_LEADER', 'the cluster did not accept the call in time') : error
-    this.finish(call, call.sent ? failure('TIMEOUT', 'no answer came in time', call.kind === 'query') : call.error ?? unsent)
+    const delay = connection?.healthy ? delayOf(call, connection) : undefined
+    const unsent = connection?.ready ? failure('NO_LEADER', delay ?? 'the cluster did not accept the call in time') : error
+    this.finish(call, call.sent ? failure('TIMEOUT', delay ?? 'no answer came in time', call.kind === 'query') : call.error ?? unsent)
   }
 
   /** @param {Stream} stream */
@@ -315,6 +318,17 @@ export class Engine {
     clearTimeout(timer)
     hangUp()
   }
+}
+
+/**
+ * Explains a timeout whose cause is not in the cluster.
+ * @type {(call: Call, connection: Connection) => string | undefined}
+ */
+function delayOf({ sent, behind }, connection) {
+  const what = sent ? 'no answer came in time' : 'the call was not sent in time'
+  if (behind && !sent && !connection.receivesLarge)
+    return `${what}: it waited behind ${behind} earlier call${behind > 1 ? 's' : ''}; make fewer at once, use a batch, or raise the timeout`
+  return connection.isLoaded() ? `${what}: the link is still delivering a large message; transfer less, or raise the timeout` : undefined
 }
 
 /** @type {(call: Call, connection: Connection) => Call['kind']} */
