@@ -49,6 +49,12 @@ local function named(path, pattern)
 end
 
 describe('the manual', function()
+  it("creates no client in a React component's file, which a hot reload runs again", function()
+    local components = blocks(pages.clients, 'tsx')
+    assert.is_true(#components > 0)
+    for _, block in ipairs(components) do assert.is_nil(block:find('connect[<(]'), block) end
+  end)
+
   it('names every page in README.md, and none that does not exist', function()
     local readme = read 'README.md'
     for name in pairs(pages) do assert.truthy(readme:find('(lua/help/' .. name .. '.md)', 1, true), name) end
