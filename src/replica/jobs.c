@@ -238,9 +238,13 @@ static void run_query(struct machine_job *job, struct machine_query_item *item, 
 static void run_queries(struct machine_job *job, struct machine *machine)
 {
     uint64_t used = 0;
-    while (job->reached < job->queries_count && job->results.bytes.size < ANSWERS_BYTES_MAX &&
-           used < QUERIES_WORK_MAX)
+    while (job->reached < job->queries_count) {
+        /* Queries that belong together get the limits once more, however much those before them have used. */
+        const size_t shares = job->queries[job->reached].joins ? 2 : 1;
+        if (job->results.bytes.size >= shares * ANSWERS_BYTES_MAX || used >= shares * QUERIES_WORK_MAX)
+            return;
         run_query(job, &job->queries[job->reached++], &used, machine);
+    }
 }
 
 static void thaw(struct machine_job *job, struct machine *machine)

@@ -125,6 +125,7 @@ struct machine_query_item {
     size_t roles_size;  /* behind the ticket: for machine_show_only */
     bool live;          /* clients follow it: it is the live query `live_number` */
     uint32_t live_number;
+    bool joins;                    /* it should see the same state as the query before it */
     bool later;                    /* set: it takes longer than a slice */
     struct machine_frozen *frozen; /* then set: the state to run it over; NULL: too much is frozen already */
 };

@@ -43,7 +43,7 @@ return {
     -- Too large for a patch, and for the bytes that a client may leave unread.
     large = function(ctx, key)
       local count = ctx.db.counts:get(key) or 0
-      return { count = count, filler = ('%06d'):format(count):rep(80000) }
+      return { count = count, filler = ('%06d'):format(count):rep(50000) }
     end,
   },
 }

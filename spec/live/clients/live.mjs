@@ -149,7 +149,7 @@ const cases = {
     fast.board.cards.live([], cards => { fastVotes = cards[6].votes })
     await db.board.add('any')
     wire.sockets[0].pause()
-    const answers = Array.from({ length: 40 }, () => db.board.large('none')) // more than the kernel buffers
+    const answers = Array.from({ length: 64 }, () => db.board.large('none')) // more than the kernel buffers
     for (let i = 0; i < 10; i++) await fast.board.vote(7)
     wire.sockets[0].resume()
     await Promise.all(answers)

@@ -47,6 +47,7 @@ struct live_follower {
     uint64_t told;                       /* the hash of the answer that it has */
     raft_index index;                    /* the latest at which that answer was computed */
     struct live_base *base;              /* that answer, if a patch can start from it */
+    uint64_t awaited;                    /* the live_step.attempt_turn of the attempt that waits for its result */
     bool patches, steps;                 /* the options of its request */
     bool behind;                         /* it did not take the last one */
 };
@@ -54,7 +55,7 @@ struct live_follower {
 /* A client that has new results, and waits to hear that all of its results show one state (replica/live_steps.h).
  *
  * Under constant writes, queries that run at their own pace may never agree. So the queries of a client that has waited are
- * run together, in one job. Until the next such attempt, the client gets no result that is newer than theirs.
+ * run together, in one job. Until the next such attempt, the client gets no other results of them.
  */
 struct live_step {
     struct owned owned; /* by the client */

@@ -292,14 +292,13 @@ static struct live_step *step_of(const struct replica *replica, const void *clie
 }
 
 /* Returns the client's followers that have asked for steps, one after the other, from NULL to NULL. */
-static const struct live_follower *next_in_step(const struct replica *replica, const struct live_step *step,
-                                                const struct live_follower *after)
+static struct live_follower *next_in_step(const struct replica *replica, const struct live_step *step,
+                                          const struct live_follower *after)
 {
-    do
-        after = (const struct live_follower *)owners_next(&replica->live.clients, step->owned.owner,
-                                                          (const struct owned *)after);
-    while (after != NULL && !after->steps);
-    return after;
+    struct owned *next = owners_next(&replica->live.clients, step->owned.owner, (const struct owned *)after);
+    while (next != NULL && !((struct live_follower *)next)->steps)
+        next = owners_next(&replica->live.clients, step->owned.owner, next);
+    return (struct live_follower *)next;
 }
 
 /* Notes that the follower has got a new result. */
@@ -318,16 +317,28 @@ static void await_step(struct replica *replica, const struct live_follower *foll
     step->index = follower->index;
 }
 
-/* True if a result, whose run began in `turn`, is newer than those of the client's attempt at a step. */
-static bool overtakes_step(struct replica *replica, const struct live_follower *follower, raft_index index,
-                           uint64_t turn)
+/* True if a result, whose run began in `turn`, would spoil the client's attempt at a step. An older one could fill the connection. */
+static bool spoils_step(struct replica *replica, struct live_follower *follower, raft_index index, uint64_t turn)
 {
     struct live_step *step = follower->steps ? step_of(replica, follower->owned.owner) : NULL;
     if (step == NULL || step->attempts == 0)
         return false;
-    if (step->pinned == 0 && turn >= step->attempt_turn)
+    if (turn < step->attempt_turn)
+        return follower->awaited == step->attempt_turn || (step->pinned != 0 && index > step->pinned);
+    follower->awaited = 0;
+    if (step->pinned == 0)
         step->pinned = index;
-    return step->pinned != 0 && index > step->pinned;
+    return index > step->pinned;
+}
+
+/* True until the last attempt has all its results. Otherwise a slow node would spend its attempts without completing one. */
+static bool is_attempting(const struct replica *replica, const struct live_step *step)
+{
+    for (const struct live_follower *follower = NULL; (follower = next_in_step(replica, step, follower)) != NULL;)
+        if (step->attempts > 0 && follower->awaited == step->attempt_turn &&
+            !query_of(replica, follower->query)->migrating)
+            return true;
+    return false;
 }
 
 bool replica_live_in_step(const struct replica *replica, const void *follower, uint64_t index)
@@ -414,12 +425,12 @@ static void tell(struct replica *replica, struct live_query *query, const struct
     for (struct live_follower *follower = query->followers; follower != NULL; follower = follower->next) {
         if (answer->index < follower->index)
             continue;
-        const bool too_new = overtakes_step(replica, follower, answer->index, turn);
-        if (follower->told == hash && !too_new) {
+        const bool spoils = spoils_step(replica, follower, answer->index, turn);
+        if (follower->told == hash && !spoils) {
             follower->index = answer->index;
             continue;
         }
-        const bool takes = !too_new && replica->env.live_takes(replica->env.context, follower->owned.owner, answer);
+        const bool takes = !spoils && replica->env.live_takes(replica->env.context, follower->owned.owner, answer);
         live->behind -= follower->behind;
         follower->behind = !takes;
         live->behind += follower->behind;
@@ -644,18 +655,19 @@ static void attempt_step(struct replica *replica, struct live_step *step)
 {
     struct live_queries *live = &replica->live;
     if (step == NULL || replica->now.boot_ms < step->attempt_at || live->extra > EXTRA_RUNS_MAX / 2 ||
-        !replica->env.live_takes(replica->env.context, step->owned.owner, NULL))
+        is_attempting(replica, step) || !replica->env.live_takes(replica->env.context, step->owned.owner, NULL))
         return;
     step->attempt_at = replica->now.boot_ms + ((uint64_t)STEP_WAIT_MS << step->attempts++);
     step->attempt_turn = live->turns;
     step->pinned = 0;
-    for (const struct live_follower *follower = NULL;
+    for (struct live_follower *follower = NULL;
          live->extra < EXTRA_RUNS_MAX && (follower = next_in_step(replica, step, follower)) != NULL;) {
         struct live_query *query = query_of(replica, follower->query);
         const bool spared =
             step->attempts <= 2 && query->tracked && query->state == LIVE_QUIET && !follower->behind;
         struct pending *request =
             spared || query->begun_turn == live->turns ? NULL : begin_run(replica, follower->query);
+        follower->awaited = query->begun_turn == live->turns ? live->turns : 0;
         if (request == NULL)
             continue;
         request->live_extra = true;

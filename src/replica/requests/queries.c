@@ -27,7 +27,8 @@ static void add_query(struct machine_job *job, uint64_t token, const struct pend
                                         .ticket_size = request_ticket(request).size,
                                         .roles_size = roles.size,
                                         .live = request->live != 0,
-                                        .live_number = request->live};
+                                        .live_number = request->live,
+                                        .joins = request->live_extra};
     buffer_append(&job->bytes, request->bytes.data, request->bytes.size);
     buffer_append(&job->bytes, roles.data, roles.size);
 }
