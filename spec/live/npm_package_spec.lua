@@ -35,19 +35,32 @@ describe('the npm package', function()
     assert.same({ 0, 'ok\n' }, { status, said })
   end)
 
-  it('takes its default address from the page, and never from the URL of the module', function()
-    assert.is_nil(assert(io.open(p:path 'node_modules/tidelock/client.js')):read('*a'):find('import.meta', 1, true))
-    p:write('page.js', [[import { connect } from 'tidelock'
-      for (const page of ['http://localhost:5173/', 'http://localhost:9/files/a/', 'https://a.test/db/files/', 'https://a.test/b/']) {
-        globalThis.location = new URL(page)
+  it("takes its default address from the module's folder, or from the page if that folder is a bundler's", function()
+    p:write('page.js', [[import assert from 'node:assert/strict'
+      import { readFileSync } from 'node:fs'
+      const source = readFileSync('node_modules/tidelock/client.js', 'utf8'), node = process
+      for (const [page, module, expected, inNode] of [
+        ['http://localhost:5173/', '/node_modules/.vite/deps/tidelock.js', 'ws://127.0.0.1:7301'],
+        ['http://localhost:3000/', '/bundle.js', 'ws://localhost:3000'],
+        ['http://localhost:9/files/a/', 'main.js', 'ws://localhost:9'],
+        ['https://a.test/db/files/', 'assets/main.js', 'wss://a.test/db'],
+        ['https://a.test/b/', '/assets/main.js', 'wss://a.test'],
+        ['https://a.test/b/', 'file:///src/client.js', 'wss://a.test'],
+        ['https://a.test/b/', '/db/client.js', 'wss://a.test/db'],
+        ['http://a.test/', 'file:///src/client.js', 'ws://127.0.0.1:7301', true],
+      ]) {
+        const text = source.replace('import.meta.url', JSON.stringify(new URL(module, page)))
+        const { connect } = await import(`data:text/javascript,${encodeURIComponent(text)}`)
         let db
-        console.log(await new Promise(resolve => {
+        Object.assign(globalThis, { location: new URL(page), process: inNode ? node : undefined })
+        const url = new Promise(resolve => {
           db = connect(undefined, { WebSocket: class { constructor(url) { resolve(url); throw new Error('only the URL is needed') } } })
-        }))
+        })
+        globalThis.process = node
+        assert.equal((await url).split('/v1/socket')[0], expected)
         await db.close()
       }]])
-    assert.same({ 0, 'ws://127.0.0.1:7301/v1/socket\nws://localhost:9/v1/socket\nwss://a.test/db/v1/socket\nwss://a.test/v1/socket\n' },
-      { inside 'env -u TIDELOCK_TO timeout 60 node page.js' })
+    assert.same({ 0, '' }, { inside 'env -u TIDELOCK_TO timeout 60 node page.js' })
   end)
 
   it('explains that ca is not a path #long', function()

@@ -8,7 +8,7 @@ version=$1 out=$2
 tools=$(sh spec/support/npm/install.sh) || { echo "$tools"; exit 1; }
 umask 022
 rm -rf "$out" && mkdir -p "$out/package"
-sh src/package/join_client.sh | sed "/^const MODULE_URL/s/=.*/= ''/" > "$out/package/client.js"
+sh src/package/join_client.sh | sed '/^const IS_PACKAGE/s/=.*/= true/' > "$out/package/client.js"
 sed 's|\.\./web/client\.js|./client.js|' src/package/react.js > "$out/package/react.js"
 cp LICENSE "$out/package"
 cp lua/help/clients.md "$out/package/README.md"

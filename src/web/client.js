@@ -99,12 +99,13 @@ function withAnyName(target, make) {
   })
 }
 
-// src/package/npm.sh empties this: the URL of a bundled module names no node, and bundlers would copy the file that it names.
-const MODULE_URL = import.meta.url
+const IS_PACKAGE = false // src/package/npm.sh sets it
+const MODULE_URL = import.meta.url // inside `new URL`, bundlers would take it for a file to copy
 
 function defaultAddresses() {
-  if (/^https?:/.test(MODULE_URL)) return new URL('.', MODULE_URL).href
-  const page = host.location
+  const isBundled = IS_PACKAGE && /\/(node_modules|assets|files)\//.test(MODULE_URL) // such a folder is not the address of a node
+  if (/^https?:/.test(MODULE_URL) && !isBundled) return new URL('.', MODULE_URL).href
+  const page = host.process?.versions?.node ? undefined : host.location // in Node, a page is only a test's imitation
   if (/^https?:/.test(page?.protocol)) {
     const files = page.pathname.indexOf('/files/')
     if (files >= 0) return page.origin + page.pathname.slice(0, files + 1)
