@@ -19,14 +19,19 @@ local TRUSTED_SHARE = 0.8
 -- Reads two clocks, in ms, because the client's may stop while the machine sleeps. A simulated client has only its own.
 local function moment(client) return { steady = client.now(), wall = client.dial and os.time() * 1000 or 0 } end
 
+local function age(self)
+  local now, since = moment(self.client), self.renewed_at
+  return math.max(now.steady - since.steady, now.wall - since.wall - 1000) -- os.time counts whole seconds
+end
+
 local function lose(self)
   if self.lost then return end
   self.lost = true
   if self.on_lost then self.on_lost() end
 end
 
--- Sends a request that restarts the ttl, unless the session was reported as lost. Without `on_lost`, only session:alive reports that by
--- the clock, so other programs can use the whole ttl.
+-- Sends a call, or without a ticket a renewal, unless the session was reported as lost. Without `on_lost`, only session:alive reports that
+-- by the clock, so other programs can use the whole ttl. Only a renewal counts for that clock: a call may be a query, which renews nothing.
 local function use(self, client, ticket, ...)
   if self.on_lost then self:alive() end
   if self.lost then return nil, wire.error { code = 'SESSION_EXPIRED', message = 'the session was lost: open another', definite = true } end
@@ -34,7 +39,7 @@ local function use(self, client, ticket, ...)
   client.ticket = ticket
   local value, err, index = client:call(...)
   client.ticket = before
-  if self.id == id and not err and sent_at.steady > self.renewed_at.steady then self.renewed_at = sent_at end
+  if self.id == id and not err and not ticket and sent_at.steady > self.renewed_at.steady then self.renewed_at = sent_at end
   if self.id == id and err and err.code == 'SESSION_EXPIRED' and client == self.client then lose(self) end
   return value, err, index
 end
@@ -74,6 +79,7 @@ if jit then jit.off(session.ticket) end -- a compiled loop over pairs() can miss
 function session:done(ticket) self.waiting[ticket.seq] = nil end
 
 local function call_once(self, client, name, ...)
+  if (self.on_lost or self.watched) and age(self) >= self.ttl / 4 then self:keep(client) end
   local ticket = self:ticket()
   local value, err, index = use(self, client, ticket, name, ...)
   self:done(ticket)
@@ -114,9 +120,8 @@ function session:keep(client) return use(self, client or self.client, nil, 'tide
 --- Whether the cluster must still have the session, by this machine's clocks. Once that is false, the session is not used again.
 ---@return boolean
 function session:alive()
-  local now, since = moment(self.client), self.renewed_at
-  local age = math.max(now.steady - since.steady, now.wall - since.wall - 1000) -- os.time counts whole seconds
-  if not self.closed and age >= self.ttl * TRUSTED_SHARE then lose(self) end
+  self.watched = true
+  if not self.closed and age(self) >= self.ttl * TRUSTED_SHARE then lose(self) end
   return not (self.lost or self.closed)
 end
 

@@ -45,7 +45,10 @@ local function small_sessions(p) p:says('call tidelock.limits session_bytes 6553
 describe('a client of one node', function()
   local case = cluster({ 'this' }, small_sessions)
   for _, language in ipairs { 'JavaScript', 'Python' } do case('completes a burst that fills its session', language, 'burst') end
-  for _, language in ipairs { 'JavaScript', 'Python', 'Lua' } do case('gives up a session by its own clock', language, 'notice') end
+  for _, language in ipairs { 'JavaScript', 'Python', 'Lua' } do
+    case('gives up a session by its own clock', language, 'notice')
+    case('does not take the answer to a query for a renewal', language, 'query')
+  end
   case('stays present when its session is replaced', 'JavaScript', 'presence')
   case('never leads together with another when links are cut', 'JavaScript and Python', 'election')
 end)

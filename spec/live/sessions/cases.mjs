@@ -84,6 +84,18 @@ const cases = {
     assert.deepEqual([second.signal.aborted, losses], [true, 1])
   },
 
+  // A node answers a query without renewing the session that it names.
+  async query() {
+    class Deployed extends Busy {
+      send(text) { super.send(text.replace('"journal.add",["none",1]', '"journal.all",["none"]')) } // as if it had become a query
+    }
+    const db = open({ ttl: 600_000, WebSocket: Deployed }), session = await db.currentSession(), realNow = Date.now
+    Date.now = () => realNow() + 100_000
+    await db.journal.add('none', 1)
+    Date.now = () => realNow() + 500_000
+    assert.equal(session.alive, false)
+  },
+
   async presence() {
     const viewer = open({ guest: true }), db = open({ guest: true }), staying = stay(db, 'lobby', 'ada')
     let names = []

@@ -78,4 +78,18 @@ async def notice():
     assert second.lost.is_set() and losses.empty()
 
 
+async def query():
+    """A node answers a query without renewing the session that it names."""
+    async def deployed_ask(self, name, args, *rest):  # as if the command had become a query
+        return await real_ask(self, *(('journal.all', '["none"]') if name == 'journal.add' else (name, args)), *rest)
+
+    Connection.ask, now = deployed_ask, time.time()
+    async with tidelock.aio.connect(addresses, timeout=60, session_ttl=600) as db:
+        session = await db.current_session()
+        with unittest.mock.patch('time.time', return_value=now + 100):
+            await db.journal.add('none', 1)
+        with unittest.mock.patch('time.time', return_value=now + 560):
+            assert not session.alive
+
+
 asyncio.run(globals()[name]())

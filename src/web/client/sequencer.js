@@ -59,7 +59,6 @@ export class Sequencer {
   answered(call, error) {
     this.inFlight.delete(call)
     if (error && (TEMPORARY.includes(error.code) || error.code === 'SESSION_EXPIRED')) return
-    if (!error && call.sentAt) call.ticket?.session.renewed(call.sentAt)
     this.window = Math.min(WINDOW, this.window + 1)
     this.stalls = 0
   }
@@ -95,6 +94,7 @@ export class Sequencer {
       if (this.stalled || !call.kind || this.inFlight.size >= this.window) return
       if (!connection.current) return // a command that was never sent fails with a definite error
       if (!session) return this.open()
+      if (this.requesting && session.age() >= this.ttl / 2) return // commands must not use up the rate that a late renewal needs
       if (call.kind === 'hold') {
         engine.succeeded(call, { value: session.handle, index: 0 })
       } else if (call.deadline - now() <= (this.queue.size > 1 ? call.timeout / 10 : 0)) {
@@ -145,10 +145,11 @@ export class Sequencer {
     })
   }
 
+  // Commands renew the session too, but do not count: a deploy may have turned one into a query, which renews nothing.
   tick() {
     const { session } = this
     if (!session?.isAlive() || session.age() < this.ttl / 4) return
-    this.exclusively(() => this.ask('keep', session.id).then(({ sentAt }) => session.renewed(sentAt), error => {
+    this.exclusively(() => this.ask('keep', session.id).then(({ sentAt }) => { session.renewedAt = sentAt }, error => {
       if (error.code === 'SESSION_EXPIRED') this.lose(session)
     }))
   }

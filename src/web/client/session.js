@@ -24,15 +24,10 @@ export class Session {
     this.id = id
     this.ordered = id.includes('_')
     this.ttl = ttl
-    this.renewedAt = sentAt
+    this.renewedAt = sentAt // when the last acknowledged renewal was sent: the ttl began no earlier
     this.onOverdue = onOverdue
     const isAlive = () => this.isAlive()
     this.handle = { id, signal: this.lost.signal, get alive() { return isAlive() } }
-  }
-
-  /** @param {Moment} sentAt of a request that the cluster has acknowledged: its ttl began no earlier */
-  renewed(sentAt) {
-    if (sentAt.steady > this.renewedAt.steady) this.renewedAt = sentAt
   }
 
   age() {

@@ -42,6 +42,7 @@ class Sequencer:
         self._stalls = 0  # since the last answer
         self._session: Session | None = None  # a lost one stays until the cluster has ended it
         self._keeper: asyncio.Task[None] | None = None
+        self._renewal: asyncio.Task[None] | None = None
 
     @contextlib.contextmanager
     def place(self) -> Iterator[Place]:
@@ -135,7 +136,10 @@ class Sequencer:
             if not has_turn():
                 continue
             if session and session.alive:
-                return connection, session
+                if not self._renewal or self._renewal.done() or session._age() < self._ttl / 2:
+                    return connection, session
+                await asyncio.wait([self._renewal], timeout=deadline - monotonic())  # commands must not use up the rate that it needs
+                continue
             if self._in_flight:  # they may have to be sent again, and then come first
                 self._stalled = True
             else:
@@ -152,12 +156,11 @@ class Sequencer:
         del self._unsent[place]
         self._in_flight.add(place)
         self._advance()
-        ticket, sent_at = {'session': session.id, 'seq': place.seq, 'done_below': min(session._pending)}, moment()
+        ticket = {'session': session.id, 'seq': place.seq, 'done_below': min(session._pending)}
         try:
             result = await connection.ask(name, args, {**options, **ticket}, deadline)
         finally:
             self._in_flight.discard(place)
-        session._renewed(sent_at)
         self._widen()
         return result
 
@@ -188,9 +191,10 @@ class Sequencer:
         self._keeper = asyncio.create_task(self._keep(self._session))
 
     async def _keep(self, session: Session) -> None:
+        """Commands renew the session too, but do not count: a deploy may have turned one into a query, which renews nothing."""
         async def renew() -> None:
             try:
-                session._renewed((await self._ask('keep', [session.id], monotonic() + self._ttl))[1])
+                _, session._renewed_at = await self._ask('keep', [session.id], monotonic() + self._ttl)
             except Error as error:
                 if error.code == 'SESSION_EXPIRED':
                     self._lose(session)
@@ -199,7 +203,7 @@ class Sequencer:
         try:
             while session.alive:
                 if session._age() >= self._ttl / 4 and (not renewal or renewal.done()):
-                    renewal = asyncio.create_task(renew())
+                    renewal = self._renewal = asyncio.create_task(renew())
                 await asyncio.sleep(min(0.25, self._ttl / 20))
         finally:
             if renewal:

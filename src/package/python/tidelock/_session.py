@@ -34,9 +34,6 @@ class Session:
         await self._changed.until(self.lost.is_set)
 
     def _age(self) -> float:
+        """Counts from when the last acknowledged renewal was sent: the ttl began no earlier."""
         steady, wall = self._renewed_at
         return max(time.monotonic() - steady, time.time() - wall)
-
-    def _renewed(self, sent_at: Moment) -> None:
-        """The cluster has acknowledged a request, so the ttl began no earlier than that was sent."""
-        self._renewed_at = max(self._renewed_at, sent_at)
