@@ -51,7 +51,6 @@ static void take_backup_done(struct node *node, uint64_t call, const struct requ
     reply(node, call, &value);
 }
 
-/* tidelock.auth token: the requests of this connection carry it from here on */
 /* The entry gets the guest's name, because the log must not hold a credential. */
 static void take_adopt(struct node *node, uint64_t call, const struct request *request)
 {
@@ -85,6 +84,7 @@ static void take_adopt(struct node *node, uint64_t call, const struct request *r
     login_close(&guest);
 }
 
+/* tidelock.auth token: the requests of this connection carry it from here on */
 static void take_auth(struct node *node, uint64_t call, const struct request *request)
 {
     struct pack_reader reader = pack_reader_make(request->args);

@@ -6,6 +6,7 @@
 #include "base/base64.h"
 #include "base/check.h"
 #include "base/checksum.h"
+#include "base/platform.h"
 #include "net/tls/signature.h"
 #include "wire/json_read.h"
 #include "wire/user.h"
@@ -195,9 +196,10 @@ static const char *admit(const struct jwt *jwt, const struct issuer *issuer, con
     bool is_name = subject.size > 0 && issuer->name.size + 1 + subject.size <= USER_NAME_MAX;
     for (size_t i = 0; i < subject.size && is_name; i++)
         is_name = subject.data[i] >= ' ' && subject.data[i] != 0x7F;
-    if (!is_name)
-        return "this credential needs a subject (sub) without control characters, at most 399 bytes with the "
-               "issuer";
+    /* Each unpaired surrogate has become U+FFFD, so different subjects would be one user. */
+    if (!is_name || platform_memmem(subject.data, subject.size, "\xEF\xBF\xBD", 3) != NULL)
+        return "this credential needs a subject (sub) of valid Unicode without control characters, at most 399 "
+               "bytes with the issuer";
     if (!choose_claims(jwt, issuer, &login->claims))
         return "the chosen claims of this credential exceed 1 KiB or 8 levels: choose fewer in tidelock users "
                "trust";
