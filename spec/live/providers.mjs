@@ -17,7 +17,8 @@ const PROVIDERS = {
     claims: { iss: 'https://id.example/realms/main', aud: 'account', azp: 'shop.example', typ: 'Bearer', realm_access: { roles: ['user'] },
       resource_access: { shop: { roles: ['other'] }, 'shop.example': { roles: ['staff'] } } },
     role: ['staff'],
-    refused: [[{ azp: 'other', aud: 'shop.example' }, 'audience'], [{ typ: 'ID' }, 'required'], [{ typ: 'Logout', ...LOGOUT }, 'logout']],
+    refused: [[{ azp: 'other', aud: 'shop.example' }, 'audience'], [{ typ: 'ID' }, 'required'], [{ typ: 'DPoP' }, 'required'],
+      [{ typ: 'Logout', ...LOGOUT }, 'logout']],
   },
   Auth0: {
     options: '--audience API_ID --role-claim https://shop.example/app.roles',
@@ -63,14 +64,15 @@ const PROVIDERS = {
     role: 'staff',
     accepted: [[null], 2 ** 60, 1e300, '\ud83d', '\ude00\ud83d\u0001', { $base64: 1 }, { $map: [1] }, nested(80)]
       .map(one => ({ user_metadata: { one } })),
-    refused: [[{ is_anonymous: true }, 'required']],
+    refused: [[{ is_anonymous: true }, 'required'], [{ sub: 'ann\ud83d' }, 'subject']],
   },
   Clerk: {
-    options: '--audience https://shop.example --audience-claim azp --claims role',
+    options: '--audience https://shop.example --audience-claim azp --refuse sts=pending --claims role',
     claims: { iss: 'https://clerk.shop.example', azp: 'https://shop.example', v: 2, fva: [7, -1],
       o: { id: 'org_1', rol: 'admin' }, role: 'staff' },
     role: 'staff',
-    refused: [[{ azp: undefined }, 'audience'], [{ azp: 'https://other.example' }, 'audience']],
+    accepted: [{ sts: 'active' }],
+    refused: [[{ azp: undefined }, 'audience'], [{ azp: 'https://other.example' }, 'audience'], [{ sts: 'pending' }, 'refused one']],
   },
 }
 
