@@ -62,6 +62,8 @@ for _, name in ipairs { 'nginx', 'haproxy' } do
       assert.truthy(curl(words .. base .. script):find('^// Starts the page'), script)
       assert.truthy(curl(words .. base .. 'v1/openapi.json'):find('"servers":[{"url":".."}]', 1, true))
       assert.equal('"second"\n', curl(words .. "-H 'Tidelock-Timeout: 60000' " .. base .. 'v1/kv/get?key=k'))
+      -- The token of a user with many groups is nearly this large.
+      assert.equal('"second"\n', curl(("%s -H 'X-Padding: %s' %sv1/kv/get?key=k"):format(words, ('x'):rep(15800), base)))
 
       if name == 'haproxy' then -- a client repeats a POST if HAProxy closes a reused connection because the node died
         assert.equal('ok\n1ok\n1', curl(("%s -w '%%{num_connects}' %slivez %slivez"):format(words, base, base)))
