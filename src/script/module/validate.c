@@ -463,6 +463,10 @@ static void check_state(struct shape *shape, bool plain)
             lua_rawget(L, state);
             if (module_is_word(names[i]) && lua_istable(L, -1) && !plain)
                 check_map(shape, state, names[i]);
+            else if (!plain && runtime_declares(L) >= 4 && (lua_type(L, -1) == LUA_TNUMBER || lua_isboolean(L, -1)))
+                say(shape, 0,
+                    "state.%.*s: state declares maps; declare a number or a boolean in vars, like vars = { n = 0 }",
+                    (int)(names[i].size < 64 ? names[i].size : 64), (const char *)names[i].data);
             else if (!module_is_word(names[i]) || lua_type(L, -1) != LUA_TSTRING ||
                      strcmp(lua_tostring(L, -1), "map") != 0)
                 say(shape, 0, "state.%.*s: state is a table like { rows = 'map' }, names made of a-z, 0-9 and _",
