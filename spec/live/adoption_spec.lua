@@ -4,7 +4,13 @@ local npm = require 'spec.support.npm'
 
 describe('a guest who logs in', function()
   local modules = npm()
-  local p
+  local p, words
+
+  local function run(case)
+    local status, said = P.sh(('timeout 120 node spec/live/clients/adoption.mjs %s %s %s %s 2>&1'):format(case, P.BIN, p.dir,
+      (p.line:gsub('%d=', ''))))
+    assert.equal(0, status, said)
+  end
 
   lazy_setup(function()
     p = P.new(3)
@@ -16,7 +22,7 @@ describe('a guest who logs in', function()
       queries = { mine = { allow = 'guests', run = function(ctx) return { ctx.user, ctx.db.count:get(ctx.user) or 0 } end } } }]])
     p:write('veto.lua', [[return { name = 'veto', version = 1, commands = { nothing = function() end },
       on_login = function(ctx) if ctx.claims.role == 'vetoed' then ctx.fail('NOT_FOUND', 'vetoed') end end }]])
-    local words = ('--machine %s --machine %s --cluster %s'):format(p:path 'tally.lua', p:path 'veto.lua', p.line)
+    words = ('--machine %s --machine %s --cluster %s'):format(p:path 'tally.lua', p:path 'veto.lua', p.line)
     for id = 1, 3 do p:start(id, 'n' .. id, words) end
     p:ready()
   end)
@@ -30,16 +36,20 @@ describe('a guest who logs in', function()
     { 'refused', 'goes on as that guest if the token is refused' },
     { 'tab', 'cannot go on writing in another tab' },
   } do
-    it(case[2], function()
-      local status, said = P.sh(('timeout 120 node spec/live/clients/adoption.mjs %s %s %s %s 2>&1'):format(case[1], P.BIN, p.dir,
-        (p.line:gsub('%d=', ''))))
-      assert.equal(0, status, said)
-    end)
+    it(case[2], function() run(case[1]) end)
   end
 
   it('leaves a state that a backup holds, and no credential in the log', function()
     p:says('backup ' .. p:path 'backup', 0)
     p:says(('restore %s --data %s'):format(p:path 'backup', p:path 'restored'), 0)
     assert.equal(1, (P.sh(("grep -rqaF -e '%s' %s"):format(p:read 'guest':sub(-40), p:path 'n1'))))
+  end)
+
+  it('stays adopted after a snapshot and kill -9 of all nodes', function()
+    for id = 1, 3 do p:says('snapshot --to 127.0.0.1:' .. p.ports[id], 0) end
+    for id = 1, 3 do p:stop(id, 'KILL') end
+    for id = 1, 3 do p:start(id, 'n' .. id, words) end
+    p:ready()
+    run 'restarted'
   end)
 end)

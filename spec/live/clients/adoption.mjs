@@ -1,7 +1,7 @@
 // The cases of adoption_spec.lua: node adoption.mjs CASE BINARY FOLDER ADDRESSES. FOLDER has client.mjs and the package ws.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { trust } from './issuer.mjs'
 
@@ -67,6 +67,13 @@ const cases = {
     await db.logIn(token)
     await assert.rejects(adopt(other, guest), { code: 'DENIED', message: /another user/ })
     assert.deepEqual([(await other.tally.mine())[1], await db.tally.mine()], [0, [USER, 1]])
+  },
+
+  async restarted() { // the guest of `claims`
+    const guest = readFileSync(`${folder}/guest`, 'utf8'), owner = open({ token: mint({ sub: 'claims' }) })
+    await assert.rejects(open({ token }).call('tidelock.adopt', [guest]), { code: 'DENIED', message: /another user/ })
+    await assert.rejects(open({ token: guest }).tally.add(), { code: 'DENIED', message: /has logged in/ })
+    assert.deepEqual([await owner.call('tidelock.adopt', [guest]), (await owner.tally.mine())[1]], [true, 1])
   },
 
   async veto() {
