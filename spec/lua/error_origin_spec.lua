@@ -183,4 +183,14 @@ describe('the origin of an error', function()
     assert.same({ { code = 'FAILED', message = HIDDEN }, { code = 'FAILED', message = OWN } }, { call(GUEST, 'direct', 'returned') })
     assert.is_true(has_secret((call(GUEST, 'concat', 'need'))))
   end)
+
+  it('is still guessed for a service with flows that loads only by the rules of runtime 3', function()
+    local relay = "t.queries.relay = open(function(ctx, id) return nil, ctx.flow(id).error end) assert(not table.new) return t"
+    m = machine.new { runtime = 3 }
+    assert(m:entry(3, machine.pack { 1, 'machine', 't', 'module', { { 'module', (SERVICE:gsub('return t$', relay)) } } }))
+    assert(m:entry(machine.C.ENTRY_RUNTIME, machine.pack(4)))
+    call(GUEST, 'start', 'f', 'need')
+    local got, full = query(GUEST, 'relay', 'f')
+    assert.same({ { code = 'NOT_FOUND', message = HIDDEN }, true }, { got, has_secret(full) })
+  end)
 end)

@@ -458,6 +458,15 @@ static int call_protected(lua_State *L)
     return 0;
 }
 
+/* A service that loads only by older rules keeps the tasks and flows of runtime 3, which hand out private errors in full. */
+static bool has_runtime_3_work(const struct vm *vm)
+{
+    for (const struct vm_mount *mount = vm->mounts; mount != NULL; mount = mount->next)
+        if (mount->work != NULL && mount->state_ref == LUA_NOREF)
+            return true;
+    return false;
+}
+
 static enum vm_outcome refuse(struct vm *vm, struct calling *calling, int status)
 {
     lua_State *L = vm->L;
@@ -493,7 +502,7 @@ static enum vm_outcome refuse(struct vm *vm, struct calling *calling, int status
             origin_conceal(L, ORIGIN_HOST_DATA);
         const bool is_public = vm->origins.last != ORIGIN_HOST && origin_reveal(L);
         ctx_pack_error(L, calling->result);
-        if (vm->runtime >= 4 && user_is_end_user(vm->entry.user))
+        if (vm->runtime >= 4 && user_is_end_user(vm->entry.user) && !(is_public && has_runtime_3_work(vm)))
             user_mark_error(calling->result, start, is_public);
         (void)vm_bound_memory(vm, bound);
     }
