@@ -7,6 +7,7 @@ local function spin(ctx, n) for _ = 1, n do end return true end
 return { name = 's', version = %d, state = { rows = 'map' },
   commands = {
     spin = { allow = 'guests', run = spin },
+    count = { allow = 'guests', run = function(ctx, n) return spin(ctx, n) and ctx.db.rows:add('count', n > 0 and 1 or 0) end },
     ignore = { allow = 'guests', run = function() end },
     typed = { allow = 'guests', args = 'n:int', run = spin },
     set = function(ctx, value) ctx.db.rows:put(1, value) end,
@@ -179,6 +180,32 @@ describe('end users', function()
       print((other.ask('s.think', 1)))
       for _, socket in ipairs(kept) do socket:close() end
       wait_for(1)]])
+  end)
+
+  it('overtake the costly requests of those who have used more', function()
+    local tokens = {}
+    for i = 1, 10 do tokens[i] = issuer:mint('turn' .. i) end
+    local overtaken_by = tonumber(run([[
+      local all, most = {}, 0
+      local function is_light(i) return i == 1 or i == 10 end -- the node may read its connections in either order
+      for i = 1, 10 do
+        all[i] = connect(arg[4 + i])
+        assert(all[i].ask('s.spin', is_light(i) and 0 or 400000) == 'ok')
+      end
+      assert(os.execute('kill -STOP ' .. arg[4]) == 0) -- so that all requests arrive at once
+      for i, c in ipairs(all) do
+        for _ = 1, is_light(i) and 1 or 3 do c.send('s.count', is_light(i) and 0 or 400000) end
+      end
+      assert(os.execute('kill -CONT ' .. arg[4]) == 0)
+      for i, c in ipairs(all) do
+        for _ = 1, is_light(i) and 1 or 3 do
+          local code, count = c.read()
+          assert(code == 'ok', code)
+          if is_light(i) then most = math.max(most, count) end
+        end
+      end
+      print(most)]], p.pids[2].pid, unpack(tokens)))
+    assert.is_true(overtaken_by < 8, overtaken_by .. ' of 24 costly commands came first')
   end)
 
   it('wait for the reruns of their own live queries only', function()

@@ -15,6 +15,7 @@
 #include "net/client/quiet.h"
 #include "wire/error.h"
 #include "wire/pack.h"
+#include "wire/user.h"
 
 enum { WINDOW_KINDS = 512 };
 
@@ -247,13 +248,17 @@ static bool is_within(const struct client *client, size_t part)
     /* Without a call, what the protocol keeps is no answer but an open transaction, and only more requests can end that. */
     const size_t unread =
         client->calls > 0 ? connection_unread(client->connection) : connection_pending(client->connection);
-    if (!fair_may_read(clients->fair, &client->fair) ||
-        (client->reserves > 0 && !can_reserve(clients, client->reserves)))
+    if (client->reserves > 0 && !can_reserve(clients, client->reserves))
         return false;
     if (unread <= NET_SMALL_BYTES || net_has_output_room(clients->net, 0, NET_SURPLUS))
         return client->charged <= window_allowance(&clients->window) / part;
     return client->charged + unread <= window_allowance(&clients->window) / part &&
            net_has_output_room(clients->net, 0, NET_REQUEST);
+}
+
+static bool has_turn(const struct client *client)
+{
+    return fair_may_read(client->clients->fair, &client->fair, user_is_guest(buffer_slice(&client->login.user)));
 }
 
 static void hold(struct client *client)
@@ -304,6 +309,14 @@ void client_hold(struct client *client)
     hold(client);
 }
 
+bool client_awaits_turn(struct client *client)
+{
+    if (client->fair.is_user || client->stopped || has_turn(client))
+        return false;
+    hold(client);
+    return true;
+}
+
 /* The `received` function of a client's connection. */
 static size_t flow_received(void *owner, struct connection *connection, struct slice bytes, size_t *need,
                             bool *alive)
@@ -316,7 +329,8 @@ static size_t flow_received(void *owner, struct connection *connection, struct s
     while (used < bytes.size && !client->stopped && !connection_is_broken(connection)) {
         if (client->fair.account != NULL && bytes.size - used > NET_AT_ONCE_BYTES)
             fair_share_pause(&client->fair);
-        if (client->yields || load(client) >= client->protocol->calls_max || !is_within(client, 1)) {
+        if (client->yields || load(client) >= client->protocol->calls_max || !is_within(client, 1) ||
+            !has_turn(client)) {
             client->yields = false;
             hold(client);
             break;
@@ -338,13 +352,14 @@ static bool can_resume(const struct client *client)
 {
     /* A place for an answer may be taken already for the request that waits, so only calls count then. */
     return (client->drains ? client->calls == 0 : load(client) <= client->protocol->calls_max / 2) &&
-           is_within(client, 2);
+           is_within(client, 2) && has_turn(client);
 }
 
 bool clients_can_resume(const struct clients *clients)
 {
     if (clients->lacked_room && clients->lacked_room_at != net_progress(clients->net))
         return true;
+    fair_begin_round(clients->fair);
     const struct client *client = clients->held;
     while (client != NULL && !can_resume(client))
         client = client->next_held;
@@ -356,8 +371,9 @@ void clients_resume(struct clients *clients)
 {
     size_t count = 0;
     clients->lacked_room = false;
-    for (const struct client *client = clients->held; client != NULL; client = client->next_held)
-        count++;
+    fair_begin_round(clients->fair);
+    for (const struct client *client = clients->held; client != NULL; client = client->next_held, count++)
+        (void)can_resume(client); /* all ask for the turn before one gets it */
     for (struct client *client = clients->held, *next = NULL; count > 0; client = next, count--) {
         next = client->next_held;
         if (!can_resume(client))

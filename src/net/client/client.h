@@ -312,6 +312,9 @@ void client_stop(struct client *client, const char *why);
  * request may rely on what an earlier one did, though its answer is not there yet. */
 void client_hold(struct client *client);
 
+/* For a request that names its own caller: call it in `take` after client_authenticate. True: return 0, and the request comes again. */
+bool client_awaits_turn(struct client *client);
+
 /* For protocols that answer in the order of the requests (net/client/ordered.h): tells after each answer how many are not sent,
  * and how many bytes of them wait for an earlier one. Both count towards the client's bounds. */
 void client_waits(struct client *client, size_t answers, size_t bytes);

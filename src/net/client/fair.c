@@ -24,6 +24,11 @@ enum {
     DEPOSIT_PER_BYTE = 15,
     STALLED_TICKS =
         20, /* after so long without an answer, reading goes on, since a client may be waiting for a ping */
+    WORK_MAX = 250000,  /* With so much expected cost in progress, visitors take turns. */
+    TURN_COST = 100000, /* A visitor may get so far ahead of the others without a turn. */
+    WORK_TICKS = 5,     /* Requests stop counting as work after so long, since they may only be waiting. */
+    /* Any request may turn out costly, so all but a visitor's first in progress need a turn, and count at least so much. */
+    PIPELINED_WORK = WORK_MAX / 8,
     PAUSE_TICKS_MAX = 100,
     BYTES_PER_TICK = 1024, /* of refused arguments, which lengthen the pause */
     TIMEOUT_MS_MAX = 30 * 1000,
@@ -45,7 +50,7 @@ struct share {
 
 static const struct share of_user = {.rates = 1, .calls_wait = 4, .calls_max = 8};
 static const struct share of_address = {.rates = 4, .calls_wait = 12, .calls_max = 24};
-static const struct share of_node = {.rates = 60, .calls_wait = 16, .calls_max = 512};
+static const struct share of_node = {.rates = 60, .calls_max = 512};
 
 struct fair_account {
     const struct share *share;
@@ -55,6 +60,8 @@ struct fair_account {
     double paid_at;        /* the time at which its rate has paid for all that it has spent */
     uint64_t active_at;    /* the tick of its last answer */
     uint64_t paused_until; /* The tick at which a visitor has paid for its refusals. */
+    double used;           /* A visitor's cost so far, on the scale of fair.level. */
+    double expected;       /* The cost of a visitor's next request: the highest of its recent ones. */
     size_t calls, clients;
 };
 
@@ -63,9 +70,12 @@ struct fair {
     ev_timer timer; /* runs only while a connection waits */
     uint64_t tick;
     double rate;
-    double paid_at;                  /* as in an account, for all visitors together */
-    double ignored_until;            /* An X-Forwarded-For was ignored IGNORED_SECONDS before this time. */
-    size_t calls, callers;           /* The requests in progress, and the visitors that have any. */
+    double paid_at;        /* as in an account, for all visitors together */
+    double ignored_until;  /* An X-Forwarded-For was ignored IGNORED_SECONDS before this time. */
+    double level;          /* The `used` of the visitor that had the last turn. Less counts as this much. */
+    double least;          /* The least `used` among those that have asked for a turn in this round. */
+    double work;           /* The expected cost of the requests in progress that began in this period. */
+    size_t calls, callers; /* The requests in progress, and the visitors that have any. */
     size_t users, guests, users_max; /* Connections. `users` includes the guests. */
     bool (*make_room)(void *context, size_t least);
     void *context;
@@ -94,7 +104,9 @@ static void on_tick(struct ev_loop *loop, ev_timer *timer, int events)
 {
     (void)loop;
     (void)events;
-    ((struct fair *)timer->data)->tick++;
+    struct fair *fair = timer->data;
+    if (++fair->tick % WORK_TICKS == 0)
+        fair->work = 0;
 }
 
 struct fair *fair_new(struct ev_loop *loop, bool (*make_room)(void *context, size_t least), void *context)
@@ -180,12 +192,6 @@ static void deposit(const struct fair *fair, struct fair_call call, double sign,
     for (struct fair_account *account = call.account; account != NULL && fair->rate > 0; account = account->parent)
         spend(&account->paid_at, sign * call.args_bytes * DEPOSIT_PER_BYTE / (fair->rate * account->share->rates),
               now);
-}
-
-/* True if `limit` requests are in progress at the node, and this visitor has at least an equal part of them. */
-static bool has_its_part(const struct fair *fair, struct fair_account *account, size_t limit)
-{
-    return fair->calls >= limit && visitor_of(account)->calls * fair->callers >= limit;
 }
 
 size_t fair_connections(const struct fair_client *client)
@@ -300,6 +306,42 @@ void fair_forwarded_for(struct fair *fair, struct fair_client *client, const cha
         fair_enter(fair, client, peer);
 }
 
+/* --- turns ------------------------------------------------------------------------------------------------------------ */
+
+void fair_begin_round(struct fair *fair)
+{
+    fair->least = INFINITY;
+}
+
+static bool has_turn(struct fair *fair, const struct fair_account *visitor)
+{
+    const double used = fmax(visitor->used, fair->level);
+    if (visitor->calls == 0 && used + visitor->expected <= fair->level + TURN_COST)
+        return true;
+    fair->least = fmin(fair->least, used);
+    return fair->work < WORK_MAX && used <= fair->least;
+}
+
+static void begin_work(struct fair *fair, struct fair_account *visitor, struct fair_call *call)
+{
+    if (fair->work < WORK_MAX)
+        fair->level = fmax(fair->level, fmin(visitor->used, fair->least));
+    call->expected = fmax(visitor->expected, call->cost);
+    call->period = fair->tick / WORK_TICKS;
+    visitor->used = fmax(visitor->used, fair->level) + call->expected;
+    call->work = fmax(call->expected, visitor->calls > 0 ? PIPELINED_WORK : 0);
+    fair->work += call->work;
+}
+
+/* An estimate that was too high is not refunded, because the request has kept others waiting for that much. */
+static void end_work(struct fair *fair, struct fair_account *visitor, struct fair_call call, double cost)
+{
+    if (call.period == fair->tick / WORK_TICKS)
+        fair->work -= call.work;
+    visitor->used += fmax(0, cost - call.expected);
+    visitor->expected = fmax(cost, floor(visitor->expected * 3 / 4));
+}
+
 /* --- requests --------------------------------------------------------------------------------------------------------- */
 
 /* Makes the connection one of this user's. Returns false if there is no room for it.
@@ -323,7 +365,7 @@ static bool join(struct fair *fair, struct fair_client *client, const char *peer
     fair->guests += origin != 0;
     if (own->clients <= USER_CLIENTS_MAX &&
         (fair->users <= fair->users_max || fair->make_room(fair->context, fair_connections(client))))
-        return true;
+        return client->account != NULL; /* if this connection is ending, make_room may have chosen it */
     fair_leave(fair, client);
     return false;
 }
@@ -345,7 +387,8 @@ static enum fair_verdict judge_new_guest(struct fair *fair, const struct fair_cl
 
 static enum fair_verdict judge(const struct fair *fair, struct fair_account *account, double now)
 {
-    if (has_its_part(fair, account, of_node.calls_max))
+    /* A full node refuses the visitors that have at least an equal part of its requests. */
+    if (fair->calls >= of_node.calls_max && visitor_of(account)->calls * fair->callers >= of_node.calls_max)
         return FAIR_REQUESTS;
     for (; account != NULL; account = account->parent) {
         if (account->paid_at > now + BURST_SECONDS)
@@ -386,7 +429,9 @@ static enum fair_verdict judge_user(struct fair *fair, struct fair_client *clien
     request->visitor = visitor->key;
     request->timeout_ms = request->timeout_ms < TIMEOUT_MS_MAX ? request->timeout_ms : TIMEOUT_MS_MAX;
     call->account = client->account;
-    charge(fair, call->account, cost_of(request), now);
+    call->cost = cost_of(request);
+    charge(fair, call->account, call->cost, now);
+    begin_work(fair, visitor, call);
     deposit(fair, *call, 1, now);
     fair->calls++;
     fair->callers += visitor->calls == 0;
@@ -421,6 +466,7 @@ void fair_end(struct fair *fair, struct fair_call call, uint64_t cost, bool wast
     if (!wasted)
         deposit(fair, call, -1, now);
     charge(fair, call.account, (double)cost, now);
+    end_work(fair, visitor_of(call.account), call, call.cost + (double)cost);
     fair->calls--;
     fair->callers -= visitor_of(call.account)->calls == 1;
     for (struct fair_account *account = call.account; account != NULL; account = account->parent) {
@@ -442,13 +488,13 @@ void fair_share_pause(struct fair_client *client)
     client->paused_until = visitor_of(client->account)->paused_until;
 }
 
-bool fair_may_read(struct fair *fair, const struct fair_client *client)
+bool fair_may_read(struct fair *fair, const struct fair_client *client, bool is_guest)
 {
     bool waits = client->paused_until > fair->tick;
-    for (struct fair_account *account = client->is_user ? client->account : NULL; account != NULL;
-         account = account->parent)
-        waits |= fair->tick < account->active_at + STALLED_TICKS &&
-                 (account->calls >= account->share->calls_wait || has_its_part(fair, account, of_node.calls_wait));
+    struct fair_account *own = client->is_user || is_guest ? client->account : NULL;
+    for (const struct fair_account *account = own; account != NULL; account = account->parent)
+        waits |= fair->tick < account->active_at + STALLED_TICKS && account->calls >= account->share->calls_wait;
+    waits = waits || (own != NULL && !has_turn(fair, visitor_of(own)));
     if (waits && !ev_is_active(&fair->timer)) {
         ev_timer_set(&fair->timer, TICK_SECONDS, 0.);
         ev_timer_start(fair->loop, &fair->timer);

@@ -6,8 +6,11 @@
  *
  * The node's totals refuse nobody by themselves. When one is reached, only the visitors that hold or spend most are affected.
  *
- * A connection is not read while its account has many requests in progress. Beyond the other bounds the answer is BUSY, so that pings
- * behind it get through. Each refusal pauses the connection briefly, which bounds the cost of refusing.
+ * Rates cannot bound a wait, because the speed of the CPU is unknown. So the expected cost of the requests in progress is bounded as
+ * well. The next turn goes to the visitor that has used least (start-time fair queueing), and one that uses little needs no turn.
+ *
+ * A connection is not read while it waits for a turn, or its account has many requests in progress. Beyond the other bounds the answer
+ * is BUSY, so that pings behind it get through. Each refusal pauses the connection briefly, which bounds the cost of refusing.
  */
 #ifndef NET_CLIENT_FAIR_H
 #define NET_CLIENT_FAIR_H
@@ -30,6 +33,9 @@ struct fair_client {
 /* What an admitted request has been charged. */
 struct fair_call {
     struct fair_account *account; /* NULL: it is free, and needs no fair_end */
+    double cost, expected;        /* Its cost before it runs, and the estimate of its whole cost. */
+    double work;                  /* What it adds to the node's work in progress. */
+    uint64_t period;              /* It counts as work only during this period. */
     uint32_t args_bytes;
 };
 
@@ -68,8 +74,12 @@ void fair_end(struct fair *fair, struct fair_call call, uint64_t cost, bool wast
 /* Returns the number of connections of this connection's visitor. */
 size_t fair_connections(const struct fair_client *client);
 
-/* False: take no request from this connection now. The loop wakes when that may have changed. */
-bool fair_may_read(struct fair *fair, const struct fair_client *client);
+/* False: take no request from this connection now. The loop wakes when that may have changed. Ask only if nothing else holds the
+ * connection back, because it competes for this round's turn. `is_guest`: it has a guest's credential, though perhaps unused. */
+bool fair_may_read(struct fair *fair, const struct fair_client *client, bool is_guest);
+
+/* Forgets who has asked for a turn. Once all waiting connections have asked again, fair_may_read picks the right one. */
+void fair_begin_round(struct fair *fair);
 
 /* Pauses the connection after a refused request with so many bytes of arguments. */
 void fair_pause(const struct fair *fair, struct fair_client *client, size_t bytes);

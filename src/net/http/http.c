@@ -516,8 +516,9 @@ static void read_args(struct client *client, const struct http_request *http, st
         client_charge_malformed(client, http->body);
 }
 
-/* Returns true if the connection has become a WebSocket. */
-static bool serve(struct client *client, const struct http_request *http)
+enum outcome { SERVED, AWAITS_TURN, BECAME_SOCKET };
+
+static enum outcome serve(struct client *client, const struct http_request *http)
 {
     struct http_client *state = client_state(client);
     struct http_route route;
@@ -525,13 +526,15 @@ static bool serve(struct client *client, const struct http_request *http)
     struct client_call call = route_head(client, http, &route);
     if (http->method == METHOD_OPTIONS) {
         answer_options(client, http, &route, call);
-        return false;
+        return SERVED;
     }
     client_forwarded_for(client, http->fields[FIELD_FORWARDED_FOR]);
     if (route.file.type == NULL && !http_check_token(client, http, &route))
         state->dismissed = true;
     if (route.status == 0 && route.kind == KIND_SOCKET)
-        return accept_socket(client, http, &call, &route);
+        return accept_socket(client, http, &call, &route) ? BECAME_SOCKET : SERVED;
+    if (route.status == 0 && route.file.type == NULL && client_awaits_turn(client))
+        return AWAITS_TURN;
     if (route.status == 0 && route.file.type == NULL)
         read_args(client, http, &route, &options);
     if (route.status == 0)
@@ -550,7 +553,7 @@ static bool serve(struct client *client, const struct http_request *http)
     if (state->streams && route.status != 0)
         client_stop(client, "refused");
     buffer_close(&options);
-    return false;
+    return SERVED;
 }
 
 /* A client that expects to be told so sends its body only then. It learns at once if the request would be refused. */
@@ -623,7 +626,10 @@ static size_t take(struct client *client, struct slice bytes, size_t *need)
         return 0;
     }
     state->writes = writes;
-    if (serve(client, &http)) {
+    const enum outcome outcome = serve(client, &http);
+    if (outcome == AWAITS_TURN)
+        return 0;
+    if (outcome == BECAME_SOCKET) {
         websocket_begin(client, http.query);
         return size;
     }

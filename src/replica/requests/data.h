@@ -96,6 +96,7 @@ struct live_query {
     uint16_t user_slot;  /* in live_queries.accounts */
     bool by_name;        /* its only argument is a map of all by name (requests/names.c) */
     bool of_tasks;       /* at its last answer, it was a query that the host adds to a service with tasks */
+    bool costly;         /* Its current run counts in live_lane.costly. */
     bool migrating;      /* its last run found the mount busy */
     uint64_t begun_turn; /* live_queries.turns when its last run began */
     struct live_follower *followers;
@@ -125,6 +126,7 @@ struct live_account {
 struct live_lane {
     struct live_queue waiting; /* the queries in LIVE_WAITING */
     size_t running;
+    size_t costly;       /* Those of the running ones whose last run cost a whole turn. */
     uint64_t free_at_us; /* the boot time until which its runs have used up its share of instructions */
 };
 

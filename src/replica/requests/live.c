@@ -639,6 +639,10 @@ static void answered(struct replica *replica, const struct pending *request, boo
     } else {
         failed(replica, number, index, value);
     }
+    if (!first && !request->live_extra) {
+        replica->live.lanes[query->kind].running--;
+        replica->live.lanes[query->kind].costly -= query->costly;
+    }
     if (first) {
         query->asking--;
         count_for_user(replica, number, -1);
@@ -651,12 +655,10 @@ static void answered(struct replica *replica, const struct pending *request, boo
         if (query->hit)
             hit(replica, number);
     } else if (ok && is_urgent(query)) {
-        replica->live.lanes[query->kind].running--;
         query->state = LIVE_QUIET;
         if (query->hit)
             hit(replica, number);
     } else {
-        replica->live.lanes[query->kind].running--;
         query->state = LIVE_PAUSING;
         query->pause_until = replica->now.boot_ms + LIVE_PAUSE_MS;
         push(replica, &replica->live.pausing, number);
@@ -720,7 +722,11 @@ static void attempt_step(struct replica *replica, struct live_step *step)
 static void run(struct replica *replica, uint32_t number)
 {
     struct live_query *query = query_of(replica, number);
-    if (!find_payer(replica, query) || begin_run(replica, number) == NULL) {
+    struct live_lane *lane = &replica->live.lanes[query->kind];
+    /* Costly runs queue for the reader threads, so they must leave a place to the others. */
+    query->costly = query->kind != LIVE_OF_TOKEN && query->cost >= VISITOR_TURN_COST;
+    if ((query->costly && lane->costly == USER_RUNS_MAX - 1) || !find_payer(replica, query) ||
+        begin_run(replica, number) == NULL) {
         query->hit = true;
         query->state = LIVE_PAUSING;
         query->pause_until = replica->now.boot_ms + LIVE_PAUSE_MS;
@@ -729,7 +735,8 @@ static void run(struct replica *replica, uint32_t number)
     }
     query->hit = false;
     query->state = LIVE_RUNNING;
-    replica->live.lanes[query->kind].running++;
+    lane->running++;
+    lane->costly += query->costly;
     if (replica->live.steps == NULL)
         return;
     for (const struct live_follower *follower = query->followers; follower != NULL; follower = follower->next)
