@@ -241,9 +241,9 @@ static enum client_token knows_token(void *context, const uint8_t hash[CLIENT_TO
     return replica_knows_access(node->replica) ? CLIENT_TOKEN_UNKNOWN : CLIENT_TOKEN_UNSURE;
 }
 
-static void count_refused_token(void *context, const char *from)
+static void count_refused_token(void *context, const char *from, const char *why)
 {
-    metrics_count_refused_token(((const struct node *)context)->metrics, from);
+    metrics_count_refused_token(((const struct node *)context)->metrics, from, why);
 }
 
 static struct login_trust trust(void *context)

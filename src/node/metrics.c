@@ -64,7 +64,7 @@ static bool is_of_a_service(struct slice name)
 {
     static const char host[] = "tidelock.";
     return name.size < sizeof host - 1 || memcmp(name.data, host, sizeof host - 1) != 0 ||
-           slice_equal(name, slice_text("tidelock.batch"));
+           slice_equal(name, slice_text("tidelock.batch")) || slice_equal(name, slice_text("tidelock.adopt"));
 }
 
 /* Returns the beginning of a text, which ends with a whole character. */
@@ -297,10 +297,10 @@ void metrics_write_requests(const struct metrics *metrics, struct buffer *out)
                          (double)metrics->errors[i]);
 }
 
-void metrics_count_refused_token(struct metrics *metrics, const char *from)
+void metrics_count_refused_token(struct metrics *metrics, const char *from, const char *why)
 {
     metrics->refused_tokens++;
-    log_denial(metrics, slice_text("a token"), from, slice_text("it is unknown, revoked or expired"));
+    log_denial(metrics, slice_text("a token"), from, slice_text(why));
 }
 
 void metrics_note_backup(struct metrics *metrics)

@@ -21,8 +21,8 @@ void metrics_free(struct metrics *metrics);
 /* The clock is read once for all requests that begin, or end, between two calls of this function. */
 void metrics_time_passes(struct metrics *metrics);
 
-/* Counts a client that has shown an unknown token, and logs it. `from`: its address. */
-void metrics_count_refused_token(struct metrics *metrics, const char *from);
+/* Counts a client that has shown a refused token, and logs why. `from`: its address. */
+void metrics_count_refused_token(struct metrics *metrics, const char *from, const char *why);
 
 /* Notes that a client has verified and stored a backup. */
 void metrics_note_backup(struct metrics *metrics);

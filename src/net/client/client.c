@@ -901,7 +901,7 @@ const char *client_authenticate(struct client *client, struct slice token)
         return NULL;
     const enum client_token known = identify(client, hash, token, &login, &why);
     if (known == CLIENT_TOKEN_UNKNOWN) {
-        owner->refused_token(owner->context, address_of(client));
+        owner->refused_token(owner->context, address_of(client), why);
         client_stop(client, "showed an unknown token");
         change_caller(client, NULL, &login);
         return why;

@@ -138,7 +138,7 @@ struct clients_owner {
     /* Whether a token with this SHA-256 is known here. */
     enum client_token (*knows_token)(void *context, const uint8_t hash[CLIENT_TOKEN_BYTES]);
     /* A client has shown a token or a credential that is refused: for the owner's metrics. */
-    void (*refused_token)(void *context, const char *from);
+    void (*refused_token)(void *context, const char *from, const char *why);
     /* What the credentials of end users are checked against; borrowed until the next turn. */
     struct login_trust (*trust)(void *context);
     /* Called for each request; everything in `request` is borrowed for the call, and may be changed. Answer

@@ -186,7 +186,7 @@ static const char *admit(const struct jwt *jwt, const struct issuer *issuer, con
     if (is_logout(jwt))
         return "this is a logout token, not a login";
     if (!matches(claim(buffer_slice(&jwt->payload), issuer->audience_claim), issuer->audience))
-        return "this credential is for another audience (aud); tidelock users list shows the right one";
+        return "this credential is for another audience; tidelock users list shows the right one, and its claim";
     if (!all_match(jwt, issuer->required, true) || !all_match(jwt, issuer->refused, false))
         return "this credential lacks a required claim, or has a refused one; tidelock users list shows them";
     if (!read_time(jwt, "exp", &login->ends_ms) || login->ends_ms <= (double)now_ms)
