@@ -138,7 +138,7 @@ end
 
 function client:close()
   if self.socket then self.socket:close() end
-  self.socket = nil
+  self.socket, self.status_denied = nil, nil
 end
 
 local function failure(code, message, definite)
@@ -311,7 +311,8 @@ local ARGS_BYTES_MAX, DEPLOY_BYTES_MAX = 1024 * 1024, 8 * 1024 * 1024 + 4096
 -- not, the packed error if the server refuses all that comes by this connection. denied: it has refused to tell once
 function client:look(ms, wants_leader, denied)
   local began = self.now()
-  local id, sent = self:post('tidelock.status', wire.pack({}), { timeout_ms = math.max(1, math.ceil(ms)) }, ms)
+  local pings = self.status_denied -- the node logs each denial, and only a few in a minute
+  local id, sent = self:post(pings and 'tidelock.ping' or 'tidelock.status', wire.pack({}), { timeout_ms = math.max(1, math.ceil(ms)) }, ms)
   local got, err, value = nil, nil, nil
   if sent then got, err, value = self:receive(id, began + ms) end
   if not got and (self.sign_at or 0) > began then return true end -- a long answer is arriving
@@ -319,10 +320,12 @@ function client:look(ms, wants_leader, denied)
   local _, refused = wire.unpack(err or '')
   if err and refused.code == 'DENIED' then
     -- The next request may be allowed. Or the server accepts no such connection, and closes it.
+    self.status_denied = true
     if denied or self:look(ms, wants_leader, true) then return true end
     if self.silent then return nil, self.list[self.at].name .. ' does not answer' end
     return nil, refused.message, err
   end
+  if pings then return true end
   if err then return nil, refused.message end
   local _, node = wire.unpack(wire.rough(value))
   if wants_leader and type(node) == 'table' and node.leader == 0 then return nil, self.list[self.at].name .. ' knows no leader' end

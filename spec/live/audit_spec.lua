@@ -87,7 +87,8 @@ describe('a cluster with a key', function()
       if not streams and not curl(2, token, 'tidelock/' .. name):find('DENIED', 1, true) then allowed[#allowed + 1] = name end
     end
     table.sort(allowed)
-    assert.equal('auth backup_done ping ready snapshot snapshot_read status unwatch', table.concat(allowed, ' '))
+    -- tidelock.adopt needs no role, and answers BAD_ARGS to everyone but an end user.
+    assert.equal('adopt auth backup_done ping ready snapshot snapshot_read status unwatch', table.concat(allowed, ' '))
     p:says('watch kv' .. as 'saver', 7)
     p:says('query kv.get a --live' .. as 'saver', 7)
     assert.matches('DENIED', curl(2, token, 'kv/get', '["a"]'))
@@ -111,6 +112,14 @@ describe('a cluster with a key', function()
     assert.matches('^mine\n20%d%d 2999 $', files())
   end)
 
+  it('is asked for its status only once by a client that may not read it', function()
+    add_token('worker', '--role kv.job=work')
+    p:says('run ' .. p:write('look.lua', ([[local c = require 'tidelock.client'.new('127.0.0.1:%d', { token = '%s', ca = '%s' })
+      assert(c:connect(30))
+      for _ = 1, 3 do assert(c:look(30000)) end]]):format(p.ports[3], p:read('worker'):match '%S+', p:path 'crt')), 0)
+    assert.equal(1, select(2, p:read('n3.log'):gsub('denied tidelock.status[^\n]*the token worker', '')))
+  end)
+
   it('logs a few denied requests, each in one line', function()
     local function lines() return select(2, p:read('n3.log'):gsub('access: denied', '')) end
     add_token('reader', '--role kv=read')
@@ -119,7 +128,7 @@ describe('a cluster with a key', function()
     curl(3, token, 'tidelock/code', '["x\\nforged\\u001b[2J"]')
     for _ = 1, 25 do curl(3, token, 'kv/set', '["a",1]') end
     local log = p:read 'n3.log'
-    assert.matches('denied a token from 127.0.0.1:%d+: it is unknown', log)
+    assert.matches('denied a token from 127.0.0.1:%d+: this token is not known here', log)
     assert.matches('denied tidelock.code from 127.0.0.1:%d+: this needs the role read for x\\x0aforged\\x1b%[2J, which the token reader', log)
     assert.matches('further denials are not logged', log)
     assert.falsy(log:find('not-a-token', 1, true) or log:find(token, 1, true))
