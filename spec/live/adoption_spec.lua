@@ -21,7 +21,10 @@ describe('a guest who logs in', function()
       commands = { add = { allow = 'guests', run = function(ctx) return ctx.db.count:add(ctx.user, 1) end } },
       queries = { mine = { allow = 'guests', run = function(ctx) return { ctx.user, ctx.db.count:get(ctx.user) or 0 } end } } }]])
     p:write('veto.lua', [[return { name = 'veto', version = 1, commands = { nothing = function() end },
-      on_login = function(ctx) if ctx.claims.role == 'vetoed' then ctx.fail('NOT_FOUND', 'vetoed') end end }]])
+      on_login = function(ctx)
+        if ctx.claims.role == 'vetoed' then ctx.fail('NOT_FOUND', 'vetoed') end
+        if ctx.claims.role == 'buggy' then return ctx.claims.nope.field end
+      end }]])
     words = ('--machine %s --machine %s --cluster %s'):format(p:path 'tally.lua', p:path 'veto.lua', p.line)
     for id = 1, 3 do p:start(id, 'n' .. id, words) end
     p:ready()
@@ -33,11 +36,24 @@ describe('a guest who logs in', function()
     { 'failover', 'is adopted once if the answer is lost and the leader changes' },
     { 'claims', 'is adopted by one user, and only with the credential' },
     { 'veto', 'stays a guest in all services if one refuses' },
-    { 'refused', 'goes on as that guest if the token is refused' },
+    { 'logout', 'sees no rows of the previous user once logIn has resolved' },
+    { 'idle', 'is a new guest in an idle tab before its next command' },
     { 'tab', 'cannot go on writing in another tab' },
   } do
     it(case[2], function() run(case[1]) end)
   end
+
+  it('goes on as that guest if the token is refused, and the log says why', function()
+    run 'refused'
+    assert.matches('denied a token from %S+ this credential is for another audience;', p:read 'n1.log' .. p:read 'n2.log' .. p:read 'n3.log')
+  end)
+
+  it('gets the rows at the next login after an error in the hook, which operators see', function()
+    run 'bug'
+    local notable = ''
+    for id = 1, 3 do notable = notable .. select(2, P.sh(('%s query --to 127.0.0.1:%d tidelock.notable'):format(P.BIN, p.ports[id]))) end
+    assert.matches("veto.lua:4: attempt to index field 'nope'", notable, 1, true)
+  end)
 
   it('leaves a state that a backup holds, and no credential in the log', function()
     p:says('backup ' .. p:path 'backup', 0)

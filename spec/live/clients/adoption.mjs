@@ -32,7 +32,7 @@ const cases = {
     await db.logIn(token)
     assert.deepEqual(await db.tally.mine(), [USER, 1])
     const [, mine] = await Promise.all([db.logIn(null), db.tally.mine()])
-    assert.deepEqual(mine, [db.currentUser, 0])
+    assert.deepEqual([mine, shown], [[db.currentUser, 0], mine])
     assert.deepEqual(users, [guest, USER, mine[0]])
   },
 
@@ -83,6 +83,34 @@ const cases = {
     const reloaded = open({ guest: true })
     await reloaded.logIn(token)
     assert.deepEqual(await reloaded.tally.mine(), [USER, 1])
+  },
+
+  async logout() {
+    const db = await guestWithRow()
+    let shown
+    await new Promise((resolve, reject) => db.tally.mine.live([], value => resolve(shown = value), reject))
+    for (const next of [token, null, token, null]) {
+      await db.logIn(next)
+      assert.equal(shown[0], db.currentUser)
+    }
+  },
+
+  async bug() {
+    const db = await guestWithRow()
+    await assert.rejects(db.logIn(mint({ sub: name, role: 'buggy' })), { code: 'SCRIPT_ERROR', message: /only its operators/ })
+    await db.logIn(token)
+    assert.deepEqual(await db.tally.mine(), [USER, 1])
+  },
+
+  async idle() {
+    const events = new EventTarget()
+    globalThis.addEventListener = events.addEventListener.bind(events)
+    const db = await guestWithRow(), tab = await guestWithRow(), guest = tab.currentUser, [[key, oldValue]] = items
+    await db.logIn(token)
+    events.dispatchEvent(Object.assign(new Event('storage'), { key, oldValue, newValue: null }))
+    assert.equal(await tab.tally.add(), 1)
+    assert.notEqual(tab.currentUser, guest)
+    assert.deepEqual(await db.tally.mine(), [USER, 2])
   },
 
   async refused() {

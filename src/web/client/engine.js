@@ -26,6 +26,7 @@ const CALLS_MAX = 10_000
  *   cannot be repeated; `work` is idempotent, and its caller encodes the arguments; `hold` only waits for a session
  * @property {string} [read]
  * @property {string} [traceparent]
+ * @property {boolean} [syncs] it waits for the live queries, as a command does
  * @property {number} order
  * @property {number} timeout
  * @property {number} deadline
@@ -42,6 +43,7 @@ const CALLS_MAX = 10_000
  * @property {(result: { value: any, index: number }) => void} resolve
  * @property {OnError} reject
  */
+/** @typedef {CallOptions & Pick<Call, 'syncs'>} RequestOptions */
 
 export class Engine {
   /** @type {Set<Call>} all unfinished calls */
@@ -78,6 +80,18 @@ export class Engine {
     const { signal } = this.listeners
     for (const type of ['online', 'pageshow', 'visibilitychange']) host.addEventListener?.(type, () => this.dialer.wake(), { signal })
     host.addEventListener?.('pagehide', () => this.sequencer.end(), { signal })
+    host.addEventListener?.('storage', (/** @type {any} */ event) => this.leaveAdoptedGuest(event), { signal })
+  }
+
+  /**
+   * Another tab removes the guest's credential when that guest logs in. Its next command would be denied.
+   * @param {{ key: string | null, oldValue: string | null, newValue: string | null }} event
+   */
+  leaveAdoptedGuest({ key, oldValue, newValue }) {
+    const { credentials } = this.dialer
+    if (key !== credentials.key || oldValue !== credentials.guest || newValue || credentials.token || !credentials.loaded) return
+    credentials.forgetGuest()
+    this.logIn(credentials.source ?? undefined).catch(() => {}) // the client goes on connecting, and later calls report what fails
   }
 
   tick() {
@@ -118,7 +132,7 @@ export class Engine {
       if (session) await connection.ask('tidelock.session_end', [session.id]).catch(() => {}) // only its owner can
     }
     connection?.close('the login has changed')
-    await this.request('tidelock.ping', [], {}, 'query')
+    await this.request('tidelock.ping', [], { syncs: true }, 'query')
     if (!token) return
     if (!credentials.token) throw failure('DENIED', `the login was refused: ${this.dialer.error.message}`)
     if (!this.user || !credentials.allowsGuest || !(credentials.guest ||= credentials.stored())) return
@@ -129,8 +143,8 @@ export class Engine {
     if (value) credentials.forgetGuest()
   }
 
-  /** @type {(name: string, args?: any, options?: CallOptions, kind?: Call['kind']) => Promise<{ value: any, index: number }>} */
-  request(name, args, { timeout = this.options.timeout ?? 10_000, read, traceparent } = {}, kind = undefined) {
+  /** @type {(name: string, args?: any, options?: RequestOptions, kind?: Call['kind']) => Promise<{ value: any, index: number }>} */
+  request(name, args, { timeout = this.options.timeout ?? 10_000, read, traceparent, syncs } = {}, kind = undefined) {
     return new Promise((resolve, reject) => {
       if (this.dialer.state === 'closed') throw this.dialer.error
       if (typeof name !== 'string' || name.length > 256) throw failure('BAD_REQUEST', 'the name must be a string such as kv.set')
@@ -138,7 +152,7 @@ export class Engine {
       if (this.calls.size >= CALLS_MAX && !kind) throw failure('BUSY', `${CALLS_MAX} calls are in progress; wait for some to end`)
       const json = kind === 'work' ? args : encode(listOf(args))
       /** @type {Call} */
-      const call = { name, args: json, kind, read, traceparent, order: ++this.order, timeout, deadline: 0, attempts: 0, resolve, reject }
+      const call = { name, args: json, kind, read, traceparent, syncs, order: ++this.order, timeout, deadline: 0, attempts: 0, resolve, reject }
       this.startClock(call)
       this.calls.add(call)
       call.behind = kind ? 0 : this.sequencer.queue.size
@@ -264,7 +278,7 @@ export class Engine {
     if (call.result) return this.lives.whenShown(() => this.finish(call))
     call.result = call.kind === 'work' ? Object.assign(result, { repeated: call.unknown }) : result
     if (call.kind === 'session') Object.assign(result, { sentAt: call.sentAt })
-    if (call.kind !== 'command' || ![...this.streams].some(isLive)) return this.finish(call)
+    if (call.kind !== 'command' && !call.syncs || ![...this.streams].some(isLive)) return this.finish(call)
     this.sequencer.remove(call)
     this.startClock(call)
     call.order = ++this.order // live queries that begin later see the write anyway
