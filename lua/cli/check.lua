@@ -75,7 +75,8 @@ return {
     .. 'If services call each other, name them all. tidelock looks for those that you do not name beside the file.\n'
     .. 'A line that ends in `-- check: as it is` is not reported.\n\n'
     .. '  --strict   also fail for a command of which no call succeeded, neither here nor in the specs of the service,\n'
-    .. '             for a flow that only ended with errors, and for a write to the module whose loss an answer shows\n'
+    .. '             for a flow that only ended with errors, for a write to the module whose loss an answer shows,\n'
+    .. '             and for a command or query with the name of a hook\n'
     .. '  --here     load the file in this process, which a hostile file may crash',
   options = { here = 'flag', strict = 'flag' },
   survives = files.survives,
@@ -103,7 +104,7 @@ return {
       local all, _, unseen = files.look(good)
       for i, found in ipairs(all) do
         for _, one in ipairs(found) do say(service.text(one), one.kind == 'elsewhere') end
-        for _, one in ipairs(found.notes) do say('note: ' .. service.text(one), true) end
+        for _, one in ipairs(found.notes) do say('note: ' .. service.text(one), not (options.strict and one.kind == 'hook')) end
         try(found, good[i].path, say, options.strict)
         for _, line in ipairs(found.is and require 'tools.check.public'.lines(found.is) or {}) do say(line, true) end
       end

@@ -35,6 +35,16 @@ describe('tidelock check', function()
     end)
   end
 
+  it('finds a hook that is defined as a command, or with a colon', function()
+    local text = "local m = { name = 'm', version = 1, state = { rows = 'map' }, commands = { a = function() end } }\n"
+      .. 'function %s(ctx, guest) ctx.db.rows:del(guest) end\nreturn m\n'
+    local status, said = check('--strict ' .. write('m.lua', text:format 'm.commands.on_login'))
+    assert.matches('m.lua:2: commands.on_login never runs as the hook on_login', said, 1, true)
+    assert.equal(1, status)
+    status, said = check(write('m.lua', text:format 'm:on_login'))
+    assert.same({ 1, 'm.lua:2: on_login: define it with a dot, not with a colon\n' }, { status, (said:gsub('public: .*', '')) })
+  end)
+
   it('knows services that call each other', function()
     local shop = write('shop.lua', "return { name = 'shop', version = 1,\n"
       .. "  commands = { buy = function(ctx) return ctx.call('till.pay', 1) end } }\n")

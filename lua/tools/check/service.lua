@@ -15,7 +15,7 @@ local PLAIN_MAX = 4 -- arguments for which all combinations of types are tried
 ---@field line integer
 ---@field text string the error, and what to do
 ---@field kind string? 'elsewhere': with other files it may be right; 'index': the line works, and an index stays empty; 'write': a note
---- of a write to the module
+--- of a write to the module; 'hook': a note that fails --strict
 ---@field branch string? names the instruction, if a condition may skip it
 ---@field call string? of a trial: the command or query of which no call succeeded
 ---@field doubt boolean? of a trial: a note, which does not fail the service
@@ -99,12 +99,24 @@ function service.is_excused(is, report)
   return false
 end
 
+-- Returns a finding at the line where a function begins.
+---@param result { file: string, line: integer } of following the function
+---@param text string
+---@param kind string?
+---@return lint.finding
+local function at_definition(result, text, kind)
+  return { key = ('%s:%d:%s'):format(result.file, result.line, text), file = result.file, line = result.line, text = text, kind = kind }
+end
+
 -- Checks the result of a command or query; nil: no error.
 local function look_at_answer(result)
   local answer = result.returns and result.returns[1]
   local why = answer and parameters.look({}, 'answer', { answer }, 1)
-  return why and { key = ('%s:%d:%s'):format(result.file, result.line, why), file = result.file, line = result.line, text = why }
+  return why and at_definition(result, why)
 end
+
+-- A command or query with one of these names was probably meant as the hook. Names such as init and migrate also suit commands.
+local HOOKS = { on_expire = true, on_login = true, on_session_end = true, upgrade_row = true }
 
 local function is_before(a, b)
   if a.file ~= b.file then return a.file < b.file end
@@ -158,7 +170,16 @@ function service.look(is)
   for _, entry in ipairs(entries(is)) do
     local result = flow.call(run, value.known(entry.run), entry.args, entry.open, 0)
     is.callees[entry.where] = result.calls
-    take(result, entry.answers and look_at_answer(result) or nil)
+    local short, second = entry.where:match '^commands%.(.*)' or entry.where:match '^queries%.(.*)', debug.getlocal(entry.run, 2)
+    if HOOKS[short] and not is.table[short] then
+      table.insert(run.notes, at_definition(result, ('%s never runs as the hook %s; for that, move it out of the table %s')
+        :format(entry.where, short, entry.where:match '^%a+'), 'hook'))
+    end
+    if debug.getlocal(entry.run, 1) == 'self' and (second == 'ctx' or second == 'flow') then -- its other findings follow from this
+      take({ reports = {}, made = {} }, at_definition(result, entry.where .. ': define it with a dot, not with a colon'))
+    else
+      take(result, entry.answers and look_at_answer(result) or nil)
+    end
   end
   while #made > 0 do -- functions that were created, and for which no call was found
     local one = table.remove(made)
