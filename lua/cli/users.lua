@@ -124,6 +124,26 @@ local function describe(one)
     claims[1] and table.concat(claims, ',') or '-', table.concat(keys, ', '))
 end
 
+--- Lists the settings of an issuer that trusting it again removes.
+---@param old table a row of tidelock.users
+---@param new table the arguments that replace it
+---@return string[]
+local function list_dropped(old, new)
+  local dropped = {}
+  for name, source in pairs(old.claims) do
+    if not new[3][name] then dropped[#dropped + 1] = (name == 'role' and '--role-claim ' or '--claims ') .. source end
+  end
+  for option, kept in pairs { require = new[6] or {}, refuse = new[7] or {} } do
+    for name, values in pairs(old[option] or {}) do
+      if not kept[name] then dropped[#dropped + 1] = ('--%s %s=%s'):format(option, name, values) end
+    end
+  end
+  local claim = old.audience_claim or 'aud'
+  if claim ~= 'aud' and (new[5] or 'aud') == 'aud' then dropped[#dropped + 1] = '--audience-claim ' .. claim end
+  table.sort(dropped)
+  return dropped
+end
+
 --- Reads the value of dev --users, or ends the command.
 ---@param text string like ann,bob:staff
 ---@param cli table
@@ -168,6 +188,7 @@ function users.run(options, rest, cli)
   if #rest ~= ({ trust = 1, list = 1, distrust = 2 })[action or ''] then cli.stop(2, 'users wants trust, list, or distrust ISSUER') end
   local arguments = action == 'trust' and trust(options, cli) or { rest[2] }
   local c = call.client(options, cli, options.timeout or 5000)
+  local before = action == 'trust' and c:raw('tidelock.users', wire.pack({}), {}, true)
   local value, err, index = c:raw('tidelock.users', wire.pack(arguments), {}, action == 'list')
   c:close()
   if not value then return call.refused(options, err, cli, action == 'list') end
@@ -179,6 +200,10 @@ function users.run(options, rest, cli)
     if #list == 0 then cli.say('no issuer is trusted yet: tidelock users trust --issuer URL --audience NAME --keys FILE') end
   else
     cli.say(arguments[1], action == 'trust' and ' is trusted' or ' is no longer trusted')
+  end
+  for _, old in ipairs(before and select(2, wire.unpack(before)) or {}) do
+    local dropped = old.issuer == arguments[1] and list_dropped(old, arguments) or {}
+    if dropped[1] then cli.say('dropped, because this command did not repeat them: ', table.concat(dropped, ', ')) end
   end
   return 0
 end

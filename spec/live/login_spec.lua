@@ -168,6 +168,8 @@ describe("a provider's token", function()
     p:write('jwks.json', (p:read 'jwks.json':gsub('"kid":"k"', '"kid":"next"')))
     assert.equal('; audience WEB_ID; claims role=groups; require none; keys added next; keys removed k',
       trust '--role-claim groups':match '.*google.example([^\n]*)')
+    p:says('users trust --issuer https://google.example --audience a --require hd=x --keys ' .. p:path 'jwks.json', 0, '--role-claim groups')
+    p:says('users trust --issuer https://google.example --audience a --keys ' .. p:path 'jwks.json', 0, 'dropped', '--require hd=x')
     p:says('users trust --issuer x --audience a --require hd --keys ' .. p:path 'jwks.json', 2, 'write NAME=VALUE')
   end)
 end)
