@@ -44,8 +44,9 @@ for _, name in ipairs { 'nginx', 'haproxy' } do
       local key = ' --timeout 60000 --cluster-key ' .. p:path 'key'
       p:says('key new ' .. p:path 'key', 0)
       p:write('cluster.crt', p:says('key cert ' .. p:path 'key', 0))
-      p:start(1, 'n1', ('--machine %s --cluster %s --key %s --http-host db.example'):format(p:write('kv.lua', SERVICE), p.line,
-        p:path 'key'))
+      P.sh(('mkdir %s && echo page > %s'):format(p:path 'site', p:path 'site/index.html'))
+      p:start(1, 'n1', ('--machine %s --cluster %s --key %s --http-host db.example --http-files %s --http-fallback index.html'):format(
+        p:write('kv.lua', SERVICE), p.line, p:path 'key', p:path 'site'))
       p:says('status --wait' .. key, 0)
       local token = p:says('token add anna --role write' .. key, 0):match '%S+'
       proxy.start(p, name, port, proxy.of_manual(p, name, port))
@@ -62,6 +63,7 @@ for _, name in ipairs { 'nginx', 'haproxy' } do
       assert.truthy(curl(words .. base .. script):find('^// Starts the page'), script)
       assert.truthy(curl(words .. base .. 'v1/openapi.json'):find('"servers":[{"url":".."}]', 1, true))
       assert.equal('"second"\n', curl(words .. "-H 'Tidelock-Timeout: 60000' " .. base .. 'v1/kv/get?key=k'))
+      assert.equal('<base href="../">page\n', curl(words .. base .. 'files/book/a%2Fb?c=d/e'))
       -- The token of a user with many groups is nearly this large.
       assert.equal('"second"\n', curl(("%s -H 'X-Padding: %s' %sv1/kv/get?key=k"):format(words, ('x'):rep(15800), base)))
 
