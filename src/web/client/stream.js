@@ -95,7 +95,8 @@ export class Stream {
       if (connection.healthy || !this.lacking.includes(connection.url)) this.lacking.push(connection.url)
       if (this.lacking.length >= engine.dialer.urls.length) return this.end(error)
       connection.close(error.message)
-    } else if (error.code === 'BUSY' && (this.overLimit || USER_LIMIT.test(error.message) && (!this.position || this.attempts >= 2 * REFUSALS_MAX))) {
+    } else if (error.code === 'BUSY'
+      && (this.overLimit || USER_LIMIT.test(error.message) && (!this.position || this.attempts >= 2 * REFUSALS_MAX))) {
       // One that resumes has waited, because the node may have counted those of the previous connection.
       this.refused = this.overLimit = true
       this.position = undefined // the error replaces the value, so the node must send that again
