@@ -24,6 +24,7 @@ describe('dev', function()
   end
 
   local function start(options)
+    os.remove(p:path 'said') -- a child of a killed dev may still write to it
     p:write('said', '')
     local _, started = sh(('TMPDIR=%s %s dev %s %s >> %s 2>&1 & echo $!'):format(p.dir, P.BIN, p:path 'app.lua', options, p:path 'said'))
     pid = tonumber(started)

@@ -69,4 +69,27 @@ describe('members that all came back at other addresses', function()
     end
     assert.same({ [true] = true, [false] = true }, noted)
   end)
+
+  it('find each other after a second move, although one of them learns of the first only then', function()
+    local w = W.formed { nodes = 7, founders = 3 }
+    w:run(500)
+    all_move(w)
+    w:crash(4)
+    w:run(4000)
+    w:crash(3)
+    w:crash(5)
+    local function start(id, node)
+      w.C.replica_world_flags(w.world, node, id, '1=h:7306,2=h:7300,3=h:7301', core.slice(w.packed))
+      w.C.replica_world_copy_disk(w.world, id + 2, node)
+      assert.is_true(w:start(node), w:fatal(node))
+    end
+    start(1, 6)
+    start(2, 0)
+    w:until_true('the member that missed the first move leads', function() return w:call(6, 'tidelock.transfer', 2).ok end)
+    start(3, 1)
+    w:until_true('the cluster knows', function()
+      local all = w:query(0, 'tidelock.members')
+      return all.ok and all.value.members[3].address == 'h:7301'
+    end, 10000)
+  end)
 end)

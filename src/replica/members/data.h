@@ -26,8 +26,8 @@ struct configurations {
 /* A member that is at another address than its configuration says (moved.c). */
 struct moved {
     node_id id;
-    char from[MEMBER_ADDRESS_BYTES]; /* its address in the log; the move is complete when the log has another */
     char to[MEMBER_ADDRESS_BYTES];
+    char heard[MEMBER_ADDRESS_BYTES]; /* where its last HELLO said that it listens */
 };
 
 /* This node's own membership, and its address and attributes (members.c, moved.c, joining.c). The node concludes from

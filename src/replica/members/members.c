@@ -87,6 +87,16 @@ static const struct member *find_listed(const struct replica *replica, node_id i
     return NULL;
 }
 
+void members_follow_address(struct replica *replica, const struct peer *peer)
+{
+    const struct member *listed = find_listed(replica, peer->member.id);
+    if (listed == NULL || peer->membership.stranger ||
+        strcmp(peer->member.address, moved_address(replica, listed)) == 0)
+        return;
+    follow_member(replica, listed);
+    replica->membership.version++;
+}
+
 static bool has_link(const struct replica *replica, node_id id, bool incoming)
 {
     for (const struct link *link = replica->links.first; link != NULL; link = link->next)

@@ -1,9 +1,10 @@
 /* replica/members/moved.c - all members came back at other addresses, so that none finds another.
  *
  * The log has the old addresses, and a majority that finds each other is needed to change it. So the operator starts
- * the nodes with a --cluster line that has the new ones. This node looks for a member there for as long as the log has
- * the old address. And it asks that its own address be changed (tidelock.members_change). Until the log has all of
- * them, the file "moved" keeps the line for later starts: [[id, from, to], ...].
+ * the nodes with a --cluster line that has the new ones. This node looks for a member there until the log has that
+ * address, or another that the member confirms. A mere change in the log proves nothing, because this node may be
+ * catching up on an earlier move. It also asks that its own address be changed (tidelock.members_change). Until the log
+ * has all of them, the file "moved" keeps the line for later starts: [[id, unused string, to], ...].
  */
 #include "replica/members/members.h"
 
@@ -46,7 +47,6 @@ static bool read_line(struct replica *replica, const struct member *self, const 
         if (member == NULL || strcmp(member->address, line[i].address) == 0)
             continue;
         struct moved moved = {.id = member->id};
-        memcpy(moved.from, member->address, sizeof moved.from);
         memcpy(moved.to, line[i].address, sizeof moved.to);
         add_moved(&replica->membership, &moved);
     }
@@ -62,7 +62,7 @@ static void save(const struct membership_state *all, struct disk *disk)
     for (size_t i = 0; i < all->moved_count; i++) {
         pack_array(&content, 3);
         pack_u64(&content, all->moved[i].id);
-        pack_text(&content, slice_text(all->moved[i].from));
+        pack_text(&content, slice_text(""));
         pack_text(&content, slice_text(all->moved[i].to));
     }
     if (storage_put_file(disk, REPLICA_MOVED_FILE, buffer_slice(&content)) != STATUS_OK)
@@ -84,10 +84,10 @@ static void load(struct membership_state *all, struct disk *disk, const struct m
         count = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct moved moved = {0};
+        struct slice unused;
         uint32_t fields = 0;
         if (pack_read_array(&reader, &fields) != STATUS_OK || fields != 3 ||
-            pack_read_u64(&reader, &moved.id) != STATUS_OK ||
-            !members_read_text(&reader, moved.from, sizeof moved.from) ||
+            pack_read_u64(&reader, &moved.id) != STATUS_OK || pack_read_text(&reader, &unused) != STATUS_OK ||
             !members_read_text(&reader, moved.to, sizeof moved.to))
             break;
         here |= moved.id == self->id && strcmp(moved.to, address) == 0;
@@ -120,9 +120,21 @@ const char *moved_address(const struct replica *replica, const struct member *me
 {
     const struct membership_state *all = &replica->membership;
     for (size_t i = 0; i < all->moved_count; i++)
-        if (all->moved[i].id == member->id && strcmp(all->moved[i].from, member->address) == 0)
+        if (all->moved[i].id == member->id && strcmp(all->moved[i].heard, member->address) != 0)
             return all->moved[i].to;
     return member->address;
+}
+
+void moved_hear(struct replica *replica, struct peer *peer, struct slice address)
+{
+    struct membership_state *all = &replica->membership;
+    for (size_t i = 0; i < all->moved_count; i++) {
+        if (all->moved[i].id != peer->member.id)
+            continue;
+        snprintf(all->moved[i].heard, sizeof all->moved[i].heard, "%.*s", (int)address.size,
+                 (const char *)address.data);
+        members_follow_address(replica, peer);
+    }
 }
 
 static void pack_change(const struct member *member, const char *address, struct buffer *args)
@@ -136,17 +148,20 @@ static void pack_change(const struct member *member, const char *address, struct
     pack_put_string(pack_fields(args), "why", "it was started there, with --cluster");
 }
 
-/* The log has them all elsewhere than they were, and that is committed. */
-static bool have_arrived(const struct replica *replica)
+/* Forgets the members that a committed configuration has where they are. */
+static void drop_arrived(struct replica *replica)
 {
-    const struct membership_state *all = &replica->membership;
+    struct membership_state *all = &replica->membership;
     const struct members *now = members_now(replica);
-    for (size_t i = 0; i < all->moved_count; i++) {
+    if (now == NULL || now->id > replica->core.effects.commit_index)
+        return;
+    for (size_t i = all->moved_count; i-- > 0;) {
         const struct member *member = members_find(now, all->moved[i].id);
-        if (member != NULL && strcmp(member->address, all->moved[i].from) == 0)
-            return false;
+        if (member == NULL || strcmp(member->address, moved_address(replica, member)) == 0)
+            all->moved[i] = all->moved[--all->moved_count];
     }
-    return now->id <= replica->core.effects.commit_index;
+    if (all->moved_count == 0)
+        log_drop_moved_file(replica);
 }
 
 void moved_turn(struct replica *replica)
@@ -154,10 +169,7 @@ void moved_turn(struct replica *replica)
     struct membership_state *all = &replica->membership;
     if (all->moved_count == 0)
         return;
-    if (members_now(replica) != NULL && have_arrived(replica)) {
-        all->moved_count = 0;
-        log_drop_moved_file(replica);
-    }
+    drop_arrived(replica);
     const struct member *self =
         members_has_self(replica) ? members_find(members_now(replica), replica->identity.id) : NULL;
     if (all->moved_count == 0 || self == NULL || replica->core.effects.leader == 0 || replica->shutdown.stopping ||
