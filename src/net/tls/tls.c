@@ -5,8 +5,10 @@
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <openssl/bio.h>
 #include <openssl/err.h>
@@ -216,6 +218,22 @@ static enum status read_trusted(struct tls_context *context, const char *path, s
     return status;
 }
 
+/* The portable release brings Debian's OpenSSL to distributions that keep their authorities elsewhere. */
+static void trust_system(SSL_CTX *ssl)
+{
+    static const char *const bundles[] = {"/etc/ssl/certs/ca-certificates.crt",
+                                          "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+                                          "/etc/ssl/ca-bundle.pem"};
+    CHECK(SSL_CTX_set_default_verify_paths(ssl) == 1);
+    if (getenv("SSL_CERT_FILE") != NULL || getenv("SSL_CERT_DIR") != NULL ||
+        access(X509_get_default_cert_dir(), F_OK) == 0 || access(X509_get_default_cert_file(), F_OK) == 0)
+        return;
+    for (size_t i = 0; i < sizeof bundles / sizeof bundles[0]; i++)
+        if (SSL_CTX_load_verify_locations(ssl, bundles[i], NULL) == 1)
+            break;
+    ERR_clear_error();
+}
+
 static SSL_CTX *new_ssl(struct tls_context *context)
 {
     SSL_CTX *ssl = SSL_CTX_new(TLS_method());
@@ -255,7 +273,7 @@ enum status tls_context_new(const struct tls_files *files, struct tls_context **
     for (size_t i = 0; i < context->cluster.count; i++)
         trust(context, context->cluster.pairs[i].certificate);
     if (files->trusts_system)
-        CHECK(SSL_CTX_set_default_verify_paths(context->ssl) == 1);
+        trust_system(context->ssl);
     else if (files->cluster_key == NULL && files->trusted == NULL)
         SSL_CTX_set_verify(context->ssl, SSL_VERIFY_NONE,
                            NULL); /* a node for which no certificate proves anything */
