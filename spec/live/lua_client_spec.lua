@@ -23,6 +23,14 @@ setup(function()
 end)
 teardown(function() unpacked:close() end)
 
+describe('the source rock', function()
+  it('names its commit, for `tidelock version`', function()
+    local _, said = P.sh(('cd %s && python3 -m zipfile -e tidelock-1.0-1.src.rock . && tar -xzOf *.tar.gz tidelock-1.0/src/cli/commit')
+      :format(unpacked:path 'rock'))
+    assert.matches('^' .. ('%x'):rep(40) .. '\n$', said)
+  end)
+end)
+
 describe('MessagePack in plain Lua', function()
   local p
   after_each(function() p:close() end)
