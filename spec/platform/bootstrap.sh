@@ -1,13 +1,13 @@
 #!/bin/sh
-# bootstrap.sh ROOT SUITE: installs a minimal Debian with git, make and gcc in ROOT, unless ROOT already holds that Debian.
+# bootstrap.sh ROOT SUITE [PACKAGES]: installs a minimal Debian with PACKAGES (git,make,gcc) in ROOT, unless ROOT already holds that Debian.
 set -eu
-root=$1 suite=$2
+root=$1 suite=$2 packages=${3:-git,make,gcc}
 [ "$(id -u)" = 0 ] || { echo "another Debian needs root, for debootstrap and mount"; exit 2; }
 
 # debootstrap removes its own folder when it has succeeded.
 if [ ! -e "$root/etc/debian_version" ] || [ -d "$root/debootstrap" ]; then
   echo "BOOTSTRAP $root"
   mkdir -p "$root"
-  debootstrap --variant=minbase --include=git,make,gcc "$suite" "$root" > "$root.log" 2>&1 || { tail "$root.log"; exit 1; }
+  debootstrap --variant=minbase --include="$packages" "$suite" "$root" > "$root.log" 2>&1 || { tail "$root.log"; exit 1; }
 fi
 grep -q "=$suite" "$root/etc/os-release" || { echo "$root is not Debian $suite"; exit 2; }
