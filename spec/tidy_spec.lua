@@ -179,12 +179,17 @@ describe('the source', function()
       .. 'sys/vfs sys/statfs sys/auxv malloc libaio endian byteswap execinfo'
     local words = { '_GNU_SOURCE', '__linux', '__GLIBC', '__APPLE__', 'BSD__', '__unix', '_WIN32', '<linux/', '/proc/', '"/sys/', 'madvise(',
       'mincore(', 'syscall(', ' CLOCK_BOOTTIME', '(CLOCK_BOOTTIME,', ' TCP_KEEP', ' TCP_USER', ' TCP_NOTSENT', 'MSG_MORE' }
+    local not_on_macos = { 'fsync(', 'SOCK_CLOEXEC', 'SOCK_NONBLOCK', 'sem_init(', 'explicit_bzero(', 'closefrom(', 'posix_fadvise(' }
     for header in headers:gmatch '%S+' do words[#words + 1] = '<' .. header .. '.h>' end
     local wrong = {}
     for _, path in ipairs(sources) do
       local code = path == 'src/base/platform_linux.c' and '' or read(path):gsub('/%*.-%*/', '')
-      for _, word in ipairs(words) do
-        if code:find(word, 1, true) then wrong[#wrong + 1] = path .. ' ' .. word end
+      local is_layer = path:find '^src/base/platform'
+      if is_layer then code = code:gsub('__APPLE__', ''):gsub('<sys/random.h>', '') end
+      for _, list in ipairs { words, not is_layer and not_on_macos or nil } do
+        for _, word in ipairs(list) do
+          if code:find(word, 1, true) then wrong[#wrong + 1] = path .. ' ' .. word end
+        end
       end
     end
     assert.same({}, wrong)

@@ -1,8 +1,8 @@
 /* base/platform.h - everything that tidelock uses beyond POSIX and the calls that all BSDs share.
  *
- * base/platform_linux.c implements it for Linux with glibc. base/platform_posix.c (`make PLATFORM=posix`) has the fallbacks,
- * which are slower or tell less, but are equally durable. Unless a comment says otherwise, a function fails as a system call
- * does: with -1 and errno.
+ * base/platform_linux.c implements it for Linux with glibc or musl. base/platform_posix.c has the fallbacks, for macOS and
+ * `make PLATFORM=posix`. They are slower or tell less, but are equally durable. Unless a comment says otherwise, a function
+ * fails as a system call does: with -1 and errno.
  */
 #ifndef BASE_PLATFORM_H
 #define BASE_PLATFORM_H
@@ -11,8 +11,25 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
+#include <time.h>
+#ifdef __APPLE__
+#include <sys/random.h> /* macOS declares getentropy only here */
+#endif
 
 #include "base/slice.h"
+
+/* PLATFORM_SYMBOL: the assembler's name of a C function. PLATFORM_ASSEMBLY: defines a hidden function in assembly. */
+#ifdef __APPLE__
+#define PLATFORM_SYMBOL(name) "_" #name
+#define PLATFORM_HIDDEN_CODE  ".pushsection __TEXT,__text,regular,pure_instructions\n.private_extern "
+#else
+#define PLATFORM_SYMBOL(name) #name
+#define PLATFORM_HIDDEN_CODE  ".pushsection .text\n.hidden "
+#endif
+/* clang-format off */
+#define PLATFORM_ASSEMBLY(name, code) __asm__(PLATFORM_HIDDEN_CODE PLATFORM_SYMBOL(name) "\n.globl " PLATFORM_SYMBOL(name) \
+                                              "\n.balign 4\n" PLATFORM_SYMBOL(name) ":\n" code ".popsection")
+/* clang-format on */
 
 /* --- files ------------------------------------------------------------------------------------------------------------ */
 
@@ -23,6 +40,14 @@ extern const char platform_descriptors[]; /* the directory that lists the open d
 int platform_open_unnamed(int directory, mode_t mode);
 /* Opens a temporary file that ends with its last descriptor. Child processes inherit the descriptor. */
 int platform_open_temporary(void);
+/* Makes a file or directory durable. On macOS, fsync leaves the data in the drive's cache. */
+int platform_sync(int fd);
+/* Must follow a write to a file with O_DSYNC, for the same reason. */
+int platform_complete_write(int fd);
+/* Drops the clean pages of a file from the page cache. On macOS they stay. */
+void platform_drop_cache(int fd);
+/* Closes all descriptors from `first` on. Safe between fork and exec. */
+void platform_close_from(int first);
 /* Writes a range of a file to the device, and waits. That need not make it durable. */
 int platform_flush_range(int fd, uint64_t offset, uint64_t size);
 int platform_sync_file_system(int fd);
@@ -57,6 +82,9 @@ int platform_timer_set(int timer, uint32_t us);
 extern const int platform_no_address_error; /* of getaddrinfo: the name exists, but has no address */
 
 int platform_pipe(int ends[2]);
+int platform_socket(int family, int type, bool blocking);
+/* Makes two connected, blocking stream sockets. */
+int platform_socket_pair(int ends[2]);
 /* The new socket is non-blocking. */
 int platform_accept(int listener);
 /* True if the peer has closed its side. The fallback sees that only after all input was read. */
@@ -105,6 +133,9 @@ enum platform_malloc_option { PLATFORM_MALLOC_ARENAS, PLATFORM_MALLOC_MAPPED_BYT
 void platform_tune_malloc(enum platform_malloc_option option, int value);
 void platform_trim_malloc(void);
 
+/* Sets bytes to zero, even if nothing reads them afterwards. */
+void platform_wipe(void *bytes, size_t size);
+
 /* Fallback: 0. */
 uint64_t platform_resident_bytes(void);
 /* Returns the lowest memory limit of the process's control groups, or UINT64_MAX. `root` is a prefix for all paths. */
@@ -136,5 +167,17 @@ int platform_run_when_idle(void);
 /* The fallbacks of these two do nothing. */
 void platform_nice_own_thread(int nice);
 void platform_name_thread(pthread_t thread, const char *name);
+
+/* The timeout of such a condition does not depend on the time of day. */
+void platform_condition_init(pthread_cond_t *condition);
+void platform_condition_wait(pthread_cond_t *condition, pthread_mutex_t *mutex, int timeout_ms);
+
+/* A counting semaphore that starts at 0. macOS has no sem_init. */
+struct platform_semaphore;
+
+struct platform_semaphore *platform_semaphore_new(void);
+void platform_semaphore_post(struct platform_semaphore *semaphore);
+void platform_semaphore_wait(struct platform_semaphore *semaphore);
+void platform_semaphore_free(struct platform_semaphore *semaphore);
 
 #endif

@@ -1,4 +1,4 @@
-/* base/platform_linux.c - base/platform.h for Linux with glibc. */
+/* base/platform_linux.c - base/platform.h for Linux with glibc or musl. */
 #define _GNU_SOURCE 1
 #include "base/platform.h"
 
@@ -12,6 +12,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/statfs.h>
+#include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -59,7 +61,12 @@ int platform_sync_file_system(int fd)
 
 int platform_exchange(int directory, const char *one, const char *other)
 {
+#ifdef RENAME_EXCHANGE
     return renameat2(directory, one, directory, other, RENAME_EXCHANGE);
+#else
+    const int exchange = 2; /* musl has neither the function nor its flags */
+    return (int)syscall(SYS_renameat2, directory, one, directory, other, exchange);
+#endif
 }
 
 bool platform_copies_on_write(int fd)
@@ -155,6 +162,16 @@ int platform_pipe(int ends[2])
     return pipe2(ends, O_CLOEXEC);
 }
 
+int platform_socket(int family, int type, bool blocking)
+{
+    return socket(family, type | SOCK_CLOEXEC | (blocking ? 0 : SOCK_NONBLOCK), 0);
+}
+
+int platform_socket_pair(int ends[2])
+{
+    return socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends);
+}
+
 int platform_accept(int listener)
 {
     return accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -231,6 +248,12 @@ void platform_prefer_huge_pages(void *pages, size_t size)
     (void)madvise(pages, size, MADV_HUGEPAGE);
 }
 
+#ifdef __GLIBC__
+void platform_close_from(int first)
+{
+    closefrom(first);
+}
+
 void platform_tune_malloc(enum platform_malloc_option option, int value)
 {
     static const int names[] = {M_ARENA_MAX, M_MMAP_THRESHOLD, M_TRIM_THRESHOLD};
@@ -241,6 +264,19 @@ void platform_trim_malloc(void)
 {
     (void)malloc_trim(0);
 }
+#else
+void platform_close_from(int first)
+{
+    if (syscall(SYS_close_range, first, ~0U, 0) != 0) /* before Linux 5.9 */
+        for (long fd = sysconf(_SC_OPEN_MAX) - 1; fd >= first; fd--)
+            close((int)fd);
+}
+
+/* clang-format off */
+void platform_tune_malloc(enum platform_malloc_option option, int value) { (void)option; (void)value; }
+void platform_trim_malloc(void) {}
+/* clang-format on */
+#endif
 
 uint64_t platform_resident_bytes(void)
 {
@@ -329,7 +365,8 @@ int platform_end_with_parent(int signal)
 
 void platform_limit_child(pid_t child, int resource, uint64_t value)
 {
-    (void)prlimit(child, (enum __rlimit_resource)resource, &(struct rlimit){value, value}, NULL);
+    (void)syscall(SYS_prlimit64, child, resource, (uint64_t[]){value, value},
+                  NULL); /* the C libraries differ in its types */
 }
 
 /* The fields of /proc/PID/stat, numbered as in proc(5), and the kernel's flags of a process. */
@@ -384,4 +421,29 @@ void platform_nice_own_thread(int nice)
 void platform_name_thread(pthread_t thread, const char *name)
 {
     (void)pthread_setname_np(thread, name);
+}
+
+/* A struct platform_semaphore * is a sem_t *. */
+struct platform_semaphore *platform_semaphore_new(void)
+{
+    sem_t *semaphore = malloc(sizeof *semaphore);
+    CHECK(semaphore != NULL && sem_init(semaphore, 0, 0) == 0);
+    return (struct platform_semaphore *)semaphore;
+}
+
+void platform_semaphore_post(struct platform_semaphore *semaphore)
+{
+    CHECK_EQ(sem_post((sem_t *)semaphore), 0);
+}
+
+void platform_semaphore_wait(struct platform_semaphore *semaphore)
+{
+    while (sem_wait((sem_t *)semaphore) != 0)
+        CHECK(errno == EINTR);
+}
+
+void platform_semaphore_free(struct platform_semaphore *semaphore)
+{
+    CHECK_EQ(sem_destroy((sem_t *)semaphore), 0);
+    free(semaphore);
 }

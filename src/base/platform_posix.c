@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <netdb.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,20 +81,31 @@ int platform_sync_file_system(int fd)
     return 0;
 }
 
-int platform_pipe(int ends[2])
+void platform_close_from(int first)
 {
-    if (pipe(ends) != 0)
-        return -1;
-    CHECK(fcntl(ends[0], F_SETFD, FD_CLOEXEC) == 0 && fcntl(ends[1], F_SETFD, FD_CLOEXEC) == 0);
-    return 0;
+    for (int fd = getdtablesize() - 1; fd >= first; fd--)
+        close(fd);
 }
 
-int platform_accept(int listener)
+static int set_flags(int fd, bool blocking)
 {
-    const int fd = accept(listener, NULL, NULL);
-    CHECK(fd < 0 || (fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 && fcntl(fd, F_SETFL, O_NONBLOCK) == 0));
+    CHECK(fd < 0 || (fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 && (blocking || fcntl(fd, F_SETFL, O_NONBLOCK) == 0)));
     return fd;
 }
+
+static int set_flags_of_pair(int result, const int ends[2])
+{
+    for (int i = 0; i < 2 && result == 0; i++)
+        set_flags(ends[i], true);
+    return result;
+}
+
+/* clang-format off */
+int platform_pipe(int ends[2]) { return set_flags_of_pair(pipe(ends), ends); }
+int platform_socket_pair(int ends[2]) { return set_flags_of_pair(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), ends); }
+int platform_socket(int family, int type, bool blocking) { return set_flags(socket(family, type, 0), blocking); }
+int platform_accept(int listener) { return set_flags(accept(listener, NULL, NULL), false); }
+/* clang-format on */
 
 bool platform_peer_has_closed(int fd)
 {
@@ -192,4 +204,41 @@ int platform_cores(void)
 int platform_run_when_idle(void)
 {
     return setpriority(PRIO_PROCESS, 0, 19);
+}
+
+struct platform_semaphore {
+    pthread_mutex_t mutex;
+    pthread_cond_t posted;
+    uint64_t count;
+};
+
+struct platform_semaphore *platform_semaphore_new(void)
+{
+    struct platform_semaphore *semaphore = calloc(1, sizeof *semaphore);
+    CHECK(semaphore != NULL && pthread_mutex_init(&semaphore->mutex, NULL) == 0 &&
+          pthread_cond_init(&semaphore->posted, NULL) == 0);
+    return semaphore;
+}
+
+void platform_semaphore_post(struct platform_semaphore *semaphore)
+{
+    pthread_mutex_lock(&semaphore->mutex);
+    semaphore->count++;
+    pthread_cond_signal(&semaphore->posted);
+    pthread_mutex_unlock(&semaphore->mutex);
+}
+
+void platform_semaphore_wait(struct platform_semaphore *semaphore)
+{
+    pthread_mutex_lock(&semaphore->mutex);
+    while (semaphore->count == 0)
+        pthread_cond_wait(&semaphore->posted, &semaphore->mutex);
+    semaphore->count--;
+    pthread_mutex_unlock(&semaphore->mutex);
+}
+
+void platform_semaphore_free(struct platform_semaphore *semaphore)
+{
+    CHECK(pthread_cond_destroy(&semaphore->posted) == 0 && pthread_mutex_destroy(&semaphore->mutex) == 0);
+    free(semaphore);
 }

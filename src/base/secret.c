@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/platform.h"
+
 enum status secret_draw(char text[SECRET_TEXT_BYTES])
 {
     uint8_t bytes[SECRET_RANDOM_BYTES];

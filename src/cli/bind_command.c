@@ -230,7 +230,7 @@ static int supervise(char **words, char **variables, int input, int owner, doubl
     (void)setsid(); /* a signal to the owner's group, such as Ctrl-C, must not reach the program */
     if (dup2(input, STDIN_FILENO) < 0 || dup2(owner, OWNER_FD) < 0)
         return EXIT_CANNOT;
-    closefrom(STDERR_FILENO + 1); /* copies of the owner's sockets would keep them open */
+    platform_close_from(STDERR_FILENO + 1); /* copies of the owner's sockets would keep them open */
     sigemptyset(&signals);
     sigaddset(&signals, SIGCHLD);
     char *output = mmap(NULL, OUTPUT_BYTES_MAX + 1, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -266,8 +266,8 @@ static int command_start(lua_State *L)
     luaL_argcheck(L, words[0] != NULL, 1, "a program");
     char **variables = environment(L, 2);
     const int input = file_of(text, size);
-    const bool connected = input >= 0 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0 &&
-                           fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0;
+    const bool connected =
+        input >= 0 && platform_socket_pair(ends) == 0 && fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0;
     const pid_t pid = connected ? fork() : -1;
     if (pid == 0)
         _exit(supervise(words, variables, input, ends[1], deadline));

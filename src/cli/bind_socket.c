@@ -75,7 +75,7 @@ static int wait_for(int fd, short what, double seconds)
 /* Connects to one address within `seconds`. -> a socket; or -1, and errno has the reason */
 static int connect_to(const struct addrinfo *address, double seconds)
 {
-    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int fd = platform_socket(address->ai_family, SOCK_STREAM, false);
     if (fd < 0)
         return -1;
     int problem = connect(fd, address->ai_addr, address->ai_addrlen) != 0 ? errno : 0;
@@ -324,7 +324,7 @@ static int sys_listen(lua_State *L)
 {
     enum { BACKLOG = 64 };
     int one = 1;
-    const int fd = new_socket(L, socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0))->fd;
+    const int fd = new_socket(L, platform_socket(AF_INET, SOCK_STREAM, false))->fd;
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_port = htons((uint16_t)luaL_checkinteger(L, 1)),
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -338,7 +338,7 @@ static int sys_listen(lua_State *L)
  * program, and a server that reuses addresses, as a node does, can listen there as often as it likes */
 static int sys_hold_port(lua_State *L)
 {
-    const int fd = new_socket(L, socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0))->fd;
+    const int fd = new_socket(L, platform_socket(AF_INET, SOCK_STREAM, true))->fd;
     int one = 1;
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof address;

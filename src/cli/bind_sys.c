@@ -454,7 +454,7 @@ static int sys_free_port(lua_State *L)
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     for (int i = 0; i < PORT_TRIES && !found; i++) {
         uint16_t drawn = 0;
-        int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        int fd = platform_socket(AF_INET, SOCK_STREAM, true);
         if (fd < 0 || getentropy(&drawn, sizeof drawn) != 0) {
             if (fd >= 0)
                 close(fd);

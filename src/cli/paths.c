@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/platform.h"
+
 enum { LINKS_MAX = 40 }; /* as in Linux */
 
 bool path_follow_links(const char *path, char target[PATH_MAX])
@@ -48,7 +50,7 @@ static void sync_directory_of(char *path)
     const int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return;
-    (void)fsync(fd);
+    (void)platform_sync(fd);
     close(fd);
 }
 
@@ -64,7 +66,7 @@ bool path_write_atomically(const char *path, struct slice content, mode_t mode, 
         return false;
     errno = ENOSPC; /* a short write sets none */
     const bool written = fchmod(fd, mode) == 0 && (!replace || copy_owner_and_mode(fd, target)) &&
-                         write(fd, content.data, content.size) == (ssize_t)content.size && fsync(fd) == 0 &&
+                         write(fd, content.data, content.size) == (ssize_t)content.size && platform_sync(fd) == 0 &&
                          (replace ? rename(draft, target) : link(draft, target)) == 0;
     const int error = errno;
     close(fd);

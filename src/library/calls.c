@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "library/settings.h"
 #include "node/thread.h"
 #include "wire/request.h"
@@ -105,7 +106,7 @@ static void end_call(struct tidelock *handle, struct call *call, enum error_code
 static bool connect_to_node(struct tidelock *handle)
 {
     int pair[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
+    if (platform_socket_pair(pair) != 0)
         return false;
     handle->socket = pair[0];
     (void)node_add_client(handle->node, pair[1]); /* a stopped node closes its end, and the poller finds that */

@@ -87,7 +87,6 @@ int handle_open(struct node_options *options, const struct tidelock_options *pro
                 struct buffer *why)
 {
     struct tidelock *handle = mem_alloc(sizeof *handle);
-    pthread_condattr_t monotonic;
     *handle = (struct tidelock){.program = *program,
                                 .ready.fds = {-1, -1},
                                 .helper_wake.fds = {-1, -1},
@@ -95,10 +94,8 @@ int handle_open(struct node_options *options, const struct tidelock_options *pro
                                 .held_end = &handle->held,
                                 .held_due_ms = UINT64_MAX};
     pack_walk_begin(&handle->walk, false);
-    CHECK(pthread_mutex_init(&handle->lock, NULL) == 0 && pthread_condattr_init(&monotonic) == 0 &&
-          pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0 &&
-          pthread_cond_init(&handle->changed, &monotonic) == 0);
-    pthread_condattr_destroy(&monotonic);
+    CHECK_EQ(pthread_mutex_init(&handle->lock, NULL), 0);
+    platform_condition_init(&handle->changed);
     options->context = handle;
     options->serves = on_serves;
     options->stopped = on_stopped;
@@ -277,16 +274,11 @@ static int run_callbacks(struct tidelock *handle, int timeout_ms)
 
 static void wait_for_poller(struct tidelock *handle, int timeout_ms)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    const int64_t nanoseconds = until.tv_nsec + (int64_t)timeout_ms * 1000000;
-    until =
-        (struct timespec){.tv_sec = until.tv_sec + nanoseconds / 1000000000, .tv_nsec = nanoseconds % 1000000000};
     handle->waiters++;
     if (timeout_ms < 0)
         pthread_cond_wait(&handle->changed, &handle->lock);
     else
-        (void)pthread_cond_timedwait(&handle->changed, &handle->lock, &until);
+        platform_condition_wait(&handle->changed, &handle->lock, timeout_ms);
     if (--handle->waiters == 0 && handle->finished)
         pthread_cond_broadcast(&handle->changed);
 }

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/platform.h"
 #include "library/handle.h"
 
 enum {
@@ -105,7 +106,7 @@ bool tidelock_transport_check(int (*dial)(void *context, uint64_t id, const char
     int queue[2];
     int streams[2][2] = {{-1, -1}, {-1, -1}};
     const char *rule = NULL;
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, queue) != 0) {
+    if (platform_socket_pair(queue) != 0) {
         if (error != NULL)
             *error = (struct tidelock_error){TIDELOCK_FAILED,
                                              "the test cannot open a socket; raise the limit of open files"};

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "base/platform.h"
 #include "base/trace.h"
 #include "wire/pack.h"
 
@@ -53,7 +54,7 @@ void first_token_close(struct first_token *first)
     if (first->loop == NULL)
         return;
     ev_timer_stop(first->loop, &first->pause);
-    explicit_bzero(first->secret, sizeof first->secret);
+    platform_wipe(first->secret, sizeof first->secret);
     first->loop = NULL;
 }
 
@@ -154,7 +155,7 @@ static bool print(const struct first_token *first, const char *how)
     if (write(first->terminal, text, (size_t)size) != size)
         LOG(LOG_WARN, "node",
             "the terminal did not take the first admin token, " NAME ": revoke it; %s makes another", how);
-    explicit_bzero(text, sizeof text);
+    platform_wipe(text, sizeof text);
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/escape.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "node/crash.h"
 #include "node/node_private.h"
 #include "node/read_ahead.h"

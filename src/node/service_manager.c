@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/platform.h"
 #include "base/trace.h"
 
 enum { ANSWER_MS = 1000 /* for the node's own tidelock.ready; it asks again */ };
@@ -67,7 +68,7 @@ static bool find_socket(struct service_manager *manager)
     if (name[0] == '@')
         manager->address.sun_path[0] = 0;
     manager->address_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
-    manager->socket = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    manager->socket = platform_socket(AF_UNIX, SOCK_DGRAM, true);
     return manager->socket >= 0;
 }
 

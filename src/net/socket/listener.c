@@ -157,7 +157,7 @@ static void on_pause_over(struct ev_loop *loop, ev_timer *watcher, int events)
 
 static int open_socket(const struct addrinfo *at)
 {
-    int fd = socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = platform_socket(at->ai_family, SOCK_STREAM, false);
     if (fd < 0)
         return -1;
     int one = 1;
@@ -321,7 +321,7 @@ static void dial_next(struct dial *dial)
         const struct addrinfo *address = dial->next;
         dial->next = address->ai_next;
         dial->refused = false;
-        dial->fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        dial->fd = platform_socket(address->ai_family, SOCK_STREAM, false);
         if (dial->fd < 0 || connect(dial->fd, address->ai_addr, address->ai_addrlen) == 0 || errno == EINPROGRESS)
             continue;
         dial->refused = errno == ECONNREFUSED;

@@ -5,6 +5,7 @@
 
 #include <lauxlib.h>
 
+#include "base/platform.h"
 #include "script/language/dump.h"
 #include "script/language/stack.h"
 
@@ -92,14 +93,14 @@ __attribute__((used)) static struct continuation run_instruction(lua_State *L, c
 /* The registers are those of LuaJIT's vm_arm64.dasc: x16 instruction, x19 base, x20 constants, x21 next instruction,
  * x23 state, x28 operand D. */
 void arithmetic_handler(void);
-__asm__(".pushsection .text\n.balign 4\n.globl arithmetic_handler\n.hidden arithmetic_handler\n"
-        "arithmetic_handler:\n"
-        "    hint 36\n" /* bti j */
-        "    mov x0, x23\n    mov x1, x21\n    mov x2, x19\n    mov x3, x20\n"
-        "    bl run_instruction\n"
-        "    ldur w16, [x21, -4]\n    mov x28, x1\n"
-        "    br x0\n"
-        ".popsection");
+/* clang-format off */
+PLATFORM_ASSEMBLY(arithmetic_handler,
+    "    hint 36\n" /* bti j */
+    "    mov x0, x23\n    mov x1, x21\n    mov x2, x19\n    mov x3, x20\n"
+    "    bl " PLATFORM_SYMBOL(run_instruction) "\n"
+    "    ldur w16, [x21, -4]\n    mov x28, x1\n"
+    "    br x0\n");
+/* clang-format on */
 
 /* LuaJIT's handlers lie in the order of their instructions. */
 static bool is_dispatch_table(const uintptr_t *words)

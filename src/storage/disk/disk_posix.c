@@ -445,7 +445,8 @@ static enum status posix_write_at(struct disk *disk, struct disk_file *file, uin
             return fail_file(disk, file, "write");
         put += (size_t)part;
     }
-    return file->direct || flush_behind(file, offset, size) ? STATUS_OK : fail_file(disk, file, "write");
+    const bool complete = file->direct ? platform_complete_write(file->fd) == 0 : flush_behind(file, offset, size);
+    return complete ? STATUS_OK : fail_file(disk, file, "write");
 }
 
 bool disk_is_posix(const struct disk *disk)
@@ -469,10 +470,10 @@ enum status disk_posix_write_failed(struct disk *disk, struct disk_file *file, i
 static enum status posix_sync(struct disk *disk, struct disk_file *file)
 {
     errno = file->error;
-    if (file->error != 0 || fsync(file->fd) != 0)
+    if (file->error != 0 || platform_sync(file->fd) != 0)
         return fail_file(disk, file, "sync");
     if (!file->written && !file->past_cache)
-        (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_DONTNEED);
+        platform_drop_cache(file->fd);
     return STATUS_OK;
 }
 
@@ -556,7 +557,7 @@ static enum status posix_list(struct disk *disk, void (*each)(void *context, con
 
 static enum status posix_sync_directory(struct disk *disk)
 {
-    return fsync(posix(disk)->directory) == 0 ? STATUS_OK : fail(disk, posix(disk)->path, "sync");
+    return platform_sync(posix(disk)->directory) == 0 ? STATUS_OK : fail(disk, posix(disk)->path, "sync");
 }
 
 static enum status posix_room(struct disk *disk, uint64_t bytes)
@@ -690,7 +691,7 @@ static enum status sync_parent(struct posix_disk *made, struct buffer *why)
 {
     int parent = openat(made->directory, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     /* this process may be allowed to write to the parent, but not to read it */
-    int failed = parent >= 0 ? fsync(parent) : platform_sync_file_system(made->directory);
+    int failed = parent >= 0 ? platform_sync(parent) : platform_sync_file_system(made->directory);
     int error = errno;
     if (parent >= 0)
         close(parent);
