@@ -6,40 +6,44 @@
 #   make spec SPEC=spec/unit/x_spec.lua MODE=asan
 
 MODE    ?= release
-# Selects src/base/platform_linux.c or platform_posix.c. Other values, as some environments set, mean linux.
-SYSTEM  := $(if $(filter posix,$(PLATFORM)),posix,linux)
+TRIPLE  := $(shell $(CC) -dumpmachine 2>/dev/null)
+MACOS   := $(findstring -darwin,$(TRIPLE))$(findstring -macos,$(TRIPLE))
+# The compiler's target selects src/base/platform_linux.c or platform_posix.c. PLATFORM=posix forces the second; some environments set
+# other values, which mean nothing here.
+SYSTEM  := $(if $(filter posix,$(PLATFORM)),posix,$(if $(findstring linux,$(or $(TRIPLE),linux)),linux,posix))
 VERSION := 0.4.0
 PREFIX  ?= /usr/local
 DESTDIR ?=
 # A new compiler brings new warnings, which must not stop a user's build. `make test` turns them into errors.
 WERROR  ?=
 BUSTED   = luajit -joff $$(command -v busted) --lpath='./?.lua;./lua/?.lua' --helper=spec/support/helper.lua
+PKG_CONFIG ?= pkg-config
 # The compilers that `make test` goes through; CC is the one of a plain `make`.
 GCC     ?= gcc
 CLANG   ?= clang
 
 # Goals that only build use all cores, unless -j says otherwise. Tests and benchmarks schedule their own work.
 ifeq ($(MAKELEVEL)$(filter-out all core library demo demo-grow lab manual install deb,$(MAKECMDGOALS)),0)
-MAKEFLAGS += -j$(shell nproc 2>/dev/null || echo 1)
+MAKEFLAGS += -j$(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN 2>/dev/null || echo 1)
 endif
 
-# --- what the machine needs: what says that it is there, and the Debian package that brings it -----------------------
+# --- what the machine needs: FILE:PACKAGE, or FILE:UPSTREAM_NAME:PACKAGE, with the Debian package that has the file ---
 # NAME.pc is asked of pkg-config, NAME.h of the compiler (a header in some folder under /usr/include proves nothing),
 # a library of the file system, anything else is a command.
 # Debian 12 has the C source of llhttp and no library, so the source is compiled. Later releases have the library.
 LLHTTP ?= /usr/share/llhttp
-ifneq (,$(wildcard $(LLHTTP)/llhttp.c)$(shell grep -s =bookworm /etc/os-release))
-LLHTTP_NEEDS  := $(LLHTTP)/llhttp.c:node-llhttp
-LLHTTP_CFLAGS ?= -I/usr/share/include/llhttp
+ifneq (,$(wildcard $(LLHTTP)/llhttp.c)$(shell $(PKG_CONFIG) --exists libllhttp 2>/dev/null || grep -s =bookworm /etc/os-release))
+LLHTTP_NEEDS  := $(LLHTTP)/llhttp.c:llhttp:node-llhttp
+LLHTTP_CFLAGS ?= -I$(dir $(LLHTTP))include/llhttp
 LLHTTP_SRC    := api.c http.c llhttp.c
 else
-LLHTTP_NEEDS  := llhttp.h:libllhttp-dev
+LLHTTP_NEEDS  := llhttp.h:llhttp:libllhttp-dev
 LLHTTP_LIBS   ?= -lllhttp
 endif
-BUILD_NEEDS := pkg-config:pkg-config luajit.pc:libluajit-5.1-dev msgpack.h:libmsgpack-dev ev.h:libev-dev \
-               libxxhash.pc:libxxhash-dev libzstd.pc:libzstd-dev libcrypto.pc:libssl-dev wslay/wslay.h:libwslay-dev \
-               $(LLHTTP_NEEDS) histedit.h:libedit-dev mpfr.h:libmpfr-dev /usr/share/zoneinfo/UTC:tzdata \
-               $(if $(filter linux,$(SYSTEM)),libaio.h:libaio-dev)
+BUILD_NEEDS := $(firstword $(PKG_CONFIG)):pkg-config luajit.pc:LuaJIT:libluajit-5.1-dev msgpack.h:msgpack-c:libmsgpack-dev \
+               ev.h:libev:libev-dev libxxhash.pc:xxHash:libxxhash-dev libzstd.pc:zstd:libzstd-dev libcrypto.pc:OpenSSL:libssl-dev \
+               wslay/wslay.h:wslay:libwslay-dev $(LLHTTP_NEEDS) histedit.h:libedit:libedit-dev mpfr.h:MPFR:libmpfr-dev \
+               $(or $(TZDIR),/usr/share/zoneinfo)/UTC:tzdata $(if $(filter linux,$(SYSTEM)),libaio.h:libaio:libaio-dev)
 LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
 debian_python = $(foreach name,$(1),/usr/lib/python3/dist-packages/$(name):python3-$(name))
 WHEEL_NEEDS := $(call debian_python,build setuptools wheel)
@@ -57,29 +61,35 @@ TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-ch
 # --- libraries: each has NAME_CFLAGS and NAME_LIBS that can be overridden ---------------------------------------------
 # pkg-config is asked once, when a recipe first needs the answer: only then is it sure to be installed.
 once = $(eval $(1) := $(shell $(2)))$($(1))
-LUAJIT_LIBDIR  = $(call once,LUAJIT_LIBDIR,pkg-config --variable=libdir luajit)
-LUAJIT_CFLAGS  = $(call once,LUAJIT_CFLAGS,pkg-config --cflags luajit)
-LUAJIT_LIBS    = $(LUAJIT_LIBDIR)/libluajit-5.1.a
+LUAJIT_LIBDIR  = $(call once,LUAJIT_LIBDIR,$(PKG_CONFIG) --variable=libdir luajit)
+LUAJIT_CFLAGS  = $(call once,LUAJIT_CFLAGS,$(PKG_CONFIG) --cflags luajit)
+# The static LuaJIT is preferred, except where the linker cannot replace one of its functions (see LIBS).
+LUAJIT_STATIC  = $(if $(MACOS),,$(shell ls $(LUAJIT_LIBDIR)/libluajit-5.1.a 2>/dev/null))
+LUAJIT_LIBS    = $(or $(LUAJIT_STATIC),-L$(LUAJIT_LIBDIR) -lluajit-5.1)
 LUAJIT_LAYOUT  = $(call once,LUAJIT_LAYOUT,cat build/.luajit 2>/dev/null)
-MSGPACK_CFLAGS = $(call once,MSGPACK_CFLAGS,pkg-config --cflags msgpack-c 2>/dev/null || pkg-config --cflags msgpack)
+MSGPACK_CFLAGS = $(call once,MSGPACK_CFLAGS,$(PKG_CONFIG) --cflags msgpack-c 2>/dev/null || $(PKG_CONFIG) --cflags msgpack)
 EV_CFLAGS     ?=
 EV_LIBS       ?= -lev
 AIO_LIBS      ?= $(if $(filter linux,$(SYSTEM)),-laio)
 WSLAY_LIBS    ?= -lwslay
 # MPFR and GMP are under the LGPL. Linked as shared libraries, they can be replaced as it requires.
 MPFR_LIBS     ?= -lmpfr
-XXHASH_CFLAGS  = $(call once,XXHASH_CFLAGS,pkg-config --cflags libxxhash)
-ZSTD_CFLAGS    = $(call once,ZSTD_CFLAGS,pkg-config --cflags libzstd)
-ZSTD_LIBS      = $(call once,ZSTD_LIBS,pkg-config --libs libzstd)
-CRYPTO_CFLAGS  = $(call once,CRYPTO_CFLAGS,pkg-config --cflags libssl libcrypto)
-CRYPTO_LIBS    = $(call once,CRYPTO_LIBS,pkg-config --libs libcrypto libssl)
+XXHASH_CFLAGS  = $(call once,XXHASH_CFLAGS,$(PKG_CONFIG) --cflags libxxhash)
+ZSTD_CFLAGS    = $(call once,ZSTD_CFLAGS,$(PKG_CONFIG) --cflags libzstd)
+ZSTD_LIBS      = $(call once,ZSTD_LIBS,$(PKG_CONFIG) --libs libzstd)
+CRYPTO_CFLAGS  = $(call once,CRYPTO_CFLAGS,$(PKG_CONFIG) --cflags libssl libcrypto)
+CRYPTO_LIBS    = $(call once,CRYPTO_LIBS,$(PKG_CONFIG) --libs libcrypto libssl)
+# Only some systems have a .pc file for these libraries. It adds their directories to the search.
+search_flags   = for name in msgpack-c libev libwslay libllhttp libedit mpfr; do $(PKG_CONFIG) $(1) $$name 2>/dev/null; done
+SEARCH_CFLAGS  = $(call once,SEARCH_CFLAGS,$(call search_flags,--cflags-only-I) | sed 's|-I[^ ]*/editline||')
+SEARCH_LDFLAGS = $(call once,SEARCH_LDFLAGS,$(call search_flags,--libs-only-L))
 
 # --- modes ------------------------------------------------------------------------------------------------------------
 # debug, checked and asan check the invariants after every step, and keep tree nodes small so that specs see deep trees. Reports of
 # sanitizers and backtraces need lines alone (-g1), and compiling takes a quarter less; MODE=debug is for a debugger. A checked build is a
 # release with the invariants: they cost next to nothing. AddressSanitizer itself finds what a NULL pointer or a short object leads to.
 COMPILER := $(if $(findstring clang,$(CC)),-clang,)
-BUILD    := build/$(MODE)$(COMPILER)$(filter -posix,-$(SYSTEM))
+BUILD    := build/$(MODE)$(COMPILER)$(if $(filter posix,$(PLATFORM)),-posix)
 # With -fPIC, gcc inlines no public function unless it knows that none is replaced. On x86 it clears a struct of 100 bytes by
 # `rep stos`, which takes several times as long as memset. The PLT adds a jump to each memcpy. A compiler that does not know all
 # three flags gets none.
@@ -110,7 +120,23 @@ build/asan/replica/%.o: CFLAGS += -O0
 ifeq ($(MODE),release)
 HARDENING ?= -fstack-protector-strong $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 endif
-LDFLAGS_ALL = -Wl,-z,relro,-z,now $(LDFLAGS)
+# Apple's linker knows none of the ELF options. Its assembler has other sections, and prefixes C's names.
+ifdef MACOS
+LD_UNUSED  := -Wl,-dead_strip
+LD_EXPORTS := -Wl,-export_dynamic
+AS_CONST   := .const
+AS_TABLE   := .const_data
+AS_PREFIX  := _
+else
+LD_HARDEN  := -Wl,-z,relro,-z,now
+LD_UNUSED  := -Wl,--gc-sections
+LD_EXPORTS  = -Wl,--dynamic-list=$(BUILD)/native.exports
+LD_OWN     := -Wl,-Bsymbolic
+AS_CONST   := .section .rodata
+AS_TABLE   := .section .data.rel.ro,"aw"
+AS_END     := .section .note.GNU-stack,"",%progbits
+endif
+LDFLAGS_ALL = $(LD_HARDEN) $(CFLAGS) $(LDFLAGS) $(SEARCH_LDFLAGS)
 ifndef OPT_$(MODE)
   $(error MODE=$(MODE) is not known: release debug checked asan tsan cov)
 endif
@@ -123,11 +149,11 @@ WARN += $(if $(COMPILER),-Wno-enum-float-conversion)
 CFLAGS_ALL = -std=c11 -D_DEFAULT_SOURCE -Werror=implicit-function-declaration -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pthread \
              -fsigned-char -ffp-contract=off -ffunction-sections -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) \
              $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) \
-             $(HARDENING) $(CPPFLAGS) $(CFLAGS)
+             $(HARDENING) $(CPPFLAGS) $(CFLAGS) $(SEARCH_CFLAGS)
 # OpenSSL binds thousands of its own symbols at each start, and the loader searches the libraries in this order.
 LIBS = $(LUAJIT_LIBS) $(CRYPTO_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS) $(MPFR_LIBS) -lm -ldl
 # On arm64, src/script/language/arithmetic.c replaces a function of LuaJIT.
-LIBS += $(if $(filter aarch64%,$(shell $(CC) -dumpmachine)),-z muldefs)
+LIBS += $(if $(MACOS),,$(if $(filter aarch64%,$(TRIPLE)),-z muldefs))
 
 SRC      := $(filter-out src/cli/bytecode.c src/base/platform_$(filter-out $(SYSTEM),linux posix).c,$(sort $(shell find src -name '*.c')))
 CORE_SRC := $(filter-out src/tools/bench/load% src/net/% src/node/% src/library/% src/cli/%,$(SRC)) src/net/client/ordered.c src/net/socket/output.c \
@@ -158,7 +184,7 @@ core: $(BUILD)/libcore.so ## build libcore.so, which specs load
 # dropped.
 $(BUILD)/tidelock: $(OBJ) $(BUILD)/native.exports
 	@echo "LINK $@"
-	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--gc-sections -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS_ALL) -o $@ $(OBJ) $(LIBS)
+	$(Q)$(CC) $(SANITIZE) -pthread $(LD_UNUSED) $(LD_EXPORTS) $(LDFLAGS_ALL) -o $@ $(OBJ) $(LIBS)
 
 $(BUILD)/native.exports: $(filter lua/tools/native%,$(EMBED)) $(BUILD)/embed.list Makefile
 	@{ echo '{ lua_*; luaL_*; luaJIT_*; luaopen_*;'; grep -oh '\<C\.[a-z][a-z0-9_]*' $(filter lua/%,$^) | sort -u | sed 's/^C\.//; s/$$/;/'; echo '};'; } > $@
@@ -183,7 +209,7 @@ $(COMMIT_MODULE): FORCE
 $(BUILD)/libcore.so: $(CORE_OBJ) $(SPEC_OBJ)
 	@echo "LINK $@"
 	@rm -rf $(BUILD)/declared
-	$(Q)$(CC) $(SANITIZE) -pthread -shared -Wl,-Bsymbolic $(LDFLAGS_ALL) -o $@ $^ $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
+	$(Q)$(CC) $(SANITIZE) -pthread -shared $(LD_OWN) $(LDFLAGS_ALL) -o $@ $^ $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
 
 $(BUILD)/%.o: src/%.c Makefile | deps
 	@mkdir -p $(@D)
@@ -203,17 +229,17 @@ $(FOREIGN): $(BUILD)/llhttp/%.o: Makefile | deps
 # Everything under lua/ and src/web/, and the examples with their specs (tidelock new --from) become bytes in the binary (base/embed.h), anew when a file comes, goes or changes.
 # The paths lie together: who looks for one reads no page of the files.
 # The checksum makes the text differ when a file does, because ccache may not look at what .incbin reads.
-embed = { files=$$(echo $(1)); echo '.section .rodata'; i=0; for f in $$files; do \
+embed = { files=$$(echo $(1)); echo '$(AS_CONST)'; i=0; for f in $$files; do \
 	   name=$${f\#$(BUILD)/}; name=$${name\#$(LAB_BUILD)/}; echo "p$$i: .asciz \"$${name\#build/}\""; i=$$((i+1)); done; i=0; for f in $$files; do \
 	   echo "d$$i: .incbin \"$$f\""; echo "e$$i: .byte 0"; i=$$((i+1)); done; \
-	   echo '.section .data.rel.ro,"aw"'; echo '.balign 8'; echo '.globl embed_files'; echo 'embed_files:'; i=0; \
+	   echo '$(AS_TABLE)'; echo '.balign 8'; echo '.globl $(AS_PREFIX)embed_files'; echo '$(AS_PREFIX)embed_files:'; i=0; \
 	   for f in $$files; do echo ".quad p$$i, d$$i, e$$i - d$$i"; i=$$((i+1)); done; echo '.quad 0, 0, 0'; \
-	   echo '.globl embed_files_count'; echo '.balign 8'; echo "embed_files_count: .quad $$i"; \
+	   echo '.globl $(AS_PREFIX)embed_files_count'; echo '.balign 8'; echo "$(AS_PREFIX)embed_files_count: .quad $$i"; \
 	   echo ".set .Lchecksum, $$(cat $$files | cksum | cut -d' ' -f1)"; \
-	   echo '.section .note.GNU-stack,"",%progbits'; }
+	   echo '$(AS_END)'; }
 
 build/bytecode: src/cli/bytecode.c Makefile | deps
-	$(Q)$(CC) $(WARN) $(LUAJIT_CFLAGS) $(LDFLAGS_ALL) -o $@ $< $(LUAJIT_LIBS) -lm -ldl
+	$(Q)$(CC) $(WARN) $(LUAJIT_CFLAGS) $(CPPFLAGS) $(LDFLAGS_ALL) -o $@ $< $(LUAJIT_LIBS) -lm -ldl
 
 $(BYTECODE): build/%.luac: %.lua build/bytecode
 	@mkdir -p $(@D) && build/bytecode $< > $@
@@ -229,7 +255,7 @@ $(BUILD)/embed.list: FORCE
 	@echo '$(EMBED) $(LAB_FILES)' | cmp -s - $@ || echo '$(EMBED) $(LAB_FILES)' > $@
 
 $(BUILD)/embed.o: $(BUILD)/embed.S
-	$(Q)$(CC) -c -o $@ $<
+	$(Q)$(CC) $(CFLAGS) -c -o $@ $<
 
 FORCE:
 
@@ -238,17 +264,20 @@ FORCE:
 # Debian starts a server when it installs one. The specs run their own, so a server that make installed is stopped and disabled.
 SERVERS := nginx haproxy redis-server
 define need
-	@mkdir -p build; missing=; for pair in $(1); do what=$${pair%%:*}; pkg=$${pair##*:}; case $$what in \
-	  *.pc) pkg-config --exists $${what%.pc} 2>/dev/null;; \
-	  *.h) echo "#include <$$what>" | $(CC) -E - >/dev/null 2>&1;; \
+	@mkdir -p build; missing=; names=; for pair in $(1); do what=$${pair%%:*}; pkg=$${pair##*:}; case $$what in \
+	  *.pc) $(PKG_CONFIG) --exists $${what%.pc} 2>/dev/null;; \
+	  *.h) echo "#include <$$what>" | $(CC) $(EV_CFLAGS) $(CPPFLAGS) $(CFLAGS) $$($(call search_flags,--cflags-only-I)) \
+	    -E - >/dev/null 2>&1;; \
 	  /*) test -e $$what;; \
 	  *.a) test -n "$$(find /usr/lib /usr/lib/llvm-*/ -name $$what -print -quit 2>/dev/null)";; \
-	  *) command -v $$what >/dev/null;; esac || missing="$$missing $$pkg"; done; \
+	  *) command -v $$what >/dev/null;; esac || { missing="$$missing $$pkg"; name=$${pair#*:}; names="$$names $${name%:*}"; }; done; \
 	if [ -n "$$missing" ]; then \
 	  run="apt-get install -y --no-install-recommends$$missing"; sudo=no; \
 	  if [ "$(INSTALL)" = no ]; then :; elif [ "$$(id -u)" = 0 ]; then sudo=; elif sudo -n true 2>/dev/null; then sudo=sudo; fi; \
 	  if [ "$$sudo" = no ] || ! command -v apt-get >/dev/null; then \
-	    echo "These packages are missing:$$missing"; echo "Install them: sudo $$run"; exit 2; fi; \
+	    echo "These are missing:$$names"; ! command -v apt-get >/dev/null || echo "Install them: sudo $$run"; \
+	    echo "Any package manager will do, and conda-forge needs no root: see lua/help/installing.md"; \
+	    exit 2; fi; \
 	  echo "installing$$missing"; \
 	  { $$sudo apt-get update && $$sudo env DEBIAN_FRONTEND=noninteractive $$run; } > build/packages.log 2>&1 \
 	    || { tail -n 5 build/packages.log; echo "could not install; run: sudo $$run"; exit 2; }; \
@@ -270,11 +299,12 @@ build/.test-deps: Makefile | build/.build-deps
 build/.luajit: Makefile | build/.build-deps
 	@printf '%s\n' '#include <stdio.h>' '#include <stdlib.h>' '#include <lua.h>' \
 	  'static void *take(void *c, void *p, size_t o, size_t n) { (void)c; (void)o; if (n) return realloc(p, n); free(p); return 0; }' \
-	  'int main(void) { lua_State *L = lua_newstate(take, 0); if (!L) return 1; lua_pushliteral(L, "text");' \
+	  'int main(void) { lua_State *L = lua_newstate(take, 0); if (!L) return 3; lua_pushliteral(L, "text");' \
 	  '  if (((const unsigned *)lua_tostring(L, -1))[-2] == 4) puts("-DLUAJIT_OLD_TEXTS"); return 0; }' > build/luajit.c
-	@$(CC) $(LUAJIT_CFLAGS) -o build/luajit build/luajit.c $(LUAJIT_LIBS) -lm -ldl || exit 2
-	@build/luajit > build/luajit.flags 2> build/luajit.log \
-	  || { echo "This LuaJIT was built without GC64: tidelock needs 2.1 with it (make XCFLAGS=-DLUAJIT_ENABLE_GC64)"; exit 2; }
+	@$(CC) $(LUAJIT_CFLAGS) $(CPPFLAGS) $(LDFLAGS_ALL) -o build/luajit build/luajit.c $(LUAJIT_LIBS) -lm -ldl || exit 2
+	@build/luajit > build/luajit.flags 2> build/luajit.log; case $$? in 0) ;; \
+	  3) echo "This LuaJIT was built without GC64: tidelock needs 2.1 with it (make XCFLAGS=-DLUAJIT_ENABLE_GC64)"; exit 2;; \
+	  *) cat build/luajit.log; echo "A program that links LuaJIT does not run. Try LDFLAGS=-Wl,-rpath,$(LUAJIT_LIBDIR)"; exit 2;; esac
 	@mv build/luajit.flags $@
 
 deps: build/.build-deps build/.luajit
@@ -318,7 +348,7 @@ $(LAB_WEB)/lessons.json: $(LESSONS) $(LAB_BUILD)/lessons.list src/tools/lab/less
 	@echo "RECORD $@"
 	@rm -rf $(@D)/lessons && mkdir -p $(@D)/lessons
 	@$(call embed,$(EMBED) $(DECLARATIONS)) > $(BUILD)/recorder.S
-	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS_ALL) -o $(BUILD)/recorder $(BUILD)/recorder.S \
+	$(Q)$(CC) $(SANITIZE) -pthread $(LD_EXPORTS) $(LDFLAGS_ALL) -o $(BUILD)/recorder $(BUILD)/recorder.S \
 	  $(filter %.o,$|) $(LIBS)
 	@ASAN_OPTIONS=detect_leaks=0 $(BUILD)/recorder run src/tools/lab/lessons.lua $(@D) $(LESSONS) \
 	  || { echo "the lab has no lessons: recording them failed"; echo '[]' > $@; }
@@ -387,7 +417,7 @@ bugs: test-deps ## break the source by one mutant at a time: the tests must catc
 run-mutants: export RUN_BUSTED   = $(BUSTED)
 run-mutants: export OBJECTS      = $(BUILD)
 run-mutants: export COMPILE      = $(CC) $(CFLAGS_ALL)
-run-mutants: export LINK_BINARY  = $(CC) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS_ALL) $(OBJ) $(LIBS)
+run-mutants: export LINK_BINARY  = $(CC) -pthread $(LD_EXPORTS) $(LDFLAGS_ALL) $(OBJ) $(LIBS)
 run-mutants: export LINK_LIBRARY = $(CC) -pthread -shared -Wl,-Bsymbolic,--no-undefined $(LDFLAGS_ALL) $(CORE_OBJ) $(SPEC_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
 run-mutants: $(OBJ) $(SPEC_OBJ) $(BUILD)/native.exports
 	@LUA_PATH='./?.lua;;' luajit spec/mutants/run.lua $(ONLY)
@@ -504,8 +534,8 @@ clean: ## remove build/
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile $(EXTRAS) | expand -t 22
 
-# A source rock has no spec/.
-EXTRAS := $(wildcard src/library/library.mk src/package/package.mk spec/bench/bench.mk spec/platform/platform.mk)
+# A source rock has no spec/. The libraries and packages need an ELF linker.
+EXTRAS := $(wildcard $(if $(MACOS),,src/library/library.mk src/package/package.mk) spec/bench/bench.mk spec/platform/platform.mk)
 include $(EXTRAS)
 
 -include $(OBJ:.o=.d) $(SPEC_OBJ:.o=.d) $(BUILD)/native.d

@@ -1,11 +1,28 @@
 # Builds for other platforms, and their specs. They compile everything again, so `make test` leaves them out.
-.PHONY: test-posix arm64 test-arm64 debian test-debian test-fresh release-check
+.PHONY: test-posix test-portable portable-objects arm64 test-arm64 debian test-debian test-fresh release-check
 
 POSIX_SPECS := spec/unit/storage_spec.lua spec/unit/snapshot_file_spec.lua spec/unit/memory_spec.lua spec/fault
 
 test-posix: test-deps ## build with the POSIX fallbacks only (PLATFORM=posix), and run the demo and the storage specs
 	@$(MAKE) --no-print-directory PLATFORM=posix demo
 	@$(MAKE) --no-print-directory PLATFORM=posix spec SPEC='$(POSIX_SPECS)'
+
+ZIG              ?= zig
+PORTABLE_TARGETS ?= x86_64-linux-musl aarch64-macos x86_64-macos
+
+# The libraries' headers are this machine's. zig must see only those, and not the C library's beside them.
+PORTABLE_HEADERS = ev.h histedit.h libaio.h llhttp.h gmp.h mpfr.h msgpack openssl wslay xxhash.h zstd.h zstd_errors.h
+
+test-portable: all ## compile all sources for musl and macOS, without linking; needs zig, which conda-forge has (ZIG=its path)
+	@command -v $(ZIG) > /dev/null || { echo "zig is missing: install it, for example from conda-forge, or set ZIG=its path"; exit 2; }
+	@rm -rf build/portable/include && mkdir -p build/portable/include
+	@for dir in /usr/include /usr/include/$(shell $(CC) -print-multiarch); do for name in $(PORTABLE_HEADERS); do \
+	  [ ! -e $$dir/$$name ] || cp -Rp $$dir/$$name build/portable/include; done; done
+	@for target in $(PORTABLE_TARGETS); do $(MAKE) --no-print-directory -j$$(nproc) BUILD=build/portable/$$target LAB=no WERROR=-Werror \
+	  CC="$(ZIG) cc -target $$target" COMPILER=-clang OPT_release='-O0 -g0 -fno-sanitize=undefined' HARDENING= \
+	  CPPFLAGS='-isystem build/portable/include' portable-objects || exit 1; done
+
+portable-objects: $(OBJ)
 
 SYSROOT        := $(CURDIR)/build/arm64/sysroot
 ARM64_PACKAGES := libc6-dev $(filter lib%-dev,$(subst :, ,$(BUILD_NEEDS)))
