@@ -1,8 +1,22 @@
-# Packages for others: a Debian package, source rocks, and the clients for JavaScript and Python. The top Makefile includes this file.
+# Packages for others: the portable release, a Debian package, source rocks, and the clients for JavaScript and Python.
+# The top Makefile includes this file.
 
-.PHONY: deb rock npm wheel
+.PHONY: dist deb rock npm wheel
 
 include src/package/test_library.mk
+
+DIST = build/dist
+# One file of each Debian package whose code or data is compiled into the binary or the lab. The release includes their licences.
+COMPILED_IN = $(LUAJIT_LIBDIR)/libluajit-5.1.a /usr/include/msgpack.h /usr/include/xxhash.h $(if $(LLHTTP_SRC),$(LLHTTP)/llhttp.c) \
+  $(UNICODE)/UnicodeData.txt /usr/lib/wasm32-wasi/libc.a $$($(CLANG) --target=wasm32-wasi -print-libgcc-file-name)
+
+build/.dist-deps: | deps
+	$(call need,patchelf:patchelf strip:binutils npm:npm $(call debian_python,wheel) $(UNICODE)/UnicodeData.txt:unicode-data)
+
+dist: build/.dist-deps ## make the portable release for Linux, with the lab: an archive, an npm package and a wheel in build/dist
+	@rm -rf $(DIST)
+	@$(MAKE) -s --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$$(nproc)) install LAB=yes PREFIX= DESTDIR=$(DIST)/tree
+	@CC='$(CC)' sh src/package/dist.sh $(DIST) $(VERSION) $(COMPILED_IN)
 
 # The maintainer of a package that is given to others: DEB_MAINTAINER='Name <address>'.
 DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
