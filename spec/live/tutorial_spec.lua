@@ -1,50 +1,11 @@
--- Follows lua/help/tutorial.md in an empty directory: makes its edits, runs its commands on ports of this spec, and compares the output.
-local P, console = require 'spec.support.processes', require 'spec.support.console'
-
-local EDIT = [[
-local action, path, block = ...
-local function read(name) return assert(io.open(name)):read '*a' end
-local code = read(block)
-if action == 'an excerpt' then return assert(read(path):find(code, 1, true), 'the file has no such lines') end
-if action ~= 'a new file' then
-  local line, old = assert(action:match '^insert above "(.*)"$', action), read(path)
-  local at = assert(old:find('\n' .. line .. '\n', 1, true), line)
-  code = old:sub(1, at) .. code .. old:sub(at)
-end
-assert(io.open(path, 'w')):write(code)
-]]
-
--- Replaces each Lua block with a command that does what the block's first line (-- FILE: ACTION) tells the reader to do.
-local function edits_as_commands(p, page)
-  local count = 0
-  return (page:gsub('\n```lua\n(.-\n)```', function(block)
-    local path, action, code = block:match '^%-%- (%S+): ([^\n]+)\n(.*)'
-    assert(path, block)
-    count = count + 1
-    return ("\n```sh\nluajit %s '%s' %s %s\n```"):format(p:write('edit.lua', EDIT), action, path, p:write('block' .. count, code))
-  end))
-end
-
--- Removes what differs between runs.
-local function stabilize(command)
-  local killed = command.line:match '^kill %-9 (%S+)$'
-  if killed then -- otherwise bash reports the death in the output of a later command
-    command.line = ('%s; wait %s; test $? = 137'):format(command.line, killed)
-  elseif command.line:find '^tidelock status ' then -- the page shows the first line, and any node may lead
-    command.line = command.line .. " --timeout 60000 | sed -E '1s/^node . /node N /; 2s/.*/.../; 3,$d'"
-    command.prints = command.prints:gsub('^node . ', 'node N ')
-  end
-end
+-- Follows lua/help/tutorial.md in an empty directory.
+local P, follow_tutorial = require 'spec.support.processes', require 'spec.support.tutorial'
 
 describe('the tutorial', function()
   it('works as printed', function()
     local p = P.new(3)
     finally(function() p:close() end)
     P.sh(('mkdir %s/bin && ln -s "$(realpath %s)" %s/bin/tidelock'):format(p.dir, P.BIN, p.dir))
-    local commands = console.commands(edits_as_commands(p, assert(io.open 'lua/help/tutorial.md'):read '*a'))
-    assert.is_true(#commands > 20)
-    for _, command in ipairs(commands) do stabilize(command) end
-    commands[#commands + 1] = { line = 'wait' } -- returns only if the page has stopped all its nodes
-    assert.equal('', table.concat(console.run(p, commands, 1), '\n'))
+    assert.equal('', follow_tutorial(p))
   end)
 end)

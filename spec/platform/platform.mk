@@ -1,5 +1,5 @@
 # Builds for other platforms, and their specs. They compile everything again, so `make test` leaves them out.
-.PHONY: test-posix test-portable portable-objects arm64 test-arm64 debian test-debian test-fresh release-check
+.PHONY: test-posix test-portable portable-objects arm64 test-arm64 debian test-debian test-dist test-fresh release-check
 
 POSIX_SPECS := spec/unit/storage_spec.lua spec/unit/snapshot_file_spec.lua spec/unit/memory_spec.lua spec/fault
 
@@ -54,6 +54,18 @@ debian: build/.debian-deps ## as root, build build/debian/tidelock on the other 
 
 test-debian: test-deps all build/released/$(RELEASE_0_3)/tidelock debian ## Debian 12 and 13: replays, a mixed cluster, rolling upgrades
 	@$(RUN_SPEC) spec/platform/debian.lua
+
+DIST_ROOTS ?= build/dist-roots
+
+# Debian's npm brings hundreds of packages, among them OpenSSL's headers, so the roots get npm itself from its registry.
+build/dist-npm:
+	@npm install --silent --global --prefix $@.new npm@10.9.2 && mv $@.new $@
+
+test-dist: test-deps build/.debian-deps build/dist-npm ## as root, try the packages of `make dist` on minimal Debian 12 and 13 (DIST_ROOTS=FOLDER)
+	@test $(OTHER_DEBIAN) = trixie || { echo "a release built here needs a newer glibc than Debian 12 has: run this on Debian 12"; exit 2; }
+	@$(MAKE) --no-print-directory dist npm wheel
+	@for suite in bookworm trixie; do sh spec/platform/bootstrap.sh $(DIST_ROOTS)/$$suite $$suite python3-venv,nodejs || exit; done
+	@DIST_ROOTS=$(abspath $(DIST_ROOTS)) $(RUN_SPEC) spec/platform/dist.lua
 
 SUITE ?= trixie
 

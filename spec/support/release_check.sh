@@ -8,6 +8,7 @@ damage damage
 storms storm
 fuzzers fuzz
 mutants bugs
+packages test-dist
 mixed-debians test-debian
 full test FULL=1
 debian12 test-fresh SUITE=bookworm FRESH_ROOT=${DEBIAN12_ROOT:-}
