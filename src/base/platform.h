@@ -162,6 +162,9 @@ void platform_limit_child(pid_t child, int resource, uint64_t value);
 bool platform_is_ending(pid_t pid);
 /* Returns on how many cores this process may run. */
 int platform_cores(void);
+/* Makes libtidelock.so and its LuaJIT call that LuaJIT, although the program has another Lua with the same names. Other code cannot
+ * be bound: it gets false if its two functions come from different libraries. Fallback: true. */
+bool platform_bind_luajit(const void *of_lua, const void *of_luajit);
 /* Gives this process the lowest priority. */
 int platform_run_when_idle(void);
 /* The fallbacks of these two do nothing. */

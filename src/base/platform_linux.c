@@ -2,9 +2,11 @@
 #define _GNU_SOURCE 1
 #include "base/platform.h"
 
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <link.h>
 #include <linux/sockios.h>
 #include <malloc.h>
 #include <netdb.h>
@@ -400,6 +402,75 @@ bool platform_is_ending(pid_t pid)
         return field_of(state, FIELD_THREADS) > 1;
     return (field_of(state, FIELD_FLAGS) & (PROCESS_EXITING | PROCESS_SIGNALED)) != 0 ||
            (field_of(state, FIELD_SIGNALS) & 1U << (SIGKILL - 1)) != 0;
+}
+
+/* glibc adds the load address to the pointers of a dynamic section on most processors; musl does not. */
+static uintptr_t dynamic_entry(const struct dl_phdr_info *object, const Elf64_Dyn *entry, int tag, bool is_pointer)
+{
+    while (entry->d_tag != DT_NULL && entry->d_tag != tag)
+        entry++;
+    const uintptr_t value = entry->d_tag == tag ? entry->d_un.d_val : 0;
+    return is_pointer && value < object->dlpi_addr ? value + object->dlpi_addr : value;
+}
+
+struct binding {
+    void *library;
+    uintptr_t bases[2]; /* of libtidelock.so and of LuaJIT */
+};
+
+/* Repeats an object's relocations of Lua's symbols, as if the program had no Lua. RTLD_DEEPBIND would also hide the program's
+ * allocator, and sanitizers refuse it. */
+static int rebind(struct dl_phdr_info *object, size_t size, void *context)
+{
+    static const int tables[][2] = {{DT_RELA, DT_RELASZ}, {DT_JMPREL, DT_PLTRELSZ}};
+    const struct binding *binding = context;
+    const uintptr_t base = object->dlpi_addr;
+    const uintptr_t page_mask = ~((uintptr_t)sysconf(_SC_PAGESIZE) - 1);
+    const Elf64_Dyn *dynamic = NULL;
+    uintptr_t from = 0; /* the pages that are read-only after relocation */
+    uintptr_t to = 0;
+    (void)size;
+    for (const Elf64_Phdr *part = object->dlpi_phdr; part < object->dlpi_phdr + object->dlpi_phnum; part++) {
+        if (part->p_type == PT_DYNAMIC)
+            dynamic = (const Elf64_Dyn *)(base + part->p_vaddr);
+        if (part->p_type == PT_GNU_RELRO) {
+            from = (base + part->p_vaddr) & page_mask;
+            to = (base + part->p_vaddr + part->p_memsz) & page_mask;
+        }
+    }
+    if (dynamic == NULL || (base != binding->bases[0] && base != binding->bases[1]))
+        return 0;
+    if (mprotect((void *)from, to - from, PROT_READ | PROT_WRITE) != 0)
+        return -1;
+    const Elf64_Sym *symbols = (const Elf64_Sym *)dynamic_entry(object, dynamic, DT_SYMTAB, true);
+    const char *names = (const char *)dynamic_entry(object, dynamic, DT_STRTAB, true);
+    for (size_t t = 0; t < 2; t++) {
+        const Elf64_Rela *rows = (const Elf64_Rela *)dynamic_entry(object, dynamic, tables[t][0], true);
+        for (size_t i = dynamic_entry(object, dynamic, tables[t][1], false) / sizeof *rows; i-- > 0;) {
+            const char *name = names + symbols[ELF64_R_SYM(rows[i].r_info)].st_name;
+            void *function = strncmp(name, "lua", 3) == 0 ? dlsym(binding->library, name) : NULL;
+            if (function != NULL)
+                *(void **)(base + rows[i].r_offset) = function;
+        }
+    }
+    return mprotect((void *)from, to - from, PROT_READ);
+}
+
+static uintptr_t base_of(const void *address)
+{
+    Dl_info info;
+    return dladdr(address, &info) != 0 ? (uintptr_t)info.dli_fbase : 0;
+}
+
+bool platform_bind_luajit(const void *of_lua, const void *of_luajit)
+{
+    /* A lookup through this handle searches only the library and what it needs. */
+    void *library = dlopen("libtidelock.so.0", RTLD_LAZY | RTLD_NOLOAD);
+    const uintptr_t own = base_of(platform_descriptors);
+    if (library == NULL || base_of(dlsym(library, "tidelock_open")) != own)
+        return base_of(of_lua) == base_of(of_luajit);
+    struct binding binding = {library, {own, base_of(dlsym(library, "luaJIT_setmode"))}};
+    return binding.bases[1] == 0 || dl_iterate_phdr(rebind, &binding) == 0;
 }
 
 int platform_cores(void)

@@ -195,6 +195,13 @@ void platform_exec(char **words, char **variables)
     execvp(words[0], words);
 }
 
+bool platform_bind_luajit(const void *of_lua, const void *of_luajit)
+{
+    (void)of_lua;
+    (void)of_luajit;
+    return true;
+}
+
 int platform_cores(void)
 {
     const long cores = sysconf(_SC_NPROCESSORS_ONLN);

@@ -280,6 +280,8 @@ static bool is_diagnostic(const char *name)
 static uint64_t submit(struct tidelock *handle, enum call_kind kind, const char *name, const char *args,
                        const struct tidelock_request_options *given, tidelock_callback callback, void *context)
 {
+    if (handle_is_inherited(handle))
+        return 0;
     struct tidelock_request_options options = {0};
     struct call *call = mem_alloc(sizeof *call);
     bool valid = given == NULL || settings_copy_sized(&options, sizeof options, given);
@@ -336,6 +338,8 @@ uint64_t tidelock_watch(struct tidelock *node, const char *mount, const char *to
 
 bool tidelock_cancel(struct tidelock *node, uint64_t id)
 {
+    if (handle_is_inherited(node))
+        return false;
     pthread_mutex_lock(&node->lock);
     struct call *call = slot_of(id) < node->slots ? node->calls[slot_of(id)] : NULL;
     const bool found = call != NULL && call->id == id && call->kind >= CALL_LIVE && !call->cancelled;

@@ -233,6 +233,12 @@ static void check_threads(struct trial *trial)
 {
     struct trial trials[THREADS];
     pthread_t threads[THREADS];
+    if (!thread_reserve(THREADS)) {
+        thread_release();
+        if (holds(trial))
+            snprintf(trial->broken, sizeof trial->broken, "%s", thread_shortage);
+        return;
+    }
     for (int i = 0; i < THREADS; i++) {
         trials[i] = *trial;
         memset(trials[i].name, 'a' + i, DISK_NAME_MAX - 1);

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "base/platform.h"
 #include "library/calls.h"
+#include "library/process.h"
 #include "library/settings.h"
 #include "node/thread.h"
 
@@ -91,6 +92,7 @@ int handle_open(struct node_options *options, const struct tidelock_options *pro
                                 .ready.fds = {-1, -1},
                                 .helper_wake.fds = {-1, -1},
                                 .socket = -1,
+                                .generation = descriptor_generation(),
                                 .held_end = &handle->held,
                                 .held_due_ms = UINT64_MAX};
     pack_walk_begin(&handle->walk, false);
@@ -129,10 +131,15 @@ struct tidelock *tidelock_open(const struct tidelock_options *options, struct ti
     struct buffer why = {0};
     struct settings *settings = NULL;
     int code = NODE_EXIT_FAILED;
-    if (has_descriptors())
-        code = settings_make(options, &settings, &why);
-    else
+    const char *objection = process_prepare();
+    if (objection != NULL)
+        buffer_append_text(&why, objection);
+    else if (!has_descriptors())
         buffer_append_text(&why, few_descriptors);
+    else if (!thread_reserve(2)) /* to build the services, and for the helper */
+        buffer_append_text(&why, thread_shortage);
+    else
+        code = settings_make(options, &settings, &why);
     if (code == NODE_EXIT_OK)
         code = handle_open(&settings->node, &settings->program, &handle, &why);
     /* Only a first start needs the services, and the node knows whether this is one. */
@@ -146,6 +153,13 @@ struct tidelock *tidelock_open(const struct tidelock_options *options, struct ti
                  said->size > 0 ? (const char *)said->data : "");
     }
     buffer_close(&why);
+    if (handle != NULL) {
+        pthread_mutex_lock(&handle->lock);
+        calls_wake_helper(handle); /* later, the system might refuse its thread */
+        pthread_mutex_unlock(&handle->lock);
+        process_add(handle);
+    }
+    thread_release();
     if (handle == NULL) {
         settings_free(settings);
         return NULL;
@@ -165,7 +179,7 @@ struct tidelock *tidelock_open(const struct tidelock_options *options, struct ti
 /* Runs the callbacks for the whole messages in the input. A callback may poll too, and so change the input. */
 static int deliver(struct tidelock *handle)
 {
-    struct buffer strings = {0};
+    __attribute__((cleanup(buffer_close))) struct buffer strings = {0};
     int count = 0;
     while (handle->taken < handle->input.size) {
         const struct slice rest =
@@ -189,7 +203,6 @@ static int deliver(struct tidelock *handle)
         call.callback(call.context, &answer);
         pthread_mutex_lock(&handle->lock);
     }
-    buffer_close(&strings);
     if (count > 0 && handle->stop_due_ms != 0)
         calls_review_held(handle);
     return count;
@@ -247,8 +260,24 @@ static void finish(struct tidelock *handle)
     pthread_mutex_lock(&handle->lock);
 }
 
+/* Ends a poll that a C++ exception leaves. It comes from a callback, so the lock is not held. */
+static void abandon_poll(struct tidelock **polled)
+{
+    struct tidelock *handle = *polled;
+    if (handle == NULL)
+        return;
+    pthread_mutex_lock(&handle->lock);
+    if (--handle->depth == 0)
+        handle->closing = handle->closes_after_poll = false; /* the program must close again */
+    calls_flush(handle);
+    signal_raise(&handle->ready); /* the input may have further answers */
+    pthread_cond_broadcast(&handle->changed);
+    pthread_mutex_unlock(&handle->lock);
+}
+
 static int run_callbacks(struct tidelock *handle, int timeout_ms)
 {
+    __attribute__((cleanup(abandon_poll))) struct tidelock *polled = handle;
     const uint64_t deadline_us = timeout_ms > 0 ? thread_clock_us() + (uint64_t)timeout_ms * 1000 : 0;
     handle->poller = pthread_self();
     handle->depth++;
@@ -264,6 +293,7 @@ static int run_callbacks(struct tidelock *handle, int timeout_ms)
             timeout_ms = now_us < deadline_us ? (int)((deadline_us - now_us + 999) / 1000) : 0;
         }
     }
+    polled = NULL;
     calls_flush(handle);
     if (--handle->depth == 0 && handle->waiters > 0)
         pthread_cond_broadcast(&handle->changed);
@@ -298,6 +328,7 @@ static void destroy(struct tidelock *handle)
     signal_raise(&handle->helper_wake);
     pthread_mutex_unlock(&handle->lock);
     CHECK(!handle->has_helper || pthread_join(handle->helper, NULL) == 0);
+    process_remove(handle);
     node_free(handle->node);
     free_handle(handle);
 }
@@ -305,6 +336,8 @@ static void destroy(struct tidelock *handle)
 int tidelock_poll(struct tidelock *node, int timeout_ms)
 {
     int count = 0;
+    if (handle_is_inherited(node))
+        return -1;
     pthread_mutex_lock(&node->lock);
     if (node->depth == 0 || calls_is_poller(node))
         count = run_callbacks(node, timeout_ms);
@@ -322,6 +355,8 @@ int tidelock_poll(struct tidelock *node, int timeout_ms)
 
 int tidelock_fd(struct tidelock *node)
 {
+    if (handle_is_inherited(node))
+        return -1;
     pthread_mutex_lock(&node->lock);
     if (!node->fd_is_used && node->socket >= 0)
         calls_wake_helper(node);
@@ -332,6 +367,8 @@ int tidelock_fd(struct tidelock *node)
 
 void tidelock_stop(struct tidelock *node)
 {
+    if (handle_is_inherited(node))
+        return;
     pthread_mutex_lock(&node->lock);
     if (!node->stopping) {
         node->stopping = true;
@@ -345,7 +382,7 @@ void tidelock_stop(struct tidelock *node)
 
 void tidelock_close(struct tidelock *node)
 {
-    if (node == NULL)
+    if (node == NULL || handle_is_inherited(node))
         return;
     tidelock_stop(node);
     pthread_mutex_lock(&node->lock);

@@ -10,6 +10,7 @@
 
 #include <pthread.h>
 
+#include "base/descriptor.h"
 #include "library/tidelock.h"
 #include "node/node.h"
 #include "wire/pack.h"
@@ -47,6 +48,8 @@ struct tidelock {
     struct node_handle *node;        /* NULL: the stand-in of library/transport.c */
     struct tidelock_options program; /* only its functions and their context are still valid */
     struct settings *settings;       /* NULL: the caller of handle_open owns the node's options */
+    unsigned generation;             /* of the process that opened it; see base/descriptor.h */
+    struct tidelock *next;           /* in the list of library/process.c */
 
     /* Only the polling thread uses these. */
     struct buffer input;
@@ -92,5 +95,11 @@ struct tidelock {
  * callbacks and their context. Of `program`, it uses on_stop, log and context. */
 int handle_open(struct node_options *options, const struct tidelock_options *program, struct tidelock **handle,
                 struct buffer *why);
+
+/* True in a forked child, which has the handle's memory but none of the node's threads. */
+static inline bool handle_is_inherited(const struct tidelock *handle)
+{
+    return handle->generation != descriptor_generation();
+}
 
 #endif

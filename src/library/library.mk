@@ -14,6 +14,9 @@ LIBRARY_EMBED := $(filter src/web/% $(CLIENT_JS) src/script/work/% lua/tidelock/
 all: $(BUILD)/libtidelock.so $(if $(filter release,$(MODE)),library)
 library: $(BUILD)/libtidelock.so $(BUILD)/libtidelock.a ## build libtidelock.so and libtidelock.a
 
+# A C++ exception from a callback runs the cleanup functions.
+$(BUILD)/library/handle.o: CFLAGS_ALL += -fexceptions
+
 $(BUILD)/library/embed.o: $(LIBRARY_EMBED) $(BUILD)/embed.list
 	@mkdir -p $(@D)
 	@$(call embed,$(LIBRARY_EMBED)) > $(@:.o=.S)
@@ -26,10 +29,10 @@ $(BUILD)/libtidelock.so: $(LIBRARY_OBJ) src/library/exports.map
 	  $(if $(SANITIZE),,-z defs) $(LDFLAGS_ALL) -o $@ $(LIBRARY_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
 	@ln -sf libtidelock.so $(BUILD)/$(SONAME)
 
-# One object, in which all other symbols can be local, so that none collides with the program's.
+# One object, in which all other symbols can be local, so that none collides with the program's. That includes a static LuaJIT.
 $(BUILD)/libtidelock.a: $(LIBRARY_OBJ)
 	@echo "LINK $@"
-	$(Q)$(CC) -r -nostdlib -o $(BUILD)/libtidelock.o $^
+	$(Q)$(CC) -r -nostdlib -o $(BUILD)/libtidelock.o $^ $(filter %.a,$(LUAJIT_LIBS)) $(if $(filter muldefs,$(LIBS)),-z muldefs)
 	$(Q)$(OBJCOPY) --wildcard --keep-global-symbol='tidelock_*' $(BUILD)/libtidelock.o
 	@rm -f $@ && $(AR) rcs $@ $(BUILD)/libtidelock.o && rm $(BUILD)/libtidelock.o
 
@@ -40,7 +43,7 @@ install-library: library
 	@install -m 644 $(BUILD)/libtidelock.so $(DESTDIR)$(LIBDIR)/libtidelock.so.$(VERSION)
 	@ln -sf libtidelock.so.$(VERSION) $(DESTDIR)$(LIBDIR)/$(SONAME) && ln -sf $(SONAME) $(DESTDIR)$(LIBDIR)/libtidelock.so
 	@sed -e 's|@LIBDIR@|$(LIBDIR)|; s|@INCLUDEDIR@|$(INCLUDEDIR)|; s|@VERSION@|$(VERSION)|' \
-	  -e 's|@LIBS@|$(strip $(EV_LIBS) $(AIO_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS))|' src/library/tidelock.pc.in \
+	  -e 's|@LIBS@|$(strip $(filter-out %.a,$(LUAJIT_LIBS)) $(EV_LIBS) $(AIO_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS))|' src/library/tidelock.pc.in \
 	  | install -D -m 644 /dev/stdin $(DESTDIR)$(LIBDIR)/pkgconfig/tidelock.pc
 
 uninstall: uninstall-library

@@ -22,6 +22,10 @@ enum {
 
 bool tidelock_accept(struct tidelock *node, int fd)
 {
+    if (node->node != NULL && handle_is_inherited(node)) {
+        close(fd);
+        return false;
+    }
     if (node->node != NULL)
         return node_accept(node->node, fd);
     return send(node->socket, &fd, sizeof fd, MSG_NOSIGNAL) == sizeof fd;

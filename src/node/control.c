@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "base/openssl_exit.h"
 #include "node/node_private.h"
 #include "node/thread.h"
 
@@ -81,6 +82,7 @@ void control_detach(struct node *node)
     ev_async_stop(node->loop, &node->handle->wake);
     node->handle->loop = NULL;
     pthread_mutex_unlock(&node->handle->lock);
+    thread_release();
 }
 
 void control_opened(struct node *node)
@@ -137,6 +139,7 @@ static void *thread_main(void *argument)
         log_redirect((struct log_sink){true, options->log_level, options->log, options->context});
     adopt_budget(options);
     handle->exit_code = handle->ops->run(options, handle, &handle->why);
+    openssl_exit_thread();
     pthread_mutex_lock(&handle->lock);
     const bool has_started = handle->opened || options->owns_process;
     handle->stopped = true;
@@ -153,12 +156,16 @@ static void *thread_main(void *argument)
 int control_start(const struct control_ops *ops, const struct node_options *options, struct node_handle **started,
                   struct buffer *why)
 {
+    if (options->owns_process)
+        adopt_budget(options); /* the allocator's settings must precede the first thread */
+    if (!thread_reserve(1)) {
+        buffer_append_text(why, thread_shortage);
+        return NODE_EXIT_FAILED;
+    }
     struct node_handle *handle = mem_zalloc(1, sizeof *handle);
     *handle = (struct node_handle){.ops = ops, .options = options, .stop = NOT_REQUESTED, .reload = NOT_REQUESTED};
     CHECK_EQ(pthread_mutex_init(&handle->lock, NULL), 0);
     CHECK_EQ(pthread_cond_init(&handle->changed, NULL), 0);
-    if (options->owns_process)
-        adopt_budget(options); /* the allocator's settings must precede the first thread */
     *started = handle;
     handle->thread = thread_start("tidelock-loop", thread_main, handle);
     if (options->owns_process)

@@ -12,6 +12,7 @@
 #include "node/crash.h"
 #include "node/node_private.h"
 #include "node/read_ahead.h"
+#include "node/thread.h"
 #include "replica/repair/open.h"
 #include "replica/shared/formation.h"
 #include "replica/restore/restore.h"
@@ -498,6 +499,9 @@ static int listen_here(struct node *node, const struct node_options *options)
 int node_open(struct node *node, const struct node_options *options, struct identity *identity,
               struct buffer *bundles, struct replica_recovered *recovered)
 {
+    enum { LOOP_THREADS = 5 + REPLICA_READERS }; /* loop_start needs them when it is too late to refuse */
+    if (!thread_reserve(LOOP_THREADS))
+        return node_refuse(node, NODE_EXIT_FAILED, thread_shortage);
     struct opening opening = {.node = node, .options = options, .identity = identity, .recovered = recovered};
     struct buffer ignored = {0};
     bool first = identity_load(node->disk, identity, &ignored) == STATUS_NOT_FOUND;

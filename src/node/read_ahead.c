@@ -123,7 +123,7 @@ static enum status stream_open(struct disk *disk, const char *name, unsigned fla
     if (status != STATUS_OK || !disk_is_posix(real) || real->open(real, name, DISK_DIRECT, &direct) != STATUS_OK)
         return status;
     if (disk_posix_descriptor(direct) < 0 || real->size(real, direct, &bytes) != STATUS_OK ||
-        bytes < SLOTS * BLOCK_BYTES) {
+        bytes < SLOTS * BLOCK_BYTES || !thread_reserve(1)) {
         real->close(real, direct);
         return STATUS_OK;
     }
@@ -211,7 +211,8 @@ static void *thread_main(void *argument)
 void read_ahead_begin(struct read_ahead *ahead)
 {
     size_t count = 0;
-    ahead->runs = snapshot_list(ahead->disk, &ahead->index, 1, &count) == STATUS_OK && count > 0;
+    ahead->runs =
+        snapshot_list(ahead->disk, &ahead->index, 1, &count) == STATUS_OK && count > 0 && thread_reserve(1);
     if (ahead->runs)
         ahead->thread = thread_start("tidelock-load", thread_main, ahead);
 }

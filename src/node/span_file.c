@@ -126,6 +126,10 @@ struct span_file *span_file_open(const char *path, uint64_t node, const char **w
         return NULL;
     }
     close(fd);
+    if (!thread_reserve(1)) {
+        *why = thread_shortage;
+        return NULL;
+    }
     struct span_file *file = mem_zalloc(1, sizeof *file);
     file->path = path;
     file->node = node;

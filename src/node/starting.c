@@ -135,6 +135,8 @@ static void *thread_main(void *argument)
 
 int starting_run(struct node *node, int (*read)(void *context), void *context)
 {
+    if (!thread_reserve(1))
+        return read(context); /* clients then wait for the end of the start */
     struct starting starting = {.node = node, .read = read, .context = context};
     ev_async_init(&starting.over, on_over);
     ev_async_start(node->loop, &starting.over);

@@ -7,6 +7,7 @@
 #include <ev.h>
 
 #include "base/check.h"
+#include "base/descriptor.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
 #include "base/trace.h"
@@ -451,6 +452,7 @@ struct connection *connection_new(struct net *net, struct stream stream, const s
     connection->net = net;
     connection->stream = stream;
     connection_set_owner(connection, ops, owner, queue_max);
+    descriptor_make_private(fd);
     stream_prepare(fd);
     stream_name(fd, connection->name, sizeof connection->name);
     ev_io_init(&connection->reader, on_readable, fd, EV_READ);

@@ -13,6 +13,7 @@
 
 #include <ev.h>
 
+#include "base/descriptor.h"
 #include "base/memory.h"
 #include "base/platform.h"
 #include "base/trace.h"
@@ -224,6 +225,7 @@ enum status listener_open(struct net *net, const char *address, bool (*accepted)
     struct listener *made = mem_zalloc(1, sizeof *made);
     made->net = net;
     made->fd = fd;
+    descriptor_make_private(fd);
     made->spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
     made->accepted = accepted;
     made->context = context;
@@ -243,7 +245,7 @@ void listener_close(struct listener *listener)
         return;
     ev_io_stop(net_loop(listener->net), &listener->watcher);
     ev_timer_stop(net_loop(listener->net), &listener->pause);
-    close(listener->fd);
+    descriptor_close(listener->fd);
     if (listener->spare >= 0)
         close(listener->spare);
     mem_free(listener);

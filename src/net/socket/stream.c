@@ -10,6 +10,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "base/platform.h"
 #include "base/slice.h"
 #include "net/tls/tls.h"
@@ -93,7 +94,7 @@ void stream_close(struct stream *stream)
     tls_free(stream->tls);
     tls_context_free(stream->offers);
     if (stream->fd >= 0)
-        close(stream->fd);
+        descriptor_close(stream->fd);
     *stream = (struct stream){.fd = -1};
 }
 

@@ -4,7 +4,10 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include <luajit.h>
+
 #include "base/memory.h"
+#include "base/platform.h"
 #include "base/unicode.h"
 #include "script/host/lua_heap.h"
 #include "script/host/vm.h"
@@ -174,6 +177,11 @@ static int probe_layout(lua_State *L)
     bool *known = (lua_touserdata)(L, 1);
     *known = stack_is_layout_known(L);
     return 0;
+}
+
+bool behaviour_bind_luajit(void)
+{
+    return platform_bind_luajit((const void *)lua_newstate, (const void *)luaJIT_setmode);
 }
 
 const char *vm_layout_error(void)

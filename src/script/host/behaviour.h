@@ -6,9 +6,13 @@
 #ifndef SCRIPT_HOST_BEHAVIOUR_H
 #define SCRIPT_HOST_BEHAVIOUR_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* The hash of all outcomes. vm_layout_error refuses a build in which it is not dialect_fingerprint(DIALECT_NONE). */
 uint64_t behaviour_hash(void);
+
+/* Keeps another Lua of the program out of all calls of Lua; see platform_bind_luajit. Returns false if it cannot. */
+bool behaviour_bind_luajit(void);
 
 #endif

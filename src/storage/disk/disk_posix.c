@@ -20,6 +20,7 @@
 
 #include "base/check.h"
 #include "base/escape.h"
+#include "base/descriptor.h"
 #include "base/memory.h"
 #include "base/platform.h"
 #include "storage/disk/disk.h"
@@ -627,7 +628,7 @@ static void posix_free(struct disk *disk)
     while (posix(disk)->nameless != NULL)
         (void)nameless_drop(&posix(disk)->nameless, posix(disk)->nameless->name);
     if (posix(disk)->lock >= 0)
-        close(posix(disk)->lock);
+        descriptor_close(posix(disk)->lock);
     close(posix(disk)->directory);
     mem_free(disk);
 }
@@ -660,6 +661,7 @@ static enum status take_lock(struct posix_disk *made, const char *path, struct b
             path, strerror(errno));
         return STATUS_IO;
     }
+    descriptor_make_private(made->lock);
     (void)give(made, made->lock);
     char holder[LOCK_HOLDER_BYTES];
     const bool locked = lock_file_take(made->lock);

@@ -1,0 +1,87 @@
+/* library/process.c - see library/process.h. */
+#include "library/process.h"
+
+#include <poll.h>
+
+#include "base/descriptor.h"
+#include "base/openssl_exit.h"
+#include "script/host/behaviour.h"
+
+enum { EXIT_WAIT_MS = 2 * NODE_DRAIN_MS };
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct tidelock *handles;
+static const char *objection;
+
+static void lock_handles(void)
+{
+    pthread_mutex_lock(&lock);
+}
+
+static void unlock_handles(void)
+{
+    pthread_mutex_unlock(&lock);
+}
+
+static void forget_handles(void)
+{
+    handles = NULL;
+    unlock_handles();
+}
+
+static bool has_stopped(struct tidelock *handle)
+{
+    pthread_mutex_lock(&handle->lock);
+    const bool stopped = handle->stopped;
+    pthread_mutex_unlock(&handle->lock);
+    return stopped;
+}
+
+/* The wait is bounded, because a node cannot stop if its disk hangs, or if one of its own threads has called exit. */
+static void stop_nodes(void)
+{
+    int waited_ms = 0;
+    lock_handles();
+    for (struct tidelock *handle = handles; handle != NULL; handle = handle->next)
+        node_stop(handle->node, 0);
+    for (struct tidelock *handle = handles; handle != NULL; handle = handle->next)
+        while (!has_stopped(handle) && waited_ms++ < EXIT_WAIT_MS)
+            (void)poll(NULL, 0, 1);
+    unlock_handles();
+}
+
+static void prepare(void)
+{
+    descriptor_watch_forks(); /* first, so that fork takes its lock last: a stopping node needs it */
+    if (!behaviour_bind_luajit())
+        objection =
+            "the program's Lua replaces functions of LuaJIT; link libtidelock.so, which keeps the two apart";
+    else if (!openssl_exit_prepare(stop_nodes) || pthread_atfork(lock_handles, unlock_handles, forget_handles) != 0)
+        objection = "OpenSSL cannot start; open the node before the program exits or calls OPENSSL_cleanup";
+}
+
+const char *process_prepare(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, prepare);
+    return objection;
+}
+
+void process_add(struct tidelock *handle)
+{
+    lock_handles();
+    handle->next = handles;
+    handles = handle;
+    unlock_handles();
+}
+
+void process_remove(struct tidelock *handle)
+{
+    lock_handles();
+    struct tidelock **at = &handles;
+    while (*at != NULL && *at != handle)
+        at = &(*at)->next;
+    if (*at != NULL)
+        *at = handle->next;
+    unlock_handles();
+}

@@ -1,0 +1,14 @@
+/* library/process.h - prepares the library for the program's forks and its exit. */
+#ifndef LIBRARY_PROCESS_H
+#define LIBRARY_PROCESS_H
+
+#include "library/handle.h"
+
+/* Call it before any use of Lua or OpenSSL. Returns NULL, or why no node can run in this process. */
+const char *process_prepare(void);
+
+/* The node of a listed handle is stopped before OpenSSL cleans up. */
+void process_add(struct tidelock *handle);
+void process_remove(struct tidelock *handle);
+
+#endif
