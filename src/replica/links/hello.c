@@ -340,7 +340,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     if (replica->identity.formation == FORMATION_NEW)
         members_identify_founder(peer, hello->incarnation);
     hear_life(replica, link, hello, peer);
-    moved_hear(replica, peer, hello->address);
+    members_hear_address(replica, peer, hello->address);
     peer->hello.heard = true;
     peer->contact.refused = false;
     peer->contact.heard_at = replica->now.boot_ms;

@@ -87,8 +87,11 @@ static const struct member *find_listed(const struct replica *replica, node_id i
     return NULL;
 }
 
-void members_follow_address(struct replica *replica, const struct peer *peer)
+void members_hear_address(struct replica *replica, const struct peer *peer, struct slice address)
 {
+    if (replica->membership.moved_count == 0)
+        return;
+    moved_hear(replica, peer->member.id, address);
     const struct member *listed = find_listed(replica, peer->member.id);
     if (listed == NULL || peer->membership.stranger ||
         strcmp(peer->member.address, moved_address(replica, listed)) == 0)

@@ -20,8 +20,8 @@ void members_heard_commit(struct replica *replica, raft_index commit);
 void members_follow(struct replica *replica);
 /* Makes a peer of each member, gives it its role, and drops peers that are no longer needed. */
 void members_sync(struct replica *replica);
-/* Looks for the peer at the address that moved_address gives now. */
-void members_follow_address(struct replica *replica, const struct peer *peer);
+/* Takes the address in a HELLO of the peer, which may confirm that it has moved again. */
+void members_hear_address(struct replica *replica, const struct peer *peer, struct slice address);
 /* Once a turn: reviews the peers, and stops this node if it was removed. */
 void members_turn(struct replica *replica);
 /* When members_turn is to be called again at the latest (boot_ms). */
@@ -97,8 +97,8 @@ bool give_way_would_follow(const struct replica *replica, const struct peer *pee
 
 /* The address at which this node looks for the member. Borrowed. */
 const char *moved_address(const struct replica *replica, const struct member *member);
-/* Takes the address in a HELLO of the peer. */
-void moved_hear(struct replica *replica, struct peer *peer, struct slice address);
+/* Takes the address in a HELLO of that member. */
+void moved_hear(struct replica *replica, node_id id, struct slice address);
 /* Once a turn: asks the cluster to note this node's new address, until the log has it. */
 void moved_turn(struct replica *replica);
 

@@ -125,16 +125,13 @@ const char *moved_address(const struct replica *replica, const struct member *me
     return member->address;
 }
 
-void moved_hear(struct replica *replica, struct peer *peer, struct slice address)
+void moved_hear(struct replica *replica, node_id id, struct slice address)
 {
     struct membership_state *all = &replica->membership;
-    for (size_t i = 0; i < all->moved_count; i++) {
-        if (all->moved[i].id != peer->member.id)
-            continue;
-        snprintf(all->moved[i].heard, sizeof all->moved[i].heard, "%.*s", (int)address.size,
-                 (const char *)address.data);
-        members_follow_address(replica, peer);
-    }
+    for (size_t i = 0; i < all->moved_count; i++)
+        if (all->moved[i].id == id)
+            snprintf(all->moved[i].heard, sizeof all->moved[i].heard, "%.*s", (int)address.size,
+                     (const char *)address.data);
 }
 
 static void pack_change(const struct member *member, const char *address, struct buffer *args)
