@@ -148,14 +148,19 @@ const cases = {
     db.board.cards.live([], cards => { shown = cards, results++ })
     fast.board.cards.live([], cards => { fastVotes = cards[6].votes })
     await db.board.add('any')
-    wire.sockets[0].pause()
-    const answers = Array.from({ length: 64 }, () => db.board.large('none')) // more than the kernel buffers
-    for (let i = 0; i < 10; i++) await fast.board.vote(7)
-    wire.sockets[0].resume()
-    await Promise.all(answers)
-    await until(() => shown[6].votes === fastVotes)
-    assert.deepEqual(shown, await writer.board.cards())
-    assert.ok(results < 11, 'no result was skipped')
+    // On a busy machine the votes may arrive before the answers have filled the connection.
+    for (let round = 1, skipped = false; !skipped; round++) {
+      assert.ok(round <= 8, 'no result was skipped')
+      const before = results, votes = 10 * round
+      wire.sockets[0].pause()
+      const answers = Array.from({ length: 64 }, () => db.board.large('none')) // more than the kernel buffers
+      for (let i = 0; i < votes; i++) await fast.board.vote(7)
+      wire.sockets[0].resume()
+      await Promise.all(answers)
+      await until(() => shown[6].votes === fastVotes)
+      assert.deepEqual(shown, await writer.board.cards())
+      skipped = results - before < votes
+    }
   },
 
   token: () => together(['count', 'slow', 'count']),
