@@ -13,14 +13,15 @@ PORTABLE_TARGETS ?= x86_64-linux-musl aarch64-macos x86_64-macos
 # The libraries' headers are this machine's. zig must see only those, and not the C library's beside them.
 PORTABLE_HEADERS = ev.h histedit.h libaio.h llhttp.h gmp.h mpfr.h msgpack openssl wslay xxhash.h zstd.h zstd_errors.h
 
-test-portable: all ## compile all sources for musl and macOS, without linking; needs zig, which conda-forge has (ZIG=its path)
+# -mcrc32: zig disables that feature by name, so that the target attribute in src/base/checksum.c does not enable it.
+test-portable: deps $(BYTECODE) ## compile all sources for musl and macOS, without linking; needs zig, which conda-forge has (ZIG=its path)
 	@command -v $(ZIG) > /dev/null || { echo "zig is missing: install it, for example from conda-forge, or set ZIG=its path"; exit 2; }
 	@rm -rf build/portable/include && mkdir -p build/portable/include
 	@for dir in /usr/include /usr/include/$(shell $(CC) -print-multiarch); do for name in $(PORTABLE_HEADERS); do \
 	  [ ! -e $$dir/$$name ] || cp -Rp $$dir/$$name build/portable/include; done; done
 	@for target in $(PORTABLE_TARGETS); do $(MAKE) --no-print-directory -j$$(nproc) BUILD=build/portable/$$target LAB=no WERROR=-Werror \
-	  CC="$(ZIG) cc -target $$target" COMPILER=-clang OPT_release='-O0 -g0 -fno-sanitize=undefined' HARDENING= \
-	  CPPFLAGS='-isystem build/portable/include' portable-objects || exit 1; done
+	  CC="$(ZIG) cc -target $$target $$(echo $$target | sed -n 's/^x86_64.*/-mcrc32/p')" COMPILER=-clang HARDENING= \
+	  OPT_release='-O0 -g0 -fno-sanitize=undefined' CPPFLAGS='-isystem build/portable/include' portable-objects || exit 1; done
 
 portable-objects: $(OBJ)
 

@@ -6,6 +6,9 @@
 #include <pthread.h>
 #include <string.h>
 #include <unistd.h>
+#ifdef __APPLE__
+#include <mach/mach.h>
+#endif
 
 #include "base/check.h"
 
@@ -36,6 +39,14 @@ void platform_condition_wait(pthread_cond_t *condition, pthread_mutex_t *mutex, 
     const struct timespec wait = {timeout_ms / 1000, timeout_ms % 1000 * 1000000L};
     (void)pthread_cond_timedwait_relative_np(condition, mutex, &wait);
 }
+
+uint64_t platform_thread_cpu_ms(pthread_t thread)
+{
+    struct thread_extended_info info = {0};
+    mach_msg_type_number_t count = THREAD_EXTENDED_INFO_COUNT;
+    (void)thread_info(pthread_mach_thread_np(thread), THREAD_EXTENDED_INFO, (thread_info_t)&info, &count);
+    return (info.pth_user_time + info.pth_system_time) / 1000000;
+}
 #else
 /* clang-format off */
 int platform_sync(int fd) { return fsync(fd); }
@@ -58,5 +69,14 @@ void platform_condition_wait(pthread_cond_t *condition, pthread_mutex_t *mutex, 
     const int64_t ns = now.tv_nsec + (int64_t)timeout_ms * 1000000;
     (void)pthread_cond_timedwait(condition, mutex,
                                  &(struct timespec){now.tv_sec + ns / 1000000000, ns % 1000000000});
+}
+
+uint64_t platform_thread_cpu_ms(pthread_t thread)
+{
+    struct timespec cpu = {0};
+    clockid_t clock;
+    if (pthread_getcpuclockid(thread, &clock) == 0)
+        (void)clock_gettime(clock, &cpu);
+    return (uint64_t)cpu.tv_sec * 1000 + (uint64_t)cpu.tv_nsec / 1000000;
 }
 #endif

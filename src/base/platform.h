@@ -170,6 +170,8 @@ int platform_run_when_idle(void);
 /* The fallbacks of these two do nothing. */
 void platform_nice_own_thread(int nice);
 void platform_name_thread(pthread_t thread, const char *name);
+/* Returns 0 if the system does not tell. */
+uint64_t platform_thread_cpu_ms(pthread_t thread);
 
 /* The timeout of such a condition does not depend on the time of day. */
 void platform_condition_init(pthread_cond_t *condition);

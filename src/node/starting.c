@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "node/node_private.h"
 #include "node/thread.h"
 #include "wire/error.h"
@@ -94,12 +95,8 @@ static void on_turn(struct ev_loop *loop, ev_prepare *watcher, int events)
 static uint64_t measure_progress(const struct starting *starting)
 {
     const struct node_reading *reading = &starting->node->reading;
-    struct timespec cpu = {0};
-    clockid_t clock;
-    if (pthread_getcpuclockid(starting->thread, &clock) == 0)
-        (void)clock_gettime(clock, &cpu);
     return atomic_load(&reading->log.files_done) + atomic_load(&reading->snapshot.rows_done) +
-           atomic_load(&reading->snapshot.applied) + (uint64_t)cpu.tv_sec * 10 + (uint64_t)cpu.tv_nsec / 100000000;
+           atomic_load(&reading->snapshot.applied) + platform_thread_cpu_ms(starting->thread) / 100;
 }
 
 static void on_tell(struct ev_loop *loop, ev_timer *watcher, int events)

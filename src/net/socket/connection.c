@@ -2,7 +2,6 @@
 #include "net/socket/connection.h"
 
 #include <errno.h>
-#include <sys/queue.h>
 
 #include <ev.h>
 
@@ -27,7 +26,9 @@ struct net_memory {
     ev_timer sweep;                              /* runs while something waits for memory */
 };
 
-TAILQ_HEAD(connection_list, connection);
+struct connection_list {
+    struct connection *first, *last;
+};
 
 struct net {
     struct ev_loop *loop;
@@ -74,18 +75,32 @@ struct connection {
     bool receiving; /* inside ops->received */
     bool notifies;  /* see connection_notifies */
     const char *why;
-    struct connection_list *list; /* net->dirty, net->notified or NULL */
-    TAILQ_ENTRY(connection) listed;
-    struct connection *next; /* in the list of all connections */
+    struct connection_list *list;      /* net->dirty, net->notified or NULL */
+    struct connection *ahead, *behind; /* in that list */
+    struct connection *next;           /* in the list of all connections */
     struct connection *previous;
     char name[64];
 };
 
 static inline void unlist(struct connection *connection)
 {
-    if (connection->list != NULL)
-        TAILQ_REMOVE(connection->list, connection, listed);
+    struct connection_list *list = connection->list;
+    if (list == NULL)
+        return;
+    *(connection->ahead != NULL ? &connection->ahead->behind : &list->first) = connection->behind;
+    *(connection->behind != NULL ? &connection->behind->ahead : &list->last) = connection->ahead;
     connection->list = NULL;
+}
+
+/* Inserts the connection between two neighbours. NULL is the end of the list. */
+static inline void enlist(struct connection *connection, struct connection_list *list, struct connection *ahead,
+                          struct connection *behind)
+{
+    connection->list = list;
+    connection->ahead = ahead;
+    connection->behind = behind;
+    *(ahead != NULL ? &ahead->behind : &list->first) = connection;
+    *(behind != NULL ? &behind->ahead : &list->last) = connection;
 }
 
 /* Has the next net_flush look at the connection. */
@@ -94,8 +109,7 @@ static inline void mark_dirty(struct connection *connection)
     if (connection->list == &connection->net->dirty)
         return;
     unlist(connection);
-    connection->list = &connection->net->dirty;
-    TAILQ_INSERT_HEAD(connection->list, connection, listed);
+    enlist(connection, &connection->net->dirty, NULL, connection->net->dirty.first);
 }
 
 enum {
@@ -398,8 +412,6 @@ struct net *net_new(struct ev_loop *loop)
     CHECK(loop != NULL);
     struct net *net = mem_zalloc(1, sizeof *net);
     net->loop = loop;
-    TAILQ_INIT(&net->dirty);
-    TAILQ_INIT(&net->notified);
     net->scratch = mem_alloc(NET_READ_BYTES);
     net->partings = partings_new(loop, net->scratch, NET_READ_BYTES);
     net_memory_open(net);
@@ -793,10 +805,8 @@ void connection_notifies(struct connection *connection, bool notifies)
     if (!notifies)
         return;
     net->piled_up += connection->list == &net->notified;
-    if (connection->list == NULL) {
-        connection->list = &net->notified;
-        TAILQ_INSERT_TAIL(connection->list, connection, listed);
-    }
+    if (connection->list == NULL)
+        enlist(connection, &net->notified, net->notified.last, NULL);
 }
 
 /* Writes the queued output as far as the stream takes it. */
@@ -891,7 +901,7 @@ bool connection_send(struct connection *connection, const struct slice *parts, s
 
 static void flush_first(struct connection_list *list)
 {
-    struct connection *connection = TAILQ_FIRST(list);
+    struct connection *connection = list->first;
     unlist(connection);
     if (!connection->ended)
         write_output(connection);
@@ -903,7 +913,7 @@ void net_flush(struct net *net)
 {
     net->beginnings = 0;
     /* Ending one connection may add others to the list, so loop until it is empty. */
-    while (!TAILQ_EMPTY(&net->dirty))
+    while (net->dirty.first != NULL)
         flush_first(&net->dirty);
 }
 
@@ -913,11 +923,11 @@ void net_fan_out(struct net *net)
 {
     size_t sockets = FAN_OUT_SOCKETS + net->piled_up / FAN_OUT_PILED_UP;
     net->piled_up = 0;
-    for (; sockets > 0 && !TAILQ_EMPTY(&net->notified); sockets--)
+    for (; sockets > 0 && net->notified.first != NULL; sockets--)
         flush_first(&net->notified);
 }
 
 bool net_has_work(const struct net *net)
 {
-    return !TAILQ_EMPTY(&net->notified) || !TAILQ_EMPTY(&net->dirty);
+    return net->notified.first != NULL || net->dirty.first != NULL;
 }

@@ -55,7 +55,7 @@ ssize_t stream_write_parts(struct stream *stream, const struct slice *parts, siz
         vector[i].iov_base = (void *)(uintptr_t)parts[i].data;
         vector[i].iov_len = parts[i].size;
     }
-    struct msghdr message = {.msg_iov = vector, .msg_iovlen = parts_count};
+    struct msghdr message = {.msg_iov = vector, .msg_iovlen = (uint16_t)parts_count}; /* int or size_t */
     return sendmsg(stream->fd, &message, MSG_NOSIGNAL);
 }
 

@@ -341,7 +341,7 @@ static enum status posix_open(struct disk *disk, const char *name, unsigned flag
     return STATUS_OK;
 }
 
-static void posix_close(struct disk *disk, struct disk_file *file)
+static void posix_close_file(struct disk *disk, struct disk_file *file)
 {
     struct disk_file **at = &posix(disk)->files;
     while (*at != file)
@@ -733,7 +733,7 @@ enum status disk_posix_open(const char *path, bool create, bool lock, struct dis
     made->made_here = made_here;
     find_owner(made);
     made->disk = (struct disk){.open = posix_open,
-                               .close = posix_close,
+                               .close = posix_close_file,
                                .read_at = posix_read_at,
                                .write_at = posix_write_at,
                                .sync = posix_sync,
