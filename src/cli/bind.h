@@ -10,6 +10,7 @@
 
 #include <lua.h>
 
+#include "base/platform.h"
 #include "base/slice.h"
 #include "wire/plain_text.h"
 
