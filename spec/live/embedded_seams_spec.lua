@@ -38,7 +38,17 @@ describe('libtidelock with the program\'s disk and transport', function()
     assert.same({}, unexpected)
   end)
 
+  it('runs the example that grows, deploys and replaces a member under writes', function()
+    assert.is_true(tonumber(sh 'wc -l < examples/embed/grow.c') < 120)
+    compile('grow', 'examples/embed/grow.c', '-std=c11')
+    assert.equal('node 2: version 2, 0 lost\nnode 3: version 2, 0 lost\nnode 4: version 2, 0 lost\n', sh('timeout 200 ' .. p:path 'grow'))
+  end)
+
   for _, case in ipairs {
+    { 'join', 'joins when invited, tells a new address, and says why it is refused' },
+    { 'roles', 'reports each new leader' },
+    { 'code', 'deploys a new version, and reports a service of the options that is not the deployed one' },
+    { 'backup', 'backs up to a disk, and restores from there unless the file is damaged' },
     { 'disk_check', 'passes the example disk, and names the rule that each broken disk breaks' },
     { 'transport_check 0 1 2 3', 'passes a relaying transport, and names the rule that each broken one breaks' },
     { 'transport_check 4', 'catches a transport that does not pass a close on #long' },
@@ -60,6 +70,7 @@ describe('libtidelock with the program\'s disk and transport', function()
     p:says('key new ' .. p:path 'one.key', 0)
     p:says('key new ' .. p:path 'other.key', 0)
     holds 'keys one.key other.key'
+    holds 'join one.key'
   end)
 
   it('checks the name in a member\'s address against its certificate', function()

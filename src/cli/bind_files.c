@@ -13,9 +13,8 @@
 #include "base/trace.h"
 #include "cli/bind.h"
 #include "cli/progress_printer.h"
+#include "library/backup_file.h"
 #include "replica/restore/restore.h"
-
-enum { PATH_BYTES = 4096 };
 
 static int fail(lua_State *L, enum status status, struct buffer *why)
 {
@@ -27,17 +26,6 @@ static int fail(lua_State *L, enum status status, struct buffer *why)
     lua_pushstring(L, status_name(status));
     buffer_close(why);
     return 3;
-}
-
-/* Opens the directory of a path as a disk, without its lock. *name gets the rest of the path. */
-static enum status open_beside(const char *path, struct disk **disk, const char **name, struct buffer *why)
-{
-    char directory[PATH_BYTES] = ".";
-    const char *slash = strrchr(path, '/');
-    *name = slash != NULL ? slash + 1 : path;
-    if (slash != NULL)
-        snprintf(directory, sizeof directory, "%.*s", slash > path ? (int)(slash - path) : 1, path);
-    return disk_posix_open(directory, false, false, disk, why);
 }
 
 static enum status say_io(struct disk *disk, enum status status, struct buffer *why)
@@ -54,7 +42,7 @@ static int files_inspect(lua_State *L)
     const char *name = NULL;
     struct buffer why = {0};
     struct buffer out = {0};
-    enum status status = open_beside(luaL_checkstring(L, 1), &disk, &name, &why);
+    enum status status = backup_file_open_beside(luaL_checkstring(L, 1), &disk, &name, &why);
     if (status == STATUS_OK) {
         status = snapshot_inspect(disk, name, &out, &why);
         disk->free(disk);
@@ -97,7 +85,7 @@ static int files_raw(lua_State *L)
     struct disk *disk = NULL;
     const char *name = NULL;
     struct buffer why = {0};
-    enum status status = open_beside(luaL_checkstring(L, 1), &disk, &name, &why);
+    enum status status = backup_file_open_beside(luaL_checkstring(L, 1), &disk, &name, &why);
     if (status == STATUS_OK) {
         status = write_service(disk, name, stdout, &why);
         disk->free(disk);
@@ -106,35 +94,6 @@ static int files_raw(lua_State *L)
         return fail(L, status, &why);
     lua_pushboolean(L, 1);
     return 1;
-}
-
-static enum status sync_file(struct disk *disk, const char *name)
-{
-    struct disk_file *file = NULL;
-    enum status status = disk->open(disk, name, 0, &file);
-    if (status != STATUS_OK)
-        return status;
-    status = disk->sync(disk, file);
-    disk->close(disk, file);
-    return status;
-}
-
-/* Makes a file durable, and gives it its name. Never replaces an existing file. */
-static enum status put_in_place(struct disk *disk, const char *from, const char *to, struct buffer *why)
-{
-    struct disk_file *file = NULL;
-    if (disk->open(disk, to, 0, &file) == STATUS_OK) {
-        disk->close(disk, file);
-        buffer_append_text(why, to);
-        buffer_append_text(why, " is there already");
-        return STATUS_EXISTS;
-    }
-    enum status status = sync_file(disk, from);
-    if (status == STATUS_OK)
-        status = disk->rename(disk, from, to);
-    if (status == STATUS_OK)
-        status = disk->sync_directory(disk);
-    return say_io(disk, status, why);
 }
 
 /* --- a file that comes in pieces ------------------------------------------------------------------------------------------- */
@@ -147,14 +106,6 @@ struct part {
     char name[DISK_NAME_MAX];
     uint64_t size;
 };
-
-/* The name is random, because the directory is the operator's: FILE.part or FILE.new may exist there. */
-static void temporary_name(char name[DISK_NAME_MAX])
-{
-    uint64_t random = 0;
-    CHECK(getentropy(&random, sizeof random) == 0);
-    snprintf(name, DISK_NAME_MAX, "tidelock-%016llx.part", (unsigned long long)random);
-}
 
 static struct part *check_part(lua_State *L)
 {
@@ -197,11 +148,11 @@ static int files_begin(lua_State *L)
     memset(part, 0, sizeof *part);
     luaL_getmetatable(L, PART_TYPE);
     lua_setmetatable(L, -2);
-    enum status status = open_beside(path, &part->disk, &name, &why);
+    enum status status = backup_file_open_beside(path, &part->disk, &name, &why);
     if (status != STATUS_OK)
         return fail(L, status, &why);
     disk_posix_scratch(part->disk);
-    temporary_name(part->name);
+    backup_file_temporary_name(part->name);
     status = part->disk->open(part->disk, part->name, DISK_CREATE | DISK_EXCLUSIVE, &part->file);
     return status == STATUS_OK ? 1 : fail(L, say_io(part->disk, status, &why), &why);
 }
@@ -246,7 +197,7 @@ static int part_keep(lua_State *L)
     if (status == STATUS_OK)
         status = snapshot_check(part->disk, part->name, NULL, &why);
     if (status == STATUS_OK)
-        status = put_in_place(part->disk, part->name, to, &why);
+        status = backup_file_publish(part->disk, part->name, to, &why);
     return part_done(L, status, &why);
 }
 
@@ -285,7 +236,7 @@ static int part_export(lua_State *L)
     struct slice format = {0};
     char made[DISK_NAME_MAX];
     format.data = (const uint8_t *)luaL_checklstring(L, 3, &format.size);
-    temporary_name(made);
+    backup_file_temporary_name(made);
     struct progress_printer *progress_printer = progress_printer_start("rewriting", &progress);
     enum status status = end_part(part, &why);
     if (status == STATUS_OK)
@@ -293,7 +244,7 @@ static int part_export(lua_State *L)
     if (status == STATUS_OK)
         status = write_export(machine, format, part->disk, made, &progress, &lost, &why);
     if (status == STATUS_OK)
-        status = put_in_place(part->disk, made, to, &why);
+        status = backup_file_publish(part->disk, made, to, &why);
     progress_printer_stop(progress_printer);
     if (status != STATUS_OK)
         (void)part->disk->remove(part->disk, made);
@@ -401,7 +352,7 @@ static int files_restore(lua_State *L)
     struct buffer why = {0};
     const char *name = NULL;
     how.format.data = (const uint8_t *)luaL_optlstring(L, 3, "", &how.format.size);
-    enum status status = open_beside(luaL_checkstring(L, 1), &source, &name, &why);
+    enum status status = backup_file_open_beside(luaL_checkstring(L, 1), &source, &name, &why);
     if (status == STATUS_OK)
         status = disk_posix_open(luaL_checkstring(L, 2), true, true, &target, &why);
     if (status == STATUS_OK) {

@@ -37,6 +37,15 @@ static void on_serves(void *context)
     pthread_mutex_unlock(&handle->lock);
 }
 
+static void on_changed(void *context, const struct replica_role *role)
+{
+    struct tidelock *handle = context;
+    pthread_mutex_lock(&handle->lock);
+    handle->state = (struct tidelock_state){role->name, role->leader, role->term, role->ignores_code};
+    signal_raise(&handle->ready);
+    pthread_mutex_unlock(&handle->lock);
+}
+
 static void on_stopped(void *context, int exit_code, const char *sentence)
 {
     struct tidelock *handle = context;
@@ -101,6 +110,7 @@ int handle_open(struct node_options *options, const struct tidelock_options *pro
     options->context = handle;
     options->serves = on_serves;
     options->stopped = on_stopped;
+    options->changed = program->on_change != NULL ? on_changed : NULL;
     options->log = program->log != NULL ? on_log : NULL;
     int exit_code = NODE_EXIT_FAILED;
     if (platform_pipe(handle->ready.fds) == 0 && platform_pipe(handle->helper_wake.fds) == 0)
@@ -176,11 +186,25 @@ struct tidelock *tidelock_open(const struct tidelock_options *options, struct ti
 
 /* --- polling: the caller holds the lock, and is the poller ---------------------------------------------------- */
 
+/* Runs on_change if it is due. Returns the number of callbacks. */
+static int deliver_state(struct tidelock *handle)
+{
+    struct tidelock_state state = handle->state;
+    if (state.role == NULL)
+        return 0;
+    state.service_differs |= handle->settings->unbuilt.size > 0;
+    handle->state.role = NULL;
+    pthread_mutex_unlock(&handle->lock);
+    handle->program.on_change(handle->program.context, &state);
+    pthread_mutex_lock(&handle->lock);
+    return 1;
+}
+
 /* Runs the callbacks for the whole messages in the input. A callback may poll too, and so change the input. */
 static int deliver(struct tidelock *handle)
 {
     __attribute__((cleanup(buffer_close))) struct buffer strings = {0};
-    int count = 0;
+    int count = deliver_state(handle);
     while (handle->taken < handle->input.size) {
         const struct slice rest =
             slice_make(handle->input.data + handle->taken, handle->input.size - handle->taken);

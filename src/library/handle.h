@@ -67,6 +67,7 @@ struct tidelock {
     bool finished;        /* all callbacks have run, and on_stop has begun */
     bool closing, closes_after_poll;
     struct tidelock_error reason;
+    struct tidelock_state state; /* for on_change; its role is NULL once it was delivered */
     struct signal_pipe ready; /* for the poller, and for the program's event loop */
     bool fd_is_used;
 
@@ -92,7 +93,7 @@ struct tidelock {
 };
 
 /* Starts a node, like node_start, and makes its handle. `options` is borrowed until tidelock_close; this function sets its
- * callbacks and their context. Of `program`, it uses on_stop, log and context. */
+ * callbacks and their context. Of `program`, it uses on_stop, on_change, log and context. */
 int handle_open(struct node_options *options, const struct tidelock_options *program, struct tidelock **handle,
                 struct buffer *why);
 

@@ -48,6 +48,15 @@ static const char *take_address(struct settings *settings, const char *value)
     return strchr(value, ':') != NULL ? NULL : "write HOST:PORT, like 127.0.0.1:7301";
 }
 
+/* `tidelock start` asks the members itself, because it may need a token (lua/cli/join.lua). */
+static const char *take_join(struct settings *settings, const char *value)
+{
+    if (!settings->embedded)
+        return NULL;
+    settings->node.join = value;
+    return take_address(settings, value);
+}
+
 static const char *take_machine(struct settings *settings, const char *value)
 {
     buffer_append(&settings->machines, &value, sizeof value);
@@ -145,7 +154,7 @@ const struct option_row option_rows[] = {
     {"machine", "[NAME=]FILE", OPTION_TEXT, OPTION_MANY, NOWHERE, .help = "a service, on a first start", .take = take_machine},
     {"format", "FILE", OPTION_TEXT, 0, AT(format), .help = "the snapshot format, on a first start; without it, rows are MessagePack"},
     {"policy", "FILE", OPTION_TEXT, 0, AT(policy), .help = "the membership policy, on a first start; without it, operators decide"},
-    {"join", "H:P,...", OPTION_TEXT, OPTION_START_ONLY, NOWHERE,
+    {"join", "H:P,...", OPTION_TEXT, 0, NOWHERE, .take = take_join,
      .help = "members to ask for admission, and later to tell a new address. With --cluster, too, one line fits every start: "
              "a new directory joins if the cluster has formed, and forms it otherwise"},
     {"token-file", "FILE", OPTION_PATH, OPTION_START_ONLY, NOWHERE,
@@ -294,7 +303,7 @@ static bool store(struct settings *settings, const struct option_row *row, const
     const char *wrong = NULL;
     uint64_t number;
     if (settings->embedded && (row->traits & OPTION_START_ONLY) != 0) {
-        wrong = "only tidelock start has this option, not an embedded node (tidelock help embedding)";
+        wrong = "only tidelock start has this option; tidelock help embedding says what a program uses instead";
     } else if (row->type >= OPTION_TEXT) {
         value = row->type == OPTION_PATH ? options_path(settings, value) : options_join(settings, NULL, "", value);
         memcpy((char *)settings + row->offset, &value, row->size);

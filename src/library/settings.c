@@ -195,6 +195,7 @@ static bool set_options(struct settings *settings, const struct tidelock_options
     } fields[] = {{"id", .number = given->id != 0 ? given->id : 1},
                   {"data", .text = given->disk == NULL ? given->data : NULL},
                   {"cluster", .text = given->cluster},
+                  {"join", .text = given->join},
                   {"listen", .text = given->listen},
                   {"advertise", .text = given->advertise},
                   {"key", .text = given->key},
@@ -229,6 +230,9 @@ static const char *objection(struct settings *settings, const struct tidelock_op
 {
     if (settings->node.data == NULL || settings->node.data[0] == 0)
         return "`data` must name the node's data directory";
+    const struct node_options *node = &settings->node;
+    if (node->join != NULL && node->cluster == NULL && node->listen == NULL && node->advertise == NULL)
+        return "`join` needs this node's address; set `listen`, or with `dial` set `advertise`";
     if (given->services_count > 0 && given->services == NULL)
         return "`services` must point to `services_count` services";
     if (given->log_level < 0 || given->log_level > TIDELOCK_LOG_TRACE)

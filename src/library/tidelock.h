@@ -56,13 +56,23 @@ struct tidelock_service {
     const char *source; /* the content of that file, which then need not exist; `path` defaults to "service.lua" */
 };
 
+/* A node's place in its cluster, for the option on_change. */
+struct tidelock_state {
+    const char *role; /* "leader", "follower", "candidate", or another role of `tidelock help status` */
+    uint64_t leader;  /* 0: this node knows none */
+    uint64_t term;
+    /* A service of the options does not run, because the log has other code or it does not compile; see tidelock_deploy. It
+     * may also be set while the node catches up. Once both agree, it stays false. */
+    bool service_differs;
+};
+
 struct tidelock_options {
     size_t size;      /* sizeof(struct tidelock_options) */
     const char *data; /* the data directory, which is created if its parent exists */
     uint64_t id;      /* this node; default 1 */
 
-    /* The first start of every node needs the same members and services. Later starts find the code in the log; a
-     * deploy changes it. */
+    /* The first start of every node needs the same members and services. Later starts find the code in the log;
+     * tidelock_deploy changes it. */
     const char *cluster;                     /* "1=HOST:PORT,2=HOST:PORT,..."; default: this node alone */
     const char *service;                     /* the path of a Lua file */
     const struct tidelock_service *services; /* further services; also a snapshot format or a membership policy */
@@ -113,6 +123,15 @@ struct tidelock_options {
     /* Any options of `tidelock help configuration`, as "NAME=VALUE" or a flag's "NAME", and then NULL:
      * {"zone=a", "snapshot-every=1h", "snapshot-zstd", NULL}. They override the fields above, or add to a list. */
     const char *const *settings;
+
+    /* "ADDRESS,...": members of a running cluster, which this node asks for admission after tidelock_open has returned. on_stop
+     * gets a refusal, and also a failure to open the port. `dial` gets the id 0, unless an address is written "ID=ADDRESS".
+     * With `cluster`, a new node joins only if one of them says that the cluster has formed, and forms it otherwise. */
+    const char *join;
+
+    /* Runs in tidelock_poll or tidelock_close once the node has a role, and after each change of the state. It gets only the
+     * latest state, which may be out of date already, so it is no lock. `state` is valid until it returns. */
+    void (*on_change)(void *context, const struct tidelock_state *state);
 };
 
 /* A function for the option `log`, which writes each line to stderr. */
@@ -206,6 +225,30 @@ uint64_t tidelock_watch(struct tidelock *node, const char *mount, const char *to
 /* Ends a stream: the next callback that begins for it is the last, with the code CANCELLED. Returns false, and does
  * nothing, if `id` is not an open stream. */
 bool tidelock_cancel(struct tidelock *node, uint64_t id);
+
+/* --- code and backups ----------------------------------------------------------------------------------------- */
+
+/* The next two functions return an id, and call back once, like tidelock_call. Of `options` they use `timeout_ms`, for each of
+ * their requests, and `msgpack`. */
+
+/* Replaces the code of a mount, or adds a mount; it also takes a snapshot format or a membership policy. It reads and compiles the
+ * files before it returns. Deploying the same code again changes nothing, so it is safe to repeat. The value has `mount`,
+ * `version`, `unchanged` and `migrating`. If the last is true, the migration may still fail; see tidelock.code. */
+uint64_t tidelock_deploy(struct tidelock *node, const struct tidelock_service *service,
+                         const struct tidelock_request_options *options, tidelock_callback callback, void *context);
+
+/* Takes a snapshot, and copies it to a new file: `name` on `disk`, or the path `name` if `disk` is NULL. The file gets that name
+ * only when it is verified and durable. tidelock_poll does the writing. `disk` must not be a node's, and its context must stay
+ * valid until the callback. The timeout is 10 minutes by default. The value has `bytes`, `index`, `node` and `term`. If the
+ * file cannot be written, the code is EXISTS or FAILED. */
+uint64_t tidelock_backup(struct tidelock *node, const struct tidelock_disk *disk, const char *name,
+                         const struct tidelock_request_options *options, tidelock_callback callback, void *context);
+
+/* Verifies the backup that `disk` and `name` identify as above, and writes it to the empty `disk` or `data` of `options`. Do that
+ * for each node of a new cluster, and then open them with `cluster`. The backup's tokens are valid again, and its tasks are held;
+ * see `tidelock help snapshots`. It blocks. Returns false after filling `error`, which may be NULL. */
+bool tidelock_restore(const struct tidelock_options *options, const struct tidelock_disk *disk, const char *name,
+                      struct tidelock_error *error);
 
 /* --- callbacks ------------------------------------------------------------------------------------------------ */
 

@@ -111,10 +111,22 @@ static void warn_of_ignored_members(const char *cluster, size_t members)
             named, members);
 }
 
+static void report_role(struct node *node)
+{
+    const struct replica_role now = replica_role(node->replica), *last = &node->role;
+    if (now.name == last->name && now.leader == last->leader && now.term == last->term &&
+        now.ignores_code == last->ignores_code)
+        return;
+    node->role = now;
+    node->options->changed(node->options->context, &now);
+}
+
 void control_turn(struct node *node)
 {
     struct members members;
     bool pending = false;
+    if (node->options->changed != NULL)
+        report_role(node);
     if (node->handle->serves || !replica_members(node->replica, &members, &pending))
         return;
     node->handle->serves = true;

@@ -61,6 +61,7 @@ struct node_options {
     uint64_t scrub_rate;     /* bytes of the state checked per second; 0: off */
     const char *resp_mount; /* the service that GET and SET of Redis clients mean; NULL: such clients are refused */
     bool joins;             /* it has just told the cluster its address */
+    const char *join;       /* "[ID=]H:P,...": members that the node itself asks for admission; NULL: none */
     struct node_keys keys;
     bool insecure;               /* may listen on other addresses than loopback */
     const char *http_hosts;      /* "a,b": other names by which browsers may call this node; NULL: none */
@@ -81,7 +82,9 @@ struct node_options {
     void (*stopped)(void *context, int exit_code, const char *sentence);
     /* Called once, on the loop, when the node has started and its cluster has formed. May be NULL. */
     void (*serves)(void *context);
-    void *context; /* of `log`, `stopped` and `serves` */
+    /* Called on the loop after each turn in which a field of `role` has changed. May be NULL. */
+    void (*changed)(void *context, const struct replica_role *role);
+    void *context; /* of the four functions above */
     /* Replaces the directory `data`, which is then only a name for the log. Each call makes a disk for one thread, and all of them
      * have the same files. The node takes no lock. */
     struct disk *(*open_disk)(const void *disk_context);
@@ -129,6 +132,9 @@ void node_free(struct node_handle *handle);
  * (tidelock.join), and passes its id to the second function. Both return an exit code and a sentence, like node_start. */
 int node_join_begin(const struct node_options *options, struct identity *identity, struct buffer *why);
 int node_join_end(const struct node_options *options, uint64_t cluster_id, struct buffer *why);
+
+/* Returns true randomness. */
+uint64_t node_random(void);
 
 /* True if `text` can be an element of node_options.trusted_proxies. */
 bool node_is_address_range(const char *text);

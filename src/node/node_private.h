@@ -123,8 +123,10 @@ struct node {
     atomic_bool threads_stop; /* loop_stop has begun, so the log thread must not wait for space */
     uint64_t waited_at;       /* boot_ms when the log thread last waited for space */
     int exit_code;
-    char last_line[256]; /* for a removed node: why it ends; otherwise empty */
+    char last_line[256];      /* for a removed node: why it ends; otherwise empty */
+    struct replica_role role; /* as options->changed got it last */
     const struct node_options *options;
+    struct node_options *joining; /* the same options, if join_ask has to run and adjust them; otherwise NULL */
     struct buffer *why;
 };
 
@@ -151,9 +153,8 @@ void loop_stop(struct node *node);
  * frees nothing that a caller may be using, so it is safe inside any call of the replica. loop_run then returns. */
 void loop_halt(struct node *node);
 
-/* node/open.c: node_refuse stores the sentence and returns exit_code; node_random returns true randomness. */
+/* node/open.c: node_refuse stores the sentence and returns exit_code. */
 int node_refuse(struct node *node, int exit_code, const char *sentence);
-uint64_t node_random(void);
 /* Opens and locks the data directory, and makes it if `create`. Refuses a directory with other files before it writes
  * anything. Returns an exit code. */
 int node_open_disk(struct node *node, bool create);
@@ -180,6 +181,10 @@ const char *node_own_address(const struct identity *identity);
 int node_open(struct node *node, const struct node_options *options, struct identity *identity,
               struct buffer *bundles, struct replica_recovered *recovered);
 
+/* node/join.c: for the option `join`, before node_open. Asks the members to admit this node, and turns the loop meanwhile.
+ * Returns an exit code; NODE_EXIT_INTERRUPTED after node_stop. */
+int join_ask(struct node *node);
+
 /* node/starting.c: starting_run runs `read` on a thread, and the loop until `read` returns an exit code. The other
  * function answers requests meanwhile. */
 int starting_run(struct node *node, int (*read)(void *context), void *context);
@@ -188,6 +193,10 @@ void starting_refuse(struct node *node, uint64_t call);
 /* node/peers.c: follows the replica's list of peers, and dials them. Call it once a turn. */
 void peers_follow(struct node *node);
 void peers_stop(struct node *node);
+
+/* Like dial_start, by TCP or the program's transport. A probe goes where the link went, without waiting for a name server. */
+struct dial *peers_dial(struct node_peer *peer, bool probe, void (*done)(void *context, int fd, const char *why),
+                        void *context);
 
 /* Dials a member again, for a bulk link. */
 void peers_dial_bulk(struct node *node, node_id id);

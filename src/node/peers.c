@@ -167,15 +167,14 @@ static void on_dialled(void *context, int fd, const char *why)
     peer->node_link = link;
 }
 
-/* A probe goes where the link went, without waiting for a name server. */
-static struct dial *begin_dial(struct node_peer *peer, bool probe,
-                               void (*done)(void *peer, int fd, const char *why))
+struct dial *peers_dial(struct node_peer *peer, bool probe, void (*done)(void *context, int fd, const char *why),
+                        void *context)
 {
     const struct node_options *options = peer->node->options;
     if (options->dial != NULL)
         return dial_adopt(peer->node->net, options->dial(options->dial_context, peer->id, peer->address), done,
-                          peer);
-    return dial_start(peer->node->net, probe ? peer->known : peer->address, peer->known, done, peer);
+                          context);
+    return dial_start(peer->node->net, probe ? peer->known : peer->address, peer->known, done, context);
 }
 
 static void dial_peer(struct node_peer *peer)
@@ -183,7 +182,7 @@ static void dial_peer(struct node_peer *peer)
     CHECK(peer->connection == NULL);
     CHECK(peer->dial == NULL);
     const bool probe = peer->probes > 0;
-    peer->dial = begin_dial(peer, probe, on_dialled);
+    peer->dial = peers_dial(peer, probe, on_dialled, peer);
     if (probe) {
         peer->probes--;
         start_retry_timer(peer); /* the kernel would repeat a dropped SYN only after a second */
@@ -255,7 +254,7 @@ void peers_dial_bulk(struct node *node, node_id id)
     if (peer == NULL)
         link_not_opened(node->replica, id, node_time()); /* no longer a peer, or not yet */
     else if (peer->bulk_dial == NULL)
-        peer->bulk_dial = begin_dial(peer, false, on_bulk_dialled);
+        peer->bulk_dial = peers_dial(peer, false, on_bulk_dialled, peer);
 }
 
 static void add(struct node *node, const struct identity_member *member)

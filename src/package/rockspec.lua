@@ -2,7 +2,7 @@
 -- package/rockspec.lua: what LuaRocks is told of both rocks. package/rock.sh fills in @NAME@ and @VERSION@.
 local name = '@NAME@'
 
--- The client for plain Lua. tidelock.node and tidelock.test also need LuaJIT and the installed libraries.
+-- The client for plain Lua. tidelock.node and tidelock.test also need LuaJIT and a library; the source rock has the first's.
 local modules = {
   ['tidelock.address'] = 'lua/tidelock/address.lua',
   ['tidelock.client'] = 'lua/tidelock/client.lua',
@@ -32,6 +32,6 @@ description = {
 }
 dependencies = { 'lua >= 5.1, < 5.5' }
 build = name == 'tidelock'
-  and { type = 'make', build_target = 'build/release/tidelock', install_pass = false,
-    install = { bin = { 'build/release/tidelock' }, lua = modules } }
+  and { type = 'make', build_target = 'build/release/tidelock build/release/libtidelock.so', install_pass = false,
+    install = { bin = { 'build/release/tidelock' }, lib = { libtidelock = 'build/release/libtidelock.so' }, lua = modules } }
   or { type = 'none', install = { lua = modules } }

@@ -363,6 +363,14 @@ void replica_look_at_room(struct replica *replica);
  * entries that the log no longer has, which a restart forgets, too. Returns the bytes that it has freed by mem_free. */
 size_t replica_rest(struct replica *replica);
 
+struct replica_role {
+    const char *name; /* static, as in the status */
+    node_id leader;
+    raft_term term;
+    bool ignores_code; /* a bundle of options.given is not the deployed one */
+};
+struct replica_role replica_role(const struct replica *replica);
+
 /* Appends tidelock.status's answer for this node: a MessagePack map. */
 void replica_pack_status(const struct replica *replica, struct buffer *out);
 

@@ -237,6 +237,15 @@ static const char *role_of(const struct replica *replica, const struct raft_stat
     return replica->core.raft == NULL ? formations[replica->identity.formation] : roles[raft->role];
 }
 
+struct replica_role replica_role(const struct replica *replica)
+{
+    struct raft_status raft = {0};
+    if (replica->core.raft != NULL)
+        raft_get_status(replica->core.raft, &raft);
+    return (struct replica_role){role_of(replica, &raft), raft.leader, raft.current_term,
+                                 replica->initial_code.is_ignored};
+}
+
 /* The node's memory, which limit sets it, and how much of it the state takes. */
 static void pack_memory(const struct replica *replica, struct buffer *out)
 {

@@ -203,7 +203,8 @@ static void refusals(void)
     REFUSES(TIDELOCK_USAGE, "twice --heartbeat", .data = "data", .heartbeat_ms = 600);
     REFUSES(TIDELOCK_USAGE, "no option `zome`", .data = "data", .settings = (const char *[]){"zome=a", NULL});
     REFUSES(TIDELOCK_USAGE, "write zone=NAME", .data = "data", .settings = (const char *[]){"zone", NULL});
-    REFUSES(TIDELOCK_USAGE, "only tidelock start", .data = "data", .settings = (const char *[]){"join=a:1", NULL});
+    REFUSES(TIDELOCK_USAGE, "only tidelock start", .data = "data", .settings = (const char *[]){"config=a", NULL});
+    REFUSES(TIDELOCK_USAGE, "needs this node's address", .data = "data", .settings = (const char *[]){"join=a:1", NULL});
     REFUSES(TIDELOCK_USAGE, "--past-bytes 1h: expects a size", .data = "data",
             .settings = (const char *[]){"snapshot-zstd", "past_bytes=1h", NULL});
     REFUSES(TIDELOCK_USAGE, "go together", .data = "data", .service = options.service, .tls_cert = "cert.pem");

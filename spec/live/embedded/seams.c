@@ -16,7 +16,7 @@
 #define HAS(got, wanted)  (strstr(got, wanted) != NULL ? (void)0 : fail(__LINE__, wanted, got))
 #define COUNT(array)      (sizeof array / sizeof array[0])
 
-static const struct tidelock_service service = {
+static struct tidelock_service service = {
     .source = "return { name = 's', version = 1, state = { rows = 'map' }, commands = {\n"
               "  add = function(ctx) local n = (ctx.db.rows:get('n') or 0) + 1 ctx.db.rows:put('n', n) return n end,\n"
               "  put = function(ctx, value) ctx.db.rows:put('large', value) end },\n"
@@ -26,6 +26,8 @@ static struct member {
     struct memory_disk disk;
     struct tidelock *node;
     const char *key, *certificate; /* the second file is its own authority, and has its private key */
+    const char *join, *address; /* with an address, it has no `cluster` */
+    struct tidelock_state state;
     int stops;
     struct tidelock_error reason;
     _Atomic(const char *) awaited; /* a part of a log line; NULL once it has appeared */
@@ -57,6 +59,11 @@ static void on_stop(void *context, const struct tidelock_error *reason)
     member->reason = *reason;
 }
 
+static void on_change(void *context, const struct tidelock_state *state)
+{
+    ((struct member *)context)->state = *state;
+}
+
 static void on_log(void *context, int level, const char *line)
 {
     struct member *member = context;
@@ -72,7 +79,8 @@ static bool start(int id)
 {
     struct member *member = &members[id];
     const struct tidelock_options options = {
-        .size = sizeof options, .id = id, .cluster = cluster, .services = &service, .services_count = 1, .key = member->key,
+        .size = sizeof options, .id = id, .services = &service, .services_count = 1, .key = member->key,
+        .cluster = member->address != NULL ? NULL : cluster, .advertise = member->address, .join = member->join, .on_change = on_change,
         .tls_cert = member->certificate, .tls_key = member->certificate, .tls_ca = member->certificate,
         .disk = &member->disk.table, .dial = pair_dial, .election_ms = 400, .context = member, .on_stop = on_stop, .log = on_log};
     member->node = tidelock_open(&options, &member->reason);
@@ -156,6 +164,142 @@ static void power_failure(void)
             EXPECT(call(id, "s.sum", NULL) == sum);
         EXPECT(members[round].awaited == NULL);
     }
+}
+
+static void await_stop(int id, int code, const char *reason)
+{
+    while (tidelock_poll(members[id].node, -1) >= 0)
+        continue;
+    HAS(members[id].reason.message, reason);
+    EXPECT(members[id].reason.code == code);
+    stop(id);
+}
+
+static void join(void)
+{
+    members[1].key = members[2].key = members[3].key = arguments[0];
+    members[1].address = "one:1", members[2].address = "two:1";
+    members[2].join = members[3].join = "5=five:1, 1=one:1";
+    EXPECT(start(2) && !members[2].stops);
+    tidelock_stop(members[2].node); /* while no member answers */
+    await_stop(2, TIDELOCK_OK, "");
+    EXPECT(start(1) && call(1, "s.add", NULL) == 1 && start(2));
+    await_stop(2, TIDELOCK_CONFIG, "one:1 does not admit node 2: ");
+    call(1, "tidelock.members_change", "[[{\"op\":\"add\",\"id\":2,\"address\":\"two:1\"}]]");
+    call(1, "tidelock.members_change", "[[{\"op\":\"add\",\"id\":3,\"address\":\"three:1\"}]]");
+    EXPECT(start(2) && call(2, "s.add", NULL) == 2);
+    EXPECT(start(3) && call(3, "s.add", NULL) == 3); /* its `cluster` has formed without it */
+    stop(2);
+    members[2].address = "moved:1";
+    EXPECT(start(2) && call(2, "s.sum", NULL) == 3);
+    call(2, "tidelock.members", NULL);
+    HAS(latest.text, "moved:1");
+    stop(1);
+    stop(2);
+    memory_disk_free(&members[1].disk);
+    memory_disk_init(&members[1].disk);
+    EXPECT(start(1) && call(1, "s.sum", NULL) == 0 && start(2));
+    await_stop(2, TIDELOCK_CONFIG, "belongs to another cluster");
+}
+
+static void roles(void)
+{
+    for (int id = 1; id <= 3; id++) {
+        members[id].join = "1=one:1,2=two:1,3=three:1"; /* no cluster has formed, so they form one */
+        EXPECT(start(id));
+    }
+    for (int round = 0, gone = 0; round < 2; round++) {
+        const int id = gone % 3 + 1;
+        while (members[id].state.leader == 0 || (int)members[id].state.leader == gone)
+            EXPECT(tidelock_poll(members[id].node, -1) > 0);
+        gone = (int)members[id].state.leader;
+        while (members[gone].state.term < members[id].state.term || members[gone].state.leader == 0)
+            EXPECT(tidelock_poll(members[gone].node, -1) > 0);
+        EXPECT((strcmp(members[gone].state.role, "leader") == 0) == ((int)members[gone].state.leader == gone));
+        call(id, "s.add", NULL);
+        stop(gone);
+    }
+}
+
+static bool awaited(uint64_t id)
+{
+    for (latest = (struct seen){0}; latest.count == 0;)
+        EXPECT(id != 0 && tidelock_poll(members[1].node, -1) >= 0);
+    return latest.ok;
+}
+
+static bool deploy(const char *source)
+{
+    return awaited(tidelock_deploy(members[1].node, &(struct tidelock_service){.source = source}, NULL, note, &latest));
+}
+
+static void code(void)
+{
+    const char *second = "return { name = 's', version = 2, state = { rows = 'map' }, queries = { sum = function() return 7 end } }";
+    members[1].address = "one:1";
+    EXPECT(start(1) && call(1, "s.add", NULL) == 1 && !deploy("return {") && latest.definite);
+    HAS(latest.text, "service.lua:2: unexpected symbol");
+    EXPECT(deploy(second) && call(1, "s.sum", NULL) == 7 && !members[1].state.service_differs && deploy(second));
+    HAS(latest.text, "\"unchanged\":true");
+    EXPECT(!deploy(service.source) && latest.definite);
+    stop(1);
+    EXPECT(start(1));
+    while (!members[1].state.service_differs)
+        EXPECT(tidelock_poll(members[1].node, -1) > 0);
+    EXPECT(call(1, "s.sum", NULL) == 7);
+    stop(1);
+    service.source = "return {";
+    members[1].state.service_differs = false;
+    EXPECT(start(1) && call(1, "s.sum", NULL) == 7 && members[1].state.service_differs);
+    stop(1);
+    service.source = "return { name = 's', version = 3, queries = { sum = function() end } }";
+    members[1].state.service_differs = false;
+    EXPECT(start(1));
+    while (!members[1].state.service_differs)
+        EXPECT(tidelock_poll(members[1].node, -1) > 0);
+    EXPECT(deploy(service.source));
+    while (members[1].state.service_differs)
+        EXPECT(tidelock_poll(members[1].node, -1) > 0);
+    tidelock_stop(members[1].node);
+    EXPECT(tidelock_deploy(members[1].node, &service, NULL, note, &latest) == 0);
+}
+
+static void count_name(void *count, const char *name)
+{
+    *(int *)count += name != NULL;
+}
+
+static void backup(void)
+{
+    const struct tidelock_disk *store = &members[3].disk.table;
+    const struct tidelock_options target = {.size = sizeof target, .disk = &members[2].disk.table};
+    struct tidelock_error error;
+    int names = 0;
+    void *file;
+    members[1].address = "one:1", members[2].address = "two:1";
+    EXPECT(start(1) && call(1, "s.add", NULL) == 1);
+    EXPECT(deploy("return { name = 'big', version = 1, state = { rows = 'map' }, commands = { put = function(ctx, key)\n"
+                  "  local parts = {} for i = 1, 20000 do parts[i] = math.random(1e9) end\n"
+                  "  ctx.db.rows:put(key, table.concat(parts)) end } }"));
+    for (char args[] = "[\"a\"]"; args[2] < 'm'; args[2]++)
+        call(1, "big.put", args);
+    EXPECT(awaited(tidelock_backup(members[1].node, store, "good", NULL, note, &latest)));
+    EXPECT(atoi(latest.text + strlen("{\"bytes\":")) > 1 << 20); /* several pieces */
+    EXPECT(!awaited(tidelock_backup(members[1].node, store, "good", NULL, note, &latest)));
+    HAS(latest.text, "is there already");
+    EXPECT(!awaited(tidelock_backup(members[1].node, NULL, "missing/file", NULL, note, &latest)));
+    EXPECT(awaited(tidelock_backup(members[1].node, store, "bad", NULL, note, &latest)));
+    EXPECT(tidelock_backup(members[1].node, store, "cut", NULL, NULL, NULL) != 0);
+    stop(1);
+    (void)store->remove(store->context, "cut");
+    EXPECT(store->list(store->context, count_name, &names) == 0 && names == 2);
+    memory_disk_crash(&members[3].disk);
+    EXPECT(store->open(store->context, "bad", false, &file) == 0 && store->write(store->context, file, 9000, "damage", 6) == 0);
+    store->close(store->context, file);
+    EXPECT(!tidelock_restore(&target, store, "bad", &error) && error.code == TIDELOCK_FAILED);
+    EXPECT(tidelock_restore(&target, store, "good", &error));
+    EXPECT(!tidelock_restore(&target, store, "good", &error) && error.code == TIDELOCK_CONFIG);
+    EXPECT(start(2) && call(2, "s.add", NULL) == 2);
 }
 
 static void catch_up(void)
@@ -552,7 +696,8 @@ int main(int argc, char **argv)
         void (*run)(void);
     } cases[] = {CASE(power_failure), CASE(catch_up),       CASE(failing_leader), CASE(keys),           CASE(clients),
                  CASE(small_table),   CASE(each_operation), CASE(disk_check),
-                 CASE(full_disk), CASE(each_read), CASE(certificates),     CASE(transport_check)};
+                 CASE(full_disk), CASE(each_read), CASE(certificates),     CASE(transport_check),
+                 CASE(join), CASE(roles), CASE(code), CASE(backup)};
     const int descriptors = count_entries("/proc/self/fd"), threads = count_entries("/proc/self/task");
     size_t chosen = 0;
     while (argc > 1 && chosen < COUNT(cases) && strcmp(cases[chosen].name, argv[1]) != 0)

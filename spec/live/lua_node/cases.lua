@@ -212,3 +212,36 @@ it('fails requests while there is no leader, but continues a live query afterwar
   assert.equal(2, check(live:next()).value)
   second:close()
 end)
+
+it('deploys, works on tasks, backs up and restores', function()
+  assert.equal('SCRIPT_ERROR', code(node:deploy 'missing.lua'))
+  assert.is_true(check(node:deploy 'kv.lua').unchanged)
+  assert.equal('jobs', check(node:deploy { mount = 'jobs', source = [[return { name = 'tasks', version = 1,
+    tasks = { double = { done = function(ctx, _, result) ctx.call('kv.set', 'result', result) end } },
+    commands = { order = function(ctx, n) ctx.task('double', n) end } }]] }).mount)
+  check(node:call('jobs.order', 21))
+  node:work('jobs.double', function(n) return n * 2 end, { on_error = error, stop = function() return node:query('kv.get', 'result') end })
+  assert.is_number(check(node:backup 'backup').index)
+  assert.equal('EXISTS', code(node:backup 'backup'))
+  node:close()
+  assert.equal('CONFIG', code(tidelock.restore('backup', options)))
+  options.data = 'restored'
+  check(tidelock.restore('backup', options))
+  node = check(tidelock.open(options))
+  assert.equal(42, (node:query('kv.get', 'result')))
+end)
+
+it('joins over TCP, keeps its zone, and reports its role', function()
+  local address = os.getenv 'CLUSTER':match '2=([^,]*)'
+  check(node:call('tidelock.members_change', { { op = 'add', id = 2, address = address } }))
+  for _, zone in ipairs { 'b', false } do
+    local state = {}
+    local second = check(tidelock.open { id = 2, data = 'joined', listen = address, join = ADDRESS, zone = zone or nil,
+      tag = zone and 'a=b' or nil, timeout = 60000, on_change = function(new) state = new end })
+    repeat check(second:poll(60000)) until state.leader
+    assert.same({ role = 'follower', leader = 1, term = state.term, service_differs = false }, state)
+    local member = check(second:query 'tidelock.members').members[2]
+    assert.same({ 'b', { a = 'b' } }, { member.zone, member.tags })
+    second:close()
+  end
+end)

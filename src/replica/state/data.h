@@ -54,7 +54,9 @@ struct initial_code {
     uint32_t count;        /* The length of that list. */
     raft_term proposed_in; /* The term in which this node last proposed them. */
     bool dropped;          /* The state has them, so their file is removed, or will be. */
-    struct buffer given;   /* Bundles named at a later start, until they are compared with the state. */
+    struct buffer given;   /* Bundles named at a later start, until they agree with the state. */
+    bool is_ignored;       /* One of those is not the deployed code. */
+    uint64_t compared;     /* The applier's access_version at the last comparison. */
 };
 
 /* Finds out whether all voters have the same state (digest_agreement.c).

@@ -1,8 +1,8 @@
 /* replica/state/given_modules.c - the modules that were named on the command line.
  *
  * The first leader proposes them. At a later start the log has the code, so the node only warns an operator whose file
- * differs from the deployed code. It compares them once, when this node has applied an entry of the leader's term. Then it knows what was deployed
- * before.
+ * differs from the deployed code. It compares them when this node has applied an entry of the leader's term, and then after each
+ * deploy until they agree.
  */
 #include "replica/state/state.h"
 
@@ -44,12 +44,15 @@ static bool are_in_force(const struct replica *replica, enum bundle_kind kind, s
     return found;
 }
 
-static void compare(const struct replica *replica, struct slice bundle)
+static void compare(struct replica *replica, struct slice bundle, bool warns)
 {
     enum bundle_kind kind = BUNDLE_MACHINE;
     struct slice mount = {0};
     if (bundle_kind(bundle, &kind) != STATUS_OK || bundle_mount(bundle, &mount) != STATUS_OK ||
         are_in_force(replica, kind, mount, bundle))
+        return;
+    replica->initial_code.is_ignored = true;
+    if (!warns)
         return;
     if (kind == BUNDLE_MACHINE)
         LOG(LOG_WARN, "node",
@@ -70,13 +73,20 @@ void given_turn(struct replica *replica)
     if (replica->initial_code.given.size == 0 || replica->core.effects.leader == 0 || !replica_has_code(replica) ||
         raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term)
         return;
-    struct pack_reader reader = pack_reader_make(buffer_slice(&replica->initial_code.given));
+    struct initial_code *code = &replica->initial_code;
+    const bool is_first = !code->is_ignored;
+    if (!is_first && code->compared == replica->applier.access_version)
+        return;
+    code->compared = replica->applier.access_version;
+    code->is_ignored = false;
+    struct pack_reader reader = pack_reader_make(buffer_slice(&code->given));
     CHECK(pack_read_array(&reader, &count) == STATUS_OK);
     for (; count > 0; count--) {
         CHECK(pack_read_text(&reader, &bundle) == STATUS_OK);
-        compare(replica, bundle);
+        compare(replica, bundle, is_first);
     }
-    buffer_close(&replica->initial_code.given);
+    if (!code->is_ignored)
+        buffer_close(&code->given);
 }
 
 void initial_code_propose(struct replica *replica)

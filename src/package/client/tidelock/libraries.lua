@@ -19,7 +19,8 @@ function libraries.load(module, file, debian, setup)
       :format(module, _VERSION), 0)
   end
   local ffi = require 'ffi'
-  local loaded, library = pcall(ffi.load, file)
+  -- The source rock installs the library among the C modules.
+  local loaded, library = pcall(ffi.load, package.searchpath(file:match '^[^.]+', package.cpath) or file)
   if not loaded then
     error(('%s needs %s. Install the package %s, or run `make install` and ldconfig, or set LD_LIBRARY_PATH. (%s)')
       :format(module, file, debian, library), 0)

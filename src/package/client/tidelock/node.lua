@@ -10,6 +10,7 @@ if jit then jit.off(true, true) end -- a compiled loop over pairs() can miss key
 ---@field timeout number ms for a request
 ---@field read? 'linearizable'|'lease'|'stale' for queries
 ---@field traceparent? string a W3C trace context for the following requests
+---@field on_change? fun(state: tidelock.node_state)
 ---@field handle? tidelock.node_handle nil once closed
 ---@field stopped? tidelock.error why the node has stopped
 ---@field receivers table<number, fun(answer: tidelock.node_answer)> by request id
@@ -28,8 +29,21 @@ local function failure(code, message) return wire.error { code = code, message =
 function node.open(options)
   local handle, code, message = native.open(options)
   if not handle then return nil, failure(code, message) end
-  local self = { handle = handle, timeout = options.timeout or 5000, receivers = {}, callbacks = { first = 1, last = 0 } }
+  local self = { handle = handle, timeout = options.timeout or 5000, receivers = {}, callbacks = { first = 1, last = 0 },
+    on_change = options.on_change }
   return setmetatable(self, node), nil
+end
+
+--- Fills an empty data directory from a backup, for a node of a new cluster.
+---@param path string
+---@param options table as for open
+---@return true? restored
+---@return tidelock.error? error
+local function restore(path, options)
+  if type(path) ~= 'string' then error('restore takes the path of a backup, and then the options of open', 2) end
+  local done, code, message = native.open(options, path)
+  if not done then return nil, failure(code, message) end
+  return true
 end
 
 --- Sends a request. `receive` gets its answers, and must not run code of the program.
@@ -56,6 +70,7 @@ local function receive_all(self, answers, stop)
     local receive = self.receivers[answer.id]
     if answer.last then self.receivers[answer.id] = nil end
     if receive then receive(answer) end
+    if answer.state then self:defer(function() self.on_change(answer.state) end) end
   end
 end
 
@@ -126,6 +141,40 @@ function node:submit(callback, name, ...)
   return true
 end
 
+-- Runs a deploy or a backup to its end.
+local function operate(self, kind, first, second, options)
+  local answer
+  local _, err = self:send(kind, first, second, options, function(got) answer = got end)
+  self:wait(function() return answer end, err and 0)
+  if err or answer.error then return nil, err or answer.error end
+  return select(2, wire.unpack(answer.value)), nil, answer.index
+end
+
+--- Deploys a service, a snapshot format or a membership policy.
+---@param service string|{ path?: string, source?: string, mount?: string } a string is the path
+---@return { mount: string, version: number, unchanged?: boolean, migrating?: boolean }? outcome
+---@return tidelock.error? error
+function node:deploy(service)
+  return operate(self, 'deploy', type(service) == 'string' and { path = service } or service, nil, { timeout_ms = self.timeout })
+end
+
+--- Takes a snapshot, and copies it to a new file.
+---@param path string
+---@return { bytes: number, index: number, node: number, term: number }? facts
+---@return tidelock.error? error
+function node:backup(path) return operate(self, 'backup', nil, path, {}) end
+
+function node.prefer_discovery() end -- for the worker: a node has no other address to move to
+
+--- Runs tasks, as client:work does, and the node's callbacks between its turns. It also returns once the node has stopped.
+---@param name string 'MOUNT.TASK'
+---@param handler tidelock.handler
+---@param options? tidelock.work_options
+function node:work(name, handler, options)
+  local worker = require 'tidelock.worker'.new(self --[[@as tidelock.client]], name, handler, options)
+  repeat until not (self:poll() and worker:step(1000))
+end
+
 --- Follows a query, as client:live does.
 ---@param name string
 ---@param ... tidelock.value
@@ -184,4 +233,4 @@ function node:close()
   self:poll()
 end
 
-return { open = node.open }
+return { open = node.open, restore = restore }

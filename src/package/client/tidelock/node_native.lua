@@ -7,13 +7,15 @@ struct tidelock;
 struct tidelock_disk;
 struct tidelock_error { int code; char message[2048]; };
 struct tidelock_service { const char *mount; const char *path; const char *source; };
+struct tidelock_state { const char *role; uint64_t leader; uint64_t term; bool service_differs; };
 struct tidelock_options { size_t size; const char *data; uint64_t id; const char *cluster; const char *service;
   const struct tidelock_service *services; size_t services_count; const char *listen; const char *advertise;
   const char *key, *tls_cert, *tls_key, *tls_ca; bool allow_plain, insecure; uint32_t heartbeat_ms; uint32_t election_ms;
   uint64_t memory_bytes; void *context; void (*on_stop)(void *context, const struct tidelock_error *reason);
   void (*log)(void *context, int level, const char *line); int log_level; const struct tidelock_disk *disk;
   int (*dial)(void *context, uint64_t id, const char *address); const char *trace; const char *http_host, *http_origin;
-  const char *binary; const char *const *settings; };
+  const char *binary; const char *const *settings; const char *join;
+  void (*on_change)(void *context, const struct tidelock_state *state); };
 struct tidelock_request_options { size_t size; uint32_t timeout_ms; int read; bool msgpack; size_t args_size;
   const char *session; uint64_t seq, done_below; const char *from; const char *prefix; const char *traceparent; };
 struct tidelock_answer { uint64_t id; const char *code; const char *message; const char *value; size_t size; uint64_t index;
@@ -23,6 +25,12 @@ struct tidelock *tidelock_open(const struct tidelock_options *options, struct ti
 void tidelock_log_stderr(void *context, int level, const char *line);
 void tidelock_close(struct tidelock *node);
 bool tidelock_cancel(struct tidelock *node, uint64_t id);
+uint64_t tidelock_deploy(struct tidelock *node, const struct tidelock_service *service,
+  const struct tidelock_request_options *options, tidelock_callback callback, void *context);
+uint64_t tidelock_backup(struct tidelock *node, const struct tidelock_disk *disk, const char *name,
+  const struct tidelock_request_options *options, tidelock_callback callback, void *context);
+bool tidelock_restore(const struct tidelock_options *options, const struct tidelock_disk *disk, const char *name,
+  struct tidelock_error *error);
 int tidelock_poll(struct tidelock *node, int timeout_ms);
 int tidelock_fd(struct tidelock *node);
 ]]
@@ -44,7 +52,7 @@ local LEVELS = { error = 1, warn = 2, info = 3, debug = 4, trace = 5 }
 local OPTIONS = { data = 'string', id = 'number', cluster = 'string', service = 'string', services = 'table', listen = 'string',
   advertise = 'string', key = 'string', tls_cert = 'string', tls_key = 'string', tls_ca = 'string', allow_plain = 'boolean',
   insecure = 'boolean', heartbeat_ms = 'number', election_ms = 'number', memory_bytes = 'number', timeout = 'number',
-  log = 'string', trace = 'string', http_host = 'string', http_origin = 'string', binary = 'string' }
+  log = 'string', trace = 'string', http_host = 'string', http_origin = 'string', binary = 'string', on_change = 'function' }
 local ALSO = { memory_bytes = 'string', http_host = 'table', http_origin = 'table' } -- as in --config
 
 ---@class tidelock.node_handle
@@ -61,6 +69,9 @@ local ALSO = { memory_bytes = 'string', http_host = 'table', http_origin = 'tabl
 ---@field position? string
 ---@field last? boolean
 ---@field unchanged? boolean
+---@field state? tidelock.node_state in place of all other fields
+
+---@alias tidelock.node_state { role: string, leader?: number, term: number, service_differs: boolean }
 
 -- Compiled code must not call a C function that calls back.
 if jit then jit.off(true, true) end
@@ -87,6 +98,13 @@ end
 local function on_stop(context, reason)
   local handle = handle_of(context)
   if handle then handle.stop = ffi.string(reason.message) end
+end
+
+local function on_change(context, state)
+  local handle = handle_of(context)
+  if not handle then return end
+  handle.answers[#handle.answers + 1] = { state = { role = ffi.string(state.role), leader = state.leader ~= 0 and tonumber(state.leader) or nil,
+    term = tonumber(state.term), service_differs = state.service_differs } }
 end
 
 local function close(pointer) C.tidelock_close(pointer) end
@@ -123,6 +141,7 @@ local function fill(struct, options, settings)
     elseif name == 'log' then -- the node's threads write the log, and they cannot call Lua
       if not LEVELS[value] then return "`log` must be 'error', 'warn', 'info', 'debug' or 'trace'" end
       struct.log, struct.log_level = C.tidelock_log_stderr, LEVELS[value]
+    elseif name == 'on_change' then struct.on_change = callbacks.change
     elseif name ~= 'services' and name ~= 'timeout' then
       struct[name] = value
       if type(value) == 'number' and tonumber(struct[name]) ~= value then return ('`%s` must be a whole number in its range'):format(name) end
@@ -131,10 +150,11 @@ local function fill(struct, options, settings)
 end
 
 ---@param options table
+---@param backup? string a file to restore, in place of starting a node
 ---@return tidelock.node_handle? handle
 ---@return string? code
 ---@return string? message
-function native.open(options)
+function native.open(options, backup)
   opened = opened + 1
   local handle, services, settings = { context = ffi.cast('void *', opened), answers = {} }, {}, {}
   local struct = ffi.new('struct tidelock_options', { context = handle.context, on_stop = callbacks.stop })
@@ -149,13 +169,15 @@ function native.open(options)
   for i, setting in ipairs(settings) do strings[i - 1] = setting end
   struct.size, struct.services, struct.services_count, struct.settings = ffi.sizeof(struct), array, #services, strings
   local err = ffi.new 'struct tidelock_error'
-  local pointer = C.tidelock_open(struct, err)
+  if backup and C.tidelock_restore(struct, nil, backup, err) then return handle end
+  local pointer = not backup and C.tidelock_open(struct, err) or nil
   if pointer == nil then return nil, CODES[err.code], ffi.string(err.message) end
   handle.pointer, handles[opened] = ffi.gc(pointer, close), handle
   return handle
 end
 
----@param kind 'call'|'query'|'live'|'watch'
+---@param kind 'call'|'query'|'live'|'watch'|'deploy'|'backup'
+---@param name string|table|nil for a deploy, the fields of the service; for a backup nil, and `args` is the path
 ---@param args? string MessagePack, or the topic of a watch
 ---@return number id 0 if the request was not accepted
 function native.send(handle, kind, name, args, options)
@@ -164,6 +186,10 @@ function native.send(handle, kind, name, args, options)
     session = options.session, seq = options.seq, done_below = options.done_below,
     from = options.from, prefix = options.prefix, traceparent = options.traceparent })
   struct.size = ffi.sizeof(struct)
+  if kind == 'deploy' then
+    local service = ffi.new('struct tidelock_service', name)
+    return assert(tonumber(C.tidelock_deploy(handle.pointer, service, struct, callbacks.answer, handle.context)))
+  end
   return assert(tonumber(C['tidelock_' .. kind](handle.pointer, name, args, struct, callbacks.answer, handle.context)))
 end
 
@@ -196,6 +222,7 @@ return require 'tidelock.libraries'.load('tidelock.node', 'libtidelock.so.0', 'l
   ffi, C = require 'ffi', library
   ffi.cdef(HEADER .. SYSTEM)
   for kind in ('call query live watch'):gmatch '%S+' do ffi.cdef(REQUEST:format(kind)) end
-  callbacks = { answer = ffi.cast('tidelock_callback', on_answer), stop = ffi.cast('void (*)(void *, const struct tidelock_error *)', on_stop) }
+  callbacks = { answer = ffi.cast('tidelock_callback', on_answer), stop = ffi.cast('void (*)(void *, const struct tidelock_error *)', on_stop),
+    change = ffi.cast('void (*)(void *, const struct tidelock_state *)', on_change) }
   return native
 end)
