@@ -1,11 +1,11 @@
 /* spec/tsan/worker.c - a worker of node/worker.h: its jobs end in order, whether its thread or the loop runs them, and the
  * offered one comes behind those that it has. Run under ThreadSanitizer. */
 #include <sched.h>
-#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdio.h>
 
+#include "base/platform.h"
 #include "base/ring.h"
 
 enum { OFFERS = 200, YIELDS = 20, JOBS = 20000, LONG = 16, PATIENCE_US = 30000000 };
@@ -27,10 +27,10 @@ static void *pop_slowly(struct ring *ring)
 
 static atomic_int waits; /* times that the thread has begun to wait for its bell */
 
-static int counted_wait(sem_t *bell)
+static void counted_wait(struct platform_semaphore *bell)
 {
     atomic_fetch_add(&waits, 1);
-    return sem_wait(bell);
+    platform_semaphore_wait(bell);
 }
 
 static void await_sleep(int count)
@@ -39,7 +39,7 @@ static void await_sleep(int count)
         sched_yield();
 }
 
-#define sem_wait counted_wait
+#define platform_semaphore_wait counted_wait
 #define ring_pop pop_slowly
 #include "node/crash.c"
 #include "node/thread.c"
