@@ -41,16 +41,15 @@ void leadership_changed(struct replica *replica)
     all->awaited = 0;
 }
 
-/* "node 2, node 3": voters that were not heard of since there is no leader. Whether a majority was. */
-static bool majority_answers(const struct replica *replica, char *gone, size_t gone_size)
+/* "node 2, node 3": voters that were not heard of after `since`. Whether a majority was. */
+static bool majority_answers(const struct replica *replica, uint64_t since, char *gone, size_t gone_size)
 {
     bool heard[REPLICA_PEERS_MAX] = {false};
     size_t used = 0;
     gone[0] = 0;
     for (size_t i = 0; i < replica->peers.count; i++) {
         const struct peer *peer = &replica->peers.list[i];
-        heard[i] =
-            peer->member.id == replica->identity.id || peer->contact.heard_at > replica->leadership.none_since;
+        heard[i] = peer->member.id == replica->identity.id || peer->contact.heard_at > since;
         if (heard[i] || !members_votes(peer) || used >= gone_size)
             continue;
         used += (size_t)snprintf(gone + used, gone_size - used, "%snode %llu", used > 0 ? ", " : "",
@@ -98,11 +97,14 @@ void leadership_turn(struct replica *replica)
     all->none_since = all->none_since == 0 ? now : all->none_since;
     if (all->leader != 0 || self == NULL || !members_votes(self))
         return;
-    if (now - all->none_since >= PATIENCE * timeout && majority_answers(replica, gone, sizeof gone))
+    if (now - all->none_since >= PATIENCE * timeout &&
+        majority_answers(replica, all->none_since, gone, sizeof gone))
         log_awaited_voter(replica);
     if (all->told || now - all->none_since < timeout)
         return;
-    if (!majority_answers(replica, gone, sizeof gone))
+    /* A voter may have died during the election. One that lives answers each round, and a round lasts at most two timeouts. */
+    const uint64_t since = now - all->none_since > 3 * timeout ? now - 3 * timeout : all->none_since;
+    if (!majority_answers(replica, since, gone, sizeof gone))
         LOG(LOG_WARN, "raft", "writes stop here: no leader, and no majority to elect one; no answer from %s", gone);
     else if (now - all->none_since >= PATIENCE * timeout)
         LOG(LOG_WARN, "raft", "no leader for %.1f s, though a majority answers: writes wait until one is elected",
