@@ -37,17 +37,19 @@ static enum status sync_file(struct disk *disk, const char *name)
 enum status backup_file_publish(struct disk *disk, const char *from, const char *to, struct buffer *why)
 {
     struct disk_file *file = NULL;
-    if (disk->open(disk, to, 0, &file) == STATUS_OK) {
+    const bool exists = disk->open(disk, to, 0, &file) == STATUS_OK;
+    if (exists)
         disk->close(disk, file);
-        buffer_append_text(why, to);
-        buffer_append_text(why, " is there already");
-        return STATUS_EXISTS;
-    }
-    enum status status = sync_file(disk, from);
+    enum status status = exists ? STATUS_EXISTS : sync_file(disk, from);
     if (status == STATUS_OK)
         status = disk->rename(disk, from, to);
     if (status == STATUS_OK)
         status = disk->sync_directory(disk);
+    if (status ==
+        STATUS_EXISTS) { /* also from the rename, for a name that cannot be opened, such as a directory's */
+        buffer_append_text(why, to);
+        buffer_append_text(why, " is there already");
+    }
     if (status != STATUS_OK && why->size == 0)
         buffer_append_text(why, disk->error(disk));
     return status;
