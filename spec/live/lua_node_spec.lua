@@ -103,6 +103,37 @@ describe('the rock in a plain LuaJIT', function()
       print(done, select(2, node:submit(count, 'kv.count')).code)"]])
   end)
 
+  it('refuses a deploy with an option that it would ignore', function()
+    sh('cp examples/kv.lua ' .. p.dir)
+    p:write('deploy.lua', [[
+      local node = assert(require 'tidelock.node'.open { data = 'data', service = 'kv.lua', timeout = 60000 })
+      for _, args in ipairs { {}, { {} }, { { 'kv.lua' } }, { { path = 7 } },
+        { { path = 'kv.lua', dry_run = true } }, { 'kv.lua', { strict = true } } } do
+        assert(select(2, node:deploy(unpack(args))).code == 'BAD_ARGS')
+      end
+      print(node:deploy { path = 'kv.lua', mount = 'other' }.unchanged)]])
+    assert.equal('false\n', run 'luajit deploy.lua')
+  end)
+
+  it('gives on_change only the latest state, after blocking calls', function()
+    sh('cp examples/kv.lua ' .. p.dir)
+    p:write('roles.lua', [[
+      local node = assert(require 'tidelock.node'.open { data = 'data', service = 'kv.lua', timeout = 60000,
+        on_change = function(state) print(state.role) end })
+      assert(node:call('kv.incr', 'a'))
+      node:poll()]])
+    assert.equal('leader\n', run 'luajit roles.lua')
+  end)
+
+  it("ends a backup without a leader after the node's timeout, and names a directory that is in the way", function()
+    sh(('cp examples/kv.lua @ && mkdir @/backups'):gsub('@', p.dir))
+    p:write('backup.lua', [[
+      local tidelock = require 'tidelock.node'
+      print(select(2, tidelock.open { data = 'lonely', service = 'kv.lua', cluster = ..., timeout = 100 }:backup 'file').code)
+      print(select(2, tidelock.open { data = 'data', service = 'kv.lua', timeout = 60000 }:backup 'backups'))]])
+    assert.equal('NO_LEADER\nEXISTS: backups is there already\n', run('luajit backup.lua ' .. p.line))
+  end)
+
   it('warns that `cluster` adds no members to a cluster that has formed', function()
     sh('cp examples/kv.lua ' .. p.dir)
     local program = [[luajit -e "assert(require 'tidelock.node'.open { data = 'data', service = 'kv.lua', log = 'warn', cluster = '%s' }

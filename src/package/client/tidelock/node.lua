@@ -11,6 +11,7 @@ if jit then jit.off(true, true) end -- a compiled loop over pairs() can miss key
 ---@field read? 'linearizable'|'lease'|'stale' for queries
 ---@field traceparent? string a W3C trace context for the following requests
 ---@field on_change? fun(state: tidelock.node_state)
+---@field new_state? tidelock.node_state the state that on_change has yet to get
 ---@field handle? tidelock.node_handle nil once closed
 ---@field stopped? tidelock.error why the node has stopped
 ---@field receivers table<number, fun(answer: tidelock.node_answer)> by request id
@@ -64,13 +65,25 @@ function node:cancel(id)
   if self.handle then native.cancel(self.handle, id) end
 end
 
+-- Blocking calls receive states too. Only the latest waits for poll, so that the program does not act on a role that is long gone.
+local function note_state(self, state)
+  if not self.new_state then
+    self:defer(function()
+      local latest = self.new_state
+      self.new_state = nil
+      self.on_change(latest)
+    end)
+  end
+  self.new_state = state
+end
+
 local function receive_all(self, answers, stop)
   if stop then self.stopped = failure('STOPPED', stop == '' and 'the node was closed' or stop) end
   for _, answer in ipairs(answers) do
     local receive = self.receivers[answer.id]
     if answer.last then self.receivers[answer.id] = nil end
     if receive then receive(answer) end
-    if answer.state then self:defer(function() self.on_change(answer.state) end) end
+    if answer.state then note_state(self, answer.state) end
   end
 end
 
@@ -150,19 +163,38 @@ local function operate(self, kind, first, second, options)
   return select(2, wire.unpack(answer.value)), nil, answer.index
 end
 
+-- The FFI would ignore other fields, and so turn a `dry_run` into a deploy.
+local function is_service(service)
+  if type(service) ~= 'table' then return false end
+  for name, value in pairs(service) do
+    if name ~= 'path' and name ~= 'source' and name ~= 'mount' or type(value) ~= 'string' then return false end
+  end
+  return service.path or service.source
+end
+
 --- Deploys a service, a snapshot format or a membership policy.
 ---@param service string|{ path?: string, source?: string, mount?: string } a string is the path
 ---@return { mount: string, version: number, unchanged?: boolean, migrating?: boolean }? outcome
 ---@return tidelock.error? error
-function node:deploy(service)
-  return operate(self, 'deploy', type(service) == 'string' and { path = service } or service, nil, { timeout_ms = self.timeout })
+function node:deploy(service, ...)
+  if type(service) == 'string' then service = { path = service } end
+  if ... ~= nil or not is_service(service) then
+    return nil, failure('BAD_ARGS', 'deploy takes only a path, or { path = FILE or source = TEXT, mount = NAME }; for options such as '
+      .. '--dry-run, use `tidelock deploy`')
+  end
+  return operate(self, 'deploy', service, nil, { timeout_ms = self.timeout })
 end
 
 --- Takes a snapshot, and copies it to a new file.
 ---@param path string
 ---@return { bytes: number, index: number, node: number, term: number }? facts
 ---@return tidelock.error? error
-function node:backup(path) return operate(self, 'backup', nil, path, {}) end
+function node:backup(path)
+  -- A snapshot may take minutes, but the wait for a leader should end after `timeout`.
+  local _, err = self:query 'tidelock.code'
+  if err then return nil, err end
+  return operate(self, 'backup', nil, path, {})
+end
 
 function node.prefer_discovery() end -- for the worker: a node has no other address to move to
 
