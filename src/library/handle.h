@@ -68,7 +68,7 @@ struct tidelock {
     bool closing, closes_after_poll;
     struct tidelock_error reason;
     struct tidelock_state state; /* for on_change; its role is NULL once it was delivered */
-    struct signal_pipe ready; /* for the poller, and for the program's event loop */
+    struct signal_pipe ready;    /* for the poller, and for the program's event loop */
     bool fd_is_used;
 
     pthread_t helper;
