@@ -3,11 +3,18 @@
  * This interface is unstable in 0.4: the next minor version may change it.
  *
  * A node runs on threads of its own, and a process may run several nodes. The program's requests have the rights of the
- * holder of the cluster's key. The library handles no signals, changes no setting of the process and writes nothing to
- * stderr, with one exception: a broken invariant or a failed allocation prints a line and aborts the process.
+ * holder of the cluster's key. The library handles no signals and writes nothing to stderr, with one exception: a broken
+ * invariant or a failed allocation prints a line and aborts the process. The only setting of the process that it changes is
+ * OpenSSL's cleanup at exit, which it declines if it can. The program may exit while nodes are open.
  *
  * Every function may be called from any thread, and from a callback. No function keeps a pointer to a string or to
- * options after it has returned. Zero or NULL selects the default of an option. A handle does not survive fork(2).
+ * options after it has returned. Zero or NULL selects the default of an option.
+ *
+ * A forked child keeps no lock, port or connection of a node. There, an inherited handle accepts no request, tidelock_poll
+ * returns -1, and tidelock_close does nothing.
+ *
+ * A C++ exception may leave a callback that tidelock_poll or tidelock_close runs, but no other callback. The handle then stays
+ * valid, and must be closed again if it was closing.
  */
 #ifndef LIBRARY_TIDELOCK_H
 #define LIBRARY_TIDELOCK_H
