@@ -113,6 +113,34 @@ static void throws()
     EXPECT(caught == 2 && stops == 1);
 }
 
+static void closes_early()
+{
+    static int good, bad;
+    auto count = [](void *, const tidelock_answer *answer) { ++*(answer->code ? &bad : &good); };
+    const tidelock_service other = {NULL, NULL, "return { name = 'other', version = 1, queries = { q = function() end } }"};
+    open_node();
+    EXPECT(tidelock_deploy(node, NULL, NULL, count, NULL) && tidelock_deploy(node, &other, NULL, count, NULL));
+    EXPECT(tidelock_backup(node, NULL, "backup", NULL, count, NULL));
+    tidelock_close(node);
+    EXPECT(good == 2 && bad == 1 && access("backup", F_OK) == 0);
+}
+
+/* The first open binds LuaJIT, and looks up symbols for that. */
+static void loads()
+{
+    static int loaded;
+    pthread_t thread;
+    auto load = [](void *) -> void * {
+        for (;; __atomic_store_n(&loaded, 1, __ATOMIC_SEQ_CST))
+            dlclose(dlopen("libresolv.so.2", RTLD_NOW));
+    };
+    EXPECT(pthread_create(&thread, NULL, load, NULL) == 0);
+    while (!__atomic_load_n(&loaded, __ATOMIC_SEQ_CST)) {}
+    options.data = NULL;
+    EXPECT(tidelock_open(&options, &error) == NULL && error.code == TIDELOCK_USAGE);
+    _exit(0);
+}
+
 /* A resource limit would not bind root, and would count the user's other processes. */
 static int threads_left = 1 << 30;
 
@@ -157,7 +185,8 @@ static void lua()
 int main(int, char **words)
 {
     const struct { const char *name; void (*run)(); } cases[] = {
-        {"forks", forks}, {"exits", exits}, {"exits_after_openssl", exits_after_openssl}, {"throws", throws}, {"threads", threads}, {"lua", lua}};
+        {"forks", forks}, {"exits", exits}, {"exits_after_openssl", exits_after_openssl}, {"throws", throws}, {"threads", threads}, {"lua", lua},
+        {"closes_early", closes_early}, {"loads", loads}};
     options.size = sizeof options, options.data = "data", options.service = "n.lua", options.listen = words[2];
     options.on_stop = [](void *, const tidelock_error *) { stops++; };
     for (const auto &one : cases)

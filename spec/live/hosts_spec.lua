@@ -47,6 +47,7 @@ describe('a program with libtidelock', function()
     exits = 'uses its node in an exit handler',
     exits_after_openssl = 'exits with an open node after it has used OpenSSL itself',
     throws = 'goes on after an exception from a callback',
+    closes_early = 'finishes a deploy and a backup that it has accepted before close',
     threads = 'gets a working node or an error at every limit of threads',
   } do
     it(text, function()
@@ -54,6 +55,10 @@ describe('a program with libtidelock', function()
       assert.equal('', run('host ' .. case))
     end)
   end
+
+  it('opens a node while another thread loads libraries', function()
+    for _ = 1, 50 do assert.equal('', run 'host loads') end -- the overlap is short
+  end)
 
   for name, flags in pairs { ['libtidelock.so'] = SHARED, ['libtidelock.a'] = STATIC } do
     it('has another Lua, shared or static, before or after ' .. name, function()

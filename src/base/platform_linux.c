@@ -413,23 +413,28 @@ static uintptr_t dynamic_entry(const struct dl_phdr_info *object, const Elf64_Dy
     return is_pointer && value < object->dlpi_addr ? value + object->dlpi_addr : value;
 }
 
-struct binding {
-    void *library;
-    uintptr_t bases[2]; /* of libtidelock.so and of LuaJIT */
-};
+/* Completes the description of the object at a given address. It must not call dlsym, which deadlocks with another thread's dlopen. */
+static int find_object(struct dl_phdr_info *object, size_t size, void *context)
+{
+    struct dl_phdr_info *wanted = context;
+    (void)size;
+    wanted->dlpi_phdr = object->dlpi_phdr;
+    wanted->dlpi_phnum = object->dlpi_phnum;
+    return object->dlpi_addr == wanted->dlpi_addr;
+}
 
 /* Repeats an object's relocations of Lua's symbols, as if the program had no Lua. RTLD_DEEPBIND would also hide the program's
  * allocator, and sanitizers refuse it. */
-static int rebind(struct dl_phdr_info *object, size_t size, void *context)
+static bool rebind(uintptr_t base, void *library)
 {
     static const int tables[][2] = {{DT_RELA, DT_RELASZ}, {DT_JMPREL, DT_PLTRELSZ}};
-    const struct binding *binding = context;
-    const uintptr_t base = object->dlpi_addr;
+    struct dl_phdr_info *object = &(struct dl_phdr_info){.dlpi_addr = base};
     const uintptr_t page_mask = ~((uintptr_t)sysconf(_SC_PAGESIZE) - 1);
     const Elf64_Dyn *dynamic = NULL;
     uintptr_t from = 0; /* the pages that are read-only after relocation */
     uintptr_t to = 0;
-    (void)size;
+    if (dl_iterate_phdr(find_object, object) == 0)
+        return true;
     for (const Elf64_Phdr *part = object->dlpi_phdr; part < object->dlpi_phdr + object->dlpi_phnum; part++) {
         if (part->p_type == PT_DYNAMIC)
             dynamic = (const Elf64_Dyn *)(base + part->p_vaddr);
@@ -438,22 +443,20 @@ static int rebind(struct dl_phdr_info *object, size_t size, void *context)
             to = (base + part->p_vaddr + part->p_memsz) & page_mask;
         }
     }
-    if (dynamic == NULL || (base != binding->bases[0] && base != binding->bases[1]))
-        return 0;
-    if (mprotect((void *)from, to - from, PROT_READ | PROT_WRITE) != 0)
-        return -1;
+    if (dynamic == NULL || mprotect((void *)from, to - from, PROT_READ | PROT_WRITE) != 0)
+        return false;
     const Elf64_Sym *symbols = (const Elf64_Sym *)dynamic_entry(object, dynamic, DT_SYMTAB, true);
     const char *names = (const char *)dynamic_entry(object, dynamic, DT_STRTAB, true);
     for (size_t t = 0; t < 2; t++) {
         const Elf64_Rela *rows = (const Elf64_Rela *)dynamic_entry(object, dynamic, tables[t][0], true);
         for (size_t i = dynamic_entry(object, dynamic, tables[t][1], false) / sizeof *rows; i-- > 0;) {
             const char *name = names + symbols[ELF64_R_SYM(rows[i].r_info)].st_name;
-            void *function = strncmp(name, "lua", 3) == 0 ? dlsym(binding->library, name) : NULL;
+            void *function = strncmp(name, "lua", 3) == 0 ? dlsym(library, name) : NULL;
             if (function != NULL)
                 *(void **)(base + rows[i].r_offset) = function;
         }
     }
-    return mprotect((void *)from, to - from, PROT_READ);
+    return mprotect((void *)from, to - from, PROT_READ) == 0;
 }
 
 static uintptr_t base_of(const void *address)
@@ -469,8 +472,8 @@ bool platform_bind_luajit(const void *of_lua, const void *of_luajit)
     const uintptr_t own = base_of(platform_descriptors);
     if (library == NULL || base_of(dlsym(library, "tidelock_open")) != own)
         return base_of(of_lua) == base_of(of_luajit);
-    struct binding binding = {library, {own, base_of(dlsym(library, "luaJIT_setmode"))}};
-    return binding.bases[1] == 0 || dl_iterate_phdr(rebind, &binding) == 0;
+    const uintptr_t luajit = base_of(dlsym(library, "luaJIT_setmode"));
+    return luajit == 0 || (rebind(own, library) && rebind(luajit, library));
 }
 
 int platform_cores(void)

@@ -277,8 +277,9 @@ static bool is_diagnostic(const char *name)
            strcmp(name, "tidelock.metrics") == 0;
 }
 
-static uint64_t submit(struct tidelock *handle, enum call_kind kind, const char *name, const char *args,
-                       const struct tidelock_request_options *given, tidelock_callback callback, void *context)
+static uint64_t submit(struct tidelock *handle, enum call_kind kind, bool continues, const char *name,
+                       const char *args, const struct tidelock_request_options *given, tidelock_callback callback,
+                       void *context)
 {
     if (handle_is_inherited(handle))
         return 0;
@@ -292,7 +293,8 @@ static uint64_t submit(struct tidelock *handle, enum call_kind kind, const char 
         error_pack(&call->message, ERROR_BAD_REQUEST, settings_wrong_size);
     const uint32_t timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : REQUEST_TIMEOUT_MS;
     pthread_mutex_lock(&handle->lock);
-    if (handle->stopping || handle->calls_count == TIDELOCK_REQUESTS_MAX ||
+    if ((handle->stopping && !(continues && handle->stop_due_ms != 0)) ||
+        handle->calls_count == TIDELOCK_REQUESTS_MAX ||
         handle->held_bytes + unsent_bytes(handle) + call->message.size > TIDELOCK_QUEUE_BYTES_MAX) {
         pthread_mutex_unlock(&handle->lock);
         buffer_close(&call->message);
@@ -315,25 +317,31 @@ static uint64_t submit(struct tidelock *handle, enum call_kind kind, const char 
 uint64_t tidelock_call(struct tidelock *node, const char *name, const char *args,
                        const struct tidelock_request_options *options, tidelock_callback callback, void *context)
 {
-    return submit(node, CALL_COMMAND, name, args, options, callback, context);
+    return submit(node, CALL_COMMAND, false, name, args, options, callback, context);
+}
+
+uint64_t calls_continue(struct tidelock *handle, const char *name, const char *args,
+                        const struct tidelock_request_options *options, tidelock_callback callback, void *context)
+{
+    return submit(handle, CALL_COMMAND, true, name, args, options, callback, context);
 }
 
 uint64_t tidelock_query(struct tidelock *node, const char *name, const char *args,
                         const struct tidelock_request_options *options, tidelock_callback callback, void *context)
 {
-    return submit(node, CALL_QUERY, name, args, options, callback, context);
+    return submit(node, CALL_QUERY, false, name, args, options, callback, context);
 }
 
 uint64_t tidelock_live(struct tidelock *node, const char *name, const char *args,
                        const struct tidelock_request_options *options, tidelock_callback callback, void *context)
 {
-    return submit(node, CALL_LIVE, name, args, options, callback, context);
+    return submit(node, CALL_LIVE, false, name, args, options, callback, context);
 }
 
 uint64_t tidelock_watch(struct tidelock *node, const char *mount, const char *topic,
                         const struct tidelock_request_options *options, tidelock_callback callback, void *context)
 {
-    return submit(node, CALL_WATCH, mount, topic, options, callback, context);
+    return submit(node, CALL_WATCH, false, mount, topic, options, callback, context);
 }
 
 bool tidelock_cancel(struct tidelock *node, uint64_t id)

@@ -1,5 +1,5 @@
-/* library/calls.h - the open requests of a handle, and their way to the node. The caller of each function holds the handle's
- * lock. */
+/* library/calls.h - the open requests of a handle, and their way to the node. The caller of each function but the last holds the
+ * handle's lock. */
 #ifndef LIBRARY_CALLS_H
 #define LIBRARY_CALLS_H
 
@@ -29,5 +29,9 @@ void calls_disconnect(struct tidelock *handle);
 /* Finds the request that a message is for, and copies it to `call`. It frees the request if this is its last message. Returns
  * false if no callback is due. */
 bool calls_match(struct tidelock *handle, const struct incoming *message, struct call *call);
+
+/* Like tidelock_call, for the next step of a request that was accepted. After tidelock_stop, it works while the node runs on. */
+uint64_t calls_continue(struct tidelock *handle, const char *name, const char *args,
+                        const struct tidelock_request_options *options, tidelock_callback callback, void *context);
 
 #endif

@@ -277,6 +277,7 @@ static bool wait_for_input(struct tidelock *handle, int timeout_ms)
 static void finish(struct tidelock *handle)
 {
     handle->finished = true;
+    handle->state.role = NULL; /* on_stop may free the context of on_change */
     pthread_cond_broadcast(&handle->changed);
     pthread_mutex_unlock(&handle->lock);
     if (handle->program.on_stop != NULL)

@@ -15,7 +15,7 @@ all: $(BUILD)/libtidelock.so $(if $(filter release,$(MODE)),library)
 library: $(BUILD)/libtidelock.so $(BUILD)/libtidelock.a ## build libtidelock.so and libtidelock.a
 
 # A C++ exception from a callback runs the cleanup functions.
-$(BUILD)/library/handle.o: CFLAGS_ALL += -fexceptions
+$(BUILD)/library/handle.o $(BUILD)/library/operations.o: CFLAGS_ALL += -fexceptions
 
 $(BUILD)/library/embed.o: $(LIBRARY_EMBED) $(BUILD)/embed.list
 	@mkdir -p $(@D)

@@ -5,11 +5,13 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "library/backup_file.h"
+#include "library/calls.h"
 #include "library/process.h"
 #include "library/program_disk.h"
 #include "library/settings.h"
 #include "node/thread.h"
 #include "replica/restore/restore.h"
+#include "script/host/vm.h"
 #include "wire/json_write.h"
 #include "wire/request.h"
 
@@ -24,6 +26,7 @@ struct operation {
     const char *failure; /* the code of an error in this process, whose message is `why` */
     struct buffer why;
     struct buffer bytes; /* the bundle, or the result of tidelock.snapshot */
+    struct buffer value; /* of the program's answer */
 
     const struct tidelock_service *service; /* deploy */
 
@@ -56,10 +59,19 @@ static void close_disk(struct operation *self)
         self->disk->free(self->disk);
 }
 
-/* Calls the program back with `failure`, or else with `answer`, whose value is MessagePack. Frees the operation. */
-static void finish(struct operation *self, struct tidelock_answer answer)
+static void operation_free(struct operation **self)
 {
-    struct buffer value = {0};
+    buffer_close(&(*self)->value);
+    buffer_close(&(*self)->why);
+    buffer_close(&(*self)->bytes);
+    mem_free(*self);
+}
+
+/* Calls the program back with `failure`, or else with `answer`, whose value is MessagePack. Frees the operation. */
+static void finish(struct operation *operation, struct tidelock_answer answer)
+{
+    __attribute__((cleanup(operation_free))) struct operation *self = operation; /* the callback may throw */
+    struct buffer *value = &self->value;
     close_disk(self);
     buffer_append_byte(&self->why, 0);
     if (self->failure != NULL)
@@ -67,21 +79,17 @@ static void finish(struct operation *self, struct tidelock_answer answer)
             .code = self->failure, .message = (char *)self->why.data, .value = "\xc0", .size = 1, .definite = true};
     const struct number_mode mode = number_mode_reset();
     if (self->options.msgpack)
-        buffer_append(&value, answer.value, answer.size);
+        buffer_append(value, answer.value, answer.size);
     else
-        CHECK(json_write_message(&value, slice_make(answer.value, answer.size), SIZE_MAX / 2) == STATUS_OK);
+        CHECK(json_write_message(value, slice_make(answer.value, answer.size), SIZE_MAX / 2) == STATUS_OK);
     number_mode_restore(&mode);
-    answer.size = value.size;
-    buffer_append_byte(&value, 0);
-    answer.value = (const char *)value.data;
+    answer.size = value->size;
+    buffer_append_byte(value, 0);
+    answer.value = (const char *)value->data;
     answer.id = self->id;
     answer.last = true;
     if (self->callback != NULL)
         self->callback(self->context, &answer);
-    buffer_close(&value);
-    buffer_close(&self->why);
-    buffer_close(&self->bytes);
-    mem_free(self);
 }
 
 /* Sends a request, and frees `args`. If it is not accepted, the operation ends, and calls back unless this was its first
@@ -90,8 +98,8 @@ static uint64_t send_next(struct operation *self, const char *name, struct buffe
 {
     const struct tidelock_request_options options = {
         .size = sizeof options, .timeout_ms = self->options.timeout_ms, .msgpack = true, .args_size = args->size};
-    const uint64_t id = tidelock_call(self->node, self->failure != NULL ? "tidelock.ping" : name,
-                                      (const char *)args->data, &options, next, self);
+    const uint64_t id = (self->id != 0 ? calls_continue : tidelock_call)(
+        self->node, self->failure != NULL ? "tidelock.ping" : name, (const char *)args->data, &options, next, self);
     buffer_close(args);
     if (id == 0) {
         self->callback = self->id != 0 ? self->callback : NULL;
@@ -163,6 +171,10 @@ uint64_t tidelock_deploy(struct tidelock *node, const struct tidelock_service *s
 {
     struct operation *self = operation_new(node, options, callback, context);
     self->service = service;
+    if (self->failure == NULL && service == NULL) {
+        self->failure = "BAD_REQUEST";
+        buffer_append_text(&self->why, "the service is NULL: give one with a `path` or a `source`");
+    }
     if (self->failure == NULL && !thread_reserve(1)) {
         self->failure = "BUSY";
         buffer_append_text(&self->why, thread_shortage);
@@ -261,6 +273,8 @@ static void on_piece(void *context, const struct tidelock_answer *answer)
 uint64_t tidelock_backup(struct tidelock *node, const struct tidelock_disk *disk, const char *name,
                          const struct tidelock_request_options *options, tidelock_callback callback, void *context)
 {
+    if (handle_is_inherited(node))
+        return 0; /* another thread of the parent may have held a lock of the disk */
     struct operation *self = operation_new(node, options, callback, context);
     if (self->options.timeout_ms == 0)
         self->options.timeout_ms = REQUEST_TIMEOUT_MS_MAX;
@@ -289,8 +303,14 @@ static void *restore(void *context)
     const struct machine_options how = {.lua_bytes_max = node->lua_bytes_max};
     struct snapshot_progress progress = {0};
     struct restore_report report = {0};
-    struct disk *target = node->open_disk != NULL ? node->open_disk(node->disk_context) : NULL;
+    const char *layout_error = vm_layout_error();
+    if (layout_error != NULL) {
+        buffer_append_text(&self->source.why, layout_error);
+        self->status = STATUS_UNSUPPORTED;
+        return NULL;
+    }
     log_redirect((struct log_sink){.used = true});
+    struct disk *target = node->open_disk != NULL ? node->open_disk(node->disk_context) : NULL;
     if (target == NULL &&
         (self->status = disk_posix_open(node->data, true, true, &target, &self->source.why)) != STATUS_OK)
         return NULL;

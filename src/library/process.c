@@ -29,9 +29,11 @@ static void forget_handles(void)
     unlock_handles();
 }
 
+/* A signal handler may call exit on a thread that holds the lock. */
 static bool has_stopped(struct tidelock *handle)
 {
-    pthread_mutex_lock(&handle->lock);
+    if (pthread_mutex_trylock(&handle->lock) != 0)
+        return false;
     const bool stopped = handle->stopped;
     pthread_mutex_unlock(&handle->lock);
     return stopped;
