@@ -1,8 +1,7 @@
 -- cli/start.lua: runs one node.
 local node, check, sys = require 'tidelock.node', require 'cli.check', require 'tidelock.sys'
-local shell, transport = require 'internal.shell', require 'tidelock.transport'
-local join, text_file, wire = require 'cli.join', require 'tidelock.text_file', require 'tidelock.wire'
-local http_files, data_files = require 'cli.http_files', require 'tidelock.files'
+local shell, address, http_files = require 'internal.shell', require 'tidelock.address', require 'cli.http_files'
+local text_file, wire = require 'tidelock.text_file', require 'tidelock.wire'
 
 local start = {
   summary = 'run one node', part = 'Start', pages = 'configuration running security members',
@@ -118,7 +117,7 @@ function start.other(kind, path, cli)
 end
 
 -- Bundles the services, and the format and policy, with which the cluster is formed. Only a first start needs them, so later starts work
--- without the files.
+-- without the files, and so does a node that joins.
 local function bundles_of(options, cli)
   local is_first, warn = is_first_start(options.data), warn_in(options['log-format'])
   local function build()
@@ -133,19 +132,13 @@ local function bundles_of(options, cli)
     if (options.machine or {})[1] and not seen.machine then cli.stop(78, '--machine names no service; a cluster needs one, too') end
     return bundles
   end
-  if is_first then return build() end
+  if is_first and not options.join then return build() end
   local built, result = pcall(build)
   if built then return result end
   if result.exit ~= 78 then error(result, 0) end
-  warn(result.text .. '; the node starts without this file, for the code is in its log')
+  warn(result.text .. (is_first and '; without this file, the node can only join a cluster that has formed'
+    or '; the node starts without this file, for the code is in its log'))
   return {}
-end
-
--- Returns the options with what cli/join.lua tells the cluster: id and priority as numbers, and tags as a map.
-local function self_of(options)
-  local self = { id = tonumber(options.id), priority = tonumber(options.priority), tags = options.tag and {} }
-  for _, word in ipairs(options.tag or {}) do self.tags[word:match '^[^=]+'] = word:match '=(.*)' end
-  return setmetatable(self, { __index = options })
 end
 
 -- Adds the options that the environment sets, and ends the command unless all options are valid.
@@ -178,20 +171,6 @@ local function reload(options, cli)
   end
 end
 
--- With --cluster and --join, one line fits every start of a node. A new directory joins the cluster if that has formed: the node has lost its
--- old one. Otherwise it forms the cluster with the others, or is a member already, and --join is left out.
-local function choose_way(options, id, cli)
-  local who = has_file(options.data, 'identity') and data_files.who(options.data)
-  -- A directory stays new if its first start found no member to ask, and so waited in vain for the cluster to form.
-  local is_new = is_first_start(options.data) or who and who.cluster == ('0'):rep(16) and not has_file(options.data, 'restored')
-  if who and who.joins or is_new and join.has_formed(options.join, cli) then
-    options.advertise = options.advertise or (',' .. options.cluster):match((',%d=([^,]+)'):format(id))
-    options.cluster, options.machine, options.format, options.policy = nil, nil, nil, nil
-  else
-    options.join = nil
-  end
-end
-
 -- Says which option is missing, and how it is written in the file of --config if there is one.
 local function stop_missing(options, cli, option, line)
   cli.stop(2, 'start needs ', option, options.config and (', or %s in %s'):format(line, options.config) or '')
@@ -202,6 +181,10 @@ function start.run(options, rest, cli)
   local read_again = reload(options, cli)
   if options.config then read_config(options.config, options, cli) end
   if options.cluster then options.cluster = options.cluster:gsub('%s*,%s*', ','):match('^%s*(.-)%s*$') end
+  if options.join then
+    local list, why = address.text(options.join)
+    options.join = list or cli.stop(2, '--join: ', why)
+  end
   validate(options, cli)
   if not options.id then stop_missing(options, cli, '--id N', 'id = N') end
   if not options.data then stop_missing(options, cli, '--data DIR', "data = 'DIR'") end
@@ -210,24 +193,16 @@ function start.run(options, rest, cli)
     cli.stop(2, '--join goes without --machine, --format and --policy: the cluster has them. With --cluster, too, this node joins only if the '
       .. 'cluster has formed without its directory')
   end
-  local shown, told = http_files.of(options, cli), false
+  local shown = http_files.of(options, cli)
   sys.end_with_parent()
-  if options.join then
-    -- With --tls-cert alone, the members show certificates of an authority that this machine trusts.
+  local _, code, why = node.run(options, { bundles = bundles_of(options, cli), http_files = shown, reload = read_again })
+  if code == 0 or why == '' then return code end
+  if options.join then -- a refusal may name a command, which needs the options by which this node has reached the cluster
     local trusted = options['tls-ca'] or options['tls-cert'] and not options.key and (os.getenv 'TIDELOCK_TLS_CA' or 'system') or nil
-    transport.files = { key = options.key, ca = trusted, cert = options['tls-cert'], cert_key = options['tls-key'] }
-    cli.use_token(options)
     shell.remember { to = options.join, ['cluster-key'] = options.key, ['tls-ca'] = trusted, ['token-file'] = options['token-file'],
       ['tls-cert'] = options['tls-ca'] and options['tls-cert'], ['tls-key'] = options['tls-ca'] and options['tls-key'] }
-    if options.cluster then choose_way(options, tonumber(options.id), cli) end
   end
-  if options.join then
-    local code
-    code, told = join.enter(self_of(options), options.join, cli)
-    if code ~= 0 then return code end
-  end
-  local _, code, why = node.run(options, { bundles = bundles_of(options, cli), http_files = shown, joins = told, reload = read_again })
-  if code ~= 0 and why ~= '' then sys.say('tidelock: ' .. why .. '\n') end
+  sys.say('tidelock: ' .. shell.complete(why) .. '\n')
   return code
 end
 

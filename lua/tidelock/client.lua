@@ -203,7 +203,7 @@ local function discover(self, seconds)
 end
 
 -- Connects to the current server, if there is no connection. The time of the name lookup does not count towards `seconds`; it is added to
--- self.looked_up (ms). self.distrusts: this side does not trust the server's certificate. self.reached: some server has taken a connection.
+-- self.looked_up (ms). self.reached: some server has taken a connection.
 -- self.reason: why the transport failed since, if it did: 'refused', 'timeout', 'tls', 'lookup' or 'other'. self.silent: the last wait
 -- for the server has timed out. -> true; nil, why
 function client:connect(seconds)
@@ -220,8 +220,8 @@ function client:connect(seconds)
   if self.socket and not self.left and not is_goodbye(self.input) and self.socket:is_open() then return true end
   self:close()
   local address = self.list[self.at]
-  local socket, why, looked_up, reason, distrusts = self.dial(address.host, address.port, seconds)
-  self.reason, self.distrusts, self.silent = reason, distrusts, reason == 'timeout'
+  local socket, why, looked_up, reason = self.dial(address.host, address.port, seconds)
+  self.reason, self.silent = reason, reason == 'timeout'
   self.looked_up = (self.looked_up or 0) + looked_up * 1000
   self.absent_since = not socket and reason ~= 'timeout' and (self.absent_since or self.now()) or nil
   if not socket then return nil, reason == 'lookup' and why or address.name .. ': ' .. why end

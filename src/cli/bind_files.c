@@ -411,7 +411,7 @@ static int files_lock(lua_State *L)
     return 1;
 }
 
-/* who(directory) -> { id, address, cluster, joins: no cluster has let it in yet, half: a recover did not end }. Fails with LOCKED if the directory is in use. */
+/* who(directory) -> { id, address, cluster, half: a recover did not end }. Fails with LOCKED if the directory is in use. */
 static int files_who(lua_State *L)
 {
     struct disk *disk = NULL;
@@ -433,8 +433,6 @@ static int files_who(lua_State *L)
         return 1;
     bind_set_number(L, "id", identity.id);
     set_id(L, "cluster", identity.cluster_id);
-    lua_pushboolean(L, identity.joined && identity.cluster_id == 0);
-    lua_setfield(L, -2, "joins");
     for (size_t i = 0; i < identity.members_count; i++)
         if (identity.members[i].id == identity.id) {
             lua_pushstring(L, identity.members[i].address);

@@ -238,7 +238,7 @@ static void forget_start(lua_State *L)
     embed_give_back();
 }
 
-/* run(options, { bundles = { bytes... }, http_files, joins, reload }) -> like check */
+/* run(options, { bundles = { bytes... }, http_files, reload }) -> like check */
 static int run_node(lua_State *L)
 {
     struct buffer why = {0};
@@ -256,56 +256,11 @@ static int run_node(lua_State *L)
         settings_add_bundle(settings, bundle);
     }
     files_field(L, &options->http_files);
-    lua_getfield(L, 2, "joins");
-    options->joins = lua_toboolean(L, -1) != 0;
     lua_getfield(L, 2, "reload");
     options->reload = lua_isfunction(L, -1) ? reload : NULL;
     options->reload_context = &started;
     forget_start(L);
     return finish(L, settings, serve_node(options, settings->log_format, &why), &why);
-}
-
-/* Pushes the last starts of its directory, in the form for tidelock.join (wire/lives.h). */
-static void push_lives(lua_State *L, const struct lives *lives)
-{
-    lua_createtable(L, (int)lives->count * 2, 0);
-    for (size_t i = 0; i < lives->count; i++) {
-        lua_pushnumber(L, (double)lives->list[i].began);
-        lua_rawseti(L, -2, (int)i * 2 + 1);
-        lua_pushnumber(L, (double)lives->list[i].number);
-        lua_rawseti(L, -2, (int)i * 2 + 2);
-    }
-}
-
-/* join_begin(options) -> incarnation, the cluster that accepted the node before or false, its last starts; or fails like check */
-static int node_begin_join(lua_State *L)
-{
-    struct buffer why = {0};
-    struct identity identity = {0};
-    struct settings *settings = read_settings(L, &why);
-    const int exit_code = settings != NULL ? node_join_begin(&settings->node, &identity, &why) : NODE_EXIT_USAGE;
-    const int results = finish(L, settings, exit_code, &why);
-    if (exit_code != NODE_EXIT_OK)
-        return results;
-    lua_pushnumber(L, (double)identity.incarnation);
-    char text[17];
-    snprintf(text, sizeof text, "%016llx", (unsigned long long)identity.cluster_id);
-    if (identity.cluster_id != 0)
-        lua_pushstring(L, text);
-    else
-        lua_pushboolean(L, 0);
-    push_lives(L, &identity.lives);
-    return 3;
-}
-
-/* join_end(options, the cluster's id from status) -> like check */
-static int node_end_join(lua_State *L)
-{
-    struct buffer why = {0};
-    const uint64_t cluster_id = strtoull(luaL_checkstring(L, 2), NULL, 16);
-    struct settings *settings = read_settings(L, &why);
-    return finish(L, settings,
-                  settings != NULL ? node_join_end(&settings->node, cluster_id, &why) : NODE_EXIT_USAGE, &why);
 }
 
 /* luajit_objection() -> why services cannot run on this LuaJIT, or nil */
@@ -361,8 +316,6 @@ int bind_node(lua_State *L)
                                          {"distance", node_distance},
                                          {"open", node_open},
                                          {"run", run_node},
-                                         {"join_begin", node_begin_join},
-                                         {"join_end", node_end_join},
                                          {NULL, NULL}};
     lua_newtable(L);
     luaL_register(L, NULL, functions);

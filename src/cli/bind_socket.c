@@ -113,7 +113,7 @@ static bool agree(struct stream *stream, double seconds)
 }
 
 /* connect(host, port, seconds, tls or nil) -> socket, nil, seconds of the lookup; or nil, why, seconds of the lookup,
- * the reason, true if this side does not trust the other's certificate. Tries all addresses of the host in order, each for `seconds`. */
+ * the reason. Tries all addresses of the host in order, each for `seconds`. */
 static int sys_connect(lua_State *L)
 {
     const char *host = luaL_checkstring(L, 1);
@@ -130,7 +130,6 @@ static int sys_connect(lua_State *L)
     for (const struct addrinfo *at = list; error == 0 && at != NULL && fd < 0; at = at->ai_next)
         fd = connect_to(at, seconds);
     const int problem = errno;
-    bool distrusts = false;
     if (list != NULL)
         freeaddrinfo(list);
     errno = problem;
@@ -143,7 +142,6 @@ static int sys_connect(lua_State *L)
             lua_pushnil(L);
             lua_pushnil(L);
         } else {
-            distrusts = stream->tls != NULL && tls_distrusts(stream->tls);
             (void)fail(L, "connect", stream);
             stream_close(stream);
         }
@@ -156,8 +154,7 @@ static int sys_connect(lua_State *L)
     }
     lua_pushnumber(L, looked_up);
     lua_insert(L, -2);
-    lua_pushboolean(L, distrusts);
-    return 5;
+    return 4;
 }
 
 static const char *path_field(lua_State *L, const char *name)

@@ -48,15 +48,6 @@ static const char *take_address(struct settings *settings, const char *value)
     return strchr(value, ':') != NULL ? NULL : "write HOST:PORT, like 127.0.0.1:7301";
 }
 
-/* `tidelock start` asks the members itself, because it may need a token (lua/cli/join.lua). */
-static const char *take_join(struct settings *settings, const char *value)
-{
-    if (!settings->embedded)
-        return NULL;
-    settings->node.join = value;
-    return take_address(settings, value);
-}
-
 static const char *take_machine(struct settings *settings, const char *value)
 {
     buffer_append(&settings->machines, &value, sizeof value);
@@ -154,10 +145,10 @@ const struct option_row option_rows[] = {
     {"machine", "[NAME=]FILE", OPTION_TEXT, OPTION_MANY, NOWHERE, .help = "a service, on a first start", .take = take_machine},
     {"format", "FILE", OPTION_TEXT, 0, AT(format), .help = "the snapshot format, on a first start; without it, rows are MessagePack"},
     {"policy", "FILE", OPTION_TEXT, 0, AT(policy), .help = "the membership policy, on a first start; without it, operators decide"},
-    {"join", "H:P,...", OPTION_TEXT, 0, NOWHERE, .take = take_join,
+    {"join", "H:P,...", OPTION_TEXT, 0, AT(node.join), .take = take_address,
      .help = "members to ask for admission, and later to tell a new address. With --cluster, too, one line fits every start: "
              "a new directory joins if the cluster has formed, and forms it otherwise"},
-    {"token-file", "FILE", OPTION_PATH, OPTION_START_ONLY, NOWHERE,
+    {"token-file", "FILE", OPTION_PATH, 0, AT(node.token_file),
      .help = "an admin token for --join (or TIDELOCK_TOKEN), if the cluster has no key and limits clients without a token"},
     {"config", "FILE", OPTION_PATH, OPTION_START_ONLY, NOWHERE,
      .help = "a Lua file that returns a table of options; the command line overrides it"},

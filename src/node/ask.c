@@ -1,12 +1,103 @@
 /* node/ask.c - see node/ask.h. */
 #include "node/ask.h"
 
+#include <errno.h>
+#include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/escape.h"
+#include "net/tls/tls.h"
+#include "wire/error.h"
 #include "wire/pack.h"
 
-enum { ATTEMPT_MS = 2000, RESPONSE_BYTES_MAX = 256 * 1024 };
+enum {
+    ATTEMPT_MS = 2000,
+    DIAL_MS = 30000, /* for a slow name server; a dial has a timeout of its own for each address */
+    RESPONSE_BYTES_MAX = 1024 * 1024,
+    TOKEN_BYTES_MAX = 16384
+};
+
+/* An embedded node takes no options from the environment. */
+static const char *variable(const struct node *node, const char *name)
+{
+    const char *value = node->options->owns_process ? getenv(name) : NULL;
+    return value != NULL ? value : "";
+}
+
+static size_t take_token(struct ask *ask, const char *text)
+{
+    text += strspn(text, " \t\r\n");
+    const size_t size = strcspn(text, " \t\r\n");
+    if (size > 0)
+        pack_text(&ask->token, slice_make(text, size));
+    return size;
+}
+
+/* Returns NULL, or what is wrong with the file. */
+static const char *read_token(struct ask *ask, const char *path)
+{
+    char text[2 * TOKEN_BYTES_MAX] = "";
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return strerror(errno);
+    const int error = fread(text, 1, sizeof text - 1, file) == 0 && ferror(file) != 0 ? errno : 0;
+    (void)fclose(file);
+    const size_t size = take_token(ask, text);
+    return error != 0 ? strerror(error)
+           : strstr(text, "-----BEGIN") != NULL
+               ? "it has a key or certificates, and no token: use --key or --tls-ca"
+           : size > TOKEN_BYTES_MAX ? "a token has at most 16 KiB"
+           : size == 0              ? "it is empty"
+                                    : NULL;
+}
+
+int ask_open(struct ask *ask, struct node *node)
+{
+    const struct node_keys *keys = &node->options->keys;
+    const char *path = node->options->token_file, *authority = variable(node, "TIDELOCK_TLS_CA");
+    *ask = (struct ask){.node = node, .member.node = node};
+    const char *wrong = path != NULL ? read_token(ask, path) : NULL;
+    if (wrong != NULL) {
+        ask_fail(ask, ASK_REFUSED, NODE_EXIT_CONFIG, "--token-file %s: %s", path, wrong);
+        return node_refuse(node, NODE_EXIT_CONFIG, ask->failure.why);
+    }
+    if (path == NULL)
+        (void)take_token(ask, variable(node, "TIDELOCK_TOKEN"));
+    if (keys->cluster_key == NULL && keys->certificate == NULL)
+        return NODE_EXIT_OK;
+    struct tls_files files = {keys->cluster_key, keys->certificate, keys->private_key, .trusted = keys->trusted};
+    if (!secure_members(node->options)) { /* links between members are plain, but this node asks as a client */
+        files.trusts_system = authority[0] == 0 || strcmp(authority, "system") == 0;
+        files.trusted = files.trusts_system ? NULL : authority;
+    }
+    return tls_context_new(&files, &ask->tls, node->why) == STATUS_OK ? NODE_EXIT_OK : NODE_EXIT_USAGE;
+}
+
+void ask_close(struct ask *ask)
+{
+    buffer_close(&ask->response);
+    buffer_close(&ask->token);
+    tls_context_free(ask->tls);
+}
+
+bool ask_fail(struct ask *ask, enum ask_outcome outcome, int exit_code, const char *format, ...)
+{
+    va_list arguments;
+    if (outcome < ask->failure.outcome)
+        return false;
+    ask->failure = (struct ask_failure){outcome, exit_code, ""};
+    va_start(arguments, format);
+    vsnprintf(ask->failure.why, sizeof ask->failure.why, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+static bool fail_silent(struct ask *ask, const char *why)
+{
+    return ask_fail(ask, ASK_SILENT, NODE_EXIT_UNAVAILABLE, "%s: %s", ask->member.address, why);
+}
 
 static void on_timeout(struct ev_loop *loop, ev_timer *watcher, int events)
 {
@@ -38,85 +129,131 @@ static size_t on_received(void *owner, struct connection *connection, struct sli
     const enum status status = pack_skip(&reader, PACK_SKIP_DEPTH, &response);
     (void)connection;
     *need = 0;
-    *alive = status == STATUS_INCOMPLETE && bytes.size < RESPONSE_BYTES_MAX;
-    if (status == STATUS_OK) {
-        buffer_append(&ask->message, response.data, response.size);
-        ask->answered = ask->done = true;
+    *alive = status == STATUS_OK || (status == STATUS_INCOMPLETE && bytes.size < RESPONSE_BYTES_MAX);
+    if (status == STATUS_OK && ask->response.size == 0) {
+        buffer_append(&ask->response, response.data, response.size);
+        ask->done = true;
     }
-    return *alive ? 0 : bytes.size;
+    return status == STATUS_INCOMPLETE && *alive ? 0 : bytes.size;
 }
 
 static void on_closed(void *owner, struct connection *connection, const char *why)
 {
     struct ask *ask = owner;
-    (void)why;
-    if (connection_tls_problem(connection)[0] != 0)
-        snprintf(ask->why, sizeof ask->why, "%s", connection_tls_problem(connection));
-    if (!ask->answered)
-        secure_dial_failed(ask->node, &ask->member);
+    const char *key = ask->node->options->keys.cluster_key, *problem = connection_tls_problem(connection);
     ask->member.connection = NULL;
     ask->done = true;
+    if (ask->response.size > 0)
+        return;
+    if (ask->session != NULL && tls_distrusts(ask->session))
+        ask_fail(ask, ASK_DISTRUSTED, NODE_EXIT_UNAVAILABLE, "%s: %s Compare %s with the %s", ask->member.address,
+                 problem, key != NULL ? key : "--tls-ca",
+                 key != NULL ? "key file of a member" : "certificates of the members");
+    else
+        fail_silent(ask, problem[0] != 0 ? problem : why);
+    if (ask->token.size == 0) /* a failure of TLS must not reveal the token */
+        secure_dial_failed(ask->node, &ask->member);
 }
 
 static void on_dialled(void *context, int fd, const char *why)
 {
     static const struct connection_owner owner = {.received = on_received, .closed = on_closed};
     struct ask *ask = context;
-    (void)why;
+    char host[NET_HOST_MAX] = "";
+    unsigned port = 0;
     ask->member.dial = NULL;
+    ask->done = true;
     if (fd < 0) {
-        ask->done = true;
+        fail_silent(ask, why != NULL ? why : fd == DIAL_REFUSED ? strerror(ECONNREFUSED) : "no connection");
         return;
     }
-    struct connection *connection = ask->member.connection =
-        connection_new(ask->node->net, secure_dialled(ask->node, &ask->member, fd), &owner, ask, 0);
-    buffer_append(connection_output(connection), ask->message.data, ask->message.size);
-    connection_queued(connection);
-    buffer_clear(&ask->message);
+    if (address_split(ask->member.address, host, &port) != STATUS_OK)
+        host[0] = 0;
+    ask->session = ask->tls != NULL && !ask->member.plain ? tls_dial(ask->tls, fd, host) : NULL;
+    ask->member.connection =
+        connection_new(ask->node->net, (struct stream){.fd = fd, .tls = ask->session}, &owner, ask, 0);
 }
 
-static bool read_response(struct ask *ask)
+static bool fail_with(struct ask *ask, struct slice error)
 {
-    struct pack_reader reader = pack_reader_make(buffer_slice(&ask->message));
+    const struct slice code = pack_field_text(error, "code"), text = pack_field_text(error, "message");
+    const struct error_row *row = error_row_named((const char *)code.data, code.size);
+    const int exit_code = row == NULL ? NODE_EXIT_FAILED : row->definite ? row->exit_code : NODE_EXIT_UNAVAILABLE;
+    char message[1000];
+    (void)escape_line(message, sizeof message, (const char *)text.data, text.size);
+    ask->value = pack_field_of(error, "data");
+    if (slice_is(code, "DENIED") && ask_number(error, "index") == 0) /* a refusal by the policy has an index */
+        return ask_fail(
+            ask, ASK_DENIED, exit_code,
+            "%s; to join, a node needs the cluster's key (--key FILE), or in a cluster without a key an "
+            "admin token (--token-file FILE)",
+            message);
+    const bool is_busy = slice_is(code, "BUSY") || slice_is(code, "CONFIG_PENDING");
+    const bool is_leaderless = slice_is(code, "NO_LEADER") || (row != NULL && !row->definite);
+    return ask_fail(ask,
+                    is_busy         ? ASK_BUSY
+                    : is_leaderless ? ASK_LEADERLESS
+                                    : ASK_REFUSED,
+                    exit_code, "%s", message);
+}
+
+/* Sends a request on the open connection, and waits for its response. */
+static bool exchange(struct ask *ask, const char *name, struct slice argument)
+{
+    if (ask->member.connection == NULL)
+        return false;
+    struct buffer *out = connection_output(ask->member.connection);
+    buffer_clear(&ask->response);
+    pack_array(out, 4);
+    pack_u64(out, 0);
+    pack_u64(out, 1);
+    pack_name(out, name);
+    pack_array(out, argument.size > 0);
+    buffer_append(out, argument.data, argument.size);
+    connection_queued(ask->member.connection);
+    ask_pause(ask, ATTEMPT_MS);
+    if (ask->response.size == 0)
+        return false; /* on_closed records why */
+    struct pack_reader reader = pack_reader_make(buffer_slice(&ask->response));
     struct slice parts[4]; /* type, id, error, result */
     uint32_t count = 0;
     bool good = pack_read_array(&reader, &count) == STATUS_OK && count >= 4;
     for (size_t i = 0; good && i < 4; i++)
         good = pack_skip(&reader, PACK_SKIP_DEPTH, &parts[i]) == STATUS_OK;
     if (!good)
-        return false;
-    const struct slice code = pack_field_text(parts[2], "code"), message = pack_field_text(parts[2], "message");
+        return fail_silent(ask, "it is stopping, or is not a tidelock node");
+    const struct slice code = pack_field_text(parts[2], "code");
+    /* A node of version 0.1.0 knows no tokens, and asks for none. */
+    if (code.size > 0 && !(slice_is(code, "UNKNOWN_COMMAND") && strcmp(name, "tidelock.auth") == 0))
+        return fail_with(ask, parts[2]);
     ask->value = parts[3];
-    if (code.size == 0)
-        return true;
-    snprintf(ask->why, sizeof ask->why, "%.*s", (int)message.size, (const char *)message.data);
-    if (slice_is(code, "BUSY") || slice_is(code, "CONFIG_PENDING"))
-        ask->outcome = ASK_BUSY;
-    else if (!slice_is(code, "NO_LEADER") && !slice_is(code, "TIMEOUT") && !slice_is(code, "LOST"))
-        ask->outcome = ASK_REFUSED;
-    return false;
+    return true;
 }
 
 bool ask_member(struct ask *ask, const char *name, struct slice argument)
 {
     struct node_peer *member = &ask->member;
-    control_opened(ask->node); /* the program's transport may need the thread that is in node_start */
-    buffer_clear(&ask->message);
-    pack_array(&ask->message, 4);
-    pack_u64(&ask->message, 0);
-    pack_u64(&ask->message, 1);
-    pack_name(&ask->message, name);
-    pack_array(&ask->message, argument.size > 0);
-    buffer_append(&ask->message, argument.data, argument.size);
-    ask->answered = false;
-    ask->outcome = ASK_UNHEARD;
-    snprintf(ask->why, sizeof ask->why, "no member with a leader answers there; check `join`, and try again");
-    member->node = ask->node;
+    if (!ask->node->options->owns_process)
+        control_opened(ask->node); /* the program's transport may need the thread that is in node_start */
+    buffer_clear(&ask->response);
+    ask->value = (struct slice){0};
     member->dial = peers_dial(member, false, on_dialled, ask);
-    ask_pause(ask, ATTEMPT_MS);
-    if (member->dial != NULL)
+    ask_pause(ask, DIAL_MS);
+    if (member->dial != NULL) {
         dial_cancel(member->dial);
+        return fail_silent(ask, "no connection");
+    }
+    const bool has_result = (ask->token.size == 0 || exchange(ask, "tidelock.auth", buffer_slice(&ask->token))) &&
+                            exchange(ask, name, argument);
     if (member->connection != NULL)
-        connection_abort(member->connection, "the request has ended");
-    return ask->answered && read_response(ask);
+        connection_abort(member->connection, "no answer in time");
+    return has_result;
+}
+
+uint64_t ask_number(struct slice map, const char *name)
+{
+    const struct slice value = pack_field_of(map, name);
+    struct pack_reader reader = pack_reader_make(value.size > 0 ? value : slice_text(""));
+    uint64_t number = 0;
+    return pack_read_u64(&reader, &number) == STATUS_OK ? number : 0;
 }

@@ -1,5 +1,5 @@
-/* node/join.c - makes the identity of a node that joins an existing cluster: first before it asks to join, and
- * completed once the cluster has accepted it. See node/node.h. An embedded node also asks the members here.
+/* node/join.c - the option `join`. The node makes its identity durable, asks the members for admission, and then adds the
+ * cluster's id to the identity. A node that is a member already tells its address in the same way.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +13,9 @@
 #include "wire/pack.h"
 
 /* A node that is a member already starts after KNOWN_MS without an answer: the others may need it for a majority. */
-enum { RETRY_MS = 100, PATIENCE_MS = 15000, KNOWN_MS = 3000 };
+enum { RETRY_MS = 250, PATIENCE_MS = 15000, KNOWN_MS = 3000 };
+
+static const struct ask_failure no_answer = {ASK_SILENT, NODE_EXIT_UNAVAILABLE, "no member answers"};
 
 static int save(struct node *node, const struct identity *identity)
 {
@@ -22,9 +24,13 @@ static int save(struct node *node, const struct identity *identity)
                : node_refuse(node, NODE_EXIT_FAILED, node->disk->error(node->disk));
 }
 
+static const char *address_of(const struct node_options *options)
+{
+    return options->advertise != NULL ? options->advertise : options->listen;
+}
+
 static int make_identity(struct node *node, const struct node_options *options, struct identity *identity)
 {
-    const char *address = options->advertise != NULL ? options->advertise : options->listen;
     enum status status = identity_load(node->disk, identity, node->why);
     /* A directory that only waited for a cluster to form has promised nothing, so it can join one instead. */
     const bool is_unused = status == STATUS_OK && identity->formation == FORMATION_NEW && identity->restored == 0 &&
@@ -42,41 +48,11 @@ static int make_identity(struct node *node, const struct node_options *options, 
     const int exit_code = node_check_volume(node);
     if (exit_code != NODE_EXIT_OK)
         return exit_code;
-    if (formation_joiner(options->id, address, node_random(), identity, node->why) != STATUS_OK)
+    if (formation_joiner(options->id, address_of(options), node_random(), identity, node->why) != STATUS_OK)
         return NODE_EXIT_CONFIG;
     if (is_unused)
         (void)node->disk->remove(node->disk, REPLICA_BUNDLES_FILE);
     return save(node, identity);
-}
-
-int node_join_begin(const struct node_options *options, struct identity *identity, struct buffer *why)
-{
-    struct node node = {.options = options, .why = why};
-    int exit_code = node_check_address(&node, options);
-    if (exit_code == NODE_EXIT_OK)
-        exit_code = node_open_disk(&node, true);
-    if (exit_code != NODE_EXIT_OK)
-        return exit_code;
-    exit_code = make_identity(&node, options, identity);
-    node.disk->free(node.disk);
-    return exit_code;
-}
-
-int node_join_end(const struct node_options *options, uint64_t cluster_id, struct buffer *why)
-{
-    struct node node = {.options = options, .why = why};
-    struct identity identity;
-    int exit_code = node_open_disk(&node, true);
-    if (exit_code != NODE_EXIT_OK)
-        return exit_code;
-    if (identity_load(node.disk, &identity, why) != STATUS_OK)
-        exit_code = NODE_EXIT_CONFIG;
-    if (exit_code == NODE_EXIT_OK && identity.joined && identity.cluster_id == 0) {
-        identity.cluster_id = cluster_id;
-        exit_code = save(&node, &identity);
-    }
-    node.disk->free(node.disk);
-    return exit_code;
 }
 
 /* Moves `member` to the first address of the list. Returns the rest of the list, or NULL. */
@@ -91,36 +67,70 @@ static const char *next_member(const char *list, struct node_peer *member)
     return strchr(list, ',') != NULL ? strchr(list, ',') + 1 : NULL;
 }
 
-/* Returns the id of the member's cluster; 0 if it does not answer, or its cluster has not formed. */
+/* Returns the id of the member's cluster; 0 if it does not answer, or its cluster has not formed. A member that still reads
+ * its log refuses, but has its cluster and id in the error's data. */
 static uint64_t cluster_of(struct ask *ask)
 {
     char text[20];
-    if (!ask_member(ask, "tidelock.ping", (struct slice){0}))
-        return 0;
+    const bool answers = ask_member(ask, "tidelock.status", (struct slice){0});
     const struct slice id = pack_field_text(ask->value, "cluster");
     snprintf(text, sizeof text, "%.*s", (int)id.size, id.size > 0 ? (const char *)id.data : "");
-    return strtoull(text, NULL, 16);
+    const uint64_t cluster = strtoull(text, NULL, 16);
+    if (answers && cluster == 0)
+        ask_fail(ask, ASK_LEADERLESS, NODE_EXIT_UNAVAILABLE, "the cluster of %s has not formed",
+                 ask->member.address);
+    return cluster;
 }
 
-/* Packs the argument of tidelock.join. Attributes that are not given keep their values in `members`. */
-static void describe(const struct node_options *options, const struct identity *identity, struct slice members,
-                     struct buffer *out)
+/* Returns the entry of a node in the result of tidelock.members; empty if it has none. */
+static struct slice find_member(struct slice result, node_id id)
+{
+    const struct slice members = pack_field_of(result, "members");
+    struct pack_reader reader = pack_reader_make(members.size > 0 ? members : slice_text(""));
+    struct slice one;
+    uint32_t count = 0;
+    if (pack_read_array(&reader, &count) == STATUS_OK)
+        while (count-- > 0 && pack_skip(&reader, PACK_DEPTH_MAX, &one) == STATUS_OK)
+            if (ask_number(one, "id") == id)
+                return one;
+    return (struct slice){0};
+}
+
+/* True if this node already runs at the address where the others look for it. Then this directory is a copy, because one
+ * directory cannot be open twice. The leader cannot tell that while the original reads its log. A transport that finds nodes by
+ * id may lead back to this node, which names no cluster until it has started. */
+static bool runs_at(struct ask *ask, const struct identity *identity, struct slice address)
+{
+    if (identity->cluster_id == 0 || address.size == 0 ||
+        slice_equal(address, slice_text(address_of(ask->node->options))))
+        return false;
+    struct ask there = *ask; /* its failure says nothing about the cluster */
+    there.response = (struct buffer){0};
+    there.member.id = identity->id;
+    snprintf(there.member.address, sizeof there.member.address, "%.*s", (int)address.size,
+             (const char *)address.data);
+    const bool runs = cluster_of(&there) == identity->cluster_id && ask_number(there.value, "id") == identity->id;
+    buffer_close(&there.response);
+    if (runs)
+        ask_fail(
+            ask, ASK_REFUSED, NODE_EXIT_UNAVAILABLE,
+            "node %llu still runs at %s: stop it there before you start it elsewhere; this directory is a copy of "
+            "its directory, and must not run",
+            (unsigned long long)identity->id, there.member.address);
+    return runs;
+}
+
+/* Packs the argument of tidelock.join. Attributes that are not given keep their values in `known`. */
+static void describe(const struct node_options *options, const struct identity *identity, struct slice known,
+                     bool with_lives, struct buffer *out)
 {
     const struct replica_self *self = &options->self;
-    struct pack_reader reader = pack_reader_make(members);
-    struct slice known = {0}, one, value;
-    uint32_t count = 0;
-    for (bool good = pack_read_array(&reader, &count) == STATUS_OK; good && count > 0; count--) {
-        uint64_t id = 0;
-        good = pack_skip(&reader, PACK_DEPTH_MAX, &one) == STATUS_OK;
-        struct pack_reader field = pack_reader_make(good ? pack_field_of(one, "id") : members);
-        known = pack_read_u64(&field, &id) == STATUS_OK && id == identity->id ? one : known;
-    }
+    struct slice value;
     const struct pack_fields map = pack_fields(out);
-    pack_put_string(map, "address", options->advertise != NULL ? options->advertise : options->listen);
+    pack_put_string(map, "address", address_of(options));
     pack_put_u64(map, "id", identity->id);
     pack_put_u64(map, "incarnation", identity->incarnation);
-    if (identity->lives.count > 0)
+    if (with_lives && identity->lives.count > 0)
         lives_pack(&identity->lives, pack_put(map, "lives"));
     if (self->priority_given)
         pack_put_u64(map, "priority", self->priority);
@@ -132,58 +142,92 @@ static void describe(const struct node_options *options, const struct identity *
     pack_put_text(map, "zone", self->zone_given ? slice_text(self->zone) : pack_field_text(known, "zone"));
 }
 
-/* Asks one member. Returns the id of the cluster if that has admitted this node, or is not this node's; otherwise 0. */
+/* Asks one member. Returns the id of its cluster if that has admitted this node; otherwise 0. */
 static uint64_t ask_once(struct ask *ask, const struct identity *identity)
 {
-    struct buffer self = {0};
     const uint64_t cluster = cluster_of(ask);
-    if (cluster == 0 || (identity->cluster_id != 0 && cluster != identity->cluster_id))
-        return cluster;
-    if (!ask_member(ask, "tidelock.members", (struct slice){0}))
+    if (cluster != 0 && identity->cluster_id != 0 && cluster != identity->cluster_id)
+        return ask_fail(
+            ask, ASK_REFUSED, NODE_EXIT_CONFIG,
+            "this directory belongs to cluster %016llx, and %s to cluster %016llx: to join that cluster, "
+            "start with an empty directory",
+            (unsigned long long)identity->cluster_id, ask->member.address, (unsigned long long)cluster);
+    if (cluster == 0 || !ask_member(ask, "tidelock.members", (struct slice){0}))
         return 0;
-    describe(ask->node->options, identity, pack_field_of(ask->value, "members"), &self);
-    const bool admitted = ask_member(ask, "tidelock.join", buffer_slice(&self));
+    const struct slice known = find_member(ask->value, identity->id);
+    if (runs_at(ask, identity, pack_field_text(known, "address")))
+        return 0;
+    struct buffer self = {0}, older = {0};
+    describe(ask->node->options, identity, known, true, &self);
+    describe(ask->node->options, identity, known, false, &older);
+    bool admitted = ask_member(ask, "tidelock.join", buffer_slice(&self));
+    /* An older leader refuses the field `lives` as BAD_ARGS. */
+    if (!admitted && ask->failure.exit_code == NODE_EXIT_USAGE && older.size < self.size) {
+        ask->failure = no_answer;
+        admitted = ask_member(ask, "tidelock.join", buffer_slice(&older));
+    }
     buffer_close(&self);
+    buffer_close(&older);
     return admitted ? cluster : 0;
 }
 
-/* Asks the members in turn, until the cluster admits or refuses this node, or the time is over. */
+/* Asks the members in rounds. Returns the id of the cluster that has admitted this node; or 0, and ask->failure says why. */
+static uint64_t ask_all(struct ask *ask, const struct identity *identity)
+{
+    const uint64_t began_us = thread_clock_us();
+    const bool is_member = identity->cluster_id != 0;
+    for (enum ask_outcome said = ASK_REFUSED; !ask->node->stopping; ask_pause(ask, RETRY_MS)) {
+        ask->failure = no_answer;
+        for (const char *rest = ask->node->options->join; rest != NULL;) {
+            rest = next_member(rest, &ask->member);
+            const uint64_t cluster = ask_once(ask, identity);
+            if (cluster != 0 || ask->failure.outcome == ASK_REFUSED || ask->node->stopping)
+                return cluster;
+        }
+        const enum ask_outcome outcome = ask->failure.outcome;
+        if (outcome == ASK_DENIED || (outcome == ASK_DISTRUSTED && !is_member) ||
+            (thread_clock_us() - began_us) / 1000 >= (is_member && outcome != ASK_BUSY ? KNOWN_MS : PATIENCE_MS))
+            break;
+        if (said != outcome)
+            LOG(LOG_INFO, "node", "%s; asking again", ask->failure.why);
+        said = outcome;
+    }
+    return 0;
+}
+
 static int enter(struct ask *ask, struct identity *identity)
 {
     struct node *node = ask->node;
-    const uint64_t began_us = thread_clock_us();
-    const bool is_member = identity->cluster_id != 0;
-    const char *rest = NULL;
-    uint64_t cluster = 0;
-    char text[1200];
-    do {
-        rest = next_member(rest != NULL ? rest : node->options->join, &ask->member);
-        if ((cluster = ask_once(ask, identity)) == 0 && rest == NULL && ask->outcome != ASK_REFUSED)
-            ask_pause(ask, RETRY_MS);
-    } while (cluster == 0 && ask->outcome != ASK_REFUSED && !node->stopping &&
-             (rest != NULL || (thread_clock_us() - began_us) / 1000 <
-                                  (is_member && ask->outcome != ASK_BUSY ? KNOWN_MS : PATIENCE_MS)));
-    if (node->stopping)
-        return NODE_EXIT_INTERRUPTED;
-    node->joining->joins = cluster != 0;
-    if (cluster != 0 && !is_member) {
+    const uint64_t cluster = ask_all(ask, identity);
+    const enum ask_outcome outcome = ask->failure.outcome;
+    char text[80];
+    node->joining->options.joins = cluster != 0;
+    if (cluster != 0 && identity->joined && identity->cluster_id == 0) {
         identity->cluster_id = cluster;
         return save(node, identity);
     }
-    if (is_member && cluster == 0 && ask->outcome == ASK_UNHEARD) {
-        LOG(LOG_INFO, "node", "no member of `join` can be told of this start; the node starts as a member");
+    if (cluster != 0 || node->stopping)
+        return NODE_EXIT_OK;
+    const bool is_heard = outcome == ASK_DENIED || outcome >= ASK_BUSY;
+    if (!is_heard && identity->cluster_id != 0) {
+        LOG(LOG_WARN, "node",
+            "%s could not be told that node %llu starts (%s); it starts all the same, as a member",
+            node->options->join, (unsigned long long)identity->id, ask->failure.why);
         return NODE_EXIT_OK;
     }
-    if (is_member && cluster == identity->cluster_id)
-        return NODE_EXIT_OK;
-    snprintf(
-        text, sizeof text, "%s does not admit node %llu: %s", ask->member.address, (unsigned long long)identity->id,
-        cluster != 0 ? "its data belongs to another cluster; start with an empty directory or disk" : ask->why);
-    return node_refuse(node, cluster != 0 || ask->outcome == ASK_REFUSED ? NODE_EXIT_CONFIG : NODE_EXIT_LATER,
-                       text);
+    snprintf(text, sizeof text, " does not let node %llu in: ", (unsigned long long)identity->id);
+    buffer_append_text(node->why, node->options->join);
+    buffer_append_text(node->why, is_heard ? text : " could not be asked: ");
+    buffer_append_text(node->why, ask->failure.why);
+    if (node->options->owns_process)
+        return ask->failure.exit_code;
+    /* enum tidelock_code only tells a program whether to try again. */
+    return outcome == ASK_SILENT || outcome == ASK_LEADERLESS || outcome == ASK_BUSY ? NODE_EXIT_LATER
+                                                                                     : NODE_EXIT_CONFIG;
 }
 
-/* With `cluster` too, only a node that has joined before joins, or a new one whose cluster has formed without it. */
+/* With `cluster` too, the same options fit every start. A node then joins only if it has begun to, or if it is new and the cluster
+ * has formed without it. A directory stays new if its first start waited in vain for the cluster to form. */
 static bool should_join(struct ask *ask)
 {
     struct node *node = ask->node;
@@ -191,9 +235,10 @@ static bool should_join(struct ask *ask)
     struct hash128 mark;
     struct buffer ignored = {0};
     const bool has_identity = identity_load(node->disk, &identity, &ignored) == STATUS_OK;
-    const bool is_new = (!has_identity || identity.formation == FORMATION_NEW) &&
+    const bool is_new = (!has_identity || identity.cluster_id == 0) &&
                         restore_read_mark(node->disk, &mark, &ignored) == STATUS_NOT_FOUND;
-    bool joins = node->options->cluster_is_default || (has_identity && identity.joined);
+    bool joins = node->options->cluster == NULL || node->options->cluster_is_default ||
+                 (is_new && has_identity && identity.joined);
     buffer_close(&ignored);
     for (const char *rest = node->options->join; is_new && !joins && rest != NULL;) {
         rest = next_member(rest, &ask->member);
@@ -202,19 +247,35 @@ static bool should_join(struct ask *ask)
     return joins;
 }
 
+/* Removes the options that form a cluster. `cluster` still gives this node's address. A program's services stay, for
+ * tidelock_state.service_differs. */
+static void drop_formation(struct node_joining *joining)
+{
+    struct node_options *options = &joining->options;
+    node_address_in_cluster(options, joining->address);
+    if (options->advertise == NULL && joining->address[0] != 0)
+        options->advertise = joining->address;
+    options->cluster = NULL;
+    if (options->owns_process)
+        options->bundles_count = 0;
+}
+
 int join_ask(struct node *node)
 {
-    struct ask ask = {.node = node};
+    struct ask ask = {0};
     struct identity identity;
     node->reading.id = node->options->id;
-    int exit_code = secure_open(node);
+    /* A program's transport may pass connections to this node while it asks. */
+    int exit_code = node->options->owns_process ? NODE_EXIT_OK : secure_open(node);
+    if (exit_code == NODE_EXIT_OK)
+        exit_code = ask_open(&ask, node);
     if (exit_code == NODE_EXIT_OK && should_join(&ask)) {
-        node->joining->cluster = NULL;
+        drop_formation(node->joining);
         exit_code = make_identity(node, node->options, &identity);
         if (exit_code == NODE_EXIT_OK)
             exit_code = enter(&ask, &identity);
     }
-    buffer_close(&ask.message);
+    ask_close(&ask);
     secure_close(node);
     return exit_code == NODE_EXIT_OK && node->stopping ? NODE_EXIT_INTERRUPTED : exit_code;
 }

@@ -35,7 +35,8 @@ enum {
     NODE_EXIT_OK = 0,
     NODE_EXIT_FAILED = 1, /* the log failed */
     NODE_EXIT_USAGE = 2,
-    NODE_EXIT_LATER = 75, /* a temporary obstacle: another process has the port, or the data directory */
+    NODE_EXIT_UNAVAILABLE = 3, /* --join reached no leader; a refusal has the exit code of its error */
+    NODE_EXIT_LATER = 75,      /* a temporary obstacle: another process has the port, or the data directory */
     NODE_EXIT_CONFIG = REPLICA_EXIT_CONFIG, /* the flags, the data directory and the cluster do not fit together */
     NODE_EXIT_INTERRUPTED = 130
 };
@@ -60,8 +61,9 @@ struct node_options {
     enum dialect written_on; /* see machine_options */
     uint64_t scrub_rate;     /* bytes of the state checked per second; 0: off */
     const char *resp_mount; /* the service that GET and SET of Redis clients mean; NULL: such clients are refused */
-    bool joins;             /* it has just told the cluster its address */
+    bool joins;             /* set by join_ask: it has just told the cluster its address */
     const char *join;       /* "[ID=]H:P,...": members that the node itself asks for admission; NULL: none */
+    const char *token_file; /* an admin token for `join`; NULL: none */
     struct node_keys keys;
     bool insecure;               /* may listen on other addresses than loopback */
     const char *http_hosts;      /* "a,b": other names by which browsers may call this node; NULL: none */
@@ -126,12 +128,6 @@ bool node_accept(struct node_handle *handle, int fd);
 
 /* Stops the node, waits for its threads, and frees it. The node's callbacks must not call this. */
 void node_free(struct node_handle *handle);
-
-/* For `start --join`, before node_start. node_join_begin makes the identity of a joining node, if there is none.
- * identity->cluster_id is 0, or the cluster that accepted the node before. Then the caller asks the cluster
- * (tidelock.join), and passes its id to the second function. Both return an exit code and a sentence, like node_start. */
-int node_join_begin(const struct node_options *options, struct identity *identity, struct buffer *why);
-int node_join_end(const struct node_options *options, uint64_t cluster_id, struct buffer *why);
 
 /* Returns true randomness. */
 uint64_t node_random(void);

@@ -69,6 +69,12 @@ struct node_reading {
     uint64_t stalled_ms; /* the time since the last progress */
 };
 
+/* The options of a node that has `join`. join_ask adjusts them once it knows whether the node joins. */
+struct node_joining {
+    struct node_options options;
+    char address[MEMBER_ADDRESS_BYTES]; /* options.advertise may point here */
+};
+
 struct node {
     struct ev_loop *loop;
     struct net *net;
@@ -126,7 +132,7 @@ struct node {
     char last_line[256];      /* for a removed node: why it ends; otherwise empty */
     struct replica_role role; /* as options->changed got it last */
     const struct node_options *options;
-    struct node_options *joining; /* the same options, if join_ask has to run and adjust them; otherwise NULL */
+    struct node_joining *joining; /* holds `options` if join_ask has to run; otherwise NULL */
     struct buffer *why;
 };
 
@@ -175,6 +181,9 @@ void node_pack_bundles(const struct node_options *options, struct buffer *packed
 
 /* Returns this node's address from its first start; "" if there is none. */
 const char *node_own_address(const struct identity *identity);
+
+/* Writes this node's address in the option `cluster`; "" if there is none. */
+void node_address_in_cluster(const struct node_options *options, char address[MEMBER_ADDRESS_BYTES]);
 
 /* Opens port, identity, log and snapshot. The order ensures that a refused start leaves nothing behind. Returns an exit
  * code. */

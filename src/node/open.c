@@ -467,19 +467,16 @@ static int open_state(void *context)
     return status == STATUS_IO || status == STATUS_NO_SPACE ? NODE_EXIT_FAILED : NODE_EXIT_CONFIG;
 }
 
-/* Notes the address of this node, for its certificate: from its identity, or from --cluster if it has none yet. */
-static void note_address(struct node *node, const struct node_options *options, const struct identity *identity)
+void node_address_in_cluster(const struct node_options *options, char address[MEMBER_ADDRESS_BYTES])
 {
     struct identity_member members[RAFT_MEMBERS_MAX];
     struct buffer ignored = {0};
     size_t count = 0;
-    const char *address = identity != NULL ? node_own_address(identity) : "";
-    if (identity == NULL && options->cluster != NULL &&
-        formation_parse_line(options->cluster, members, &count, &ignored) == STATUS_OK)
+    address[0] = 0;
+    if (options->cluster != NULL && formation_parse_line(options->cluster, members, &count, &ignored) == STATUS_OK)
         for (size_t i = 0; i < count; i++)
             if (members[i].id == options->id)
-                address = members[i].address;
-    snprintf(node->address, sizeof node->address, "%s", address);
+                snprintf(address, MEMBER_ADDRESS_BYTES, "%s", members[i].address);
     buffer_close(&ignored);
 }
 
@@ -506,7 +503,10 @@ int node_open(struct node *node, const struct node_options *options, struct iden
     struct buffer ignored = {0};
     bool first = identity_load(node->disk, identity, &ignored) == STATUS_NOT_FOUND;
     buffer_close(&ignored);
-    note_address(node, options, first ? NULL : identity);
+    if (first) /* the node's certificate needs its address */
+        node_address_in_cluster(options, node->address);
+    else
+        snprintf(node->address, sizeof node->address, "%s", node_own_address(identity));
     int exit_code = first ? listen_here(node, options) : NODE_EXIT_OK;
     if (exit_code == NODE_EXIT_OK)
         exit_code = open_identity(node, options, identity, bundles);

@@ -184,7 +184,7 @@ static void join(void)
     tidelock_stop(members[2].node); /* while no member answers */
     await_stop(2, TIDELOCK_OK, "");
     EXPECT(start(1) && call(1, "s.add", NULL) == 1 && start(2));
-    await_stop(2, TIDELOCK_CONFIG, "one:1 does not admit node 2: ");
+    await_stop(2, TIDELOCK_CONFIG, "one:1 does not let node 2 in: ");
     call(1, "tidelock.members_change", "[[{\"op\":\"add\",\"id\":2,\"address\":\"two:1\"}]]");
     call(1, "tidelock.members_change", "[[{\"op\":\"add\",\"id\":3,\"address\":\"three:1\"}]]");
     EXPECT(start(2) && call(2, "s.add", NULL) == 2);
@@ -199,7 +199,7 @@ static void join(void)
     memory_disk_free(&members[1].disk);
     memory_disk_init(&members[1].disk);
     EXPECT(start(1) && call(1, "s.sum", NULL) == 0 && start(2));
-    await_stop(2, TIDELOCK_CONFIG, "belongs to another cluster");
+    await_stop(2, TIDELOCK_CONFIG, "this directory belongs to cluster");
 }
 
 static void roles(void)

@@ -245,3 +245,41 @@ it('joins over TCP, keeps its zone, and reports its role', function()
     second:close()
   end
 end)
+
+it('refuses to join from a copy of a directory whose node runs', function()
+  local address, elsewhere = os.getenv 'CLUSTER':match '2=([^,]*),3=([^,]*)'
+  local function open(data, listen) return check(tidelock.open { id = 2, data = data, listen = listen, join = ADDRESS, timeout = 60000 }) end
+  check(node:call('kv.set', 'a', 1))
+  check(node:call('tidelock.members_change', { { op = 'add', id = 2, address = address } }))
+  local original = open('original', address)
+  finally(function() original:close() end)
+  check(original:query('kv.get', 'a'))
+  original:close()
+  assert.equal(0, os.execute 'cp -r original copy')
+  original = open('original', address)
+  check(original:query('kv.get', 'a'))
+  local copy = open('copy', elsewhere)
+  local _, err = copy:query('kv.get', 'a')
+  copy:close()
+  assert.matches(('node 2 still runs at %s: stop it there'):format(address), err.message, 1, true) -- the leader's refusal has other words
+  assert.equal(address, check(node:query 'tidelock.members').members[2].address)
+end)
+
+it('joins with an admin token if the cluster limits clients without one', function()
+  local SHA256_OF_SECRET = '2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b'
+  local joining = { id = 2, data = 'with token', listen = os.getenv 'CLUSTER':match '2=([^,]*)', join = ADDRESS, timeout = 60000 }
+  local function outcome()
+    local second = check(tidelock.open(joining))
+    local _, err = second:query('kv.get', 'a')
+    second:close()
+    return err and err.message
+  end
+  check(node:call('kv.set', 'a', 1))
+  check(node:call('tidelock.members_change', { { op = 'add', id = 2, address = joining.listen } }))
+  check(node:call('tidelock.tokens', 'root', SHA256_OF_SECRET, { ['*'] = 'admin' }, 0))
+  check(node:call('tidelock.tokens', 'anonymous', '', { kv = 'read' }, 0))
+  assert.matches('an admin token (--token-file FILE)', outcome(), 1, true)
+  assert.equal(0, os.execute 'echo secret > token')
+  joining.token_file = 'token'
+  assert.is_nil(outcome())
+end)
