@@ -29,6 +29,8 @@ struct operation {
     struct buffer value; /* of the program's answer */
 
     const struct tidelock_service *service; /* deploy */
+    struct buffer outcome;                  /* of a deploy that has succeeded; no later error replaces it */
+    const char *const *finding;             /* the one of FINDINGS that was asked for */
 
     struct tidelock_disk table; /* backup */
     struct disk *disk;
@@ -62,19 +64,23 @@ static void close_disk(struct operation *self)
 static void operation_free(struct operation **self)
 {
     buffer_close(&(*self)->value);
+    buffer_close(&(*self)->outcome);
     buffer_close(&(*self)->why);
     buffer_close(&(*self)->bytes);
     mem_free(*self);
 }
 
-/* Calls the program back with `failure`, or else with `answer`, whose value is MessagePack. Frees the operation. */
+/* Calls the program back with `outcome`, `failure`, or else `answer`, whose value is MessagePack. Frees the operation. */
 static void finish(struct operation *operation, struct tidelock_answer answer)
 {
     __attribute__((cleanup(operation_free))) struct operation *self = operation; /* the callback may throw */
     struct buffer *value = &self->value;
     close_disk(self);
     buffer_append_byte(&self->why, 0);
-    if (self->failure != NULL)
+    if (self->outcome.size > 0)
+        answer = (struct tidelock_answer){
+            .value = (const char *)self->outcome.data, .size = self->outcome.size, .index = self->index};
+    else if (self->failure != NULL)
         answer = (struct tidelock_answer){
             .code = self->failure, .message = (char *)self->why.data, .value = "\xc0", .size = 1, .definite = true};
     const struct number_mode mode = number_mode_reset();
@@ -124,9 +130,44 @@ static bool continues(struct operation *self, const struct tidelock_answer *answ
 
 /* --- deploy --------------------------------------------------------------------------------------------------- */
 
-static void on_deployed(void *self, const struct tidelock_answer *answer)
+static void on_done(void *self, const struct tidelock_answer *answer)
 {
     finish(self, *answer);
+}
+
+/* What a deploy has done to the stored rows, by its names in tidelock.code. */
+static const char *const FINDINGS[] = {"removed", "misfits", NULL};
+
+/* Takes the result of tidelock.deploy, and then adds each finding to it. */
+static void on_deployed(void *context, const struct tidelock_answer *answer)
+{
+    struct operation *self = context;
+    const struct slice value = slice_make(answer->value, answer->size);
+    struct buffer args = {0}, longer = {0};
+    struct slice mount;
+    /* During a migration, the findings are still those of the previous deploy. */
+    if (answer->code != NULL || (self->finding == NULL && slice_is(pack_own_field(value, "migrating"), "\xc3"))) {
+        finish(self, *answer);
+        return;
+    }
+    if (self->finding == NULL) {
+        buffer_append(&self->outcome, value.data, value.size);
+        self->index = answer->index;
+    } else if (!slice_is(value, "\xc0")) {
+        pack_put_packed(pack_fields_from(&longer, buffer_slice(&self->outcome)), *self->finding, value);
+        buffer_close(&self->outcome);
+        self->outcome = longer;
+    }
+    self->finding = self->finding == NULL ? FINDINGS : self->finding + 1;
+    if (*self->finding == NULL) {
+        finish(self, *answer);
+        return;
+    }
+    CHECK(bundle_mount(buffer_slice(&self->bytes), &mount) == STATUS_OK);
+    pack_array(&args, 2);
+    pack_text(&args, mount);
+    pack_text(&args, slice_text(*self->finding));
+    (void)send_next(self, "tidelock.code", &args, on_deployed);
 }
 
 static void on_code(void *context, const struct tidelock_answer *answer)
@@ -154,7 +195,7 @@ static void on_code(void *context, const struct tidelock_answer *answer)
     pack_put_string(map, "kind", bundle_kind_name(kind));
     pack_put_text(map, "mount", mount);
     pack_text(&args, bundle);
-    (void)send_next(self, "tidelock.deploy", &args, on_deployed);
+    (void)send_next(self, "tidelock.deploy", &args, kind == BUNDLE_MACHINE ? on_deployed : on_done);
 }
 
 /* Runs on a thread of its own, like the services of tidelock_open. */

@@ -240,7 +240,9 @@ bool tidelock_cancel(struct tidelock *node, uint64_t id);
 
 /* Replaces the code of a mount, or adds a mount; it also takes a snapshot format or a membership policy. It reads and compiles the
  * files before it returns. Deploying the same code again changes nothing, so it is safe to repeat. The value has `mount`,
- * `version`, `unchanged` and `migrating`. If the last is true, the migration may still fail; see tidelock.code. */
+ * `version`, `unchanged` and `migrating`. If the last is true, the migration may still fail; see tidelock.code. Otherwise it
+ * has `removed` and `misfits`, as tidelock.code does, if this code has deleted maps with rows or found rows that do not fit their
+ * schema. Both are missing if the node stops or loses its leader right after the deploy; a repetition then has them. */
 uint64_t tidelock_deploy(struct tidelock *node, const struct tidelock_service *service,
                          const struct tidelock_request_options *options, tidelock_callback callback, void *context);
 

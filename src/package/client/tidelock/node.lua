@@ -174,7 +174,7 @@ end
 
 --- Deploys a service, a snapshot format or a membership policy.
 ---@param service string|{ path?: string, source?: string, mount?: string } a string is the path
----@return { mount: string, version: number, unchanged?: boolean, migrating?: boolean }? outcome
+---@return { mount: string, version: number, unchanged?: boolean, migrating?: boolean, removed?: table, misfits?: table }? outcome
 ---@return tidelock.error? error
 function node:deploy(service, ...)
   if type(service) == 'string' then service = { path = service } end
