@@ -78,6 +78,19 @@ bench-tasks: all $(BUILD)/peers/loadgen ## tasks a second from order to done, th
 build/.valgrind-deps:
 	$(call need,valgrind:valgrind)
 
+# The releases that specs run are not optimized.
+build/optimized/%/tidelock: | deps
+	@echo "BUILD $@"
+	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive $* | tar -x -C $(@D)/source
+	@env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES -u MODE $(MAKE) -j2 -C $(@D)/source CC=$(GCC) $(subst -O0 -g0,,$(RELEASED_FLAGS)) \
+	  build/release/tidelock > $(@D).log 2>&1 || { tail -n 20 $(@D).log; exit 1; }
+	@mv $(@D)/source/build/release/tidelock $@ && rm -rf $(@D)/source
+
+BASELINES ?= build/optimized/$(lastword $(RELEASED))/tidelock
+
+bench-instructions: all $(BUILD)/peers/loadgen $(BASELINES) build/.valgrind-deps ## instructions per request, beside the last release (BASELINES="BINARY ...")
+	@$(RUN_BENCH) spec/bench/instructions.lua $(BUILD)/peers/loadgen $(BASELINES)
+
 bench-recorder: all build/.valgrind-deps ## which share of a node's instructions the recorder of incidents takes
 	@$(BUILD)/tidelock run spec/bench/recorder.lua
 

@@ -32,6 +32,7 @@ struct connection {
     uint64_t *sent_ns;  /* ring: when each went out */
     uint64_t *keys;     /* ring: the number in its key */
     uint64_t *others;   /* ring: the number in its other key */
+    char session[128];  /* its id, with -S */
     struct http2 *http2;
     struct ssl_st *tls; /* NULL: plain */
 };
@@ -63,6 +64,7 @@ struct options {
     size_t value_bytes;
     const char *value; /* of all requests; NULL: letters that change */
     bool random_value;
+    bool sessions;
     uint64_t keys;
     double zipf;         /* > 0: keys are drawn by Zipf's law */
     bool pairs;          /* a protocol sets it: requests have two keys, which differ */

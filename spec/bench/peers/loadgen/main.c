@@ -13,6 +13,7 @@
  *   -r N          N requests a second, whatever is answered, instead of -d; a latency begins when its request was due
  *   -T FILE       TLS 1.3; the peer's certificate must be signed by one of FILE, or be in it
  *   -u FILE       rpc: the token in it is shown once a connection
+ *   -S            websocket: each connection opens a session, and sends its commands in it
  *   -l FILE       a line for each answer: when its request was due, sent and answered, in us of the monotonic clock
  *   -a TEXT       rpc: command; http: path; etcd: put get sget transfer; raw: w r l; resp: words with {k} {v}, {o}: another key
  *   -C PID,...    prints how many cores these processes used during the run, too: all, and the first one
@@ -137,6 +138,9 @@ static void read_option(int letter)
     case 'q':
         options.in_sequence = true;
         break;
+    case 'S':
+        options.sessions = true;
+        break;
     case 'b':
         options.key_first = strtoull(optarg, NULL, 10);
         break;
@@ -160,7 +164,7 @@ static void read_option(int letter)
 static void read_options(int count, char **words)
 {
     int letter;
-    while ((letter = getopt(count, words, "p:P:c:d:t:n:k:v:V:K:z:b:r:l:a:T:u:C:qRX:e:E:A:")) != -1)
+    while ((letter = getopt(count, words, "p:P:c:d:t:n:k:v:V:K:z:b:r:l:a:T:u:C:qRSX:e:E:A:")) != -1)
         read_option(letter);
     if (options.protocol == NULL || options.ports_count == 0)
         die("-p and -P are needed");

@@ -5,6 +5,22 @@
 #include "../../../support/client_frames.h"
 #include "wire/websocket.h"
 
+static void open_session(struct connection *connection)
+{
+    struct slice rest, text;
+    client_frame_write(&connection->out, WEBSOCKET_FINAL | WEBSOCKET_TEXT,
+                       slice_text("[0,0,\"tidelock.session_open\",[600000]]"), 1);
+    do { /* pings may come first */
+        buffer_clear(&connection->in);
+        connection_exchange(connection);
+        buffer_append_byte(&connection->in, 0);
+        rest = buffer_slice(&connection->in);
+    } while (!client_frame_read(&rest, &text) || text.size < 2 || text.data[1] != '1');
+    if (sscanf((const char *)text.data, "[1,0,null,\"%127[^\"]", connection->session) != 1)
+        die("the session is refused");
+    buffer_clear(&connection->in);
+}
+
 static void hello(struct connection *connection)
 {
     buffer_append_text(&connection->out,
@@ -14,6 +30,8 @@ static void hello(struct connection *connection)
     if (memmem(connection->in.data, connection->in.size, " 101 ", 5) == NULL)
         die("the upgrade is refused");
     buffer_clear(&connection->in);
+    if (options.sessions)
+        open_session(connection);
 }
 
 static void request(struct connection *connection)
@@ -34,7 +52,15 @@ static void request(struct connection *connection)
         buffer_append_text(&text, "\",\"");
         buffer_append(&text, request_value.data, request_value.size);
     }
-    buffer_append_text(&text, "\"]]");
+    buffer_append_text(&text, "\"]");
+    if (options.sessions) {
+        char ticket[256];
+        const uint32_t seq = connection->next_id + 1; /* a session's answers come in order */
+        (void)snprintf(ticket, sizeof ticket, ",{\"session\":\"%s\",\"seq\":%u,\"done_below\":%u}",
+                       connection->session, seq, seq - (uint32_t)connection->waiting);
+        buffer_append_text(&text, ticket);
+    }
+    buffer_append_byte(&text, ']');
     client_frame_write(&connection->out, WEBSOCKET_FINAL | WEBSOCKET_TEXT, buffer_slice(&text),
                        connection->next_id * 2654435761U);
 }

@@ -1,0 +1,127 @@
+-- instructions.lua LOADGEN BASELINE...: the instructions that three nodes run for one request, counted by callgrind, beside those of
+-- other builds. The counts hardly depend on what else the machine does. It fails if one exceeds LIMIT times that of the first baseline.
+--
+--   make bench-instructions      Settings by environment: ONLY=pattern REQUESTS=20000 LIMIT=1.02, and KEEP=FOLDER for the profiles
+local client, sys = require 'tidelock.client', require 'tidelock.sys'
+local measure, report = require 'measure', require 'report'
+
+local loadgen, baselines = arg[1], { unpack(arg, 2) }
+local REQUESTS, LIMIT, KEEP = measure.setting('REQUESTS', 20000), measure.setting('LIMIT', 1.02), os.getenv 'KEEP'
+local TIMEOUT_MS, TAKE_MAX = 300000, 1000
+
+--- Makes a load that keeps 1,024 requests outstanding, on as many rows as it sends requests.
+---@param words string of loadgen
+---@return fun(port: integer)
+local function load(words)
+  return function(port) measure.run(loadgen, ('-P %d -q -K %d -n %d -c 16 -d 64 -t 3600 %s'):format(port, REQUESTS, REQUESTS, words)) end
+end
+
+--- Orders tasks, and does them all as one worker.
+---@param port integer
+---@param c tidelock.client
+local function tasks(port, c)
+  load '-p rpc -a bench.order -v 1'(port)
+  repeat
+    local reports = assert(c:call('bench.empty.take', sys.secret(), TAKE_MAX)).tasks
+    for i, task in ipairs(reports) do reports[i] = { id = task.id, key = task.key, attempt = task.attempt, result = true } end
+    assert(not reports[1] or c:call('bench.empty.report', reports))
+  until not reports[1]
+end
+
+---@class bench.case
+---@field name string
+---@field service string
+---@field fill? fun(port: integer, c: tidelock.client) makes the rows; by default a first `run`, which is not counted
+---@field run fun(port: integer, c: tidelock.client)
+
+---@type bench.case[]
+local CASES = {
+  { name = 'write', service = 'examples/kv.lua', run = load '-p rpc' },
+  { name = 'read', service = 'examples/kv.lua', fill = load '-p rpc', run = load '-p rpc -a kv.get -v 0' },
+  { name = 'write with a schema and two indexes', service = 'spec/bench/instructions_service.lua', run = load '-p rpc -a items.put' },
+  { name = 'write in a session over WebSocket', service = 'examples/kv.lua', run = load '-p websocket -S' },
+  { name = 'task', service = 'spec/bench/tasks_service.lua', run = tasks },
+}
+
+--- Starts three nodes under callgrind, which does not count yet.
+---@param binary string
+---@param service string
+---@param dir string
+---@return { pid: integer, port: integer, held: table, profile: string }[]
+local function start(binary, service, dir)
+  local nodes, members = {}, {}
+  for id = 1, 3 do
+    local port, held = assert(sys.hold_port())
+    nodes[id], members[id] = { port = port, held = held, profile = dir .. '/profile' .. id }, ('%d=127.0.0.1:%d'):format(id, port)
+  end
+  for id, node in ipairs(nodes) do
+    node.pid = assert(sys.spawn({ '/usr/bin/env', 'valgrind', '--tool=callgrind', '--instr-atstart=no', '--callgrind-out-file=' .. node.profile,
+      binary, 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '127.0.0.1:' .. node.port,
+      '--cluster', table.concat(members, ','), '--machine', service, '--heartbeat', '500', '--election', id == 1 and '4000' or '30000' },
+      dir .. '/log' .. id))
+  end
+  return nodes
+end
+
+--- Counts the instructions of all nodes for one request.
+---@param nodes table[]
+---@param case bench.case
+---@return number
+local function count(nodes, case)
+  local clients, pids = {}, {}
+  for id, node in ipairs(nodes) do clients[id], pids[id] = assert(client.new('127.0.0.1:' .. node.port, { timeout = TIMEOUT_MS })), node.pid end
+  local function status(id) return clients[id]:status() or {} end
+  local function settle()
+    measure.wait('the followers have applied all', 120, function() return math.min(status(2).applied, status(3).applied) >= status(1).last end)
+  end
+  measure.wait('node 1 leads', 120, function() return status(1).leader == 1 and status(2).leader == 1 and status(3).leader == 1 end)
+  local fill = case.fill or case.run
+  fill(nodes[1].port, clients[1])
+  settle()
+  measure.output(('callgrind_control -i on %s 2>&1'):format(table.concat(pids, ' ')))
+  case.run(nodes[1].port, clients[1])
+  settle()
+  measure.output(('callgrind_control -d %s 2>&1'):format(table.concat(pids, ' ')))
+  local sum = 0
+  for _, node in ipairs(nodes) do sum = sum + tonumber(measure.output(("sed -n 's/^totals: //p' %s.1"):format(node.profile))) end
+  return sum / REQUESTS
+end
+
+---@param binary string
+---@param case bench.case
+---@param keep_as? string the path of the profiles, without the node's id
+---@return number? instructions nil: this version does not load the service
+local function run(binary, case, keep_as)
+  if os.execute(('%s check %s > /dev/null 2>&1'):format(binary, case.service)) ~= 0 then return nil end
+  local dir = assert(sys.tmpdir())
+  local nodes = start(binary, case.service, dir)
+  local ok, result = pcall(count, nodes, case)
+  for id, node in ipairs(nodes) do
+    sys.kill(node.pid, 'KILL')
+    sys.wait(node.pid, true)
+    node.held:close()
+    if ok and keep_as then os.execute(('cp %s.1 "%s%d"'):format(node.profile, keep_as, id)) end
+  end
+  os.execute('rm -rf "' .. dir .. '"')
+  return ok and result or error(result, 0)
+end
+
+local heads, slower = { 'Instructions of three nodes', 'This build' }, {}
+for _, binary in ipairs(baselines) do heads[#heads + 1] = measure.output(binary .. ' version'):match '%d[%d.]+' end
+report.head(heads)
+for number, case in ipairs(CASES) do
+  if case.name:find(os.getenv 'ONLY' or '') then
+    local own = assert(run(sys.exe(), case, KEEP and ('%s/case%d.node'):format(KEEP, number)))
+    local cells = { case.name, report.thousands(own) }
+    for i, binary in ipairs(baselines) do
+      local other = run(binary, case, KEEP and ('%s/baseline%d.case%d.node'):format(KEEP, i, number))
+      cells[#cells + 1] = other and ('%s (**%.2f**)'):format(report.thousands(other), own / other) or '-'
+      if i == 1 and other and own > LIMIT * other then slower[#slower + 1] = case.name end
+    end
+    report.row(cells)
+    io.stdout:flush()
+  end
+end
+if slower[1] then
+  error(('more than %g times the instructions of %s: %s. KEEP=FOLDER keeps the profiles'):format(LIMIT, heads[3], table.concat(slower, '; ')), 0)
+end
