@@ -94,6 +94,7 @@ BUILD    := build/$(MODE)$(COMPILER)$(if $(filter posix,$(PLATFORM)),-posix)
 # `rep stos`, which takes several times as long as memset. The PLT adds a jump to each memcpy. A compiler that does not know all
 # three flags gets none.
 GCC_TUNING  := -fno-semantic-interposition -mstringop-strategy=libcall -fno-plt
+# -O3 gains nothing measurable, and link-time optimization would add 15 s to each link.
 OPT_release := -O2 -g1 -DLOG_LEVEL_MAX=3 $(shell $(CC) $(GCC_TUNING) -Werror -E - </dev/null >/dev/null 2>&1 && echo $(GCC_TUNING))
 OPT_debug   := -O0 -g -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
 # The checks of alignment and pointer overflow guard every dereference and cost a quarter of the compile time, so they need FULL=1.
@@ -150,7 +151,8 @@ CFLAGS_ALL = -std=c11 -D_DEFAULT_SOURCE -Werror=implicit-function-declaration -D
              -fsigned-char -ffp-contract=off -ffunction-sections -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) \
              $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) \
              $(HARDENING) $(CPPFLAGS) $(CFLAGS) $(SEARCH_CFLAGS)
-# OpenSSL binds thousands of its own symbols at each start, and the loader searches the libraries in this order.
+# OpenSSL stays shared, although that slows each start, so that it gets the security updates of the system.
+# It binds thousands of its own symbols at each start, and the loader searches the libraries in this order.
 LIBS = $(LUAJIT_LIBS) $(CRYPTO_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS) $(MPFR_LIBS) -lm -ldl
 # On arm64, src/script/language/arithmetic.c replaces a function of LuaJIT.
 LIBS += $(if $(MACOS),,$(if $(filter aarch64%,$(TRIPLE)),-z muldefs))

@@ -159,7 +159,8 @@ static void work(struct node *node)
     net_fan_out(node->net);
 }
 
-/* Sleeps until something happens, and calls the watchers. */
+/* Sleeps until something happens, and calls the watchers. It does not poll first: a lone command waits mostly for the
+ * disk, so polling would double its CPU time and hardly shorten it. */
 static void take_events(struct node *node)
 {
     metrics_time_passes(node->metrics);
