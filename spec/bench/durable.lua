@@ -1,7 +1,6 @@
 -- durable.lua: shows by a trace of the disk that each write is durable on two of three nodes before the leader begins to send its answer.
 --
 --   make bench-durable         (or: tidelock run spec/bench/durable.lua); WRITES=2000 for each row. It ends with 1 if an answer was early
---   PLANTED_BUG=acknowledge_before_entries_are_durable make bench-durable MODE=bugs       shows that it can fail
 --
 -- Each client has one write out, so the leader's nth send on its socket is its nth answer. Each key is written once, so its place in a node's
 -- log says which sectors hold the write. disk_trace.lua says when those were durable.

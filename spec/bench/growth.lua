@@ -1,13 +1,13 @@
--- growth.lua: what kv.set costs as one thing grows: the rows, the values, the nodes, the clients.
+-- growth.lua: what kv.set costs as one thing grows: the rows, the values, the nodes, the clients. Then what a linearizable kv.get costs.
 --
 --   make bench-growth          (or: tidelock run spec/bench/growth.lua LOADGEN)
 --
--- By environment: SECS=2 a run, REPS=3 runs a row; and the lists ROWS, VALUES, NODES and CLIENTS below, of which an empty one is left out.
+-- By environment: SECS=1 a run, REPS=3 runs a row; and the lists ROWS, VALUES, NODES, CLIENTS and READS below. An empty list is left out.
 -- The nodes take no snapshots: a run of seconds would have all of one or nothing. snapshot.lua measures those.
-local client, kv_nodes, measure, report = require 'tidelock.client', require 'kv_nodes', require 'measure', require 'report'
+local kv_nodes, measure, report = require 'kv_nodes', require 'measure', require 'report'
 
 local program = assert(arg[1], 'which loadgen?')
-local seconds, rounds, load_before = measure.setting('SECS', 2), measure.setting('REPS', 3), measure.load_average()
+local seconds, rounds, load_before = measure.setting('SECS', 1), measure.setting('REPS', 3), measure.load_average()
 local SHAPE = '-c 16 -d 64'
 local VALUE_KEYS, VALUE_SHAPE = 1000, '-c 16 -d 16'
 local KEYS = 100000
@@ -51,30 +51,35 @@ local function nodes(cases)
   end
 end
 
--- The last row has one client that writes, and all others connected and quiet. It shows work that a node does for each client in each turn.
 local function clients(cases)
   with_nodes(3, function(kv)
     kv:fill(0, KEYS)
     kv_nodes.rounds(rounds, cases, function(case) return kv:run(kv.leader, '-c ' .. case.size, seconds) end)
-    local quiet, count = {}, cases[#cases].size - 2 -- beside the one that writes, and the one that asks who leads
-    if count < 1 then return end
-    for i = 1, count do
-      quiet[i] = client.new(kv.leader:address())
-      assert(quiet[i]:status())
-    end
-    local case = { cells = { ('1, beside %s quiet ones'):format(report.thousands(count)) } }
-    kv_nodes.rounds(rounds, { case }, function() return kv:run(kv.leader, '-c 1', seconds) end)
-    cases[#cases + 1] = case
-    for _, one in ipairs(quiet) do one:close() end
   end)
+end
+
+---@param offset integer from the leader's id to that of the node that is asked
+---@return fun(cases: table[])
+local function reads(offset)
+  return function(cases)
+    with_nodes(3, function(kv)
+      kv:fill(0, KEYS)
+      kv_nodes.rounds(rounds, cases, function(case)
+        local node, connections = kv.c:node((kv.leader.id + offset - 1) % 3 + 1), math.min(case.size, 16)
+        return kv:run(node, ('-a kv.get -v 0 -K %d -c %d -d %d'):format(KEYS, connections, case.size / connections), seconds)
+      end)
+    end)
+  end
 end
 
 local failed = false -- a part that fails does not cost the others their figures
 for _, part in ipairs {
-  { rows, 'rows', cases_of('ROWS', '10000 100000 1000000 10000000'), 'Three nodes, 1,024 outstanding, 64-byte values' },
-  { values, 'bytes of a value', cases_of('VALUES', '16 256 4096 65536'), 'Three nodes, 256 outstanding, 1,000 rows' },
-  { nodes, 'nodes', cases_of('NODES', '1 3 5 7'), '1,024 outstanding, 100,000 rows of 64-byte values' },
-  { clients, 'clients', cases_of('CLIENTS', '1 10 100 1000 10000'), 'Three nodes, one request out on each, 100,000 rows of 64-byte values' },
+  { rows, 'rows', cases_of('ROWS', '100000 10000000'), 'Three nodes, 1,024 outstanding, 64-byte values' },
+  { values, 'bytes of a value', cases_of('VALUES', '256 4096 65536'), 'Three nodes, 256 outstanding, 1,000 rows' },
+  { nodes, 'nodes', cases_of('NODES', '1 5'), '1,024 outstanding, 100,000 rows of 64-byte values' },
+  { clients, 'clients', cases_of('CLIENTS', '100 10000'), 'Three nodes, one request out on each, 100,000 rows of 64-byte values' },
+  { reads(0), 'outstanding', cases_of('READS', '1 1024'), 'Linearizable reads at the leader of three nodes, 100,000 rows' },
+  { reads(1), 'outstanding', cases_of('READS', '1 1024'), 'Linearizable reads at a follower, 100,000 rows' },
 } do
   local run, title, cases, how = unpack(part)
   local ok, why = true, nil
@@ -84,10 +89,10 @@ for _, part in ipairs {
     failed = true
   elseif cases[1] then
     print(('\n%s:\n'):format(how))
-    kv_nodes.print({ title, 'commands a second', 'CPU us a command, leader', 'a follower' }, cases)
+    kv_nodes.print({ title, 'requests a second', 'CPU us a request, the node asked', 'each other node' }, cases)
   end
 end
 if not kv_nodes.others[1] then return failed and 1 or 0 end
 kv_nodes.print_conditions(rounds, seconds, load_before)
-print '- kv.set on rows drawn at random; all nodes on this disk and these cores; no snapshots'
+print '- rows drawn at random; all nodes on this disk and these cores; no snapshots'
 return failed and 1 or 0

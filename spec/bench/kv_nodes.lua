@@ -1,4 +1,4 @@
--- kv_nodes.lua: real nodes with examples/kv.lua under the load generator, for growth.lua and reads.lua.
+-- kv_nodes.lua: real nodes with examples/kv.lua under the load generator, for growth.lua.
 --
 --   kv_nodes.with(LOADGEN, { nodes = 3 }, function(kv)      the options of tidelock.cluster; the nodes end with the function
 --     kv:fill(0, 1000)                                      rows 0 to 999
@@ -41,6 +41,7 @@ function kv_nodes:run(asked, words, seconds)
   local found = measure.run(self.program, ('%s -t %g'):format(words, seconds))
   table.insert(kv_nodes.others, measure.finish(window).other)
   if self.c:wait_leader {} ~= self.leader then error('another node leads since the last run, so its figures say nothing', 0) end
+  if found.ops == 0 then error('nothing was answered within the run; raise SECS', 0) end
   local us = found.secs / found.sent * 1e6 -- the CPU time includes the requests that were out at the end
   found.asked_us = found.first_cpu * us
   found.other_us = #pids > 1 and (found.peer_cpu - found.first_cpu) / (#pids - 1) * us or nil

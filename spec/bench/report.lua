@@ -1,5 +1,5 @@
 -- report.lua: what all benchmarks need to print their figures: medians, Markdown tables, and the conditions of a run.
-local measure = require 'measure'
+local measure, sys = require 'measure', require 'tidelock.sys'
 
 local report = { thousands = require 'cli.cli'.thousands }
 
@@ -27,11 +27,12 @@ function report.head(cells)
   print(('|---'):rep(#cells) .. '|')
 end
 
--- Prints the first conditions of each table: day, commit, machine, and the disk of TMPDIR.
+-- Prints the first conditions of each table: day, binary, machine, and the disk of TMPDIR.
 function report.machine()
   local function line(command) return (measure.output(command):gsub('%s+', ' '):gsub(' $', '')) end
-  print(('\nConditions:\n\n- %s, commit %s; %s, %s; %s cores (%s), %s GiB; disk %s'):format(os.date '!%F',
-    line 'git describe --always --dirty 2> /dev/null', line 'uname -sr', line '. /etc/os-release; echo "$PRETTY_NAME"', line 'nproc',
+  print(('\nConditions:\n\n- %s, %s (%s); %s, %s; %s cores (%s), %s GiB; disk %s'):format(os.date '!%F',
+    line(sys.exe() .. ' version | head -n 1'), sys.exe(), line 'uname -sr',
+    line '. /etc/os-release; echo "$PRETTY_NAME"', line 'nproc',
     line "sed -n 's/^model name.*: //p' /proc/cpuinfo | head -n 1", line [[awk '/^MemTotal/{printf "%.0f", $2/1048576}' /proc/meminfo]],
     line 'findmnt -n -o SOURCE,FSTYPE -T "${TMPDIR:-/tmp}"'))
 end

@@ -2,17 +2,17 @@
 --
 --   make bench-snapshot        (or: tidelock run spec/bench/snapshot.lua LOADGEN)
 --
--- By environment: ROWS=5000000 of a 16-byte key and VALUE=184 bytes; RATE=2000 commands a second, each on a random row, latencies
+-- By environment: ROWS=1000000 of a 16-byte key and VALUE=184 bytes; RATE=2000 commands a second, each on a random row, latencies
 -- from when a command was due; ROUNDS=3 of a time without and a time with a snapshot; PARTS="pause transfer redis". One after the
--- other: first three nodes, then Redis. It needs some 8 GB of memory and 12 GB of disk at full size.
+-- other: first three nodes, then Redis.
 package.path = arg[0]:gsub('[^/]*$', '') .. '?.lua;' .. package.path
 local sys, measure = require 'tidelock.sys', require 'measure'
 
 local program = assert(arg[1], 'which loadgen?')
 local setting, wait = measure.setting, measure.wait
-local ROWS, VALUE, RATE, ROUNDS = setting('ROWS', 5000000), setting('VALUE', 184), setting('RATE', 2000), setting('ROUNDS', 3)
+local ROWS, VALUE, RATE, ROUNDS = setting('ROWS', 1000000), setting('VALUE', 184), setting('RATE', 2000), setting('ROUNDS', 3)
 local PARTS = ' ' .. (os.getenv('PARTS') or 'pause transfer redis') .. ' '
-local QUIET_S_MIN, QUIET_S_MAX = 10, 60
+local QUIET_S_MIN, QUIET_S_MAX = 3, 60
 
 local function say(format, ...)
   io.write(format:format(...), '\n')
@@ -63,7 +63,7 @@ end
 
 -- Rounds of a time without, and with, what `save` does (it returns when it is done). The two alternate, so that both see the same of
 -- what else happens on the machine.
-local function rounds(title, pids, load, save, stalls)
+local function rounds(title, pids, load, save)
   local without, beside, last = {}, {}, QUIET_S_MIN
   for _ = 1, ROUNDS do
     local window = measure.begin(pids)
@@ -82,39 +82,9 @@ local function rounds(title, pids, load, save, stalls)
     line(('  round %d: beside one of %.1f s'):format(i, beside[i].to - beside[i].from), samples, { beside[i] })
   end
   say('p99.9 beside / without: %.2f', busy.p999 / quiet.p999)
-  if stalls then
-    for _, thread in ipairs { 'tidelock-lua', 'tidelock-log' } do
-      say('the longest that %s of the leader was busy with one job: without %s, beside %s', thread, stalls(thread, without),
-        stalls(thread, beside))
-    end
-  end
 end
 
 -- --- three nodes ---
-
-local function lines_with(node, text)
-  local count = 0
-  for said in io.lines(node.log) do count = count + (said:find(text, 1, true) and 1 or 0) end
-  return count
-end
-
--- The longest that a thread of a node was busy with one job, in any of the windows; jobs of 5 ms and more are in its log.
-local function stalls_of(node, monotonic_to_wall)
-  return function(thread, windows)
-    local most = 0
-    for said in io.lines(node.log) do
-      local h, m, s, name, us = said:match('T(%d+):(%d+):([%d.]+)Z.* thread (%S+) was busy for (%d+) us')
-      if name == thread then
-        local at = h * 3600 + m * 60 + s
-        for _, w in ipairs(windows) do
-          local from, to = (w.from + monotonic_to_wall) % 86400, (w.to + monotonic_to_wall) % 86400
-          if at >= from and at - us / 1e6 <= to then most = math.max(most, tonumber(us)) end
-        end
-      end
-    end
-    return most == 0 and 'less than 5 ms' or ('%.1f ms'):format(most / 1000)
-  end
-end
 
 local function pids_of(c, load)
   local pids = { load and load.pid }
@@ -156,21 +126,6 @@ local function come_back(c, victim, load, base)
   return { receiving = receiving, reading = reading, file = s.snapshot.bytes, state = s.bytes, before = before, after = after, most = most }
 end
 
--- Killed at a quarter, half and three quarters of the file.
-local function interrupted(victim, base)
-  victim:start()
-  for i = 1, 3 do
-    status_of(victim, 'more of it came', function(s) return s.snapshot.doing == 'receiving' and s.snapshot.percent >= i * 25 - 5 end)
-    victim:kill()
-    victim:start()
-    wait('it goes on', 600, function() return lines_with(victim, 'continues to fetch the snapshot at entry') == i end)
-    local from
-    for said in io.lines(victim.log) do from = said:match('continues to fetch .* from byte (%d+)') or from end
-    say('killed in mid-transfer, it went on from byte %s', from)
-  end
-  status_of(victim, 'it is installed', function(s) return s.base >= base end)
-end
-
 local function transfer(c, leader, to)
   local victim = c:node(leader.id % 3 + 1)
   snapshot(victim) -- so that its restarts have a snapshot to begin from, as they would
@@ -193,16 +148,13 @@ local function transfer(c, leader, to)
   say('received: a file of %.0f MB in %.1f s, %.0f MB/s', got.file / 1e6, r, got.file / 1e6 / r)
   say('installed: a state of %.0f MB in %.1f s, %.0f MB/s', got.state / 1e6, b, got.state / 1e6 / b)
   say('resident at the receiver: %.0f MB with its old state, at most %.0f, %.0f after', got.before, got.most, got.after)
-  load = steady(to, c.dir)
-  interrupted(victim, fall_behind(leader, victim))
-  load:stop()
   c:wait_equal { within = 600000 }
   say('and all three are equal')
 end
 
 local function nodes()
   local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'live', direct = true,
-    flags = { '--snapshot-bytes', 'off', '--snapshot-keep', '0', '--log-level', 'debug' } }
+    flags = { '--snapshot-bytes', 'off', '--snapshot-keep', '0' } }
   local ok, why = pcall(function()
     local leader = c:wait_leader {}
     local to = target('rpc', leader.port)
@@ -211,8 +163,7 @@ local function nodes()
     say('resident: %.0f MB at the leader', measure.resident(leader.pid))
     if PARTS:find(' pause ', 1, true) then
       local load = steady(to, c.dir)
-      rounds('tidelock, three nodes, a snapshot by hand on the leader', pids_of(c, load), load, function() snapshot(leader) end,
-        stalls_of(leader, sys.wall() - sys.now()))
+      rounds('tidelock, three nodes, a snapshot by hand on the leader', pids_of(c, load), load, function() snapshot(leader) end)
     end
     if PARTS:find(' transfer ', 1, true) then transfer(c, leader, to) end
   end)

@@ -1,7 +1,7 @@
 -- tasks.lua: tasks and flows on three nodes: the rate from order to done, the delay until a waiting worker has a task, and the CPU of
--- sleeping flows. details.md describes the method.
+-- sleeping flows. README.md describes the method.
 --
---   make bench-tasks      Settings by environment: TASKS=300000 WORKERS=2 REPS=3 ORDERS=1000 FLOWS=100000 SECS=10
+--   make bench-tasks      Settings by environment: TASKS=300000 WORKERS=2 REPS=3 ORDERS=1000 FLOWS=100000 SECS=5
 local client, sys = require 'tidelock.client', require 'tidelock.sys'
 local measure, report = require 'measure', require 'report'
 
@@ -100,7 +100,7 @@ local function measure_rest(c, flows)
   cluster:wait_equal { within = 60000 }
   sys.sleep(LEASE_S + 1)
   local before, window = assert(c:status()).last, measure.begin(pids)
-  sys.sleep(measure.setting('SECS', 10))
+  sys.sleep(measure.setting('SECS', 5))
   print(('%s sleeping flows: %.2f %% of a core per node, %d log entries'):format(report.thousands(flows),
     measure.finish(window).own / #pids * 100, assert(c:status()).last - before))
 end
@@ -110,7 +110,6 @@ local ok, why = pcall(function()
   local c, follower = assert(client.new(leader:address(), { timeout = 60000 })), nil
   cluster:wait_equal {}
   for i, node in ipairs(cluster:nodes()) do pids[i], follower = node.pid, node ~= leader and node or follower end
-  measure_rest(c, 0)
   measure_delay(leader, leader)
   measure_delay(leader, follower)
   measure_rate(leader, c)

@@ -4,7 +4,7 @@
 --   bank:run{ alpha = 1.5, clients = 64, pipeline = 40, seconds = 10 }         -> { transfers_s, p50_us, p99_us }
 --   bank:total()                                                               the sum of all accounts
 --   peers.close()                                                              ends the one that was started last, also if it failed to
-local sys, bench, measure = require 'tidelock.sys', require 'bench', require 'measure'
+local sys, json, measure = require 'tidelock.sys', require 'tidelock.json', require 'measure'
 
 local peers, opened = {}, nil
 
@@ -16,6 +16,16 @@ end
 local output, wait = measure.output, measure.wait
 
 -- --- tidelock: examples/bank.lua ---
+
+--- Runs `tidelock bench`. Raises an error if a request failed.
+---@param words string
+---@return table result
+local function bench(words)
+  local said = output(('%s bench --json %s'):format(sys.exe(), words))
+  local read, result = pcall(json.decode, said)
+  if not read or not result.requests_s or result.failed > 0 then error(('bench %s: %s'):format(words, said), 0) end
+  return result
+end
 
 local tidelock = {}
 tidelock.__index = tidelock

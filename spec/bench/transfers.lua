@@ -2,21 +2,17 @@
 --
 --   make bench-transfers       (or: tidelock run spec/bench/transfers.lua LOADGEN)
 --
--- By environment: SECS=10 a run, REPS=3 rounds, ACCOUNTS=100000, CLIENTS=64, PIPELINE=40, PEERS="tidelock redis etcd". ALPHAS="0 1.5": how
+-- By environment: SECS=3 a run, REPS=3 rounds, ACCOUNTS=100000, CLIENTS=64, PIPELINE=40, PEERS="tidelock redis etcd". ALPHAS="0 1.5": how
 -- accounts are drawn; account k comes in proportion to 1 / k^alpha. In each round, each peer starts, gets its accounts, runs and ends, so none
 -- runs beside another; every second round goes backwards. In the end the sum of all accounts must be as it was.
 local measure, peers, report = require 'measure', require 'transfer_peers', require 'report'
 
 local setting = measure.setting
-local load = { seconds = setting('SECS', 10), clients = setting('CLIENTS', 64), pipeline = setting('PIPELINE', 40) }
+local load = { seconds = setting('SECS', 3), clients = setting('CLIENTS', 64), pipeline = setting('PIPELINE', 40) }
 local how = { program = assert(arg[1], 'which loadgen?'), accounts = setting('ACCOUNTS', 100000), balance = 1000000000 }
 local rounds, names, alphas = setting('REPS', 3), {}, {}
 for name in (os.getenv 'PEERS' or 'tidelock redis etcd'):gmatch '%l+' do names[#names + 1] = name end
 for alpha in (os.getenv 'ALPHAS' or '0 1.5'):gmatch '[%d.]+' do alphas[#alphas + 1] = tonumber(alpha) end
-
--- Of one node of SpacetimeDB Standalone, by its own README (templates/keynote-2), with 64 clients and 40 requests out on each, in 300 s.
-local PUBLISHED = { [0] = { 279024, 8, 12 }, [1.5] = { 303919, 7, 11 } }
-local THEIR_MACHINE = 'Intel i9-14900K, 24 cores, 128 GB, its clients on the same machine'
 
 local titles = { tidelock = 'tidelock, three nodes', redis = 'Redis with Lua, one node', etcd = 'etcd, three nodes' }
 
@@ -46,14 +42,11 @@ local function print_all(results, before)
       local function ms(field) return ('%.1f'):format(report.spread(list, field) / 1000) end
       report.row { alpha, titles[name], report.whole(list, 'transfers_s'), ms 'p50_us', ms 'p99_us' }
     end
-    local published = PUBLISHED[alpha]
-    if published then report.row { alpha, 'SpacetimeDB, one node, as published *', report.thousands(published[1]), unpack(published, 2) } end
   end
   report.machine()
   print(('- medians of %d rounds of %d s (lowest to highest); %d accounts; %d clients on the same cores, with %d requests out on each')
     :format(rounds, load.seconds, how.accounts, load.clients, load.pipeline))
   print(('- load average %.1f before'):format(before))
-  print('- \\* on another machine: ' .. THEIR_MACHINE)
 end
 
 local results, before = {}, measure.load_average()

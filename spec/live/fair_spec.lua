@@ -1,4 +1,4 @@
--- The limits of end users at real nodes: rate, connections, new guests and live queries. spec/bench/users.lua measures their effect.
+-- The limits of end users at real nodes: rate, connections, new guests and live queries. `make bench-visitors` measures their effect.
 local processes = require 'spec.support.processes'
 local users = require 'spec.support.users'
 

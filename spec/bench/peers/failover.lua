@@ -65,10 +65,10 @@ local function print_table()
       print(('| %s | %s | %s |'):format(label, peer, table.concat(cells, ' | ')))
       label = ''
     end
-    if #lists == 2 then
+    for i = 2, #lists do
       local cells = {}
-      for j, share in ipairs(shares) do cells[j] = ('**%.2f**'):format(at(lists[1], share) / at(lists[2], share)) end
-      print(('| | %s / %s | %s |'):format(peers[1], peers[2], table.concat(cells, ' | ')))
+      for j, share in ipairs(shares) do cells[j] = ('**%.2f**'):format(at(lists[1], share) / at(lists[i], share)) end
+      print(('| | %s / %s | %s |'):format(peers[1], peers[i], table.concat(cells, ' | ')))
     end
   end
 end

@@ -4,7 +4,7 @@
 package.path = arg[0]:gsub('[^/]*$', '') .. '../?.lua;' .. package.path
 local json, report = require 'tidelock.json', require 'report'
 
-local names = { libraft = 'C raft', redis = 'Redis, one node' }
+local names = { redis = 'Redis, one node' }
 local peers, found = {}, {}
 for line in io.lines(arg[1]) do
   local one = json.decode(line)
@@ -20,22 +20,19 @@ local heads = { '' }
 for i, peer in ipairs(peers) do heads[i + 1] = names[peer] or peer end
 report.head(heads)
 for _, row in ipairs {
-  { 'all nodes killed: ms until the first right read', 'all', 'failover_ms', report.whole },
-  { 'a follower killed: ms until its first right read', 'follower', 'failover_ms', report.whole },
-  { 'resident MB of the largest node, empty', 'empty', 'rss_kib', megabytes },
-  { 'resident MB with the rows', 'filled', 'rss_kib', megabytes },
-  { 'resident MB after a restart with the rows', 'restarted', 'rss_kib', megabytes },
-  { 'idle CPU of all nodes, % of a core, empty', 'empty', 'cpu', percent },
-  { 'with the rows', 'filled', 'cpu', percent },
+  { 'all nodes killed: ms until the first right read', 'all', 'first_ms', report.whole },
+  { 'a follower killed: ms until its first right read', 'follower', 'first_ms', report.whole },
+  { 'resident MB of the largest node', 'filled', 'rss_kib', megabytes },
+  { 'resident MB after a restart', 'restarted', 'rss_kib', megabytes },
+  { 'idle CPU of all nodes, % of a core', 'filled', 'cpu', percent },
   { 'MB on the disk of a node', 'disk', 'kib', megabytes },
 } do
-  local cells, any = { row[1] }, false
+  local cells = { row[1] }
   for i, peer in ipairs(peers) do
     local list = found[peer][row[2]]
-    cells[i + 1] = list and list[1][row[3]] and row[4](list, row[3]) or '-'
-    any = any or cells[i + 1] ~= '-'
+    cells[i + 1] = list and row[4](list, row[3]) or '-'
   end
-  if any then report.row(cells) end
+  report.row(cells)
 end
 report.machine()
 for line in io.lines(arg[2]) do print(line) end

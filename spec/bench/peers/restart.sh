@@ -1,20 +1,17 @@
 #!/usr/bin/env bash
-# spec/bench/peers/restart.sh: tidelock beside its peers at rest: memory and CPU, empty and with a million rows; and how long a restart takes.
+# spec/bench/peers/restart.sh: tidelock beside its peers at rest: memory and CPU, with a million rows; and how long a restart takes.
 #
-#   make bench-restart      PEERS="tidelock etcd libraft redis", REPS=3 restarts of each kind, TMPDIR: the disk
+#   make bench-restart      REPS=3 restarts of each kind, TMPDIR: the disk
+#     PEERS="tidelock etcd redis" also baseline with BASELINE=PROGRAM
 #     ENTRIES=1000000 VALUE=64    rows, and bytes of each value; values of another size are random text
-#     STATE=1GB                   means ENTRIES=250000 VALUE=4096 PEERS="tidelock etcd redis"
-#     REST=7                      seconds for which a peer has done next to nothing before the first kill; 0: no rest, and no figures of memory
-#     IDLE=10                     seconds in which the CPU at rest is measured; 0: it is not, nor is the empty cluster
+#     REST=7                      seconds for which a peer has done next to nothing before the first kill
+#     IDLE=5                      seconds in which the CPU at rest is measured
 #
 # One peer runs after the other, alone. `restarts` in lib.sh says what each goes through. The figures go to restart.jsonl beside the
 # programs, then restart.lua prints them.
-case ${STATE:-} in
-  1GB) ENTRIES=${ENTRIES:-250000} VALUE=${VALUE:-4096} PEERS=${PEERS:-tidelock etcd redis};;
-  ?*) echo "STATE=$STATE is not known: give STATE=1GB, or ENTRIES and VALUE" >&2; exit 2;; esac
-export TMPDIR=${TMPDIR:-$BIN} ENTRIES=${ENTRIES:-1000000} VALUE=${VALUE:-64} REST=${REST:-7} IDLE=${IDLE:-10} REPS=${REPS:-3}
+export TMPDIR=${TMPDIR:-$BIN} ENTRIES=${ENTRIES:-1000000} VALUE=${VALUE:-64} REST=${REST:-7} IDLE=${IDLE:-5} REPS=${REPS:-3}
 . "$(dirname "$0")/turns.sh"
-PEERS=${PEERS:-tidelock etcd libraft redis}
+PEERS=${PEERS:-tidelock etcd redis}
 results restart.jsonl restart.txt
 
 begin

@@ -7,16 +7,16 @@ local report = require 'report'
 local spread, thousands = report.spread, report.thousands
 
 local names = { etcd = 'etcd', libraft = 'C raft', redis = 'Redis, one node' }
--- Peers that differ from another one in one thing
+-- Peers that differ from tidelock in one thing
 local variants = {
-  { peer = 'tidelock-tls', of = 'tidelock', name = 'tidelock with TLS' }, { peer = 'etcd-tls', of = 'etcd', name = 'etcd with TLS' },
-  { peer = 'resp', of = 'tidelock', name = 'tidelock by RESP' }, { peer = 'http', of = 'tidelock', name = 'tidelock by HTTP' },
-  { peer = 'baseline', of = 'tidelock', name = 'baseline' },
-  { peer = 'websocket', of = 'tidelock', name = 'tidelock by WebSocket' },
+  { peer = 'tidelock-tls', name = 'tidelock with TLS' },
+  { peer = 'resp', name = 'tidelock by RESP' }, { peer = 'http', name = 'tidelock by HTTP' },
+  { peer = 'baseline', name = 'baseline' },
+  { peer = 'websocket', name = 'tidelock by WebSocket' },
 }
 local is_variant = {}
 for _, variant in ipairs(variants) do is_variant[variant.peer] = true end
-local peers, rows, seen, runs, limits, others, bad = {}, {}, {}, {}, {}, {}, {}
+local peers, rows, seen, runs, others, bad = {}, {}, {}, {}, {}, {}
 
 local function add(to, key, value)
   to[key] = to[key] or {}
@@ -26,8 +26,7 @@ end
 local function read(path)
   for line in io.lines(path) do
     local function field(name) return tonumber(line:match('"' .. name .. '":([-%d.]+)')) end
-    local limit, peer = line:match('"limit":"([%w_]+)"'), line:match('"peer":"([%w-]+)"')
-    if limit then add(limits, limit, field('p50_us')) end
+    local peer = line:match('"peer":"([%w-]+)"')
     if peer then
       local outstanding = field('outstanding')
       local key = peer .. ' ' .. outstanding
@@ -108,41 +107,23 @@ end
 local function print_variants()
   local heads, shown = { 'outstanding' }, {}
   for _, variant in ipairs(variants) do
-    if seen[variant.peer] and seen[variant.of] then
+    if seen[variant.peer] and seen.tidelock then
       shown[#shown + 1] = variant
-      for _, head in ipairs { variant.name, '/ ' .. variant.of, 'CPU / ' .. variant.of } do heads[#heads + 1] = head end
+      for _, head in ipairs { variant.name, '/ tidelock', 'CPU / tidelock' } do heads[#heads + 1] = head end
     end
   end
   if #shown == 0 then return end
-  print('\nWhat TLS and other protocols cost: the same figures, beside those of the same peer without TLS, tidelock by MessagePack-RPC;\n'
+  print('\nWhat TLS and other protocols cost: the same figures, beside those of MessagePack-RPC without TLS;\n'
     .. 'first commands a second, then CPU time of all nodes for a command.\n')
   report.head(heads)
   for _, outstanding in ipairs(rows) do
     local cells = { thousands(outstanding) }
     for _, variant in ipairs(shown) do
       cells[#cells + 1] = figures(variant.peer .. ' ' .. outstanding)
-      cells[#cells + 1] = ratio(variant.peer, variant.of, outstanding, 'rate')
-      cells[#cells + 1] = ratio(variant.peer, variant.of, outstanding, 'cpu')
+      cells[#cells + 1] = ratio(variant.peer, 'tidelock', outstanding, 'rate')
+      cells[#cells + 1] = ratio(variant.peer, 'tidelock', outstanding, 'cpu')
     end
     report.row(cells)
-  end
-end
-
--- The aim: p50 at one client < 1.5 x (one synced append + two round trips). A round trip has two costs: between
--- processes on one core, and across cores, where an idle one has to wake. The first makes the harder aim.
-local function print_aim()
-  local p50 = middle('tidelock 1', 'p50')
-  if not (p50 and limits.trip_1) then return end
-  print(('\np50 of tidelock with one outstanding: %.0f us. The aim is less than 1.5 x (one synced append + two round trips).\n')
-    :format(p50))
-  print('| synced append, us | round trip, us | aim, us | p50 / (append + two trips) | |\n|---|---|---|---|---|')
-  for _, writers in ipairs { { 'append_3', 'three writers at once, as three nodes on one disk' }, { 'append_1', 'one writer' } } do
-    for _, cores in ipairs { { 'trip_1', 'on one core' }, { 'trip_2', 'across cores' } } do
-      local append, trip = spread(limits[writers[1]]), spread(limits[cores[1]])
-      local floor = append + 2 * trip
-      print(('| %.1f, %s | %.1f, %s | %.0f | %.2f | %s |'):format(append, writers[2], trip, cores[2], 1.5 * floor, p50 / floor,
-        p50 < 1.5 * floor and 'reached' or 'missed'))
-    end
   end
 end
 
@@ -152,7 +133,6 @@ print('Durable commands a second (p50, p99 in us), and tidelock / peer from runs
 print_table()
 print_cpu()
 print_variants()
-print_aim()
 report.machine()
 for line in io.lines(arg[2]) do print(line) end
 local mid, _, high = spread(others[1])

@@ -3,7 +3,7 @@
 # DOOR: how the client calls them: rpc, resp, websocket or http. KEY=1: a cluster with a key, so all connections are encrypted, also between
 # the nodes, and the client shows a token.
 . "$(dirname "$0")/lib.sh"
-TIDELOCK=${PROGRAM:-$BIN/../tidelock}; TB=${TB:-17400}; HB=100; EL=1000; declare -A NODE
+TIDELOCK=$PROGRAM; TB=${TB:-17400}; HB=100; EL=1000; declare -A NODE
 MACHINE=$HERE/../../../examples/kv.lua; [ "${PARTS:-serve}" = around ] && MACHINE=$HERE/tally.lua
 port() { echo $((TB + $1)); }
 at() { echo 127.0.0.1:$((TB + $1)); }
@@ -34,7 +34,7 @@ awake() { settled || return; LOAD=(-p "$DOOR" -P $((TB + $(leader))))
   [ -n "${KEY:-}" ] && LOAD+=(-T "$DATA/cluster.crt" -u "$DATA/token")
   return 0; }
 if [ "${PARTS:-serve}" = restarts ]; then
-  READ=(-p rpc -a kv.get -v 0 -e "$LAST_VALUE"); FOLLOWER_READ=("${READ[@]}"); restarts tidelock; fi
+  READ=(-p rpc -a kv.get -v 0 -e "$LAST_VALUE"); FOLLOWER_READ=("${READ[@]}"); restarts "${PEER:-tidelock}"; fi
 awake || exit 1
 [ -z "${KEY:-}" ] || "$TIDELOCK" token add bench --role kv=write --to "$TO" > "$DATA/token" || exit 1
 serve

@@ -6,14 +6,13 @@ declare -A ASK ANSWER
 results() { RESULTS=$BIN/$1; CONDITIONS=$BIN/$2; : > "$RESULTS"; : > "$CONDITIONS"; }
 say() { echo "- $*" >> "$CONDITIONS"; }
 version() { case $1 in
-  tidelock) echo "tidelock $("$BIN/../tidelock" version | awk 'NR==1{print $2}'), three nodes, Lua";;
+  tidelock) echo "tidelock $("$PROGRAM" version | awk 'NR==1{print $2}'), three nodes, Lua";;
   tidelock-tls) echo "with a key: all connections by TLS 1.3, and the client shows a token";;
   baseline) echo "baseline: tidelock $("$BASELINE" version | awk 'NR==1{print $2}')";;
   resp) echo "by a Redis client: KV.SET";;
   websocket) echo "by WebSocket, as JSON";;
   http) echo "by HTTP/1.1: POST /v1/kv/set, a connection for each request";;
   etcd) echo "etcd $(etcd --version | awk 'NR==1{print $3}'), three nodes";;
-  etcd-tls) echo "with TLS for clients and between nodes";;
   libraft) echo "C raft $(dpkg-query -W -f '${Version}' libraft-dev), three nodes, batched, Nagle off, no Lua";;
   redis) echo "Redis $(redis-server --version | sed 's/.*v=\([0-9.]*\).*/\1/'), EVALSHA, one node, fsync always";; esac; }
 # begin : notes what runs already, and says who is measured
@@ -21,7 +20,7 @@ begin() { local p all=; for p in $PEERS; do all="$all${all:+; }$(version "$p")";
   say "$all"; LOAD_BEFORE=$(load1); SECONDS=0; others > "$DATA/before"; : > "$DATA/later"; }
 # report SCRIPT : ends the conditions, and has the script print them and the figures
 report() { what_else "$LOAD_BEFORE"; say "the whole took $SECONDS s"
-  "$BIN/../tidelock" run "$HERE/$1" "$RESULTS" "$CONDITIONS"; }
+  "$PROGRAM" run "$HERE/$1" "$RESULTS" "$CONDITIONS"; }
 
 # launch PEER PARTS : starts its script; it waits for lines on ASK[PEER] and answers on ANSWER[PEER]
 launch() { mkfifo "$DATA/$1.ask" "$DATA/$1.answer"

@@ -174,7 +174,7 @@ void connection_answered(struct connection *connection, uint32_t id, bool ok)
         counts.refused++;
         return;
     }
-    if (options.victim > 0 && counts.first_port == 0 && (options.expected == NULL || counts.seen)) {
+    if (options.probing && counts.first_port == 0 && (options.expected == NULL || counts.seen)) {
         counts.first_port = options.ports[connection->index % options.ports_count];
         counts.first_ns = now;
     }

@@ -90,7 +90,7 @@ static void prepare(void)
 {
     bool put = strcmp(options.action, "put") == 0;
     options.pairs = strcmp(options.action, "transfer") == 0;
-    buffer_append(&headers, options.trusted != NULL ? "\x83\x87" : "\x83\x86", 2); /* :method POST, :scheme */
+    buffer_append(&headers, "\x83\x86", 2); /* :method POST, :scheme */
     header(4, ":path",
            options.pairs ? "/etcdserverpb.KV/Txn"
            : put         ? "/etcdserverpb.KV/Put"
@@ -197,8 +197,6 @@ static void request(struct connection *connection)
         protobuf_bytes(body, 0x0a, request_key);
     if (strcmp(options.action, "put") == 0)
         protobuf_bytes(body, 0x12, request_value);
-    else if (strcmp(options.action, "sget") == 0)
-        buffer_append(body, "\x38\x01", 2); /* serializable: any node, what it has */
     send_body(connection, body);
 }
 
@@ -294,7 +292,7 @@ static void take_frame(struct connection *connection, uint8_t type, uint8_t flag
         }
         break;
     case GOAWAY:
-        if (options.victim == 0 && options.event == NULL)
+        if (!options.probing && options.event == NULL)
             die("GOAWAY");
         connection->up = false;
         break;
@@ -320,10 +318,5 @@ static size_t answers(struct connection *connection, struct slice in)
     return used;
 }
 
-const struct protocol protocol_etcd = {.name = "etcd",
-                                       .action = "put",
-                                       .alpn = "\2h2",
-                                       .prepare = prepare,
-                                       .hello = hello,
-                                       .request = request,
-                                       .answers = answers};
+const struct protocol protocol_etcd = {
+    .name = "etcd", .action = "put", .prepare = prepare, .hello = hello, .request = request, .answers = answers};

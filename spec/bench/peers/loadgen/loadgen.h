@@ -40,7 +40,6 @@ struct connection {
 struct protocol {
     const char *name;
     const char *action;                           /* what -a says if it is not given */
-    const char *alpn;                             /* what TLS calls it, its size first; or NULL */
     void (*prepare)(void);                        /* once, or NULL */
     void (*hello)(struct connection *connection); /* after each connect, or NULL */
     void (*request)(struct connection *connection);
@@ -75,7 +74,7 @@ struct options {
     const char *watched; /* processes whose CPU time is printed, or NULL */
     bool in_sequence;    /* keys count up, instead of random ones */
     uint64_t key_first;
-    int victim;               /* > 0: failover, this pid is killed; 1: nobody is */
+    bool probing;             /* only the time of the first success counts */
     const char *expected;     /* failover: a text that the first good answer has, or NULL */
     const char *event;        /* around: this command runs while all is written to, or NULL */
     const char *acknowledged; /* around: the file of acknowledged keys */
@@ -141,8 +140,8 @@ bool samples_save(void);
 double latency_us(double share);
 double latency_max_us(void);
 
-/* failover.c: kills the victim, and says when a survivor answers well. -> exit code */
-int failover(int epoll);
+/* probe.c: says when a node first answers well. -> exit code */
+int probe(int epoll);
 
 /* around.c: runs a command beside writes, and says how long none was acknowledged. -> exit code */
 int around(int epoll);

@@ -15,9 +15,9 @@
  *   -u FILE       rpc: the token in it is shown once a connection
  *   -S            websocket: each connection opens a session, and sends its commands in it
  *   -l FILE       a line for each answer: when its request was due, sent and answered, in us of the monotonic clock
- *   -a TEXT       rpc: command; http: path; etcd: put get sget transfer; raw: w r l; resp: words with {k} {v}, {o}: another key
+ *   -a TEXT       rpc: command; http: path; etcd: put get transfer; resp: words with {k} {v}, {o}: another key
  *   -C PID,...    prints how many cores these processes used during the run, too: all, and the first one
- *   -X PID        failover: kill PID (1: nobody), then ask each port every 5 ms; the time of the first success
+ *   -X            ask each port every 5 ms; the time of the first success
  *   -e TEXT       for -X: an answer is a success only once TEXT has come
  *   -E COMMAND    run it while a write goes out each ms; the longest time without an acknowledged one. Give -q, too
  *   -A FILE       for -E: the keys that were acknowledged, a line each
@@ -154,7 +154,7 @@ static void read_option(int letter)
         options.expected = optarg;
         break;
     case 'X':
-        options.victim = atoi(optarg);
+        options.probing = true;
         break;
     default:
         exit(2);
@@ -164,7 +164,7 @@ static void read_option(int letter)
 static void read_options(int count, char **words)
 {
     int letter;
-    while ((letter = getopt(count, words, "p:P:c:d:t:n:k:v:V:K:z:b:r:l:a:T:u:C:qRSX:e:E:A:")) != -1)
+    while ((letter = getopt(count, words, "p:P:c:d:t:n:k:v:V:K:z:b:r:l:a:T:u:C:qRSXe:E:A:")) != -1)
         read_option(letter);
     if (options.protocol == NULL || options.ports_count == 0)
         die("-p and -P are needed");
@@ -349,8 +349,8 @@ int main(int count, char **words)
     signal(SIGPIPE, SIG_IGN);
     read_options(count, words);
     int epoll = epoll_create1(EPOLL_CLOEXEC);
-    if (options.victim > 0)
-        return failover(epoll);
+    if (options.probing)
+        return probe(epoll);
     if (options.event != NULL)
         return around(epoll);
     struct connection *connections = mem_zalloc((size_t)options.connections, sizeof *connections);

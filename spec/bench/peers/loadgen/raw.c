@@ -1,6 +1,6 @@
 /* spec/bench/peers/loadgen/raw.c - raftnode.c: the smallest framing there can be.
  *
- * Request: u32 size of what follows the id, u32 id, 'w', 'r' or 'l', u8 size of the key, key, value. Answer: u32 id,
+ * Request: u32 size of what follows the id, u32 id, 'w', u8 size of the key, key, value. Answer: u32 id,
  * u32 status, 0 for ok. Numbers in the machine's order. */
 #include <string.h>
 
@@ -8,15 +8,13 @@
 
 static void request(struct connection *connection)
 {
-    bool write = options.action[0] == 'w';
-    uint32_t size = (uint32_t)(2 + request_key.size + (write ? request_value.size : 0));
+    uint32_t size = (uint32_t)(2 + request_key.size + request_value.size);
     buffer_append(&connection->out, &size, 4);
     buffer_append(&connection->out, &connection->next_id, 4);
     buffer_append_byte(&connection->out, (uint8_t)options.action[0]);
     buffer_append_byte(&connection->out, (uint8_t)request_key.size);
     buffer_append(&connection->out, request_key.data, request_key.size);
-    if (write)
-        buffer_append(&connection->out, request_value.data, request_value.size);
+    buffer_append(&connection->out, request_value.data, request_value.size);
 }
 
 static size_t answers(struct connection *connection, struct slice in)

@@ -62,7 +62,7 @@ static size_t value_size(struct slice in, bool *refused)
         return 0;
     size_t size = (size_t)(end - in.data) + 1;
     if (in.data[0] == '-') {
-        if (options.victim == 0 && counts.refused < 3)
+        if (!options.probing && counts.refused < 3)
             fprintf(stderr, "%.*s", (int)size, (const char *)in.data);
         *refused = true;
     }

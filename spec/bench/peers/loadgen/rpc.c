@@ -17,7 +17,7 @@ static bool read_answer(struct slice answer, uint64_t *id)
     if (pack_read_array(&reader, &count) != STATUS_OK || count < 4 || pack_read_u64(&reader, &type) != STATUS_OK ||
         type != 1 || pack_read_u64(&reader, id) != STATUS_OK || pack_read(&reader, &error) != STATUS_OK)
         die("an answer that is none");
-    if (error.type != PACK_NIL && options.event == NULL && options.victim == 0 && counts.refused < 3)
+    if (error.type != PACK_NIL && options.event == NULL && !options.probing && counts.refused < 3)
         fprintf(stderr, "refused: an error of MessagePack type %d\n", (int)error.type);
     return error.type == PACK_NIL;
 }

@@ -1,4 +1,4 @@
-/* spec/bench/peers/loadgen/tls.c - TLS 1.3 for any protocol, with OpenSSL. One handshake a connection; nothing is resumed. */
+/* spec/bench/peers/loadgen/tls.c - TLS 1.3, with OpenSSL. One handshake a connection; nothing is resumed. */
 #include <errno.h>
 #include <string.h>
 
@@ -22,13 +22,11 @@ static SSL_CTX *make_context(void)
 void tls_begin(struct connection *connection)
 {
     static SSL_CTX *context;
-    const char *alpn = options.protocol->alpn;
     if (context == NULL)
         context = make_context();
     SSL_free(connection->tls); /* of a connection before this one */
     connection->tls = SSL_new(context);
-    if (connection->tls == NULL || SSL_set_fd(connection->tls, connection->fd) != 1 ||
-        (alpn != NULL && SSL_set_alpn_protos(connection->tls, (const uint8_t *)alpn, (unsigned)strlen(alpn)) != 0))
+    if (connection->tls == NULL || SSL_set_fd(connection->tls, connection->fd) != 1)
         die("OpenSSL cannot begin");
     if (SSL_connect(connection->tls) != 1)
         die("TLS: the peer does not speak it, or its certificate is not trusted");
