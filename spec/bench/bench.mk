@@ -61,6 +61,10 @@ bench-snapshot: $(PROGRAM) $(LOADGEN) build/.redis-deps ## latency during a snap
 bench-growth: $(PROGRAM) $(LOADGEN) ## writes as rows, values, nodes and clients grow, and reads at the leader and at a follower
 	@$(RUN_BENCH) spec/bench/growth.lua $(LOADGEN)
 
+bench-clients: $(PROGRAM) ## a thousand JavaScript clients with sessions and live queries (SECS=10 RATE=500)
+	@sh spec/support/npm/install.sh > /dev/null
+	@$(BENCH) node spec/bench/clients.mjs $(PROGRAM) $(or $(SECS),10) $(or $(RATE),500)
+
 bench-board: $(PROGRAM) ## the bytes and the delays of a live query of 500 cards on a slow link (SECS=20)
 	@sh spec/support/npm/install.sh > /dev/null
 	@$(BENCH) node spec/bench/board.mjs $(PROGRAM) $(or $(SECS),20)
