@@ -63,7 +63,8 @@ async function write({ id, db, sent }) {
   commands.push(performance.now() - began)
 }
 
-const cpuUs = pid => readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ').slice(11, 13).reduce((sum, n) => sum + n * US_PER_TICK, 0)
+const stat = pid => readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ')
+const cpuUs = pid => stat(pid).slice(11, 13).reduce((sum, ticks) => sum + ticks * US_PER_TICK, 0)
 const cpu = () => [nodes.reduce((sum, node) => sum + cpuUs(node.pid), 0), cpuUs(process.pid)]
 const percentiles = list => [0.5, 0.99].map(share => Float64Array.from(list).sort()[Math.ceil(list.length * share) - 1].toFixed(1))
 const allSeen = () => clients.every(({ room, seen }) => seen.every((count, seat) => count === clients[room * SEATS + seat].sent.length))
@@ -94,5 +95,5 @@ console.log(await measure(`${rate} a second`, async (client, began, ends) => {
 console.log(await measure('highest', async (client, _, ends) => { while (performance.now() < ends) await write(client) }))
 for (const { db, room } of clients) await db.rooms.room(room)
 assert(allSeen(), 'a write was lost')
-console.log('\nNo write was lost or duplicated. One JavaScript thread runs all clients: near one core, it limits the rate and adds to the times.')
+console.log('\nNo write was lost or duplicated. One JavaScript thread runs all clients: near one core, it is the bottleneck.')
 process.exit(0)
