@@ -65,22 +65,14 @@ local function to_array(lines, cli)
 end
 
 local function to_csv(rows, schema, for_spreadsheet, cli)
-  local function each_row(f)
+  local function each_piece(f)
+    local rest = ''
     rows:seek 'set'
-    local bytes, at = '', 1
-    for piece in rows:lines(65536) do
-      bytes, at = bytes:sub(at) .. piece, 1
-      local after, row = wire.unpack_at(bytes, at)
-      while after do
-        f(row[1], row[2], row[3])
-        at, after, row = after, wire.unpack_at(bytes, after)
-      end
-      if after == nil then break end
-    end
-    if at <= #bytes then cli.stop(1, 'a row is nested too deeply for CSV: use --format jsonl') end
+    for piece in rows:lines(65536) do rest = f(rest .. piece) end
+    if rest ~= '' then cli.stop(1, 'a temporary file ends within a row') end
   end
   local file, put = converted(cli)
-  local ok, err = pcall(cells.export, schema, each_row, put, for_spreadsheet)
+  local ok, err = pcall(cells.export, schema, each_piece, put, for_spreadsheet)
   if ok then return file end
   if type(err) == 'table' and err.message then cli.stop(1, err.message) end
   error(err, 0)

@@ -170,6 +170,12 @@ function cell.write(value, field)
   return text and quoted(text)
 end
 
+--- For each type, the classes of values for which append_cell (src/cli/bind_text.c) writes the same cell as `write`. b: booleans. i, f: whole
+--- and other numbers without an exponent. w: strings that need no apostrophe. t: the same, but they may look like a number or a boolean.
+--- The class - is an absent value, which depends on the column.
+---@type table<string, string>
+cell.CLASSES = { text = 'wt', chars = 'wt', key = 'w', any = 'wbif', bool = 'b', int = 'i', ms = 'i', number = 'if' }
+
 --- Works like `write`, but puts an apostrophe before all text that a spreadsheet might convert. Which texts are dates, amounts or formulas
 --- depends on the program and its language, so only words without digits stay bare. Byte 239 begins the full-width = + - and @.
 ---@param value tidelock.value

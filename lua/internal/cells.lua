@@ -2,6 +2,7 @@
 -- rules; internal/cell.lua converts single cells.
 local cell, schemas, wire = require 'internal.cell', require 'internal.schema', require 'tidelock.wire'
 local column_types, escape, new_table = require 'internal.column_types', require 'internal.escape', require 'table.new'
+local csv_lines = require 'tidelock.text_file'.csv_lines
 
 local cells = {}
 
@@ -284,19 +285,25 @@ function cells.caller(declaration, reader, options)
 end
 
 -- Reads all rows. -> the title of the key's column, the names of all fields (nil: some rows are no records), whether a row expires
-local function survey(row, each_row)
+local function survey(row, each_piece)
   local kinds, found, records, expiring, own_key = {}, {}, row.fields ~= nil, false, declared(row, 'key')
-  each_row(function(key, value, expires)
+  local layout, title = { '' }, 'key' ---@type table, string
+  local function take(_, key, value, expires)
     kinds[type(key) == 'string' and key:find '^%d+$' and 'digits' or type(key)], expiring = true, expiring or expires ~= nil
     records = records and type(value) == 'table' and value[1] == nil and (next(value) ~= nil or wire.pack(value) == '\128')
       and (not own_key or value[own_key.name] == key)
     for name in pairs(records and value or OPEN.fields) do
-      if not found[name] then found[name], found[#found + 1] = true, name end
+      if not found[name] then found[name], found[#found + 1], layout[name] = true, name, 0 end
     end
     records = records and #found <= COLUMNS_MAX
-  end)
-  local mixed = kinds.table or kinds.boolean or kinds.number and (kinds.string or kinds.digits)
-  local title = own_key and 'key' or mixed and 'key:any' or kinds.number and 'key:number' or kinds.digits and 'key:text' or 'key'
+    local mixed = kinds.table or kinds.boolean or kinds.number and (kinds.string or kinds.digits)
+    local kind = mixed and 'any' or kinds.number and 'number' or kinds.digits and 'text' or 'key'
+    title = (own_key or kind == 'key') and 'key' or 'key:' .. kind
+    -- csv_lines skips the rows that fit this layout, because they cannot change the result.
+    layout[1], layout[true], layout[false] = own_key and records and '' or cell.CLASSES[kind], expiring and 0 or nil, not records and 0 or nil
+    return ''
+  end
+  each_piece(function(bytes) return (csv_lines(bytes, layout, take, '')) end)
   if not records then return title, nil, expiring end
   for name in pairs(row.fields) do found[name] = true end
   if own_key then found[own_key.name] = nil end
@@ -322,37 +329,35 @@ end
 --- Writes rows as CSV, with a column for each field; if the fields cannot be columns, with one column for whole rows. Raises { message } at a
 --- row that `importer` would not read back.
 ---@param schema? string
----@param each_row fun(f: fun(key: tidelock.key, value: tidelock.value, expires: integer?)) is called twice
+---@param each_piece fun(f: fun(bytes: string): string) is called twice; f gets packed rows (map_export.h), and returns an incomplete one
 ---@param put fun(text: string) gets the file in pieces
 ---@param for_spreadsheet? boolean mark text, and begin with the byte order mark by which Excel recognizes UTF-8
-function cells.export(schema, each_row, put, for_spreadsheet)
+function cells.export(schema, each_piece, put, for_spreadsheet)
   local row = schema and schemas.row(schema) or OPEN
-  local key_title, names, expiring = survey(row, each_row)
+  local key_title, names, expiring = survey(row, each_piece)
   local header, columns, whole = plan_header(row, key_title, names, expiring)
   if not header then header, columns, whole = plan_header(row, key_title, nil, expiring) end
   assert(header and columns)
-  -- A string for each line would be slow: LuaJIT hashes only a few bytes of a string, so similar lines collide.
-  local parts, count, bytes, write, line_end = { table.concat(header, ','), '\r\n' }, 2, 0, cell.write, '\r\n'
-  if for_spreadsheet then parts[1], write, line_end = '\239\187\191' .. parts[1] .. ',' .. MARKED, cell.write_marked, ',\r\n' end
-  each_row(function(key, value, expires)
-    for i = 1, #columns do
-      local column, item = columns[i], key
-      if column == whole then item = value elseif column.name == EXPIRES then item = expires elseif i > 1 then item = value[column.name] end
-      local text
-      if item == nil then text = not keeps_empty(column) and '' or nil elseif item == '' and keeps_empty(column) then text = ''
-      else text = write(item, column.field) end
-      if not text then
-        fail(nil, nil, 'CSV cannot hold %s of the row %s: it is not UTF-8, or does not fit the schema; use JSON Lines (--format jsonl)',
-          shown(column.name), escape.line(wire.pack_json(wire.pack(key))))
-      end
-      parts[count + 1], parts[count + 2], count, bytes = text, ',', count + 2, bytes + #text + 1
-    end
-    parts[count] = line_end
-    if bytes < 65536 then return end
-    put(table.concat(parts, '', 1, count))
-    count, bytes = 0, 0
+  local layout, write, line_end = {}, for_spreadsheet and cell.write_marked or cell.write, for_spreadsheet and ',\r\n' or '\r\n'
+  if declared(row, 'key') then layout[declared(row, 'key').name] = 0 end
+  for i, column in ipairs(columns) do
+    local classes = (cell.CLASSES[column.field.type] or '') .. (keeps_empty(column) and '' or '-')
+    layout[i] = for_spreadsheet and classes:gsub('[wt]', '') or classes
+    if i > 1 then layout[column ~= whole and (column.name == EXPIRES or column.name)] = i end
+  end
+  local function write_cell(i, key, item)
+    local column = columns[i]
+    if i == 1 then item = key end
+    return item == '' and keeps_empty(column) and '' or item ~= nil and write(item, column.field)
+      or fail(nil, nil, 'CSV cannot hold %s of the row %s: it is not UTF-8, or does not fit the schema; use JSON Lines (--format jsonl)',
+        shown(column.name), escape.line(wire.pack_json(wire.pack(key))))
+  end
+  put((for_spreadsheet and '\239\187\191%s,' .. MARKED .. '\r\n' or '%s\r\n'):format(table.concat(header, ',')))
+  each_piece(function(bytes)
+    local rest, lines = csv_lines(bytes, layout, write_cell, line_end)
+    put(lines)
+    return rest
   end)
-  put(table.concat(parts, '', 1, count))
 end
 
 return cells

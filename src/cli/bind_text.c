@@ -2,15 +2,20 @@
  * cli/bind.h. */
 
 #include <errno.h>
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "base/check.h"
 #include "base/trace.h"
 #include "cli/bind.h"
 #include "wire/json_read.h"
+#include "wire/json_write.h"
+#include "wire/pack.h"
+#include "script/language/value.h"
 #include "script/module/source.h"
 
 enum { PIECE = 1 << 16, TEXT_MAX = 1 << 28 };
@@ -225,11 +230,102 @@ static int text_json_end(lua_State *L)
     return 0;
 }
 
+/* --- the inner loop of cells.export (lua/internal/cells.lua) ------------------------------------------------------------ */
+
+/* Appends the cell for a packed value if its class is among `classes` (cell.CLASSES). Otherwise returns false. */
+static bool append_cell(struct buffer *out, struct slice value, const char *classes)
+{
+    static const char class_of[PACK_MAP + 1] = {
+        [PACK_NIL] = '-', [PACK_BOOLEAN] = 'b', [PACK_INT] = 'i', [PACK_FLOAT] = 'f'};
+    struct pack_reader reader = pack_reader_make(value);
+    struct pack_item item = {.number = 1};
+    CHECK(pack_read(&reader, &item) == STATUS_OK);
+    const double size = fabs(item.type == PACK_INT ? (double)item.integer : item.number);
+    if (class_of[item.type] != 0)
+        return size < 1e14 && (size >= 1e-4 || item.type == PACK_INT) &&
+               strchr(classes, class_of[item.type]) != NULL &&
+               (item.type == PACK_NIL || json_write(out, value) == STATUS_OK);
+    const struct slice text = item.bytes;
+    if (text.size == 0 || text.data[0] < '0' || strchr("=@[{", text.data[0]) != NULL || !pack_is_utf8(text))
+        return false;
+    enum { QUOTED = 1, ESCAPED = 2 };
+    static const uint8_t needs[256] = {['"'] = ESCAPED, [','] = QUOTED,  [';'] = QUOTED, ['|'] = QUOTED,
+                                       ['\t'] = QUOTED, ['\r'] = QUOTED, ['\n'] = QUOTED};
+    size_t quotes = text.data[text.size - 1] == ' ';
+    for (size_t i = 0; i < text.size; i++)
+        quotes |= needs[text.data[i]];
+    /* strspn stops at the row's expiry, at the latest. */
+    const bool is_word =
+        strspn((const char *)text.data, text.data[0] <= '9' ? "0123456789.,+-eE" : "trufalseTRUFALSE") < text.size;
+    if (quotes >= ESCAPED || strchr(classes, is_word ? 'w' : 't') == NULL)
+        return false;
+    buffer_append(out, "\"", quotes);
+    buffer_append(out, text.data, text.size);
+    buffer_append(out, "\"", quotes);
+    return true;
+}
+
+/* Puts a value into the cell that the layout has for the name on top of the stack. Returns false if it has none. */
+static bool place(lua_State *L, struct slice *cells, struct slice value)
+{
+    lua_rawget(L, 2);
+    cells[lua_tointeger(L, -1)] = value;
+    const bool placed = !lua_isnil(L, -1);
+    lua_pop(L, 1);
+    return placed;
+}
+
+/* csv_lines(bytes, layout, write, line_end) -> the bytes of an incomplete last row, and the lines of the other rows
+ * (tools/replay/map_export.h). layout[i] has the classes of column i, and write(i, key, item, expires) returns its other
+ * cells. Column 1 is the key, but its `item` is the whole value. The layout also gives the column of each field by name, of
+ * the expiry at `true` and of a whole value at `false`; 0 omits the part. A row with any other part goes to `write`. */
+static int text_csv_lines(lua_State *L)
+{
+    static struct buffer out; /* static, because write may raise an error */
+    struct slice rest = slice_make(luaL_checkstring(L, 1), lua_objlen(L, 1)), key, value, expires, name;
+    const char *const line_end = luaL_checkstring(L, 4), *why = NULL;
+    const int count = (int)lua_objlen(L, 2);
+    struct slice *const cells = lua_newuserdata(L, (size_t)(count + 1) * sizeof *cells);
+    buffer_clear(&out);
+    for (struct pack_reader rows = pack_reader_make(rest);
+         pack_skip(&rows, PACK_SKIP_DEPTH, &key) == STATUS_OK &&
+         pack_skip(&rows, PACK_SKIP_DEPTH, &value) == STATUS_OK && pack_skip(&rows, 0, &expires) == STATUS_OK;
+         rest = pack_rest(&rows)) {
+        for (int i = 1; i <= count; i++)
+            cells[i] = i == 1 ? value : slice_text("\xC0");
+        struct pack_reader fields = pack_reader_make(value);
+        lua_pushboolean(L, false);
+        const bool whole = place(L, cells, value);
+        bool fits = whole || pack_read_map(&fields, &(uint32_t){0}) == STATUS_OK;
+        while (fits && !whole && pack_read_text(&fields, &name) == STATUS_OK) {
+            lua_pushlstring(L, (const char *)name.data, name.size);
+            fits = place(L, cells, pack_own_next(&fields));
+        }
+        lua_pushboolean(L, true);
+        fits &= place(L, cells, expires) || *expires.data == 0xC0;
+        for (int i = 1; i <= count; i++, lua_settop(L, 5)) {
+            lua_rawgeti(L, 2, i);
+            if (!fits || !append_cell(&out, i == 1 ? key : cells[i], lua_tostring(L, -1))) {
+                lua_pushvalue(L, 3);
+                lua_pushinteger(L, i);
+                CHECK(value_push(L, key, &why) && value_push(L, cells[i], &why) && value_push(L, expires, &why));
+                lua_call(L, 4, 1);
+                buffer_append(&out, lua_tostring(L, -1), lua_objlen(L, -1));
+            }
+            buffer_append_text(&out, i < count ? "," : line_end);
+        }
+    }
+    lua_pushlstring(L, (const char *)rest.data, rest.size);
+    lua_pushlstring(L, (const char *)out.data, out.size);
+    return 2;
+}
+
 int bind_text(struct lua_State *L)
 {
     static const luaL_Reg functions[] = {
-        {"read", text_read}, {"source", text_source},   {"script", text_script},     {"load", text_load},
-        {"json", text_json}, {"csv_row", text_csv_row}, {"json_end", text_json_end}, {NULL, NULL}};
+        {"read", text_read},         {"source", text_source},       {"script", text_script},
+        {"load", text_load},         {"json", text_json},           {"csv_row", text_csv_row},
+        {"json_end", text_json_end}, {"csv_lines", text_csv_lines}, {NULL, NULL}};
     lua_newtable(L);
     luaL_register(L, NULL, functions);
     return 1;

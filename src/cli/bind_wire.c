@@ -112,27 +112,6 @@ static int wire_rough(lua_State *L)
     return push_buffer(L, &out);
 }
 
-/* unpack_at(bytes, at) -> the position after the value that begins at `at`, and the value; false if the bytes end
- * within it; or nil, why */
-static int wire_unpack_at(lua_State *L)
-{
-    const char *why = NULL;
-    const struct slice bytes = check_slice(L, 1);
-    const size_t before = (size_t)luaL_checkinteger(L, 2) - 1;
-    luaL_argcheck(L, before <= bytes.size, 2, "outside the bytes");
-    struct pack_reader reader = pack_reader_make(slice_make(bytes.data + before, bytes.size - before));
-    struct slice value;
-    const enum status status = pack_skip(&reader, PACK_DEPTH_MAX, &value);
-    if (status == STATUS_INCOMPLETE) {
-        lua_pushboolean(L, 0);
-        return 1;
-    }
-    if (status != STATUS_OK)
-        return fail(L, "not a MessagePack value");
-    lua_pushinteger(L, (lua_Integer)(before + value.size + 1));
-    return value_push(L, value, &why) ? 2 : fail(L, why);
-}
-
 /* unpack_first(bytes) -> true, the first of several values, the bytes after it; or nil, why */
 static int wire_unpack_first(lua_State *L)
 {
@@ -305,7 +284,6 @@ int bind_wire(lua_State *L)
                                          {"unpack", wire_unpack},
                                          {"error", wire_error},
                                          {"rough", wire_rough},
-                                         {"unpack_at", wire_unpack_at},
                                          {"unpack_first", wire_unpack_first},
                                          {"parts", wire_parts},
                                          {"json_pack", wire_json_pack},

@@ -88,11 +88,12 @@ static bool write_json(struct buffer *line, struct slice key, const char *field,
 
 static void write_msgpack(struct buffer *out, struct slice key, struct slice value, uint64_t deadline_ms)
 {
-    pack_array(out, deadline_ms != DEADLINE_NEVER ? 3 : 2);
     buffer_append(out, key.data, key.size);
     buffer_append(out, value.data, value.size);
     if (deadline_ms != DEADLINE_NEVER)
         pack_u64(out, deadline_ms);
+    else
+        pack_nil(out);
 }
 
 /* Takes each row of a state, the host's first. */

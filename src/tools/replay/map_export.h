@@ -13,7 +13,7 @@
 struct map_export {
     const char *mount, *map;
     void *file;           /* a FILE */
-    bool as_msgpack;      /* a row is the list [key, value, expires], which is faster to read */
+    bool as_msgpack;      /* a row is three values instead: key, value, and expiry or nil */
     uint32_t number;      /* of the map; stays 0 if the state has no such map */
     uint64_t rows;        /* written */
     struct buffer bundle; /* the code of the mount */
