@@ -20,12 +20,14 @@ end
 ---@param port integer
 ---@param c tidelock.client
 local function tasks(port, c)
+  local expected = assert(c:call 'bench.done') + REQUESTS
   load '-p rpc -a bench.order -v 1'(port)
   repeat
     local reports = assert(c:call('bench.empty.take', sys.secret(), TAKE_MAX)).tasks
     for i, task in ipairs(reports) do reports[i] = { id = task.id, key = task.key, attempt = task.attempt, result = true } end
     assert(not reports[1] or c:call('bench.empty.report', reports))
   until not reports[1]
+  measure.wait('each `done` has run', 120, function() return c:call 'bench.done' == expected end)
 end
 
 ---@class bench.case
@@ -43,7 +45,7 @@ local CASES = {
   { name = 'task', service = 'spec/bench/tasks_service.lua', run = tasks },
 }
 
---- Starts three nodes under callgrind, which does not count yet.
+--- Starts three nodes under callgrind, which does not count yet. The scrub is off, because its work depends on the elapsed time.
 ---@param binary string
 ---@param service string
 ---@param dir string
@@ -57,8 +59,8 @@ local function start(binary, service, dir)
   for id, node in ipairs(nodes) do
     node.pid = assert(sys.spawn({ '/usr/bin/env', 'valgrind', '--tool=callgrind', '--instr-atstart=no', '--callgrind-out-file=' .. node.profile,
       binary, 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '127.0.0.1:' .. node.port,
-      '--cluster', table.concat(members, ','), '--machine', service, '--heartbeat', '500', '--election', id == 1 and '4000' or '30000' },
-      dir .. '/log' .. id))
+      '--cluster', table.concat(members, ','), '--machine', service, '--heartbeat', '500', '--election', id == 1 and '4000' or '30000',
+      '--scrub-rate', 'off' }, dir .. '/log' .. id))
   end
   return nodes
 end
@@ -72,7 +74,10 @@ local function count(nodes, case)
   for id, node in ipairs(nodes) do clients[id], pids[id] = assert(client.new('127.0.0.1:' .. node.port, { timeout = TIMEOUT_MS })), node.pid end
   local function status(id) return clients[id]:status() or {} end
   local function settle()
-    measure.wait('the followers have applied all', 120, function() return math.min(status(2).applied, status(3).applied) >= status(1).last end)
+    measure.wait('the followers have applied all', 120, function()
+      sys.sleep(1) -- each status is counted too, so the first look should be the last
+      return math.min(status(2).applied, status(3).applied) >= status(1).last
+    end)
   end
   measure.wait('node 1 leads', 120, function() return status(1).leader == 1 and status(2).leader == 1 and status(3).leader == 1 end)
   local fill = case.fill or case.run
