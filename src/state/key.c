@@ -28,12 +28,12 @@ void key_append_number(struct buffer *key, double value)
     key->size += 9;
 }
 
-/* Copies eight bytes. Returns 0 if none of them is zero. */
-static inline uint64_t copy_word(uint8_t *to, const uint8_t *from)
+/* Copies `size` bytes, at most eight. Returns 0 if none of them is zero. */
+static inline uint64_t copy_word(uint8_t *to, const uint8_t *from, size_t size)
 {
-    uint64_t word;
-    memcpy(&word, from, 8);
-    memcpy(to, &word, 8);
+    uint64_t word = UINT64_MAX;
+    memcpy(&word, from, size);
+    memcpy(to, &word, size);
     return (word - UINT64_C(0x0101010101010101)) & ~word & UINT64_C(0x8080808080808080);
 }
 
@@ -41,11 +41,14 @@ static inline uint64_t copy_word(uint8_t *to, const uint8_t *from)
 static inline uint8_t *write_text(uint8_t *to, struct slice text)
 {
     if (text.size >= 8) {
-        uint64_t zeros = copy_word(to + text.size - 8, text.data + text.size - 8);
+        uint64_t zeros = copy_word(to + text.size - 8, text.data + text.size - 8, 8);
         for (size_t i = 0; i + 8 < text.size; i += 8)
-            zeros |= copy_word(to + i, text.data + i);
+            zeros |= copy_word(to + i, text.data + i, 8);
         if (zeros == 0)
             return to + text.size;
+    } else if (text.size >= 4 &&
+               (copy_word(to, text.data, 4) | copy_word(to + text.size - 4, text.data + text.size - 4, 4)) == 0) {
+        return to + text.size;
     }
     for (size_t i = 0; i < text.size; i++) {
         *to++ = text.data[i];
@@ -75,8 +78,8 @@ static enum status read_number(struct slice *rest, double *number)
     if (rest->size < 9)
         return STATUS_CORRUPT;
     uint64_t bits = 0;
-    for (int i = 0; i < 8; i++)
-        bits = bits << 8 | rest->data[1 + i];
+    memcpy(&bits, rest->data + 1, 8);
+    bits = __builtin_bswap64(bits);
     bits = (bits >> 63) != 0 ? bits & ~((uint64_t)1 << 63) : ~bits;
     memcpy(number, &bits, 8);
     rest->data += 9;

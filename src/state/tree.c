@@ -190,14 +190,18 @@ struct hash128 tree_digest(const struct tree *tree)
 
 /* --- reading ---------------------------------------------------------------------------------------------------------- */
 
-/* Returns the leaf where a key is or would be, without waiting for its bytes. Fills `way` above the leaf. */
-static const struct node *find_leaf(const struct tree *tree, struct slice key, struct way *way)
+/* Returns the leaf where a key is or would be, without waiting for its bytes. Fills `way` and `finger` above the leaf. */
+static const struct node *find_leaf(const struct tree *tree, struct slice key, struct way *way,
+                                    struct finger *finger)
 {
     const struct node *node = tree->root;
     CHECK(tree->height < PATH_MAX_DEPTH);
+    finger->is_repeated = true;
     for (unsigned height = tree->height; height > 0; height--) {
-        way->at[height] = node_child(node, key);
-        node = node->children[way->at[height]];
+        const size_t at = way->at[height] = node_child(node, key);
+        finger->is_repeated &= finger->at[height] == at;
+        finger->at[height] = (uint8_t)at;
+        node = node->children[at];
         node_prefetch(node, height == 1);
     }
     return node;
@@ -211,9 +215,58 @@ static struct row_place find_in(const struct node *leaf, struct slice key, struc
     return (struct row_place){equal ? leaf : NULL, way->at[0]};
 }
 
+/* The last byte of the map's number and the size of the key mostly tell counters and queues apart. */
+static inline struct finger *finger_of(const struct tree *tree, struct slice key)
+{
+    return &tree->recent->fingers[(key.size + (key.size > 3 ? 11u * key.data[3] : 0)) % FINGERS];
+}
+
+static inline bool is_below(struct slice key, const struct row *bound)
+{
+    return bound == NULL || slice_compare(key, row_key(bound)) < 0;
+}
+
+/* Fills `way` and `place` if the key belongs in the finger's leaf. A counter or the head of a queue is at the same place as before, and
+ * the tail of a queue at the next. */
+static inline __attribute__((always_inline)) bool follow_finger(const struct tree *tree, struct finger *finger,
+                                                                struct slice key, struct way *way,
+                                                                struct row_place *place)
+{
+    const struct node *node = tree->root;
+    const struct row *low =
+        NULL; /* the leaf has the keys from `low` to below `high`; the deepest bounds are the tightest */
+    const struct row *high = NULL;
+    if (!finger->is_repeated)
+        return false;
+    for (unsigned height = tree->height; height > 0; height--) {
+        const size_t at = way->at[height] = finger->at[height];
+        if (at >= node->count)
+            return false;
+        low = at > 0 ? node->firsts[at] : low;
+        high = at + 1 < node->count ? node->firsts[at + 1] : high;
+        node = node->children[at];
+    }
+    const size_t at = finger->at[0];
+    const int order = at < node->count ? slice_compare(row_key(node->rows[at]), key) : 1;
+    if (order == 0)
+        *place = (struct row_place){node, at};
+    else if (order < 0 && is_below(key, at + 1 < node->count ? node->rows[at + 1] : high))
+        *place = (struct row_place){NULL, at + 1};
+    else if ((order < 0 || low == NULL || !is_below(key, low)) && is_below(key, high))
+        *place = find_in(node, key, way);
+    else
+        return false;
+    way->at[0] = place->at;
+    finger->at[0] = (uint8_t)place->at;
+    return true;
+}
+
 static struct row_place find_way(const struct tree *tree, struct slice key, struct way *way)
 {
-    return find_in(find_leaf(tree, key, way), key, way);
+    struct finger *finger = finger_of(tree, key);
+    struct row_place place;
+    return follow_finger(tree, finger, key, way, &place) ? place
+                                                         : find_in(find_leaf(tree, key, way, finger), key, way);
 }
 
 static inline bool has_key(struct row_place place, struct slice key)
@@ -580,17 +633,21 @@ static __attribute__((noinline)) struct row *put_row(struct tree *tree, struct s
                                                      struct row **before)
 {
     struct way way;
-    const struct node *leaf = find_leaf(tree, key, &way);
-    const size_t guess = node_guess(leaf, key);
-    if (guess < leaf->count)
+    struct row_place place = {0};
+    struct finger *finger = finger_of(tree, key);
+    const struct node *leaf =
+        follow_finger(tree, finger, key, &way, &place) ? NULL : find_leaf(tree, key, &way, finger);
+    const size_t guess = leaf != NULL ? node_guess(leaf, key) : 0;
+    if (leaf != NULL && guess < leaf->count)
         row_prefetch(leaf->rows[guess]); /* loads while the new row is made */
     struct row *row = row_new(&tree->pool, key, value, tree->epoch);
-    const struct row_place place = find_in(leaf, key, &way);
+    if (leaf != NULL)
+        place = find_in(leaf, key, &way);
     *before = NULL;
     if (place.leaf == NULL) {
         insert_row(tree, &way, row);
         tree->version++;
-    } else if (tree_seen_by_a_view(tree, leaf->born)) {
+    } else if (tree_seen_by_a_view(tree, place.leaf->born)) {
         *before = replace_row(tree, row);
         tree->version++;
     } else {

@@ -36,11 +36,20 @@ struct row_place {
     size_t at;
 };
 
-/* Where the last two rows are that were found or prefetched. */
+enum { PATH_MAX_DEPTH = 24, FINGERS = 64 };
+
+/* The way of the last search for a similar key. It is only a guess, so a change of the tree need not update it. */
+struct finger {
+    uint8_t at[PATH_MAX_DEPTH]; /* as in struct way */
+    bool is_repeated;           /* the search before it took the same way; random keys then pay for no guess */
+};
+
+/* Where the last two rows are that were found or prefetched, and where searches have gone. */
 struct recent {
     struct row_place last;
     struct row_place before;
     uint64_t version; /* the tree's version for which both are valid; 0: none */
+    struct finger fingers[FINGERS];
 };
 
 struct tree {
@@ -140,8 +149,6 @@ static inline void tree_drop_row(struct tree *tree, struct row *row)
 }
 
 /* A place in a tree or view: path from the root to a row. */
-enum { PATH_MAX_DEPTH = 24 };
-
 struct path {
     const struct node *nodes[PATH_MAX_DEPTH];
     uint16_t at[PATH_MAX_DEPTH];
