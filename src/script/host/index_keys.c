@@ -133,8 +133,9 @@ static const char *word_for(const struct pack_item *item)
 
 /* Adds a key for each element of the list whose head was read: with `others` before and behind it, `split` bytes of them
  * before. */
-static bool read_each(struct index_keys *keys, const struct declared_index *index, struct pack_reader reader,
-                      const struct pack_item *list, struct slice others, size_t split, struct index_fault *fault)
+static __attribute__((noinline)) bool read_each(struct index_keys *keys, const struct declared_index *index,
+                                                struct pack_reader reader, const struct pack_item *list,
+                                                struct slice others, size_t split, struct index_fault *fault)
 {
     struct pack_item item = *list;
     bool good = list->type == PACK_ARRAY || (list->type == PACK_MAP && list->count == 0);
@@ -175,13 +176,13 @@ static bool append_part(struct buffer *out, struct slice key, uint8_t n)
     return n == 0;
 }
 
-bool index_keys_read(struct index_keys *keys, const struct declared_index *index, struct slice key,
-                     struct slice row, struct index_fault *fault)
+__attribute__((flatten)) bool index_keys_read(struct index_keys *keys, const struct declared_index *index,
+                                              struct slice key, struct slice row, struct index_fault *fault)
 {
     struct pack_item item;
     struct pack_item list = {0};
     struct pack_reader in_list = {0};
-    struct buffer *others = &keys->others;
+    struct buffer *others = index->each > 0 ? &keys->others : &keys->bytes;
     size_t split = 0;
     index_keys_clear(keys);
     buffer_clear(others);
@@ -203,10 +204,8 @@ bool index_keys_read(struct index_keys *keys, const struct declared_index *index
     }
     if (index->each > 0)
         return read_each(keys, index, in_list, &list, buffer_slice(others), split, fault);
-    (void)index_keys_begin(keys);
-    buffer_append(&keys->bytes, others->data, others->size);
-    index_keys_end(keys);
-    return index_keys_sort(keys);
+    keys->list[keys->count++] = buffer_slice(others);
+    return true;
 }
 
 /* --- packed ----------------------------------------------------------------------------------------------------------- */

@@ -46,6 +46,12 @@ struct packer {
     char why[96];
 };
 
+/* A field of a table that is being packed. The table keeps both parts alive. */
+struct field {
+    struct slice key; /* first, for slice_order */
+    uint64_t value;   /* as stack_value returns it */
+};
+
 /* --- Lua to MessagePack ------------------------------------------------------------------------------------------------ */
 
 static bool refuse(struct packer *packer, const char *what)
@@ -79,7 +85,7 @@ static bool keep(struct packer *packer)
     return !packer->stopped;
 }
 
-static bool pack_string(struct packer *packer, struct slice text)
+static inline bool pack_string(struct packer *packer, struct slice text)
 {
     size_t size = packer->out->size - packer->start;
     if (text.size < TEXT_HEADED || (packer->measured == 0 && text.size <= packer->most - size)) {
@@ -111,58 +117,63 @@ static bool pack_list(struct packer *packer, int at, int depth, uint32_t count)
     return true;
 }
 
-/* Sorts a few keys in place, and more by the library. */
-static void sort_keys(struct slice *keys, uint32_t count)
+/* Sorts a few fields in place, and more by the library. */
+static void sort_fields(struct field *fields, uint32_t count)
 {
     if (count > MAP_KEYS_INLINE) {
-        qsort(keys, count, sizeof *keys, slice_order);
+        qsort(fields, count, sizeof *fields, slice_order);
         return;
     }
     for (uint32_t i = 1; i < count; i++) {
-        const struct slice key = keys[i];
+        const struct field field = fields[i];
         uint32_t at = i;
-        for (; at > 0 && slice_compare(keys[at - 1], key) > 0; at--)
-            keys[at] = keys[at - 1];
-        keys[at] = key;
+        for (; at > 0 && slice_compare(fields[at - 1].key, field.key) > 0; at--)
+            fields[at] = fields[at - 1];
+        fields[at] = field;
     }
 }
 
-/* Returns all keys of the table at `at`, which are texts. The caller frees the list. */
-static struct slice *list_keys(lua_State *L, int at, uint32_t count)
+/* Takes what lua_next has pushed. The key is a string. */
+static inline void take_field(lua_State *L, struct field *field)
 {
-    struct slice *keys = mem_alloc(count * sizeof *keys);
+    field->key.data = (const uint8_t *)lua_tolstring(L, -2, &field->key.size);
+    field->value = stack_value(L, -1);
+}
+
+/* Returns all fields of the table at `at`, whose keys are strings. The caller frees the list. */
+static struct field *list_fields(lua_State *L, int at, uint32_t count)
+{
+    struct field *fields = mem_alloc(count * sizeof *fields);
     uint32_t filled = 0;
     for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
         CHECK(filled < count);
-        keys[filled].data = (const uint8_t *)lua_tolstring(L, -2, &keys[filled].size);
-        filled++;
+        take_field(L, &fields[filled++]);
     }
     CHECK_EQ(filled, count);
-    return keys;
+    return fields;
 }
 
-/* `few`: the first MAP_KEYS_INLINE keys of the table. */
-static bool pack_pairs(struct packer *packer, int at, int depth, struct slice *few, uint32_t count)
+/* `few`: the first MAP_KEYS_INLINE fields of the table. */
+static bool pack_pairs(struct packer *packer, int at, int depth, struct field *few, uint32_t count)
 {
     lua_State *L = packer->L;
-    struct slice *keys = count <= MAP_KEYS_INLINE ? few : list_keys(L, at, count);
-    sort_keys(keys, count);
+    struct field *fields = count <= MAP_KEYS_INLINE ? few : list_fields(L, at, count);
+    sort_fields(fields, count);
     for (uint32_t left = count / KEYS_SORTED; left > 0; left /= 2)
         packer->sorting += count;
     pack_map(packer->out, count);
     bool good = keep(packer);
     for (uint32_t i = 0; i < count && good; i++) {
         packer->items++;
-        good = pack_string(packer, keys[i]);
-        lua_pushlstring(L, (const char *)keys[i].data, keys[i].size);
-        lua_rawget(L, at);
+        good = pack_string(packer, fields[i].key);
+        stack_push_value(L, fields[i].value);
         good = good && pack_any(packer, lua_gettop(L), depth + 1);
         lua_pop(L, 1);
         if (!good)
-            add_step(packer, (const char *)keys[i].data, keys[i].size);
+            add_step(packer, (const char *)fields[i].key.data, fields[i].key.size);
     }
-    if (keys != few)
-        mem_free(keys);
+    if (fields != few)
+        mem_free(fields);
     return good;
 }
 
@@ -187,14 +198,14 @@ static bool pack_table(struct packer *packer, int at, int depth)
         slots_fit(L, at);
     uint32_t count = 0;
     uint32_t texts = 0;
-    struct slice few[MAP_KEYS_INLINE];
+    struct field few[MAP_KEYS_INLINE];
     double highest = 0;
     bool numbers = true;
     for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
         count++;
         if (lua_type(L, -2) == LUA_TSTRING) {
             if (texts < MAP_KEYS_INLINE)
-                few[texts].data = (const uint8_t *)lua_tolstring(L, -2, &few[texts].size);
+                take_field(L, &few[texts]);
             texts++;
         } else if (lua_type(L, -2) == LUA_TNUMBER) {
             double key = lua_tonumber(L, -2);
@@ -336,7 +347,7 @@ struct pushing {
     bool whole;     /* a null in a map is refused */
 };
 
-static bool push_next(lua_State *L, struct pushing *pushing);
+static inline __attribute__((always_inline)) bool push_next(lua_State *L, struct pushing *pushing);
 
 static void push_text(lua_State *L, struct pushing *pushing, struct slice text)
 {
@@ -351,7 +362,7 @@ static bool is_optional(lua_State *L, struct slice field)
 }
 
 /* Null in a map is absent: one of nulls alone is an empty map, and no list. */
-static bool push_map(lua_State *L, struct pushing *pushing, uint32_t count)
+static __attribute__((noinline)) bool push_map(lua_State *L, struct pushing *pushing, uint32_t count)
 {
     uint32_t there = 0;
     lua_createtable(L, 0, (int)count);
@@ -383,7 +394,7 @@ static bool push_map(lua_State *L, struct pushing *pushing, uint32_t count)
     return true;
 }
 
-static bool push_list(lua_State *L, struct pushing *pushing, uint32_t count)
+static __attribute__((noinline)) bool push_list(lua_State *L, struct pushing *pushing, uint32_t count)
 {
     lua_createtable(L, (int)count, 0);
     for (uint32_t i = 0; i < count; i++) {
@@ -401,11 +412,12 @@ static bool push_list(lua_State *L, struct pushing *pushing, uint32_t count)
     return true;
 }
 
-static bool push_next(lua_State *L, struct pushing *pushing)
+static inline bool push_next(lua_State *L, struct pushing *pushing)
 {
     struct pack_item item;
     pushing->items++;
-    luaL_checkstack(L, 4, "too deep");
+    if (!stack_has_room(L, 4) || lua_gettop(L) + 4 > LUAI_MAXCSTACK)
+        luaL_checkstack(L, 4, "too deep");
     if (pack_read(&pushing->reader, &item) != STATUS_OK) {
         pushing->why = "not a MessagePack value";
         return false;
