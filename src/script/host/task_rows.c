@@ -30,7 +30,7 @@ static void begin_key(lua_State *L, struct buffer *key, struct slice state)
     key_append_text(key, state);
 }
 
-static struct slice make_key(lua_State *L, struct vm *vm, struct slice state)
+static __attribute__((flatten)) struct slice make_key(lua_State *L, struct vm *vm, struct slice state)
 {
     begin_key(L, &vm->key, state);
     key_append_number(&vm->key, lua_tonumber(L, ID));
@@ -69,16 +69,17 @@ static struct slice find_traceparent(const struct task *task)
     return (struct slice){0};
 }
 
-/* `task` is borrowed until the entry ends. */
-static bool read_task(lua_State *L, struct vm *vm, struct task *task)
+/* `task` is borrowed until the entry ends, also if its row is removed. */
+static bool read_task(lua_State *L, struct vm *vm, bool removes, struct task *task)
 {
     struct slice row = {0};
-    const bool found = tree_get(vm->tree, make_key(L, vm, work_string(L, STATE)), &row);
+    const struct slice key = make_key(L, vm, work_string(L, STATE));
+    const bool found = removes ? tree_remove(vm->tree, key, &row) : tree_get(vm->tree, key, &row);
     map_charge(L, vm, row.size);
     return found && parse(row, task);
 }
 
-/* Moves the task that was just read to another state. `result` is empty if it has none. */
+/* Puts a task whose row was removed into another state. `result` is empty if it has none. */
 static void move_task(lua_State *L, struct vm *vm, const struct task *task, const char *state, struct slice result)
 {
     buffer_clear(&vm->value);
@@ -88,7 +89,6 @@ static void move_task(lua_State *L, struct vm *vm, const struct task *task, cons
     result.size > 0 ? pack_text(&vm->value, result) : pack_boolean(&vm->value, false);
     buffer_append(&vm->value, task->notes.data, task->notes.size);
     vm_charge(L, vm, MAP_CHARGE_WRITE + CHARGE_WRITE + vm->value.size / MAP_CHARGE_BYTES);
-    (void)tree_del(vm->tree, buffer_slice(&vm->key));
     (void)tree_put(vm->tree, make_key(L, vm, slice_text(state)), buffer_slice(&vm->value));
 }
 
@@ -124,9 +124,9 @@ static int finish_row(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     struct task task;
-    const bool fits = read_task(L, vm, &task) && task.notes.size == 0 &&
+    const bool fits = read_task(L, vm, false, &task) && task.notes.size == 0 &&
                       slice_equal(task.fields[KEY].bytes, work_string(L, MORE));
-    if (fits)
+    if (fits && tree_del(vm->tree, buffer_slice(&vm->key)))
         move_task(L, vm, &task, "finishing", work_string(L, MORE + 1));
     lua_pushboolean(L, fits);
     return 1;
@@ -180,7 +180,7 @@ static int hand_out(lua_State *L)
     for (int i = 1; i <= count; i++, lua_settop(L, LIST)) {
         lua_rawgeti(L, IDS, i);
         lua_replace(L, ID);
-        if (!read_task(L, vm, &task))
+        if (!read_task(L, vm, begins, &task))
             return luaL_error(L, "the row of a task is damaged");
         lua_pushnumber(L, (double)(task.fields[ATTEMPTS].integer += begins));
         lua_rawseti(L, LIST, i);

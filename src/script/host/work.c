@@ -29,13 +29,6 @@ enum {
     STEP_FIELDS = 1000 /* that a step may reach and still run inside a replay */
 };
 
-struct slice work_string(lua_State *L, int at)
-{
-    struct slice string;
-    string.data = (const uint8_t *)luaL_checklstring(L, at, &string.size);
-    return string;
-}
-
 static int push_number(lua_State *L, uint64_t number)
 {
     lua_pushnumber(L, (double)number);

@@ -18,7 +18,12 @@ void work_load(lua_State *L, struct vm_mount *mount, int module,
 const struct vm_timer *work_find(const struct vm_mount *mount, struct slice name);
 
 /* Returns the argument at `at`. Raises unless it is a string. */
-struct slice work_string(lua_State *L, int at);
+static inline struct slice work_string(lua_State *L, int at)
+{
+    size_t size = 0;
+    const char *text = lua_tolstring(L, at, &size);
+    return slice_make(text != NULL ? text : luaL_checkstring(L, at), size);
+}
 
 /* task_rows.c: further functions of the library's table `host`. */
 extern const luaL_Reg task_row_functions[];

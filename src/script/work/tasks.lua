@@ -1,6 +1,6 @@
 -- The life of a task: work that a command orders and a worker does outside the cluster. common.lua has the rules for this code.
 local host, module, work = ...
-local ipairs, type, min, floor = ipairs, type, math.min, math.floor
+local ipairs, type, len, min, floor = ipairs, type, string.len, math.min, math.floor -- len is much faster than the sandbox's #
 local at, now, fail, take_row, put_row = host.at, host.now, host.fail, host.take_row, host.put_row
 local COST = work.COST
 
@@ -77,7 +77,7 @@ if #names > NAMES_MAX then work.refuse(('tasks: more than %d names'):format(NAME
 
 ---Returns what a row holds for a packed value.
 local function store(id, field, packed)
-  local size = #packed
+  local size = len(packed)
   if size <= INLINE_BYTES then return packed end
   payloads:put({ id, field }, packed)
   return size

@@ -1,6 +1,6 @@
 -- The protocol of workers: ready, take, renew and report. common.lua has the rules for this code.
 local host, _, work = ...
-local ipairs, type, min, max, floor = ipairs, type, math.min, math.max, math.floor
+local ipairs, type, len, min, max, floor = ipairs, type, string.len, math.min, math.max, math.floor
 local at, now, fail, pack, take_row, finish_row = host.at, host.now, host.fail, host.pack, host.take_row, host.finish_row
 local COST, task_life, tasks, payloads, counters = work.COST, work.tasks, work.tasks_map, work.payloads, work.counters
 local declared, is_held, INLINE_BYTES = task_life.declared, task_life.is_held, task_life.INLINE_BYTES
@@ -97,16 +97,6 @@ work.on('lease', function(ctx, name, lease)
   end
 end)
 
----@param ended integer[]|false gets the id if the caller must arm the timer of `done`. false: the task needs more than that
-local function report_result(name, id, item, ended)
-  local packed = pack(item.result == nil or item.result, 'the result')
-  if ended and #packed <= INLINE_BYTES and finish_row(tasks, name, 'running', id, item.key, packed) then
-    ended[#ended + 1] = id
-    return true
-  end
-  return task_life.succeed(name, id, item.key, packed)
-end
-
 -- An error with too much data, such as a proxy's page, still tells whether to retry and whether the attempt had an effect.
 local function report_error(ctx, name, id, item)
   local given = item.error
@@ -135,18 +125,22 @@ local function report(ctx, name, items)
   if type(items) ~= 'table' or items[1] == nil and next(items) then fail('BAD_ARGS', 'reports must be a list') end
   if items[portion() + 1] ~= nil then fail('TOO_LARGE', 'too many reports for one call; send fewer at a time') end
   host.charge(COST.item * #items)
-  local plain_above = declared[name].done and task_life.restored_up_to() or math.huge
+  local plain_above, count = declared[name].done and task_life.restored_up_to() or math.huge, 0
   for i, item in ipairs(items) do
     if type(item) ~= 'table' or type(item.id) ~= 'number' or type(item.key) ~= 'string' or type(item.attempt) ~= 'number' then
       fail('BAD_ARGS', 'a report is { id, key, attempt, result } or { id, key, attempt, error }')
     end
-    if item.error == nil then
-      counted[i] = report_result(name, item.id, item, item.id > plain_above and ended)
+    local id, packed = item.id, item.error == nil and pack(item.result == nil or item.result, 'the result')
+    if not packed then
+      counted[i] = report_error(ctx, name, id, item)
+    elseif id > plain_above and len(packed) <= INLINE_BYTES and finish_row(tasks, name, 'running', id, item.key, packed) then
+      count = count + 1 -- the task only lacks the timer of `done`
+      counted[i], ended[count] = true, id
     else
-      counted[i] = report_error(ctx, name, item.id, item)
+      counted[i] = task_life.succeed(name, id, item.key, packed)
     end
   end
-  for i = 1, #ended, DONE_BATCH do at(now(), declared[name].timer, unpack(ended, i, min(i + DONE_BATCH - 1, #ended))) end
+  for i = 1, count, DONE_BATCH do at(now(), declared[name].timer, unpack(ended, i, min(i + DONE_BATCH - 1, count))) end
   return counted
 end
 
