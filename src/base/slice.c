@@ -21,14 +21,26 @@ int slice_order(const void *left, const void *right)
     return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
 }
 
+static bool is_on_stack(const struct buffer *buffer)
+{
+    return buffer->capacity % 2 == 1;
+}
+
+static void resize(struct buffer *buffer, size_t capacity)
+{
+    capacity += capacity % 2;
+    buffer->data = is_on_stack(buffer) ? memcpy(mem_alloc(capacity), buffer->data, buffer->size)
+                                       : mem_realloc(buffer->data, capacity);
+    buffer->capacity = capacity;
+}
+
 void buffer_grow(struct buffer *buffer, size_t more)
 {
     CHECK(buffer->size + more >= more);
     size_t capacity = buffer->capacity < 64 ? 64 : buffer->capacity;
     while (capacity - buffer->size < more)
         capacity += capacity / 2 + 64;
-    buffer->data = mem_realloc(buffer->data, capacity);
-    buffer->capacity = capacity;
+    resize(buffer, capacity);
 }
 
 void buffer_consume(struct buffer *buffer, size_t size)
@@ -41,16 +53,15 @@ void buffer_consume(struct buffer *buffer, size_t size)
 
 void buffer_fit(struct buffer *buffer)
 {
-    if (buffer->size == 0) {
+    if (buffer->size == 0)
         buffer_close(buffer);
-        return;
-    }
-    buffer->data = mem_realloc(buffer->data, buffer->size);
-    buffer->capacity = buffer->size;
+    else
+        resize(buffer, buffer->size);
 }
 
 void buffer_close(struct buffer *buffer)
 {
-    mem_free(buffer->data);
+    if (buffer->data != NULL && !is_on_stack(buffer))
+        mem_free(buffer->data);
     *buffer = (struct buffer){0};
 }

@@ -20,8 +20,14 @@ struct slice {
 struct buffer {
     uint8_t *data;
     size_t size;     /* bytes in use */
-    size_t capacity; /* bytes allocated */
+    size_t capacity; /* bytes available; even on the heap, odd for STACK_BUFFER */
 };
+
+/* Declares an empty buffer whose bytes are on the stack until they outgrow it. Close it like any other. It must not be moved out of
+ * its block. The mark is in `capacity`, because the size of the struct is part of what a command pays for a loop. */
+#define STACK_BUFFER(name) \
+    _Alignas(max_align_t) uint8_t name##_stack[255]; \
+    struct buffer name = {.data = name##_stack, .capacity = sizeof name##_stack}
 
 /* Makes a slice of `size` bytes at `data`. */
 inline struct slice slice_make(const void *data, size_t size)

@@ -8,16 +8,11 @@
 #include "state/key.h"
 #include "wire/pack.h"
 
-enum { KEY_BYTES = 4 + 3 * 9, KEY_BEGIN = 4 };
-
-/* A buffer on the stack for a key of numbers, since every timer needs several. It cannot grow, and must not be closed. */
-#define SHORT_KEY                                                                                                  \
-    {                                                                                                              \
-        .data = (uint8_t[2 * KEY_BYTES]){0}, .capacity = 2 * KEY_BYTES                                             \
-    }
+enum { KEY_BEGIN = 4 };
 
 /* --- keys ------------------------------------------------------------------------------------------------------------- */
 
+/* A key of numbers always fits in a STACK_BUFFER, which then needs no buffer_close. */
 static void begin_key(struct buffer *key, uint32_t number)
 {
     const uint8_t head[KEY_BEGIN] = {0, 0, 0, (uint8_t)number};
@@ -76,7 +71,7 @@ static bool get_number(const struct tree *tree, struct slice key, uint64_t *numb
 
 static void put_number(struct tree *tree, struct slice key, uint64_t number)
 {
-    struct buffer value = SHORT_KEY;
+    STACK_BUFFER(value);
     pack_u64(&value, number);
     (void)tree_put(tree, key, buffer_slice(&value));
 }
@@ -86,7 +81,7 @@ static void put_number(struct tree *tree, struct slice key, uint64_t number)
 
 uint64_t deadline_last_id(const struct tree *tree)
 {
-    struct buffer key = SHORT_KEY;
+    STACK_BUFFER(key);
     uint64_t id = 0;
     counter_key(&key);
     (void)get_number(tree, buffer_slice(&key), &id);
@@ -95,7 +90,7 @@ uint64_t deadline_last_id(const struct tree *tree)
 
 static uint64_t next_id(struct tree *tree)
 {
-    struct buffer key = SHORT_KEY;
+    STACK_BUFFER(key);
     uint64_t id = deadline_last_id(tree) + 1;
     counter_key(&key);
     put_number(tree, buffer_slice(&key), id);
@@ -104,7 +99,7 @@ static uint64_t next_id(struct tree *tree)
 
 void deadline_set(struct tree *tree, const struct deadline *due, struct slice what)
 {
-    struct buffer key = SHORT_KEY;
+    STACK_BUFFER(key);
     CHECK(due->deadline_ms <= DEADLINE_TIME_MAX);
     due_key(&key, due);
     (void)tree_put(tree, buffer_slice(&key), what);
@@ -119,7 +114,7 @@ uint64_t deadline_arm(struct tree *tree, enum deadline_kind kind, uint64_t deadl
 
 bool deadline_get(const struct tree *tree, const struct deadline *due, struct slice *what)
 {
-    struct buffer key = SHORT_KEY;
+    STACK_BUFFER(key);
     due_key(&key, due);
     bool found = tree_get(tree, buffer_slice(&key), what);
     return found;
@@ -127,7 +122,7 @@ bool deadline_get(const struct tree *tree, const struct deadline *due, struct sl
 
 bool deadline_drop(struct tree *tree, const struct deadline *due)
 {
-    struct buffer key = SHORT_KEY;
+    STACK_BUFFER(key);
     due_key(&key, due);
     bool found = tree_del(tree, buffer_slice(&key));
     return found;
@@ -135,8 +130,8 @@ bool deadline_drop(struct tree *tree, const struct deadline *due)
 
 struct tree_cursor *deadline_cursor(struct tree *tree, enum deadline_kind kind, uint64_t from_ms, bool reverse)
 {
-    struct buffer lo = SHORT_KEY;
-    struct buffer hi = SHORT_KEY;
+    STACK_BUFFER(lo);
+    STACK_BUFFER(hi);
     due_bounds(&lo, &hi, kind, DEADLINE_NEVER);
     if (from_ms > 0)
         key_append_number(&lo, (double)from_ms);
@@ -188,8 +183,8 @@ uint64_t deadline_count(const struct tree *tree, enum deadline_kind kind)
 
 uint64_t deadline_count_due(const struct tree *tree, enum deadline_kind kind, uint64_t now_ms)
 {
-    struct buffer lo = SHORT_KEY;
-    struct buffer hi = SHORT_KEY;
+    STACK_BUFFER(lo);
+    STACK_BUFFER(hi);
     due_bounds(&lo, &hi, kind, now_ms);
     return tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
 }
@@ -236,8 +231,8 @@ bool deadline_is_internal(struct slice what)
 
 uint64_t deadline_count_own_timers(const struct tree *tree)
 {
-    struct buffer lo = SHORT_KEY;
-    struct buffer hi = SHORT_KEY;
+    STACK_BUFFER(lo);
+    STACK_BUFFER(hi);
     timer_key(&lo, 0);
     timer_key(&hi, DEADLINE_TIME_MAX);
     return tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
@@ -252,7 +247,7 @@ uint64_t deadline_arm_timer(struct tree *tree, uint64_t deadline_ms, struct slic
 
 void deadline_arm_timer_as(struct tree *tree, uint64_t id, uint64_t deadline_ms, struct slice what)
 {
-    struct buffer key = SHORT_KEY;
+    STACK_BUFFER(key);
     deadline_set(tree, &(struct deadline){.kind = DEADLINE_TIMER, .deadline_ms = deadline_ms, .id = id}, what);
     if (deadline_is_internal(what))
         return;
@@ -262,7 +257,7 @@ void deadline_arm_timer_as(struct tree *tree, uint64_t id, uint64_t deadline_ms,
 
 bool deadline_find_timer(struct tree *tree, uint64_t id, struct deadline *due)
 {
-    struct buffer key = SHORT_KEY;
+    STACK_BUFFER(key);
     *due = (struct deadline){.kind = DEADLINE_TIMER, .id = id};
     timer_key(&key, id);
     bool found = get_number(tree, buffer_slice(&key), &due->deadline_ms);
@@ -271,7 +266,7 @@ bool deadline_find_timer(struct tree *tree, uint64_t id, struct deadline *due)
 
 void deadline_drop_timer(struct tree *tree, const struct deadline *due)
 {
-    struct buffer key = SHORT_KEY;
+    STACK_BUFFER(key);
     struct slice what;
     due_key(&key, due);
     bool known = tree_remove(tree, buffer_slice(&key), &what);
@@ -336,8 +331,8 @@ static void row_key_of(struct buffer *key, struct slice row)
 
 void deadline_arm_row(struct tree *tree, struct slice row, uint64_t deadline_ms)
 {
-    struct buffer key = {0};
-    struct buffer what = {0};
+    STACK_BUFFER(key);
+    STACK_BUFFER(what);
     pack_bin(&what, row);
     row_key_of(&key, row);
     put_number(tree, buffer_slice(&key), deadline_arm(tree, DEADLINE_ROW, deadline_ms, buffer_slice(&what)));
@@ -347,7 +342,7 @@ void deadline_arm_row(struct tree *tree, struct slice row, uint64_t deadline_ms)
 
 void deadline_forget_row(struct tree *tree, struct slice row, struct slice old, uint64_t now_ms)
 {
-    struct buffer key = {0};
+    STACK_BUFFER(key);
     struct deadline due = {.kind = DEADLINE_ROW, .deadline_ms = deadline_split(&old)};
     row_key_of(&key, row);
     CHECK(get_number(tree, buffer_slice(&key), &due.id));
@@ -375,7 +370,7 @@ bool deadline_take_row(struct tree *tree, const struct deadline *due, struct sli
         CHECK(pack_read_text(&reader, &bytes) == STATUS_OK);
         buffer_append(value, bytes.data, bytes.size);
     } else {
-        struct buffer of = {0};
+        STACK_BUFFER(of);
         row_key_of(&of, buffer_slice(key));
         bool known = tree_del(tree, buffer_slice(&of));
         there = tree_remove(tree, buffer_slice(key), &bytes);

@@ -50,8 +50,8 @@ static void bounds_below(uint32_t number, struct slice first, struct buffer *lo,
 
 struct tree_cursor *row_cursor(struct tree *tree, uint32_t number, struct slice first)
 {
-    struct buffer lo = {0};
-    struct buffer hi = {0};
+    STACK_BUFFER(lo);
+    STACK_BUFFER(hi);
     bounds_below(number, first, &lo, &hi);
     struct tree_cursor *cursor = tree_cursor_open(tree, buffer_slice(&lo), buffer_slice(&hi), false);
     buffer_close(&lo);
@@ -59,22 +59,10 @@ struct tree_cursor *row_cursor(struct tree *tree, uint32_t number, struct slice 
     return cursor;
 }
 
-/* Counts all rows of a number. Each job of the machine asks, so it allocates nothing. */
-static uint64_t count_all(const struct tree *tree, uint32_t number)
-{
-    uint8_t bytes[2][ROW_NUMBER_BYTES];
-    struct buffer lo = {.data = bytes[0], .capacity = sizeof bytes[0]};
-    struct buffer hi = {.data = bytes[1], .capacity = sizeof bytes[1]};
-    row_bounds(number, &lo, &hi);
-    return tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
-}
-
 uint64_t row_count(const struct tree *tree, uint32_t number, struct slice first)
 {
-    if (first.data == NULL)
-        return count_all(tree, number);
-    struct buffer lo = {0};
-    struct buffer hi = {0};
+    STACK_BUFFER(lo);
+    STACK_BUFFER(hi);
     bounds_below(number, first, &lo, &hi);
     const uint64_t count = tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
     buffer_close(&lo);
@@ -159,7 +147,7 @@ void host_key(struct buffer *key, enum host_kind kind, struct slice first, struc
 bool host_get(const struct tree *tree, enum host_kind kind, struct slice first, struct slice second,
               struct slice *value)
 {
-    struct buffer key = {0};
+    STACK_BUFFER(key);
     host_key(&key, kind, first, second);
     const bool found = tree_get(tree, buffer_slice(&key), value);
     buffer_close(&key);
@@ -168,7 +156,7 @@ bool host_get(const struct tree *tree, enum host_kind kind, struct slice first, 
 
 void host_put(struct tree *tree, enum host_kind kind, struct slice first, struct slice second, struct slice value)
 {
-    struct buffer key = {0};
+    STACK_BUFFER(key);
     host_key(&key, kind, first, second);
     (void)tree_put(tree, buffer_slice(&key), value);
     buffer_close(&key);
@@ -176,7 +164,7 @@ void host_put(struct tree *tree, enum host_kind kind, struct slice first, struct
 
 bool host_del(struct tree *tree, enum host_kind kind, struct slice first, struct slice second)
 {
-    struct buffer key = {0};
+    STACK_BUFFER(key);
     host_key(&key, kind, first, second);
     const bool found = tree_del(tree, buffer_slice(&key));
     buffer_close(&key);
@@ -207,13 +195,9 @@ void host_key_numbered(struct buffer *key, enum host_kind kind, struct slice fir
 
 uint64_t host_counter(const struct tree *tree, const char *name)
 {
-    uint8_t bytes[64]; /* each job of the machine asks, so the key is not allocated */
-    struct buffer key = {.data = bytes, .capacity = sizeof bytes};
     struct slice value;
     uint64_t number = 0;
-    CHECK(ROW_NUMBER_BYTES + 2 * strlen(name) + 2 <= sizeof bytes);
-    host_key(&key, HOST_COUNTERS, slice_text(name), slice_make(NULL, 0));
-    if (tree_get(tree, buffer_slice(&key), &value)) {
+    if (host_get(tree, HOST_COUNTERS, slice_text(name), slice_make(NULL, 0), &value)) {
         struct pack_reader reader = pack_reader_make(value);
         CHECK(pack_read_u64(&reader, &number) == STATUS_OK);
     }
@@ -222,7 +206,7 @@ uint64_t host_counter(const struct tree *tree, const char *name)
 
 void host_counter_set(struct tree *tree, const char *name, uint64_t number)
 {
-    struct buffer value = {0};
+    STACK_BUFFER(value);
     pack_u64(&value, number);
     host_put(tree, HOST_COUNTERS, slice_text(name), slice_make(NULL, 0), buffer_slice(&value));
     buffer_close(&value);

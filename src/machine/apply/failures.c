@@ -85,11 +85,7 @@ void failures_note(struct machine *machine, const char *what, struct slice code,
 
 void failures_end(struct machine *machine, const char *what)
 {
-    uint8_t bytes[1024]; /* every timer that succeeds comes here, so the key is not allocated */
-    struct buffer key = {.data = bytes, .capacity = sizeof bytes};
-    CHECK(2 * strlen(what) + 64 <= sizeof bytes);
-    host_key(&key, HOST_COUNTERS, slice_text(FAILURE), slice_text(what));
-    if (tree_del(machine->tree, buffer_slice(&key)))
+    if (host_del(machine->tree, HOST_COUNTERS, slice_text(FAILURE), slice_text(what)))
         machine->info_version++;
 }
 

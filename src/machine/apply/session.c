@@ -104,7 +104,7 @@ static bool load(const struct tree *tree, struct slice session, struct session_f
 static void save(struct tree *tree, struct slice session, const struct session_facts *facts)
 {
     struct session_facts copy = *facts;
-    struct buffer value = {0};
+    STACK_BUFFER(value);
     uint64_t *list[FACTS];
     list_facts(&copy, list);
     pack_array(&value, FACTS);
@@ -141,8 +141,8 @@ static void answer_bounds(struct buffer *lo, struct buffer *hi, struct slice ses
 /* Lets go of the answers below `below`. */
 static void drop_answers(struct tree *tree, struct slice session, struct session_facts *facts, uint64_t below)
 {
-    struct buffer lo = {0};
-    struct buffer hi = {0};
+    STACK_BUFFER(lo);
+    STACK_BUFFER(hi);
     struct slice key;
     struct slice value;
     answer_bounds(&lo, &hi, session, 0, below);
@@ -162,7 +162,7 @@ static void drop_answers(struct tree *tree, struct slice session, struct session
 static bool find_answer(const struct tree *tree, const struct session_ticket *ticket, enum vm_outcome *outcome,
                         struct buffer *result)
 {
-    struct buffer key = {0};
+    STACK_BUFFER(key);
     struct slice value;
     bool ok = false;
     host_key_numbered(&key, HOST_ANSWERS, ticket->session, ticket->seq);
@@ -180,8 +180,8 @@ static bool find_answer(const struct tree *tree, const struct session_ticket *ti
 
 static uint64_t count_answers(const struct tree *tree, struct slice session)
 {
-    struct buffer lo = {0};
-    struct buffer hi = {0};
+    STACK_BUFFER(lo);
+    STACK_BUFFER(hi);
     answer_bounds(&lo, &hi, session, 0, 2 * DEADLINE_TIME_MAX);
     uint64_t count = tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
     buffer_close(&lo);
@@ -383,8 +383,8 @@ void session_keep_answer(struct machine *machine, const struct session_ticket *t
 {
     if (ticket->session.data == NULL)
         return;
-    struct buffer key = {0};
-    struct buffer value = {0};
+    STACK_BUFFER(key);
+    STACK_BUFFER(value);
     struct session_facts facts = ticket->facts;
     pack_boolean(&value, outcome == VM_OK);
     buffer_append(&value, answer.data, answer.size);
