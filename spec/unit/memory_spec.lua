@@ -28,6 +28,30 @@ describe('a list that grows', function()
   end)
 end)
 
+describe('a buffer that begins on the stack', function()
+  it('moves its bytes to the heap when they outgrow it, and frees only the heap', function()
+    local stack = ffi.new 'uint8_t[255]'
+    for _, pieces in ipairs { 51, 52, 1000 } do
+      local buffer = ffi.new('struct buffer', stack, 0, 255) -- as STACK_BUFFER declares it
+      for _ = 1, pieces do
+        C.buffer_append(buffer, 'abcde', 5)
+        assert.equal(buffer.size <= 255, buffer.data == stack)
+        assert.equal(buffer.size <= 255, buffer.capacity % 2 == 1)
+      end
+      assert.equal(('abcde'):rep(pieces), ffi.string(buffer.data, buffer.size))
+      C.buffer_close(buffer)
+    end
+  end)
+
+  it('is not confused with a buffer that was fitted to an odd size', function()
+    local buffer = ffi.new 'struct buffer'
+    C.buffer_append(buffer, 'abc', 3)
+    C.buffer_fit(buffer)
+    assert.equal(4, tonumber(buffer.capacity))
+    C.buffer_close(buffer)
+  end)
+end)
+
 describe('a claim of pages', function()
   local MIB = 2 ^ 20
 

@@ -115,6 +115,8 @@ local function history(seed)
     assert.equal(model_range(rows, lo, hi, reverse), tree_range(tree, lo, hi, reverse))
     local _, count = model_range(rows, lo, hi):gsub('=', '')
     assert.equal(count, tonumber(C.tree_count(tree, core.slice(lo), core.slice(hi))))
+    assert.equal(model_range(rows, lo, ''):match '^[^=]*', core.text(C.tree_key_from(tree, core.slice(lo))))
+    assert.equal(model_range(rows, '', hi, true):match '^[^=]*', core.text(C.tree_key_below(tree, core.slice(hi))))
   end
   local function get()
     local key = random_key()

@@ -25,8 +25,8 @@ struct buffer {
 
 /* Declares an empty buffer whose bytes are on the stack until they outgrow it. Close it like any other. It must not be moved out of
  * its block. The mark is in `capacity`, because the size of the struct is part of what a command pays for a loop. */
-#define STACK_BUFFER(name) \
-    _Alignas(max_align_t) uint8_t name##_stack[255]; \
+#define STACK_BUFFER(name)                                                                                         \
+    _Alignas(max_align_t) uint8_t name##_stack[255];                                                               \
     struct buffer name = {.data = name##_stack, .capacity = sizeof name##_stack}
 
 /* Makes a slice of `size` bytes at `data`. */

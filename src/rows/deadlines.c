@@ -139,35 +139,29 @@ struct tree_cursor *deadline_cursor(struct tree *tree, enum deadline_kind kind, 
     return cursor;
 }
 
-bool deadline_first(struct tree *tree, enum deadline_kind kind, struct deadline *due)
+/* Finds the first deadline of the lowest kind that has one, from `kind` on. */
+static bool first_from(const struct tree *tree, unsigned kind, struct deadline *due)
 {
-    struct slice key;
-    struct slice value;
-    struct tree_cursor *cursor = deadline_cursor(tree, kind, 0, false);
-    bool found = tree_cursor_next(cursor, &key, &value);
-    if (found)
-        deadline_read_key(key, due);
-    tree_cursor_close(cursor);
-    return found;
+    STACK_BUFFER(lo);
+    begin_key(&lo, HOST_DUE);
+    key_append_number(&lo, (double)kind);
+    const struct slice key = tree_key_from(tree, buffer_slice(&lo));
+    if (row_number(key) != HOST_DUE)
+        return false;
+    deadline_read_key(key, due);
+    return true;
 }
 
-/* Most states have no deadlines. This check needs no cursor. */
-static bool is_empty(const struct tree *tree)
+bool deadline_first(struct tree *tree, enum deadline_kind kind, struct deadline *due)
 {
-    static const uint8_t lo[KEY_BEGIN] = {0, 0, 0, HOST_DUE};
-    static const uint8_t hi[KEY_BEGIN] = {0, 0, 0, HOST_DUE + 1};
-    return tree_count(tree, slice_make(lo, sizeof lo), slice_make(hi, sizeof hi)) == 0;
+    return first_from(tree, kind, due) && due->kind == kind;
 }
 
 bool deadline_first_of_all(struct tree *tree, struct deadline *due)
 {
     bool found = false;
-    if (is_empty(tree))
-        return false;
-    for (int kind = DEADLINE_TIMER; kind <= DEADLINE_KINDS; kind++) {
-        struct deadline first;
-        if (!deadline_first(tree, (enum deadline_kind)kind, &first))
-            continue;
+    struct deadline first;
+    for (unsigned kind = DEADLINE_TIMER; first_from(tree, kind, &first); kind = first.kind + 1) {
         if (!found || first.deadline_ms < due->deadline_ms ||
             (first.deadline_ms == due->deadline_ms && first.id < due->id))
             *due = first;

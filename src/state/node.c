@@ -289,9 +289,9 @@ __attribute__((always_inline)) static inline size_t search(const struct node *no
     uint64_t word = word_at(key, node->common);
     size_t lo = lower(node, word);
     size_t hi = lo;
-    while (hi < node->count && node->words[hi] == word)
-        hi++;
-    while (lo < hi && !*equal) { /* seldom more than one */
+    if (hi < node->count && node->words[hi] == word && ++hi < node->count && node->words[hi] == word)
+        hi = word < UINT64_MAX ? lower(node, word + 1) : node->count; /* keys with a long common beginning */
+    while (lo < hi && !*equal) {
         const size_t middle = (lo + hi) / 2;
         const int order = slice_compare(row_key(node->rows[middle]), key);
         *equal = order == 0;

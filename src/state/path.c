@@ -107,6 +107,20 @@ void path_seek_back(struct path *path, const struct node *root, struct slice key
     path_previous(path);
 }
 
+struct slice tree_key_from(const struct tree *tree, struct slice lo)
+{
+    struct path path;
+    path_seek(&path, tree->root, lo, false);
+    return path.depth > 0 ? row_key(path_row(&path)) : (struct slice){0};
+}
+
+struct slice tree_key_below(const struct tree *tree, struct slice hi)
+{
+    struct path path;
+    path_seek_back(&path, tree->root, hi);
+    return path.depth > 0 ? row_key(path_row(&path)) : (struct slice){0};
+}
+
 uint64_t node_rank(const struct node *node, struct slice key)
 {
     uint64_t rank = 0;

@@ -46,6 +46,11 @@ bool tree_remove(struct tree *tree, struct slice key, struct slice *old);
 /* Counts the rows with lo <= key < hi; an empty lo or hi is open. O(log n). */
 uint64_t tree_count(const struct tree *tree, struct slice lo, struct slice hi);
 
+/* Return the least key from `lo` on, and the greatest key below `hi`; empty if there is none. Unlike a cursor they allocate nothing.
+ * The key is borrowed until the next change of the tree. */
+struct slice tree_key_from(const struct tree *tree, struct slice lo);
+struct slice tree_key_below(const struct tree *tree, struct slice hi);
+
 /* Returns the sum of all row hashes. */
 struct hash128 tree_digest(const struct tree *tree);
 
