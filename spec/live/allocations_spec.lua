@@ -8,7 +8,7 @@ local REQUESTS = 1500
 local BOUND = REQUESTS / 5
 
 describe('a node in the steady state', function()
-  it('allocates nothing for a command or a query', function()
+  it('allocates nothing for a command or a query, also in a session', function()
     local p = P.new(3)
     finally(function() p:close() end)
     p.times = '--heartbeat 100 --election 5000'
@@ -25,9 +25,12 @@ describe('a node in the steady state', function()
       return tonumber(number[0])
     end
     p:says(('bench kv.set key-{n} {value} --each --keys %d'):format(REQUESTS), 0)
-    for _, request in ipairs { 'kv.set key-{n} {value}', 'kv.get key-{n}' } do
+    local bench = ('bench %%s --each --keys %d --clients 3 --pipeline 1 --spread'):format(REQUESTS)
+    local in_session = p:write('session.lua', ([[local session = require 'tidelock.client'.new():session()
+      for n = 1, %d do assert(select(2, session:call('kv.set', 'key-' .. n, 'v')) == nil) end]]):format(REQUESTS / 3))
+    for _, request in ipairs { bench:format 'kv.set key-{n} {value}', bench:format 'kv.get key-{n}', 'run ' .. in_session } do
       local before = { count(1), count(2), count(3) }
-      p:says(('bench %s --each --keys %d --clients 3 --pipeline 1 --spread'):format(request, REQUESTS), 0)
+      p:says(request, 0)
       for id = 1, 3 do
         local calls = count(id) - before[id]
         assert.is_true(before[id] > 0 and calls < BOUND, ('%s: node %d allocated %d times'):format(request, id, calls))

@@ -100,6 +100,15 @@ describe('a session', function()
     assert.equal(6, m:query('m.n'))
   end)
 
+  it('counts and forgets answers whose seqs have gaps', function()
+    m:limit('session_answers', 4)
+    for n, seq in ipairs { 1, 2, 100, 101 } do assert.same({ n, s }, (select(2, m:ticket(s, seq, 0, 'm.add', 1)))) end
+    local rows = tonumber(m:status().rows)
+    assert.matches('^4 answers', select(2, m:ticket(s, 102, 0, 'm.add', 1)).message)
+    assert.same({ 5, s }, (select(2, m:ticket(s, 102, 101, 'm.add', 1))))
+    assert.equal(rows - 2, tonumber(m:status().rows)) -- 101 and 102 remain
+  end)
+
   it('keeps a bounded window: of answers, and of bytes', function()
     m:limit('session_answers', 3)
     for seq = 1, 3 do m:ticket(s, seq, 0, 'm.add', 1) end

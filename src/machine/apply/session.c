@@ -131,29 +131,44 @@ static uint64_t end_of(const struct machine *machine, const struct session_facts
 
 /* --- answers ---------------------------------------------------------------------------------------------------------- */
 
-/* Bounds of the answers with from <= seq < below. */
+/* Bounds of the answers with from <= seq < below. `hi` must be empty. */
 static void answer_bounds(struct buffer *lo, struct buffer *hi, struct slice session, uint64_t from, uint64_t below)
 {
-    host_key_numbered(lo, HOST_ANSWERS, session, from);
-    host_key_numbered(hi, HOST_ANSWERS, session, below);
+    host_key(lo, HOST_ANSWERS, session, slice_make(NULL, 0));
+    buffer_append(hi, lo->data, lo->size);
+    key_append_number(lo, (double)from);
+    key_append_number(hi, (double)below);
 }
 
-/* Lets go of the answers below `below`. */
+/* Returns the lowest seq that may have an answer. */
+static uint64_t first_seq(const struct session_facts *facts)
+{
+    return facts->done_below > 0 ? facts->done_below : 1;
+}
+
+/* Removes the answers below `below`. They are usually consecutive, so only those behind a gap need a cursor. */
 static void drop_answers(struct tree *tree, struct slice session, struct session_facts *facts, uint64_t below)
 {
     STACK_BUFFER(lo);
     STACK_BUFFER(hi);
     struct slice key;
     struct slice value;
-    answer_bounds(&lo, &hi, session, 0, below);
-    struct tree_cursor *cursor = tree_cursor_open(tree, buffer_slice(&lo), buffer_slice(&hi), false);
-    while (tree_cursor_next(cursor, &key, &value)) {
+    uint64_t seq = first_seq(facts);
+    for (; seq < below; seq++) {
+        host_key_numbered(&lo, HOST_ANSWERS, session, seq);
+        if (!tree_remove(tree, buffer_slice(&lo), &value))
+            break;
         facts->bytes -= value.size;
-        buffer_clear(&lo);
-        buffer_append(&lo, key.data, key.size); /* the cursor copied its bounds */
-        (void)tree_del(tree, buffer_slice(&lo));
     }
-    tree_cursor_close(cursor);
+    if (seq != below) {
+        answer_bounds(&lo, &hi, session, 0, below);
+        struct tree_cursor *cursor = tree_cursor_open(tree, buffer_slice(&lo), buffer_slice(&hi), false);
+        while (tree_cursor_next(cursor, &key, &value)) {
+            facts->bytes -= value.size;
+            (void)tree_del(tree, key);
+        }
+        tree_cursor_close(cursor);
+    }
     buffer_close(&lo);
     buffer_close(&hi);
 }
@@ -176,6 +191,18 @@ static bool find_answer(const struct tree *tree, const struct session_ticket *ti
     buffer_append(result, answer.data, answer.size);
     *outcome = ok ? VM_OK : VM_REFUSED;
     return true;
+}
+
+/* Whether the ticket's seq directly follows the session's last answer, or is the first seq of a session without answers. */
+static bool follows_last_answer(const struct tree *tree, const struct session_ticket *ticket)
+{
+    STACK_BUFFER(previous);
+    STACK_BUFFER(hi);
+    answer_bounds(&previous, &hi, ticket->session, ticket->seq - 1, 2 * DEADLINE_TIME_MAX);
+    const int order = slice_compare(tree_key_below(tree, buffer_slice(&hi)), buffer_slice(&previous));
+    buffer_close(&previous);
+    buffer_close(&hi);
+    return order == 0 || (order < 0 && ticket->seq == first_seq(&ticket->facts));
 }
 
 static uint64_t count_answers(const struct tree *tree, struct slice session)
@@ -246,6 +273,9 @@ static bool load_alive(struct machine *machine, struct slice session, struct sli
         error_pack(result, ERROR_SESSION_EXPIRED, text);
         return false;
     }
+    const uint64_t unextended_ms = facts->seen_ms + facts->ttl_ms; /* a new term can only extend it */
+    if (facts->ended_ms == 0 && machine->now_ms < unextended_ms && unextended_ms < DEADLINE_TIME_MAX)
+        return true;
     uint64_t end_ms = end_of(machine, facts);
     if (machine->now_ms < end_ms)
         return true;
@@ -305,7 +335,7 @@ bool session_can_keep(const struct machine *machine, struct buffer *answer)
 static bool has_turn(const struct session_ticket *ticket, uint64_t count, struct buffer *result)
 {
     char text[160];
-    const uint64_t next = (ticket->facts.done_below > 0 ? ticket->facts.done_below : 1) + count;
+    const uint64_t next = first_seq(&ticket->facts) + count;
     if (ticket->seq == next || !session_id_is_ordered(ticket->session))
         return true;
     snprintf(text, sizeof text,
@@ -315,7 +345,7 @@ static bool has_turn(const struct session_ticket *ticket, uint64_t count, struct
     return false;
 }
 
-/* Whether a session that keeps `count` answers may keep another. */
+/* Whether a session that keeps `count` answers may keep another. `result` gets the refusal, and may be NULL. */
 static bool has_room(const struct machine *machine, const struct session_ticket *ticket, uint64_t count,
                      struct buffer *result)
 {
@@ -324,6 +354,8 @@ static bool has_room(const struct machine *machine, const struct session_ticket 
     if (count < machine->limits.session_answers && ticket->facts.bytes < machine->limits.session_bytes &&
         !user_is_full && (count == 0 || fits_state(machine, 0)))
         return true;
+    if (result == NULL)
+        return false;
     snprintf(text, sizeof text,
              "%llu answers of %llu bytes are kept for this session: say with done_below which have arrived",
              (unsigned long long)count, (unsigned long long)ticket->facts.bytes);
@@ -356,6 +388,10 @@ static enum session_verdict judge(struct machine *machine, struct session_ticket
         *outcome = refuse(result, ERROR_SESSION_EXPIRED, text);
         return SESSION_ANSWERED;
     }
+    /* The usual case takes one search. The count is exact in an ordered session, and otherwise an upper bound. */
+    if (has_room(machine, ticket, ticket->seq - first_seq(facts), NULL) &&
+        follows_last_answer(machine->tree, ticket))
+        return SESSION_RUN;
     if (find_answer(machine->tree, ticket, outcome, result))
         return SESSION_ANSWERED;
     const uint64_t count = count_answers(machine->tree, ticket->session);
@@ -388,10 +424,10 @@ void session_keep_answer(struct machine *machine, const struct session_ticket *t
     struct session_facts facts = ticket->facts;
     pack_boolean(&value, outcome == VM_OK);
     buffer_append(&value, answer.data, answer.size);
+    facts.bytes += value.size;
+    save(machine->tree, ticket->session, &facts); /* first: an insertion makes the tree forget where this row is */
     host_key_numbered(&key, HOST_ANSWERS, ticket->session, ticket->seq);
     (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
-    facts.bytes += value.size;
-    save(machine->tree, ticket->session, &facts);
     buffer_close(&key);
     buffer_close(&value);
 }

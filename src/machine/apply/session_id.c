@@ -9,9 +9,13 @@
 
 enum { RANDOM_DIGITS = 2 * SESSION_RANDOM_BYTES, OWNER_DIGITS = SESSION_SUFFIX_DIGITS - RANDOM_DIGITS };
 
+/* The leader calls this for each command in a session, so it avoids snprintf. */
 static void write_owner(uint64_t credential, char owner[OWNER_DIGITS + 1])
 {
-    snprintf(owner, OWNER_DIGITS + 1, "%016llx", (unsigned long long)hash64(&credential, sizeof credential));
+    uint64_t hash = hash64(&credential, sizeof credential);
+    for (size_t i = OWNER_DIGITS; i > 0; i--, hash >>= 4)
+        owner[i - 1] = "0123456789abcdef"[hash & 15];
+    owner[OWNER_DIGITS] = 0;
 }
 
 void session_id_suffix(const uint8_t random[SESSION_RANDOM_BYTES], uint64_t credential,
