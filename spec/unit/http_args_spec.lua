@@ -97,6 +97,7 @@ describe('the arguments of a body', function()
   it('are refused with the place', function()
     for text, why in pairs { ['5'] = 'must be a list of arguments', ['"a"'] = 'must be a list of arguments', ['[1'] = 'column',
       ['[[null]]'] = 'null in a list', ['[9007199254740993]'] = '2^53',
+      ['{"a":1,"b":2,"a":3}'] = 'twice', ['{' .. ('abcdefghijklmnopqrst'):gsub('.', '"%0":1,') .. '"a":2}'] = 'twice',
       ['{"a":1,"a":2}'] = 'twice', ['[1] 2'] = 'column', ['\255'] = 'list of arguments' } do
       local args, said = body(text)
       assert.is_nil(args, text)

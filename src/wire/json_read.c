@@ -163,23 +163,26 @@ static bool parse_text(struct json *json, struct buffer *text)
     return true;
 }
 
-/* True if one of eight bytes is a control character, a quote or a backslash. Subtracting sets the top bit of a byte that is
+/* Returns 0 unless one of eight bytes is a control character, a quote or a backslash; the lowest set bit lies in the first of them. Subtracting sets the top bit of a byte that is
  * smaller than what is subtracted; ~word ignores bytes that had it before. */
-static bool has_special_byte(const uint8_t *at)
+static uint64_t special_bytes(const uint8_t *at)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101);
     uint64_t word;
     memcpy(&word, at, sizeof word);
     const uint64_t smaller = (word - ones * 0x20) | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones);
-    return (smaller & ~word & ones * 0x80) != 0;
+    return smaller & ~word & ones * 0x80;
 }
 
 /* Takes a text without escapes, and the quote behind it. False: nothing was taken. */
 static bool take_plain(struct json *json, struct slice *text)
 {
     const uint8_t *at = json->at;
-    while (json->end - at >= 8 && !has_special_byte(at))
+    uint64_t special = 0;
+    while (json->end - at >= 8 && (special = special_bytes(at)) == 0)
         at += 8;
+    if (special != 0)
+        at += __builtin_ctzll(special) / 8; /* wire/entry.c asserts a little-endian machine */
     while (at < json->end && *at >= 0x20 && *at != '"' && *at != '\\')
         at++;
     if (at == json->end || *at != '"')
@@ -247,11 +250,13 @@ static bool finish_map(struct json *json, struct buffer *out, size_t start, stru
         at += names[i].size;
         CHECK(pack_read_text(&reader, &names[i]) == STATUS_OK);
     }
-    if (count > 1)
+    const bool sorted = count > 8; /* fewer names are compared in pairs, which is faster */
+    if (sorted)
         qsort(names, count, sizeof *names, slice_order);
     for (size_t i = 1; i < count; i++)
-        if (slice_equal(names[i - 1], names[i]))
-            return wrong_at(json, json->at - 1, JSON_TWICE);
+        for (size_t other = sorted ? i - 1 : 0; other < i; other++)
+            if (slice_equal(names[other], names[i]))
+                return wrong_at(json, json->at - 1, JSON_TWICE);
     pack_set_head(out, start, 1, pack_map, (uint32_t)count);
     return true;
 }
@@ -309,7 +314,7 @@ static bool parse_object(struct json *json, struct buffer *out, int depth)
 {
     const size_t start = out->size;
     buffer_append_byte(out, 0);
-    struct buffer members = {0};
+    STACK_BUFFER(members);
     struct buffer pairs = {0}; /* of the list in "$map" */
     struct buffer name = {0};
     bool good = true;

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "wire/pack.h"
 
-enum { SHORT_HEADER_BYTES = 2, MASK_BYTES = 4 };
+enum { SHORT_HEADER_BYTES = 2, MASK_BYTES = 4, MASKED = 0x80 };
 
 static size_t smaller(size_t left, size_t right)
 {
@@ -151,6 +151,32 @@ static enum websocket_step take_part(struct websocket_reader *reader, const stru
     return finish_frame(reader, frame, scratch, event);
 }
 
+/* Reads the usual message: one valid text frame below 64 KiB that has arrived completely. wslay would allocate its buffer, and
+ * unmask byte by byte. Returns false, and reads nothing, for any other input. */
+static bool read_short_text(struct websocket_reader *reader, struct buffer *scratch)
+{
+    const uint8_t *frame = reader->input.data;
+    if (reader->fed > 0 || reader->input.size < SHORT_HEADER_BYTES + MASK_BYTES ||
+        frame[0] != (WEBSOCKET_FINAL | WEBSOCKET_TEXT) || frame[1] <= MASKED || frame[1] == MASKED + 127)
+        return false;
+    const size_t extra = length_bytes(frame[1] - MASKED);
+    const size_t size = extra > 0 ? (size_t)frame[2] << 8 | frame[3] : (size_t)frame[1] - MASKED;
+    const size_t header = SHORT_HEADER_BYTES + extra + MASK_BYTES;
+    if (length_bytes(size) != extra || header + size > reader->input.size)
+        return false;
+    uint32_t mask;
+    memcpy(&mask, frame + header - MASK_BYTES, MASK_BYTES);
+    uint8_t *text = memcpy(buffer_reserve(scratch, size + sizeof(uint64_t)), frame + header, size);
+    for (uint64_t word, at = 0; at < size; at += sizeof word) { /* the last word may reach into the spare bytes */
+        memcpy(&word, text + at, sizeof word);
+        word ^= (uint64_t)mask << 32 | mask;
+        memcpy(text + at, &word, sizeof word);
+    }
+    scratch->size = size;
+    reader->fed = reader->frame_start = header + size;
+    return true;
+}
+
 enum websocket_step websocket_read(struct websocket_reader *reader, struct slice input, struct buffer *scratch,
                                    struct websocket_event *event)
 {
@@ -160,6 +186,8 @@ enum websocket_step websocket_read(struct websocket_reader *reader, struct slice
     *event = (struct websocket_event){0};
     reader->input = input;
     buffer_clear(scratch);
+    if (read_short_text(reader, scratch))
+        return finish_frame(reader, &(struct wslay_frame_iocb){.fin = 1, .opcode = WEBSOCKET_TEXT}, scratch, event);
     while (step == WEBSOCKET_GOT_NOTHING) {
         struct wslay_frame_iocb frame;
         if (reader->frames == NULL)

@@ -1,5 +1,5 @@
 /* wire/websocket.h - the server's side of WebSocket framing (RFC 6455). wslay parses and unmasks frames; this file joins them
- * into messages.
+ * into messages. Only a short message in one complete frame is read without wslay.
  *
  * An unfinished message stays in the caller's input, where it counts towards the node's memory and its deadline for requests.
  * The reader keeps no copy of it, and parses it a second time once it is complete.
