@@ -45,7 +45,8 @@ local CASES = {
   { name = 'task', service = 'spec/bench/tasks_service.lua', run = tasks },
 }
 
---- Starts three nodes under callgrind, which does not count yet. The scrub is off, because its work depends on the elapsed time.
+--- Starts three nodes under callgrind, which does not count yet. Two jobs depend on the elapsed time: the scrub is off, and
+--- machine_pack_work, which refreshes the counts of tasks every 100 ms, is left out.
 ---@param binary string
 ---@param service string
 ---@param dir string
@@ -58,6 +59,7 @@ local function start(binary, service, dir)
   end
   for id, node in ipairs(nodes) do
     node.pid = assert(sys.spawn({ '/usr/bin/env', 'valgrind', '--tool=callgrind', '--instr-atstart=no', '--callgrind-out-file=' .. node.profile,
+      '--toggle-collect=machine_pack_work', '--collect-atstart=yes',
       binary, 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '127.0.0.1:' .. node.port,
       '--cluster', table.concat(members, ','), '--machine', service, '--heartbeat', '500', '--election', id == 1 and '4000' or '30000',
       '--scrub-rate', 'off' }, dir .. '/log' .. id))
