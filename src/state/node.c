@@ -281,11 +281,8 @@ size_t node_guess(const struct node *node, struct slice key)
 __attribute__((always_inline)) static inline size_t search(const struct node *node, struct slice key, bool *equal)
 {
     *equal = false;
-    if (!has_common(node, key)) {
-        size_t same = shared(key, node->common_bytes, node->common);
-        bool below = same == key.size || key.data[same] < node->common_bytes[same];
-        return below ? 0 : node->count;
-    }
+    if (!has_common(node, key))
+        return slice_compare(key, slice_make(node->common_bytes, node->common)) < 0 ? 0 : node->count;
     uint64_t word = word_at(key, node->common);
     size_t lo = lower(node, word);
     size_t hi = lo;
