@@ -292,6 +292,33 @@ describe('migrate', function()
     assert.is_true(m:query('u.get', 'rang'))
   end)
 
+  -- Sends seq 2 with done_below 2 during a migration, and then finishes the migration.
+  local function drop_first_answer_while_busy(session)
+    assert(deploy(m, 't', second('if not ctx.db.new:has(1) then ctx.db.new:put(1, 1) return "more" end')))
+    assert.equal('BUSY', select(2, m:ticket(session, 2, 2, 't.run')).code)
+    assert.is_false(migrate(m, 't'))
+  end
+
+  it('does not let a session forget the done_below of a busy command, from runtime 4', function()
+    for runtime, late in pairs { [3] = 'runs again', [4] = 'SESSION_EXPIRED' } do
+      m = machine.new { t = module(1, 'return "one"'), runtime = runtime }
+      local session = m:session('open', 100000)
+      assert.is_true((m:ticket(session, 1, 1, 't.run')))
+      drop_first_answer_while_busy(session)
+      local ok, err = m:ticket(session, 1, 1, 't.run') -- an attempt that was delayed
+      assert.equal(late, ok and 'runs again' or err.code)
+    end
+  end)
+
+  it('does not leave a session full of answers that a busy command has dropped', function()
+    m = machine.new { t = module(1, 'return ("x"):rep(2000)') }
+    m:limit('session_bytes', 1024)
+    local session = m:session('open', 100000)
+    assert.is_true((m:ticket(session, 1, 1, 't.run')))
+    drop_first_answer_while_busy(session)
+    assert.is_true((m:ticket(session, 2, 2, 't.run')))
+  end)
+
   it('keeps a refusal for being busy out of a session', function()
     local session = m:session('open', 100000)
     assert(deploy(m, 't', second(steps)))

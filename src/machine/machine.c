@@ -223,7 +223,9 @@ static enum vm_outcome apply_request(struct machine *machine, const struct entry
             outcome = VM_REFUSED;
         }
     }
-    if (in_session && outcome != VM_PARK && !(outcome == VM_REFUSED && is_busy(result)))
+    if (in_session && outcome == VM_REFUSED && is_busy(result))
+        session_keep_no_answer(machine, &request.ticket);
+    else if (in_session && outcome != VM_PARK)
         session_keep_answer(machine, &request.ticket, outcome, buffer_slice(result));
     return outcome;
 }

@@ -163,8 +163,8 @@ static bool parse_text(struct json *json, struct buffer *text)
     return true;
 }
 
-/* Returns 0 unless one of eight bytes is a control character, a quote or a backslash; the lowest set bit lies in the first of them. Subtracting sets the top bit of a byte that is
- * smaller than what is subtracted; ~word ignores bytes that had it before. */
+/* Returns 0 unless one of eight bytes is a control character, a quote or a backslash; the lowest set bit lies in the first of them.
+ * Subtracting sets the top bit of a byte that is smaller than what is subtracted; ~word ignores bytes that had it before. */
 static uint64_t special_bytes(const uint8_t *at)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101);

@@ -432,6 +432,12 @@ void session_keep_answer(struct machine *machine, const struct session_ticket *t
     buffer_close(&value);
 }
 
+void session_keep_no_answer(struct machine *machine, const struct session_ticket *ticket)
+{
+    if (machine->limits.runtime >= 4)
+        save(machine->tree, ticket->session, &ticket->facts);
+}
+
 /* --- ending ----------------------------------------------------------------------------------------------------------- */
 
 struct ending {

@@ -68,6 +68,10 @@ bool session_can_keep(const struct machine *machine, struct buffer *answer);
 void session_keep_answer(struct machine *machine, const struct session_ticket *ticket, enum vm_outcome outcome,
                          struct slice answer);
 
+/* Call this instead if the command may be sent again. session_enter may have dropped answers, so the session must remember the
+ * ticket's done_below. Runtimes 1 to 3 forget it. */
+void session_keep_no_answer(struct machine *machine, const struct session_ticket *ticket);
+
 /* Applies an entry SESSION. Answers: "open" and "open_ordered" the session's text, "keep" and "end" true. */
 enum vm_outcome session_apply(struct machine *machine, const struct entry *entry, struct buffer *result);
 

@@ -39,6 +39,7 @@
  *       math.randomseed (script/language/seeded.h); table.new, clear, foreach and foreachi; %a
  *       stored rows get new defaults, and must fit only when migrate ends (machine/code/fitting.h)
  *       ordered sessions (machine/apply/session.h); at the limit, the end user with the most sessions loses one
+ *       a command that answers BUSY renews its session, and advances done_below
  *       an import moves ctx.id past the ids in its keys, and can refuse to replace rows (machine/apply/import.h)
  *       the SCRIPT_ERROR of a migrate names the last row that a loop read
  *       errors are public or private by their origin (script/language/error_origin.h)
