@@ -77,14 +77,14 @@ static struct slice cut(struct slice text)
     return slice_make(text.data, (size_t)(unicode_check(text, &count) - text.data));
 }
 
-/* Keeps a request that has ended, if it is notable. */
+/* Keeps a request that has failed or was slow, if it went to a service. */
 static void notable_add(struct notable *notable, struct slice name, uint64_t took_us,
                         const struct client_answer *answer)
 {
     struct slice code = {0};
     struct slice message = {0};
     struct slice data;
-    if ((answer->ok && took_us < NOTABLE_US) || !is_of_a_service(name))
+    if (!is_of_a_service(name))
         return;
     const bool error = !answer->ok && error_unpack(answer->unredacted.size > 0 ? answer->unredacted : answer->value,
                                                    &code, &message, &data) == STATUS_OK;
@@ -244,7 +244,8 @@ void metrics_end(struct metrics *metrics, const struct client_mark *mark, const 
     const uint64_t took_us = now > mark->at ? now - mark->at : 0;
     command->results[result]++;
     metrics_observe(&command->time, took_us);
-    notable_add(&metrics->notable, buffer_slice(&command->name), took_us, answer);
+    if (!answer->ok || took_us >= NOTABLE_US)
+        notable_add(&metrics->notable, buffer_slice(&command->name), took_us, answer);
     if (!answer->ok)
         count_error(metrics, command, answer, from);
 }

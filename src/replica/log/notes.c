@@ -42,9 +42,8 @@ static bool may_change_code(const struct entry *entry)
     return entry->kind == ENTRY_DEPLOY || entry->kind == ENTRY_MIGRATE || entry->kind == ENTRY_NOOP;
 }
 
-void log_note(struct replica *replica, const struct entry *entry)
+static __attribute__((noinline)) void note_other(struct replica *replica, const struct entry *entry)
 {
-    replica->notes.has_grown |= entry->kind != ENTRY_NOOP && entry->index > replica->formation.formed_at;
     if (entry->kind == ENTRY_SKIP)
         note_skip(replica, entry);
     else if (entry->kind == ENTRY_CONFIGURATION)
@@ -55,6 +54,13 @@ void log_note(struct replica *replica, const struct entry *entry)
         replica->notes.last_seal_at = entry->index;
     else if (may_change_code(entry))
         replica->notes.last_code = entry->index;
+}
+
+void log_note(struct replica *replica, const struct entry *entry)
+{
+    replica->notes.has_grown |= entry->kind != ENTRY_NOOP && entry->index > replica->formation.formed_at;
+    if (entry->kind != ENTRY_COMMAND)
+        note_other(replica, entry);
 }
 
 void log_cut_notes(struct replica *replica, raft_index last)

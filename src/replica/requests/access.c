@@ -577,11 +577,9 @@ static bool may_still(const struct replica *replica, const struct pending *pendi
     return false;
 }
 
-bool access_admits_still(struct replica *replica, struct pending *request)
+static __attribute__((noinline)) bool admits_again(struct replica *replica, struct pending *request)
 {
     char why[ERROR_TEXT_BYTES];
-    if (request->access_version == replica->applier.access_version)
-        return true;
     request->access_version = replica->applier.access_version;
     const struct request asked = as_asked(request);
     if (!may_still(replica, request, why, sizeof why))
@@ -591,6 +589,11 @@ bool access_admits_still(struct replica *replica, struct pending *request)
     else
         return true;
     return false;
+}
+
+bool access_admits_still(struct replica *replica, struct pending *request)
+{
+    return request->access_version == replica->applier.access_version || admits_again(replica, request);
 }
 
 /* True if the request's entry needs runtime 3 to be secure or audited, and the log may raise the runtime before that entry. */

@@ -512,7 +512,9 @@ static enum vm_outcome refuse(struct vm *vm, struct calling *calling, int status
 void vm_end_call(struct vm *vm)
 {
     lua_settop(vm->L, 0);
-    origin_end_call(vm->L);
+    if (vm->origins.concealed > 0)
+        origin_forget_originals(vm->L);
+    vm->origins = (struct error_origins){0};
     if (vm->open_count > 0)
         open_rows_clear(vm);
     for (; vm->entered != NULL; vm->entered = vm->entered->next_entered) {

@@ -145,12 +145,8 @@ void origin_push_field(lua_State *L)
     lua_remove(L, -2);
 }
 
-void origin_end_call(lua_State *L)
+void origin_forget_originals(lua_State *L)
 {
-    struct error_origins *origins = &vm_of(L)->origins;
-    if (origins->concealed > 0) {
-        lua_pushnil(L);
-        lua_setfield(L, LUA_REGISTRYINDEX, originals);
-    }
-    *origins = (struct error_origins){0};
+    lua_pushnil(L);
+    lua_setfield(L, LUA_REGISTRYINDEX, originals);
 }

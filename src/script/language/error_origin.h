@@ -48,7 +48,7 @@ bool origin_reveal(struct lua_State *L);
 /* An __index for public forms, which serves `detail` and `data` [-0, +1]. */
 void origin_push_field(struct lua_State *L);
 
-/* Forgets all of this at the end of a call. Raises nothing. */
-void origin_end_call(struct lua_State *L);
+/* Forgets the errors that origin_conceal has replaced, at the end of a call. Raises nothing. */
+void origin_forget_originals(struct lua_State *L);
 
 #endif
