@@ -130,5 +130,6 @@ for number, case in ipairs(CASES) do
   end
 end
 if slower[1] then
-  error(('more than %g times the instructions of %s: %s. KEEP=FOLDER keeps profiles'):format(LIMIT, heads[3], table.concat(slower, '; ')), 0)
+  error(('more than %g times the instructions of %s: %s. KEEP=FOLDER keeps profiles')
+    :format(LIMIT, heads[3], table.concat(slower, '; ')), 0)
 end
