@@ -62,7 +62,7 @@ await step('leads to the argument that was refused', async () => {
 
 await step('sends a command in a session if it needs one', async () => {
   await run('send("seat.take", "7")')
-  await until('/^"[0-9a-f.-]+ has 7"$/.test(answer("seat.take"))')
+  await until('/^"[0-9a-f._-]+ has 7"$/.test(answer("seat.take"))')
 })
 
 await step('shows what was refused',
