@@ -89,12 +89,12 @@ SEARCH_LDFLAGS = $(call once,SEARCH_LDFLAGS,$(call search_flags,--libs-only-L))
 # sanitizers and backtraces need lines alone (-g1), and compiling takes a quarter less; MODE=debug is for a debugger. A checked build is a
 # release with the invariants: they cost next to nothing. AddressSanitizer itself finds what a NULL pointer or a short object leads to.
 COMPILER := $(if $(findstring clang,$(CC)),-clang,)
-BUILD    := build/$(MODE)$(COMPILER)$(if $(filter posix,$(PLATFORM)),-posix)
+BUILD    := build/$(MODE)$(COMPILER)$(if $(filter posix,$(PLATFORM)),-posix)$(if $(PGO),-pgo-$(PGO))
 # With -fPIC, gcc inlines no public function unless it knows that none is replaced. On x86 it clears a struct of 100 bytes by
 # `rep stos`, which takes several times as long as memset. The PLT adds a jump to each memcpy. A compiler that does not know all
 # three flags gets none.
 GCC_TUNING  := -fno-semantic-interposition -mstringop-strategy=libcall -fno-plt
-# -O3 gains nothing measurable, and link-time optimization would add 15 s to each link.
+# -O3 gains nothing measurable. src/package/package.mk has profile-guided optimization (PGO).
 OPT_release := -O2 -g1 -DLOG_LEVEL_MAX=3 $(shell $(CC) $(GCC_TUNING) -Werror -E - </dev/null >/dev/null 2>&1 && echo $(GCC_TUNING))
 OPT_debug   := -O0 -g -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
 # The checks of alignment and pointer overflow guard every dereference and cost a quarter of the compile time, so they need FULL=1.

@@ -264,7 +264,7 @@ local function peers(options, words, cli)
   end
   if words[1] then cli.stop(2, '--peers measures kv.set, and takes no request') end
   local seconds = cli.seconds(options, 'seconds', 1, 3600)
-  local status, why = require 'tidelock.command'.run({ 'make', '--no-print-directory', '-C', root, 'MODE=' .. mode:gsub('%-clang$', ''),
+  local status, why = require 'tidelock.command'.run({ 'make', '--no-print-directory', '-C', root, 'MODE=' .. mode:match '^%l+',
     'INSTALL=no', 'bench-peers' }, { seconds and ('SECS=%d'):format(math.ceil(seconds)) }, '')
   return why and cli.stop(1, why) or status
 end

@@ -53,7 +53,7 @@ end
 describe('the Debian package', function()
   it('has all that a node needs, and leaves its data at a purge', function()
     p = P.new(1)
-    sh 'env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES DPKG_DEB_COMPRESSOR_LEVEL=0 make -s deb' -- xz takes seconds at its default level
+    sh 'env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES DPKG_DEB_COMPRESSOR_LEVEL=0 make -s deb TUNED=no' -- xz and training are slow
     local file = sh('ls ' .. P.BIN:gsub('[^/]+$', 'deb/tidelock_*.deb')):match '%S+'
     sh(('dpkg-deb -x %s %s && dpkg-deb -e %s %s'):format(file, p.dir, file, p:path 'scripts'))
     local needs = sh(('dpkg-deb -f %s Depends'):format(file))

@@ -5,6 +5,27 @@
 
 include src/package/test_library.mk
 
+# Profile-guided optimization, with gcc. PGO=use is a build that has learned from a run of train.lua on a build with PGO=generate.
+# The packages use it, unless TUNED=no. Link-time optimization would save only 1 % more instructions, and needs minutes for each link.
+TUNED   ?= $(if $(findstring clang,$(shell $(CC) --version)),no,yes)
+PACKAGED = $(if $(filter yes,$(TUNED)),PGO=use) $(if $(filter -j%,$(MAKEFLAGS)),,-j$$(nproc))
+PROFILE := build/profile
+# Both builds must give an object the same auxiliary name, because it identifies the object's counts and its static functions.
+PGO_NAME = -dumpdir $(PROFILE)/ -dumpbase $(subst /,-,$*)
+
+ifeq ($(PGO),generate)
+$(filter-out %/embed.o,$(OBJ)): CFLAGS_ALL += -fprofile-generate $(PGO_NAME)
+LIBS += -lgcov
+else ifeq ($(PGO),use)
+$(filter-out %/embed.o,$(OBJ)): CFLAGS_ALL += -fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile $(PGO_NAME)
+$(filter-out %/embed.o,$(OBJ)): $(PROFILE)/trained
+endif
+
+$(PROFILE)/trained: $(if $(PGO),$(shell find src -name '*.[ch]')) src/package/train.lua Makefile | deps
+	@$(MAKE) -s --no-print-directory PGO=generate LAB=no $(BUILD:-use=-generate)/tidelock
+	@echo "TRAIN $(PROFILE)"
+	@rm -rf $(PROFILE) && mkdir -p $(PROFILE) && $(BUILD:-use=-generate)/tidelock run src/package/train.lua && touch $@
+
 DIST = build/dist
 # One file of each Debian package whose code or data is compiled into the binary or the lab. The release includes their licences.
 COMPILED_IN = $(LUAJIT_LIBDIR)/libluajit-5.1.a /usr/include/msgpack.h /usr/include/xxhash.h $(if $(LLHTTP_SRC),$(LLHTTP)/llhttp.c) \
@@ -15,7 +36,7 @@ build/.dist-deps: | deps
 
 dist: build/.dist-deps ## make the portable release for Linux, with the lab: an archive, an npm package and a wheel in build/dist
 	@rm -rf $(DIST)
-	@$(MAKE) -s --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$$(nproc)) install LAB=yes PREFIX= DESTDIR=$(DIST)/tree
+	@$(MAKE) -s --no-print-directory $(PACKAGED) install LAB=yes PREFIX= DESTDIR=$(DIST)/tree
 	@CC='$(CC)' sh src/package/dist.sh $(DIST) $(VERSION) $(COMPILED_IN)
 
 # The maintainer of a package that is given to others: DEB_MAINTAINER='Name <address>'.
@@ -25,9 +46,9 @@ DEB = $(BUILD)/deb
 build/.deb-deps: | deps $(if $(LAB_FILES),build/.lab-deps)
 	$(call need,dpkg-shlibdeps:dpkg-dev strip:binutils)
 
-deb: all manual build/.deb-deps ## make Debian packages of the node, with a systemd unit, and of libtidelock: build/release/deb
+deb: build/.deb-deps ## make Debian packages of the node, with a systemd unit, and of libtidelock: build/release/deb
 	@rm -rf $(DEB)
-	@$(MAKE) -s --no-print-directory install PREFIX=/usr DESTDIR=$(DEB)/tidelock ZSH_FUNCTIONS=zsh/vendor-completions \
+	@$(MAKE) -s --no-print-directory $(PACKAGED) install LAB=$(LAB) PREFIX=/usr DESTDIR=$(DEB)/tidelock ZSH_FUNCTIONS=zsh/vendor-completions \
 	  LIBDIR=/usr/lib/$$(dpkg-architecture -qDEB_HOST_MULTIARCH) > /dev/null
 	@sh src/package/deb.sh $(DEB) $(VERSION) '$(DEB_MAINTAINER)' $(if $(LLHTTP_SRC),,libllhttp-dev)
 
