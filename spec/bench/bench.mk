@@ -82,11 +82,11 @@ bench-data: $(PROGRAM) ## import and export: the time, the client's memory, and 
 bench-durable: $(PROGRAM) build/.trace-deps ## trace the disk (as root): each write is durable on a majority before it is answered
 	@$(RUN_BENCH) spec/bench/durable.lua
 
-# The releases that specs run are not optimized.
+# The releases that specs run are not optimized. These get the hardening of this build, which costs 2 to 4 % of the instructions.
 build/optimized/%/tidelock: | deps
 	@echo "BUILD $@"
 	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive $* | tar -x -C $(@D)/source
-	@env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES -u MODE $(MAKE) -j2 -C $(@D)/source CC=$(GCC) $(subst -O0 -g0,,$(RELEASED_FLAGS)) \
+	@env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES -u MODE $(MAKE) -j2 -C $(@D)/source CC=$(GCC) $(subst -O0 -g0,$(HARDENING),$(RELEASED_FLAGS)) \
 	  build/release/tidelock > $(@D).log 2>&1 || { tail -n 20 $(@D).log; exit 1; }
 	@mv $(@D)/source/build/release/tidelock $@ && rm -rf $(@D)/source
 

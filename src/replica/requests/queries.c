@@ -98,7 +98,8 @@ static bool became_command(const struct replica *replica, const struct pending *
  * a query that now belongs to tasks. False: the request has ended with DENIED. */
 static bool may_see_answer(struct replica *replica, struct pending *request)
 {
-    return (!request->dry_run && roles_task_of(request_name(request)).size == 0) ||
+    return request->access_version == replica->applier.access_version ||
+           (!request->dry_run && roles_task_of(request_name(request)).size == 0) ||
            access_admits_still(replica, request);
 }
 
