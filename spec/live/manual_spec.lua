@@ -73,7 +73,7 @@ describe('the manual', function()
     local rate, etcd, redis = row '64'
     local most, most_etcd, most_redis = row '4,096'
     local gap, seconds, ms = measured:match '| leader killed | tidelock | [%d.]+ | (%d+).-| etcd | [%d.]+ | (%d)(%d%d%d)'
-    local exact = { rate, '64', etcd, '4,096', most, most_etcd, most_redis, select(3, row '1'), gap, seconds .. ms }
+    local exact = { rate, '64', etcd, redis, '4,096', most, most_etcd, most_redis, select(3, row '1'), gap, seconds .. ms }
     local function number(text) return tonumber((text:gsub(',', ''))) end
     local figures, rounded = {}, {}
     for figure in claims:gsub('`.-`', ''):gmatch '%d[%d,.]*' do
@@ -82,7 +82,6 @@ describe('the manual', function()
       rounded[#figures] = tonumber(('%%.%dg'):format(digits):format(number(exact[#figures])))
     end
     assert.same({ #exact, rounded }, { #figures, figures })
-    assert.near(1, number(redis), 0.1) -- "level with"
   end)
 
   it('prints every page', function()
