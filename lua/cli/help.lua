@@ -29,7 +29,7 @@ end
 
 local INTRO = [[
 tidelock: a Raft node whose state machine is a Lua module
-Try `tidelock dev examples/kv.lua`, or read `tidelock help tutorial`.
+Try `tidelock demo failover`, or read `tidelock help tutorial`.
 ]]
 
 local EXIT_CODES = [[

@@ -316,7 +316,7 @@ describe('the command line', function()
     says('--version', 0, 'tidelock ')
     says('version --json', 0, '"version":"')
     says('help --help', 0, 'tidelock help [COMMAND|TOPIC]')
-    says('-h', 0, 'tidelock dev examples/kv.lua')
+    says('-h', 0, 'tidelock demo failover')
     for _, name in ipairs { 'dev', 'start', 'call', 'query', 'status', 'snapshot', 'check', 'run', 'history', 'log', 'version', 'help' } do
       says('help ' .. name, 0, 'tidelock ' .. name)
       says(name .. ' --help', 0, 'tidelock ' .. name)
