@@ -9,6 +9,7 @@ static void honest(void)
                      "3 incr n -4\n4 c info 3\n");
     fuzz_honest_text("0 a inv 1 append x ab\n1 a ok 1\n2 a inv 2 del x\n3 a ok 2 1\n4 a inv 3 incr n "
                      "9223372036854775807\n5 a fail 3\n");
+    fuzz_honest_text("0 a inv 1 incr n 5\n1 a info 1\n2 b inv 2 incr n 7\n3 b ok 2 12\n");
 }
 
 static void read_history(struct slice input)

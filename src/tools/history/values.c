@@ -20,7 +20,8 @@ struct value_node {
     uint64_t size;
     const uint8_t *data; /* NULL: the text is `parent` followed by `piece` */
     uint32_t parent, piece;
-    uint32_t next; /* the next node with the same head */
+    uint32_t next;  /* the next node with the same head */
+    bool owns_data; /* it is NUMBER_ROOM bytes of the pool */
     enum { NUMBER_UNTRIED, NUMBER_NO, NUMBER_YES } number_is;
     int64_t number;
 };
@@ -86,11 +87,20 @@ static void count_bytes(struct values *values)
                     (size_t)values->edges_size * sizeof *values->edges;
 }
 
+/* A pool without slabs does not free its blocks when it is closed. */
+static void free_texts(struct values *values)
+{
+    for (uint32_t i = 1; i < values->count; i++)
+        if (values->nodes[i].owns_data)
+            pool_free(&values->pool, (void *)(uintptr_t)values->nodes[i].data, NUMBER_ROOM);
+    pool_close(&values->pool);
+}
+
 void values_reset(struct values *values)
 {
     if (values->heads_size > HEADS_KEPT)
         values_close(values);
-    pool_close(&values->pool);
+    free_texts(values);
     if (values->heads_size > 0)
         memset(values->heads, 0, values->heads_size * sizeof *values->heads);
     if (values->edges_size > 0)
@@ -101,7 +111,7 @@ void values_reset(struct values *values)
 
 void values_close(struct values *values)
 {
-    pool_close(&values->pool);
+    free_texts(values);
     mem_free(values->nodes);
     mem_free(values->heads);
     mem_free(values->edges);
@@ -279,6 +289,7 @@ bool values_add(struct values *values, uint32_t state, int64_t n, uint32_t *next
     void *kept = pool_alloc(&values->pool, NUMBER_ROOM);
     memcpy(kept, text, size);
     node.data = kept;
+    node.owns_data = true;
     *next = add_node(values, &node);
     return true;
 }
