@@ -219,7 +219,7 @@ describe('real nodes with damaged logs', function()
     p.binary = older
     p:start(3, 'node3')
     p.binary = P.BIN
-    p:wait('it has its entries again', function() return p:read('node3.log'):find('the log has regained all', 1, true) end)
+    p:wait('it has its entries again', function() return p:read('node3.log'):find('the log has again all', 1, true) end)
   end)
 
   it('wait beside nodes that run 0.1.0, and heal when one of those is upgraded', function()
