@@ -21,7 +21,14 @@ local function survives(mib, names)
   end
   assert.equal(before, term())
   p:start(3, 'n3')
-  p:ready()
+  -- Node 3 runs every runaway command again, which can take minutes. Only a wait without progress fails.
+  local applied
+  repeat
+    local status, said = p:run 'status --wait --timeout 30000'
+    local last = applied
+    applied = said:match 'node 3 has applied (%d+)'
+    assert(status == 0 or applied and applied ~= last, said)
+  until status == 0
   assert.equal('0\n', p:says('query runaway.count', 0))
   for id = 1, 3 do
     assert.is_nil(p:read(('n%d.log'):format(id)):find 'parked')
