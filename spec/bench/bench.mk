@@ -83,7 +83,7 @@ bench-durable: $(PROGRAM) build/.trace-deps ## trace the disk (as root): each wr
 	@$(RUN_BENCH) spec/bench/durable.lua
 
 # The releases that specs run are not optimized. These get the hardening of this build, which costs 2 to 4 % of the instructions.
-build/optimized/%/tidelock: | deps
+build/optimized/%/tidelock: spec/bench/bench.mk | deps
 	@echo "BUILD $@"
 	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive $* | tar -x -C $(@D)/source
 	@env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES -u MODE $(MAKE) -j2 -C $(@D)/source CC=$(GCC) $(subst -O0 -g0,$(HARDENING),$(RELEASED_FLAGS)) \
