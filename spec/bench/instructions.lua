@@ -8,6 +8,8 @@ local measure, report = require 'measure', require 'report'
 local loadgen, baselines = arg[1], { unpack(arg, 2) }
 local REQUESTS, LIMIT, KEEP = measure.setting('REQUESTS', 20000), measure.setting('LIMIT', 1.02), os.getenv 'KEEP'
 local TIMEOUT_MS, TAKE_MAX = 300000, 1000
+-- glibc copies large blocks with `rep movsb`, which callgrind counts once for each byte. The counts would then follow the batch sizes.
+local NO_REP = 'GLIBC_TUNABLES=glibc.cpu.x86_rep_movsb_threshold=0x7fffffff:glibc.cpu.x86_rep_stosb_threshold=0x7fffffff'
 
 --- Makes a load that keeps 1,024 requests outstanding, on as many rows as it sends requests.
 ---@param words string of loadgen
@@ -58,8 +60,8 @@ local function start(binary, service, dir)
     nodes[id], members[id] = { port = port, held = held, profile = dir .. '/profile' .. id }, ('%d=127.0.0.1:%d'):format(id, port)
   end
   for id, node in ipairs(nodes) do
-    node.pid = assert(sys.spawn({ '/usr/bin/env', 'valgrind', '--tool=callgrind', '--instr-atstart=no', '--callgrind-out-file=' .. node.profile,
-      '--toggle-collect=machine_pack_work', '--collect-atstart=yes',
+    node.pid = assert(sys.spawn({ '/usr/bin/env', NO_REP, 'valgrind', '--tool=callgrind', '--instr-atstart=no',
+      '--callgrind-out-file=' .. node.profile, '--toggle-collect=machine_pack_work', '--collect-atstart=yes',
       binary, 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '127.0.0.1:' .. node.port,
       '--cluster', table.concat(members, ','), '--machine', service, '--heartbeat', '500', '--election', id == 1 and '4000' or '30000',
       '--scrub-rate', 'off' }, dir .. '/log' .. id))
@@ -73,12 +75,16 @@ end
 ---@return number
 local function count(nodes, case)
   local clients, pids = {}, {}
-  for id, node in ipairs(nodes) do clients[id], pids[id] = assert(client.new('127.0.0.1:' .. node.port, { timeout = TIMEOUT_MS })), node.pid end
+  for id, node in ipairs(nodes) do
+    clients[id], pids[id] = assert(client.new('127.0.0.1:' .. node.port, { timeout = TIMEOUT_MS, read = 'stale' })), node.pid
+  end
   local function status(id) return clients[id]:status() or {} end
+  -- These requests are counted too. A status takes a million instructions, so this asks for something cheap.
+  local function applied(id) return (select(3, clients[id]:query 'tidelock.members')) end
   local function settle()
     measure.wait('the followers have applied all', 120, function()
-      sys.sleep(1) -- each status is counted too, so the first look should be the last
-      return math.min(status(2).applied, status(3).applied) >= status(1).last
+      sys.sleep(1)
+      return math.min(applied(2), applied(3)) >= applied(1)
     end)
   end
   measure.wait('node 1 leads', 120, function() return status(1).leader == 1 and status(2).leader == 1 and status(3).leader == 1 end)

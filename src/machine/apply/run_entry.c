@@ -32,7 +32,6 @@ void machine_begin(struct machine *machine, const struct entry *entry, uint64_t 
                              .user = ticket != NULL ? ticket->user : (struct slice){0},
                              .claims = ticket != NULL ? ticket->claims : (struct slice){0},
                              .traceparent = ticket != NULL ? ticket->traceparent : (struct slice){0}};
-    facts.seed += 0;
     if (part > 0)
         facts.seed = hash64_of_two(facts.seed, part);
     vm_begin(machine->vm, &facts, &machine->limits);
