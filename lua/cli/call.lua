@@ -208,6 +208,7 @@ function call.host(name, args, options, cli)
   return call.finish(options, value, value and at or err, cli)
 end
 
+local NEEDS_MOUNT = ': write it with its mount, as the one word SERVICE.COMMAND, such as kv.set; tidelock call lists all'
 local reads = { linearizable = true, lease = true, stale = true }
 
 -- Ends the command if --read names no level.
@@ -303,7 +304,7 @@ local function list_offers(name, options, cli, is_query)
   end
   c:close()
   if found == false then
-    cli.stop(2, mount, ': write it with its mount, the name of its service, like kv.', mount, '; tidelock call lists all')
+    cli.stop(2, mount, NEEDS_MOUNT)
   elseif not found then
     cli.stop(err.code == 'DENIED' and 7 or 2, missing, '; this cluster could not list them: ', err.message)
   end
@@ -357,7 +358,7 @@ function call.go(list, cli, is_query)
   elseif not name or #given.arguments + #given.named == 0 and name:find '^[^.]+%.?$' then
     return list_offers(name, options, cli, is_query)
   elseif not name:find('.', 1, true) then
-    cli.stop(2, name, ': write it with its mount, the name of its service, like kv.', name, '; tidelock call lists all')
+    cli.stop(2, name, NEEDS_MOUNT)
   else packed = pack_args(given, declared, cli) end
   local timeout = cli.timeout(options) or DEFAULT_MS
   local c = call.client(options, cli, math.max(1, timeout - (sys.now() - began) * 1000))

@@ -264,7 +264,7 @@ return {
 tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH] [--seed FILE]... [--show PORT] [--trace FILE] [--users NAME,...]
              [--work TASK=COMMAND]... [--policy FILE] [--format FILE.lua] [--zones LIST] [--data DIR] [--reset] [--port N]
 
-  tidelock dev examples/kv.lua
+  tidelock new kv --from kv && tidelock dev kv.lua
   tidelock dev examples/guests.lua --data .guests.dev
   tidelock dev examples/kv.lua examples/policy_spares.lua examples/formats/jsonl.lua --nodes 5
 
@@ -312,7 +312,7 @@ These options of tidelock import apply to all files of --seed; --key may also be
     local format = options.format and options.format:lower():find '%.lua$' and options.format
     if format then options.format = nil end
     if options.format and not options.seed then cli.stop(2, '--format expects a snapshot format, FILE.lua, or goes with --seed') end
-    if #words == 0 then cli.stop(2, 'dev which file? like: tidelock dev examples/kv.lua') end
+    if #words == 0 then cli.stop(2, 'dev needs the file of a service: tidelock dev FILE. tidelock new NAME writes one') end
     local sorted = modules.sort(words, { policy = options.policy, format = format }, cli, 1)
     local files, zones = sorted.services, modules.zones(options, sorted, cli)
     if not files[1] then cli.stop(2, 'a cluster needs a service, too; name one, or write one with tidelock new NAME') end

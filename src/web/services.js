@@ -40,7 +40,7 @@ function showAll(services) {
   for (const [key, { form }] of forms) if (kept.get(key)?.form !== form) form.close()
   forms = kept
   document.getElementById('services').replaceChildren(...(sections.length > 0 ? sections
-    : [make('section', {}, 'No service runs here. Deploy one: ', make('code', {}, 'tidelock deploy examples/kv.lua'))]))
+    : [make('section', {}, 'No service runs here. Deploy one: ', make('code', {}, 'tidelock deploy FILE'))]))
   document.getElementById('places').replaceChildren(...mounts.map(mount => make('a', { href: `#service-${mount}` }, mount)))
   focused.focus({ preventScroll: true }) // moving an element takes the focus from it
 }
