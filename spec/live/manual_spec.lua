@@ -263,6 +263,8 @@ describe('the manual', function()
     -- Files that a page names.
     local files = {
       deploy = { ['jsonl.lua'] = 'examples/formats/jsonl.lua', ['mine.lua'] = 'examples/policy_autopilot.lua' },
+      running = { ['kv.lua'] = 'examples/kv.lua' },
+      upgrading = { ['kv.lua'] = 'examples/kv.lua' },
       scripts = { ['run.lua'] = 'examples/demos/partition.lua' },
       simulator = { ['my.lua'] = 'examples/counter.lua', ['policy.lua'] = 'examples/policy_autopilot.lua',
         ['format.lua'] = 'examples/formats/jsonl.lua' },
