@@ -25,6 +25,20 @@ local function check(top, body)
   return { p:run('check ' .. p:path 's.lua') }
 end
 
+describe('a field that is nil in a table constructor', function() -- src/script/language/parse.h
+  it('does not crash check', function()
+    write { ['s.lua'] = require 'spec.support.nil_fields' 's' }
+    p:says('check ' .. p:path 's.lua', 0)
+  end)
+
+  it('is analysed after the module has replaced methods of strings', function()
+    write { ['other.lua'] = 'return { next = nil }' }
+    local status, said = unpack(check("string.sub, string.byte = tostring, tostring require 'other'", 'return ctx.nothing'))
+    assert.equal(1, status, said)
+    assert.matches("ctx has no field 'nothing'", said)
+  end)
+end)
+
 describe('a write to the module', function()
   for _, case in ipairs {
     { 'local n = 0', 'n = n + 1 return n', "assigns the variable 'n'" },

@@ -3,6 +3,7 @@
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local membership = require 'spec.support.membership'
+local nil_fields = require 'spec.support.nil_fields'
 local snapshot = require 'spec.support.snapshot'
 local C = machine.C
 
@@ -76,6 +77,15 @@ describe('a module that was accepted', function()
         end
       end
       assert.same({ [true] = true, [false] = true }, outcomes)
+    end
+  end)
+
+  it('keeps its constant fields beside fields that are nil, in every runtime', function() -- src/script/language/parse.h
+    for runtime = 1, C.RUNTIME_NEWEST do
+      local m = machine.new { runtime = runtime }
+      assert.same({ true }, { (deploy(m, 'machine', nil_fields 'm')) })
+      assert.same({ kept = 1 }, m:call 'm.f1')
+      assert.same({ kept = 200 }, m:call 'm.f200')
     end
   end)
 

@@ -2,7 +2,8 @@
 -- upvalues.
 --
 -- It reads the result of string.dump: only this says which local of which function an upvalue is. src/script/module/bytecode.c describes the
--- format. Only functions that this process compiled are read.
+-- format. Only functions that bytecode.load compiled, or tidelock's own, are read. This file calls no method of a string, because a module
+-- that is loading may have replaced them.
 local bytecode = {}
 
 -- Opcodes of LuaJIT 2.1 by number. A trailing '?' marks a test: if it holds, the following jump is taken, otherwise it is skipped.
@@ -44,7 +45,7 @@ local VARIABLE_NAMED = 7 -- lower values are hidden variables of loops
 local function reader(text)
   local r = { at = 1 }
   function r.byte()
-    local value = text:byte(r.at)
+    local value = string.byte(text, r.at)
     r.at = r.at + 1
     return value
   end
@@ -58,11 +59,11 @@ local function reader(text)
   end
   function r.text(size)
     r.at = r.at + size
-    return text:sub(r.at - size, r.at - 1)
+    return string.sub(text, r.at - size, r.at - 1)
   end
   function r.zero_ended()
-    local ends = text:find('\0', r.at, true)
-    local word = text:sub(r.at, ends - 1)
+    local ends = string.find(text, '\0', r.at, true)
+    local word = string.sub(text, r.at, ends - 1)
     r.at = ends + 1
     return word
   end
@@ -122,7 +123,7 @@ local function read_code(r, count)
   for i = 1, count do
     local op, a, c, b = r.byte(), r.byte(), r.byte(), r.byte()
     local name = names[op + 1] or error('an instruction that LuaJIT 2.1 does not have', 0)
-    out[i] = { op = name:match '%u+%d?', test = name:sub(-1) == '?', a = a, b = b, c = c, d = c + 256 * b }
+    out[i] = { op = string.match(name, '%u+%d?'), test = string.sub(name, -1) == '?', a = a, b = b, c = c, d = c + 256 * b }
   end
   return out
 end
@@ -182,13 +183,41 @@ function bytecode.read(f)
   local r, open = reader(string.dump(f)), {}
   if r.text(4) ~= '\27LJ\2' then error('bytecode of another LuaJIT than 2.1', 0) end
   local stripped = math.floor(r.uleb() / STRIPPED) % 2 == 1
-  local file = stripped and '?' or r.text(r.uleb()):gsub('^[=@]', '')
+  local file = stripped and '?' or string.gsub(r.text(r.uleb()), '^[=@]', '')
   while true do
     local one = read_function(r, file, open, stripped)
     if not one then break end
     open[#open + 1] = one
   end
   return open[1]
+end
+
+local kept_keys = {} -- luacheck: ignore 241 (it only keeps its keys from the collector)
+
+---@param f lint.function
+local function keep_keys(f)
+  for _, constant in pairs(f.constants) do
+    if type(constant) == 'table' and constant.code then keep_keys(constant) end
+    for key, value in pairs(type(constant) == 'table' and constant.fields or {}) do
+      if value[1] == nil then kept_keys[key] = true end
+    end
+  end
+end
+
+--- Compiles source text, like load, to a function that bytecode.read may be given. src/script/language/parse.h says why it takes more.
+---@param source string|function
+---@param name? string
+---@return function? chunk
+---@return string? error
+function bytecode.load(source, name)
+  if type(source) == 'string' and not string.find(source, 'nil', 1, true) then return load(source, name, 't') end
+  local collects = collectgarbage 'isrunning'
+  collectgarbage 'stop'
+  local ok, chunk, why = pcall(load, source, name, 't')
+  if ok and chunk then keep_keys(bytecode.read(chunk)) end
+  if collects then collectgarbage 'restart' end
+  if not ok then error(chunk, 2) end
+  return chunk, why
 end
 
 --- Returns the name of the local in a register at an instruction; nil: the register holds a temporary value.

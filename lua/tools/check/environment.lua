@@ -1,6 +1,6 @@
 -- tools/check/environment.lua: imitates the globals of a module (src/script/language/environment.h) with plain Lua, as far as loading needs
 -- them. spec/cli/check_ordinary_spec.lua compares the names with those of the sandbox.
-local source_names = require 'internal.source_names'
+local bytecode, source_names = require 'tools.check.bytecode', require 'internal.source_names'
 
 local environment = {}
 
@@ -115,7 +115,7 @@ local function add_require(env, sources, main)
     local chunk = preload[name]
     if not chunk then
       local found = source_names.find(name, sources) or error(("module '%s' not found"):format(name), 0)
-      chunk = setfenv(assert(loadstring(sources[found], '=' .. source_names.shown(found, main))), env)
+      chunk = setfenv(assert(bytecode.load(sources[found], '=' .. source_names.shown(found, main))), env)
     end
     local result = chunk(name)
     if result ~= nil then loaded[name] = result elseif loaded[name] == nil then loaded[name] = true end
@@ -135,7 +135,7 @@ local function add_load(env)
   local function find(f) return type(f) == 'function' and f or (debug.getinfo((f or 1) + 2, 'f') or { func = print }).func end
   function env.load(source, name, mode, globals)
     if mode and not mode:find 't' then return nil, 'attempt to load chunk with wrong mode' end
-    local f, why = load(source, name, 't')
+    local f, why = bytecode.load(source, name)
     if not f then return nil, why end
     return set_globals(f, type(globals) == 'table' and globals or env)
   end

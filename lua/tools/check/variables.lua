@@ -40,7 +40,7 @@ function variables.assigned(is)
   if scans[is] then return scans[is] end
   local found = { globals = {}, upvalues = {}, reads = {}, known = {}, tested = {} }
   for file, source in pairs(is.sources) do
-    local chunk = loadstring(source, '=' .. file) -- a file that is never required need not compile
+    local chunk = bytecode.load(source, '=' .. file) -- a file that is never required need not compile
     found.upvalues[file] = {}
     if chunk then scan(found, bytecode.read(chunk), true) end
   end

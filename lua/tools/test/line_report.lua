@@ -112,7 +112,7 @@ function report:coverage()
   for _, file in pairs(self.files) do files[#files + 1] = file.is_own and file or nil end
   table.sort(files, function(a, b) return a.path < b.path end)
   for _, file in ipairs(files) do
-    local chunk, found, hit = loadstring(file.source), 0, 0
+    local chunk, found, hit = bytecode.load(file.source), 0, 0
     local runs = chunk and add_runs(bytecode.read(chunk), file, {}) or {} -- a file that is never required need not compile
     lcov[#lcov + 1] = ('TN:\nSF:%s\n'):format(file.path)
     for line, text in ipairs(lines_of(file.source)) do

@@ -77,6 +77,13 @@ struct slice dump_next_item(const struct table_constant *table, const uint8_t **
     return slice_make(item, (size_t)(rest.at - item));
 }
 
+struct slice dump_item_text(struct slice item)
+{
+    struct dump rest = {.at = item.data, .end = item.data + item.size};
+    const uint32_t type = read_uleb(&rest);
+    return type >= KEY_TEXT ? read_text(&rest, type - KEY_TEXT) : (struct slice){0};
+}
+
 /* Which nil values a dump has, and which numeric keys are in its list, depends on LuaJIT and its seed. Neither may affect
  * the price. */
 static void read_table(struct dump *dump, struct table_constant *table)

@@ -141,6 +141,9 @@ void dump_close(struct dump *dump);
 /* Returns the bytes of the key or value of a table constant at *at, and moves past it. */
 struct slice dump_next_item(const struct table_constant *table, const uint8_t **at);
 
+/* Returns the string that such a key or value is; no data: it is no string. */
+struct slice dump_item_text(struct slice item);
+
 /* The object constant at a place of the instructions' count, if it is text. */
 struct slice dump_text(const struct function *function, uint32_t index);
 

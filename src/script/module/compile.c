@@ -17,6 +17,7 @@
 #include "script/module/old_prices.h"
 #include "script/language/length.h"
 #include "script/language/lua_state.h"
+#include "script/language/parse.h"
 #include "script/language/power.h"
 #include "script/language/rewrite.h"
 #include "script/language/runtime.h"
@@ -131,7 +132,8 @@ int compile_parse(lua_State *L, struct slice source, const char *name)
         lexer_guard_powers(source, &guarded);
         source = buffer_slice(&guarded);
     }
-    const int status = luaL_loadbufferx(L, (const char *)source.data, source.size, name, "t");
+    /* constructor_rewrite drops the keys that need keeping, so code that a service loads leaves nothing behind. */
+    const int status = parse_source(L, source, name, runtime_ordinary(L) ? PARSE_UNTIL_NEXT : PARSE_UNTIL_CLOSE);
     buffer_close(&guarded);
     return status;
 }

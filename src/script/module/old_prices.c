@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "script/language/dump.h"
+#include "script/language/parse.h"
 #include "script/language/stack.h"
 #include "script/module/lexer.h"
 
@@ -133,7 +134,7 @@ static enum value fold(lua_State *L, struct slice expression)
     buffer_append_text(&bytes, "return {");
     buffer_append(&bytes, expression.data, expression.size);
     buffer_append_text(&bytes, "}");
-    const int status = luaL_loadbuffer(L, (const char *)bytes.data, bytes.size, "");
+    const int status = parse_source(L, buffer_slice(&bytes), "", PARSE_UNTIL_NEXT);
     CHECK(status != LUA_ERRMEM);
     buffer_clear(&bytes);
     if (status == 0 && lua_dump(L, dump_append, &bytes) == 0 &&
