@@ -57,6 +57,11 @@ describe('load', function()
     assert.matches('larger than 1 MiB', run 'local s = (" "):rep(9999) return (select(2, load(function() return s end)))')
   end)
 
+  it('takes as many functions as fit into a source', function()
+    assert.equal(2, run [[local half = 'function() return { ' .. ('function()end,'):rep(35000) .. '} end, '
+      return #assert(load('return { ' .. half .. half .. '}'))()]])
+  end)
+
   it('is charged, as is the code that it loads', function()
     assert.equal('BUDGET', failure 'local s = (" "):rep(1e6) for _ = 1, 6 do load(s) end'.code)
     assert.equal('BUDGET', failure 'load(("x=1.5e300 "):rep(90000))'.code)

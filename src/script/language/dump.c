@@ -5,15 +5,7 @@
 
 #include "base/memory.h"
 
-enum {
-    STRIPPED = 2,
-    VARARGS = 2,
-    KEY_CHILD = 0,
-    KEY_TABLE = 1,
-    KEY_COMPLEX = 4,
-    KEY_TEXT = 5,
-    FUNCTIONS_MAX = 65536
-};
+enum { STRIPPED = 2, VARARGS = 2, KEY_CHILD = 0, KEY_TABLE = 1, KEY_COMPLEX = 4, KEY_TEXT = 5 };
 
 static uint8_t read_byte(struct dump *dump)
 {
@@ -153,13 +145,13 @@ static void read_function(struct dump *dump, uint32_t size, bool stripped)
 {
     struct dump whole = *dump;
     const uint8_t *next = read_bytes(&whole, size);
-    if (whole.bad || dump->count == FUNCTIONS_MAX) {
+    if (whole.bad) {
         dump->bad = true;
         return;
     }
     next += size;
-    dump->functions = mem_realloc(dump->functions, (dump->count + 1) * sizeof *dump->functions);
-    dump->open = mem_realloc(dump->open, (dump->count + 1) * sizeof *dump->open);
+    MEM_RESERVE(dump->functions, dump->capacity, dump->count + 1);
+    MEM_RESERVE(dump->open, dump->open_capacity, dump->open_count + 1);
     struct function *function = &dump->functions[dump->count];
     *function = (struct function){.start = dump->at, .parent = UINT32_MAX, .one = UINT32_MAX, .end = next};
     function->varargs = (read_byte(dump) & VARARGS) != 0;

@@ -128,8 +128,10 @@ struct dump {
     const uint8_t *end;
     bool bad;
     struct function *functions;
+    size_t capacity;
     uint32_t count;
     uint32_t *open; /* functions whose parent has not come yet */
+    size_t open_capacity;
     uint32_t open_count;
     uint32_t longest; /* text among the constants */
 };
