@@ -95,6 +95,7 @@ static int sys_spawn(lua_State *L)
     snprintf(self, sizeof self, "%ld", (long)getpid());
     (void)setenv(parent_variable, self, 1);
     int error = posix_spawnp(&pid, words[0], &actions, &attributes, words, environ);
+    (void)unsetenv(parent_variable);
     posix_spawn_file_actions_destroy(&actions);
     posix_spawnattr_destroy(&attributes);
     if (error != 0) {
@@ -111,9 +112,16 @@ static int sys_end_with_parent(lua_State *L)
 {
     const char *parent = getenv(parent_variable);
     const long number = parent == NULL ? 0 : strtol(parent, NULL, 10);
+    const int ending = lua_toboolean(L, 1) ? SIGKILL : SIGTERM;
     if (number == (long)getppid())
-        (void)platform_end_with_parent(lua_toboolean(L, 1) ? SIGKILL : SIGTERM);
-    lua_pushboolean(L, number == (long)getppid()); /* it may have ended before the signal was asked for */
+        (void)platform_end_with_parent(ending);
+    /* The parent may have ended before the signal was asked for. Its other descendants inherit the variable too, but only
+     * its child leads a process group without leading a session. */
+    const bool has_parent = number == (long)getppid();
+    if (!has_parent && number > 0 && getpgrp() == getpid() && getsid(0) != getpid() &&
+        kill((pid_t)number, 0) != 0 && errno == ESRCH)
+        (void)raise(ending);
+    lua_pushboolean(L, has_parent);
     return 1;
 }
 
