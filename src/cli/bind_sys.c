@@ -118,8 +118,7 @@ static int sys_end_with_parent(lua_State *L)
     /* The parent may have ended before the signal was asked for. Its other descendants inherit the variable too, but only
      * its child leads a process group without leading a session. */
     const bool has_parent = number == (long)getppid();
-    if (!has_parent && number > 0 && getpgrp() == getpid() && getsid(0) != getpid() &&
-        kill((pid_t)number, 0) != 0 && errno == ESRCH)
+    if (!has_parent && number > 0 && getpgrp() == getpid() && getsid(0) != getpid())
         (void)raise(ending);
     lua_pushboolean(L, has_parent);
     return 1;
