@@ -49,6 +49,13 @@ describe('by contents alone', function()
     end
   end)
 
+  it('a list with holes has one length, however it was built', function()
+    assert.same({ 1, 1, 1 }, (everywhere [[
+      local literal, grown, thinned = { 1, nil, nil, 4 }, {}, { 1, 2, 3, 4 }
+      grown[4], grown[1], thinned[2], thinned[3] = 4, 1, nil, nil
+      return { #literal, #grown, #thinned }]]))
+  end)
+
   it('an error names the least of several wrong keys', function()
     local function says(body, what)
       local _, err = everywhere(body, 24)

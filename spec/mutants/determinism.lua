@@ -28,7 +28,7 @@ return {
     file = 'script/language/contents.c',
     find = 'if (!runtime_by_contents(L)) return (int)lua_objlen(L, at);',
     replace = 'return (int)lua_objlen(L, at);',
-    spec = 'lua/contents', case = 'are services made at random' },
+    spec = 'lua/contents', case = 'a list with holes has one length, however it was built' },
   { name = 'inner_functions_leave_no_holes', fault = 'The length operator assumes no holes in a list that an inner function modifies.',
     file = 'script/language/length.c',
     find = 'for (uint32_t child = 0; child < at; child++) {',
