@@ -78,7 +78,7 @@ return {
     file = 'script/host/load.c', find = 'vm->entry = (struct vm_entry){0};', replace = '',
     spec = 'unit/snapshot', case = 'goes on with the same answers and digests' },
   { name = 'index_depends_on_time_and_chance', fault = 'An index function can read the time and random numbers.',
-    file = 'script/language/lua_state.c', find = 'if (vm->index_runs != NULL)', replace = 'if (false)',
+    file = 'script/language/lua_state.c', find = 'vm_check_right(L, vm, RIGHT_CLOCK, NULL);', replace = '',
     spec = 'lua/index_use', case = 'sees its row alone: no time, no chance' },
   { name = 'lost_attempt_counts_as_spent', fault = 'A command costs more on a node that had to repeat it for lack of memory.',
     file = 'script/host/vm.c', find = 'vm->spent = spent;', replace = '',

@@ -328,9 +328,8 @@ static enum status format_run(struct format *format, const struct format_functio
     buffer_clear(&format->reason);
     buffer_clear(&format->last);
     vm_begin(vm, entry, limits);
-    vm->querying = format->writing != NULL;
-    vm->calls_open = 1;
-    vm->entered_ref = function->ref;
+    vm->frame =
+        (struct frame){.function_ref = function->ref, .depth = 1, .scopes = format->writing != NULL ? IN_QUERY : 0};
     lua_rawgeti(L, LUA_REGISTRYINDEX, vm->handler_ref);
     lua_rawgeti(L, LUA_REGISTRYINDEX, function->body_ref);
     lua_pushlightuserdata(L, format);
@@ -349,8 +348,6 @@ static enum status format_run(struct format *format, const struct format_functio
     if (format->pristine != NULL)
         pristine_restore(L, format->pristine);
     vm_end(vm);
-    vm->querying = false;
-    vm->filter = NULL;
     return result;
 }
 

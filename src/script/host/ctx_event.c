@@ -43,7 +43,7 @@ static bool pack_event(lua_State *L, struct vm *vm, struct slice topic, struct s
 {
     char text[TOPIC_BYTES];
     int length =
-        snprintf(text, sizeof text, "%s.%.*s", vm->current->name, (int)topic.size, (const char *)topic.data);
+        snprintf(text, sizeof text, "%s.%.*s", vm->frame.mount->name, (int)topic.size, (const char *)topic.data);
     pack_array(&vm->events, 5);
     pack_u64(&vm->events, vm->entry.index);
     pack_u64(&vm->events, vm->events_count + 1);

@@ -34,8 +34,8 @@ void ctx_check_reach(lua_State *L, struct slice name, const struct vm_function *
     struct vm *vm = vm_of(L);
     const struct slice mount = roles_mount_of(name);
     const enum access_role role = function != NULL && function->kind == VM_COMMAND ? ACCESS_WRITE : ACCESS_READ;
-    vm->callers[vm->calls_open - 1] = vm->current;
-    for (uint32_t i = 0; i < vm->calls_open; i++) {
+    vm->callers[vm->frame.depth - 1] = vm->frame.mount;
+    for (uint32_t i = 0; i < vm->frame.depth; i++) {
         const struct vm_mount *caller = vm->callers[i];
         if (i > 0 && caller == vm->callers[i - 1])
             continue;
@@ -54,8 +54,9 @@ const char *ctx_copy_from_limited(lua_State *L, const struct vm_mount *from)
     struct vm *vm = vm_of(L);
     struct slice bytes;
     size_t size = 0;
-    if (runtime_version(L) < 3 || from == NULL || from == vm->current || lua_isnil(L, -1) || lua_isboolean(L, -1) ||
-        lua_isstring(L, -1) || !(find_reach(vm, from, &bytes) || open_rows_are_of(vm, from)))
+    if (runtime_version(L) < 3 || from == NULL || from == vm->frame.mount || lua_isnil(L, -1) ||
+        lua_isboolean(L, -1) || lua_isstring(L, -1) ||
+        !(find_reach(vm, from, &bytes) || open_rows_are_of(vm, from)))
         return NULL;
     luaL_checkstack(L, 4, "too deep");
     buffer_clear(&vm->value);

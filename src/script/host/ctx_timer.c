@@ -47,7 +47,7 @@ static void pack_what(lua_State *L, struct vm *vm, const char *function, struct 
 {
     int count = lua_gettop(L) - 2;
     buffer_clear(&vm->value);
-    pack_text(&vm->value, slice_text(vm->current->name));
+    pack_text(&vm->value, slice_text(vm->frame.mount->name));
     pack_text(&vm->value, name);
     size_t used = vm->value.size;
     pack_array(&vm->value, (uint32_t)count);
@@ -74,9 +74,9 @@ static int arm(lua_State *L, const char *function, double deadline_ms)
     struct slice name = {0};
     if (lua_type(L, 2) == LUA_TSTRING)
         name.data = (const uint8_t *)lua_tolstring(L, 2, &name.size);
-    const struct vm_timer *timer = name.data != NULL ? vm_timer_find(vm->current, name) : NULL;
+    const struct vm_timer *timer = name.data != NULL ? vm_timer_find(vm->frame.mount, name) : NULL;
     if (timer == NULL)
-        return refuse_name(L, function, vm->current);
+        return refuse_name(L, function, vm->frame.mount);
     if (deadline_ms >= (double)DEADLINE_TIME_MAX)
         return luaL_error(L, "ctx.%s: there is no such time", function);
     if (timer->takes_due && lua_gettop(L) == 2)
@@ -129,7 +129,7 @@ int ctx_cancel(lua_State *L)
     if (found) {
         struct pack_reader reader = pack_reader_make(what);
         CHECK(pack_read_text(&reader, &mount) == STATUS_OK);
-        found = slice_equal(mount, slice_text(vm->current->name));
+        found = slice_equal(mount, slice_text(vm->frame.mount->name));
     }
     if (found)
         deadline_drop_timer(vm->tree, &due);

@@ -30,7 +30,7 @@ static void push_index(lua_State *L)
 {
     const struct vm *vm = vm_of(L);
     struct index_work *work = vm->index_work;
-    lua_pushfstring(L, " (the index %s of %s", vm->index_runs, work->user->map->name);
+    lua_pushfstring(L, " (the index %s of %s", vm->frame.index, work->user->map->name);
     if (strcmp(work->user->method, INDEX_BUILDS) != 0) {
         buffer_clear(&work->text);
         buffer_append_text(&work->text, ", row ");
@@ -263,7 +263,7 @@ static void call_function(lua_State *L, const struct use *use, const struct vm_i
                           struct index_keys *keys)
 {
     struct vm *vm = use->vm;
-    const uint32_t calls_open = vm->calls_open;
+    const struct frame outer = vm->frame;
     const int top = lua_gettop(L);
     char what[INDEX_NAME_BYTES + 32];
     luaL_checkstack(L, 8, "too deep");
@@ -271,12 +271,12 @@ static void call_function(lua_State *L, const struct use *use, const struct vm_i
     map_push_key(L, buffer_slice(&vm->index_work->key), 0);
     value_push_row(L, buffer_slice(&vm->index_work->row));
     budget_charge_call(L, top + 1);
-    vm->calls_open = 0;
-    vm->index_runs = index->declared.name;
+    vm->frame.depth = 0;
+    vm->frame.scopes |= IN_INDEX;
+    vm->frame.index = index->declared.name;
     vm->index_work->user = use;
     lua_call(L, 2, LUA_MULTRET);
-    vm->index_runs = NULL;
-    vm->calls_open = calls_open;
+    vm->frame = outer;
     snprintf(what, sizeof what, "a key of the index %s", index->declared.name);
     index_keys_clear(keys);
     if (index->declared.listed) {
@@ -523,10 +523,10 @@ uint64_t index_forget(struct vm *vm, const struct vm_mount *mount, const struct 
 int index_run_task(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    const uint32_t calls_open = vm->calls_open;
-    vm->calls_open = 0;
-    vm->rows_of = vm->current;
+    const struct frame outer = vm->frame;
+    vm->frame.depth = 0;
+    vm->rows_of = vm->frame.mount;
     vm->index_work->task(L, vm->index_work->context);
-    vm->calls_open = calls_open;
+    vm->frame = outer;
     return 0;
 }

@@ -39,11 +39,12 @@ struct use {
         *member; /* the use is through ctx.state (script/host/open_rows.h); NULL: through ctx.db */
 };
 
-/* What maps tell script/host/open_rows.c, which builds on them. The first three are called for ctx.db, while rows are open. */
+/* What maps tell script/host/open_rows.c, which builds on them. All but the last are called for ctx.db, while rows are open. */
 struct map_hooks {
     void (*before_use)(lua_State *L, const struct map *map);
     void (*after_put)(lua_State *L);                       /* the key is in the vm's scratch */
     void (*after_remove)(struct vm *vm, struct slice key); /* raises nothing */
+    void (*end_filter)(lua_State *L, bool returned);       /* false: an error may have ended the last one */
     void (*refuse_value)(lua_State *L, const struct state_member *member, struct slice key, const char *why);
 };
 
@@ -60,10 +61,10 @@ __attribute__((always_inline)) static inline struct use map_use(lua_State *L, co
 {
     struct vm *vm = vm_of(L);
     const struct map *map = stack_self(L);
-    if (map != NULL && vm->running && vm->calls_open > 0 && vm->current != NULL &&
-        vm->current->number == map->mount && vm->entry.client == 0 && vm->open_count == 0 &&
-        !(writes && (vm->filter != NULL || vm->querying)) && lua_gettop(L) - 1 <= arguments_max)
-        vm->rows_of = vm->current;
+    if (map != NULL && vm->frame.depth > 0 && vm->frame.mount != NULL && vm->frame.mount->number == map->mount &&
+        vm->entry.client == 0 && vm->open_count == 0 && !(writes && vm->frame.scopes != 0) &&
+        lua_gettop(L) - 1 <= arguments_max)
+        vm->rows_of = vm->frame.mount;
     else
         map_check_use(L, method, writes, arguments_max);
     vm_charge_more(L, vm, MAP_CHARGE_USE);

@@ -406,7 +406,7 @@ static void advise(const struct map *of, struct advice *advice, struct buffer *t
 void map_filter_explain(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    const struct map_loop *loop = vm->filter;
+    const struct map_loop *loop = vm->frame.filter;
     char *text = vm->budget.text;
     struct advice advice = {0};
     struct buffer said = {0};

@@ -24,7 +24,7 @@ int map_refuse(lua_State *L, const struct use *use, const char *format, ...)
 
 struct vm_mount *map_mount(const struct vm *vm, const struct map *map)
 {
-    struct vm_mount *mount = vm->current;
+    struct vm_mount *mount = vm->frame.mount;
     if (map->mount == 0 || mount == NULL || mount->number == map->mount || vm->runtime < 2)
         return mount;
     for (mount = vm->mounts; mount != NULL && mount->number != map->mount;)
@@ -32,24 +32,21 @@ struct vm_mount *map_mount(const struct vm *vm, const struct map *map)
     return mount;
 }
 
+static void check_right(lua_State *L, const struct use *use, enum frame_right right)
+{
+    const char *reason = frame_refusal(use->vm, right);
+    if (reason != NULL)
+        map_refuse(L, use, "%s", reason);
+}
+
 void map_check_access(lua_State *L, const struct use *use, bool writes)
 {
-    if (!use->vm->running || use->vm->calls_open == 0)
-        map_refuse(L, use,
-                   use->vm->policy               ? "a map is used outside of observe, review and admit"
-                   : use->vm->index_runs != NULL ? "an index's function sees its row alone"
-                                                 : "a map is used outside of a command or query");
+    check_right(L, use, RIGHT_READ_ROWS);
     use->vm->rows_of = map_mount(use->vm, use->map);
-    if (use->vm->rows_of == NULL && use->vm->current != NULL)
+    if (use->vm->rows_of == NULL && use->vm->frame.mount != NULL)
         map_refuse(L, use, "the module that this map is of is no longer in force: get the map anew, by ctx.call");
-    if (use->vm->entry.client > 0)
-        map_refuse(L, use, "a workload sees no state: it has ctx.random, now and client");
-    if (writes && use->vm->filter != NULL)
-        map_refuse(L, use, "where only looks at rows; change them in the loop");
-    if (writes && use->vm->querying)
-        map_refuse(L, use,
-                   use->vm->format != NULL ? "a view is frozen: write only reads it"
-                                           : "a query does not write; make it a command");
+    if (writes)
+        check_right(L, use, RIGHT_WRITE_ROWS);
 }
 
 void map_check_use(lua_State *L, const char *method, bool writes, int arguments_max)

@@ -23,7 +23,7 @@ struct task {
 static void begin_key(lua_State *L, struct buffer *key, struct slice state)
 {
     const struct map *map = lua_touserdata(L, MAP);
-    CHECK(!vm_of(L)->querying);
+    CHECK(!frame_is_in(&vm_of(L)->frame, IN_QUERY));
     buffer_clear(key);
     buffer_append(key, map->head, ROW_NUMBER_BYTES);
     key_append_text(key, work_string(L, NAME));

@@ -5,6 +5,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "script/host/ctx_life.h"
 #include "script/host/vm.h"
 #include "script/language/lua_state.h"
 #include "script/language/test_hooks.h"
@@ -28,11 +29,11 @@ struct vm_function {
     struct vm_mount *mount;
 };
 
-/* The ctx that a mount's functions are given: if they could keep it, a new one for each entry, to know an old one. */
+/* The ctx that a mount's functions are given (script/host/ctx_life.h). */
 struct vm_ctx {
     int ref;         /* the latest one, in the registry */
     int meta_ref;    /* its metatable */
-    uint64_t serial; /* of the entry it belongs to; 0: none was made yet */
+    uint64_t serial; /* of the entry that ctx_renew last saw it in; always 0 from runtime 5 on */
 };
 
 /* A function of the module's timers. */
@@ -165,7 +166,7 @@ static inline void vm_note_entered(struct vm *vm, struct vm_mount *mount)
     vm->entered = mount;
 }
 
-/* Discards all that the call has left in Lua, so that the next one finds the same on every replica. */
+/* Discards all that a call or a load has left, so that the next call finds the same on every replica. */
 void vm_end_call(struct vm *vm);
 
 /* Notes that the call parks for lack of memory. */
@@ -190,7 +191,7 @@ void map_push_declared(lua_State *L, const struct vm_mount *mount, const struct 
 /* Ends the loops that began after `mark`, or all. */
 void map_close_loops(struct vm *vm, tree_mark mark, bool all);
 
-/* --- ctx: ctx.c, ctx_timer.c, ctx_event.c --------------------------------------------------------------------------------------- */
+/* --- ctx: ctx.c, ctx_life.c, ctx_timer.c, ctx_event.c --------------------------------------------------------------------------- */
 
 /* Prepares a state. */
 void ctx_setup(lua_State *L);
@@ -198,7 +199,17 @@ void ctx_setup(lua_State *L);
 /* Prepares a mount's ctx; its maps' table is at the top. `state_ref`: as in struct vm_mount [-0, +0]. */
 void ctx_make(lua_State *L, struct vm_ctx *ctx, bool query, int state_ref);
 
-/* Makes the ctx of the entry in progress, and ends the older ones [-0, +0]. */
+/* Pushes a new table for ctx->ref [-0, +1]. */
+void ctx_push_new(lua_State *L, const struct vm_ctx *ctx);
+
+/* Makes a ctx refuse everything, by ctx_refuse_ended [-0, +0]. */
+void ctx_end(lua_State *L, const struct vm_ctx *ctx);
+int ctx_refuse_ended(lua_State *L);
+
+/* Says that the entry in progress has loaded the mount, so that no ctx of it can be from an earlier entry. */
+void ctx_note_fresh(const struct vm *vm, struct vm_mount *mount);
+
+/* Under old runtimes: prepares the first use of a ctx in this entry, which may end others [-0, +0]. */
 void ctx_renew(lua_State *L, struct vm_mount *mount, bool query);
 
 /* Pushes the ctx of the entry in progress [-0, +1]. */
@@ -206,7 +217,7 @@ static inline void ctx_push(lua_State *L, struct vm_mount *mount, bool query)
 {
     const struct vm *vm = vm_of(L);
     const struct vm_ctx *ctx = &mount->ctx[query];
-    if (ctx->serial != vm->serial && (ctx->serial == 0 || mount->holds > HOLDS_RESTORED))
+    if ((mount->holds > HOLDS_RESTORED || vm->ctx_reading != CTX_LASTS) && ctx->serial != vm->serial)
         ctx_renew(L, mount, query);
     vm_push_ref(L, vm, ctx->ref);
 }

@@ -208,11 +208,11 @@ void environment_get_of_caller(lua_State *L, enum environment_fact fact, lua_Deb
         lua_pop(L, 1);
     }
     const struct vm *vm = vm_of(L);
-    if (vm->calls_open == 0) {
+    if (vm->frame.depth == 0) {
         lua_pushnil(L);
         return;
     }
-    lua_rawgeti(L, LUA_REGISTRYINDEX, vm->entered_ref); /* a tail call has replaced its frame */
+    lua_rawgeti(L, LUA_REGISTRYINDEX, vm->frame.function_ref); /* a tail call has replaced its frame */
     lua_getinfo(L, ">Sf", frame);
     replace_with_fact(L, fact);
 }

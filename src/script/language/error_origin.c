@@ -28,7 +28,7 @@ bool origin_is_for_user(lua_State *L)
 {
     const struct vm *vm = vm_of(L);
     /* The function of an index must compute the same key for every caller. */
-    return runtime_version(L) >= 4 && vm->index_runs == NULL &&
+    return runtime_version(L) >= 4 && !frame_is_in(&vm->frame, IN_INDEX) &&
            (vm->origins.for_user || user_is_end_user(vm->entry.user));
 }
 

@@ -166,7 +166,7 @@ int fail_handle(lua_State *L)
     const struct vm *vm = vm_of(L);
     origin_note(L);
     (void)handle(L);
-    if (lua_type(L, 1) == LUA_TSTRING && vm->index_runs != NULL && vm->budget.fault == BUDGET_OK) {
+    if (lua_type(L, 1) == LUA_TSTRING && frame_is_in(&vm->frame, IN_INDEX) && vm->budget.fault == BUDGET_OK) {
         vm->push_index(L);
         lua_concat(L, 2);
     }

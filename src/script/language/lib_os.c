@@ -45,14 +45,10 @@ static const struct time_zone *take_zone(lua_State *L, int at, const char *funct
     if (runtime_version(L) < 4)
         luaL_error(L, "%s: time zones are not available while the module loads; move this call into a function",
                    function);
-    if (vm->index_runs != NULL)
-        luaL_error(L,
-                   "%s: the function of an index has no time zones, because their rules can change; store the "
-                   "local date in the row",
-                   function);
+    vm_check_right(L, vm, RIGHT_TIME_ZONES, function);
     const struct slice name = slice_make(lua_tostring(L, at), lua_objlen(L, at));
     const struct time_zone *zone =
-        vm->current != NULL && !vm->policy ? vm->find_time_zone(vm->current, name) : NULL;
+        vm->frame.mount != NULL && !vm->policy ? vm->find_time_zone(vm->frame.mount, name) : NULL;
     if (zone == NULL)
         luaL_error(L, "%s: the time zone '%s' is not declared; add it to the service's list time_zones", function,
                    lua_tostring(L, at));

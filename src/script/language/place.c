@@ -25,11 +25,11 @@ void place_push(lua_State *L, int level)
         }
     }
     const struct vm *vm = vm_of(L);
-    if (vm->calls_open == 0 || vm->entered_ref == vm->put_ref) {
+    if (vm->frame.depth == 0 || vm->frame.function_ref == vm->put_ref) {
         lua_pushliteral(L, "");
         return;
     }
-    lua_rawgeti(L, LUA_REGISTRYINDEX, vm->entered_ref);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, vm->frame.function_ref);
     const bool is_library = lua_tocfunction(L, -1) == budget_call_paused;
     lua_getinfo(L, ">S", &frame);
     lua_pushfstring(L, !is_library && strcmp(frame.source, "=" PLACE_INTERNAL) != 0 ? "%s:%d: " : "",

@@ -27,14 +27,14 @@ static uint64_t step(struct seeded *seeded)
 
 static struct seeded *current(struct vm *vm)
 {
-    return vm->replaying ? &vm->flow_seeded : &vm->seeded[vm->calls_open];
+    return frame_is_in(&vm->frame, IN_FLOW) ? &vm->flow_seeded : &vm->seeded[vm->frame.depth];
 }
 
 int seeded_set(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     struct seeded *seeded = current(vm);
-    if (vm->index_runs != NULL)
+    if (frame_is_in(&vm->frame, IN_INDEX))
         return 0; /* its math.random raises */
     budget_charge(L, CHARGE_SEED);
     text_charge_digits(L, 1);
@@ -55,7 +55,7 @@ double seeded_draw(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     struct seeded *seeded = current(vm);
-    if (!seeded->on || vm->index_runs != NULL)
+    if (!seeded->on || frame_is_in(&vm->frame, IN_INDEX))
         return vm_random(L);
     return (double)(step(seeded) & (UINT64_MAX >> 12)) * 0x1p-52;
 }

@@ -151,7 +151,7 @@ void debugger_pack_stack(const struct debugger *debugger, struct buffer *out)
         pack_put_string(fields, "name", frame.name != NULL ? frame.name : "");
         count++;
     }
-    const struct vm_mount *mount = vm_of(L)->current;
+    const struct vm_mount *mount = vm_of(L)->frame.mount;
     const struct pack_fields fields = pack_fields(out);
     pack_array(pack_put(fields, "frames"), count);
     buffer_append(out, frames.data, frames.size);

@@ -88,11 +88,11 @@ void write_notes_write(struct vm *vm, struct slice key)
 {
     struct write_notes *notes = active(vm);
     lua_Debug method;
-    if (notes == NULL || vm->current == NULL || lua_getstack(vm->L, 0, &method) == 0)
+    if (notes == NULL || vm->frame.mount == NULL || lua_getstack(vm->L, 0, &method) == 0)
         return;
     struct write_note note = {.at = tree_savepoint(vm->tree),
                               .key_hash = hash64(key.data, key.size),
-                              .place = {.call = notes->calls, .mount = keep_name(notes, vm->current->name)}};
+                              .place = {.call = notes->calls, .mount = keep_name(notes, vm->frame.mount->name)}};
     for (size_t i = notes->frames_count; i-- > 0 && note.place.count < WRITE_LINES_MAX;) {
         if (notes->frames[i].slot > slot_of(&method))
             continue; /* a function that the method has called */

@@ -15,8 +15,8 @@
 static int hold(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    vm->entered_ref = vm->current->invariant_ref;
-    lua_rawgeti(L, LUA_REGISTRYINDEX, vm->entered_ref);
+    vm->frame.function_ref = vm->frame.mount->invariant_ref;
+    lua_rawgeti(L, LUA_REGISTRYINDEX, vm->frame.function_ref);
     lua_insert(L, 1);
     lua_call(L, 1, 2);
     if (lua_toboolean(L, 1) || (lua_isnil(L, 1) && lua_isnil(L, 2)))
