@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "machine/apply/self_calls.h"
 #include "storage/snapshot/snapshot_file.h"
 #include "wire/pack.h"
 
@@ -46,6 +47,15 @@ static const char *take_address(struct settings *settings, const char *value)
 {
     (void)settings;
     return strchr(value, ':') != NULL ? NULL : "write HOST:PORT, like 127.0.0.1:7301";
+}
+
+static const char *take_entries(struct settings *settings, const char *value)
+{
+    (void)settings;
+    struct buffer ranges = {0};
+    const bool valid = self_calls_parse(value, &ranges);
+    buffer_close(&ranges);
+    return valid ? NULL : "expects none, or indexes and ranges like 12,15-20";
 }
 
 static const char *take_machine(struct settings *settings, const char *value)
@@ -189,6 +199,8 @@ const struct option_row option_rows[] = {
      .help = "the memory of each Lua state; by default a share of --memory-bytes", 1 << 20, LARGE},
     {"written-on", "debian12|debian13", OPTION_CHOICE, 0, AT(node.written_on), .variable = "TIDELOCK_WRITTEN_ON",
      .help = "the system on which 0.3.0 or older wrote the log, if the node asks (tidelock help upgrading)", DIALECT_DEBIAN_12},
+    {"refused-entries", "LIST", OPTION_TEXT, 0, AT(node.refused_entries), .variable = "TIDELOCK_REFUSED_ENTRIES", .take = take_entries,
+     .help = "the entries that 0.4.0 or older refused, like 12,15-20, or none, if the node asks (tidelock help upgrading)"},
     {"log-level", "error|warn|info|debug|trace", OPTION_CHOICE, OPTION_RELOADS, AT(node.log_level),
      .help = "how much the node logs; by default info", .standard = LOG_INFO},
     {"log-format", "text|json", OPTION_CHOICE, OPTION_START_ONLY, AT(log_format), .help = "the form of log lines; by default text"},

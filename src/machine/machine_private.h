@@ -4,6 +4,7 @@
 
 #include "machine/apply/digest_history.h"
 #include "machine/apply/lookahead.h"
+#include "machine/apply/self_calls.h"
 #include "machine/machine.h"
 #include "rows/read_notes.h"
 #include "script/extension/format.h"
@@ -58,6 +59,7 @@ struct machine {
     struct vm_limits limits;
     uint64_t runtime_newest; /* it knows */
     enum dialect dialect;    /* see machine_status */
+    struct self_calls self_calls;
     raft_index applied;
     raft_term term;
     uint64_t chain; /* of the entry applied last */

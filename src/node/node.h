@@ -58,8 +58,9 @@ struct node_options {
     size_t lua_bytes_max;  /* 0: default */
     size_t clients_max;    /* 0: default. Memory and the limit of open files may allow fewer. */
     struct replica_snapshots snapshots;
-    enum dialect written_on; /* see machine_options */
-    uint64_t scrub_rate;     /* bytes of the state checked per second; 0: off */
+    enum dialect written_on;     /* see machine_options */
+    const char *refused_entries; /* likewise */
+    uint64_t scrub_rate;         /* bytes of the state checked per second; 0: off */
     const char *resp_mount; /* the service that GET and SET of Redis clients mean; NULL: such clients are refused */
     bool joins;             /* set by join_ask: it has just told the cluster its address */
     const char *join;       /* "[ID=]H:P,...": members that the node itself asks for admission; NULL: none */

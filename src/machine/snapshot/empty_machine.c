@@ -33,6 +33,7 @@ struct machine *machine_new_empty(const struct machine_options *options)
     machine->part_context = options->context;
     machine->crash = options->crash;
     machine->ignores_seals = options->ignores_seals;
+    self_calls_init(&machine->self_calls, options->refused_entries);
     machine->digests = mem_pages(sizeof *machine->digests);
     limits_standard(&machine->limits);
     machine->runtime_newest = machine_runtime_newest(options);
@@ -64,6 +65,7 @@ void machine_free(struct machine *machine)
     tree_free(machine->tree);
     buffer_close(&machine->result);
     buffer_close(&machine->refused);
+    buffer_close(&machine->self_calls.refused);
     buffer_close(&machine->deploy_error.mount);
     buffer_close(&machine->deploy_error.packed);
     buffer_close(&machine->configuration);

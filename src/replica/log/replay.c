@@ -2,8 +2,11 @@
 #include "replica/log/replay.h"
 
 #include "base/trace.h"
+#include "machine/apply/self_calls.h"
 #include "replica/log/log.h"
+#include "script/language/runtime.h"
 #include "storage/repair/mend.h"
+#include "wire/pack.h"
 
 enum { READ_BYTES = 4 * 1024 * 1024 };
 
@@ -68,59 +71,69 @@ enum status log_replay(struct storage *storage, const struct replica_recovered *
     return status == STATUS_OK ? read_entries(&replaying, apply_records) : status;
 }
 
-/* --- the dialect --- */
+/* --- trials --- */
+
+/* Replays of an old log whose results are only compared. The machine is loaded again after each. */
+struct trials {
+    struct disk *disk;
+    struct storage *storage;
+    const struct machine_options *options;
+    struct snapshot_progress *progress;
+    struct replica_recovered *recovered;
+    struct buffer *why;
+    enum dialect dialect;
+    struct machine_status end; /* of the last trial */
+    struct self_calls calls;   /* likewise; only its counts are valid */
+};
 
 /* Frees the machine first, because the node may not have the memory for two states. */
-static enum status load_again(struct disk *disk, const struct machine_options *options,
-                              struct snapshot_progress *progress, struct replica_recovered *recovered,
-                              struct buffer *why)
+static enum status load_again(const struct trials *trials)
 {
+    struct replica_recovered *recovered = trials->recovered;
     char name[DISK_NAME_MAX];
     struct buffer configuration = {0};
     machine_free(recovered->machine);
     if (recovered->file.index == 0) {
-        recovered->machine = machine_new(options);
+        recovered->machine = machine_new(trials->options);
         return STATUS_OK;
     }
     snapshot_name(name, recovered->file.index);
-    atomic_store(&progress->rows_done, 0);
-    const enum status status =
-        snapshot_build(disk, name, options, progress, &recovered->machine, NULL, &configuration, why);
+    atomic_store(&trials->progress->rows_done, 0);
+    const enum status status = snapshot_build(trials->disk, name, trials->options, trials->progress,
+                                              &recovered->machine, NULL, &configuration, trials->why);
     buffer_close(&configuration);
     return status;
 }
 
 /* The services' log lines would appear once more for each trial, so a trial logs nothing. */
-static enum status try_dialect(struct storage *storage, const struct replica_recovered *recovered,
-                               enum dialect dialect, struct machine_status *result, struct buffer *why)
+static enum status run_trial(struct trials *trials)
 {
+    struct machine *machine = trials->recovered->machine;
     const struct log_sink sink = log_redirection();
     log_redirect((struct log_sink){.used = true, .level = LOG_NONE});
-    machine_set_dialect(recovered->machine, dialect);
-    const enum status status = log_replay(storage, recovered, why);
-    machine_get_status(recovered->machine, result);
+    machine_set_dialect(machine, trials->dialect);
+    const enum status status = log_replay(trials->storage, trials->recovered, trials->why);
+    machine_get_status(machine, &trials->end);
+    trials->calls = *machine_self_calls(machine);
     log_redirect(sink);
-    return status;
+    return status == STATUS_OK ? load_again(trials) : status;
 }
 
-enum status log_find_dialect(struct disk *disk, struct storage *storage, const struct machine_options *options,
-                             struct snapshot_progress *progress, struct replica_recovered *recovered,
-                             struct buffer *why)
+/* Sets trials->dialect to that of the seal, and recovered->evidence. */
+static enum status find_dialect(struct trials *trials, const struct log_seal *seal, raft_index last)
 {
-    const struct log_seal seal = storage != NULL ? storage_last_seal(storage) : (struct log_seal){0};
-    const raft_index last = storage != NULL ? storage_last_index(storage) : mend_state(recovered->mend).last;
-    struct machine_status start, ends[2];
+    const struct machine_options *options = trials->options;
+    struct replica_recovered *recovered = trials->recovered;
+    struct machine_status start;
     machine_get_status(recovered->machine, &start);
     recovered->evidence = DIALECT_RECORDED;
     const bool named = machine_written_on(options) != DIALECT_NONE;
-    const enum dialect sealed =
-        named && options->ignores_seals ? DIALECT_NONE : dialect_of_fingerprint(seal.fingerprint);
-    if (named && sealed != DIALECT_NONE && sealed != machine_written_on(options))
+    trials->dialect = named && options->ignores_seals ? DIALECT_NONE : dialect_of_fingerprint(seal->fingerprint);
+    if (named && trials->dialect != DIALECT_NONE && trials->dialect != machine_written_on(options))
         LOG(LOG_WARN, "log",
             "--written-on is ignored, because the log is sealed as that of the other system (tidelock help "
             "upgrading)");
-    machine_set_dialect(recovered->machine, sealed);
-    if (seal.index != 0 || named || start.runtime >= RUNTIME_SEALED ||
+    if (seal->index != 0 || named || start.runtime >= RUNTIME_SEALED ||
         machine_runtime_newest(options) < RUNTIME_SEALED)
         return STATUS_OK;
     if (last == 0 || recovered->lost)
@@ -132,16 +145,92 @@ enum status log_find_dialect(struct disk *disk, struct storage *storage, const s
     LOG(LOG_INFO, "log",
         "the log has no seal: this node checks whether entries %llu to %llu depend on the system that wrote them",
         (unsigned long long)start.applied + 1, (unsigned long long)last);
-    for (size_t i = 0; i < 2; i++) {
-        enum status status =
-            try_dialect(storage, recovered, i == 0 ? DIALECT_DEBIAN_12 : DIALECT_DEBIAN_13, &ends[i], why);
-        if (status == STATUS_OK)
-            status = load_again(disk, options, progress, recovered, why);
-        if (status != STATUS_OK)
-            return status;
-    }
-    if (ends[0].applied != ends[1].applied || ends[0].digest.hi != ends[1].digest.hi ||
-        ends[0].digest.lo != ends[1].digest.lo)
+    trials->dialect = DIALECT_DEBIAN_12;
+    enum status status = run_trial(trials);
+    const struct machine_status first = trials->end;
+    trials->dialect = DIALECT_DEBIAN_13;
+    if (status == STATUS_OK)
+        status = run_trial(trials);
+    trials->dialect = DIALECT_NONE;
+    if (first.applied != trials->end.applied || first.digest.hi != trials->end.digest.hi ||
+        first.digest.lo != trials->end.digest.lo)
         recovered->evidence = DIALECT_AMBIGUOUS;
+    return status;
+}
+
+/* Ends the reading with EXISTS at an entry that calls a service, and with NOT_FOUND at the switch to a runtime without the fault. */
+static enum status find_old_call(void *context, struct slice records)
+{
+    (void)context;
+    struct entry entry;
+    for (size_t at = 0; entry_peek(slice_make(records.data + at, records.size - at), &entry) == STATUS_OK;
+         at += entry.size) {
+        struct pack_reader reader = pack_reader_make(entry.payload);
+        uint64_t runtime = 0;
+        if (entry.kind == ENTRY_RUNTIME && pack_read_u64(&reader, &runtime) == STATUS_OK &&
+            runtime_has(runtime, RULE_LASTING_CTX))
+            return STATUS_NOT_FOUND;
+        if (entry.kind == ENTRY_COMMAND || entry.kind == ENTRY_BATCH || entry.kind == ENTRY_DUE ||
+            entry.kind == ENTRY_SESSION || entry.kind == ENTRY_DEPLOY)
+            return STATUS_EXISTS;
+    }
     return STATUS_OK;
+}
+
+static enum status try_reading(struct trials *trials, raft_index sealed_to, enum ctx_reading reading)
+{
+    machine_self_calls(trials->recovered->machine)->is_trial = true;
+    machine_read_sealed(trials->recovered->machine, sealed_to, reading);
+    return run_trial(trials);
+}
+
+/* Lets the seal choose a reading of machine/apply/self_calls.h, and parks the machine if entries stay open. Most logs have no such
+ * entry, and need one trial. */
+static enum status find_reading(struct trials *trials, raft_index sealed_to)
+{
+    struct replica_recovered *recovered = trials->recovered;
+    struct machine_status start;
+    machine_get_status(recovered->machine, &start);
+    if (runtime_has(start.runtime, RULE_LASTING_CTX) || recovered->lacks_file ||
+        recovered->evidence == DIALECT_AMBIGUOUS ||
+        !runtime_has(machine_runtime_newest(trials->options), RULE_LASTING_CTX))
+        return STATUS_OK;
+    struct replaying replaying = {.storage = trials->storage, .recovered = recovered, .why = trials->why};
+    enum status status = read_entries(&replaying, find_old_call);
+    if (status != STATUS_EXISTS)
+        return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+    status = try_reading(trials, 0, CTX_LASTS);
+    struct self_calls open = trials->calls;
+    static const enum ctx_reading readings[] = {CTX_LASTS, CTX_REPLAYED};
+    for (size_t i = 0; i < 2 && status == STATUS_OK && open.open_count > 0 && sealed_to > start.applied; i++) {
+        status = try_reading(trials, sealed_to, readings[i]);
+        if (status == STATUS_OK && trials->end.broken_seal == 0) {
+            open = trials->calls;
+            machine_read_sealed(recovered->machine, sealed_to, readings[i]);
+            break;
+        }
+    }
+    if (status == STATUS_OK && open.open_count > 0 && !open.is_answered)
+        machine_park_ambiguous(recovered->machine, &open);
+    return status;
+}
+
+enum status log_try_old_entries(struct disk *disk, struct storage *storage, const struct machine_options *options,
+                                struct snapshot_progress *progress, struct replica_recovered *recovered,
+                                struct buffer *why)
+{
+    const struct log_seal seal = storage != NULL ? storage_last_seal(storage) : (struct log_seal){0};
+    const raft_index last = storage != NULL ? storage_last_index(storage) : mend_state(recovered->mend).last;
+    struct trials trials = {.disk = disk,
+                            .storage = storage,
+                            .options = options,
+                            .progress = progress,
+                            .recovered = recovered,
+                            .why = why};
+    enum status status = find_dialect(&trials, &seal, last);
+    if (status == STATUS_OK)
+        status = find_reading(&trials, options->ignores_seals ? 0 : seal.index);
+    if (status == STATUS_OK)
+        machine_set_dialect(recovered->machine, trials.dialect);
+    return status;
 }

@@ -1,4 +1,4 @@
-/* replica/log/replay.h - applies a node's whole log while no replica runs: for tidelock recover, and to find its dialect. */
+/* replica/log/replay.h - applies a node's whole log while no replica runs: for tidelock recover, and to find out what old entries mean. */
 #ifndef REPLICA_LOG_REPLAY_H
 #define REPLICA_LOG_REPLAY_H
 
@@ -9,10 +9,11 @@
 enum status log_replay(struct storage *storage, const struct replica_recovered *recovered,
                        struct buffer *why) MUST_USE;
 
-/* Sets the dialect of recovered->machine, and recovered->evidence. If neither the operator nor a seal names the dialect of an
- * old log, it replays the log in both, and then loads the machine again. After a failure, recovered->machine may be NULL. */
-enum status log_find_dialect(struct disk *disk, struct storage *storage, const struct machine_options *options,
-                             struct snapshot_progress *progress, struct replica_recovered *recovered,
-                             struct buffer *why) MUST_USE;
+/* Prepares recovered->machine for entries of old runtimes, and sets recovered->evidence. If neither the operator nor a seal names the
+ * dialect of the log, it replays the log in both. It also tries the readings of machine/apply/self_calls.h, and may park the
+ * machine. It loads the machine again after each trial. After a failure, recovered->machine may be NULL. */
+enum status log_try_old_entries(struct disk *disk, struct storage *storage, const struct machine_options *options,
+                                struct snapshot_progress *progress, struct replica_recovered *recovered,
+                                struct buffer *why) MUST_USE;
 
 #endif

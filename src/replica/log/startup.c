@@ -363,7 +363,7 @@ enum status replica_recover(struct disk *disk, struct storage *storage, const st
     if (status == STATUS_OK && recovered->machine == NULL)
         recovered->machine = machine_new(options);
     if (status == STATUS_OK)
-        status = log_find_dialect(disk, storage, options, progress, recovered, why);
+        status = log_try_old_entries(disk, storage, options, progress, recovered, why);
     if (status != STATUS_OK) {
         if (recovered->machine != NULL)
             machine_free(recovered->machine);

@@ -48,7 +48,7 @@ struct replica_recovered {
     bool misses_file;                 /* then: the log begins after the newest snapshot */
     raft_index spoiled;               /* then: the index of the newest snapshot if that is damaged, too; else 0 */
     struct committed_entry committed; /* as an earlier life has noted it; repair_open_state reads that */
-    enum dialect_evidence evidence;   /* set by log_find_dialect */
+    enum dialect_evidence evidence;   /* set by log_try_old_entries */
     uint64_t cluster_id;
     raft_index configuration_index;
     /* The payload of the entry that made the configuration there; empty: it was restored, and is

@@ -110,7 +110,7 @@ static enum status replay_damaged(const struct repair_open_options *start, struc
     if (status == STATUS_OK && report->drops && !drop)
         return offer_choices(recovered, kept, why);
     if (status == STATUS_OK)
-        status = log_find_dialect(disk, NULL, start->machine, start->progress, recovered, why);
+        status = log_try_old_entries(disk, NULL, start->machine, start->progress, recovered, why);
     if (status == STATUS_OK)
         status = apply_log(NULL, recovered, why);
     if (status != STATUS_OK && why->size == 0)

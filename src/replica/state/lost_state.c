@@ -43,14 +43,18 @@ static bool has_other_voter(const struct replica *replica)
 bool lost_state_may_start(struct replica *replica)
 {
     char why[SNAPSHOT_WHY_BYTES + 300];
-    const bool ambiguous = replica->runtime.evidence == DIALECT_AMBIGUOUS;
-    if ((!replica->rebuild.lost && !ambiguous) ||
+    const char *ambiguity = replica->runtime.evidence == DIALECT_AMBIGUOUS        ? REPLICA_AMBIGUOUS_LOG
+                            : replica->machine.parked_for == PARKED_FOR_AMBIGUITY ? replica->machine.parked_why
+                                                                                  : NULL;
+    if ((!replica->rebuild.lost && ambiguity == NULL) ||
         (replica->core.raft != NULL && replica->identity.formation == FORMATION_FORMED && has_other_voter(replica)))
         return true;
-    snprintf(why, sizeof why, "%s; this node knows no other voter that could send it the state%s",
-             replica->snapshots.why, REPLICA_SNAPSHOT_ADVICE);
-    replica->env.fatal(replica->env.context, REPLICA_EXIT_CONFIG,
-                       ambiguous ? "this node does not start: " REPLICA_AMBIGUOUS_LOG : why);
+    if (ambiguity != NULL)
+        snprintf(why, sizeof why, "this node does not start: %s", ambiguity);
+    else
+        snprintf(why, sizeof why, "%s; this node knows no other voter that could send it the state%s",
+                 replica->snapshots.why, REPLICA_SNAPSHOT_ADVICE);
+    replica->env.fatal(replica->env.context, REPLICA_EXIT_CONFIG, why);
     return false;
 }
 

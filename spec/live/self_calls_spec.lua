@@ -1,0 +1,144 @@
+-- Logs in which a released version ran a command that calls a query of its own service (machine/apply/self_calls.h).
+local P = require 'spec.support.processes'
+
+local BANK = [[
+local bank = { name = 'bank', version = 1, state = { accounts = 'map' }, commands = {}, queries = {} }
+function bank.queries.balance(ctx) return ctx.db.accounts:get 'ann' or 0 end
+function bank.commands.deposit(ctx, n) return ctx.db.accounts:add('ann', n) end
+function bank.commands.withdraw(ctx, n)
+  if ctx.call 'bank.balance' < n then return ctx.fail 'TOO_LITTLE' end
+  return ctx.db.accounts:add('ann', -n)
+end
+function bank.commands.audit(ctx) return ctx.call 'bank.balance' end
+return bank]]
+
+local ENDED = 'this ctx belongs to an entry that has ended'
+
+local p
+
+local function start_old(version, nodes)
+  p = P.new(nodes)
+  p.times = '--heartbeat 20 --election 1000' -- The election timeout bounds the wait of a stopping node for its seal.
+  p.binary = P.released(version)
+  for id = 1, nodes do p:start(id, 'n' .. id, ('--cluster %s --machine %s'):format(p.line, p:write('bank.lua', BANK))) end
+  p:ready()
+  p:says('call bank.deposit 100', 0, '100')
+end
+
+local function balance_at(id) return select(2, p:run('query bank.balance --read stale --to 127.0.0.1:' .. p.ports[id])) end
+
+-- After a read, the old versions accept the next withdrawal. After a command, they refuse it.
+local function read_everywhere()
+  for id in ipairs(p.ports) do p:wait('the deposit', function() return balance_at(id) == '100\n' end) end
+end
+
+local function upgrade(id, words)
+  p:stop(id)
+  p.binary = P.BIN
+  p:start(id, 'n' .. id, words)
+end
+
+local function withdrawals(id)
+  local indexes = {}
+  for index in p:says('log cat ' .. p:path('n' .. id), 0):gmatch '(%d+) +term[^\n]*bank%.withdraw' do indexes[#indexes + 1] = index end
+  return indexes
+end
+
+local function serves(balance)
+  p:ready()
+  assert.equal(balance .. '\n', p:says('query bank.balance', 0))
+  p:wait('the newest runtime', function() return select(2, p:run 'limits runtime') ~= '4\n' end)
+  assert.equal(balance - 1 .. '\n', p:says('call bank.withdraw 1', 0))
+end
+
+local function refuses_to_start(text)
+  upgrade(1)
+  p:wait('the exit', function() return select(2, P.sh('cat 2>&1 ' .. p:path 'n1.ended')) == '78\n' end)
+  assert.matches(text, p:read 'n1.log', 1, true)
+  assert.matches('--refused-entries', p:read 'n1.log', 1, true)
+end
+
+describe('an old log with calls of a service\'s own query', function()
+  after_each(function() p:close() end)
+
+  it('keeps a withdrawal that a seal confirms, also for tidelock at', function()
+    start_old('0.4.0', 1)
+    read_everywhere()
+    p:says('call bank.withdraw 30', 0, '70')
+    upgrade(1)
+    serves(70)
+    assert.equal('70\n', p:says(('at %s -e bank.balance'):format(withdrawals(1)[1]), 0):match '[^\n]*\n$')
+  end)
+
+  it('keeps a refusal and its retry, as the seal says', function()
+    start_old('0.4.0', 1)
+    p:says('call bank.withdraw 30', 1, ENDED)
+    p:says('call bank.withdraw 30', 0, '70')
+    upgrade(1)
+    serves(70)
+  end)
+
+  it('stops if no trial matches the seal, which then checks the answer', function()
+    start_old('0.4.0', 1)
+    p:says('snapshot', 0)
+    p:says('call bank.withdraw 30', 1, ENDED)
+    local index = withdrawals(1)[1]
+    refuses_to_start('in entry ' .. index .. ',')
+    upgrade(1, '--refused-entries none')
+    p:wait('the node parks', function() return p:read 'n1.log':find 'differs from what the cluster acknowledged' end)
+    upgrade(1, '--refused-entries ' .. index)
+    serves(100)
+  end)
+
+  it('stops without a seal, names the entries, and takes the answer', function()
+    start_old('0.3.0', 1)
+    p:says('call bank.withdraw 30', 1, ENDED)
+    p:says('call bank.withdraw 30', 0, '70')
+    local indexes = withdrawals(1)
+    refuses_to_start('in entries ' .. table.concat(indexes, ', ') .. ',')
+    for _, words in ipairs { 'recover --force-new-cluster', 'at last -e bank.balance' } do
+      local status, said = p:run(words .. ' --data ' .. p:path 'n1')
+      assert.not_equal(0, status)
+      assert.matches('calls a query of its own service', said)
+    end
+    p:says('start --refused-entries 3-1 --id 1 --data ' .. p:path 'n1', 2, 'expects none, or indexes')
+    upgrade(1, '--refused-entries ' .. indexes[1])
+    serves(70)
+  end)
+
+  it('does not ask about a command that has only one outcome', function()
+    start_old('0.3.0', 1)
+    p:says('call bank.audit', 0, '100')
+    upgrade(1)
+    serves(100)
+  end)
+
+  for _, version in ipairs { '0.3.0', '0.4.0' } do
+    it('upgrades a cluster of ' .. version .. ' node by node, between withdrawals', function()
+      start_old(version, 3)
+      read_everywhere()
+      p:transfer(3)
+      for id = 1, 3 do
+        p:says('call bank.withdraw 10', 0, tostring(100 - 10 * id))
+        upgrade(id)
+        p:ready()
+      end
+      serves(70)
+      for id = 1, 3 do p:wait('the balance', function() return balance_at(id) == '69\n' end) end
+    end)
+  end
+
+  it('stops a node that gets such an entry from a leader which cannot decide it either', function()
+    start_old('0.3.0', 3)
+    p:transfer(1)
+    p:stop(3)
+    p:says('call bank.withdraw 30', 1, ENDED)
+    local index = withdrawals(1)[1]
+    for id = 1, 2 do p:stop(id) end
+    for id = 1, 3 do upgrade(id) end
+    for id = 1, 3 do p:wait('the node parks', function() return p:read(('n%d.log'):format(id)):find 'this node parked' end) end
+    assert.matches('in entry ' .. index .. ',', p:read 'n1.log', 1, true)
+    for id = 1, 2 do upgrade(id, '--refused-entries ' .. index) end
+    serves(100)
+  end)
+end)

@@ -1,0 +1,110 @@
+/* machine/apply/self_calls.c - see machine/apply/self_calls.h. */
+#include "machine/apply/self_calls.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "machine/machine_private.h"
+#include "script/language/runtime.h"
+
+/* Returns 0 if no index stands there. */
+static raft_index take_index(const char **at)
+{
+    char *end = NULL;
+    const size_t digits = strspn(*at, "0123456789");
+    if (digits == 0 || digits > 18)
+        return 0;
+    const raft_index index = strtoull(*at, &end, 10);
+    *at = end;
+    return index;
+}
+
+bool self_calls_parse(const char *list, struct buffer *ranges)
+{
+    if (strcmp(list, "none") == 0)
+        return true;
+    for (;; list += 1 + strspn(list + 1, " ")) {
+        raft_index range[2];
+        range[0] = range[1] = take_index(&list);
+        if (*list == '-') {
+            list++;
+            range[1] = take_index(&list);
+        }
+        if (range[0] == 0 || range[1] < range[0])
+            return false;
+        buffer_append(ranges, range, sizeof range);
+        if (*list != ',')
+            return *list == 0;
+    }
+}
+
+void self_calls_init(struct self_calls *calls, const char *list)
+{
+    list = list != NULL ? list : getenv("TIDELOCK_REFUSED_ENTRIES");
+    calls->is_answered = list != NULL && self_calls_parse(list, &calls->refused);
+}
+
+struct self_calls *machine_self_calls(struct machine *machine)
+{
+    return &machine->self_calls;
+}
+
+void machine_read_sealed(struct machine *machine, raft_index index, enum ctx_reading reading)
+{
+    machine->self_calls.sealed_to = index;
+    machine->self_calls.sealed = reading;
+    if (machine->parked_for == PARKED_FOR_AMBIGUITY && machine->parked_at <= index)
+        machine->parked_at = 0;
+}
+
+static bool is_listed(const struct self_calls *calls, raft_index index)
+{
+    const raft_index *ranges = (const raft_index *)calls->refused.data;
+    for (size_t i = 0; calls->is_answered && i < calls->refused.size / sizeof *ranges; i += 2)
+        if (ranges[i] <= index && index <= ranges[i + 1])
+            return true;
+    return false;
+}
+
+enum ctx_reading self_calls_reading(const struct machine *machine, const struct entry *entry)
+{
+    const struct self_calls *calls = &machine->self_calls;
+    /* A machine that plays an older version does not know of the question. */
+    if (runtime_has(machine->limits.runtime, RULE_LASTING_CTX) ||
+        !runtime_has(machine->runtime_newest, RULE_LASTING_CTX))
+        return CTX_LASTS;
+    if (is_listed(calls, entry->index))
+        return CTX_ENDS;
+    if (entry->index <= calls->sealed_to)
+        return calls->sealed;
+    if (calls->is_trial)
+        return CTX_ENDS;
+    return calls->is_answered || (calls->live_term != 0 && entry->term >= calls->live_term) ? CTX_LASTS
+                                                                                            : CTX_UNKNOWN;
+}
+
+void self_calls_note(struct self_calls *calls, raft_index index)
+{
+    if (index <= calls->sealed_to || is_listed(calls, index))
+        return;
+    const size_t size = strlen(calls->open);
+    calls->open_count++;
+    if (size + sizeof ", 18446744073709551615" > sizeof calls->open)
+        return;
+    snprintf(calls->open + size, sizeof calls->open - size, "%s%llu", size > 0 ? ", " : "",
+             (unsigned long long)index);
+    calls->open_named++;
+}
+
+void self_calls_explain(const struct self_calls *calls, char *why, size_t size)
+{
+    char more[32] = "";
+    if (calls->open_count > calls->open_named)
+        snprintf(more, sizeof more, " and %llu more", (unsigned long long)(calls->open_count - calls->open_named));
+    snprintf(
+        why, size,
+        "in %s %s%s, a command calls a query of its own service, which 0.4.0 and older sometimes refused; name the "
+        "refused entries with --refused-entries (tidelock help upgrading)",
+        calls->open_count > 1 ? "entries" : "entry", calls->open, more);
+}
