@@ -55,7 +55,6 @@ end
 -- Returns the error of a use, or nil.
 local function try(kind, use, runtime)
   local m = machine.new { m = SERVICE:format(use, kind[1]), other = OTHER, runtime = runtime }
-  machine.C.machine_self_calls(m.m).live_term = 1
   m:cost 'm.fill'
   local _, err = (kind.query and m.query or m.call)(m, kind.query and 'm.use' or 'm.run')
   for _ = 1, kind.later and 3 or 0 do m:due() end
