@@ -1,23 +1,5 @@
 -- What a node logs while it has no leader (replica/leadership_log.c).
 local W = require 'spec.support.replicas'
-local ffi = require 'ffi'
-
--- Returns a list that gets the warnings of Raft until the case ends.
-local function capture_warnings()
-  local lines, was_compiling = {}, jit.status()
-  jit.off() -- compiled code must not call a C function that calls back
-  jit.flush()
-  local write = ffi.cast('void (*)(void *, enum log_level, const char *, const char *)', function(_, _, component, message)
-    if ffi.string(component) == 'raft' then lines[#lines + 1] = ffi.string(message) end
-  end)
-  W.C.log_redirect { used = true, level = W.C.LOG_WARN, write = write }
-  finally(function()
-    W.C.log_redirect { used = false }
-    write:free()
-    if was_compiling then jit.on() end
-  end)
-  return lines
-end
 
 describe('a node without a leader', function()
   it('reports a lost majority if a voter dies during the election', function()
@@ -25,7 +7,7 @@ describe('a node without a leader', function()
     w:settle()
     local leader = w:leader()
     local last, other = (leader + 1) % 3, (leader + 2) % 3
-    local lines = capture_warnings()
+    local lines = W.warnings('raft', finally)
     w:cut(last, other) -- `last` hears the requests for votes, but nobody can win
     w:crash(leader)
     w:run(100)

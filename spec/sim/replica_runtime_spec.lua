@@ -145,6 +145,52 @@ describe('the rules that the state is computed by', function()
     end
   end)
 
+  -- Returns a new cluster at the moment when it has its first leader, and that leader.
+  local function elected(seed, oldest)
+    local w = W.new { seed = seed, keep_log = true }
+    know(w, 2, oldest or 0)
+    w:start_all()
+    for _ = 1, 5000 do
+      if w:leader() ~= W.NOBODY then break end
+      w:run(1)
+    end
+    return w, w:leader()
+  end
+
+  local function assert_runtime_came_first(w, runtime)
+    w:ready()
+    w:equal()
+    assert.truthy(kinds(w):match('^(.-)bundle'):find('runtime'), kinds(w))
+    assert.is_true(all(w, runtime))
+  end
+
+  it('come before the first modules, whenever the first leader is told to stop', function()
+    for delay = 0, 15 do
+      local w, leader = elected(delay + 1)
+      w:run(delay)
+      w.C.replica_world_stop(w.world, leader)
+      w:until_true('it has stopped', function() return not w:status(leader).up end)
+      w:start(leader)
+      assert_runtime_came_first(w, NEWEST)
+    end
+  end)
+
+  it('come before the first modules, which wait for a founder that the leader has not heard', function()
+    local warnings = W.warnings('replica', finally)
+    for _, oldest in ipairs { NEWEST, NEWEST - 1 } do
+      local w = elected(1, oldest)
+      for i = 0, 2 do w:crash(i) end
+      w:start(0)
+      w:start(1)
+      w:run(5000)
+      assert.falsy(kinds(w):find('bundle'), kinds(w))
+      assert.matches('the first modules wait for node 3', table.concat(warnings))
+      assert.matches('start all of its nodes', w:call(w:leader(), 'counter.add', 'a').message)
+      w:start(2)
+      assert_runtime_came_first(w, oldest)
+    end
+  end)
+
   it('are the newest that every member knows, and then for good', function()
     local w = old_cluster()
     local leader = w:leader()

@@ -24,6 +24,23 @@ return { name = 'counter', version = 1, state = { count = 'map' },
 
 W.pack, W.bundle = machine.pack, machine.bundle
 
+-- Returns a list that gets the warnings of a component until the case ends. `finally` is busted's.
+function W.warnings(of, finally)
+  local lines, was_compiling = {}, jit.status()
+  jit.off() -- compiled code must not call a C function that calls back
+  jit.flush()
+  local write = ffi.cast('void (*)(void *, enum log_level, const char *, const char *)', function(_, _, component, message)
+    if ffi.string(component) == of then lines[#lines + 1] = ffi.string(message) end
+  end)
+  C.log_redirect { used = true, level = C.LOG_WARN, write = write }
+  finally(function()
+    C.log_redirect { used = false }
+    write:free()
+    if was_compiling then jit.on() end
+  end)
+  return lines
+end
+
 function W.bundles(modules)
   return machine.pack(machine.bundles(modules))
 end

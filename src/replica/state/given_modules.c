@@ -1,8 +1,8 @@
 /* replica/state/given_modules.c - the modules that were named on the command line.
  *
- * The first leader proposes them. At a later start the log has the code, so the node only warns an operator whose file
- * differs from the deployed code. It compares them when this node has applied an entry of the leader's term, and then after each
- * deploy until they agree.
+ * A leader proposes them once the state has the newest runtime that all founders know. At a later start the log has the
+ * code, so the node only warns an operator whose file differs from the deployed code. It compares them when this node has
+ * applied an entry of the leader's term, and then after each deploy until they agree.
  */
 #include "replica/state/state.h"
 
@@ -92,15 +92,14 @@ void given_turn(struct replica *replica)
 void initial_code_propose(struct replica *replica)
 {
     if (!replica_leads(replica) || replica->initial_code.count == 0 || replica_has_code(replica) ||
-        replica->initial_code.proposed_in == replica->core.effects.term || replica->proposals.count > 0)
-        return;
+        replica->proposals.last[ENTRY_BUNDLE].term == replica->core.effects.term || replica->proposals.count > 0)
+        return; /* a proposal that the core refused, as during a transfer, is made again */
     raft_index last = replica->log.last_index;
     if (raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term ||
         replica->applier.applied < last)
         return; /* first everything that is in the log already */
-    if (runtime_is_awaited(replica))
+    if (!runtime_is_settled(replica))
         return;
-    replica->initial_code.proposed_in = replica->core.effects.term;
     struct pack_reader reader = pack_reader_make(buffer_slice(&replica->initial_code.bundles));
     uint32_t count = 0;
     CHECK(pack_read_array(&reader, &count) == STATUS_OK);
