@@ -56,6 +56,37 @@ describe('the limit call_bytes', function()
     assert.equal(140000, (select(2, call(m, 't.report'))))
   end)
 
+  it('stops walking what a call holds if only garbage keeps the heap above it', function()
+    local m = limited(machine.new { lua_bytes_max = 8 * MIB, t = service [[commands = { run = function()
+      local rows, scratch = {}, {}
+      for i = 1, 50000 do rows[i] = {} end
+      for i = 1, 45 do scratch[i] = ('x'):rep(100000) .. i end
+      for _ = 1, 1e5 do end
+      scratch = nil
+      for _ = 1, 5e6 do end
+      return #rows
+    end }]] }, 8 * MIB)
+    assert.equal(50000, (select(2, call(m, 't.run'))))
+    local walks = tonumber(m:status().steps) / 50000 -- of about 150 measurements
+    assert.is_true(walks >= 1 and walks < 40, walks .. ' walks')
+  end)
+
+  it('admits modules that are larger than the share of a long query, which gets its share besides', function()
+    local snapshot, C = require 'spec.support.snapshot', machine.C
+    local m = machine.new {
+      book = "local pages = {} for i = 1, 40000 do pages[i] = { ('x'):rep(100) .. i } end "
+        .. service 'queries = { count = function() return #pages end }',
+      t = service [[queries = { hold = function(_, n)
+        local held = {}
+        for i = 1, 2000 do held[i % n] = ('y'):rep(10000) .. i end
+        return n
+      end }]] }
+    m.reader = ffi.gc(C.reader_new(2 * MIB), C.reader_free)
+    assert.equal(40000, snapshot.query(m, 'book.count'))
+    assert.equal(30, snapshot.query(m, 't.hold', 30)) -- with ten times the share in garbage
+    assert.matches('needed more memory', select(2, snapshot.query(m, 't.hold', 250)).message)
+  end)
+
   it('admits the largest call that runtime 3 could run in the same memory', function()
     for _, item in ipairs { '{}', "'key' .. i", "('x'):rep(2000) .. i", 'function() return i end', '{ a = i, b = i }' } do
       local fields = ('commands = { fill = function(_, n) local t = {} for i = 1, n do t[i] = %s end for _ = 1, 1e5 do end end }'):format(item)

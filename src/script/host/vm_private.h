@@ -7,6 +7,7 @@
 
 #include "script/host/ctx_life.h"
 #include "script/host/vm.h"
+#include "script/language/collector.h"
 #include "script/language/lua_state.h"
 #include "script/language/test_hooks.h"
 #include "script/module/args.h"
@@ -231,10 +232,6 @@ void ctx_check_reach(lua_State *L, struct slice name, const struct vm_function *
  * `from` has open rows, which only that service may change. Returns NULL, or why
  * it is not a value, which is then pushed [-0, +0 | +1]. */
 const char *ctx_copy_from_limited(lua_State *L, const struct vm_mount *from);
-
-/* Collects all garbage, also outside of any pcall. The collector takes memory to make its table of texts smaller, so the
- * bound does not hold for it: an error there would end the process. */
-void vm_collect(struct vm *vm);
 
 /* Pushes a version 4 UUID made of these bits [-0, +1]. */
 void ctx_push_uuid(lua_State *L, struct hash128 bits);
