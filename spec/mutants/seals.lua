@@ -45,7 +45,7 @@ return {
     spec = 'sim/replica_dialects', case = 'is not guessed at' },
   { name = 'old_self_call_is_guessed', fault = 'A node lets an old call of a service\'s own query succeed, although nothing confirms that.',
     file = 'machine/apply/self_calls.c', find = ': CTX_UNKNOWN;', replace = ': CTX_LASTS;',
-    spec = 'live/self_calls', case = 'which cannot decide it either' },
+    spec = 'lua/self_calls', case = 'knows nothing about it' },
   { name = 'never_seal', fault = 'A leader appends no seals.',
     file = 'replica/state/seals.c', find = 'return propose(replica);', replace = 'return false;',
     seed = 1 },
