@@ -39,4 +39,6 @@ describe('a generated program', function()
   it('gives under runtimes 2 and 3 what 0.3.0 gives', function()
     for runtime = 2, 3 do compare(run(P.released '0.3.0', runtime, debian, 'stable'), run(P.BIN, runtime, debian, 'stable')) end
   end)
+
+  it('gives under runtime 4 what 0.4.0 gives', function() compare(run(P.released '0.4.0', 4, debian), run(P.BIN, 4, debian)) end)
 end)

@@ -36,9 +36,12 @@ end
 describe('a service made at random', function()
   it('gives the same in every process', function() assert.same({}, (differing(run(P.BIN, NEWEST, 2)))) end)
 
-  it('gives under runtime 2 what version 0.2.0 gives', function()
-    assert.same(run_once(P.released '0.2.0', 2, 1, SERVICES), run_once(P.BIN, 2, 1, SERVICES))
-  end)
+  for _, runtime in ipairs { 2, 4 } do
+    local version = ('0.%d.0'):format(runtime)
+    it(('gives under runtime %d what version %s gives'):format(runtime, version), function()
+      assert.same(run_once(P.released(version), runtime, 1, SERVICES), run_once(P.BIN, runtime, 1, SERVICES))
+    end)
+  end
 
   it('gives under runtime 3 the answer of runtime 2 at no higher cost, unless it shows the result of next', function()
     local function results(runtime)

@@ -26,3 +26,16 @@ describe('runtime 3', function()
     assert.same(recorded, dofile 'spec/fixtures/0.3.0/programs.lua' { runtime = 3 })
   end)
 end)
+
+describe('runtime 4', function()
+  it('gives the results and costs of 0.4.0', function()
+    local lines, count = dofile 'spec/fixtures/0.4.0/programs.lua'(), 0
+    local differences = {}
+    for recorded in io.lines 'spec/fixtures/0.4.0/programs.txt' do
+      count = count + 1
+      if lines[count] ~= recorded then differences[#differences + 1] = ('0.4.0: %s\n  now: %s'):format(recorded, lines[count]) end
+    end
+    assert.equal(count, #lines)
+    assert(#differences == 0, ('%d programs differ:\n%s'):format(#differences, table.concat(differences, '\n', 1, math.min(#differences, 20))))
+  end)
+end)
