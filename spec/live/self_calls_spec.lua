@@ -10,6 +10,8 @@ function bank.commands.withdraw(ctx, n)
   return ctx.db.accounts:add('ann', -n)
 end
 function bank.commands.audit(ctx) return ctx.call 'bank.balance' end
+function bank.commands.later(ctx) ctx.after(200, 'fee', 1) ctx.after(200, 'fee', 10) end
+bank.timers = { fee = bank.commands.withdraw }
 return bank]]
 
 local ENDED = 'this ctx belongs to an entry that has ended'
@@ -67,7 +69,9 @@ describe('an old log with calls of a service\'s own query', function()
     p:says('call bank.withdraw 30', 0, '70')
     upgrade(1)
     serves(70)
-    assert.equal('70\n', p:says(('at %s -e bank.balance'):format(withdrawals(1)[1]), 0):match '[^\n]*\n$')
+    local at = ('at %s -e bank.balance'):format(withdrawals(1)[1])
+    p:says(at, 1, 'TIDELOCK_REFUSED_ENTRIES')
+    assert.equal('70\n', select(2, p:run(at, 'TIDELOCK_REFUSED_ENTRIES=none ')):match '[^\n]*\n$')
   end)
 
   it('keeps a refusal and its retry, as the seal says', function()
@@ -76,6 +80,7 @@ describe('an old log with calls of a service\'s own query', function()
     p:says('call bank.withdraw 30', 0, '70')
     upgrade(1)
     serves(70)
+    assert.matches('in these entries: ' .. withdrawals(1)[1] .. '\n', p:read 'n1.log')
   end)
 
   it('stops if no trial matches the seal, which then checks the answer', function()
@@ -95,11 +100,11 @@ describe('an old log with calls of a service\'s own query', function()
     p:says('call bank.withdraw 30', 1, ENDED)
     p:says('call bank.withdraw 30', 0, '70')
     local indexes = withdrawals(1)
-    refuses_to_start('in entries ' .. table.concat(indexes, ', ') .. ',')
+    refuses_to_start('two possible outcomes: ' .. table.concat(indexes, ',') .. '\n')
     for _, words in ipairs { 'recover --force-new-cluster', 'at last -e bank.balance' } do
       local status, said = p:run(words .. ' --data ' .. p:path 'n1')
       assert.not_equal(0, status)
-      assert.matches('calls a query of its own service', said)
+      assert.matches('a service calls its own query', said)
     end
     p:says('start --refused-entries 3-1 --id 1 --data ' .. p:path 'n1', 2, 'expects none, or indexes')
     upgrade(1, '--refused-entries ' .. indexes[1])
@@ -120,6 +125,7 @@ describe('an old log with calls of a service\'s own query', function()
       p:transfer(3)
       for id = 1, 3 do
         p:says('call bank.withdraw 10', 0, tostring(100 - 10 * id))
+        for other = 1, 3 do p:wait('the withdrawal', function() return balance_at(other) == 100 - 10 * id .. '\n' end) end
         upgrade(id)
         p:ready()
       end
@@ -127,6 +133,31 @@ describe('an old log with calls of a service\'s own query', function()
       for id = 1, 3 do p:wait('the balance', function() return balance_at(id) == '69\n' end) end
     end)
   end
+
+  it('keeps what an old leader has answered, although a majority is upgraded', function()
+    start_old('0.4.0', 3)
+    p:transfer(3)
+    for id = 1, 2 do
+      upgrade(id)
+      p:ready()
+    end
+    p:transfer(3)
+    local leader = ' --to 127.0.0.1:' .. p.ports[3]
+    p:says('call bank.withdraw 30' .. leader, 1, ENDED)
+    p:says('call bank.withdraw 30' .. leader, 0, '70')
+    for id = 1, 2 do p:wait('the copy', function() return balance_at(id) == '70\n' end) end
+    upgrade(3)
+    serves(70)
+  end)
+
+  it('replays timers of one entry, of which the first was refused', function()
+    start_old('0.4.0', 1)
+    p:says('snapshot', 0)
+    p:says('call bank.later', 0)
+    p:wait('the timers', function() return p:read 'n1.log':find(ENDED) and balance_at(1) == '90\n' end)
+    upgrade(1, '--refused-entries ' .. p:read 'n1.log':match 'failed at entry (%d+)')
+    serves(90)
+  end)
 
   it('stops a node that gets such an entry from a leader which cannot decide it either', function()
     start_old('0.3.0', 3)

@@ -38,11 +38,11 @@ describe('an old call of a service\'s own query', function()
     for _, name in ipairs { 'm.add', 'm.hide' } do
       local m = old_machine()
       assert.equal(1, call(m, 'm.pass'))
-      assert.matches('^in entry 4, a command calls a query of its own service', call(m, name))
+      assert.matches('^in entry 4, a service calls its own query', call(m, name))
     end
   end)
 
-  it('succeeds from the first term whose leader the node has known', function()
+  it('succeeds from the first live term on', function()
     local m = old_machine()
     C.machine_self_calls(m.m).live_term = 2
     assert.equal(1, call(m, 'm.add', 2))

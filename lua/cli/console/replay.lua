@@ -117,7 +117,6 @@ local function apply_next(self, pace)
   entry.ok, entry.answer = self.debugger:run(pace, self.m.apply_record, self.m, entry.record)
   self.running = nil
   if entry.ok == nil and entry.answer then
-    if require 'tools.replay.self_calls'.resume(self.source, self.m) then return apply_next(self, pace) end
     build(self, self.index) -- a machine that has parked answers nothing
     cli.stop(1, ('entry %.0f cannot be applied here: %s'):format(entry.index, entry.answer))
   end

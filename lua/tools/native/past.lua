@@ -51,16 +51,6 @@ end
 
 function past.set_dialect(m, dialect) C.machine_set_dialect(m.m, dialect) end
 
--- Whether the machine has parked at an old entry with two possible outcomes.
-function past.is_ambiguous(m)
-  local status = ffi.new 'struct machine_status'
-  C.machine_get_status(m.m, status)
-  return status.parked_for == C.PARKED_FOR_AMBIGUITY
-end
-
--- Lets such entries succeed, up to an index that a seal covers.
-function past.read_sealed(m, index) C.machine_read_sealed(m.m, index, C.CTX_LASTS) end
-
 -- Returns a machine's digest after a recent entry; nil: it does not know it.
 function past.digest_at(m, index)
   local digest = ffi.new 'struct hash128'

@@ -9,7 +9,7 @@
 -- 'expired', means that the archive no longer reaches back so far.
 local native, node_files = require 'tools.native.past', require 'tools.replay.past_node'
 local machine, stamp_search = require 'tools.native.machine', require 'tools.replay.stamp_search'
-local dialect, self_calls = require 'tools.replay.dialect', require 'tools.replay.self_calls'
+local dialect = require 'tools.replay.dialect'
 
 local past, methods = {}, {}
 methods.__index = methods
@@ -152,7 +152,6 @@ end
 -- Returns a machine with the state of one of self.starts.
 function methods:load(start, options)
   local m, why = load(self, start, options)
-  if m then m.start = start end
   if not m or not native.has_dialect(m) then return m, why end
   local found
   found, why = dialect.find(self, start.index, function() return load(self, start) end)
@@ -172,8 +171,7 @@ function methods:advance(m, index, after_piece)
     if not records then return nil, why end
     if native.size(records) == 0 then return nil, ('entry %.0f is not there yet'):format(applied + 1) end
     applied, why = native.apply(m, records, index)
-    if not applied and not self_calls.resume(self, m) then return nil, why end
-    applied = native.applied(m)
+    if not applied then return nil, why end
     if after_piece then after_piece(applied) end
   end
   return true

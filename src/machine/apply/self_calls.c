@@ -1,7 +1,6 @@
 /* machine/apply/self_calls.c - see machine/apply/self_calls.h. */
 #include "machine/apply/self_calls.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -50,14 +49,6 @@ struct self_calls *machine_self_calls(struct machine *machine)
     return &machine->self_calls;
 }
 
-void machine_read_sealed(struct machine *machine, raft_index index, enum ctx_reading reading)
-{
-    machine->self_calls.sealed_to = index;
-    machine->self_calls.sealed = reading;
-    if (machine->parked_for == PARKED_FOR_AMBIGUITY && machine->parked_at <= index)
-        machine->parked_at = 0;
-}
-
 static bool is_listed(const struct self_calls *calls, raft_index index)
 {
     const raft_index *ranges = (const raft_index *)calls->refused.data;
@@ -78,33 +69,8 @@ enum ctx_reading self_calls_reading(const struct machine *machine, const struct 
         return CTX_ENDS;
     if (entry->index <= calls->sealed_to)
         return calls->sealed;
-    if (calls->is_trial)
+    if (calls->trial != NULL)
         return CTX_ENDS;
     return calls->is_answered || (calls->live_term != 0 && entry->term >= calls->live_term) ? CTX_LASTS
                                                                                             : CTX_UNKNOWN;
-}
-
-void self_calls_note(struct self_calls *calls, raft_index index)
-{
-    if (index <= calls->sealed_to || is_listed(calls, index))
-        return;
-    const size_t size = strlen(calls->open);
-    calls->open_count++;
-    if (size + sizeof ", 18446744073709551615" > sizeof calls->open)
-        return;
-    snprintf(calls->open + size, sizeof calls->open - size, "%s%llu", size > 0 ? ", " : "",
-             (unsigned long long)index);
-    calls->open_named++;
-}
-
-void self_calls_explain(const struct self_calls *calls, char *why, size_t size)
-{
-    char more[32] = "";
-    if (calls->open_count > calls->open_named)
-        snprintf(more, sizeof more, " and %llu more", (unsigned long long)(calls->open_count - calls->open_named));
-    snprintf(
-        why, size,
-        "in %s %s%s, a command calls a query of its own service, which 0.4.0 and older sometimes refused; name the "
-        "refused entries with --refused-entries (tidelock help upgrading)",
-        calls->open_count > 1 ? "entries" : "entry", calls->open, more);
 }

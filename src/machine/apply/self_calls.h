@@ -6,7 +6,7 @@
  *   1. The operator has listed it as refused.
  *   2. A seal follows it, and so checks the reading.
  *   3. The operator has given a list that lacks it.
- *   4. It is live: this node was running under its leader, so the nodes compare their digests as for any entry. It succeeds.
+ *   4. It is live: no old version has answered it, or can outvote this one (replica/state/dialects.c). It succeeds.
  *
  * Otherwise the machine parks before it, with PARKED_FOR_AMBIGUITY.
  */
@@ -19,13 +19,11 @@
 struct self_calls {
     bool is_answered;      /* the operator has given a list */
     struct buffer refused; /* pairs of indexes: its ranges */
-    raft_index sealed_to;  /* entries up to here have the reading `sealed` */
+    raft_index sealed_to;  /* a digest will check the entries up to here, which have the reading `sealed` */
     enum ctx_reading sealed;
     raft_term live_term; /* entries of this term and later are live; 0: none are */
-    bool is_trial;       /* the entries that 1 and 2 leave open are read as CTX_ENDS, and counted */
-    uint64_t open_count;
-    char open[64]; /* the first of them: "12, 15" */
-    uint64_t open_named;
+    /* In a trial, the entries that 1 and 2 leave open are read as CTX_ENDS. This gets the index of each that uses an ended ctx. */
+    struct buffer *trial;
 };
 
 /* Reads "none", or a list like "12,15-20", and appends its ranges. Returns false if the string is neither. */
@@ -36,15 +34,6 @@ void self_calls_init(struct self_calls *calls, const char *list);
 
 struct self_calls *machine_self_calls(struct machine *machine);
 
-/* Says that a seal of the entry `index` will check the entries up to there. A machine that has parked at one resumes. */
-void machine_read_sealed(struct machine *machine, raft_index index, enum ctx_reading reading);
-
 enum ctx_reading self_calls_reading(const struct machine *machine, const struct entry *entry);
-
-/* Counts an entry that has used an ended ctx, unless something has decided that reading. */
-void self_calls_note(struct self_calls *calls, raft_index index);
-
-/* Writes which entries are open, and what to do. */
-void self_calls_explain(const struct self_calls *calls, char *why, size_t size);
 
 #endif

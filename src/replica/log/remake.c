@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/trace.h"
+#include "machine/apply/self_calls.h"
 #include "replica/log/log.h"
 #include "storage/archive/past.h"
 #include "wire/pack.h"
@@ -150,6 +151,7 @@ struct machine *remake_state(const struct remake *how)
         "this node rebuilds its snapshot from its archive, and applies the entries after %llu",
         (unsigned long long)machine_applied(machine));
     machine_set_dialect(machine, how->dialect);
+    machine_self_calls(machine)->sealed_to = how->digest != NULL ? how->least : 0;
     struct remaking *remaking = mem_zalloc(1, sizeof *remaking);
     remaking->how = how;
     remaking->machine = machine;

@@ -1,6 +1,8 @@
 /* replica/log/replay.c - see replica/log/replay.h. */
 #include "replica/log/replay.h"
 
+#include <stdio.h>
+
 #include "base/trace.h"
 #include "machine/apply/self_calls.h"
 #include "replica/log/log.h"
@@ -83,7 +85,6 @@ struct trials {
     struct buffer *why;
     enum dialect dialect;
     struct machine_status end; /* of the last trial */
-    struct self_calls calls;   /* likewise; only its counts are valid */
 };
 
 /* Frees the machine first, because the node may not have the memory for two states. */
@@ -114,7 +115,6 @@ static enum status run_trial(struct trials *trials)
     machine_set_dialect(machine, trials->dialect);
     const enum status status = log_replay(trials->storage, trials->recovered, trials->why);
     machine_get_status(machine, &trials->end);
-    trials->calls = *machine_self_calls(machine);
     log_redirect(sink);
     return status == STATUS_OK ? load_again(trials) : status;
 }
@@ -158,8 +158,8 @@ static enum status find_dialect(struct trials *trials, const struct log_seal *se
     return status;
 }
 
-/* Ends the reading with EXISTS at an entry that calls a service, and with NOT_FOUND at the switch to a runtime without the fault. */
-static enum status find_old_call(void *context, struct slice records)
+/* Ends the reading with EXISTS at the first module, or with NOT_FOUND at the switch to a runtime without the fault. */
+static enum status find_old_module(void *context, struct slice records)
 {
     (void)context;
     struct entry entry;
@@ -170,49 +170,93 @@ static enum status find_old_call(void *context, struct slice records)
         if (entry.kind == ENTRY_RUNTIME && pack_read_u64(&reader, &runtime) == STATUS_OK &&
             runtime_has(runtime, RULE_LASTING_CTX))
             return STATUS_NOT_FOUND;
-        if (entry.kind == ENTRY_COMMAND || entry.kind == ENTRY_BATCH || entry.kind == ENTRY_DUE ||
-            entry.kind == ENTRY_SESSION || entry.kind == ENTRY_DEPLOY)
+        if (entry.kind == ENTRY_BUNDLE || entry.kind == ENTRY_DEPLOY)
             return STATUS_EXISTS;
     }
     return STATUS_OK;
 }
 
-static enum status try_reading(struct trials *trials, raft_index sealed_to, enum ctx_reading reading)
+static void set_reading(struct machine *machine, raft_index sealed_to, enum ctx_reading reading,
+                        struct buffer *trial)
 {
-    machine_self_calls(trials->recovered->machine)->is_trial = true;
-    machine_read_sealed(trials->recovered->machine, sealed_to, reading);
-    return run_trial(trials);
+    struct self_calls *calls = machine_self_calls(machine);
+    calls->sealed_to = sealed_to;
+    calls->sealed = reading;
+    calls->trial = trial;
 }
 
-/* Lets the seal choose a reading of machine/apply/self_calls.h, and parks the machine if entries stay open. Most logs have no such
- * entry, and need one trial. */
-static enum status find_reading(struct trials *trials, raft_index sealed_to)
+static void log_entries(const char *what, const raft_index *indexes, size_t count)
+{
+    enum { PER_LINE = 25, LINES_MAX = 400 };
+    for (size_t at = 0; at < count && at < PER_LINE * LINES_MAX;) {
+        char list[PER_LINE * sizeof ",18446744073709551615"];
+        int size = 0;
+        do
+            size += snprintf(list + size, sizeof list - (size_t)size, ",%llu", (unsigned long long)indexes[at++]);
+        while (at < count && at % PER_LINE != 0);
+        LOG(LOG_WARN, "log", "%s: %s", what, list + 1);
+    }
+}
+
+/* `refused` has the indexes of the entries that the last trial has refused. */
+static void report_reading(struct machine *machine, const struct buffer *refused)
+{
+    const struct self_calls *calls = machine_self_calls(machine);
+    const raft_index *indexes = (const raft_index *)refused->data;
+    const size_t count = refused->size / sizeof *indexes;
+    size_t sealed = 0;
+    while (sealed < count && indexes[sealed] <= calls->sealed_to)
+        sealed++;
+    log_entries("by the seals, the old version refused a call of a service's own query in these entries", indexes,
+                sealed);
+    if (sealed == count || calls->is_answered)
+        return;
+    log_entries("these entries have two possible outcomes", indexes + sealed, count - sealed);
+    machine_park_ambiguous(machine, indexes[sealed], indexes[count - 1], count - sealed);
+}
+
+/* Lets the seal choose a reading of machine/apply/self_calls.h, and parks the machine if entries stay open. The first trial finds out
+ * whether the log has such entries at all. */
+static enum status try_readings(struct trials *trials, raft_index sealed_to)
+{
+    static const enum ctx_reading readings[] = {CTX_LASTS, CTX_REPLAYED};
+    struct replica_recovered *recovered = trials->recovered;
+    struct buffer all = {0}, tried = {0};
+    const struct buffer *refused = &all;
+    set_reading(recovered->machine, 0, CTX_LASTS, &all);
+    enum status status = run_trial(trials);
+    for (size_t i = 0;
+         i < 2 && status == STATUS_OK && refused == &all && all.size > 0 && sealed_to > recovered->file.index;
+         i++) {
+        buffer_clear(&tried);
+        set_reading(recovered->machine, sealed_to, readings[i], &tried);
+        status = run_trial(trials);
+        if (status == STATUS_OK && trials->end.broken_seal == 0) {
+            set_reading(recovered->machine, sealed_to, readings[i], NULL);
+            refused = &tried;
+        }
+    }
+    if (status == STATUS_OK)
+        report_reading(recovered->machine, refused);
+    buffer_close(&all);
+    buffer_close(&tried);
+    return status;
+}
+
+static enum status find_reading(struct trials *trials, raft_index sealed_to, raft_index last)
 {
     struct replica_recovered *recovered = trials->recovered;
+    struct replaying replaying = {.storage = trials->storage, .recovered = recovered, .why = trials->why};
     struct machine_status start;
     machine_get_status(recovered->machine, &start);
-    if (runtime_has(start.runtime, RULE_LASTING_CTX) || recovered->lacks_file ||
+    if (runtime_has(start.runtime, RULE_LASTING_CTX) || last <= start.applied || recovered->lacks_file ||
         recovered->evidence == DIALECT_AMBIGUOUS ||
         !runtime_has(machine_runtime_newest(trials->options), RULE_LASTING_CTX))
         return STATUS_OK;
-    struct replaying replaying = {.storage = trials->storage, .recovered = recovered, .why = trials->why};
-    enum status status = read_entries(&replaying, find_old_call);
-    if (status != STATUS_EXISTS)
-        return status == STATUS_NOT_FOUND ? STATUS_OK : status;
-    status = try_reading(trials, 0, CTX_LASTS);
-    struct self_calls open = trials->calls;
-    static const enum ctx_reading readings[] = {CTX_LASTS, CTX_REPLAYED};
-    for (size_t i = 0; i < 2 && status == STATUS_OK && open.open_count > 0 && sealed_to > start.applied; i++) {
-        status = try_reading(trials, sealed_to, readings[i]);
-        if (status == STATUS_OK && trials->end.broken_seal == 0) {
-            open = trials->calls;
-            machine_read_sealed(recovered->machine, sealed_to, readings[i]);
-            break;
-        }
-    }
-    if (status == STATUS_OK && open.open_count > 0 && !open.is_answered)
-        machine_park_ambiguous(recovered->machine, &open);
-    return status;
+    const enum status status = start.applied > 0 ? STATUS_EXISTS : read_entries(&replaying, find_old_module);
+    return status == STATUS_EXISTS      ? try_readings(trials, sealed_to)
+           : status == STATUS_NOT_FOUND ? STATUS_OK
+                                        : status;
 }
 
 enum status log_try_old_entries(struct disk *disk, struct storage *storage, const struct machine_options *options,
@@ -229,7 +273,7 @@ enum status log_try_old_entries(struct disk *disk, struct storage *storage, cons
                             .why = why};
     enum status status = find_dialect(&trials, &seal, last);
     if (status == STATUS_OK)
-        status = find_reading(&trials, options->ignores_seals ? 0 : seal.index);
+        status = find_reading(&trials, options->ignores_seals ? 0 : seal.index, last);
     if (status == STATUS_OK)
         machine_set_dialect(recovered->machine, trials.dialect);
     return status;

@@ -9,6 +9,7 @@
 void vm_set_ctx_reading(struct vm *vm, enum ctx_reading reading)
 {
     vm->ctx_reading = reading;
+    vm->reading_began = reading != CTX_LASTS ? vm->serial : 0;
     vm->ended_ctx = vm->used_ended_ctx = false;
 }
 
@@ -54,16 +55,22 @@ static void replace(lua_State *L, const struct vm_ctx *ctx)
     lua_rawseti(L, LUA_REGISTRYINDEX, ctx->ref);
 }
 
-/* In CTX_REPLAYED, a serial is that of the entry in which 0.4.0 made the ctx, or 0. Otherwise it is that of its last use. */
-static void read_as_old_version(lua_State *L, struct vm *vm, struct vm_ctx *ctx, struct vm_ctx *other)
+/* Follows 0.4.0, where a serial was that of the call which had made the ctx, or 0. The two readings that assume a history
+ * take the only one in which a ctx can end: the ctx that the entry uses first is from an earlier entry, and the other is not made yet. */
+static void read_as_old_version(lua_State *L, struct vm_mount *mount, struct vm_ctx *ctx, struct vm_ctx *other)
 {
-    const bool is_replayed = vm->ctx_reading == CTX_REPLAYED;
-    if (is_replayed && ctx->serial != 0)
+    struct vm *vm = vm_of(L);
+    if (vm->ctx_reading != CTX_REPLAYED && mount->ctx_known_in <= vm->reading_began) {
+        mount->ctx_known_in = vm->serial;
+        ctx->serial = UINT64_MAX;
+        other->serial = 0;
+    }
+    if (ctx->serial != 0)
         return;
-    if (is_replayed ? other->serial != 0 && other->serial != vm->serial : other->serial == vm->serial) {
+    if (other->serial != 0 && other->serial != vm->serial) {
         replace(L, other);
+        other->serial = 0;
         vm->ended_ctx = true;
-        other->serial = is_replayed ? 0 : vm->serial;
     }
     ctx->serial = vm->serial;
 }
@@ -74,17 +81,11 @@ void ctx_renew(lua_State *L, struct vm_mount *mount, bool query)
     struct vm_ctx *ctx = &mount->ctx[query];
     struct vm_ctx *other = &mount->ctx[!query];
     if (mount->holds <= HOLDS_RESTORED) {
-        read_as_old_version(L, vm, ctx, other);
+        read_as_old_version(L, mount, ctx, other);
         return;
     }
     replace(L, ctx);
     if (other->serial != 0 && other->serial != vm->serial)
         ctx_end(L, other);
     ctx->serial = vm->serial;
-}
-
-void ctx_note_fresh(const struct vm *vm, struct vm_mount *mount)
-{
-    if (mount->holds <= HOLDS_RESTORED && (vm->ctx_reading == CTX_ENDS || vm->ctx_reading == CTX_UNKNOWN))
-        mount->ctx[0].serial = mount->ctx[1].serial = vm->serial;
 }

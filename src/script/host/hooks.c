@@ -23,7 +23,6 @@ enum vm_outcome vm_init(struct vm *vm, struct slice name, struct buffer *result)
 {
     const enum vm_outcome outcome = vm_init_variables(vm, name, result);
     struct vm_mount *mount = vm_mount_find(vm, name);
-    ctx_note_fresh(vm, mount);
     return outcome == VM_OK ? vm_run_hook(vm, mount, mount->init_ref, slice_make(no_args, 1), result) : outcome;
 }
 

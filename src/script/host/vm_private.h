@@ -34,7 +34,7 @@ struct vm_function {
 struct vm_ctx {
     int ref;         /* the latest one, in the registry */
     int meta_ref;    /* its metatable */
-    uint64_t serial; /* of the entry that ctx_renew last saw it in; always 0 from runtime 5 on */
+    uint64_t serial; /* ctx_life.c; always 0 from runtime 5 on */
 };
 
 /* A function of the module's timers. */
@@ -67,6 +67,7 @@ struct vm_mount {
     double version;
     struct hash128 hash;
     struct vm_ctx ctx[2];      /* of commands; of queries */
+    uint64_t ctx_known_in;     /* the serial of the call in which ctx_life.c last had their history */
     enum module_holds holds;   /* compile_check_loaded */
     struct pristine *pristine; /* script/module/pristine.h; NULL before runtime 3 */
     struct vm_mount *next_entered;
@@ -206,9 +207,6 @@ void ctx_push_new(lua_State *L, const struct vm_ctx *ctx);
 /* Makes a ctx refuse everything, by ctx_refuse_ended [-0, +0]. */
 void ctx_end(lua_State *L, const struct vm_ctx *ctx);
 int ctx_refuse_ended(lua_State *L);
-
-/* Says that the entry in progress has loaded the mount, so that no ctx of it can be from an earlier entry. */
-void ctx_note_fresh(const struct vm *vm, struct vm_mount *mount);
 
 /* Under old runtimes: prepares the first use of a ctx in this entry, which may end others [-0, +0]. */
 void ctx_renew(lua_State *L, struct vm_mount *mount, bool query);
