@@ -199,7 +199,7 @@ static void log_entries(const char *what, const raft_index *indexes, size_t coun
 }
 
 /* `refused` has the indexes of the entries that the last trial has refused. */
-static void report_reading(struct machine *machine, const struct buffer *refused)
+static void report_reading(struct machine *machine, const struct buffer *refused, bool breaks_seal)
 {
     const struct self_calls *calls = machine_self_calls(machine);
     const raft_index *indexes = (const raft_index *)refused->data;
@@ -209,8 +209,10 @@ static void report_reading(struct machine *machine, const struct buffer *refused
         sealed++;
     log_entries("by the seals, the old version refused a call of a service's own query in these entries", indexes,
                 sealed);
-    if (sealed == count || calls->is_answered)
+    if (sealed == count || (calls->is_answered && !breaks_seal))
         return;
+    if (calls->is_answered)
+        LOG(LOG_ERROR, "log", "the list of refused entries contradicts a seal of the log; correct the list");
     log_entries("these entries have two possible outcomes", indexes + sealed, count - sealed);
     machine_park_ambiguous(machine, indexes[sealed], indexes[count - 1], count - sealed);
 }
@@ -237,7 +239,7 @@ static enum status try_readings(struct trials *trials, raft_index sealed_to)
         }
     }
     if (status == STATUS_OK)
-        report_reading(recovered->machine, refused);
+        report_reading(recovered->machine, refused, refused == &all && sealed_to > recovered->file.index);
     buffer_close(&all);
     buffer_close(&tried);
     return status;
