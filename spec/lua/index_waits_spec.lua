@@ -198,3 +198,25 @@ end]]
     assert.same({ 20 }, m:query('m.by', 'w', 20))
   end)
 end)
+
+describe('a migrate that writes so much that its entry has no room to build the index', function()
+  local MIGRATE = [[
+function m.migrate(ctx)
+  if ctx.db.items:add('runs', 1, 'v') > 1 then return end
+  for i = 1, 30 do ctx.db.items:put(i, { v = ('x'):rep(10000) }) end
+end
+function m.queries.runs(ctx) return ctx.db.items:get('runs').v end]]
+
+  local function count_runs(runtime)
+    local m = machine.new { m = module(1, "'map'"), runtime = runtime }
+    m:entry(14, machine.pack(runtime) .. machine.pack(1000000)) -- state_bytes
+    m:call('m.put', { 'runs', { v = 0 } })
+    assert.is_true(deploy(m, module(2, "{ index = { g = 'g' } }", MIGRATE)).migrating)
+    m = machine.of(assert(m.own:through()), m.index, m.now) -- its snapshot is valid
+    finish(m)
+    return m:query 'm.runs'
+  end
+
+  it('runs once', function() assert.equal(1, count_runs(5)) end)
+  it('runs again under runtime 4', function() assert.equal(2, count_runs(4)) end)
+end)

@@ -68,8 +68,8 @@ bool waiting_is_sound(const struct machine *machine)
     struct slice row;
     if (migration_get(machine, "indexed", &value)) {
         struct pack_reader reader = pack_reader_make(value);
-        if (pack_read_text(&reader, &row) != STATUS_OK || row.size < ROW_NUMBER_BYTES)
-            return false;
+        if (pack_read_text(&reader, &row) != STATUS_OK || (row.size > 0 && row.size < ROW_NUMBER_BYTES))
+            return false; /* it may be empty before RULE_INDEXING_BEGINS */
     }
     return !migration_get(machine, "waits", &value) ||
            (read_rows(machine, &waiting, &deploy) && machine_find_bundle(machine, deploy.mount, &value) &&

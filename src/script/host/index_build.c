@@ -128,7 +128,9 @@ static bool add_rows(lua_State *L, struct index_building *building, const struct
     building->rows = tree_cursor_open(vm->tree, buffer_slice(&building->lo), buffer_slice(&building->hi), false);
     while (tree_cursor_next(building->rows, &key, &value)) {
         const bool wrote_enough = vm->limits.state_bytes > 0 && tree_written(vm->tree) > vm->limits.state_bytes / 4;
-        if (build->rows == 0 || budget_left(&vm->budget) < least || wrote_enough)
+        /* Only a position tells the next entry that migrate has ended. */
+        const bool may_stop = build->position.size > 0 || !vm_has_rule(vm, RULE_INDEXING_BEGINS);
+        if (may_stop && (build->rows == 0 || budget_left(&vm->budget) < least || wrote_enough))
             return false;
         build->rows -= build->rows > 0;
         buffer_clear(&build->position);
