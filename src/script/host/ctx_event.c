@@ -49,7 +49,7 @@ static bool pack_event(lua_State *L, struct vm *vm, struct slice topic, struct s
     pack_u64(&vm->events, vm->events_count + 1);
     pack_text(&vm->events, slice_make(text, (size_t)length));
     pack_text(&vm->events, key);
-    size_t used = vm->events.size - vm->events_before.events_bytes;
+    size_t used = vm->events.size - vm->progress.events_before.events_bytes;
     const size_t most = vm->limits.event_bytes - (used < vm->limits.event_bytes ? used : vm->limits.event_bytes);
     size_t size = 1;
     const char *why = NULL;
@@ -84,7 +84,7 @@ int ctx_emit(lua_State *L)
     if (key.size > KEY_BYTES_MAX)
         return fail(L, "TOO_LARGE", "ctx.emit: a key of %zu bytes%s", key.size,
                     vm->runtime >= 3 ? "; at most 1024" : "");
-    if (vm->events_count - vm->events_before.events >= vm->limits.events)
+    if (vm->events_count - vm->progress.events_before.events >= vm->limits.events)
         return fail(L, "TOO_LARGE", "ctx.emit: more than %.0f events%s", (double)vm->limits.events,
                     fail_limit(L, "events", 0));
     budget_charge(L, CHARGE_EVENT);

@@ -42,19 +42,17 @@ static void push_index(lua_State *L)
     lua_concat(L, 2);
 }
 
-struct index_work *index_work(struct vm *vm)
+void index_setup(lua_State *L)
 {
-    if (vm->index_work == NULL) {
-        vm->index_work = mem_zalloc(1, sizeof *vm->index_work);
-        vm->push_index = push_index;
-    }
-    return vm->index_work;
+    struct vm *vm = vm_of(L);
+    vm->index_work = mem_zalloc(1, sizeof *vm->index_work);
+    vm->push_index = push_index;
+    lua_pushcfunction(L, index_run_task);
+    vm->index_task_ref = luaL_ref(L, LUA_REGISTRYINDEX);
 }
 
 void index_work_free(struct index_work *work)
 {
-    if (work == NULL)
-        return;
     struct buffer *const buffers[] = {&work->key, &work->row, &work->entry, &work->end, &work->found, &work->text};
     for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++)
         buffer_close(buffers[i]);
@@ -174,7 +172,7 @@ static void note_keys(struct vm *vm, const struct vm_index *index, const struct 
 bool index_stored_keys(struct vm *vm, const struct vm_mount *mount, const struct vm_index *index, struct slice key,
                        struct slice value, struct index_keys *keys)
 {
-    struct buffer *entry = &index_work(vm)->entry;
+    struct buffer *entry = &vm->index_work->entry;
     struct index_fault unsaid;
     struct slice packed;
     (void)deadline_split(&value);
@@ -395,7 +393,7 @@ static void check_unique(lua_State *L, const struct use *use, const struct vm_in
 bool index_next(struct vm *vm, const struct vm_map *map, struct rows_cursor *entries, bool changed,
                 struct slice *entry, struct slice *key, struct slice *value, uint64_t *deadline_ms)
 {
-    struct index_work *work = index_work(vm);
+    struct index_work *work = vm->index_work;
     struct slice nil;
     struct slice now;
     for (; rows_next(entries, entry, &nil, deadline_ms); entries->passed++) {
@@ -445,7 +443,7 @@ void index_put(lua_State *L, const struct use *use, const struct slice *old)
 {
     struct vm *vm = use->vm;
     const struct vm_map *map = use->map->indexed;
-    struct index_work *work = index_work(vm);
+    struct index_work *work = vm->index_work;
     struct slice row = buffer_slice(&vm->value);
     const struct slice key = buffer_slice(&vm->key);
     (void)deadline_split(&row);
@@ -478,7 +476,7 @@ void index_add(lua_State *L, const struct use *use, struct slice key, struct sli
 {
     struct vm *vm = use->vm;
     const struct vm_map *map = use->map->indexed;
-    struct index_work *work = index_work(vm);
+    struct index_work *work = vm->index_work;
     struct slice row = value;
     const bool expired = deadline_split(&row) <= vm->entry.now_ms;
     value = row;
@@ -502,7 +500,7 @@ void index_add(lua_State *L, const struct use *use, struct slice key, struct sli
 uint64_t index_forget(struct vm *vm, const struct vm_mount *mount, const struct vm_map *map, struct slice key,
                       struct slice old, bool ready)
 {
-    struct index_work *work = index_work(vm);
+    struct index_work *work = vm->index_work;
     uint64_t cost = 0;
     set(&work->key, row_key(key));
     index_keys_clear(&work->after);

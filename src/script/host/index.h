@@ -39,7 +39,7 @@ struct vm_index {
 enum { INDEX_MAP_BYTES = 64 };
 void index_map_name(char name[INDEX_MAP_BYTES], const struct vm_map *map, const struct vm_index *index);
 
-/* Scratch, which a vm has once it has an index. */
+/* Scratch space, which all indexes of a vm share. */
 struct index_work {
     struct index_keys before, after;
     struct buffer key;   /* of the row at hand, without its map's number */
@@ -53,7 +53,8 @@ struct index_work {
     void *context;
 };
 
-struct index_work *index_work(struct vm *vm);
+/* Prepares a state, and makes vm.index_work. */
+void index_setup(lua_State *L);
 void index_work_free(struct index_work *work);
 
 /* Call this after a row of an indexed map was put: its key is in vm->key, its value in vm->value. `old`: the value that

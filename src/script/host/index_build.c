@@ -223,7 +223,7 @@ static enum vm_outcome run(struct vm *vm, struct index_building *building, struc
 {
     static const uint8_t no_args[1] = {0x90};
     const size_t start = result->size;
-    buffer_clear(&index_work(vm)->key);
+    buffer_clear(&vm->index_work->key);
     vm->index_work->task = building->build != NULL ? build_on : follow_changes;
     vm->index_work->context = building;
     heavy_note(vm->L, building->mount->longest_text); /* vm_begin only knows the active modules */

@@ -52,7 +52,7 @@ static int append(lua_State *L, const struct use *use, const struct vm_index *in
 {
     if (index == NULL)
         return map_append_key(L, use, what, at, bound, open_text);
-    struct buffer *elements = &index_work(use->vm)->key;
+    struct buffer *elements = &use->vm->index_work->key;
     const int fields = (int)index->declared.fields_count; /* 0: a function gives as many as it likes */
     buffer_clear(elements);
     const int count = map_append_key(L, use, what, at, elements, open_text);
@@ -171,7 +171,7 @@ int map_one(lua_State *L)
 uint64_t index_count_between(struct vm *vm, const struct vm_index *index, struct slice key, struct slice value,
                              const struct index_range *range, uint64_t *steps)
 {
-    struct index_work *work = index_work(vm);
+    struct index_work *work = vm->index_work;
     uint64_t count = 0;
     (void)index_stored_keys(vm, vm->rows_of, index, key, value, &work->before);
     *steps += work->before.steps;

@@ -87,8 +87,8 @@ void row_fit_count(lua_State *L, const struct vm_map *map, struct slice key, str
     const struct slice row = current_row(vm->rows_of, stored);
     struct slice rest = stored;
     const bool has_expired = deadline_split(&rest) <= vm->entry.now_ms;
-    buffer_clear(&index_work(vm)->key); /* an error of the walk names this row */
-    buffer_append(&index_work(vm)->key, row_key(key).data, row_key(key).size);
+    buffer_clear(&vm->index_work->key); /* an error of the walk names this row */
+    buffer_append(&vm->index_work->key, row_key(key).data, row_key(key).size);
     map_charge(L, vm, stored.size);
     if (row.size > 0)
         fit->added_bytes += sign * (int64_t)push_fault(L, map, row);
@@ -138,5 +138,5 @@ void vm_set_filling(struct vm *vm, struct slice mount_name, bool filling)
 
 bool vm_wrote_misfit(const struct vm *vm)
 {
-    return vm->wrote_misfit;
+    return vm->progress.wrote_misfit;
 }

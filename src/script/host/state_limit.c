@@ -94,7 +94,7 @@ void state_limit_check(lua_State *L, struct vm *vm, enum state_use use)
     const uint64_t written = tree_written(vm->tree);
     if (vm->format != NULL || vm->policy)
         return; /* a snapshot must load whole, and a policy has a small limit of its own */
-    if (footprint > vm->footprint_allowed && footprint > limit / UNCOUNTED_SHARE && limit > 0)
+    if (footprint > vm->progress.footprint_allowed && footprint > limit / UNCOUNTED_SHARE && limit > 0)
         check_level(L, vm, use);
     if (limit > 0 && written > limit / 2)
         fail(

@@ -193,6 +193,9 @@ void map_push_declared(lua_State *L, const struct vm_mount *mount, const struct 
 /* Ends the loops that began after `mark`, or all. */
 void map_close_loops(struct vm *vm, tree_mark mark, bool all);
 
+/* Releases the call's latest `where`, which would keep its upvalues and its module alive. Raises nothing. */
+void map_drop_where(struct vm *vm);
+
 /* --- ctx: ctx.c, ctx_life.c, ctx_timer.c, ctx_event.c --------------------------------------------------------------------------- */
 
 /* Prepares a state. */

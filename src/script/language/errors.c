@@ -182,7 +182,7 @@ static bool may_raise_again(lua_State *L, const char *code)
     for (size_t i = 0; i < sizeof host_codes / sizeof host_codes[0]; i++)
         if (strcmp(code, host_codes[i]) == 0)
             return true;
-    return strcmp(code, "BUSY") == 0 && (vm_of(L)->met_busy || runtime_version(L) < 2);
+    return strcmp(code, "BUSY") == 0 && (vm_of(L)->progress.met_busy || runtime_version(L) < 2);
 }
 
 const char *fail_check_table(lua_State *L, int at, bool charged)

@@ -32,7 +32,7 @@ static enum vm_outcome run_task(struct vm *vm, void (*task)(lua_State *L, void *
 {
     static const uint8_t no_args[1] = {0x90};
     const size_t start = error->size;
-    index_work(vm)->task = task;
+    vm->index_work->task = task;
     vm->index_work->context = row;
     const enum vm_outcome outcome =
         vm_run_hook(vm, row->mount, vm->index_task_ref, slice_make(no_args, sizeof no_args), error);
