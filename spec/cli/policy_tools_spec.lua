@@ -98,6 +98,12 @@ describe('a membership policy', function()
   for title, case in pairs {
     ['removes healthy voters'] = { "if m.silent_ms and not m.is_leader then return { op = 'remove', id = m.id } end",
       'tolerate fewer failures: it leaves the voters { 1 }' },
+    ['removes a dead voter without a spare'] = { [[if m.silent_ms > 60000 then return { op = 'remove', id = m.id } end
+      if m.role == 'learner' and m.steady_ms > 10000 then
+        local voters = 0
+        for _, other in ipairs(view.members) do voters = voters + (other.role == 'voter' and 1 or 0) end
+        if voters < 3 then return { op = 'promote', id = m.id } end
+      end]], 'with a dead voter without a spare, the policy makes a healthy cluster tolerate fewer failures', more = 'every = 1000,' },
     ['crowds one zone'] = { "if m.id == 4 and m.role == 'learner' and m.caught_up then return { op = 'promote', id = 4 } end",
       'no longer survives the loss of zone a' },
     ['counts in seconds'] = { "if m.role == 'learner' and m.silent_ms > 3600 then return { op = 'remove', id = m.id } end",

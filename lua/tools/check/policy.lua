@@ -126,6 +126,12 @@ local function dead_voter(self)
   self:recover_to_odd(2)
 end
 
+local function no_spare(self)
+  self:silence(2)
+  self:settle()
+  self:recover(2)
+end
+
 local function spares_only(self)
   self:add_spares()
   self:settle()
@@ -237,7 +243,7 @@ local SITUATIONS = { { 'a healthy cluster', healthy }, { 'a dead voter with a sp
   { 'a flapping node and spares', flapping_with_spares }, { 'spares that restart', restarting_spares }, { 'dead spares', dead_spares },
   { 'many spares', many_spares }, { 'a dead voter and an operator', promoted_spare },
   { 'a parked voter', parked_voter }, { 'two voters in one zone', run.settle, founders = 5, zones = { 3, 1, 2 } },
-  { 'a zone that has only a spare', spares_only, zones = { 1, 2, 1 } } }
+  { 'a zone that has only a spare', spares_only, zones = { 1, 2, 1 } }, { 'a dead voter without a spare', no_spare } }
 
 -- Returns three zones and the tags of a spare. They include those that the source names, so that its branches for them run.
 local function vocabulary(source)
