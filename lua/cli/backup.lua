@@ -21,21 +21,14 @@ With - for FILE, the backup is checked in TMPDIR first, and then written to stan
   --to H:P,...     nodes to ask (or TIDELOCK_TO): the first that answers; if it ends meanwhile, the next one
   --format F       write the file in this format, a Lua module, instead of the cluster's. A format that loses a part of the state
                    makes an export: other programs can read it (tidelock snapshot inspect FILE --raw), restore refuses it.
-                   If F is default, the backup works even if the cluster's format fails, and a restored cluster has the default
-                   format. While another format is deployed, the state is then built as with --at
+                   If F is default, a restored cluster has the default format, too. While another format is deployed, the state
+                   is then built as with --at
   --timeout TIME   give up if the snapshot takes longer (10m), or if no piece arrives for so long (10s)
-  --json           {"ok":{"bytes":n, "file":name, "index":n, "node":id, "term":n}, "index":n} or {"error":{...}}.
-                   With --at, "ok" has a "warning" if the node may lack entries from before that moment]],
+  --json           {"ok":{"bytes":n, "file":name, "format":name, "index":n, "node":id, "term":n}, "index":n} or {"error":{...}}.
+                   With --at, "ok" has a "warning" if the node may lack entries from before that moment.
+                   It has "format_failed", with the error, if the node wrote the default format ("rows") for that reason]],
   options = { to = 'value', timeout = 'value', format = 'value', at = 'value', json = 'flag' },
 }
-
----@param failure string of a snapshot
----@return string
-local function advised(failure)
-  if not require 'internal.reasons'.match(failure, 'format_failed') then return failure end
-  return failure .. '; that is the deployed format, which writes the snapshot even if --format names another file'
-    .. '; tidelock backup FILE --format default works without this format'
-end
 
 -- Fetches the file piece by piece. If a connection breaks, only the current piece is lost. -> the unfinished file for `path` (tidelock.files);
 -- or nil, error
@@ -112,11 +105,11 @@ local function copy_past(options, path, _, cli, moment)
     if not ok then cli.stop(1, path, ': ', trouble) end
   end)
   m:close()
-  if not term then cli.stop(1, advised(wrong)) end
+  if not term then cli.stop(1, wrong) end
   return { index = index, term = term, warning = warning }, file
 end
 
--- Works like copy, in the default format. No node can take that snapshot while another format is deployed, so the state is built here.
+-- Works like copy, in the default format. Only an entry can remove a deployed format from the state, so the state is built here.
 local function copy_default(options, path, timeout, cli)
   local c = call.client(options, cli, timeout or 10000)
   local status = c:status()
@@ -187,11 +180,12 @@ function backup.run(options, rest, cli)
     local facts, got, address = (options.at and copy_past or is_default and copy_default or copy)(options, target, timeout, cli)
     if not facts then
       got.definite = true -- no file was made, whether or not the snapshot exists
-      got.message = advised(got.message)
       return call.refused(path == '-' and {} or options, got, cli, true) -- JSON must not pass for a backup
     end
     local file, detail = keep(got, target, format, cli)
     if file then
+      facts.format = files.format(target)
+      if facts.format_failed and not format then cli.say('tidelock: the backup has the default format, because the deployed one failed') end
       if path == '-' then
         os.remove(target)
         write_out(file, cli)

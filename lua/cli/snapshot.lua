@@ -9,6 +9,7 @@ tidelock snapshot [--to H:P]
 
 Waits until the node has written the snapshot and read it back, and a majority has the same state. Prints
 {"bytes":n,"index":n,"node":id,"term":n}: node is the one that took it. If the node knows no leader for 5 s, the command ends, and says why.
+If the deployed format fails, the snapshot has the default format, and "format_failed" has the error.
 
   --to H:P         the node (or the first of TIDELOCK_TO that answers)
   --timeout TIME   wait no longer than this (10m); the node continues without you

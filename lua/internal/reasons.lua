@@ -21,7 +21,6 @@ reasons.PATTERNS = {
   row_not_indexed = { '^the row .* cannot be indexed' },
   row_upgrade = { 'upgrade_row' },
   unknown_name = { ': there is no ', ':page: the page token ', ' has no code: ' },
-  format_failed = { 'failed to write: ', 'does not give back what it was given', 'UNREADABLE, written by the format' },
   nil_value = { 'a nil value' },
   bad_local = { "local '([%w_]+)'" },
 }

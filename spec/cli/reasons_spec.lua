@@ -26,11 +26,6 @@ local SOURCES = {
     { 'script/host/ctx.c', 'ctx.call: there is no %s', 'a.b' }, { 'script/host/map_page.c', '%s:page: the page token %s', 'rows', 'is odd' },
     { 'machine/apply/refused.c', 'mount %.*s has no code: ', 'kv' },
   },
-  format_failed = {
-    { 'machine/snapshot/take.c', 'the format %s %.0f failed to write: ', 'jsonl', 1 },
-    { 'machine/snapshot/take.c', 'the format %s %.0f does not give back what it was given: ', 'jsonl', 1 },
-    { 'machine/snapshot/row_source.c', '%s: UNREADABLE, written by the format %s %.0f: ', 'snapshot', 'jsonl', 1 },
-  },
   nil_value = { { raised = function(x) return x.y end } },
   bad_local = { { raised = function(x) return x + 1 end } },
 }

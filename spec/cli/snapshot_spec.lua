@@ -34,7 +34,7 @@ end
 describe('backup', function()
   it('writes a whole file, and prints what it holds', function()
     local said = p:says('backup ' .. p:path('one'), 0)
-    local bytes, file, index = said:match('^{"bytes":(%d+),"file":"([^"]+)","index":(%d+),"node":1,"term":%d+}\n$')
+    local bytes, file, index = said:match('^{"bytes":(%d+),"file":"([^"]+)","format":"rows","index":(%d+),"node":1,"term":%d+}\n$')
     assert.equal(#p:read('one'), tonumber(bytes))
     assert.equal(p:path('one'), file)
     assert.truthy(tonumber(index) > 9)

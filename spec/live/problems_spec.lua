@@ -58,12 +58,10 @@ describe('the problems of a node', function()
     lasts_until('policy_failed', 'a bug in the policy', 'deploy --yes --policy ' .. p:write('good.lua', POLICY:format(2, '')))
   end)
 
-  it('include a snapshot format, until a snapshot succeeds', function()
+  it('include a snapshot format, until it is replaced', function()
     p:says('deploy --yes --unchecked --format ' .. p:write('format.lua', FORMAT), 0)
-    p:run 'snapshot'
-    p:says('deploy --yes --unchecked --format ' .. p:write('format.lua', (FORMAT:gsub('a bug', 'another bug'):gsub('= 1', '= 2'))), 0)
-    p:wait('the new format fails, too', function() return select(2, p:run 'doctor'):find 'another bug' end)
-    lasts_until('snapshot_failed', 'another bug in the format', 'deploy --yes --format default')
+    p:says('snapshot', 0, '"format_failed":"the format f 1 failed to write: ')
+    lasts_until('format_failed', 'a bug in the format', 'deploy --yes --format default')
   end)
 
   it('include an election timeout that lacks its unit', function()

@@ -333,6 +333,29 @@ describe('a file that lost something', function()
   end)
 end)
 
+describe('a deployed format that lacks memory', function()
+  for title, case in pairs {
+    ['to write'] = { '', "local x = 'x' while true do x = x .. x end" },
+    ['to load'] = { "local a, b = ('a'):rep(1e6), ('b'):rep(1e6)", 'return #a + #b > 0' },
+  } do
+    it(title .. ' gives way to the default format', function()
+      snapshot.with_disk(function(disk)
+        local C = core.load 'machine/snapshot/snapshot.h'
+        local m = new(bundle(("%s return { name = 'f', version = 1, write = function() %s end, read = function() end }"):format(unpack(case))))
+        m:call('kv.set', 'a', 1.5)
+        local frozen, failure = snapshot.freeze(m), ffi.new 'struct format_failure'
+        local status = C.snapshot_take_or_default(frozen, ffi.new('struct snapshot_options', { lua_bytes_max = 1500000 }), disk, 'a',
+          ffi.new 'struct snapshot_progress', ffi.new 'struct snapshot_seal', failure, core.buffer())
+        snapshot.thaw(m, frozen)
+        assert.equal(C.STATUS_OK, tonumber(status))
+        assert.matches('memory', ffi.string(failure.why))
+        assert.equal(title == 'to write', ffi.string(failure.why):find 'failed to write' ~= nil)
+        assert.equal('rows', ffi.string(select(2, assert(snapshot.build(disk, 'a'))).format))
+      end)
+    end)
+  end
+end)
+
 describe('a format that fails says where, with the row it was at:', function()
   it('throwing', function()
     refused('the format f 1 failed to write: format.lua:5: no luck (row 1 taken: kv.rows "a")', [[

@@ -1,6 +1,5 @@
 -- A state that is not the majority's: found, named, parked, rebuilt; the others serve on (replica/state/divergence.c, rebuild.c, scrub.c).
 local core = require 'spec.support.core'
-local machine = require 'spec.support.machine'
 local W = require 'spec.support.replicas'
 
 local service = [[
@@ -257,16 +256,15 @@ describe('a rebuild', function()
 
   it('of a node that is well is refused where no snapshot can be made', function()
     local w = formed()
-    local lossy = machine.format [[return { name = 'lossy', version = 1, write = function() end, read = function() return true end }]]
-    assert.is_true(w:call(0, 'tidelock.deploy', { kind = 'format', mount = '', expect = '' }, lossy).ok)
+    local leader = w:leader()
+    local disk = w.C.replica_world_disk(w.world, leader)
+    w.C.sim_disk_set_size(disk, w.C.replica_world_disk_bytes(w.world, leader) + 100)
     local node = a_follower(w)
     local reply = rebuild(w, node, 10000)
     assert.same({ 'CONFLICT', 'the leader cannot make a snapshot, and this node would stay parked: tidelock status says why it fails' },
       { reply.code, reply.message })
     assert.is_false(w:status(node).parked)
-    local hash = w:query(0, 'tidelock.code').value
-    for _, one in ipairs(hash) do hash = one.kind == 'format' and one.hash or hash end
-    assert.is_true(w:call(0, 'tidelock.undeploy', { kind = 'format', mount = '', expect = hash }).ok)
+    w.C.sim_disk_set_size(disk, 0)
     assert.is_true(rebuild(w, node, 10000).ok)
     w:equal()
   end)

@@ -55,6 +55,28 @@ static int files_inspect(lua_State *L)
     return 1;
 }
 
+/* format(path) -> the name of the format in which a snapshot is written */
+static int files_format(lua_State *L)
+{
+    struct disk *disk = NULL;
+    struct snapshot_reader *reader = NULL;
+    struct snapshot_head head = {0};
+    const char *name = NULL;
+    struct buffer why = {0};
+    enum status status = backup_file_open_beside(luaL_checkstring(L, 1), &disk, &name, &why);
+    if (status == STATUS_OK && (status = snapshot_reader_open(disk, name, &reader, &why)) == STATUS_OK) {
+        status = snapshot_head_unpack(snapshot_reader_head(reader), &head);
+        snapshot_reader_close(reader);
+    }
+    if (disk != NULL)
+        disk->free(disk);
+    if (status != STATUS_OK)
+        return fail(L, status, &why);
+    buffer_close(&why);
+    lua_pushstring(L, head.format);
+    return 1;
+}
+
 /* Reads a file to its end, and writes the service's section to `out`. */
 static enum status write_service(struct disk *disk, const char *name, FILE *out, struct buffer *why)
 {
@@ -444,8 +466,9 @@ static int files_who(lua_State *L)
 int bind_files(lua_State *L)
 {
     static const luaL_Reg functions[] = {
-        {"inspect", files_inspect}, {"raw", files_raw}, {"begin", files_begin}, {"restore", files_restore},
-        {"recover", files_recover}, {"who", files_who}, {"lock", files_lock},   {NULL, NULL}};
+        {"inspect", files_inspect}, {"format", files_format},   {"raw", files_raw},
+        {"begin", files_begin},     {"restore", files_restore}, {"recover", files_recover},
+        {"who", files_who},         {"lock", files_lock},       {NULL, NULL}};
     make_part_type(L);
     lua_newtable(L);
     luaL_register(L, NULL, functions);

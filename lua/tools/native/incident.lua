@@ -36,8 +36,8 @@ function incident.save_state(m, directory)
   if parked then return nil, 'the state cannot be made: ' .. parked end
   return in_directory(directory, function(disk, why)
     local frozen = C.machine_freeze(m.m)
-    local status = C.snapshot_take(frozen, ffi.new 'struct snapshot_options', disk, STATE, ffi.new 'struct snapshot_progress',
-      ffi.new 'struct snapshot_seal', why)
+    local status = C.snapshot_take_or_default(frozen, ffi.new 'struct snapshot_options', disk, STATE,
+      ffi.new 'struct snapshot_progress', ffi.new 'struct snapshot_seal', nil, why)
     C.machine_thaw(m.m, frozen)
     return status
   end)

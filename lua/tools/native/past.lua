@@ -167,8 +167,8 @@ end
 function past.write_snapshot(m, write)
   local disk, why, piece, frozen = C.sim_disk_new(1), native.buffer(), native.buffer(), C.machine_freeze(m.m)
   local term, offset = tonumber(C.machine_frozen_head(frozen).term), 0
-  local status = C.snapshot_take(frozen, ffi.new 'struct snapshot_options', disk, 'snapshot', ffi.new 'struct snapshot_progress',
-    ffi.new 'struct snapshot_seal', why)
+  local status = C.snapshot_take_or_default(frozen, ffi.new 'struct snapshot_options', disk, 'snapshot',
+    ffi.new 'struct snapshot_progress', ffi.new 'struct snapshot_seal', nil, why)
   C.machine_thaw(m.m, frozen)
   while status == C.STATUS_OK do
     piece.size = 0

@@ -1,4 +1,4 @@
--- deploys/lossy.lua: a snapshot format that forgets a row: no snapshot counts while it is in force.
+-- deploys/lossy.lua: a snapshot format that forgets a row: snapshots have the default format while it is deployed.
 local json = require 'tidelock.json'
 return { name = 'lossy', version = 1,
   write = function(out, view)

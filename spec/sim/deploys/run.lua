@@ -146,7 +146,7 @@ local function change_format()
     model.saw 'formats'
     if c:snapshot(math.random(3), 1000) then model.saw 'snapshots' end
   end
-  if file == 'lossy.lua' or math.random(2) == 1 then
+  if math.random(2) == 1 then
     repeat local done, err = c:undeploy(nil, { kind = 'format' }) until done or err.definite and err.code ~= 'BUSY'
   end
 end

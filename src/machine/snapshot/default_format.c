@@ -182,3 +182,55 @@ enum status format_rows_read(const struct format_reading *from, struct buffer *w
     buffer_close(&reading.value);
     return status;
 }
+
+/* --- as a module ------------------------------------------------------------------------------------------------------ */
+
+/* It decodes the keys of state/key.h. */
+static const char reader_source[] =
+    "local function number(b)\n"
+    "  local sign = b[1] < 128 and -1 or 1\n"
+    "  for i = 1, sign < 0 and 8 or 0 do b[i] = 255 - b[i] end\n"
+    "  local exponent, digits = b[1] % 128 * 16 + math.floor(b[2] / 16), b[2] % 16\n"
+    "  for i = 3, 8 do digits = digits * 256 + b[i] end\n"
+    "  return sign * math.ldexp(exponent > 0 and digits + 2 ^ 52 or digits, math.max(exponent, 1) - 1075)\n"
+    "end\n"
+    "local function key_of(bytes)\n"
+    "  local key, at = {}, 1\n"
+    "  while at <= #bytes do\n"
+    "    local kind = bytes:byte(at)\n"
+    "    local last = kind == 4 and (bytes .. '.'):find('%z[^\\255]', at) or kind == 3 and at + 8 or at\n"
+    "    key[#key + 1] = kind == 4 and bytes:sub(at + 1, last - 1):gsub('%z\\255', '\\0')\n"
+    "      or kind == 3 and number { bytes:byte(at + 1, last) } or kind == 2\n"
+    "    at = last + 1\n"
+    "  end\n"
+    "  return key\n"
+    "end\n"
+    "return { name = 'rows', version = 1, write = function() error 'this module only reads' end, read = "
+    "function(inp, ctx)\n"
+    "  local function take() return (select(2, inp:unpack())) end\n"
+    "  for map in take do\n"
+    "    for _ = 1, map[3] do\n"
+    "      local key, options = take(), nil\n"
+    "      if type(key) == 'number' then key, options = take(), { expires = key } end\n"
+    "      ctx.db[map[1]][map[2]]:put(key_of(key), take(), options)\n"
+    "    end\n"
+    "  end\n"
+    "  return true\n"
+    "end }\n";
+
+void format_rows_pack_bundle(struct buffer *out)
+{
+    /* [1, "format", "", "rows", [["rows", and then the source (script/module/bundle.h) */
+    buffer_append_text(out, "\x95\x01\xa6"
+                            "format\xa0\xa4rows\x91\x92\xa4rows");
+    pack_text(out, slice_text(reader_source));
+}
+
+bool format_rows_is_bundle(struct slice bundle)
+{
+    struct buffer own = {0};
+    format_rows_pack_bundle(&own);
+    const bool is_same = slice_equal(bundle, buffer_slice(&own));
+    buffer_close(&own);
+    return is_same;
+}

@@ -20,4 +20,9 @@ enum status format_rows_write(const struct format_writing *writing) MUST_USE;
 /* OK; INVALID with `why`: the bytes are invalid, or a row has no place; else the result of next or put. */
 enum status format_rows_read(const struct format_reading *reading, struct buffer *why) MUST_USE;
 
+/* The bundle that stands for this format in the file of a state that has another one deployed. Versions up to 0.4.0 would
+ * give such a file to the deployed format unless it brings a module, so the bundle has a reader in Lua for them. */
+void format_rows_pack_bundle(struct buffer *out);
+bool format_rows_is_bundle(struct slice bundle);
+
 #endif

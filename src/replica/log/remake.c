@@ -102,8 +102,8 @@ static bool publish(struct remaking *remaking)
     struct snapshot_seal seal;
     struct machine_frozen *frozen = machine_freeze(remaking->machine);
     atomic_store(&how->progress->rows_done, 0);
-    const enum status status =
-        snapshot_take(frozen, &options, how->disk, SNAPSHOT_OLD, how->progress, &seal, &remaking->why);
+    const enum status status = snapshot_take_or_default(frozen, &options, how->disk, SNAPSHOT_OLD, how->progress,
+                                                        &seal, NULL, &remaking->why);
     machine_thaw(remaking->machine, frozen);
     return status == STATUS_OK &&
            (snapshot_publish(how->disk, SNAPSHOT_OLD, machine_applied(remaking->machine)) == STATUS_OK ||

@@ -50,13 +50,15 @@ struct snapshot_writer {
     bool confirmed; /* a majority has that digest; nothing else allows the file to be published */
     struct machine_frozen *frozen;
     struct snapshot_progress progress;
-    uint64_t appended;   /* cache.appended when the state was frozen */
-    uint64_t work;       /* policy.work when the state was frozen */
-    uint64_t stamp_ms;   /* cluster time at its index */
-    uint32_t failures;   /* failed attempts in a row */
-    bool disk_was_full;  /* the last file did not fit on the disk */
-    uint64_t bad_format; /* identifies the snapshot format, if that made the last attempt fail; otherwise 0 */
-    uint64_t not_before; /* boot_ms when the backoff after a failure expires */
+    uint64_t appended;      /* cache.appended when the state was frozen */
+    uint64_t work;          /* policy.work when the state was frozen */
+    uint64_t stamp_ms;      /* cluster time at its index */
+    uint32_t failures;      /* failed attempts in a row */
+    bool disk_was_full;     /* the last file did not fit on the disk */
+    uint64_t not_before;    /* boot_ms when the backoff after a failure expires */
+    uint64_t format;        /* identifies the snapshot format of the frozen state */
+    uint64_t failed_format; /* the same for the last file that was written, if that format failed; otherwise 0 */
+    char format_error[SNAPSHOT_WHY_BYTES]; /* why it failed */
 };
 
 enum receive_state {

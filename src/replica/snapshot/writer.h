@@ -19,9 +19,10 @@ void snapshot_writer_serve(struct replica *replica, struct pending *request);
 void snapshot_writer_cancel(struct replica *replica);
 /* Allows the next attempt at once, because a request waits for it, or the cause of the last failure may be gone. */
 void snapshot_writer_skip_backoff(struct replica *replica);
-/* Call it when the disk was measured or looked at. Clears the last failure from the status if its cause is gone,
- * and requests a snapshot if the format that failed was replaced. */
+/* Call it when the disk was measured or looked at. Clears the last failure from the status if its cause is gone. */
 void snapshot_writer_review_failure(struct replica *replica);
+/* Returns why the deployed format failed in the last snapshot that this run wrote; "" if it did not, or was replaced. */
+const char *snapshot_writer_format_error(const struct replica *replica);
 /* True if the disk is full, and the snapshot that would free space has waited too long for a majority's digest. */
 bool snapshot_writer_is_late(const struct replica *replica);
 
