@@ -47,6 +47,20 @@ describe('policies and formats', function()
     says(said:match '\ntidelock (sim [^\n]*seed1.lua)', 1, 'the format lossy 1 does not give back')
   end)
 
+  it('fail a script on virtual time: a policy that raises, even if it is replaced, unless the script expects that', function()
+    local slip = p:write('raises.lua', "return { name = 'raises', version = 1, every = 1000, review = function() error 'no plan' end }")
+    local function script(may_fail)
+      return p:write('script.lua', ([[
+        local c = require 'tidelock.cluster' { machine = 'examples/kv.lua', policy = %q, may_fail = %s }
+        c:wait('the alarm', 20000, function() return c:wait_leader():status().service.policy.alarm end)
+        assert(c:deploy(%q))]]):format(slip, may_fail, quiet))
+    end
+    for _, command in ipairs { 'sim ', 'run --mode sim ' } do
+      says(command .. script(false), 1, 'the policy raises failed: .*no plan', 'may_fail = true')
+      says(command .. script(true), 0)
+    end
+  end)
+
   it('are refused where they would have no effect', function()
     says(('sim %s examples/policy_spares.lua'):format(quiet), 2, 'a cluster has one policy')
     says('sim examples/kv.lua --zones a,b', 2, 'is for a membership policy')
@@ -93,7 +107,7 @@ describe('policies and formats', function()
       p:wait(pattern, function() return p:read 'said':find(pattern) end)
     end
     p:wait('dev is ready', function() return p:read 'said':find 'In a browser' end)
-    save('format.lua', format:format "error 'no ink'", 'a snapshot FAILED: [^\n]*no ink')
+    save('format.lua', format:format "error 'no ink'", 'the format FAILED: [^\n]*no ink')
     save('policy.lua', [[return { name = 'quiet', version = 1, every = 100, review = function(ctx, view)
       assert(view.members[1].zone == '', 'sees ' .. view.members[1].zone) end }]], 'the policy FAILED: [^\n]*sees rome')
     assert.truthy(p:read 'said':find 'with a healthy cluster, [^\n]*\n    the voters are')

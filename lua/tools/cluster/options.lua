@@ -22,8 +22,8 @@ local KEYS = {
   work = { [3] = 'concurrency log name on_error' },
 }
 
-local CLUSTER_KEYS = 'direct flags format founders latency machine machines mode nodes policy ports priorities seed snapshots tags timeout '
-  .. 'title zones'
+local CLUSTER_KEYS = 'direct flags format founders latency machine machines may_fail mode nodes policy ports priorities seed snapshots tags '
+  .. 'timeout title zones'
 local IGNORED = {
   live = { where = "in mode 'live'", 'seed' },
   sim = { where = "in mode 'sim'", 'direct', 'flags', 'ports' },

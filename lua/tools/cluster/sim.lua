@@ -34,6 +34,8 @@ local function run_world(self, at, between)
     local broken = self.world:run(sliced and math.min(left, slice - self.world:now() % slice) or left)
     cluster.recording:poll()
     if broken then error(('the simulator found a broken promise: %s (seed %.0f)'):format(broken, self.seed), 0) end
+    local failure = not self.options.may_fail and self.world:policy_error()
+    if failure then error(('%s (seed %.0f); if the script expects that, give the cluster may_fail = true'):format(failure, self.seed), 0) end
     local news = self.world:stopped_for_news()
     if cluster.pins and self.world:now() % SLICE_MS == 0 then cluster.pins:refresh(call) end
   until between and between() or news or time_of(self) >= at

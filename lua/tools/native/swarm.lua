@@ -147,20 +147,8 @@ local function failed_flow(world, nodes, mount)
   return ('a flow of %s failed'):format(mount)
 end
 
-local function hooks_result(world, nodes, sorted)
-  local statuses = {}
-  for node = 0, sorted.policy[1] and nodes - 1 or -1 do
-    if C.replica_world_look(world, node).up then
-      local out = native.buffer()
-      C.replica_world_pack_status(world, node, out)
-      statuses[#statuses + 1] = select(2, wire.unpack(native.text(out)))
-    end
-  end
-  return hooks.result(sorted, C.replica_world_hooks(world), statuses)
-end
-
 local function report_of(ran, report, service, fault_ms, sorted)
-  local counts, hook_failure = hooks_result(C.swarm_world(ran), report.nodes, sorted)
+  local counts, hook_failure = hooks.result(sorted, C.replica_world_hooks(C.swarm_world(ran)))
   local samples = native.buffer()
   C.service_work_samples(service, samples)
   local work, mount = work_summary.of_seed(native.text(samples), fault_ms)

@@ -33,23 +33,19 @@ function hooks.sort(bundles)
   return sorted
 end
 
---- Reads the result from a world whose seed has ended. A policy that has failed stays so, which any running node can tell.
+--- Reads the result from a world whose seed has ended.
 ---@param sorted table of hooks.sort
----@param ran { observe: integer, review: integer, admit: integer, round_trips: integer, format_error: ffi.cdata* }
----@param statuses table[] of the running nodes
+---@param ran { observe: integer, review: integer, admit: integer, round_trips: integer, format_error: ffi.cdata*, policy_error: ffi.cdata* }
 ---@return tidelock.sim.hooks? counts
 ---@return string? failure
-function hooks.result(sorted, ran, statuses)
+function hooks.result(sorted, ran)
   local counts, failure = {}, nil
   if sorted.format[1] then
     counts.format, failure = { round_trips = tonumber(ran.round_trips) }, native.string(ran.format_error):match '.+'
   end
   if sorted.policy[1] then
     counts.policy = { observe = tonumber(ran.observe), review = tonumber(ran.review), admit = tonumber(ran.admit) }
-    for _, status in ipairs(statuses) do
-      local policy = status.service and status.service.policy or {}
-      failure = failure or policy.alarm and ('the policy %s failed: %s'):format(policy.name, policy.alarm)
-    end
+    failure = failure or native.string(ran.policy_error):match '.+'
   end
   return next(counts) and counts, failure
 end

@@ -121,8 +121,9 @@ struct replica_self *replica_world_self(struct replica_world *world, uint32_t no
 /* What the policy and the snapshot format have done, summed over all nodes and their restarts. */
 struct replica_world_hooks {
     uint64_t observe, review, admit; /* calls of the policy */
-    uint64_t round_trips;            /* snapshots that were written and read back, or that the format failed */
+    uint64_t round_trips;            /* snapshots that were written and read back in the deployed format */
     char format_error[1024];         /* the first one; empty: there was none */
+    char policy_error[1024];         /* likewise */
 };
 const struct replica_world_hooks *replica_world_hooks(const struct replica_world *world);
 
