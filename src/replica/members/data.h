@@ -97,6 +97,7 @@ struct handover {
         stranded_since;  /* boot_ms since when a peer waits for entries that only another voter has; 0: none does */
     uint32_t steps_down; /* how often this run has stepped down for such a peer; each time doubles the wait */
     bool tried_at_stop;  /* the node is stopping, and has tried a transfer */
+    raft_term slow_term; /* the last term in which this leader began a transfer because its disk was slow */
     /* A leader times one entry at a time, on its own disk and on those of the others. */
     struct timed_entry {
         raft_index index;
