@@ -19,6 +19,8 @@ describe('a cluster on several machines', function()
   end)
 
   it('is operated by the commands that the manual and the messages print', function() try 'procedures.lua' end)
+
+  it('notices a leader that is unplugged, and takes no stopped one for that', function() try 'unplugged.lua' end)
 end)
 
 describe('the examples for containers', function()

@@ -1,7 +1,7 @@
 /* raft/failover.c - an election without the election timeout, when there is evidence that no leader exists.
  *
- * The evidence is that the leader's process has ended (RAFT_EVENT_PEER_GONE), or that the cluster has just formed
- * (RAFT_EVENT_FORMED). It may be false: a firewall can close connections and refuse new ones.
+ * The evidence is that the leader's process has ended or its machine is silent (RAFT_EVENT_PEER_GONE), or that the
+ * cluster has just formed (RAFT_EVENT_FORMED). It may be false: a firewall can refuse connections, or drop packets.
  *
  * Safety does not depend on it. The evidence only makes a follower forget its leader, move its next pre-vote,
  * and refuse pre-votes. Terms, durable votes and the comparison of logs are unchanged, and they are safe under any

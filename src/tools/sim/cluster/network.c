@@ -210,6 +210,17 @@ void world_env_close(void *context, struct link *link)
     ((struct world_node *)context)->close_asked = true;
 }
 
+/* A stall in either direction stops acknowledgements. The kernel of a paused node still sends them. */
+bool world_env_is_unanswered(void *context, struct link *link, uint32_t ms, uint32_t *round_trip_ms)
+{
+    (void)ms;
+    const struct replica_world *world = ((const struct world_node *)context)->world;
+    const struct world_wire *wire = ((const struct world_end *)link_context(link))->wire;
+    const uint32_t from = wire->ends[0].node, to = wire->ends[1].node;
+    *round_trip_ms = world->links[from][to].latency_ms + world->links[to][from].latency_ms;
+    return world->stalled[from][to] || world->stalled[to][from];
+}
+
 /* --- dialling --------------------------------------------------------------------------------------------------------------- */
 
 static bool has_wire(const struct replica_world *world, uint32_t from, uint32_t to, node_id id)

@@ -1,0 +1,119 @@
+-- How long writes stop if the leader's disk hangs (replica/members/give_way.c), or its machine is silent (replica/links/silence.c).
+local W = require 'spec.support.replicas'
+local C = W.C
+
+local function formed(options)
+  options.election_ms, options.heartbeat_ms = options.election_ms or 1000, 100
+  local w = W.formed(options)
+  w:equal()
+  return w, w:leader(), tonumber(w:status(w:leader()).term)
+end
+
+local function now(w) return tonumber(C.replica_world_now(w.world)) end
+local function term(w, node) return tonumber(w:status(node).term) end
+
+-- One client at each of `nodes` writes every 10 ms, for `ms`. -> the longest gap between two successes, and the number of failures
+local function write(w, nodes, ms)
+  local asked, times, failed, gap = {}, { now(w) }, 0, 0
+  for _ = 1, ms / 10 do
+    for _, node in ipairs(nodes) do asked[#asked + 1] = w:ask(node, { timeout = 8000, sender = node + 1 }, 'counter.add', 'a') end
+    w:run(10)
+  end
+  times[2] = now(w)
+  for _, number in ipairs(asked) do
+    local reply = w:wait(number)
+    if reply.ok then times[#times + 1] = reply.at else failed = failed + 1 end
+  end
+  table.sort(times)
+  for i = 2, #times do gap = math.max(gap, times[i] - times[i - 1]) end
+  return gap, failed
+end
+
+local function stall(w, node, peers, on)
+  for _, peer in ipairs(peers) do
+    C.replica_world_stall(w.world, node, peer, on)
+    C.replica_world_stall(w.world, peer, node, on)
+  end
+end
+
+local function others(leader) return { (leader + 1) % 3, (leader + 2) % 3 } end
+
+describe('a leader whose disk hangs', function()
+  it('hands over without its disk, and every node serves all its requests meanwhile', function()
+    for seed = 1, 5 do
+      local w, old, first = formed { seed = seed }
+      C.replica_world_hang(w.world, old, 60000)
+      local gap, failed = write(w, { 0, 1, 2 }, 4000)
+      assert.is_true(gap < 100, gap .. ' ms')
+      assert.equal(0, failed)
+      assert.are_not.equal(old, w:leader())
+      assert.equal(first + 1, term(w, w:leader()))
+      assert.equal(1200, w:query(old, 'counter.value', 'a').value)
+    end
+  end)
+
+  it('steps down if the successor does not take over', function()
+    local w, old, first = formed {}
+    C.replica_world_hang(w.world, old, 60000)
+    assert.is_true(w:call(old, 'counter.add', 'a').ok)
+    w:run(100)
+    for _, node in ipairs(others(old)) do C.replica_world_hang(w.world, node, 60000) end -- none can store the next entry
+    w:ask(old, {}, 'counter.add', 'a')
+    w:run(1400)
+    assert.equal(old, w:leader())
+    w:until_true('it steps down', function() return w:status(old).role ~= C.RAFT_LEADER end, 1000)
+    assert.equal(first, term(w, old))
+  end)
+end)
+
+describe('a leader whose packets are all lost', function()
+  it('is replaced well within an election timeout, also for clients whose earlier commands it has swallowed', function()
+    for seed = 1, 5 do
+      local w, old, first = formed { seed = seed }
+      w:run(17 * seed)
+      stall(w, old, others(old), true)
+      local gap = write(w, others(old), 1000)
+      assert.is_true(gap < 400, gap .. ' ms')
+      assert.equal(first + 1, term(w, others(old)[1]))
+      stall(w, old, others(old), false)
+      w:equal()
+    end
+  end)
+
+  it('has more time if the election timeout or the round trip is longer', function()
+    for _, case in ipairs { { election_ms = 5000, latency = 0 }, { election_ms = 1000, latency = 100 } } do
+      local w, old, first = formed { election_ms = case.election_ms }
+      for from = 0, 2 do
+        for to = 0, 2 do C.replica_world_link(w.world, from, to, case.latency, 0) end
+      end
+      w:run(1000)
+      stall(w, old, others(old), true)
+      w:run(450)
+      stall(w, old, others(old), false)
+      w:run(1000)
+      for node = 0, 2 do assert.equal(first, term(w, node)) end
+    end
+  end)
+end)
+
+describe('a leader stays, and no command fails,', function()
+  it('if its process pauses for less than an election timeout', function()
+    local w, old, first = formed {}
+    C.replica_world_pause(w.world, old, 800)
+    assert.equal(0, (select(2, write(w, others(old), 2000))))
+    assert.equal(first, term(w, old))
+  end)
+
+  it('if only one follower takes it for unplugged', function()
+    local w, old, first = formed {}
+    local follower = others(old)[1]
+    stall(w, old, { follower }, true)
+    local asked = w:ask(follower, {}, 'counter.add', 'a')
+    w:until_true('it gives the leader up', function() return w:status(follower).role ~= C.RAFT_FOLLOWER end, 500)
+    w:run(300)
+    stall(w, old, { follower }, false)
+    assert.is_true(w:wait(asked).ok)
+    w:run(2000)
+    assert.equal(first, term(w, old))
+  end)
+end)
