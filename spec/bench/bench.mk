@@ -45,7 +45,7 @@ $(PEERS_BUILD)/raftnode: spec/bench/peers/raftnode.c build/.peers-deps
 bench-peers: $(PROGRAM) $(LOADGEN) $(PEERS_BUILD)/raftnode ## writes a second and latency, beside etcd, the C raft library and Redis
 	@$(RUN_PEERS) spec/bench/peers/run.sh
 
-bench-failover: $(PROGRAM) $(LOADGEN) build/.peers-deps ## how long writes stop when the leader is killed or replaced, beside etcd
+bench-failover: $(PROGRAM) $(LOADGEN) build/.peers-deps ## how long writes stop when the leader fails or is replaced, beside etcd
 	@$(RUN_PEERS) spec/bench/peers/failover.sh
 
 bench-restart: $(PROGRAM) $(LOADGEN) build/.peers-deps ## restart, memory and idle CPU with a million rows, beside etcd and Redis

@@ -6,7 +6,8 @@ local report = require 'report'
 
 local rows = {
   { 'leader killed', 'kill', 'gap_ms' }, { 'leadership transferred', 'transfer', 'gap_ms' },
-  { 'the command for it, program included', 'transfer', 'command_ms' }, { 'nothing happens', nil, 'before_ms' },
+  { 'the command for it, program included', 'transfer', 'command_ms' }, { 'leader unplugged', 'unplug', 'gap_ms' },
+  { "leader's disk hangs", 'hang', 'gap_ms' }, { 'nothing happens', nil, 'before_ms' },
 }
 local shares = { 0, 0.5, 0.9, 0.99, 1 }
 local runs, peers, loads, wrong, ended = {}, {}, {}, {}, {}
@@ -58,7 +59,7 @@ local function print_table()
   print('| ms | | min | p50 | p90 | p99 | max |\n|---|---|---|---|---|---|---|')
   for _, row in ipairs(rows) do
     local lists, label = {}, row[1]
-    for i, peer in ipairs(peers) do
+    for i, peer in ipairs(#values(peers[1], row[2], row[3]) > 0 and peers or {}) do
       lists[i] = values(peer, row[2], row[3])
       local cells = {}
       for j, share in ipairs(shares) do cells[j] = ('%.1f'):format(at(lists[i], share)) end
@@ -84,7 +85,7 @@ print(('- load average of the last minute, at each run: %.2f to %.2f, in the mid
   at(loads, 0.5)))
 for _, peer in ipairs(peers) do
   local last, pauses = ended[peer], values(peer, nil, 'pause_ms')
-  print(('- %s: %d kills and transfers, %d writes acknowledged of %d, %d refused; %s; the client itself stood still for %.1f ms (p50),'
+  print(('- %s: %d runs, %d writes acknowledged of %d, %d refused; %s; the client itself stood still for %.1f ms (p50),'
     .. ' %.1f (p99), %.1f (max) in its runs'):format(peer, #runs[peer], sum(peer, 'acknowledged'), sum(peer, 'sent'),
     sum(peer, 'refused'), last and ('in the end %d there, lost %d, done twice %d'):format(last.here, last.lost, last.doubled)
       or 'NOT LOOKED AT in the end', at(pauses, 0.5), at(pauses, 0.99), at(pauses, 1)))

@@ -6,15 +6,16 @@
 TIDELOCK=$PROGRAM; TB=${TB:-17400}; HB=100; EL=1000; declare -A NODE
 MACHINE=$HERE/../../../examples/kv.lua; [ "${PARTS:-serve}" = around ] && MACHINE=$HERE/tally.lua
 port() { echo $((TB + $1)); }
-at() { echo 127.0.0.1:$((TB + $1)); }
-TO=$(at 1),$(at 2),$(at 3); SECRET=()
+if [ "${PEER:-}" = baseline ]; then machines 2; else machines 1; fi
+at() { echo "$(host "$1"):$((TB + $1))"; }
+TO=$(at 1),$(at 2),$(at 3); SECRET=(${APART:+--insecure})
 claim $((TB + 1)) $((TB + 2)) $((TB + 3))
 if [ -n "${KEY:-}" ]; then
   export TIDELOCK_KEY=$DATA/cluster.key
   "$TIDELOCK" key new "$TIDELOCK_KEY" &> /dev/null && "$TIDELOCK" key cert "$TIDELOCK_KEY" > "$DATA/cluster.crt" || exit 1
   SECRET=(--key "$TIDELOCK_KEY"); fi
 start() { # start NODE
-  "$TIDELOCK" start --id "$1" --data "$DATA/t$1" --listen "$(at "$1")" --cluster "1=$(at 1),2=$(at 2),3=$(at 3)" \
+  $(on "$1") "$TIDELOCK" start --id "$1" --data "$DATA/n$1${APART:+/data}" --listen "$(at "$1")" --cluster "1=$(at 1),2=$(at 2),3=$(at 3)" \
     --machine "$MACHINE" --heartbeat $HB --election $EL "${SECRET[@]}" >> "$DATA/t$1.log" 2>&1 &
   NODE[$1]=$!; PIDS+=($!); disown $!; }
 settled() { "$TIDELOCK" status --wait --timeout 20000 --to "$TO" > /dev/null && return

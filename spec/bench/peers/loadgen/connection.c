@@ -70,6 +70,8 @@ bool connection_open(struct connection *connection, int index)
     int one = 1;
     connection->index = index;
     to.sin_port = htons((uint16_t)options.ports[index % options.ports_count]);
+    if (options.first_host != 0)
+        to.sin_addr.s_addr = htonl(options.first_host + (uint32_t)(index % options.ports_count));
     connection->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
     if (connect(connection->fd, (struct sockaddr *)&to, sizeof to) != 0) {

@@ -1,9 +1,10 @@
 /* spec/bench/peers/loadgen/main.c - the load generator: options, the two loops, one JSON object.
  *
- *   loadgen -p PROTOCOL -P PORT,... [options]        127.0.0.1 only; ends by -n or -t
+ *   loadgen -p PROTOCOL -P PORT,... [options]        ends by -n or -t
  *
  *   -p PROTOCOL   rpc, websocket, http (tidelock), etcd, raw (raftnode.c), resp (Redis)
  *   -P PORTS      connections are dealt over them in turn
+ *   -H ADDRESS    the first port is at this IPv4 address, and each further one at the next; without it, all are at 127.0.0.1
  *   -c N -d N     connections, and requests out on each
  *   -t S -n N     seconds, and most requests
  *   -k N -v N     bytes of a key and of a value;  -K N: how many keys;  -q: in sequence, not random;  -b N: from N on
@@ -23,6 +24,7 @@
  *   -A FILE       for -E: the keys that were acknowledged, a line each
  *
  * Only answers within the run count. TERM ends it early. */
+#include <arpa/inet.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -86,6 +88,9 @@ static void read_option(int letter)
     case 'P':
         for (char *at = strtok(optarg, ","); at != NULL && options.ports_count < PORTS_MAX; at = strtok(NULL, ","))
             options.ports[options.ports_count++] = atoi(at);
+        break;
+    case 'H':
+        options.first_host = ntohl(inet_addr(optarg));
         break;
     case 'c':
         options.connections = atoi(optarg);
@@ -164,7 +169,7 @@ static void read_option(int letter)
 static void read_options(int count, char **words)
 {
     int letter;
-    while ((letter = getopt(count, words, "p:P:c:d:t:n:k:v:V:K:z:b:r:l:a:T:u:C:qRSXe:E:A:")) != -1)
+    while ((letter = getopt(count, words, "p:P:H:c:d:t:n:k:v:V:K:z:b:r:l:a:T:u:C:qRSXe:E:A:")) != -1)
         read_option(letter);
     if (options.protocol == NULL || options.ports_count == 0)
         die("-p and -P are needed");
