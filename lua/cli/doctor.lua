@@ -110,7 +110,7 @@ function doctor.find(nodes, said, own_keys, sum)
     findings[#findings + 1] = { node = node.id, what = shell.complete(what), todo = shell.complete(todo) }
   end
   local lacks_voter = false
-  for _, node in ipairs(nodes) do lacks_voter = lacks_voter or node.voter and node.down end
+  for _, node in ipairs(nodes) do lacks_voter = lacks_voter or node.voter and overview.is_down(node, nodes) end
   if lacks_voter or not sum.writes then
     add({ id = 0 }, sum.says[1], sum.writes and 'bring back each missing voter, or replace it (tidelock help members)'
       or 'until then no command runs; tidelock status shows each member')
@@ -124,6 +124,8 @@ function doctor.find(nodes, said, own_keys, sum)
     elseif node.metrics_error then
       add(node, 'it was not checked, because its metrics cannot be read: ' .. node.metrics_error.message, 'correct that, and ask again')
     end
+    local cut_off = sum.leader ~= 0 and overview.why_cut_off(node, nodes)
+    if cut_off then add(node, 'it ' .. cut_off, 'check the firewalls and routes between the two') end
     if own and own.differs then
       clocks[#clocks + 1] = { node = node, differs = own.differs, took = own.took, is_rounded = own.is_rounded }
     end

@@ -1,5 +1,5 @@
 -- cli/members_text.lua: reads the words of `tidelock members` as changes, and formats members as lines for people. Sends no requests.
-local addresses, lacks_room, reasons = require 'tidelock.address', require 'cli.overview'.lacks_room, require 'internal.reasons'
+local addresses, overview, reasons = require 'tidelock.address', require 'cli.overview', require 'internal.reasons'
 local quote = require 'internal.shell'.quote
 
 local text = {}
@@ -82,15 +82,18 @@ end
 -- Describes a member's state. The log has the last observation, which can be old, and under `manual` the policy does not observe. So the node's
 -- own status comes first.
 local function state_of(m, own, leader, commit)
-  local words, said = {}, own_word(m, own)
+  local words, said, list = {}, own_word(m, own), {}
+  for _, status in pairs(own) do list[#list + 1] = status end
   local there, other = said and not said.down, own[m.address]
   if said and said.other then said, other = nil, { id = said.other } end
   if m.id == leader then words[#words + 1] = 'leads' end
   if m.old then words[#words + 1] = 'votes until the change is done' end
   if there and (said.parked_at or 0) > 0 or not there and m.parked then words[#words + 1] = 'parked' end
   if said and said.down then words[#words + 1] = said.starting and 'starting' or 'does not answer' end
-  if there and said.leader == 0 then words[#words + 1] = 'knows no leader' end
-  if there and lacks_room(said) then words[#words + 1] = 'disk nearly full' end
+  if there and said.leader == 0 then words[#words + 1] = 'knows no leader'
+  elseif there and overview.why_cut_off(said, list) then words[#words + 1] = 'does not reach the leader' end
+  if there and said.down_for == 'disk' then words[#words + 1] = 'disk hangs' end
+  if there and overview.lacks_room(said) then words[#words + 1] = 'disk nearly full' end
   if there and said.holds_removed then words[#words + 1] = 'holds a removed file' end
   if other and not said then words[#words + 1] = ('node %.0f answers at its address'):format(other.id) end
   if not there and m.silent_ms > 0 then words[#words + 1] = 'silent for ' .. ago(m.silent_ms)

@@ -22,11 +22,18 @@ function overview.lacks_room(node) return takes_none(node) and not (node.removed
 ---@field advice string
 ---@field subject string[]
 
---- Returns a node's problems, the most severe first.
+--- Returns a node's problems, the most severe first. It omits `cut_off`, which a node also reports if the cluster has no leader at all:
+--- overview.why_cut_off tells the two apart.
 ---@param node table its status
 ---@param metrics string? needed only for a node of an older release
 ---@return cli.problem[]
-function overview.problems(node, metrics) return node.problems or node.down and {} or require 'tools.native.problems'(node, metrics) end
+function overview.problems(node, metrics)
+  local problems = {}
+  for _, problem in ipairs(node.problems or node.down and {} or require 'tools.native.problems'(node, metrics)) do
+    problems[#problems + 1] = problem.code ~= 'cut_off' and problem or nil
+  end
+  return problems
+end
 
 --- Returns the node's first problem with one of the codes.
 ---@param node table
@@ -54,18 +61,6 @@ function overview.most_advanced(list)
   return best
 end
 
--- Counts the voters, those that answer, and of these the ones that accept entries. A write needs a majority of the last group.
-local function count_voters(list)
-  local voters, up, taking = 0, 0, 0
-  for _, node in ipairs(list) do
-    if node.voter then
-      voters = voters + 1
-      if not node.down then up, taking = up + 1, taking + ((takes_none(node) or node.role == 'mending') and 0 or 1) end
-    end
-  end
-  return voters, up, taking
-end
-
 -- Returns the leader that the newest term names; 0: none.
 local function find_leader(list)
   local leader, term = 0, -1
@@ -73,6 +68,61 @@ local function find_leader(list)
     if not node.down and (node.leader or 0) > 0 and node.term > term then leader, term = node.leader, node.term end
   end
   return leader
+end
+
+-- Returns what a node's status says of the member `id`.
+local function member_at(node, id)
+  for _, member in ipairs(node.members or {}) do
+    if member.id == id then return member end
+  end
+  return {}
+end
+
+local function lacks_link(node, id) return member_at(node, id).linked == false end
+
+-- Whether the leader takes the node for down; nil: no leader answers, or it is of a release that does not say.
+local function leader_misses(node, list)
+  local leader = find_leader(list)
+  for _, one in ipairs(list) do
+    local down_ms = one.id == leader and one.role == 'leader' and member_at(one, node.id).down_ms
+    if down_ms then return down_ms > 0 end
+  end
+end
+
+-- True if the node answers, but cannot exchange messages with a leader that exists.
+local function is_cut_off(node, list)
+  if node.role ~= 'follower' and node.role ~= 'candidate' or node.down_for == 'disk' then return false end
+  local leader, missed = find_leader(list), leader_misses(node, list)
+  if missed ~= nil then return missed end
+  return leader > 0 and (node.leader == 0 or lacks_link(node, leader))
+end
+
+--- Whether a member is down: it does not answer, its disk hangs, or it is cut off (src/replica/shared/health.h).
+---@param node table
+---@param list table[] the statuses of all nodes
+---@return boolean
+function overview.is_down(node, list) return node.down or node.down_for == 'disk' or is_cut_off(node, list) end
+
+--- Explains a node that answers, but is cut off from the leader.
+---@param node table
+---@param list table[] the statuses of all nodes
+---@return string? problem nil: it is not
+---@return string? advice
+function overview.why_cut_off(node, list)
+  if not is_cut_off(node, list) then return nil end
+  return ('does not reach the leader, node %.0f'):format(find_leader(list)), 'check firewalls and routes; tidelock doctor lists broken links'
+end
+
+-- Counts the voters, those that answer, and of these the ones that accept entries. A write needs a majority of the last group.
+local function count_voters(list)
+  local voters, up, taking = 0, 0, 0
+  for _, node in ipairs(list) do
+    if node.voter then
+      voters, up = voters + 1, up + (node.down and 0 or 1)
+      taking = taking + ((overview.is_down(node, list) or takes_none(node) or node.role == 'mending') and 0 or 1)
+    end
+  end
+  return voters, up, taking
 end
 
 -- True if the list alone cannot tell whether there is a leader; a read that a majority confirms can. Followers still name a leader that has
@@ -135,19 +185,6 @@ local function critical(node)
   return first and first.severity == 'critical' and first.message or nil
 end
 
-local function lacks_link(node, id)
-  for _, member in ipairs(node.members or {}) do
-    if member.id == id then return not member.linked end
-  end
-  return false
-end
-
--- True if there is a leader, and the node's only problem is that it knows none or has no link to it.
-local function is_cut_off(node, leader)
-  if leader == 0 or node.role ~= 'follower' and node.role ~= 'candidate' or why_away(node) or critical(node) then return false end
-  return node.leader == 0 or lacks_link(node, leader)
-end
-
 -- True if there is no leader, but enough nodes answer to form the cluster or to elect one; or if a node that has a link to the leader has yet
 -- to hear of its election. This takes a moment. confirmed: as for overview.of.
 function overview.will_pass(list, confirmed)
@@ -155,7 +192,8 @@ function overview.will_pass(list, confirmed)
   local voters, up = count_voters(list)
   local forms = false
   for _, node in ipairs(list) do
-    if is_cut_off(node, leader) and not lacks_link(node, leader) then return true end
+    local is_late = node.leader == 0 and (node.role == 'follower' or node.role == 'candidate') or is_cut_off(node, list)
+    if leader > 0 and is_late and not (lacks_link(node, leader) or why_away(node) or critical(node)) then return true end
     forms = forms or node.role == 'forming'
   end
   return leader == 0 and (up == voters or not forms and up * 2 > voters)
@@ -288,13 +326,11 @@ local function no_leader(list, absent)
 end
 
 -- Says in the leader's line how many nodes are up, and what the next failure would cause.
-local function nodes_up(list, leader, writes)
+local function nodes_up(list, writes)
   local voters, _, taking = count_voters(list)
   local answer = 0
   for _, node in ipairs(list) do
-    local cut_off = is_cut_off(node, leader)
-    if cut_off and node.voter then taking = taking - 1 end
-    answer = answer + ((node.down or cut_off or (node.catching_up_to or 0) > 0) and 0 or 1)
+    answer = answer + ((overview.is_down(node, list) or (node.catching_up_to or 0) > 0) and 0 or 1)
   end
   if #list == 1 and answer == 1 then return 'it is alone' end
   local said = answer == #list and ('all %d nodes are up'):format(#list) or ('%d of %d nodes are up'):format(answer, #list)
@@ -305,12 +341,12 @@ end
 -- Explains why a leader's writes are not served; nil: they are. A confirmed read does not prove this: its majority may include nodes that do
 -- not answer clients.
 local function why_no_writes(list, leader, confirmed)
-  local voters, up, taking = count_voters(list)
+  local voters, _, taking = count_voters(list)
   for _, node in ipairs(list) do
+    if confirmed and node.voter and node.down and not leader_misses(node, list) then taking = taking + 1 end
     -- A leader whose disk others have filled hands over at the next write.
     if node.id == leader and ((node.parked_at or 0) > 0 or node.full) then return ', and cannot take writes: THEY STOP' end
   end
-  if confirmed then taking = voters - (up - taking) end
   if taking * 2 <= voters then return ', and WRITES STOP: ' .. entries_taken(voters, taking) end
 end
 
@@ -334,9 +370,7 @@ function overview.of(list, confirmed)
   for _, node in ipairs(list) do
     if node.voter and node.down and not node.starting and not node.refuses then absent[#absent + 1] = name(node) end
     local why, advice = why_away(node)
-    if is_cut_off(node, leader) then
-      why, advice = ('does not reach the leader, node %.0f'):format(leader), 'check firewalls and routes; tidelock doctor lists broken links'
-    end
+    if leader > 0 and not why then why, advice = overview.why_cut_off(node, list) end
     if why then says[#says + 1] = ('%s %s%s'):format(name(node), why, advice and ': ' .. advice or '') end
     why = critical(node) or why
     missing[#missing + 1] = why and { id = node.id, address = node.address, why = why }
@@ -356,7 +390,7 @@ function overview.of(list, confirmed)
   end
   local why = why_no_writes(list, leader, confirmed)
   says[#says + 1] = why and why_no_queries(list, leader)
-  table.insert(says, 1, ('node %.0f leads%s; %s'):format(leader, why or '', nodes_up(list, leader, not why)))
+  table.insert(says, 1, ('node %.0f leads%s; %s'):format(leader, why or '', nodes_up(list, not why)))
   return { leader = leader, writes = not why, missing = missing, says = says }
 end
 

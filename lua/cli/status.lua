@@ -16,7 +16,7 @@ services with their problems. During an election it waits for the result, at mos
                   would lose a removed file if it ended. After --timeout: exit 3, with what is missing. Use it between two steps of
                   a rolling restart
   --up WHICH      the members that must be up: all; a list (1,3), and --wait ignores the others; or any: wait for no member that is
-                  down. Without --wait: look once, and exit 3 if one of them does not answer
+                  down. Without --wait: look once, and exit 3 if one of them is down
   --allow-waits   with --wait: accept nodes that show WAITS and have stored the log, as in an upgrade to another build of LuaJIT
   --timeout MS    give up after this long (5000)
   --json          print all as JSON; `summary` has leader (0: none), writes (true if they are served), missing (id, address, why), says
@@ -264,6 +264,8 @@ function status.has_settled(list, goal, needed, counts)
     local why, held = nil, overview.removed_file(node)
     if node.down then
       why = needed(node.id) and overview.why_down(node)
+    elseif node.down_for == 'disk' then why = needed(node.id) and 'is down: its disk hangs'
+    elseif leader and node.down_for == 'leader' then why = needed(node.id) and 'does not reach the leader'
     elseif node.ending and (not counts or counts(node.id)) then why = 'is ending'
     elseif held and (not counts or counts(node.id)) then why = ('is not safe to stop: %s; %s'):format(held.message, held.advice)
     elseif leader and (not counts or counts(node.id)) then
@@ -348,7 +350,7 @@ function status.run(options, rest, cli)
   end
   local odd = not late and strangers(list, ids)
   local ready = sum.writes and not late and not odd
-  for _, node in ipairs(list) do ready = ready and not (node.down and needed(node.id)) end
+  for _, node in ipairs(list) do ready = ready and not (needed(node.id) and overview.is_down(node, list)) end
   if options.json then
     sum.late = late
     print_json(list, sum)

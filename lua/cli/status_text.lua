@@ -6,6 +6,7 @@ local text = {}
 
 -- Marks the state of a node in its row. The lines before the rows explain it.
 local function note_of(node)
+  if node.down_for == 'disk' then return '  DISK HANGS' end
   if node.parked_at > 0 then return node.waits and '  WAITS' or ('  PARKED at entry %d'):format(node.parked_at) end
   if (node.damage or '') ~= '' then return '  DAMAGED LOG' end
   if node.why then return '  refused: ' .. node.why end

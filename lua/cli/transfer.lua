@@ -33,7 +33,7 @@ local function may_pass(err) return err.code == 'CONFLICT' and (err.message or '
 local function explain(err, addresses, cli)
   local id = err.code == 'CONFLICT' and tonumber((err.message or ''):match '^node (%d+) did not take over')
   for _, node in ipairs(id and status.gather(addresses, STATUS_MS) or {}) do
-    local problem = node.id == id and overview.find(node, 'removed_file_held', 'disk_full')
+    local problem = node.id == id and overview.find(node, 'removed_file_held', 'disk_hung', 'disk_full')
     if problem then cli.say(('tidelock: node %.0f (%s): %s; %s'):format(id, node.address, problem.message, problem.advice)) end
   end
 end

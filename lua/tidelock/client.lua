@@ -15,7 +15,7 @@
 --
 -- A process that hangs still accepts connections. So, if there are several addresses, the client checks whether a node is alive. It checks a
 -- node that has not answered recently before it sends a command without a session. It also checks while it waits for a request that may be sent
--- twice. If the node is silent, or knows no leader while the others may know one, the client tries the next node.
+-- twice. If the node is silent, is down, or knows no leader while the others may know one, the client tries the next node.
 --
 -- A node that shuts down normally says goodbye last. It has not accepted the requests that are unanswered then, so the client sends them to the
 -- next node. Its port is open a moment longer, and who connects then gets no goodbye. So a client with one address checks the node, too, before
@@ -307,8 +307,9 @@ end
 -- limits for arguments, and for a deploy with its bundle
 local ARGS_BYTES_MAX, DEPLOY_BYTES_MAX = 1024 * 1024, 8 * 1024 * 1024 + 4096
 
--- Asks the connected server whether it is alive, for `ms`; and whether it knows a leader, if one is needed. -> its status, or true; nil, why
--- not, the packed error if the server refuses all that comes by this connection. denied: it has refused to tell once
+-- Asks the connected server whether it is alive, for `ms`; and whether it is up and knows a leader, if one is needed. -> its status, or true;
+-- nil, why not, the packed error if the server refuses all that comes by this connection, true if it says that it is down.
+-- denied: it has refused to tell once
 function client:look(ms, wants_leader, denied)
   local began = self.now()
   local pings = self.status_denied -- the node logs each denial, and only a few in a minute
@@ -321,13 +322,17 @@ function client:look(ms, wants_leader, denied)
   if err and refused.code == 'DENIED' then
     -- The next request may be allowed. Or the server accepts no such connection, and closes it.
     self.status_denied = true
-    if denied or self:look(ms, wants_leader, true) then return true end
-    if self.silent then return nil, self.list[self.at].name .. ' does not answer' end
+    if denied then return true end
+    local well, why, _, is_down = self:look(ms, wants_leader, true)
+    if well or is_down or self.silent then return well, why end
     return nil, refused.message, err
   end
-  if pings then return true end
-  if err then return nil, refused.message end
+  if err then return pings, refused.message end
   local _, node = wire.unpack(wire.rough(value))
+  if wants_leader and type(node) == 'table' and (node.down_for or '') ~= '' and node.leader ~= 0 then
+    return nil, self.list[self.at].name .. ' is down', nil, true
+  end
+  if pings then return true end
   if wants_leader and type(node) == 'table' and node.leader == 0 then return nil, self.list[self.at].name .. ' knows no leader' end
   return node or true
 end
@@ -436,9 +441,9 @@ local function of_all(err, ticket)
     err.message or ''), false)
 end
 
--- Chooses how to make an attempt, after `tried` others. In the first round, the client leaves a server that knows no leader, because another
--- may know one. It leaves a long query or deploy to a server that is alive, but not a command of a session: the server may have forwarded
--- it to a leader that hangs.
+-- Chooses how to make an attempt, after `tried` others. In the first round, the client leaves a server that is down or knows no leader, because
+-- another may serve. It leaves a long query or deploy to a server that is alive, but not a command of a session: the server may have
+-- forwarded it to a leader that hangs.
 local function manner(self, tried, options, again)
   local servers = #self.list
   if servers == 1 or wire.patience_ms == 0 then return { again = again, may_end = tried > 0 or self.socket ~= nil } end

@@ -243,6 +243,12 @@ describe('a peer frame', function()
         m.disk.full, m.disk.snapshot = full, full and 0 or 9
       end)
       assert.same({ full, full and 0 or 9 }, { got.disk.full, tonumber(got.disk.snapshot) })
+      assert.is_false(got.disk.hung)
+      local hung = there_and_back(function(m)
+        m.type, m.raft.type, m.raft.from, m.raft.to = 3, C.RAFT_APPEND_RESPONSE, 1, 2
+        m.disk.hung, m.raft.append_response.wants_commits = true, full
+      end)
+      assert.same({ true, full }, { hung.disk.hung, hung.raft.append_response.wants_commits })
       local append = there_and_back(function(m)
         m.type, m.raft.type, m.raft.from, m.raft.to, m.closing = 3, C.RAFT_APPEND_ENTRIES, 1, 2, full
       end)

@@ -170,6 +170,7 @@ static void take_ping(struct node *node, uint64_t call, const struct request *re
         pack_text(&value, slice_text(members.list[i].address));
     pack_put_string(ping, "cluster", cluster);
     pack_put_boolean(ping, "current", replica != NULL && replica_is_current(replica));
+    pack_put_string(ping, "down_for", replica != NULL ? replica_down_for(replica) : "");
     pack_put_u64(ping, "leader", replica != NULL ? replica_leader(replica) : 0);
     pack_put_boolean(ping, "live_options", true);
     pack_put_u64(ping, "node", replica != NULL ? replica_identity(replica)->id : node->reading.id);

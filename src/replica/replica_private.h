@@ -47,6 +47,7 @@ struct leadership_log {
 struct peer {
     OWNED_BY(shared) struct peer_clock clock;
     OWNED_BY(shared) struct peer_traffic traffic;
+    OWNED_BY(shared) struct peer_health health;
     OWNED_BY(disk_space) struct message_disk disk; /* as it said last to this leader (disk_space/disk_space.h) */
     OWNED_BY(log) struct peer_replication replication;
     OWNED_BY(snapshot) struct snapshot_sender send;
@@ -109,6 +110,7 @@ struct replica {
     OWNED_BY(shared) struct configurations configurations;
     OWNED_BY(shared) struct digests digests;
     OWNED_BY(shared) struct gate gate;
+    OWNED_BY(shared) struct health health;
     OWNED_BY(shared) struct spare_memory spares;
     OWNED_BY(shared) struct recorder *OWNED_BY(shared) recorder;
     OWNED_BY(shared) struct spans *OWNED_BY(shared) spans; /* NULL: this node does not trace. */

@@ -14,6 +14,7 @@ function headlineOf(status) {
   const missing = status.members.filter(member => !member.linked && member.id !== status.id).map(member => member.id)
   if (status.parked_at > 0) return ['bad', `Node ${status.id} is parked: it applies no entries and answers nothing.`]
   if (status.leader === 0) return ['bad', `No node leads, as far as node ${status.id} knows. Commands wait for a leader. ${ADVICE}`]
+  if (status.down_for === 'disk') return ['bad', `The disk of node ${status.id} hangs, so it stores no entries.`]
   const leads = `Node ${status.leader} leads in term ${status.term}.`
   if (missing.length > 0) return ['bad', `${leads} Node ${status.id} does not reach node ${missing.join(' and ')}. ${ADVICE}`]
   const members = status.members.length
@@ -41,7 +42,8 @@ function stateOf(member, status, facts) {
   const own = member.id === status.id
   if (own ? status.parked_at > 0 : facts?.parked) return '✕ parked'
   if (own ? status.agreed.differs : status.agreed.others.includes(member.id)) return '✕ differs'
-  if (own) return '✓ this node'
+  if (own) return status.down_for === 'disk' ? '✕ disk hangs' : '✓ this node'
+  if (member.linked && member.down_ms > 0) return '✕ down'
   return member.linked ? '✓ connected' : '✕ not reached'
 }
 

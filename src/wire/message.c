@@ -189,6 +189,8 @@ static uint32_t append_fields(const struct message *message)
 /* Counts the fields that follow the first ones of an answer to AppendEntries. */
 static uint32_t response_fields(const struct message *message)
 {
+    if (message->disk.hung)
+        return DIGESTS_FIELDS + 4;
     if (message->raft.append_response.wants_commits)
         return DIGESTS_FIELDS + 3;
     const bool tells_disk = message->disk.snapshot != 0 || message->disk.full;
@@ -255,7 +257,9 @@ static void encode_raft(struct buffer *out, const struct message *message)
             pack_u64(out, message->disk.snapshot);
             pack_boolean(out, message->disk.full);
         }
-        if (raft->append_response.wants_commits)
+        if (response_fields(message) > DIGESTS_FIELDS + 2)
+            pack_boolean(out, raft->append_response.wants_commits);
+        if (message->disk.hung)
             pack_boolean(out, true);
         break;
     case RAFT_INSTALL_SNAPSHOT:
@@ -519,6 +523,7 @@ static void decode_raft(struct fields *fields, struct message *message)
         message->disk.snapshot = fields->left > 0 ? field_number(fields) : 0;
         message->disk.full = fields->left > 0 && field_boolean(fields);
         raft->append_response.wants_commits = fields->left > 0 && field_boolean(fields);
+        message->disk.hung = fields->left > 0 && field_boolean(fields);
         break;
     case RAFT_INSTALL_SNAPSHOT:
         decode_install(fields, message);

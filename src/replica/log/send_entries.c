@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
+#include "replica/shared/health.h"
 #include "replica/shared/log_cache.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/shared.h"
@@ -18,8 +19,10 @@ bool log_send_raft(struct replica *replica, struct message *message, const struc
         return false;
     digest_attach(replica, peer, message);
     disk_space_attach(replica, message);
-    if (message->raft.type == RAFT_APPEND_RESPONSE)
+    if (message->raft.type == RAFT_APPEND_RESPONSE) {
         message->raft.append_response.wants_commits = replica_has_streams(replica);
+        message->disk.hung = health_own(replica) == DOWN_DISK;
+    }
     if (message->raft.type == RAFT_APPEND_ENTRIES)
         (void)log_find_chain(replica, append->prev_log_index, append->prev_log_term, &message->prev_chain);
     return link_send_message(replica, message->raft.to, message, records, count);

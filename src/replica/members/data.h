@@ -74,7 +74,6 @@ struct membership_change {
  *
  * Invariant: `seen` has at most one element for each possible member. */
 struct member_observer {
-    uint64_t led_at;  /* boot_ms since when this node leads; 0: it does not */
     uint64_t look_at; /* boot_ms before which nothing is proposed */
     node_id source;   /* the node whose observations the state machine has */
     bool wanted;      /* a policy, an invitation or a transfer needs observations */

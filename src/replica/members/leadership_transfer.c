@@ -202,7 +202,7 @@ void leadership_transfer_leader_known(struct replica *replica)
 /* Whether a transfer has yet to be tried, or is in progress. */
 static bool hands_over(struct replica *replica)
 {
-    if (replica->now.boot_ms < replica->observer.led_at + replica->core.options.heartbeat_ms)
+    if (replica->now.boot_ms < replica->health.led_at + replica->core.options.heartbeat_ms)
         return true; /* it has just begun to lead: the others have yet to say whether they can */
     if (!replica->handover.tried_at_stop) {
         replica->handover.tried_at_stop = true;

@@ -26,7 +26,8 @@ static struct peer *add_peer(struct replica *replica, const struct identity_memb
     if (at == REPLICA_PEERS_MAX)
         return NULL;
     replica->peers.count = at < replica->peers.count ? replica->peers.count : at + 1;
-    const struct peer peer = {.member = *member, .contact.heard_at = replica->now.boot_ms};
+    const struct peer peer = {
+        .member = *member, .contact.heard_at = replica->now.boot_ms, .health.answered_at = replica->now.boot_ms};
     memcpy(&replica->peers.list[at], &peer, sizeof peer); /* an assignment would write the parts of other owners */
     return &replica->peers.list[at];
 }

@@ -10,16 +10,9 @@
 #include "replica/requests/requests.h"
 
 #include "replica/replica_private.h"
+#include "replica/shared/health.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-
-/* Long enough for an ordinary election, and for a short stall of the machine when the election timeout is small. */
-enum { STALE_ELECTIONS = 4, STALE_EXTRA_MS = 1000 };
-
-uint32_t replica_stream_stale_ms(const struct replica *replica)
-{
-    return STALE_ELECTIONS * replica->core.options.election_timeout_ms + STALE_EXTRA_MS;
-}
 
 node_id replica_leader(const struct replica *replica)
 {
@@ -28,11 +21,8 @@ node_id replica_leader(const struct replica *replica)
 
 bool replica_is_current(const struct replica *replica)
 {
-    if (replica->core.raft == NULL || replica->repair.log != NULL || replica->shutdown.stopping ||
-        replica_is_parked(replica))
-        return false;
-    return replica->leadership.leader != 0 ||
-           replica->now.boot_ms < replica->leadership.none_since + replica_stream_stale_ms(replica);
+    return replica->core.raft != NULL && replica->repair.log == NULL && !replica->shutdown.stopping &&
+           !replica_is_parked(replica) && health_own(replica) == DOWN_NOT;
 }
 
 void streams_begin(struct replica *replica)

@@ -19,6 +19,7 @@
 #include "replica/disk_space/disk_space.h"
 #include "replica/log/log.h"
 #include "replica/replica_private.h"
+#include "replica/shared/health.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/shared.h"
@@ -82,11 +83,9 @@ static bool can_spare(const struct replica *replica, node_id id)
     bool counts[REPLICA_PEERS_MAX] = {false};
     for (size_t i = 0; i < replica->peers.count; i++) {
         const struct peer *peer = &replica->peers.list[i];
-        const uint64_t led_at = replica->observer.led_at;
-        const uint64_t heard_at = peer->contact.heard_at > led_at ? peer->contact.heard_at : led_at;
         const bool leaves = peer->rebuild.spared_until > replica->now.boot_ms;
         const bool answers = peer->contact.out != NULL && !peer->digests.parked && !leaves &&
-                             replica->now.boot_ms - heard_at <= replica->core.options.election_timeout_ms;
+                             health_peer_down_ms(replica, peer) == 0;
         counts[i] = peer->member.id != id && (peer->member.id == replica->identity.id || answers);
     }
     return members_majority(replica, counts);
