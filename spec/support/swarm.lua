@@ -1,5 +1,6 @@
 -- spec/support/swarm.lua: one seed of the simulator (tools/sim/swarm/swarm.h) with its own workload (spec/support/sim/builtin.h).
 local core = require 'spec.support.core'
+local simulated_status = require 'spec.support.simulated_status'
 local ffi = core.ffi
 local C = core.load('base/trace.h', 'spec/support/sim/builtin.h', 'tools/sim/swarm/faults.h')
 
@@ -7,6 +8,19 @@ C.log_setup(os.getenv('LOG') and C.LOG_DEBUG or C.LOG_ERROR, C.LOG_TEXT)
 
 local M = { C = C }
 local bundles, governed
+
+-- Takes out one node after another until writes stop. -> what `tidelock status` says wrongly on the way; nil: nothing
+local function find_false_status(swarm, nodes)
+  local served = true -- the phase of the lasting fault has ended with a write
+  while true do
+    local summary = simulated_status(C.swarm_world(swarm), nodes)
+    if summary.writes ~= served then
+      return ('%s, but status says: %s'):format(served and 'writes are served' or 'no write is served', table.concat(summary.says, '; '))
+    end
+    if not served then return nil end
+    served = C.swarm_lose_another_node(swarm)
+  end
+end
 
 -- Runs a seed; -> { broken, phase, at, ms, events, ok, refused, unknown, strikes, committed, hash, ... }, and with `traced` its
 -- transcript.
@@ -37,7 +51,8 @@ function M.run(seed, options, traced)
   end
   C.swarm_run(swarm, r)
   C.swarm_run_lasting_fault(swarm)
-  local out = { phase = ffi.string(r.phase), hash = tostring(r.hash), broken = r.broken ~= nil and ffi.string(r.broken) or nil }
+  local lie = r.broken == nil and ffi.string(r.phase) == 'lasting fault' and find_false_status(swarm, r.nodes) or nil
+  local out = { phase = ffi.string(r.phase), hash = tostring(r.hash), broken = r.broken ~= nil and ffi.string(r.broken) or lie }
   local numbers = { 'ms', 'events', 'ok', 'refused', 'unknown', 'strikes', 'committed', 'taken', 'installed', 'asked', 'granted', 'joined',
     'removed', 'lost', 'worn', 'erased', 'rotted', 'refusals', 'rescues', 'streams_ended', 'events_watched' }
   for _, name in ipairs(numbers) do out[name] = tonumber(r[name]) end

@@ -1,7 +1,9 @@
 /* tools/sim/swarm/lasting_faults.c - the last phase of a seed: a fault that never heals. A majority stays connected and
- * its disks answer, so it must commit each of several writes within a bound. spec/sim/README.md states the bound. */
+ * its disks answer, so it must commit each of several writes within a bound. spec/sim/README.md states the bound.
+ * More nodes may then be taken out one by one, to compare what they report with what a client gets. */
 #include <stdio.h>
 
+#include "base/check.h"
 #include "tools/sim/swarm/swarm_private.h"
 
 enum {
@@ -10,6 +12,8 @@ enum {
     BOUND_SLOW_WRITES = 60,
     BOUND_MS = 4000,
     SLOW_ELECTIONS_MAX = 8, /* for one write of a slow disk */
+    /* With BOUND_MS, until all nodes know why a lost majority commits nothing: two slow jobs end, and the next hangs. */
+    STALL_ELECTIONS = 2 * SLOW_ELECTIONS_MAX + 10,
     STEP_MS = 20,
     FOREVER_MS = 1000000000
 };
@@ -91,6 +95,7 @@ static bool survives_fault(struct swarm *swarm, char *what, size_t what_size)
     }
     const uint64_t bound_ms =
         BOUND_MS + (uint64_t)BOUND_ELECTIONS * swarm->election_ms + inject(swarm, kind, victim);
+    swarm->lasting = (struct lasting_faults){.bound_ms = bound_ms, .out = kind > SLOW_MAJORITY ? 1u << victim : 0};
     snprintf(what, what_size, "a healthy majority commits nothing for %llu ms, with %s (node %u)%s",
              (unsigned long long)bound_ms, names[kind], victim + 1, crashes ? " after a crash of all nodes" : "");
     for (int i = 0; i < WRITES; i++) {
@@ -113,4 +118,22 @@ void swarm_run_lasting_fault(struct swarm *swarm)
         return;
     swarm_say_nodes(swarm, what, text);
     swarm_broke(swarm, text);
+}
+
+bool swarm_lose_another_node(struct swarm *swarm)
+{
+    struct lasting_faults *lasting = &swarm->lasting;
+    const uint32_t nodes = swarm->field.nodes;
+    const uint32_t left = nodes - (uint32_t)__builtin_popcount(lasting->out);
+    uint32_t victim = (uint32_t)prng_below(&swarm->own_prng, nodes);
+    CHECK(left > 0);
+    while (lasting->out & 1u << victim)
+        victim = (victim + 1) % nodes;
+    lasting->out |= 1u << victim;
+    if (prng_below(&swarm->own_prng, 3) == 0)
+        replica_world_crash(swarm->world, victim);
+    else
+        replica_world_hang(swarm->world, victim, FOREVER_MS);
+    const uint64_t stall_ms = BOUND_MS + (uint64_t)STALL_ELECTIONS * swarm->election_ms;
+    return commits_within(swarm, (left - 1) * 2 > nodes ? lasting->bound_ms + RAFT_STALL_MS : stall_ms);
 }

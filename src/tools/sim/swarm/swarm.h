@@ -136,6 +136,10 @@ void swarm_run(struct swarm *swarm, struct swarm_report *report);
  * `phase` and `broken` in that run's report. */
 void swarm_run_lasting_fault(struct swarm *swarm);
 
+/* After that phase, while writes are served: crashes one more node, or hangs its disk, for ever. Returns true as soon as a
+ * write is served, and false if none is. */
+bool swarm_lose_another_node(struct swarm *swarm);
+
 /* How often a fault has struck, by its place. */
 uint32_t swarm_struck(const struct swarm *swarm, size_t fault);
 

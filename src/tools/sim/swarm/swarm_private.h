@@ -63,6 +63,12 @@ struct churn {
 
 enum { SWARM_FOLLOWERS = 12, SWARM_WATCHERS = 6, SWARM_STREAMS_STEP_MS = 100, SWARM_BROKEN_BYTES = 3000 };
 
+/* The faults that never heal (lasting_faults.c). */
+struct lasting_faults {
+    uint64_t bound_ms; /* within which a healthy majority commits a write */
+    uint32_t out;      /* a bit for each node that they have taken out */
+};
+
 /* Clients with live queries and watches (swarm_streams.c). */
 struct swarm_streams {
     struct prng prng;
@@ -128,6 +134,7 @@ struct swarm {
     struct buffer made;
     struct swarm_request *requests; /* swarm_requests */
     struct churn churn;
+    struct lasting_faults lasting;
     struct swarm_streams streams;
     struct swarm_report *report;
     char broken[SWARM_BROKEN_BYTES];
