@@ -52,6 +52,16 @@ describe('a leader whose disk hangs', function()
     end
   end)
 
+  it('stays if the others are no majority without a voter that is down', function()
+    local w, old, first = formed {}
+    C.replica_world_hang(w.world, others(old)[1], 60000)
+    assert.is_true(w:call(old, 'counter.add', 'a').ok)
+    w:run(11000)
+    C.replica_world_hang(w.world, old, 4000)
+    assert.is_true(w:wait(w:ask(old, { timeout = 8000 }, 'counter.add', 'a')).ok)
+    for node = 0, 2 do assert.equal(first, term(w, node)) end
+  end)
+
   it('steps down if the successor does not take over', function()
     local w, old, first = formed {}
     C.replica_world_hang(w.world, old, 60000)

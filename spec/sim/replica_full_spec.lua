@@ -28,6 +28,24 @@ describe('a leader whose disk is nearly full', function()
       w:until_true('it leads again', function() return w:leader() == node end, 5000)
     end
   end)
+
+  it('keeps its handover for when the only voter with room is up again', function()
+    local w = world { election_ms = 1000, heartbeat_ms = 100 }
+    local old = w:leader()
+    local hung, full = (old + 1) % 3, (old + 2) % 3
+    w:equal()
+    local term = w:status(old).term
+    C.replica_world_hang(w.world, hung, 20000)
+    assert.is_true(w:call(old, 'counter.add', 'x').ok)
+    w:run(11000)
+    for _, node in ipairs { full, old } do
+      small(w, node, disk_bytes(w, node) + 70000)
+      w:call(old, 'counter.add', 'x')
+      w:run(2000)
+    end
+    assert.equal(term, w:status(old).term)
+    w:until_true('the voter with room leads', function() return w:leader() == hung end, 10000)
+  end)
 end)
 
 describe('a new leader', function()
