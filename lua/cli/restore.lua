@@ -104,6 +104,10 @@ function restore.run(options, rest, cli)
     return review(select(2, wire.unpack(list)), found, options, cli)
   end)
   if not report then cli.stop(restore.exit_codes[status] or 1, why) end
+  if report.format_failed then
+    cli.say('the directory has the default format, because the deployed one failed: ', report.format_failed,
+      '. If restore does not say this on every node, they will refuse each other: copy this directory to all before the first start')
+  end
   if options.json then
     io.stdout:write(wire.pack_json(wire.pack {
       bytes = report.bytes, digest = report.digest, from_cluster = report.old_cluster, from_index = report.from,

@@ -329,6 +329,10 @@ static int push_report(lua_State *L, const struct restore_report *report)
         bind_set_number(L, "owes_after", report->from);
     if (report->drops)
         bind_set_number(L, "drops_to", report->drops_to);
+    if (report->format_failure.status != STATUS_OK) {
+        lua_pushstring(L, report->format_failure.why);
+        lua_setfield(L, -2, "format_failed");
+    }
     set_hex(L, "digest", report->digest);
     set_hex(L, "hash", report->hash);
     set_id(L, "old_cluster", report->old_cluster);

@@ -44,7 +44,8 @@ enum status restore_write(struct machine *machine, struct disk *disk, uint64_t s
     report->digest = head->digest;
     report->tokens = tokens_count(machine);
     atomic_store(&progress->rows_done, 0);
-    enum status status = snapshot_take_or_default(frozen, &options, disk, SNAPSHOT_NEW, progress, &seal, NULL, why);
+    enum status status = snapshot_take_or_default(frozen, &options, disk, SNAPSHOT_NEW, progress, &seal,
+                                                  &report->format_failure, why);
     report->hash = seal.hash;
     machine_thaw(machine, frozen);
     return status;

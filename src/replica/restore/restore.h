@@ -47,6 +47,8 @@ struct restore_report {
     bool drops;            /* restore_alone: the log is damaged, and its entries after `from` are dropped */
     bool owes;             /* restore_alone: the log was mended by shortening it, and has not got the rest back */
     raft_index drops_to;   /* the last of those; 0: the end of the log is lost */
+    /* If the deployed format fails on only some machines, their files and `hash` differ. */
+    struct format_failure format_failure;
 };
 
 /* Reads `name` of `source` wholly and writes it into `target`, which must be empty but for what a restore that did not
