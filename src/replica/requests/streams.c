@@ -22,7 +22,7 @@ node_id replica_leader(const struct replica *replica)
 bool replica_is_current(const struct replica *replica)
 {
     return replica->core.raft != NULL && replica->repair.log == NULL && !replica->shutdown.stopping &&
-           !replica_is_parked(replica) && health_own(replica) == DOWN_NOT;
+           !replica_is_parked(replica) && !health_is_cut_off(replica);
 }
 
 void streams_begin(struct replica *replica)

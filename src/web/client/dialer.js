@@ -136,8 +136,7 @@ export class Dialer {
     // Behind a tunnel or a proxy, a member's address may lead to another cluster.
     if (cluster !== this.cluster && !this.seeds.includes(connection.url)) return connection.close('it is not a member of this cluster')
     connection.silence = undefined
-    // A node whose disk hangs still forwards commands. The client stays at it only if it finds no better one.
-    connection.takesCommands = current || downFor === 'disk' && Boolean(leader)
+    connection.current = current
     connection.healthy = current && Boolean(leader)
     if (connection.healthy) for (const worker of this.engine.workers) worker.inOutage = false
     if (this.discover && addresses.length > 0) {
@@ -146,7 +145,9 @@ export class Dialer {
     }
     if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = 0
     if (connection.healthy && now() - connection.pingedAt < PATIENCE_MS / 2) this.timeouts = 0 // a slow link still needs the patience
-    if (!current && this.urls.length > 1 || !connection.healthy && this.engine.needsLeader()) this.leave(leader ? 'the node is down' : 'the node has no leader')
+    // A node whose disk hangs is current, because it forwards requests. Another node is better, if there is one.
+    const seeksAnother = (!current || downFor) && this.urls.length > 1
+    if (seeksAnother || !connection.healthy && this.engine.needsLeader()) this.leave(leader ? 'the node is down' : 'the node has no leader')
     if (connection.closed) return
     if (current) this.report('connected')
     else this.report('connecting', failure('NO_LEADER', `${connection.url}: the node is not up to date`))

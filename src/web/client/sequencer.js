@@ -92,7 +92,7 @@ export class Sequencer {
     for (const call of this.unsent) {
       const { engine, session } = this
       if (this.stalled || !call.kind || this.inFlight.size >= this.window) return
-      if (!connection.takesCommands) return // a command that was never sent fails with a definite error
+      if (!connection.current) return // a command that was never sent fails with a definite error
       if (!session) return this.open()
       if (this.requesting && session.age() >= this.ttl / 2) return // commands must not use up the rate that a late renewal needs
       if (call.kind === 'hold') {

@@ -1,0 +1,22 @@
+// For hanging_disk_spec.lua: node hung_node.mjs FOLDER RELEASED HUNG OTHER. FOLDER has client.mjs and the package ws. The rest are addresses:
+// a node of 0.4.0 that serves its client, the node whose disk hangs, and a healthy member.
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+
+const [folder, released, hung, other] = process.argv.slice(2)
+writeFileSync(`${folder}/released.mjs`, await (await fetch(`http://${released}/client.js`)).text())
+
+// Writes and reads. Returns the ping of the node that the client then uses.
+async function use(file, addresses) {
+  const db = (await import(`${folder}/${file}`)).connect(addresses, { discover: false, timeout: 30000 })
+  const value = `${file} at ${addresses}`
+  await db.call('kv.set', ['colour', value])
+  assert.equal(await db.call('kv.get', ['colour']), value)
+  const ping = await db.call('tidelock.ping', [])
+  await db.close()
+  return ping
+}
+
+assert.equal((await use('released.mjs', [hung])).down_for, 'disk')
+assert.equal((await use('client.mjs', [hung])).down_for, 'disk')
+assert.equal((await use('client.mjs', [hung, other])).down_for, '')
