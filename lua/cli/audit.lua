@@ -1,17 +1,15 @@
 -- cli/audit.lua: prints who changed code, access, limits and members.
 local wire, call = require 'tidelock.wire', require 'cli.call'
-local escape, time_text = require 'internal.escape', require 'internal.time_text'
+local escape, time_text, common = require 'internal.escape', require 'internal.time_text', require 'cli.common_options'
 
 local audit = {
   summary = 'list who changed code, tokens, limits and members', part = 'Operate', pages = 'security',
-  usage = [[
-tidelock audit
-
-Prints the latest changes, oldest first: cluster time, log index, who, action and detail. It needs the role admin.
-
-  --timeout TIME  give up after this long (5s)
-  --json          {"ok":[{action, detail, index, time_ms, who}, ...],"index":n} or {"error":{...}}]],
-  options = { to = 'value', timeout = 'value', json = 'flag' },
+  forms = { { 'tidelock audit' } },
+  paragraphs = { 'Prints the latest changes, oldest first: cluster time, log index, who, action and detail. It needs the role admin.' },
+  options = {
+    common.to(), common.timeout '5s',
+    { '--json', 'print {"ok":[{action, detail, index, time_ms, who}, ...],"index":n} or {"error":{...}}' },
+  },
 }
 
 ---@param options table<string, any>

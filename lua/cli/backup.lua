@@ -1,33 +1,31 @@
 -- cli/backup.lua: copies a snapshot of a running cluster to a local file.
 local wire, client, files = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.files'
 local call, snapshot, start = require 'cli.call', require 'cli.snapshot', require 'cli.start'
-local sys = require 'tidelock.sys'
+local sys, common = require 'tidelock.sys', require 'cli.common_options'
 
 local PIECE_BYTES, ATTEMPTS, REPLACE_SECONDS, RECORD_MS = 1024 * 1024, 3, 1, 5000
 
 local backup = {
   summary = 'copy the state of a live cluster into a file', part = 'Start', pages = 'snapshots',
-  usage = [[
-tidelock backup FILE|- [--at MOMENT] [--to H:P] [--format F]
-
-Has a node take a snapshot, fetches the file in pieces, checks every hash, and only then names it FILE. If FILE exists, the command
-refuses. tidelock restore makes a new cluster from the backup. The printed index is the last entry that the backup contains, and node the
-one that took it. If the node knows no leader for 5 s, the command ends, and says why: a snapshot needs a majority.
-
-With - for FILE, the backup is checked in TMPDIR first, and then written to standard output; the result goes to standard error.
-
-  --at MOMENT      the state after an entry (4711), or at a time (10:32, "5m ago"). It is built in this process from a node's archive,
-                   and needs the role admin
-  --to H:P,...     nodes to ask (or TIDELOCK_TO): the first that answers; if it ends meanwhile, the next one
-  --format F       write the file in this format, a Lua module, instead of the cluster's. A format that loses a part of the state
-                   makes an export: other programs can read it (tidelock snapshot inspect FILE --raw), restore refuses it.
-                   If F is default, a restored cluster has the default format, too. While another format is deployed, the state
-                   is then built as with --at
-  --timeout TIME   give up if the snapshot takes longer (10m), or if no piece arrives for so long (10s)
-  --json           {"ok":{"bytes":n, "file":name, "format":name, "index":n, "node":id, "term":n}, "index":n} or {"error":{...}}.
-                   With --at, "ok" has a "warning" if the node may lack entries from before that moment.
-                   It has "format_failed", with the error, if the node wrote the default format ("rows") for that reason]],
-  options = { to = 'value', timeout = 'value', format = 'value', at = 'value', json = 'flag' },
+  forms = { { 'tidelock backup FILE|- [--at MOMENT] [--to H:P] [--format F]' } },
+  paragraphs = {
+    [[Has a node take a snapshot, fetches the file in pieces, checks every hash, and only then names it FILE. If FILE exists, the command
+      refuses. tidelock restore makes a new cluster from the backup. The printed index is the last entry that the backup contains, and node the
+      one that took it. If the node knows no leader for 5 s, the command exits, and says why: a snapshot needs a majority.]],
+    'With - for FILE, the backup is checked in TMPDIR first, and then written to standard output; the result goes to standard error.',
+  },
+  options = {
+    { '--at MOMENT', [[the state after an entry (4711), or at a time (10:32, "5m ago"). It is built in this process from a node's archive, and
+      needs the role admin]] },
+    common.to 'nodes to ask: the first that answers, or the next one if it stops meanwhile',
+    { '--format F', [[write the file in this format, a Lua module, instead of the cluster's. A format that loses a part of the state makes an
+      export: other programs can read it (tidelock snapshot inspect FILE --raw), restore refuses it. If F is default, a restored cluster has the
+      default format, too. While another format is deployed, the state is then built as with --at]] },
+    common.timeout('10m and 10s', 'give up if the snapshot takes longer, or if no piece arrives for so long'),
+    { '--json', [[print {"ok":{"bytes":n, "file":name, "format":name, "index":n, "node":id, "term":n}, "index":n} or {"error":{...}}. With --at,
+      "ok" has a "warning" if the node may lack entries from before that moment. It has "format_failed", with the error, if the node wrote the
+      default format ("rows") for that reason]] },
+  },
 }
 
 -- Fetches the file piece by piece. If a connection breaks, only the current piece is lost. -> the unfinished file for `path` (tidelock.files);

@@ -1,7 +1,7 @@
 -- cli/bench.lua: measures how many requests a cluster answers, and how soon. tools/bench/load.h makes the load.
 local load, sys, wire = require 'tidelock.load', require 'tidelock.sys', require 'tidelock.wire'
 local call, nodes, requests, text = require 'cli.call', require 'cli.bench_nodes', require 'cli.bench_requests', require 'cli.bench_text'
-local interface = require 'internal.interface'
+local interface, common = require 'internal.interface', require 'cli.common_options'
 
 local LOOK_MS, SLICE_S = 2000, 0.1 -- to find a node at first; between two looks at the clock
 local OUT_MAX, OUT_BYTES_MAX = 2 ^ 20, 2 ^ 30 -- requests out at a time, and their bytes
@@ -11,48 +11,46 @@ local ROW = 'bench-{n}' -- the rows that it writes by itself
 
 local bench = {
   summary = 'measure the throughput and latency of a cluster', part = 'Tools', pages = 'bench',
-  usage = [=[
-tidelock bench [MOUNT.NAME ARG... [+ MOUNT.NAME ARG...]]
-
-  tidelock bench                                 kv.set on the cluster that runs; it writes rows like bench-17
-  tidelock bench --reads 90                      of ten requests, nine are kv.get
-  tidelock bench --local                         three nodes of its own, on this machine, which end with it
-  tidelock bench counter.add apples-{n} 3        any command or query
-  tidelock bench counter.add a-{n} + counter.value a-{n} --reads 50
-  tidelock bench --fill bank.open {n}x 1000 + bank.transfer {n}x {n}x 1
-
-In an argument, {n} stands for a number that is drawn for each request, and {value} for a text. A word {n} is a number, key-{n} is a text like
-key-17. If a request has {n} twice, the numbers differ; with --each and in the fill, they are the same. Arguments are given by their place,
-and are written as for tidelock call.
-
-  --clients N       connections (16)
-  --pipeline N      requests that each of them has out (16); with --rate, at most so many (1024)
-  --rate N          send N requests a second, also in the fill, whatever is answered. A latency then begins when its request was due
-  --reads PERCENT   how many of the requests are the second one (50; kv.get: 0)
-  --read LEVEL      of all queries: linearizable (default), lease or stale
-  --size SIZE       of {value}, at most 1048544 (64)
-  --keys N          {n} is drawn from 1 to N (100000)
-  --zipf S          number k comes in proportion to 1 / k^S, so a few come often; S is at most 10. Without it, all come alike
-  --fill            first send the first request once for each number, in order; then measure the second one
-  --each            send one request for each number, in order, and end
-  --seconds TIME    how long it measures (10s; a bare number is seconds)
-  --warmup TIME     how long it runs before that (1s; a bare number is seconds)
-  --spread          deal the clients over all nodes. Without it, they go to the leader
-  --to H:P,...      the nodes (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
-  --local           start nodes for it, with the service kv, in a temporary directory (TMPDIR)
-  --machine FILE    with --local: this service instead, [NAME=]FILE; several times for several
-  --nodes N         with --local: how many, 1 to 9 (3)
-  --peers           run what `make bench-peers` runs: tidelock beside etcd, Redis and the C raft library. Needs a checkout of tidelock
-  --json            print all as JSON
-
-Without --rate, each client sends its next request when an earlier one is answered. If a node stands still, few requests then wait, and the
-percentiles hardly show it: --rate does. At a terminal, it prints a line each second. Ctrl-C ends it, and prints what it has measured.
-
-exit codes: 0 at least one request was answered well, though others may have failed; 3 no node answers, at the start or at the end;
-7 the nodes refuse the token; 130 Ctrl-C. If all requests failed, the code is that of the first error, as for tidelock call]=],
-  options = { clients = 'value', pipeline = 'value', rate = 'value', reads = 'value', read = 'value', size = 'value', keys = 'value',
-    zipf = 'value', fill = 'flag', each = 'flag', seconds = 'value', warmup = 'value', spread = 'flag', to = 'value', ['local'] = 'flag',
-    machine = 'many', nodes = 'value', peers = 'flag', json = 'flag' },
+  forms = { { 'tidelock bench [MOUNT.NAME ARG... [+ MOUNT.NAME ARG...]]' } },
+  examples = {
+    { 'tidelock bench', 'kv.set on the cluster that runs; it writes rows like bench-17' },
+    { 'tidelock bench --reads 90', 'of ten requests, nine are kv.get' },
+    { 'tidelock bench --local', 'three nodes of its own, on this machine, which end with it' },
+    { 'tidelock bench counter.add apples-{n} 3', 'any command or query' },
+    { 'tidelock bench counter.add a-{n} + counter.value a-{n} --reads 50', 'a command and a query, half of each' },
+    { 'tidelock bench --fill bank.open {n}x 1000 + bank.transfer {n}x {n}x 1', 'open the accounts first, then measure transfers' },
+  },
+  paragraphs = {
+    [[In an argument, {n} stands for a number that is drawn for each request, and {value} for a string. An argument {n} is a number, and key-{n}
+      is a string like key-17. If a request has {n} twice, the numbers differ; with --each and in the fill, they are the same. Arguments are
+      given by position, and are written as for tidelock call.]],
+    [[Without --rate, each client sends its next request when an earlier one is answered. If a node stands still, few requests then wait, and
+      the percentiles hardly show it: --rate does. At a terminal, it prints a line each second. Ctrl-C ends it, and prints what it has
+      measured.]],
+  },
+  options = {
+    { '--clients N', 'connections (16)' },
+    { '--pipeline N', 'outstanding requests on each connection (16); with --rate, at most so many (1024)' },
+    { '--rate N', 'send N requests a second, also in the fill, whatever is answered. A latency then begins when its request was due' },
+    { '--reads PERCENT', 'how many of the requests are the second one (50; kv.get: 0)' },
+    common.read 'all queries',
+    { '--size SIZE', 'of {value}, at most 1048544 (64)' },
+    { '--keys N', '{n} is drawn from 1 to N (100000)' },
+    { '--zipf S', 'number k comes in proportion to 1 / k^S, so a few come often; S is at most 10. Without it, all are equally likely' },
+    { '--fill', 'first send the first request once for each number, in order; then measure the second one' },
+    { '--each', 'send one request for each number, in order, and end' },
+    { '--seconds TIME', 'how long it measures (10s; a bare number is seconds)' },
+    { '--warmup TIME', 'how long it runs before that (1s; a bare number is seconds)' },
+    { '--spread', 'distribute the clients over all nodes. Without it, they go to the leader' },
+    common.to(),
+    { '--local', 'start nodes for it, with the service kv, in a temporary directory (TMPDIR)' },
+    { '--machine FILE', 'with --local: this service instead, [NAME=]FILE', many = true },
+    { '--nodes N', 'with --local: how many, 1 to 9 (3)' },
+    { '--peers', 'run what `make bench-peers` runs: tidelock beside etcd, Redis and the C raft library. Needs a checkout of tidelock' },
+    { '--json', 'print all as JSON' },
+  },
+  exits = [[0 at least one request succeeded, though others may have failed; 3 no node answers, at the start or at the end; 7 the nodes refuse
+    the token; 130 Ctrl-C. If all requests failed, the code is that of the first error, as for tidelock call]],
 }
 
 -- --- options -----------------------------------------------------------------------------------------------------------------------------

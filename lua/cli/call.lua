@@ -12,37 +12,28 @@ local LOOKS = 8 -- status may wait for this many hanging nodes, one after the ot
 
 local call = {
   summary = 'run a command (or a query) of a service', part = 'Start', pages = 'calling errors sessions',
-  usage = [==[
-tidelock call MOUNT.NAME ARG...
-tidelock call [MOUNT]                              what the running services offer, or one of them
-
-  tidelock call kv.set colour teal
-  tidelock call kv.set colour teal --nx              options of the command by name
-  tidelock call kv.set cert --file cert.pem          a value as it is in a file; or: ... cert - < cert.pem
-  tidelock call --batch commands.json                one entry, all or nothing: [["kv.set", ["a", 1]], ...]
-  tidelock call tidelock.session_open 30000          a session for 30 seconds; then ..._keep ID, ..._end ID
-
-  --to H:P,...       nodes to ask (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
-  --timeout TIME     give up after this long (5s)
-  --read LEVEL       of a query: linearizable (default), lease (trusts clocks, see limits: lease_drift_ms) or stale
-  --batch FILE       a file of commands; - is standard input
-  --session ID       run the command once, however often it is sent; ID comes from tidelock.session_open
-  --seq N            the command's number in the session (default: the clock, in microseconds): if you send a number again, you get the
-                     first answer; a higher number says that you have the answers of all lower ones
-  --as NAME          act as this end user of tidelock dev, which prints what to export first (tidelock help users)
-  --dry-run          run it on the leader, and undo it: {"answer":value,"events":[[topic,key,data],...]}
-  --traceparent TEXT a W3C trace context (or TRACEPARENT; tidelock help tracing)
-  --json             print {"ok":value,"index":n} or {"error":{...}}
-  --text             take all words as text
-  --file NAME        in place of an argument: the content of that file
-
-A word is JSON if it begins with { [ or ", is true, false or null, or is a plain decimal number; else it is text. The word - stands for
-the content of standard input, and --file NAME for the content of that file: text as it is, its last line end included.
-
-After MOUNT.NAME, a word like --NAME is an option if the command declares it (tidelock code MOUNT lists its arguments), or if the list
-above has it. If both have it and the value suits both, tidelock refuses the line: write tidelock's option before MOUNT.NAME, and give the
-command's by position.
-After a word --, all words are arguments, as in: tidelock call kv.set flags -- --verbose]==],
+  forms = { { 'tidelock call MOUNT.NAME ARG...' }, { 'tidelock call [MOUNT]', 'list what the running services offer, or one of them' } },
+  examples = {
+    { 'tidelock call kv.set colour teal', 'run the command set of the service kv' },
+    { 'tidelock call kv.set colour teal --nx', 'give an option of the command by name' },
+    { 'tidelock call kv.set cert --file cert.pem', 'take a value from a file' },
+    { 'tidelock call kv.set cert - < cert.pem', 'or from standard input' },
+    { 'tidelock call kv.set flags -- --verbose', 'after --, nothing is an option' },
+    { 'tidelock call --batch commands.json', 'one entry, all or nothing: [["kv.set", ["a", 1]], ...]' },
+    { 'tidelock call tidelock.session_open 30000', [[open a session for 30 seconds; tidelock.session_keep ID extends it, and
+      tidelock.session_end ID ends it]] },
+  },
+  paragraphs = {
+    [[An argument is JSON if it begins with { [ or ", is true, false or null, or is a plain decimal number; otherwise it is a string. The
+      argument - stands for the content of standard input, and --file NAME for the content of that file, unchanged and with its last line
+      end.]],
+    [[After MOUNT.NAME, --NAME is an option of the command if the command declares it (tidelock code MOUNT lists its arguments), and otherwise
+      one of those below. Before MOUNT.NAME, those below always belong to tidelock.]],
+    [[If both have the name, the command gets --as, --file and --traceparent. Any other goes to tidelock if the command's argument is also given
+      by position. Otherwise the command gets a --timeout with a unit, such as 30s, and any value that tidelock's option cannot take; a value
+      that suits both, as in --timeout 500, is refused.]],
+  },
+  options = words.OPTIONS,
 }
 
 call.raw = true

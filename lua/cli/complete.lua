@@ -5,38 +5,14 @@
 -- It prints one word a line, with a tab and a few words about it. Nothing: the shell should offer files. Names of services come from the
 -- cluster. If none answers at once, there are none. Nothing here may end in a message, which would spoil the line that somebody types.
 local client, interface = require 'tidelock.client', require 'internal.interface'
-local manual, offers, words = require 'cli.manual', require 'cli.offers', require 'cli.words'
+local declaration, manual, offers, words = require 'cli.declaration', require 'cli.manual', require 'cli.offers', require 'cli.words'
 
 local complete = {}
 
 local ASK_MS = 300
 
--- The words that may follow a command.
-complete.verbs = {
-  members = 'add promote demote remove replace address history', key = 'new rotate retire cert', token = 'add list revoke',
-  log = 'cat verify replay', history = 'check', snapshot = 'inspect', code = 'export',
-}
-
--- The values of options.
-local values = {
-  read = 'linearizable lease stale', ['log-level'] = 'error warn info debug trace', ['log-format'] = 'text json', up = 'all any',
-  mode = 'live sim', role = 'read write deploy admin',
-}
-
-local flags = { json = true, text = true, ['dry-run'] = true, live = true, help = true } -- of commands that read their options themselves
-
 local function add(found, list, about)
   for word in list:gmatch '%S+' do found[#found + 1] = { word, about or '' } end
-end
-
--- Adds the options that the help of a command names.
-local function add_options(found, command)
-  local seen = {}
-  local text = command.usage:gsub('\n  tidelock [^\n]*', '') .. ' --help' -- without the examples
-  if (command.options or {}).to then text = text .. ' --to --cluster-key --tls-ca --tls-cert --tls-key --token-file' end
-  for name in text:gmatch '%f[%S%[]%-%-(%l[%l%-]*)' do
-    if not seen[name] then seen[name], found[#found + 1] = true, { '--' .. name, '' } end
-  end
 end
 
 -- given: options of tidelock on this line -> a client; nil: there is none
@@ -81,11 +57,9 @@ local function add_commands(found, cli)
   for _, name in ipairs(cli.commands()) do found[#found + 1] = { name, require('cli.' .. name).summary } end
 end
 
--- Returns the name of an option that waits for its value at the end of these words; nil: none does.
-local function waits(command, before)
-  local name = (before[#before] or ''):match '^%-%-([%l%-]+)$'
-  if not name or flags[name] or (command.options or {})[name] == 'flag' then return nil end
-  return name
+-- Adds the subcommands: the words in small letters that follow the command's name in its forms.
+local function add_verbs(found, command)
+  for _, form in ipairs(command.forms) do add(found, form[1]:match '^tidelock %l+ (%l+)%f[ %z]' or '', form[2]) end
 end
 
 local kinds_of = { bench = { 'commands', 'queries' }, call = { 'commands', 'queries' }, query = { 'queries' } }
@@ -100,10 +74,14 @@ local function fitting(list, cli)
   end
   local command, before = require('cli.' .. name), {}
   for i = 2, #list - 1 do before[#before + 1] = list[i] end
-  local option = not now:find '^%-%-' and waits(command, before) -- no value begins so: the option before is a flag
-  if option then add(found, values[option] or '')
+  local kinds, rows = declaration.index(command.options)
+  local option = not now:find '^%-%-' and (before[#before] or ''):match '^%-%-([%l%-]+)$' -- no value begins with two dashes
+  if option and option ~= 'help' and kinds[option] ~= 'flag' then
+    local row = rows[option] or { '' } -- an option of a service has no row
+    add(found, row.values or (row[1]:match ' (%l%w*|[%l%d|]+)$' or ''):gsub('|', ' '), '')
   elseif now:find '^%-' then
-    add_options(found, command)
+    add(found, '--help')
+    for other, row in pairs(rows) do add(found, '--' .. other, row[2]) end
     if name == 'call' or name == 'query' then add_declared(found, words.read(before, name == 'query'), cli) end
   elseif name == 'help' and #list == 2 then
     add_commands(found, cli)
@@ -111,7 +89,7 @@ local function fitting(list, cli)
   else
     local line = words.read(before, name == 'query')
     if line and not line.name then
-      add(found, complete.verbs[name] or '')
+      add_verbs(found, command)
       for _, one in ipairs(name == 'demo' and command.names() or {}) do add(found, one, command.about(one)) end
       if name == 'why' then add_maps(found, words.likely(line), cli) end
       if kinds_of[name] or of_mounts[name] then add_services(found, words.likely(line), kinds_of[name], cli) end
@@ -126,7 +104,7 @@ function complete.run(list, cli)
   table.sort(found, function(a, b) return a[1] < b[1] end)
   local last
   for _, one in ipairs(found) do
-    local word, about = one[1], one[2]:gsub('%c', ' ')
+    local word, about = one[1], one[2]:gsub('[%c ]+', ' ')
     if word ~= last and word:sub(1, #list[#list]) == list[#list] then io.stdout:write(word, '\t', about, '\n') end
     last = word
   end

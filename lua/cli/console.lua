@@ -14,7 +14,7 @@ local request, rows, show, split = require 'cli.console.request', require 'cli.c
 ---@field help string
 ---@field least? integer words (0)
 ---@field most? integer words (0)
----@field options? table<string, 'value'|'flag'>
+---@field options? cli.Option[]
 ---@field completes? table see cli/console/complete.lua
 ---@field run fun(console: table, words: string[], options: table)
 
@@ -34,24 +34,18 @@ local TIMEOUT_MS, FRESH_SECONDS = 5000, 1
 local UNKNOWN, BUG = 4, 70
 local CODES = { [2] = 'BAD_REQUEST', [5] = 'NOT_FOUND', [7] = 'DENIED', [130] = 'INTERRUPTED' }
 
--- The options of both commands, as their help shows them.
-console.OPTIONS = [[
-  -e LINE              run this line, and read none; may be given several times
-  --stop-on-error      end at the first line that fails
-  --json               print one JSON object for each answer or error]]
+-- The options that both commands have.
+console.EVAL = { '--eval LINE', 'run this line, and read none', short = '-e', many = true }
+console.STOP_ON_ERROR = { '--stop-on-error', 'exit at the first line that fails' }
+console.JSON = { '--json', 'print one JSON object for each answer or error' }
 
--- Reads the words after `tidelock repl` or `tidelock at`. own: the command's other options -> options, the other words; nil: help was printed
-function console.parse(name, list, own)
+-- Reads the words after `tidelock repl` or `tidelock at`. -> options, the other words; nil: help was printed
+function console.parse(command, list)
   local plain = {}
   for i, word in ipairs(list) do plain[i] = word == '-e' and plain[i - 1] ~= '--eval' and '--eval' or word end
   if plain[#plain] == '--eval' then cli.stop(2, '-e wants a line') end
-  local known = { eval = 'many', ['stop-on-error'] = 'flag', json = 'flag' }
-  for option, kind in pairs(own) do known[option] = kind end
-  local options, words = cli.parse({ name = name, options = known }, plain)
-  if options.help then
-    io.stdout:write(require 'cli.help'.of(name))
-    return nil
-  end
+  local options, words = cli.parse(command, plain)
+  if options.help then return nil, cli.print_help(command) end
   cli.encrypt(options)
   call.check_read(options, cli)
   options.timeout = cli.timeout(options) or TIMEOUT_MS
@@ -109,10 +103,9 @@ end
 -- --- lines ---
 
 local function run_verb(self, verb, list)
-  local plain, known = {}, { json = 'flag' }
+  local plain = {}
   for i = 2, #list do plain[i - 1] = list[i].word end
-  for option, kind in pairs(verb.options or {}) do known[option] = kind end
-  local options, words = cli.parse({ name = 'console', options = known }, plain)
+  local options, words = cli.parse({ name = 'console', options = { console.JSON, unpack(verb.options or {}) } }, plain)
   self.json = self.json or options.json
   if options.help then return self.verbs.help.run(self, { verb.name }) end
   if #words < (verb.least or 0) or #words > (verb.most or 0) then cli.stop(2, verb.name, ' takes ', verb.takes or 'nothing') end

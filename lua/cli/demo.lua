@@ -2,22 +2,17 @@
 local pages, shell, sys = require 'tidelock.pages', require 'internal.shell', require 'tidelock.sys'
 
 local demo = {
-  summary = 'list the demos, or run one: a failover, a partition, a deploy', part = 'Start', pages = 'demos',
-  usage = [=[
-tidelock demo [NAME] [--show[=PORT]] [--mode live|sim] [--seed N]
-tidelock demo NAME --source | --copy DIR
-
-  tidelock demo                     list the demos
-  tidelock demo failover --show     run one, and watch it in a browser
-
-  --show[=PORT]      serve a page that follows the demo, as tidelock run does
-  --mode live|sim    start real processes (the default), or simulate the nodes on virtual time
-  --seed N           the seed of the simulation
-  --source           print the demo's script
-  --copy DIR         write the script and the services that it uses into DIR; existing files are never replaced
-
-A demo exits with 0 if its checks hold. It runs in a temporary directory, and leaves no files.]=],
-  options = { show = 'flag', mode = 'value', seed = 'value', source = 'flag', copy = 'value' }, raw = true,
+  summary = 'list the demos, or run one: a failover, a partition, a deploy', part = 'Start', pages = 'demos', raw = true,
+  forms = { { 'tidelock demo [NAME] [--show[=PORT]] [--mode live|sim] [--seed N]' }, { 'tidelock demo NAME --source | --copy DIR' } },
+  examples = { { 'tidelock demo', 'list the demos' }, { 'tidelock demo failover --show', 'run one, and watch it in a browser' } },
+  paragraphs = { 'A demo exits with 0 if its checks hold. It runs in a temporary directory, and leaves no files.' },
+  options = {
+    { '--show[=PORT]', 'serve a page that follows the demo, as tidelock run does' },
+    { '--mode live|sim', 'start real processes (the default), or simulate the nodes on virtual time' },
+    { '--seed N', 'the seed of the simulation' },
+    { '--source', "print the demo's script" },
+    { '--copy DIR', 'write the script and the services that it uses into DIR; existing files are never replaced' },
+  },
 }
 
 local FOLDER = 'examples/demos/'
@@ -92,11 +87,8 @@ function demo.run(given, cli)
   for i = #given, 1, -1 do
     if given[i]:find '^%-%-show=' then show, given[i] = given[i], '--show' end
   end
-  local options, words = cli.parse({ name = 'demo', options = demo.options }, given)
-  if options.help then
-    io.stdout:write(require 'cli.help'.of 'demo')
-    return 0
-  end
+  local options, words = cli.parse(demo, given)
+  if options.help then return cli.print_help(demo) end
   local name, names = words[1], table.concat(demo.names(), ', ')
   if words[2] or not name and next(options) then cli.stop(2, 'name one demo: ', names) end
   if not name then

@@ -1,18 +1,24 @@
--- cli/dev_options.lua: the options of `tidelock start` that `tidelock dev` passes on to all its nodes.
+-- cli/dev_options.lua: the options that `tidelock dev` passes on: those of `tidelock start` to its nodes, and those of `import` to --seed.
 local node, start = require 'tidelock.node', require 'cli.start'
 
-local dev_options = { kinds = {}, usage = '' }
+local dev_options = { kinds = {} }
 
 -- dev sets these itself, or depends on their defaults: it reads the nodes' logs, and connects without encryption.
 local RESERVED = ' id data listen advertise cluster machine format policy join token-file config zone record http-files log-level log-format '
   .. 'key tls-cert tls-key tls-ca allow-plain insecure '
 
-for _, row in ipairs(start.rows) do
+---@type (cli.Option|string)[]
+local rows = { 'options of tidelock start, for all nodes:' }
+for i, row in ipairs(start.rows) do
   if not RESERVED:find(' ' .. row.name .. ' ', 1, true) then
-    dev_options.kinds[row.name] = start.options[row.name]
-    dev_options.usage = ('%s  --%-21s  %s\n'):format(dev_options.usage, row.name .. ' ' .. row.argument, row.help)
+    dev_options.kinds[row.name], rows[#rows + 1] = start.kinds[row.name], start.options[i]
   end
 end
+rows[#rows + 1] = 'options of tidelock import, for all files of --seed:'
+for _, row in ipairs(require 'internal.import_options'.ROWS) do
+  rows[#rows + 1] = row[1] == '--key COLUMN' and { row[1], row[2] .. '. It may also be given once for each file', many = true } or row
+end
+dev_options.rows = rows
 
 --- Adds the given options and the local origins to the flags of the nodes. Ends the command if a value is invalid.
 ---@param flags string[]

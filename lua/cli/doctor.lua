@@ -1,25 +1,21 @@
 -- cli/doctor.lua: lists the problems that the nodes report, and those that only a comparison of the nodes shows.
 local sys, wire, client = require 'tidelock.sys', require 'tidelock.wire', require 'tidelock.client'
 local call, keys, overview, status = require 'cli.call', require 'cli.doctor_keys', require 'cli.overview', require 'cli.status'
-local shell, text = require 'internal.shell', require 'cli.status_text'
+local shell, text, common = require 'internal.shell', require 'cli.status_text', require 'cli.common_options'
 
 local doctor = {
   summary = 'check a cluster for problems, and suggest fixes', part = 'Operate', pages = 'status running security',
-  usage = [[
-tidelock doctor
-
-Lists the problems that the members report (tidelock help status), and compares their clocks, links, versions and keys. Each finding
-says what to do. With --cluster-key FILE it also names the nodes whose keys differ from FILE: check that before tidelock key retire.
-If writes are not served, it says that first.
-
-  --to H:P,...    nodes to ask (or TIDELOCK_TO)
-  --timeout MS    wait so long for each node (2000)
-  --json          {"nodes":N, "findings":[{"node":N, "what":TEXT, "todo":TEXT}, ...]}; node 0 is the cluster. A problem that a
-                  node reports also has "code" and "severity"
-
-Exit code: 0 all is well, 1 there are findings, 3 no node answers, 7 the nodes deny access. Notices about the cluster, such as
-flows that ended with an error, may be normal for a service: they are listed, and the exit code stays 0.]],
-  options = { to = 'value', timeout = 'value', json = 'flag' },
+  forms = { { 'tidelock doctor' } },
+  paragraphs = { [[Lists the problems that the members report (tidelock help status), and compares their clocks, links, versions and keys. Each
+    finding says what to do. With --cluster-key FILE it also names the nodes whose keys differ from FILE: check that before tidelock key retire.
+    If writes are not served, it says that first.]] },
+  options = {
+    common.to(), common.timeout('2s', 'wait so long for each node'),
+    { '--json', [[print {"nodes":N, "findings":[{"node":N, "what":TEXT, "todo":TEXT}, ...]}; node 0 is the cluster. A problem that a node
+      reports also has "code" and "severity"]] },
+  },
+  exits = [[0 all is well, 1 there are findings, 3 no node answers, 7 the nodes deny access. Notices about the cluster, such as flows that ended
+    with an error, may be normal for a service: they are listed, and the exit code stays 0.]],
 }
 
 local CLOCK_MS = 500 -- a larger difference between clocks is a finding

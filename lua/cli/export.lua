@@ -2,26 +2,24 @@
 --
 -- The output is prepared in temporary files, so that a failure leaves no partial file and feeds no partial input to a pipe.
 local backup, call, cells, deploy = require 'cli.backup', require 'cli.call', require 'internal.cells', require 'internal.deploy'
-local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
+local sys, wire, common = require 'tidelock.sys', require 'tidelock.wire', require 'cli.common_options'
 
 local export = {
   summary = 'write the rows of a map as JSON Lines or CSV', part = 'Operate', pages = 'data',
-  usage = [[
-tidelock export MOUNT.MAP [-o FILE] [--format F] [--at MOMENT]
-
-  tidelock export shop.items -o items.csv
-  tidelock export shop.items --at "5m ago" | tidelock import shop.items -
-
-Writes the rows of one consistent state, which tidelock import reads back.
-
-  --output FILE        or -o FILE: write this file instead of standard output
-  --format F           jsonl, json (one array), csv, or spreadsheet: CSV in which text like 02134 is marked, so that it stays text.
-                       By default csv if FILE ends with .csv, else jsonl
-  --at MOMENT          a past state: an index, 10:32, "5m ago" or 2026-12-25T10:00:00Z. The map need not exist now
-  --timeout TIME       as in tidelock backup
-  --json               with -o FILE: {"ok":{"file":name, "format":F}, "index":n}, with a "warning" as in tidelock backup]],
-  options = { output = 'value', format = 'value', at = 'value', to = 'value', timeout = 'value', json = 'flag' },
-  short = { ['-o'] = '--output' },
+  forms = { { 'tidelock export MOUNT.MAP [-o FILE] [--format F] [--at MOMENT]' } },
+  examples = {
+    { 'tidelock export shop.items -o items.csv', 'write a CSV file' },
+    { 'tidelock export shop.items --at "5m ago" | tidelock import shop.items -', 'bring back the rows of five minutes ago' },
+  },
+  paragraphs = { 'Writes the rows of one consistent state, which tidelock import reads back.' },
+  options = {
+    { '--output FILE', 'write this file instead of standard output', short = '-o' },
+    { '--format F', [[jsonl, json (one array), csv, or spreadsheet: CSV in which text like 02134 is marked, so that it stays text. By default
+      csv if FILE ends with .csv, else jsonl]] },
+    { '--at MOMENT', 'a past state: an index, 10:32, "5m ago" or 2026-12-25T10:00:00Z. The map need not exist now' },
+    common.to(), common.timeout('10m and 10s', 'as in tidelock backup'),
+    { '--json', 'with -o FILE: print {"ok":{"file":name, "format":F}, "index":n}, with a "warning" as in tidelock backup' },
+  },
 }
 
 local FORMATS = { jsonl = 'JSON Lines', json = 'JSON', csv = 'CSV', spreadsheet = 'CSV' }

@@ -1,16 +1,19 @@
 -- cli/help.lua: prints the list of commands, the help of one command or function, and the pages of the manual.
-local pages, page, manual = require 'tidelock.pages', require 'cli.page', require 'cli.manual'
+local pages, page, manual, declaration = require 'tidelock.pages', require 'cli.page', require 'cli.manual', require 'cli.declaration'
 
-local help = { summary = 'list commands and topics, or explain one', raw = true, part = 'Reference', pages = 'tutorial',
-  usage = 'tidelock help [COMMAND|TOPIC]\ntidelock help --all      describe every command and topic, and list the exit codes\n'
-    .. 'tidelock help map:put    describe a method of maps, or a member of ctx or flow: ctx.emit' }
+local help = {
+  summary = 'list commands and topics, or explain one', raw = true, part = 'Reference', pages = 'tutorial',
+  forms = { { 'tidelock help [COMMAND|TOPIC]' } },
+  examples = { { 'tidelock help map:put', 'describe a method of maps, or a member of ctx or flow, such as ctx.emit' } },
+  options = { { '--all', 'describe every command and topic, and list the exit codes' } },
+}
 
 local WIDTH, TITLE_WIDTH = 80, 17
 
--- Lists names with their summaries, one on each line after `prefix`.
-local function described(names, summary_of, prefix)
+-- Lists names with their summaries, one on each line.
+local function described(names, summary_of)
   local lines = {}
-  for i, name in ipairs(names) do lines[i] = ('  %s%-12s %s\n'):format(prefix or '', name, summary_of(name)) end
+  for i, name in ipairs(names) do lines[i] = ('  %-12s %s\n'):format(name, summary_of(name)) end
   return table.concat(lines)
 end
 
@@ -57,25 +60,22 @@ function help.text(all)
     .. (all and 'a page.\n\n' .. EXIT_CODES or 'a page. `tidelock help --all` describes every command and topic.\n')
 end
 
---- Returns the usage of a command, with the lines that many commands share.
----@param command { usage: string, options?: table }
----@return string
-function help.usage_of(command)
-  local text = command.usage
-  if (command.options or {}).to and not text:find '  %-%-to H' then
-    local column = #(text:match '.*\n(  %-%-.-   *)' or '  --to H:P,...  ')
-    text = ('%s\n%-' .. column - 2 .. 's  nodes to ask (or TIDELOCK_TO; default 127.0.0.1:7301..7303)'):format(text, '  --to H:P,...')
-  end
-  local has_units = text:find '%l TIME ' or text:find '%l SIZE '
-  return has_units and text .. '\n\nA TIME is like 250ms, 5s or 1h, and a SIZE like 64MiB (tidelock help configuration).' or text
+-- Lists the pages, except the one that is shown anyway.
+local function see_also(topics, shown)
+  local rows = {}
+  for _, topic in ipairs(topics) do rows[#rows + 1] = topic ~= shown and { 'tidelock help ' .. topic, manual.about[topic] } or nil end
+  return rows[1] and '\nsee also:\n' .. page.rows(rows, '  ', 1 / 2) or ''
 end
 
 -- Returns the help of a command, with the pages that explain it. shown: leaves out this page
 function help.of(name, shown)
-  local command, topics = require('cli.' .. name), {}
-  for _, topic in ipairs(manual.pages_of(name)) do if topic ~= shown then topics[#topics + 1] = topic end end
-  local more = topics[1] and '\nsee also:\n' .. described(topics, topic_summary, 'tidelock help ') or ''
-  return page.fit(command.summary .. '\n\n' .. help.usage_of(command) .. '\n' .. more)
+  local command = require('cli.' .. name)
+  local parts = { page.paragraph(command.summary) }
+  for i, one in ipairs(declaration.sections(command)) do
+    parts[i + 1] = (one.title and page.paragraph(one.title) or '') .. (one.forms and page.rows(one.forms, '', 1 / 2)
+      or one.options and page.rows(one.options, '  ', 1 / 3) or one.examples and page.examples(one.examples) or page.paragraph(one.text))
+  end
+  return table.concat(parts, '\n') .. see_also(manual.pages_of(name), shown)
 end
 
 -- Returns the page that a word names in another number: `service` is of the page services, `policy` of policies; nil: none.
@@ -104,7 +104,7 @@ local function pages_about(word)
   local found, wanted = {}, word:lower()
   if #wanted < 3 then return nil end
   for _, topic in ipairs(pages.topics()) do
-    local weight = topic == 'configuration' and require 'cli.start'.options[wanted:gsub('_', '-')] and 1e6 or 0
+    local weight = topic == 'configuration' and require 'cli.start'.kinds[wanted:gsub('_', '-')] and 1e6 or 0
     for line in pages.text(topic):lower():gmatch '[^\n]+' do
       for one in line:gmatch '[%w_]+' do
         if one == wanted then weight = weight + (line:sub(1, 1) == '#' and 1000 or 1) end
@@ -133,8 +133,8 @@ local function member_text(word, cli)
       local signature = (': ' .. require 'internal.service_types'.of_member(member)):gsub('^: fun%(', '(')
       local notes = (member.kind == 'INDEXED' and ' Only a map with indexes has it.' or '')
         .. (member.places.query and '' or ' Queries cannot use it.')
-      return ('%s\n\n%s\nIt exists from runtime %d.%s\n\nsee also:\n%s'):format(prefix .. name .. signature, member.help, member.runtime, notes,
-        described({ topic }, topic_summary, 'tidelock help '))
+      return ('%s\n\n%s\nIt exists from runtime %d.%s\n%s'):format(prefix .. name .. signature, member.help, member.runtime, notes,
+        see_also { topic })
     end
     names[i] = member.name
   end

@@ -19,17 +19,14 @@ end
 
 return {
   summary = 'check client histories for linearizability', part = 'Tools', pages = 'histories',
-  usage = [[
-tidelock history check FILE...
-
-Prints one verdict a file: linearizable; NOT linearizable, and the shortest prefix of its events that shows it; or unknown. FILE
-is in lin1 (tidelock help histories), - is standard input.
-
-  --timeout TIME     give up on a file after this long, and say unknown (60s; a bare number is seconds)
-  --json             one object a file: {"file":...,"verdict":...}
-
-exit codes: 0 all are linearizable, 1 one is not, 2 one is unknown, 3 one is invalid or cannot be read (of several, the first of 3, 1, 2)]],
-  options = { timeout = 'value', json = 'flag' },
+  forms = { { 'tidelock history check FILE...' } },
+  paragraphs = { [[Prints one verdict for each file: linearizable; NOT linearizable, and the shortest prefix of its events that shows it; or
+    unknown. FILE is in lin1 (tidelock help histories), - is standard input.]] },
+  options = {
+    { '--timeout TIME', 'give up on a file after this long, and say unknown (60s; a bare number is seconds)' },
+    { '--json', 'print one object for each file: {"file":...,"verdict":...}' },
+  },
+  exits = '0 all are linearizable, 1 one is not, 2 one is unknown, 3 one is invalid or cannot be read (of several, the first of 3, 1, 2)',
   run = function(options, words, cli)
     if words[1] ~= 'check' then cli.stop(2, 'history check FILE...') end
     if not words[2] then cli.stop(2, 'check which file? like: tidelock history check history.txt') end

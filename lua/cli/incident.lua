@@ -1,6 +1,6 @@
 -- cli/incident.lua: asks all nodes for their last minutes, and writes them as a script for the simulator.
 local wire, client, sys, escape = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.sys', require 'internal.escape'
-local call, status = require 'cli.call', require 'cli.status'
+local call, status, common = require 'cli.call', require 'cli.status', require 'cli.common_options'
 
 local NODES_MAX = 7  -- of the simulator
 local PROBES = 5     -- of a node's clock; the quickest answer counts
@@ -8,24 +8,22 @@ local LINES_MAX = 40 -- of the time line
 
 local incident = {
   summary = 'export the last minutes of a cluster as a simulator script', part = 'Tools', pages = 'incidents',
-  usage = [[
-tidelock incident [FILE.lua] [--from WHEN] [--until WHEN] [--to H:P]
-
-  tidelock incident                                    writes incident.lua, and the folder incident.files
-  tidelock sim incident.lua                            plays it, and compares the run with the record
-  tidelock incident night.lua --from '8m ago' --until '6m ago'
-
-Each node keeps a record of its last ten minutes: leaders, time-outs, links, slow writes, and the requests that failed. This command asks
-all nodes for it, reads the commands from the log, and writes a script. It prints a time line, how far back that reaches, and which nodes
-did not answer. It needs no leader, and the role admin. The files hold all rows: only their owner can read them.
-
-  --from WHEN      begin no earlier: '5m ago', a time like 10:32 or 2026-12-25T10:32:00Z, or the index of an entry
-  --until WHEN     end there (now)
-  --timeout TIME   how long a node may take for an answer (2s)
-  --json           print one object: script, files, began, ms, limit, first, last, commands, failed, silent, notes, timeline, sums
-
-exit codes: 0 written, 1 the past cannot be read or the files not written, 2 usage, 3 no node answers, 6 FILE is there, 7 not allowed]],
-  options = { to = 'value', from = 'value', ['until'] = 'value', timeout = 'value', json = 'flag' },
+  forms = { { 'tidelock incident [FILE.lua] [--from WHEN] [--until WHEN] [--to H:P]' } },
+  examples = {
+    { 'tidelock incident', 'writes incident.lua, and the folder incident.files' },
+    { 'tidelock sim incident.lua', 'plays it, and compares the run with the record' },
+    { "tidelock incident night.lua --from '8m ago' --until '6m ago'", 'export two minutes into night.lua' },
+  },
+  paragraphs = { [[Each node keeps a record of its last ten minutes: leaders, time-outs, links, slow writes, and the requests that failed. This
+    command asks all nodes for it, reads the commands from the log, and writes a script. It prints a time line, how far back that reaches, and
+    which nodes did not answer. It needs no leader, and the role admin. The files hold all rows: only their owner can read them.]] },
+  options = {
+    { '--from WHEN', "begin no earlier: '5m ago', a time like 10:32 or 2026-12-25T10:32:00Z, or the index of an entry" },
+    { '--until WHEN', 'end there (now)' },
+    common.to(), common.timeout('2s', 'how long a node may take for an answer'),
+    { '--json', 'print one object: script, files, began, ms, limit, first, last, commands, failed, silent, notes, timeline, sums' },
+  },
+  exits = '0 written, 1 the archive cannot be read or the files not written, 2 usage, 3 no node answers, 6 FILE exists, 7 not allowed',
 }
 
 local function moment_of(options, name, cli)

@@ -3,16 +3,16 @@ local keys, quote = require 'tidelock.cluster_key', require 'internal.shell'.quo
 
 local key = {
   summary = 'create or rotate the key that authenticates the nodes', part = 'Operate', pages = 'security',
-  usage = [[
-tidelock key new FILE      make a key. Copy FILE to all nodes, and start them with --key FILE
-tidelock key rotate FILE   add a new key; the old one stays
-tidelock key retire FILE   remove the oldest key
-tidelock key cert FILE     print the certificates, for clients: curl --cacert, redis-cli --cacert, browsers
-
-Anybody with FILE can be a member of the cluster, and may do everything: keep it as you keep a password.
-To change keys without downtime: rotate, copy FILE to all nodes, and send each node SIGHUP. Give clients the new certificates. When
-tidelock doctor --cluster-key FILE finds no node with other keys: retire, copy, and SIGHUP again.
-Reopen an embedded node instead, because SIGHUP would end its program.]],
+  forms = {
+    { 'tidelock key new FILE', 'make a key. Copy FILE to all nodes, and start them with --key FILE' },
+    { 'tidelock key rotate FILE', 'add a new key; the old one stays' },
+    { 'tidelock key retire FILE', 'remove the oldest key' },
+    { 'tidelock key cert FILE', 'print the certificates, for clients: curl --cacert, redis-cli --cacert, browsers' },
+  },
+  paragraphs = { [[Anybody with FILE can be a member of the cluster, and may do everything: keep it as you keep a password. To change keys
+    without downtime: rotate, copy FILE to all nodes, and send each node SIGHUP. Give clients the new certificates. When tidelock doctor
+    --cluster-key FILE finds no node with other keys: retire, copy, and SIGHUP again. Reopen an embedded node instead, because SIGHUP would end
+    its program.]] },
   options = {},
 }
 

@@ -39,19 +39,17 @@ end
 
 return {
   summary = 'explore Raft in a browser, with lessons and a cluster to break', part = 'Tools', pages = 'lab simulator',
-  usage = [[
-tidelock lab [FILE.txt...]
-
-  tidelock lab                 prints an address; open it in a browser
-  tidelock lab mine.txt        with a scenario of your own as the first lesson; reload the page after you change the file
-
-Serves the lab to this machine until Ctrl-C. It needs no cluster: the page runs the core itself, as WebAssembly.
-
-  --port N   the port on 127.0.0.1 (7300, or the next lower one that is free)
-  --json     print the address as {"url":...}
-
-exit codes: 0 ended by Ctrl-C, 2 usage, 75 the port is in use, 78 a file is invalid, or this binary was built without the lab]],
-  options = { port = 'value', json = 'flag' },
+  forms = { { 'tidelock lab [FILE.txt...]' } },
+  examples = {
+    { 'tidelock lab', 'prints an address; open it in a browser' },
+    { 'tidelock lab mine.txt', 'with a scenario of your own as the first lesson; reload the page after you change the file' },
+  },
+  paragraphs = { 'Serves the lab to this machine until Ctrl-C. It needs no cluster: the page runs the core itself, as WebAssembly.' },
+  options = {
+    { '--port N', 'the port on 127.0.0.1 (7300, or the next lower one that is free)' },
+    { '--json', 'print the address as {"url":...}' },
+  },
+  exits = '0 ended by Ctrl-C, 2 usage, 75 the port is in use, 78 a file is invalid, or this binary was built without the lab',
   run = function(options, files, cli)
     local wanted = cli.number(options, 'port', 1, 65535)
     if not pages.web '/page/lab.wasm' then cli.stop(78, 'this tidelock was built without the lab; in its source, type: make lab') end

@@ -1,21 +1,17 @@
 -- cli/limits.lua: shows or changes the replicated limits.
-local node, wire = require 'tidelock.node', require 'tidelock.wire'
+local node, wire, common = require 'tidelock.node', require 'tidelock.wire', require 'cli.common_options'
 local call, sorted = require 'cli.call', require 'internal.names'.sorted
 
 local limits = {
   summary = 'show or change the replicated limits', part = 'Operate', pages = 'limits',
-  usage = [=[
-tidelock limits [NAME [VALUE]]
-
-  tidelock limits                     all of them
-  tidelock limits quota               this one
-  tidelock limits quota 1GiB          services may keep this much; prints the old value
-
-A change is an entry of the log, and applies to all nodes. If a value is out of range, the error names the range.
-
-  --timeout TIME  give up after this long (5s)
-  --json          {"ok":value,"index":n} or {"error":{...}}; of a change, value is the old one]=],
-  options = { to = 'value', timeout = 'value', json = 'flag' },
+  forms = { { 'tidelock limits [NAME [VALUE]]' } },
+  examples = {
+    { 'tidelock limits', 'show all limits' },
+    { 'tidelock limits quota', 'show one' },
+    { 'tidelock limits quota 1GiB', 'services may keep this much; prints the old value' },
+  },
+  paragraphs = { 'A change is an entry of the log, and applies to all nodes. If a value is out of range, the error names the range.' },
+  options = { common.to(), common.timeout '5s', common.json 'for a change, value is the old one' },
 }
 
 -- Returns one limit of all, packed.

@@ -1,6 +1,6 @@
 -- cli/log.lua: reads a node's log.
 local escape, node, wire = require 'internal.escape', require 'tidelock.node', require 'tidelock.wire'
-local log_walk = require 'internal.log_walk'
+local log_walk, common = require 'internal.log_walk', require 'cli.common_options'
 
 local log = {}
 
@@ -167,25 +167,26 @@ end
 local command = {
   describe = log.describe, cut = log.cut, line = log.line, json = log.json, packed_json = log.packed_json,
   summary = "print, verify or replay a node's log", part = 'Operate', pages = 'disks trials',
-  usage = [[
-tidelock log cat DIR       its entries, one a line, and the snapshots beside it
-tidelock log verify DIR    every checksum and number, of the snapshots too; exit 1 with file and offset if something is damaged
-tidelock log replay DIR    applies the entries after the newest snapshot again, and prints their answers
-tidelock log replay [DIR] --without INDEX
-                           says what would differ if that command had never come; without DIR, it reads the running cluster's log
-
-The node of DIR may run meanwhile.
-
-  tidelock log replay data1 --with kv=examples/kv_v2.lua
-  tidelock log replay --without 4711
-
-  --with [MOUNT=]FILE      replay: applies the entries with this code in place of the mount's, too, and prints the commands whose
-                           answers differ, then the rows and timers that differ in the end; exit 1 if any answers differ
-  --without INDEX          replay: applies the later entries without this command or batch, too, and prints the answers, rows, timers
-                           and code that differ; exit 1 if there are any, 5 if the past does not reach that far
-  --to H:P,...             with --without: nodes to ask (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
-  --json                   cat, replay: print entries and answers whole, one JSON object a line]],
-  options = { json = 'flag', with = 'many', without = 'many', to = 'value' },
+  forms = {
+    { 'tidelock log cat DIR', 'print its entries, one a line, and the snapshots beside it' },
+    { 'tidelock log verify DIR', 'check every checksum and number, of the snapshots too; exit 1 with file and offset if something is damaged' },
+    { 'tidelock log replay DIR', 'apply the entries after the newest snapshot again, and print their answers' },
+    { 'tidelock log replay [DIR] --without INDEX', [[say what would differ if that command had never come; without DIR, read the running
+      cluster's log]] },
+  },
+  examples = {
+    { 'tidelock log replay data1 --with kv=examples/kv_v2.lua', 'compare a new version with the deployed one' },
+    { 'tidelock log replay --without 4711', 'show what entry 4711 has caused' },
+  },
+  paragraphs = { 'The node of DIR may run meanwhile.' },
+  options = {
+    { '--with [MOUNT=]FILE', [[replay: applies the entries with this code in place of the mount's, too, and prints the commands whose answers
+      differ, then the rows and timers that differ in the end; exit 1 if any answers differ]], many = true, once = true },
+    { '--without INDEX', [[replay: applies the later entries without this command or batch, too, and prints the answers, rows, timers and code
+      that differ; exit 1 if there are any, 5 if the archive does not reach that far]], many = true, once = true },
+    common.to 'with --without: nodes to ask',
+    { '--json', 'cat, replay: print entries and answers whole, one JSON object a line' },
+  },
   run = function(options, words, cli)
     local what, dir = words[1], words[2]
     for _, name in ipairs { 'with', 'without' } do

@@ -1,8 +1,7 @@
 -- cli/main.lua: finds the subcommand, reads its options, and turns failures into exit codes.
 --
--- A subcommand is a file beside this one that returns { summary, usage, options = { name = 'value'|'flag'|'many' }, run },
--- with its `part` of the manual ('Start' has the everyday commands) and the `pages` that explain it, the most useful first.
-local manual, node = require 'cli.manual', require 'tidelock.node'
+-- A subcommand is a file beside this one that returns a cli.Command (cli/declaration.lua).
+local declaration, manual, node = require 'cli.declaration', require 'cli.manual', require 'tidelock.node'
 
 -- Names from other programs, and the commands that do the same here.
 local elsewhere = { get = 'query', put = 'call', set = 'call', member = 'members', endpoint = 'status',
@@ -82,12 +81,11 @@ end
 -- Reads options: --name value, --name=value, flags. Options may be anywhere before `--`.
 function cli.parse(command, words)
   local options, rest, at, plain = {}, {}, 1, false
-  local known = command.options or {}
-  if known.to then
-    for _, name in ipairs(shell.CONNECTION_OPTIONS) do known[name] = 'value' end
-  end
+  local known, rows = declaration.index(command.options)
+  local long = {}
+  for name, row in pairs(rows) do if row.short then long[row.short] = '--' .. name end end
   while words[at] do
-    local word = not plain and (command.short or {})[words[at]] or words[at]
+    local word = not plain and long[words[at]] or words[at]
     local name, value = word:match('^%-%-([^=]*)=?(.*)$')
     if plain or not name or word == '--' then
       if word == '-h' and not plain then options.help = true elseif word == '--' and not plain then plain = true
@@ -122,6 +120,12 @@ function cli.parse(command, words)
     at = at + 1
   end
   return options, rest
+end
+
+-- Answers --help, and returns the exit code.
+function cli.print_help(command)
+  io.stdout:write(require 'cli.help'.of(command.name))
+  return 0
 end
 
 --- Reads an option with the parser of src/base/quantity.h, or ends the command.
@@ -234,12 +238,10 @@ local function run(words)
   if RUNS_SERVICES:find(' ' .. word .. ' ', 1, true) then cli.check_luajit() end
   if command.raw then return command.run(words, cli) end
   local options, rest = cli.parse(command, words)
-  if command.options.to then cli.encrypt(options) end
-  if options.help then
-    io.stdout:write(require('cli.help').of(command.name))
-    return 0
-  end
-  if command.options.to then options.timeout = cli.timeout(options) end
+  local connects = declaration.index(command.options).to
+  if connects then cli.encrypt(options) end
+  if options.help then return cli.print_help(command) end
+  if connects then options.timeout = cli.timeout(options) end
   return command.run(options, rest, cli) or 0
 end
 

@@ -1,36 +1,35 @@
 -- cli/members.lua: lists the members, and changes them: sends one request and waits for the decision to take effect.
 local wire, client, sys = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.sys'
-local call, status, text = require 'cli.call', require 'cli.status', require 'cli.members_text'
+local call, status, text, common = require 'cli.call', require 'cli.status', require 'cli.members_text', require 'cli.common_options'
 local membership, join_options, shell = require 'internal.members', require 'cli.join_options', require 'internal.shell'
 
 local members = {
   summary = 'list, add, promote and remove members', part = 'Operate', pages = 'members policies',
-  usage = [[
-tidelock members [CHANGE...] [--force]
-tidelock members history
-
-  tidelock members                              all members: which vote, do not answer, lag
-  tidelock members add 4=127.0.0.1:7304         node 4 may join: prints the line that starts it
-  tidelock members promote 4                    it votes, as soon as it has joined and caught up
-  tidelock members demote 2                     it stays, and votes no more
-  tidelock members remove 2                     it is no longer a member; its node ends
-  tidelock members replace 3 5=127.0.0.1:7305   node 5 joins in its place, and takes it when it has caught up
-  tidelock members address 2=127.0.0.1:7312     where the others find it from now on
-  tidelock members promote 4 demote 2           several at once are one change
-  tidelock members history                      what was decided, by whom, and why
-
-The command waits until the change is done, for at most --timeout. If a policy is deployed (deploy --policy), it may refuse the
-change. --force skips the policy, and lets a node vote that has not caught up; the history records it.
-
-  --why TEXT      the reason, for the history
-  --expect ID     only if this is the current configuration (members --json shows it)
-  --no-wait       wait neither for a node that has yet to join, nor until the change is done
-  --force         skip the policy, and the check that a node has caught up
-  --read LEVEL    of a list or the history: linearizable (default), lease, or stale, which needs no leader
-  --timeout TIME  give up after this long (30s; a list or the history: 5s)
-  --json          {"ok":value,"index":n} or {"error":{...}}; of a list: the members as the log has them]],
-  options = { to = 'value', timeout = 'value', json = 'flag', force = 'flag', why = 'value', expect = 'value', read = 'value',
-    ['no-wait'] = 'flag' },
+  forms = {
+    { 'tidelock members', 'list the members: which vote, do not answer, or lag' },
+    { 'tidelock members add ID=H:P', 'let the node join, and print the line that starts it' },
+    { 'tidelock members promote ID', 'let it vote, as soon as it has joined and caught up' },
+    { 'tidelock members demote ID', 'it stays a member, but no longer votes' },
+    { 'tidelock members remove ID', 'it is no longer a member, and its node stops' },
+    { 'tidelock members replace OLD ID=H:P', 'the node joins, and takes the place of OLD when it has caught up' },
+    { 'tidelock members address ID=H:P', 'change the address at which the others find it' },
+    { 'tidelock members history', 'list what was decided, by whom, and why' },
+  },
+  examples = {
+    { 'tidelock members add 4=127.0.0.1:7304', 'node 4 may join' },
+    { 'tidelock members replace 3 5=127.0.0.1:7305', 'node 5 replaces node 3' },
+    { 'tidelock members promote 4 demote 2', 'several at once are one change' },
+  },
+  paragraphs = { [[The command waits until the change is done, for at most --timeout. If a policy is deployed (deploy --policy), it may refuse
+    the change. --force skips the policy, and lets a node vote that has not caught up; the history records it.]] },
+  options = {
+    { '--why TEXT', 'the reason, for the history' },
+    { '--expect ID', 'only if this is the current configuration (members --json shows it)' },
+    { '--no-wait', 'wait neither for a node that has yet to join, nor until the change is done' },
+    { '--force', 'skip the policy, and the check that a node has caught up' },
+    common.read 'a list or the history', common.to(), common.timeout '30s; a list or the history: 5s',
+    common.json 'a list has the members as the log has them',
+  },
 }
 
 local TELL_MS, ASK_MS = 5000, 1000

@@ -246,19 +246,24 @@ end
 
 return {
   summary = 'create a service with a spec, a scenario and types', part = 'Start', pages = 'tutorial services testing',
-  usage = 'tidelock new NAME [--from SERVICE | --web | --policy | --format] [--dir DIR]\n\n'
-    .. 'Writes NAME.lua, a module with a workload and an invariant for the simulator, NAME_spec.lua,\n'
-    .. 'NAME_scenario.lua, a script that drives a cluster of it, and NAME_types.lua, types for your editor (tidelock help types).\n'
-    .. 'Exit 6 if one of them is there. It adds tidelock_types.lua and .luarc.json for lua-language-server, unless they exist.\n\n'
-    .. '  tidelock new stock && tidelock test stock_spec.lua && tidelock sim stock_scenario.lua && tidelock dev stock.lua\n'
-    .. '  tidelock new jobs --from queue\n\n'
-    .. '  --from SERVICE   begin with a service that comes with tidelock, and with its spec:\n'
-    .. '                   ' .. table.concat(from.names, ' ') .. '\n'
-    .. '  --web            also write NAME.html, a live page. tidelock dev NAME.lua serves it, and it reloads when you save it\n'
-    .. '  --policy         write a membership policy and its spec instead of a service (tidelock help policies)\n'
-    .. '  --format         write a snapshot format and its spec instead of a service (tidelock help snapshots)\n'
-    .. '  --dir DIR        write the files there (.)',
-  options = { dir = 'value', from = 'value', web = 'flag', policy = 'flag', format = 'flag' },
+  forms = { { 'tidelock new NAME [--from SERVICE | --web | --policy | --format] [--dir DIR]' } },
+  examples = {
+    { 'tidelock new stock', 'create a service, test it, simulate it, and run it' },
+    { 'tidelock test stock_spec.lua' },
+    { 'tidelock sim stock_scenario.lua' },
+    { 'tidelock dev stock.lua' },
+    { 'tidelock new jobs --from queue', 'begin with a copy of the service queue' },
+  },
+  paragraphs = { [[Writes NAME.lua, a module with a workload and an invariant for the simulator, NAME_spec.lua, NAME_scenario.lua, a script that
+    drives a cluster of it, and NAME_types.lua, types for your editor (tidelock help types). Exit 6 if one of them exists. It adds
+    tidelock_types.lua and .luarc.json for lua-language-server, unless they exist.]] },
+  options = {
+    { '--from SERVICE', 'begin with a service that comes with tidelock, and with its spec: ' .. table.concat(from.names, ' ') },
+    { '--web', 'also write NAME.html, a live page. tidelock dev NAME.lua serves it, and it reloads when you save it' },
+    { '--policy', 'write a membership policy and its spec instead of a service (tidelock help policies)' },
+    { '--format', 'write a snapshot format and its spec instead of a service (tidelock help snapshots)' },
+    { '--dir DIR', 'write the files there (.)' },
+  },
   run = function(options, words, cli)
     local name = words[1]
     if #words ~= 1 or not name:match('^[a-z][a-z0-9_]*$') or #name > 48 then

@@ -1,4 +1,4 @@
--- cli/page.lua: formats a page of the manual (Markdown) as plain text for a terminal.
+-- cli/page.lua: formats the help of commands, and the pages of the manual (Markdown), as plain text for a terminal.
 local page = {}
 
 local WIDTH = tonumber(os.getenv 'COLUMNS' or '') or require 'tidelock.sys'.isatty(1) and require 'tidelock.terminal'.columns() or 110
@@ -29,39 +29,50 @@ local function wrap(text, width)
   return lines
 end
 
--- Wraps a line and its continuations, unless they fit. The text keeps its column: after a bullet, or after the gap that follows a
--- flag or an example. If that column is far to the right, the text begins on the next line.
-local function reflow(block, out)
-  local fits, text = true, table.concat(block, ' ')
-  for _, line in ipairs(block) do fits = fits and wide(line) <= WIDTH end
-  if fits then out[#out + 1] = table.concat(block, '\n') return end
-  local head = block[1]:match '^ *[-*] ' or block[1]:match '^%d+%. ' or block[1]:match '^ *%S.-   *' or block[1]:match '^ *'
-  text = text:sub(#head + 1)
-  if wide(head) > WIDTH / 2 then
-    reflow({ head:match '^(.-) *$' }, out)
-    head = (' '):rep(8)
-  end
-  out[#out + 1] = head .. table.concat(wrap(text, WIDTH - wide(head)), '\n' .. (' '):rep(wide(head)))
+local function pad(text, width) return text .. (' '):rep(width - wide(text)) end
+
+--- Wraps text to the width of the terminal.
+---@param text string
+---@param head? string begins the first line; the others are indented as far, or by `indent`
+---@param indent? integer
+---@return string lines each ends with a newline
+function page.paragraph(text, head, indent)
+  indent = indent or wide(head or '')
+  return (head or '') .. table.concat(wrap(text, WIDTH - indent), '\n' .. (' '):rep(indent)) .. '\n'
 end
 
---- Wraps the help of a command, or the prose of a page, to the width of the terminal.
----@param text string ends with a newline
+--- Formats terms with their explanations in two columns. The explanation of a term that is too wide begins on the next line.
+---@param rows cli.Row[]
+---@param margin string
+---@param share number of the terminal's width that the first column may take
 ---@return string
-function page.fit(text)
-  local out, block = {}, {}
-  for line in (text .. '\n'):gmatch '([^\n]*)\n' do
-    local first, indent = block[1] or '', #line:match '^ *'
-    local is_item = first:find '^ *[-*] ' or first:find '^%d+%. '
-    local is_prose = indent == 0 and first:find '^%S' and not is_item and not first:find '^tidelock %l+ [%u[-]'
-      and not line:find '^[-*=] ' and not line:find '^%d+%. ' and not line:find '^tidelock %l+ [%u[-]'
-    local continues = first ~= '' and line ~= '' and (is_prose or indent > (is_item and 0 or 6) and not line:find '^ *[-*] ')
-    if block[1] and not continues then
-      reflow(block, out)
-      block = {}
-    end
-    block[#block + 1] = line
+function page.rows(rows, margin, share)
+  local column, out = 8, {}
+  for _, row in ipairs(rows) do
+    local needed = wide(margin .. row[1]) + 2
+    if row[2] and needed <= WIDTH * share then column = math.max(column, needed) end
   end
-  return table.concat(out, '\n') .. '\n'
+  for i, row in ipairs(rows) do
+    local is_beside = row[2] and wide(margin .. row[1]) + 2 <= column
+    local term = wide(margin .. row[1]) <= WIDTH and margin .. row[1] .. '\n' or page.paragraph(row[1], margin, #margin + 4)
+    out[i] = (is_beside and '' or term) .. (row[2] and page.paragraph(row[2], pad(is_beside and margin .. row[1] or '', column)) or '')
+  end
+  return table.concat(out)
+end
+
+--- Formats examples so that they can be pasted: a command is never wrapped, and its explanation is a comment. The comments stand beside the
+--- commands if all fit there, and otherwise above them.
+---@param rows cli.Row[]
+---@return string
+function page.examples(rows)
+  local column, longest, out = 0, 0, {}
+  for _, row in ipairs(rows) do column, longest = math.max(column, wide(row[1])), math.max(longest, wide(row[2] or '')) end
+  for i, row in ipairs(rows) do
+    if not row[2] then out[i] = ('  %s\n'):format(row[1])
+    elseif column + longest + #'    # ' <= WIDTH then out[i] = ('  %s  # %s\n'):format(pad(row[1], column), row[2])
+    else out[i] = ('%s  # %s\n  %s\n'):format(i > 1 and '\n' or '', table.concat(wrap(row[2], WIDTH - #'  # '), '\n  # '), row[1]) end
+  end
+  return table.concat(out)
 end
 
 local function cells_of(row)
@@ -98,14 +109,13 @@ local function table_text(rows, out)
     end
     for at = 1, height do
       local line = {}
-      for i = 1, #row do
-        local text = wrapped[i][at] or ''
-        line[i] = text .. (' '):rep(widths[i] - wide(text))
-      end
+      for i = 1, #row do line[i] = pad(wrapped[i][at] or '', widths[i]) end
       out[#out + 1] = ('  ' .. table.concat(line, '  ')):gsub('%s+$', '')
     end
   end
 end
+
+local function bullet(line) return line:match '^ *[-*] ' or line:match '^%d+%. ' end
 
 -- Formats the Markdown of lua/help as text.
 ---@param markdown string
@@ -114,16 +124,22 @@ function page.text(markdown)
   local out, rows, prose, code = {}, {}, {}, false
   local function flush()
     if #rows > 0 then table_text(rows, out) end
-    if #prose > 0 then out[#out + 1] = page.fit(table.concat(prose, '\n') .. '\n'):sub(1, -2) end
+    if #prose > 0 then
+      local text = table.concat(prose, ' ')
+      local head = bullet(text) or text:match '^ *'
+      out[#out + 1] = page.paragraph(plain(text:sub(#head + 1)), head):sub(1, -2)
+    end
     rows, prose = {}, {}
   end
   for line in markdown:gmatch('([^\n]*)\n') do
-    if #prose > 0 and line:find '^[`|#]' and not line:find '^`[^`]' or #rows > 0 and not line:find '^|' then flush() end
-    if line:find('^```') then code = not code
+    local ends_prose = line == '' or line:find '^[|#]' or line:find '^ *```' or bullet(line)
+    if #prose > 0 and ends_prose or #rows > 0 and not line:find '^|' then flush() end
+    if line:find('^ *```') then code = not code
     elseif code then out[#out + 1] = line == '' and '' or '    ' .. line
+    elseif line == '' or #prose == 0 and line:find '^    ' then out[#out + 1] = line -- an indented block is code, too
     elseif line:find('^|') then
       if not line:find('^|[%s|:-]+$') then rows[#rows + 1] = cells_of(line) end
-    elseif not line:find '^#+ ' then prose[#prose + 1] = plain(line)
+    elseif not line:find '^#+ ' then prose[#prose + 1] = line
     else
       local level, title = line:match('^(#+) (.*)')
       out[#out + 1] = plain(title)

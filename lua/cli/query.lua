@@ -2,21 +2,20 @@
 local call, reasons = require 'cli.call', require 'internal.reasons'
 
 local query = {
-  summary = 'run a read-only query of a service', part = 'Start', pages = 'calling consistency sessions',
-  usage = (call.usage:gsub('tidelock call MOUNT.*$', '')) .. [[
-tidelock query MOUNT.NAME ARG...
-
-  tidelock query kv.get colour
-  tidelock query kv.get colour --read stale          what the asked node has applied
-  tidelock query --live kv.get colour                the answer now, and again whenever it changes, until Ctrl-C
-
-  --live   before the name: print the answer now, and again whenever it changes
-
-If the node fails, a live query goes on at another one, and prints no answer twice. Between two prints the answer may have changed several
-times. It ends if the arguments are not those that the query declares. The other options are those of tidelock call.]],
-  raw = true,
+  summary = 'run a read-only query of a service', part = 'Start', pages = 'calling consistency sessions', raw = true,
+  forms = { { 'tidelock query MOUNT.NAME ARG...' } },
+  examples = {
+    { 'tidelock query kv.get colour', 'run the query get of the service kv' },
+    { 'tidelock query kv.get colour --read stale', 'what the asked node has applied' },
+    { 'tidelock query --live kv.get colour', 'the answer now, and again whenever it changes, until Ctrl-C' },
+  },
+  paragraphs = { [[If the node fails, a live query continues at another one, and prints no answer twice. Between two prints the answer may have
+    changed several times. It ends if the arguments are not those that the query declares. Arguments and options are written as for tidelock
+    call.]] },
+  options = { { '--live', 'before the name: print the answer now, and again whenever it changes' } },
   run = function(words, cli) return call.go(words, cli, true) end,
 }
+for _, row in ipairs(call.options) do query.options[#query.options + 1] = not row.writes and row or nil end
 
 -- Prints the answers of a live query. -> exit status, once it cannot go on, or if its arguments are refused at once
 function query.follow(c, name, packed, options, cli)

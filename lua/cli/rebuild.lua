@@ -1,18 +1,13 @@
 -- cli/rebuild.lua: makes a node drop its state and take the leader's.
 local call, snapshot, status, reasons = require 'cli.call', require 'cli.snapshot', require 'cli.status', require 'internal.reasons'
+local common = require 'cli.common_options'
 
 local rebuild = {
   summary = "replace the state of a parked node with the leader's", part = 'Operate', pages = 'consistency',
-  usage = [[
-tidelock rebuild ID [--to H:P,...]
-
-Node ID parks, if it has not yet. It replaces its state with a snapshot of the leader, which takes a new one if necessary, and applies its
-own log from there. Its log, its vote and its snapshots stay. Prints {"index":n}, the last entry of that snapshot.
-
-  --to H:P,...     any node (or TIDELOCK_TO)
-  --timeout TIME   wait no longer than this (10m); the rebuild continues without you
-  --json           {"ok":value,"index":n} or {"error":{...}}]],
-  options = { to = 'value', timeout = 'value', json = 'flag' },
+  forms = { { 'tidelock rebuild ID [--to H:P,...]' } },
+  paragraphs = { [[Node ID parks, if it has not yet. It replaces its state with a snapshot of the leader, which takes a new one if necessary,
+    and applies its own log from there. Its log, its vote and its snapshots stay. Prints {"index":n}, the last entry of that snapshot.]] },
+  options = { common.to 'any node', common.timeout('10m', 'stop waiting after this long; the rebuild continues'), common.json() },
 }
 
 -- How long the command waits for the others. A node that has just started, or has just been rebuilt, is missed for a second or two.

@@ -1,32 +1,30 @@
 -- cli/recover.lua: turns a stopped node's directory into a cluster of one node, when the others are lost for good.
 local files, sys, wire = require 'tidelock.files', require 'tidelock.sys', require 'tidelock.wire'
-local restore = require 'cli.restore'
+local restore, common = require 'cli.restore', require 'cli.common_options'
 
 local recover = {
   summary = 'make one node a new cluster after losing the majority', part = 'Operate', pages = 'disks snapshots',
-  usage = [[
-tidelock recover --data DIR --force-new-cluster [--drop-damaged] [--listen H:P]
-
-Use this if a majority of the nodes is lost for good, with their disks. The node becomes a new cluster of one. It keeps its snapshot and its
-whole log, including entries that were never committed. Entries that only other nodes had are lost, so choose the node with the longest
-intact log (tidelock status, or tidelock log verify). Never start another node of the old cluster again.
-
-A node repairs a damaged log by itself if another node has the entry, so first let all nodes run together (tidelock help disks). If no node
-has the entry, add --drop-damaged, which discards the first damaged or missing entry and all later ones. Without that option, recover
-reports how far a damaged log is intact, and changes nothing.
-
-The old files stay, under names that begin with before-recover. After a crash, run the same command again.
-
-  --data DIR             the directory of the stopped node
-  --force-new-cluster    required: confirms that you abandon the old cluster
-  --drop-damaged         discard the first damaged or missing entry, and all later ones
-  --ignore-seals         accept a replay that differs from what the cluster acknowledged (tidelock help consistency)
-  --written-on SYSTEM    debian12 or debian13: where 0.3.0 or older wrote the log, if recover asks (tidelock help upgrading)
-  --listen H:P           the node's new address, if it changes
-  --yes                  do not ask for confirmation (without a terminal, recover never asks)
-  --json                 what was recovered, as JSON]],
-  options = { data = 'value', ['force-new-cluster'] = 'flag', ['drop-damaged'] = 'flag', listen = 'value', yes = 'flag', json = 'flag',
-    ['ignore-seals'] = 'flag', ['written-on'] = 'value' },
+  forms = { { 'tidelock recover --data DIR --force-new-cluster [--drop-damaged] [--listen H:P]' } },
+  paragraphs = {
+    [[Use this if a majority of the nodes is lost for good, with their disks. The node becomes a new cluster of one. It keeps its snapshot and
+      its whole log, including entries that were never committed. Entries that only other nodes had are lost, so choose the node with the
+      longest intact log (tidelock status, or tidelock log verify). Never start another node of the old cluster again.]],
+    [[A node repairs a damaged log by itself if another node has the entry, so first let all nodes run together (tidelock help disks). If no
+      node has the entry, add --drop-damaged, which discards the first damaged or missing entry and all later ones. Without that option, recover
+      reports how far a damaged log is intact, and changes nothing.]],
+    'The old files stay, under names that begin with before-recover. After a crash, run the same command again.',
+  },
+  options = {
+    { '--data DIR', 'the directory of the stopped node' },
+    { '--force-new-cluster', 'required: confirms that you abandon the old cluster' },
+    { '--drop-damaged', 'discard the first damaged or missing entry, and all later ones' },
+    { '--ignore-seals', 'accept a replay that differs from what the cluster acknowledged (tidelock help consistency)' },
+    { '--written-on SYSTEM', [[debian12 or debian13: the system on which the log was written, if recover asks (tidelock help
+      upgrading)]], values = 'debian12 debian13' },
+    { '--listen H:P', "the node's new address, if it changes" },
+    common.YES,
+    { '--json', 'print what was recovered as JSON' },
+  },
 }
 
 local function confirm(cli)

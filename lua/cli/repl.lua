@@ -1,25 +1,21 @@
 -- cli/repl.lua: the console (cli/console.lua) on a running cluster.
 local call, client, console = require 'cli.call', require 'tidelock.client', require 'cli.console'
-local terminal, wire = require 'tidelock.terminal', require 'tidelock.wire'
+local terminal, wire, common = require 'tidelock.terminal', require 'tidelock.wire', require 'cli.common_options'
 
 local repl = {
-  summary = 'open a console to call services and browse their rows', part = 'Start', pages = 'console calling',
-  usage = [[
-tidelock repl
-
-  tidelock repl                                      type lines; Tab completes, `help` explains, Ctrl-D ends
-  tidelock repl -e 'kv.set colour teal' -e 'rows kv.rows'
-  tidelock repl --stop-on-error < lines.txt
-
-]] .. console.OPTIONS .. [[
-
-  --read LEVEL         of queries and rows: linearizable (default), lease or stale
-  --to H:P,...   --timeout TIME (5s, for each line)
-
-A line is MOUNT.NAME ARG..., as for tidelock call, or begins with a word: row, rows, more, services, help, quit. With -e or a pipe the exit
-code is that of the first line that failed; it is 4 if the outcome of any command is unknown.]],
-  options = { ['stop-on-error'] = 'flag', json = 'flag', read = 'value', to = 'value', timeout = 'value' },
-  raw = true,
+  summary = 'open a console to call services and browse their rows', part = 'Start', pages = 'console calling', raw = true,
+  forms = { { 'tidelock repl' } },
+  examples = {
+    { 'tidelock repl', 'type lines; Tab completes, `help` explains, Ctrl-D ends' },
+    { "tidelock repl -e 'kv.set colour teal' -e 'rows kv.rows'", 'run two lines' },
+    { 'tidelock repl --stop-on-error < lines.txt', 'run the lines of a file' },
+  },
+  paragraphs = { [[A line is MOUNT.NAME ARG..., as for tidelock call, or begins with a word: row, rows, more, services, help, quit. With -e or a
+    pipe the exit code is that of the first line that failed; it is 4 if the outcome of any command is unknown.]] },
+  options = {
+    console.EVAL, console.STOP_ON_ERROR, console.JSON, common.read 'queries and rows', common.to(),
+    common.timeout('5s', 'give up on a line after this long'),
+  },
 }
 
 local QUICK_MS = 1000
@@ -41,7 +37,7 @@ local function connect(to, usual_ms, cli)
 end
 
 function repl.run(list, cli)
-  local options, words = console.parse('repl', list, repl.options)
+  local options, words = console.parse(repl, list)
   if not options then return 0 end
   if words[1] then cli.stop(2, "repl takes no arguments; pass a line with -e: tidelock repl -e 'kv.get colour'") end
   local to = call.addresses(options)

@@ -4,28 +4,27 @@ local start, token = require 'cli.start', require 'cli.token'
 
 local restore = {
   summary = 'create a data directory for a new cluster from a backup', part = 'Operate', pages = 'snapshots',
-  usage = [[
-tidelock restore FILE --data DIR [--format F] [--drop-tokens | --drop-token NAME... | --keep-tokens]
-
-Run it once for each node of the new cluster, always with the same file. Then start each node:
-
-  tidelock restore kv.snapshot --data data1                (and data2, data3)
-  tidelock start --id 1 --data data1 --listen 127.0.0.1:7301 --cluster 1=127.0.0.1:7301,2=...,3=...
-
-restore reads the whole file and compares its digest before it writes anything. The file contains the services, so start needs no
---machine. Nodes refuse each other if their directories come from different files. The new cluster has its own id, and its entries
-begin 4294967296 after those of the old one.
-
-The tokens in the file are valid again, even those that were revoked after the backup. restore lists them, and at a terminal it asks
-whether to drop them. Make the same choice for every directory.
-
-  --data DIR          an empty directory, or one that does not exist yet
-  --format F          read the file with this Lua module instead of the format in the file
-  --drop-tokens       drop all tokens; the row anonymous stays
-  --drop-token NAME   drop this token. May be given more than once
-  --keep-tokens       keep all tokens, and do not ask
-  --json              what was restored, as JSON]],
-  options = { data = 'value', format = 'value', json = 'flag', ['drop-tokens'] = 'flag', ['drop-token'] = 'many', ['keep-tokens'] = 'flag' },
+  forms = { { 'tidelock restore FILE --data DIR [OPTION...]' } },
+  examples = {
+    { 'tidelock restore kv.snapshot --data data1', 'restore node 1 of three, and start it; do the same for the others' },
+    { 'tidelock start --id 1 --data data1 --listen 127.0.0.1:7301 --cluster 1=127.0.0.1:7301,2=127.0.0.1:7302,3=127.0.0.1:7303' },
+  },
+  paragraphs = {
+    'Run it once for each node of the new cluster, always with the same file. Then start each node.',
+    [[restore reads the whole file and compares its digest before it writes anything. The file contains the services, so start needs no
+      --machine. Nodes refuse each other if their directories come from different files. The new cluster has its own id, and its entries begin
+      4294967296 after those of the old one.]],
+    [[The tokens in the file are valid again, even those that were revoked after the backup. restore lists them, and at a terminal it asks
+      whether to drop them. Make the same choice for every directory.]],
+  },
+  options = {
+    { '--data DIR', 'an empty directory, or one that does not exist yet' },
+    { '--format F', 'read the file with this Lua module instead of the format in the file' },
+    { '--drop-tokens', 'drop all tokens; the row anonymous stays' },
+    { '--drop-token NAME', 'drop this token', many = true },
+    { '--keep-tokens', 'keep all tokens, and do not ask' },
+    { '--json', 'print what was restored as JSON' },
+  },
 }
 
 -- 6: the target exists; 5: the file does not exist; 78: the directory is in use; 1: other errors of the file or the disk.

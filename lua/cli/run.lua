@@ -3,28 +3,26 @@ local sys, setting, sim_script = require 'tidelock.sys', require 'tools.cluster.
 local audience = require 'cli.audience'
 
 local run = {
-  summary = 'run a Lua script that uses the modules tidelock.*', part = 'Tools', pages = 'scripts demos',
-  usage = [=[
-tidelock run [--mode live|sim] [--seed N] [--nodes N] FILE [--show[=PORT]] ARG...
-tidelock run [--mode ...] -e CODE
-
-  tidelock run examples/demos/failover.lua                three real processes
-  tidelock run --mode sim examples/demos/failover.lua     the same script on virtual time: one seed fixes everything
-  tidelock run examples/demos/failover.lua --show         follow it in a browser
-
-  --mode live|sim    whether cluster{...} starts real processes or simulates them, whatever the script says
-  --seed N           the seed of the simulation; in mode live, of math.random
-  --nodes N          how many nodes cluster{...} opens
-  --show[=PORT]      serve a page that follows the script, on 127.0.0.1 (7400, or any free port). The script begins when a browser connects
-                     or you press Enter. It may also follow FILE, unless -- precedes it or the script has a string '--show'
-
-In mode sim, a script can use the libraries of a service, print, io.write, and require for files beside it and the modules that
-tidelock help scripts lists. It has nothing else, because a seed must fix all that it does. If a script that was started without --mode
-calls cluster{ mode = 'sim' }, it starts again from its beginning, on virtual time.]=],
-  raw = true,
+  summary = 'run a Lua script that uses the modules tidelock.*', part = 'Tools', pages = 'scripts demos', raw = true,
+  forms = { { 'tidelock run [OPTION...] FILE [--show[=PORT]] ARG...' }, { 'tidelock run [OPTION...] -e CODE' } },
+  examples = {
+    { 'tidelock run examples/demos/failover.lua', 'three real processes' },
+    { 'tidelock run --mode sim examples/demos/failover.lua', 'the same script on virtual time: one seed fixes everything' },
+    { 'tidelock run examples/demos/failover.lua --show', 'follow it in a browser' },
+  },
+  paragraphs = { [[In mode sim, a script can use the libraries of a service, print, io.write, and require for files beside it and the modules
+    that tidelock help scripts lists. It has nothing else, because a seed must fix all that it does. If a script that was started without --mode
+    calls cluster{ mode = 'sim' }, it starts again from its beginning, on virtual time.]] },
+  options = {
+    { '--mode live|sim', 'whether cluster{...} starts real processes or simulates them, whatever the script says' },
+    { '--seed N', 'the seed of the simulation; in mode live, of math.random' },
+    { '--nodes N', 'how many nodes cluster{...} opens' },
+    { '--show[=PORT]', [[serve a page that follows the script, on 127.0.0.1 (7400, or any free port). The script begins when a browser connects
+      or you press Enter. It may also follow FILE, unless -- precedes it or the script has a string '--show']] },
+  },
 }
 
-local options = { ['--mode'] = 'mode', ['--seed'] = 'seed', ['--nodes'] = 'nodes', ['--show'] = 'show' }
+local kinds = require 'cli.declaration'.index(run.options)
 
 -- Removes --show[=PORT] from a script's arguments, up to `--`. Returns its port, or '' if it has none; nil: it is not there.
 local function take_show(script)
@@ -41,11 +39,11 @@ local function read_options(words, cli)
   while words[1] and words[1]:sub(1, 2) == '--' and words[1] ~= '--help' do
     local name, value = words[1]:match('^(%-%-[%w-]+)=(.*)$')
     name = name or words[1]
-    if not options[name] then cli.stop(2, 'unknown option ', name, ' (tidelock help run)') end
+    if not kinds[name:sub(3)] then cli.stop(2, 'unknown option ', name, ' (tidelock help run)') end
     table.remove(words, 1)
-    value = value or name == '--show' and '' or table.remove(words, 1)
+    value = value or kinds[name:sub(3)] == 'flag' and '' or table.remove(words, 1)
     if not value then cli.stop(2, name, ' wants a value') end
-    read[options[name]] = value
+    read[name:sub(3)] = value
   end
   if read.mode and read.mode ~= 'live' and read.mode ~= 'sim' then cli.stop(2, '--mode ', read.mode, ': there are live and sim') end
   return read.mode, cli.number(read, 'seed', 0, 2^53 - 1), cli.number(read, 'nodes', 1, 9), read.show
@@ -143,10 +141,7 @@ end
 
 function run.run(words, cli)
   local mode, seed, nodes, shown = read_options(words, cli)
-  if words[1] == '--help' or words[1] == '-h' then
-    io.stdout:write(require('cli.help').of 'run')
-    return 0
-  end
+  if words[1] == '--help' or words[1] == '-h' then return cli.print_help(run) end
   local script = read_script(words, cli)
   shown = shown or take_show(script)
   script.seed, script.nodes, script.watchers = seed, nodes, audience.new()

@@ -289,80 +289,74 @@ local function run_seeds(sorted, options, cli)
   return (failed or #wrong > 0) and 1 or 0
 end
 
-local function faults_help()
-  local lines = {}
-  for _, fault in ipairs(swarm.faults()) do lines[#lines + 1] = ('    %-18s %s'):format(fault.name, fault.help) end
-  return table.concat(lines, '\n')
-end
+local FAULTS = {} ---@type cli.Row[]
+for i, fault in ipairs(swarm.faults()) do FAULTS[i] = { fault.name, fault.help } end
 
 return {
   summary = 'simulate a service under faults, or run a script or scenario', part = 'Tools', pages = 'simulator scripts',
-  usage = [[
-tidelock sim SERVICE.lua [OTHER.lua...] [--seed N | --seeds A..B] [--faults LIST] [--nodes N] [--trace] [--shrink] [--strict] [--json]
-tidelock sim [SERVICE.lua...] [POLICY.lua] [FORMAT.lua] [--zones LIST] [the options above]
-tidelock sim SERVICE.lua [OTHER.lua...] --exhaustive N [--plan FILE] [--once LIST] [--faults LIST] [--seed N] [--strict] [--json]
-tidelock sim SCRIPT.lua [--seed N | --seeds A..B] [--nodes N] [--trace] [--html OUT]
-tidelock sim SCENARIO.txt
-
-  tidelock sim examples/bank.lua                  100 seeds of a service
-  tidelock sim my.lua --seeds 1..1000 --shrink    more seeds; writes a short script of the one that fails
-  tidelock sim my.lua --seed 17 --trace           what happened, one JSON object a line
-  tidelock sim my.seed17.lua                      the short script
-  tidelock sim my.lua --exhaustive 4              every order of four calls, with one fault between them
-  tidelock sim my.lua --exhaustive 3 --once pay   also fails if a retry of pay takes effect again
-  tidelock sim my.lua policy.lua format.lua       with a membership policy and a snapshot format; the service is optional
-  tidelock sim examples/demos/partition.lua       a script
-  tidelock sim spec/scenario/026_figure_8.txt     a scenario of a few cores, step by step
-
-A service is a file that returns a module. The simulator runs real nodes on modelled time, network and disks. Clients call the service while
-faults strike. Each seed gives another run, and the same seed gives the same run everywhere. Clients make the calls that workload(ctx)
-returns, or calls of several users that are generated from the declared args and the service's specs (tidelock help simulator).
-
-A seed fails if invariant(ctx) does not hold on a node after an entry, if a client's answer is not the one that the log gives, if a timer
-or a flow fails, or if a valid call ends with SCRIPT_ERROR. The command ends at the first seed that fails, and prints the reason and the line
-that repeats it. Then it lists how often each command was called, with the results, how flows ended, and the mistakes that `tidelock check`
-finds. OTHER.lua are services that this one calls; those in the same directory need not be named.
-
-A policy and a format are recognized by their contents. A policy gets zones, spare nodes and long outages; a format takes all snapshots.
-A seed fails if one of them fails. The report says how often they ran.
-
-With --exhaustive the simulator runs no seeds. It lists a few calls, and tries every order of them on one node's state, with waits and a fault
-between them. It prints a shortest order that fails, and writes FILE.order.lua, which repeats it. Or it says that none exists, or that a bound
-has cut it short. Its --faults are lost, late, crash and failover; --seed gives the service other random numbers.
-
-A script drives a cluster (tidelock.cluster) on virtual time, as with `tidelock run --mode sim`. The exit code is the script's, or 1 if the
-script fails or the simulator finds a broken promise. A scenario prints its transcript; the exit code is 1 if another one was expected.
-
-  --seed N, --seeds A..B   the seeds to run (default: 1..100 for a service; for a script, its own seed or 1); ends at the first that fails
-  --jobs N                 processes that run seeds (default: TIDELOCK_JOBS, or one for each core); the results are the same
-  --nodes N                size of the cluster, 1 to 7 (default: the seed or the script decides)
-  --policy, --format FILE  the same as naming the file, but it must be a membership policy, or a snapshot format
-  --zones LIST             for a policy: the zones that the nodes get in turn, separated by commas (default: a,b,c)
-  --trace                  print everything that happens in one run to stdout; a script then writes to stderr. "Recorded runs" on the page
-                           of a node shows it (tidelock help http)
-  --shrink                 reduce the seed that fails to a few faults and commands, in FILE.seedN.lua beside the service; if
-                           that place takes no file, in a temporary directory (TMPDIR)
-  --html OUT               for a script: write a page that shows leaders, faults and calls over time, also if the script fails
-  --examples FILE          for a service: take example calls from this file, and run no specs; `none` takes no examples
-  --strict                 for a service: also fail for a command of which no call was seen to succeed, and for a flow that
-                           only ended with errors
-  --json                   print one object: what was run, and what failed
-  --exhaustive N           try every order of up to N calls, 1 to 20
-  --plan FILE              for --exhaustive: the calls to choose from, and those that come first (tidelock help simulator)
-  --once LIST              for --exhaustive: commands, separated by commas, that must not take effect twice when they are sent again
-  --max-faults N           for --exhaustive: faults in one order, 0 to 4 (default: 1)
-  --max-waits N            for --exhaustive: how often time passes in one order, 0 to 20 (default: 2)
-  --max-seconds TIME       for --exhaustive: cut the search short after this time (default: 60s; a bare number is seconds)
-  --max-states N           for --exhaustive: or at so many states in memory, of up to 100 bytes each (default: 10000000)
-  --faults LIST            the faults that may strike, separated by commas, or none (default: all; each seed draws some of them):
-]] .. faults_help() .. [[
-
-
-exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usage, 4 --exhaustive was cut short, 78 the file is invalid]],
-  options = { seed = 'value', seeds = 'value', faults = 'value', nodes = 'value', html = 'value', exhaustive = 'value', plan = 'value',
-    once = 'value', ['max-faults'] = 'value', ['max-waits'] = 'value', ['max-seconds'] = 'value', ['max-states'] = 'value',
-    policy = 'value', format = 'value', zones = 'value',
-    jobs = 'value', examples = 'value', trace = 'flag', shrink = 'flag', json = 'flag', strict = 'flag' },
+  forms = {
+    { 'tidelock sim SERVICE.lua [OTHER.lua...] [OPTION...]' },
+    { 'tidelock sim [SERVICE.lua...] [POLICY.lua] [FORMAT.lua] [OPTION...]' },
+    { 'tidelock sim SERVICE.lua [OTHER.lua...] --exhaustive N [OPTION...]' },
+    { 'tidelock sim SCRIPT.lua [--seed N | --seeds A..B] [--nodes N] [--trace] [--html OUT]' },
+    { 'tidelock sim SCENARIO.txt' },
+  },
+  examples = {
+    { 'tidelock sim examples/bank.lua', '100 seeds of a service' },
+    { 'tidelock sim my.lua --seeds 1..1000 --shrink', 'more seeds; writes a short script of the one that fails' },
+    { 'tidelock sim my.lua --seed 17 --trace', 'what happened, one JSON object a line' },
+    { 'tidelock sim my.seed17.lua', 'the short script' },
+    { 'tidelock sim my.lua --exhaustive 4', 'every order of four calls, with one fault between them' },
+    { 'tidelock sim my.lua --exhaustive 3 --once pay', 'also fails if a retry of pay takes effect again' },
+    { 'tidelock sim my.lua policy.lua format.lua', 'with a membership policy and a snapshot format; the service is optional' },
+    { 'tidelock sim examples/demos/partition.lua', 'a script' },
+    { 'tidelock sim spec/scenario/026_figure_8.txt', 'a scenario of a few cores, step by step' },
+  },
+  paragraphs = {
+    [[A service is a file that returns a module. The simulator runs real nodes on modelled time, network and disks. Clients call the service
+      while faults occur. Each seed gives another run, and the same seed gives the same run everywhere. Clients make the calls that
+      workload(ctx) returns, or calls of several users that are generated from the declared args and the service's specs (tidelock help
+      simulator).]],
+    [[A seed fails if invariant(ctx) does not hold on a node after an entry, if a client's answer is not the one that the log gives, if a timer
+      or a flow fails, or if a valid call ends with SCRIPT_ERROR. The command ends at the first seed that fails, and prints the reason and the
+      line that repeats it. Then it lists how often each command was called, with the results, how flows ended, and the mistakes that `tidelock
+      check` finds. OTHER.lua are services that this one calls; those in the same directory need not be named.]],
+    [[A policy and a format are recognized by their contents. A policy gets zones, spare nodes and long outages; a format takes all snapshots. A
+      seed fails if one of them fails. The report says how often they ran.]],
+    [[With --exhaustive the simulator runs no seeds. It lists a few calls, and tries every order of them on one node's state, with waits and a
+      fault between them. It prints a shortest order that fails, and writes FILE.order.lua, which repeats it. Or it says that none exists, or
+      that a bound has cut it short. It also takes --strict and --json. Its --faults are lost, late, crash and failover; --seed gives the
+      service other random numbers.]],
+    [[A script drives a cluster (tidelock.cluster) on virtual time, as with `tidelock run --mode sim`. The exit code is the script's, or 1 if
+      the script fails or the simulator finds a broken promise. A scenario prints its transcript; the exit code is 1 if another one was
+      expected.]],
+  },
+  options = {
+    { '--seed N', 'run this seed alone' },
+    { '--seeds A..B', 'the seeds to run, up to the first that fails (default: 1..100 for a service; for a script, its own seed or 1)' },
+    { '--jobs N', 'processes that run seeds (default: TIDELOCK_JOBS, or one for each core); the results are the same' },
+    { '--nodes N', 'size of the cluster, 1 to 7 (default: the seed or the script decides)' },
+    { '--policy FILE', 'the same as naming the file, but it must be a membership policy' },
+    { '--format FILE', 'the same as naming the file, but it must be a snapshot format' },
+    { '--zones LIST', 'for a policy: the zones that the nodes get in turn, separated by commas (default: a,b,c)' },
+    { '--trace', [[print everything that happens in one run to stdout; a script then writes to stderr. "Recorded runs" on the page of a node
+      shows it (tidelock help http)]] },
+    { '--shrink', [[reduce the seed that fails to a few faults and commands, in FILE.seedN.lua beside the service; if that place takes no file,
+      in a temporary directory (TMPDIR)]] },
+    { '--html OUT', 'for a script: write a page that shows leaders, faults and calls over time, also if the script fails' },
+    { '--examples FILE', 'for a service: take example calls from this file, and run no specs; `none` takes no examples' },
+    { '--strict', 'for a service: also fail for a command of which no call was seen to succeed, and for a flow that only ended with errors' },
+    { '--json', 'print one object: what was run, and what failed' },
+    { '--exhaustive N', 'try every order of up to N calls, 1 to 20' },
+    { '--plan FILE', 'for --exhaustive: the calls to choose from, and those that come first (tidelock help simulator)' },
+    { '--once LIST', 'for --exhaustive: commands, separated by commas, that must not take effect twice when they are sent again' },
+    { '--max-faults N', 'for --exhaustive: faults in one order, 0 to 4 (default: 1)' },
+    { '--max-waits N', 'for --exhaustive: how often time passes in one order, 0 to 20 (default: 2)' },
+    { '--max-seconds TIME', 'for --exhaustive: cut the search short after this time (default: 60s; a bare number is seconds)' },
+    { '--max-states N', 'for --exhaustive: or at so many states in memory, of up to 100 bytes each (default: 10000000)' },
+    { '--faults LIST', 'the faults that may occur, separated by commas, or none (default: all; each seed draws some of them):', list = FAULTS },
+  },
+  exits = '0 all well, 1 a seed, an order, a script or a scenario failed, 2 usage, 4 --exhaustive was cut short, 78 the file is invalid',
   run = function(options, files, cli)
     if #files == 0 and not (options.policy or options.format) then cli.stop(2, 'sim takes one file: tidelock sim FILE') end
     local file, named = files[1] or options.policy or options.format, { unpack(files, 2) }

@@ -1,27 +1,21 @@
 -- cli/snapshot.lua: takes a snapshot now, or inspects a snapshot's file.
 local sys, wire, client, files = require 'tidelock.sys', require 'tidelock.wire', require 'tidelock.client', require 'tidelock.files'
-local call = require 'cli.call'
+local call, common = require 'cli.call', require 'cli.common_options'
 
 local snapshot = {
   summary = 'take a snapshot now, or inspect a snapshot file', part = 'Operate', pages = 'snapshots',
-  usage = [[
-tidelock snapshot [--to H:P]
-
-Waits until the node has written the snapshot and read it back, and a majority has the same state. Prints
-{"bytes":n,"index":n,"node":id,"term":n}: node is the one that took it. If the node knows no leader for 5 s, the command ends, and says why.
-If the deployed format fails, the snapshot has the default format, and "format_failed" has the error.
-
-  --to H:P         the node (or the first of TIDELOCK_TO that answers)
-  --timeout TIME   wait no longer than this (10m); the node continues without you
-  --json           {"ok":value,"index":n} or {"error":{...}}
-
-tidelock snapshot inspect FILE
-
-Reads the whole file, and prints its content in brief. Exit 1 with file and offset if it is damaged.
-
-  --json           print the result as JSON
-  --raw            write the bytes that the snapshot format produced to standard output]],
-  options = { to = 'value', timeout = 'value', json = 'flag', raw = 'flag' },
+  forms = {
+    { 'tidelock snapshot [--to H:P]', 'take a snapshot' },
+    { 'tidelock snapshot inspect FILE', 'read the whole file, and summarize it; exit 1 with file and offset if it is damaged' },
+  },
+  paragraphs = { [[The first form waits until the node has written the snapshot and read it back, and a majority has the same state. It prints
+    {"bytes":n,"index":n,"node":id,"term":n}: node is the one that took it. If the node knows no leader for 5 s, the command exits, and says
+    why. If the deployed format fails, the snapshot has the default format, and "format_failed" has the error.]] },
+  options = {
+    common.to 'the node; of several, the first that answers', common.timeout('10m', 'stop waiting after this long; the node continues'),
+    common.json 'with inspect, the summary as JSON',
+    { '--raw', 'with inspect: write the bytes that the snapshot format produced to standard output' },
+  },
 }
 
 local ANSWER_MS, SILENCE_SECONDS, LEADERLESS_SECONDS = 1000, 10, 5

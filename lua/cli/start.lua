@@ -5,14 +5,14 @@ local text_file, wire = require 'tidelock.text_file', require 'tidelock.wire'
 
 local start = {
   summary = 'run one node', part = 'Start', pages = 'configuration running security members',
-  usage = [[
-tidelock start --id N --data DIR --listen H:P [--cluster 1=H:P,2=H:P,... --machine [NAME=]FILE | --join H:P]
-
-The first start of every node needs the same --cluster and --machine: the nodes find each other and form the cluster. Later
-starts need neither: the code is in the log. Directories that tidelock restore made need --cluster alone. A node that joins a cluster
-needs --join instead: it becomes a learner when an operator (tidelock members add) or the policy lets it in.
---machine FILE also takes a policy or a format, which it recognizes by the contents.
-]],
+  forms = {
+    { 'tidelock start --id N --data DIR --listen H:P --cluster 1=H:P,2=H:P,... --machine [NAME=]FILE' },
+    { 'tidelock start --id N --data DIR --listen H:P [--join H:P]' },
+  },
+  paragraphs = { [[The first start of every node needs the same --cluster and --machine: the nodes find each other and form the cluster. Later
+    starts need neither: the code is in the log. Directories that tidelock restore made need --cluster alone. A node that joins a cluster needs
+    --join instead: it becomes a learner when an operator (tidelock members add) or the policy lets it in. --machine FILE also takes a policy or
+    a format, which it recognizes by the contents.]] },
   options = {},
   rows = node.options(), ---@type { name: string, argument: string, help: string, values: string, variable: string, traits: integer }[]
 }
@@ -20,15 +20,17 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
 local MANY, RELOADS = 2, 4 -- traits of src/library/options.h
 
 local config_keys = {} ---@type string[]
-for _, row in ipairs(start.rows) do
+for i, row in ipairs(start.rows) do
   local many, notes = bit.band(row.traits, MANY) ~= 0, {}
-  for _, note in ipairs { row.values, many and 'repeatable' or '', (row.variable:gsub('^.', 'or %0')),
-    bit.band(row.traits, RELOADS) ~= 0 and 'SIGHUP reloads it' or '' } do notes[#notes + 1] = note ~= '' and note or nil end
+  for _, note in ipairs { row.values, (row.variable:gsub('^.', 'or %0')), bit.band(row.traits, RELOADS) ~= 0 and 'SIGHUP reloads it' or '' } do
+    notes[#notes + 1] = note ~= '' and note or nil
+  end
   row.text = row.help .. (notes[1] and ' [' .. table.concat(notes, '; ') .. ']' or '')
-  start.options[row.name] = many and 'many' or row.argument == '' and 'flag' or 'value'
+  start.options[i] = { ('--%s %s'):format(row.name, row.argument):gsub(' $', ''), row.text, many = many }
+  row.text = row.text .. (many and ' [repeatable]' or '')
   if row.name ~= 'config' then config_keys[#config_keys + 1] = row.name:gsub('-', '_') end
-  start.usage = ('%s\n  --%-21s  %s'):format(start.usage, row.name .. ' ' .. row.argument, row.text)
 end
+start.kinds = require 'cli.declaration'.index(start.options)
 
 -- Formats a remark about a service or a file in the style of the node's log.
 local function warn_in(format)
@@ -63,7 +65,7 @@ local function read_config(path, options, cli)
   end
   for key, value in pairs(config) do
     local name = tostring(key):gsub('_', '-')
-    local kind = start.options[name]
+    local kind = start.kinds[name]
     if not kind or name == 'config' then
       local near = cli.nearest(tostring(key), config_keys)
       cli.stop(78, '--config ', path, ': unknown key ', tostring(key), near and '; did you mean ' .. near .. '?' or '',

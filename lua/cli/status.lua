@@ -1,28 +1,24 @@
 -- cli/status.lua: asks every member for its status, and can wait until the cluster is healthy.
 local wire, client, sys = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.sys'
 local call, overview, text = require 'cli.call', require 'cli.overview', require 'cli.status_text'
-local shell, work = require 'internal.shell', require 'cli.work_text'
+local shell, work, common = require 'internal.shell', require 'cli.work_text', require 'cli.common_options'
 
 local status = {
   summary = 'show the leader, missing nodes, and what to do', part = 'Start', pages = 'running status snapshots',
-  usage = [[
-tidelock status [--wait] [--up all|any|ID,...]
-
-Prints first which node leads, or that writes stop; then the problems of nodes, and what to do; then the state of each member, and the
-services with their problems. During an election it waits for the result, at most half of --timeout.
-
-  --to H:P,...    any node (or TIDELOCK_TO)
-  --wait          wait until there is a leader, all members are up, each has applied the log as it was when you asked, and none
-                  would lose a removed file if it ended. After --timeout: exit 3, with what is missing. Use it between two steps of
-                  a rolling restart
-  --up WHICH      the members that must be up: all; a list (1,3), and --wait ignores the others; or any: wait for no member that is
-                  down. Without --wait: look once, and exit 3 if one of them is down
-  --allow-waits   with --wait: accept nodes that show WAITS and have stored the log, as in an upgrade to another build of LuaJIT
-  --timeout MS    give up after this long (5000)
-  --json          print all as JSON; `summary` has leader (0: none), writes (true if they are served), missing (id, address, why), says
-
-exit codes: 0 writes are served; 3 they are not, no node answers, or a member that must be up is not; 7 the nodes deny access]],
-  options = { to = 'value', wait = 'flag', ['allow-waits'] = 'flag', up = 'value', timeout = 'value', json = 'flag' },
+  forms = { { 'tidelock status [--wait] [--up all|any|ID,...]' } },
+  paragraphs = { [[Prints first which node leads, or that writes stop; then the problems of nodes, and what to do; then the state of each
+    member, and the services with their problems. During an election it waits for the result, at most half of --timeout.]] },
+  options = {
+    common.to 'any node',
+    { '--wait', [[wait until there is a leader, all members are up, each has applied the log as it was when you asked, and none would lose a
+      removed file if it ended. After --timeout: exit 3, with what is missing. Use it between two steps of a rolling restart]] },
+    { '--up WHICH', [[the members that must be up: all; a list (1,3), and --wait ignores the others; or any: wait for no member that is down.
+      Without --wait: look once, and exit 3 if one of them is down]], values = 'all any' },
+    { '--allow-waits', 'with --wait: accept nodes that show WAITS and have stored the log, as in an upgrade to another build of LuaJIT' },
+    common.timeout '5s',
+    { '--json', 'print all as JSON; `summary` has leader (0: none), writes (true if they are served), missing (id, address, why), says' },
+  },
+  exits = '0 writes are served; 3 they are not, no node answers, or a member that must be up is not; 7 the nodes deny access',
 }
 
 -- How long --wait goes on while the nodes deny access: a follower may not have heard of a new token yet.

@@ -1,40 +1,35 @@
 -- cli/tasks.lua: lists and shows the tasks and flows of services, and retries, cancels or releases them.
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
-local call, escape, work = require 'cli.call', require 'internal.escape', require 'cli.work_text'
+local call, escape, work, common = require 'cli.call', require 'internal.escape', require 'cli.work_text', require 'cli.common_options'
 
 local tasks = {
   summary = 'show tasks and flows; retry, cancel or release them', part = 'Operate', pages = 'tasks flows',
-  usage = [=[
-tidelock tasks [MOUNT [ID]]
-
-  tidelock tasks                           counts for all services
-  tidelock tasks shop --state failed       the failed tasks of shop, with their errors
-  tidelock tasks shop --flows
-  tidelock tasks shop order-5              one flow: its history, and what it waits for
-  tidelock tasks shop 17                   one task, with its whole input and result
-  tidelock tasks shop --retry 17
-  tidelock tasks shop --name mail --state failed --retry all
-
-With a MOUNT, the command needs the role deploy for it. An ID of digits names a task,
-unless you add --flows. Any other ID names a flow. With --name or --state, the ID `all`
-selects what the list holds at that moment; the command shows the count, and asks first.
-
-  --flows         list flows instead of tasks
-  --name NAME     only the tasks or flows of this name
-  --state STATE   tasks: ready, delayed, running, finishing, failed, late or unknown.
-                  Flows: open, failed or ended; error and unhandled select among the ended
-  --limit N       at most this many rows, or last steps of a flow (100); for `all`, no limit
-  --retry ID      run a failed done or flow again, give a failed task new tries, or end a backoff
-  --cancel ID     end a task or flow with the error CANCELLED, or discard a failed or
-                  late task
-  --force         with --cancel: end a flow at once, without running its function cancel
-  --yes           do not ask for confirmation; `all` needs it without a terminal
-  --release       let workers take tasks again after a restore
-  --timeout TIME  give up after this long (5s)
-  --json          {"ok":value,"index":n} or {"error":{...}}; of a list, value has counts, rows and
-                  more; of `all`, selected and changed]=],
-  options = { flows = 'flag', state = 'value', limit = 'value', retry = 'value', cancel = 'value', release = 'flag', to = 'value',
-    timeout = 'value', json = 'flag', name = 'value', force = 'flag', yes = 'flag' },
+  forms = { { 'tidelock tasks [MOUNT [ID]]' } },
+  examples = {
+    { 'tidelock tasks', 'counts for all services' },
+    { 'tidelock tasks shop --state failed', 'the failed tasks of shop, with their errors' },
+    { 'tidelock tasks shop --flows', 'the flows of shop' },
+    { 'tidelock tasks shop order-5', 'one flow: its history, and what it waits for' },
+    { 'tidelock tasks shop 17', 'one task, with its whole input and result' },
+    { 'tidelock tasks shop --retry 17', 'retry one task' },
+    { 'tidelock tasks shop --name mail --state failed --retry all', 'retry all failed tasks of one name' },
+  },
+  paragraphs = { [[With a MOUNT, the command needs the role deploy for it. An ID of digits names a task, unless you add --flows. Any other ID
+    names a flow. With --name or --state, the ID `all` selects what the list holds at that moment; the command shows the count, and asks
+    first.]] },
+  options = {
+    { '--flows', 'list flows instead of tasks' },
+    { '--name NAME', 'only the tasks or flows of this name' },
+    { '--state STATE', [[tasks: ready, delayed, running, finishing, failed, late or unknown. Flows: open, failed or ended; error and unhandled
+      select among the ended]] },
+    { '--limit N', 'at most this many rows, or last steps of a flow (100); for `all`, no limit' },
+    { '--retry ID', 'run a failed done or flow again, give a failed task new tries, or end a backoff' },
+    { '--cancel ID', 'end a task or flow with the error CANCELLED, or discard a failed or late task' },
+    { '--force', 'with --cancel: end a flow at once, without running its function cancel' },
+    { '--yes', 'do not ask for confirmation; `all` needs it without a terminal' },
+    { '--release', 'let workers take tasks again after a restore' },
+    common.to(), common.timeout '5s', common.json 'for a list, value has counts, rows and more; for `all`, selected and changed',
+  },
 }
 
 local PAGE_ROWS = 100

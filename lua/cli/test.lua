@@ -96,35 +96,31 @@ end
 
 return {
   summary = 'run the specs of a service, or check that it is deterministic', part = 'Start', pages = 'testing',
-  usage = [[tidelock test [SPEC...]
-tidelock test --check-determinism FILE...
-
-Runs spec files (describe, it, before_each, assert: as in busted). For a directory, it runs each *_spec.lua in it; the default is `spec`,
-or else this directory. In a spec, require 'tidelock.test' gives a host for the service (tidelock help testing).
-
-  --filter TEXT          run only tests with TEXT in their title
-  --profile              list the lines of the services that spent most of the budget
-  --coverage             write which lines of the services ran to lcov.info, and print a summary
-  --coverage-file FILE   like --coverage, with another file
-
-  --check-determinism    run services under conditions that must not affect them
-
-This runs a service several times, each time in another process: with other hash seeds and addresses, restored from a snapshot before each
-entry, with and without garbage collection, with little free memory, with tables that have grown in other ways, without queries. Every
-answer, event, digest and budget must be the same at each step. FILE is a service or a spec. For a service, the commands are made up from
-its workload and its declared args, with edge cases: -0, 2^53, NaN, empty, zero bytes, long. For a spec, the calls that it made are
-repeated. If something differs, the command prints the shortest sequence that shows it, as a script for `tidelock run`;
-that is a bug in tidelock.
-
-  --seed N               seed of the commands that are made up (1)
-  --runs N               number of sequences for each service (8)
-  --commands N           number of commands in each sequence (120)
-  --strict               also fail for a command of which no call was seen to succeed
-  --again FILE           used by tidelock itself, to run one sequence in another process
-
-Exit 1 if a spec failed, or something differs.]],
-  options = { filter = 'value', ['check-determinism'] = 'flag', seed = 'value', runs = 'value', commands = 'value', again = 'value',
-    strict = 'flag', profile = 'flag', coverage = 'flag', ['coverage-file'] = 'value' },
+  forms = { { 'tidelock test [SPEC...]' }, { 'tidelock test --check-determinism FILE...' } },
+  paragraphs = {
+    [[Runs spec files (describe, it, before_each, assert: as in busted). For a directory, it runs each *_spec.lua in it; the default is `spec`,
+      or else this directory. In a spec, require 'tidelock.test' gives a host for the service (tidelock help testing).]],
+    [[--check-determinism runs a service several times, each time in another process: with other hash seeds and addresses, restored from a
+      snapshot before each entry, with and without garbage collection, with little free memory, with tables that have grown in other ways,
+      without queries. Every answer, event, digest and budget must be the same at each step. FILE is a service or a spec. For a service, the
+      commands are generated from its workload and its declared args, with edge cases: -0, 2^53, NaN, empty, zero bytes, long. For a spec, the
+      calls that it made are repeated. If something differs, the command prints the shortest sequence that shows it, as a script for `tidelock
+      run`; that is a bug in tidelock.]],
+  },
+  options = {
+    { '--filter TEXT', 'run only tests with TEXT in their title' },
+    { '--profile', 'list the lines of the services that spent most of the budget' },
+    { '--coverage', 'write which lines of the services ran to lcov.info, and print a summary' },
+    { '--coverage-file FILE', 'like --coverage, with another file' },
+    { '--check-determinism', 'run services under conditions that must not affect them' },
+    'options of --check-determinism:',
+    { '--seed N', 'seed of the generated commands (1)' },
+    { '--runs N', 'number of sequences for each service (8)' },
+    { '--commands N', 'number of commands in each sequence (120)' },
+    { '--strict', 'also fail for a command of which no call was seen to succeed' },
+    { '--again FILE', 'used by tidelock itself, to run one sequence in another process' },
+  },
+  exits = '1 a spec failed, or something differs',
   run = function(options, words, cli)
     if options.again then return require('tidelock.determinism').worker(options.again) end
     if not options['check-determinism'] then

@@ -1,26 +1,27 @@
 -- cli/token.lua: makes, lists and revokes the tokens that clients show.
-local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
+local sys, wire, common = require 'tidelock.sys', require 'tidelock.wire', require 'cli.common_options'
 local call, hash, interface = require 'cli.call', require 'tidelock.hash', require 'internal.interface'
 
 local token = {
   summary = 'create, list and revoke client tokens', part = 'Operate', pages = 'security',
-  usage = [[
-tidelock token add NAME --role ROLE     make a token, and print it; nobody can read it later
-tidelock token list                     names and roles of all tokens
-tidelock token revoke NAME              it is refused from here on
-
-  tidelock token add shop --role kv=write --role stock=read --days 90
-  tidelock token add anna --role admin
-  tidelock token add mailer --role shop.mail=work  a worker for one task; shop=work: for all tasks of shop
-  tidelock token add anonymous --role kv=read     what clients without a token may do; it replaces what they could do before
-
-  --role [MOUNT=]ROLE   read, write, deploy or work, in one service or in all; admin: everything; backup: take backups. Repeatable
-  --days TIME           how long the token is valid (no end; a bare number is days)
-  --timeout TIME        give up after this long (5s)
-  --json                {"ok":value,"index":n} or {"error":{...}}
-
-The first token needs the cluster's key: --cluster-key FILE.]],
-  options = { role = 'many', days = 'value', to = 'value', timeout = 'value', json = 'flag' },
+  forms = {
+    { 'tidelock token add NAME --role ROLE', 'make a token, and print it; nobody can read it later' },
+    { 'tidelock token list', 'list the names and roles of all tokens' },
+    { 'tidelock token revoke NAME', 'refuse it from now on' },
+  },
+  examples = {
+    { 'tidelock token add shop --role kv=write --role stock=read --days 90', 'write in kv and read in stock, for 90 days' },
+    { 'tidelock token add anna --role admin', 'an administrator' },
+    { 'tidelock token add mailer --role shop.mail=work', 'a worker for one task; shop=work: for all tasks of shop' },
+    { 'tidelock token add anonymous --role kv=read', 'what clients without a token may do; it replaces what they could do before' },
+  },
+  paragraphs = { "The first token needs the cluster's key: --cluster-key FILE." },
+  options = {
+    { '--role [MOUNT=]ROLE', [[read, write, deploy or work, in one service or in all; admin: everything; backup: take
+      backups]], many = true, values = 'read write deploy work admin backup' },
+    { '--days TIME', 'how long the token is valid (no end; a bare number is days)' },
+    common.to(), common.timeout '5s', common.json(),
+  },
 }
 
 -- The name of the admin token that `tidelock dev` makes for itself.

@@ -1,23 +1,18 @@
 -- cli/transfer.lua: transfers leadership to another node.
 local call, wire = require 'cli.call', require 'tidelock.wire'
-local overview, status = require 'cli.overview', require 'cli.status'
+local overview, status, common = require 'cli.overview', require 'cli.status', require 'cli.common_options'
 
 local transfer = {
   summary = 'make another node the leader', part = 'Operate', pages = 'consistency members',
-  usage = [[
-tidelock transfer [ID]
-
-  tidelock transfer 3      node 3 leads from now on
-  tidelock transfer        the node that answers and lacks the least of the log leads
-
-The leader waits until the other node has caught up, and then tells it to start an election. Commands wait meanwhile, and go to the new
-leader. If the other node does not take over within an election time-out (CONFLICT), the old leader continues. A leader that gets SIGTERM
-hands over in the same way. If node ID does not answer the leader, the command waits for it, as it may have just started.
-
-  --to H:P,...    nodes to ask (or TIDELOCK_TO)
-  --timeout MS    give up after this long (5000)
-  --json          {"ok":value,"index":n} or {"error":{...}}]],
-  options = { to = 'value', timeout = 'value', json = 'flag' },
+  forms = { { 'tidelock transfer [ID]' } },
+  examples = {
+    { 'tidelock transfer 3', 'node 3 leads from now on' },
+    { 'tidelock transfer', 'the node that answers and lacks the least of the log leads' },
+  },
+  paragraphs = { [[The leader waits until the other node has caught up, and then tells it to start an election. Commands wait meanwhile, and go
+    to the new leader. If the other node does not take over within an election time-out (CONFLICT), the old leader continues. A leader that gets
+    SIGTERM hands over in the same way. If node ID does not answer the leader, the command waits for it, as it may have just started.]] },
+  options = { common.to(), common.timeout '5s', common.json() },
 }
 
 local DEFAULT_MS, LOOK_MS, STATUS_MS = 5000, 100, 1000

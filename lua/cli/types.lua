@@ -1,6 +1,7 @@
 -- cli/types.lua: writes the types of services for editors, and for the JavaScript and Python clients.
 local call, client_types, deploy = require 'cli.call', require 'internal.client_types', require 'internal.deploy'
 local node, types, wire = require 'tidelock.node', require 'internal.service_types', require 'tidelock.wire'
+local common = require 'cli.common_options'
 
 -- Returns the interfaces of the services in these [MOUNT=]FILE, by mount.
 local function from_files(words, cli)
@@ -24,23 +25,18 @@ end
 
 return {
   summary = 'generate types of services for editors, TypeScript or Python', part = 'Write services', pages = 'testing',
-  usage = [=[
-tidelock types FILE.lua ...
-tidelock types --ts|--python [[MOUNT=]FILE.lua ...]
-
-The first form writes FILE_types.lua beside each service, for editors with lua-language-server. The file has a class for each map that
-declares its rows. To use it, write this line above a function of the service:
-
-  ---@param ctx stock.ctx
-
-The second form prints the arguments, results and error codes of these services or, without files, of those in the cluster.
-
-  --ts       a TypeScript file with the interface Services, for connect<Services>(...)
-  --python   a module for Python 3.11 with the classes Services and AsyncServices, which wrap a client
-  --to H:P,...   --timeout TIME (5s)
-
-Generate the types again when a declaration changes.]=],
-  options = { ts = 'flag', python = 'flag', to = 'value', timeout = 'value' },
+  forms = { { 'tidelock types FILE.lua ...' }, { 'tidelock types --ts|--python [[MOUNT=]FILE.lua ...]' } },
+  paragraphs = {
+    [[The first form writes FILE_types.lua beside each service, for editors with lua-language-server. The file has a class for each map that
+      declares its rows. To use it, write a line like `---@param ctx stock.ctx` above a function of the service.]],
+    'The second form prints the arguments, results and error codes of these services or, without files, of those in the cluster.',
+    'Generate the types again when a declaration changes.',
+  },
+  options = {
+    { '--ts', 'a TypeScript file with the interface Services, for connect<Services>(...)' },
+    { '--python', 'a module for Python 3.11 with the classes Services and AsyncServices, which wrap a client' },
+    common.to(), common.timeout '5s',
+  },
   run = function(options, words, cli)
     local language = options.ts and 'ts' or options.python and 'python'
     if options.ts and options.python then cli.stop(2, 'types: choose either --ts or --python') end

@@ -1,5 +1,5 @@
 -- cli/undeploy.lua: removes a service and its rows.
-local call, deploy, command = require 'cli.call', require 'internal.deploy', require 'cli.deploy'
+local call, deploy, command, common = require 'cli.call', require 'internal.deploy', require 'cli.deploy', require 'cli.common_options'
 
 local function warn_of_work(c, mount, cli)
   local counts = ((c:status() or {}).work or {})[mount]
@@ -12,16 +12,15 @@ end
 
 return {
   summary = 'remove a service, with all its rows', part = 'Write services', pages = 'deploy',
-  usage = [[
-tidelock undeploy MOUNT
-
-Deletes the maps, the timers, the tasks, the flows and the code of the mount. It does not check whether other services call this one.
-
-  --abort            end a running migration of the mount instead, and undo its deploy
-  --keep-rows        fail with exit 6 if a map of the mount has rows
-  --yes              do not ask for confirmation (without a terminal, undeploy never asks)
-  --to H:P,...   --timeout TIME (60s)   --json]],
-  options = { abort = 'flag', ['keep-rows'] = 'flag', yes = 'flag', to = 'value', timeout = 'value', json = 'flag' },
+  forms = { { 'tidelock undeploy MOUNT' } },
+  paragraphs = { [[Deletes the maps, the timers, the tasks, the flows and the code of the mount. It does not check whether other services call
+    this one.]] },
+  options = {
+    { '--abort', 'end a running migration of the mount instead, and undo its deploy' },
+    { '--keep-rows', 'fail with exit 6 if a map of the mount has rows' },
+    common.YES, common.to(), common.timeout '60s',
+    { '--json', 'print the result as JSON' },
+  },
   run = function(options, words, cli)
     local mount = words[1]
     if #words ~= 1 or not mount:find('^[%w_]+$') then cli.stop(2, 'undeploy which mount? like: tidelock undeploy kv') end

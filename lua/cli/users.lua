@@ -1,28 +1,31 @@
 -- cli/users.lua: manages the issuers whose credentials log end users in.
 local wire, base64, json = require 'tidelock.wire', require 'tidelock.base64', require 'tidelock.json'
-local call = require 'cli.call'
+local call, common = require 'cli.call', require 'cli.common_options'
 
 local users = {
   summary = 'trust, list and distrust the login providers of end users', part = 'Operate', pages = 'users',
-  usage = [[
-tidelock users trust --issuer URL --audience NAME --keys FILE     accept its credentials; again: replace its keys and settings
-tidelock users list                                               the trusted issuers and their keys
-tidelock users distrust ISSUER                                    refuse its credentials from here on
-
-  tidelock users trust --issuer https://login.example --audience shop --keys jwks.json --claims email,role
-
-  --issuer URL            the claim iss of the provider's credentials, exactly
-  --audience NAME         the claim aud: your application's name or client ID at the provider; repeat it to accept several
-  --audience-claim NAME   the claim that holds the audience (aud)
-  --require NAME=VALUE    accept only credentials whose claim has this value; repeat it for more claims, or other values
-  --refuse NAME=VALUE     accept no credential whose claim has this value; may be repeated
-  --keys FILE             the provider's public keys, as a JSON Web Key Set: the document at its jwks_uri
-  --claims NAME,...       the claims that services see in ctx.claims; they are written to the log (none)
-  --role-claim NAME       the claim that becomes ctx.claims.role, such as groups or realm_access.roles
-  --timeout TIME          give up after this long (5s)
-  --json                  {"ok":value,"index":n} or {"error":{...}}]],
-  options = { issuer = 'value', audience = 'many', keys = 'value', claims = 'value', ['role-claim'] = 'value', to = 'value',
-    ['audience-claim'] = 'value', require = 'many', refuse = 'many', timeout = 'value', json = 'flag' },
+  forms = {
+    { 'tidelock users trust --issuer URL --audience NAME --keys FILE',
+      'accept its credentials; if it is trusted already, replace its keys and settings' },
+    { 'tidelock users list', 'list the trusted issuers and their keys' },
+    { 'tidelock users distrust ISSUER', 'refuse its credentials from now on' },
+  },
+  examples = {
+    { 'tidelock users trust --issuer https://login.example --audience shop --keys jwks.json --claims email,role',
+      'trust a provider, and let services see two claims' },
+  },
+  options = {
+    { '--issuer URL', "the claim iss of the provider's credentials, exactly" },
+    { '--audience NAME', "the claim aud: your application's name or client ID at the provider", many = true },
+    { '--audience-claim NAME', 'the claim that holds the audience (aud)' },
+    { '--require NAME=VALUE', [[accept only credentials whose claim has this value; give it again for more claims, or other
+      values]], many = true },
+    { '--refuse NAME=VALUE', 'accept no credential whose claim has this value', many = true },
+    { '--keys FILE', "the provider's public keys, as a JSON Web Key Set: the document at its jwks_uri" },
+    { '--claims NAME,...', 'the claims that services see in ctx.claims; they are written to the log (none)' },
+    { '--role-claim NAME', 'the claim that becomes ctx.claims.role, such as groups or realm_access.roles' },
+    common.to(), common.timeout '5s', common.json(),
+  },
 }
 
 local KEYS_BYTES_MAX, DEV_EXPIRES = 1024 * 1024, 4102444800 -- the year 2100

@@ -1,8 +1,8 @@
 -- cli/version.lua
 return {
   summary = 'print the version of tidelock, and its commit', part = 'Reference', pages = 'upgrading',
-  usage = 'tidelock version [--json]\n\n  --json   {"commit":...,"luajit":...,"version":...}',
-  options = { json = 'flag' },
+  forms = { { 'tidelock version [--json]' } },
+  options = { { '--json', 'print {"commit":...,"luajit":...,"version":...}' } },
   run = function(options, rest, cli)
     if rest[1] then cli.stop(2, 'version takes no arguments') end
     local version, commit = require('tidelock.node').version, require 'internal.commit'

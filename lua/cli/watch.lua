@@ -1,32 +1,32 @@
 -- cli/watch.lua: prints events as they come, or runs a command for each.
 local command, wire, client = require 'tidelock.command', require 'tidelock.wire', require 'tidelock.client'
 local call, interface, transport = require 'cli.call', require 'internal.interface', require 'tidelock.transport'
+local common = require 'cli.common_options'
 
 local watch = {
-  summary = 'print the events of a service as they happen', part = 'Call them', pages = 'sessions',
-  usage = [[
-tidelock watch MOUNT[.TOPIC] [PREFIX] [--from ID] [-- CMD ARG...]
-
-  tidelock watch lock.granted                     one line each: ID TOPIC KEY DATA
-  tidelock watch orders paid/ --from 8123.1-89abcdef
-  tidelock watch lock -- sh -c 'echo "$TIDELOCK_TOPIC $TIDELOCK_KEY"'
-  tidelock watch mail.sent -- jq .subject
-
-Prints new events; with --from, all events after that id, each exactly once, whichever node is asked. An id is INDEX.N-CCCCCCCC, as
-printed; INDEX.N works, too, and so does INDEX, for the end of an entry (call --json prints it). If the node fails, watch continues at
-another. Exit 6 (COMPACTED): no node has the events after this id any more; the message names an id to continue from.
-
-CMD runs once for each event, one after another. Its standard input is the event's data: text as it is, anything else as JSON. The variables
-TIDELOCK_TOPIC, TIDELOCK_KEY, TIDELOCK_ID and TIDELOCK_DATA are set; the last one is empty if the data is over 64 KiB. If CMD fails, watch
-ends with its status, and prints the id to continue from. Words like LANG=C before CMD set more variables. CMD may run tidelock. It gets
-the environment of watch, and none of its options but the file of the cluster's key, in TIDELOCK_CLUSTER_KEY.
-
-  PREFIX          only events whose key begins with it
-  --from ID       begin after this event
-  --to H:P,...    nodes to watch, one at a time (or TIDELOCK_TO)
-  --json          {"id":...,"topic":...,"key":...,"data":...}]],
-  options = { to = 'value', from = 'value', json = 'flag' },
-  raw = true,
+  summary = 'print the events of a service as they happen', part = 'Call them', pages = 'sessions', raw = true,
+  forms = { { 'tidelock watch MOUNT[.TOPIC] [PREFIX] [--from ID] [-- CMD ARG...]' } },
+  examples = {
+    { 'tidelock watch lock.granted', 'print one line for each event: ID TOPIC KEY DATA' },
+    { 'tidelock watch orders paid/ --from 8123.1-89abcdef', 'events whose key begins with paid/, after this id' },
+    { [[tidelock watch lock -- sh -c 'echo "$TIDELOCK_TOPIC $TIDELOCK_KEY"']], 'run a command for each event' },
+    { 'tidelock watch mail.sent -- jq .subject', "the command reads the event's data" },
+  },
+  paragraphs = {
+    [[Prints new events; with PREFIX, only those whose key begins with it. With --from, it prints all events after that id, each exactly once,
+      whichever node is asked. An id is INDEX.N-CCCCCCCC, as printed; INDEX.N works, too, and so does INDEX, for the end of an entry (call
+      --json prints it). If the node fails, watch continues at another. Exit 6 (COMPACTED): no node has the events after this id any more; the
+      message names an id to continue from.]],
+    [[CMD runs once for each event, one after another. Its standard input is the event's data: text as it is, anything else as JSON. The
+      variables TIDELOCK_TOPIC, TIDELOCK_KEY, TIDELOCK_ID and TIDELOCK_DATA are set; the last one is empty if the data is over 64 KiB. If CMD
+      fails, watch ends with its status, and prints the id to continue from. Words like LANG=C before CMD set more variables. CMD may run
+      tidelock. It gets the environment of watch, and none of its options but the file of the cluster's key, in TIDELOCK_CLUSTER_KEY.]],
+  },
+  options = {
+    { '--from ID', 'begin after this event' },
+    common.to 'nodes to watch, one at a time',
+    { '--json', 'print {"id":...,"topic":...,"key":...,"data":...}' },
+  },
 }
 
 local DATA_BYTES_MAX = 64 * 1024 -- size of a variable; Linux allows at most 128 KiB
@@ -110,10 +110,7 @@ function watch.run(words, cli)
   end
   local options, rest = cli.parse(watch, before)
   cli.encrypt(options)
-  if options.help then
-    io.stdout:write(require('cli.help').of 'watch')
-    return 0
-  end
+  if options.help then return cli.print_help(watch) end
   if after and #after == 0 then cli.stop(2, 'write a command after --') end
   if #rest < 1 or #rest > 2 or not rest[1]:find('^[a-z][a-z0-9_]*%.?[a-z0-9_]*$') then
     cli.stop(2, 'name a service, like: tidelock watch lock, or a topic, like lock.granted, and perhaps a prefix of keys')

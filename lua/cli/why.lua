@@ -1,31 +1,30 @@
 -- cli/why.lua: lists the entries that have changed a row.
 local wire, sys, call = require 'tidelock.wire', require 'tidelock.sys', require 'cli.call'
-local pack_args = require 'cli.pack_args'
+local pack_args, common = require 'cli.pack_args', require 'cli.common_options'
 
 local LIMIT, LIMIT_MAX, ELEMENTS_MAX = 20, 100000, 16
 
 local why = {
   summary = 'list the commands that changed a row, newest first', part = 'Tools', pages = 'rewind',
-  usage = [[
-tidelock why MOUNT.MAP KEY...
-
-  tidelock why orders.orders 4711                  each command, timer, migration and expiry that changed this row
-  tidelock why shop.stock berlin lamp              a key of two elements; or: '["berlin","lamp"]'
-  tidelock why kv.rows colour --before "5m ago"    only what is older
-  tidelock why kv.rows colour --data n1            from a node's directory
-
-Each change has its index, time, caller and arguments, the line of Lua that wrote, and the row before and after. The command fetches the
-log and snapshots from one node, and applies them here. It ends by saying how far back it has looked. It needs the role admin.
-
-  --limit N          show so many entries (20), at most 100000
-  --before MOMENT    only entries before this index or time: 4711, 10:32, "5m ago", 2026-12-25T10:00:00Z
-  --text             take the words of the key as text. Without it they are read as for tidelock call, and 4711 finds "4711", too
-  --data DIR         read this directory instead; its last entries may never have been committed
-  --timeout TIME     give up if a node does not answer for so long (5s)
-  --json             one JSON object a line for each entry, with whole values; the last line is {"searched":{...}}
-
-exit codes: 0 the row is there, or was changed; 5 neither, or there is no such map; 1 the past could not be read]],
-  options = { limit = 'value', before = 'value', text = 'flag', to = 'value', data = 'value', timeout = 'value', json = 'flag' },
+  forms = { { 'tidelock why MOUNT.MAP KEY...' } },
+  examples = {
+    { 'tidelock why orders.orders 4711', 'each command, timer, migration and expiry that changed this row' },
+    { 'tidelock why shop.stock berlin lamp', [[a key of two elements; or: '["berlin","lamp"]']] },
+    { 'tidelock why kv.rows colour --before "5m ago"', 'only what is older' },
+    { 'tidelock why kv.rows colour --data n1', "from a node's directory" },
+  },
+  paragraphs = { [[Each change has its index, time, caller and arguments, the line of Lua that wrote, and the row before and after. The command
+    fetches the log and snapshots from one node, and applies them here. It ends by saying how far back it has looked. It needs the role
+    admin.]] },
+  options = {
+    { '--limit N', 'show so many entries (20), at most 100000' },
+    { '--before MOMENT', 'only entries before this index or time: 4711, 10:32, "5m ago", 2026-12-25T10:00:00Z' },
+    { '--text', 'take the elements of the key as strings. Without it they are read as for tidelock call, and 4711 finds "4711", too' },
+    { '--data DIR', 'read this directory instead; its last entries may never have been committed' },
+    common.to(), common.timeout('5s', 'give up if a node does not answer for so long'),
+    { '--json', 'print one line of JSON for each entry, with whole values; the last line is {"searched":{...}}' },
+  },
+  exits = '0 the row exists, or was changed; 5 neither, or there is no such map; 1 the archive could not be read',
 }
 
 local function pack_key(elements)

@@ -9,11 +9,27 @@
 -- it, or otherwise an option of tidelock. Any other option is refused. Words that do not have the form of an option (a certificate, for
 -- example) are text, and so is everything after `--`. Commands that declare nothing accept any --NAME [VALUE], and get these as a map at the
 -- end.
+local common, declaration = require 'cli.common_options', require 'cli.declaration'
+
 local words = {}
 
-local own = { to = 'value', timeout = 'value', read = 'value', batch = 'value', json = 'flag', text = 'flag',
-  session = 'value', seq = 'value', ['dry-run'] = 'flag', file = 'value', help = 'flag', traceparent = 'value', as = 'value',
-  ['cluster-key'] = 'value', ['tls-ca'] = 'value', ['tls-cert'] = 'value', ['tls-key'] = 'value', ['token-file'] = 'value' }
+-- The options of `tidelock call`. The help of `tidelock query` omits those that are marked with `writes`.
+words.OPTIONS = {
+  common.to(), common.timeout '5s', common.read 'a query',
+  { '--batch FILE', 'a file of commands; - is standard input', writes = true },
+  { '--session ID', 'run the command once, however often it is sent; ID comes from tidelock.session_open', writes = true },
+  { '--seq N', [[the command's number in the session (default: the clock, in microseconds): if you send a number again, you get the first
+    answer; a higher number says that you have the answers of all lower ones]], writes = true },
+  { '--as NAME', 'act as this end user of tidelock dev, which prints what to export first (tidelock help users)' },
+  { '--dry-run', 'run it on the leader, and undo it: {"answer":value,"events":[[topic,key,data],...]}', writes = true },
+  { '--traceparent TEXT', 'a W3C trace context (or TRACEPARENT; tidelock help tracing)' },
+  common.json(),
+  { '--text', 'take all arguments as strings' },
+  { '--file NAME', 'in place of an argument: the content of that file' },
+}
+
+local own = declaration.index(words.OPTIONS)
+own.help = 'flag'
 
 ---@class cli.Line
 ---@field options table<string, string|true> of tidelock

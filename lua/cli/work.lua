@@ -1,27 +1,24 @@
 -- cli/work.lua: runs a command for each task of a service.
 local client, command, sys, wire = require 'tidelock.client', require 'tidelock.command', require 'tidelock.sys', require 'tidelock.wire'
-local call = require 'cli.call'
+local call, common = require 'cli.call', require 'cli.common_options'
 
 local work = {
   summary = 'run a command for each task that a service orders', part = 'Call them', pages = 'tasks',
-  usage = [[
-tidelock work MOUNT.TASK [--concurrency N] -- COMMAND [ARG...]
-
-  tidelock work shop.charge -- ./charge.sh
-
-COMMAND runs without a shell, once for each attempt. It reads the task's input as JSON from standard input, and writes its result as JSON to
-standard output; no output means true. Its environment has TIDELOCK_TASK_KEY, which is the same in every attempt, and TIDELOCK_TASK_ID,
-TIDELOCK_TASK_ATTEMPT and TIDELOCK_TASK_NAME; and TRACEPARENT if the task has one. It does not have the worker's token or cluster key.
-
-Exit status 75 means: no effect, try again. 65 means: no effect, do not try again. With both, the output may be {"code", "message", "data"}.
-After any other failure the outcome is unknown, and the task is tried again.
-
-The command's process group is killed when the command ends, exceeds the task's timeout or loses its lease, or when the worker dies. After
-SIGINT or SIGTERM the worker finishes its attempts and exits with 0; a second signal ends it at once.
-
-  --concurrency N   how many commands run at once, 1 to 500 (1)
-  --to H:P,...      the nodes (or TIDELOCK_TO); given a member's own address, the worker discovers the others]],
-  options = { to = 'value', concurrency = 'value' },
+  forms = { { 'tidelock work MOUNT.TASK [--concurrency N] -- COMMAND [ARG...]' } },
+  examples = { { 'tidelock work shop.charge -- ./charge.sh', 'run this script for each task charge of shop' } },
+  paragraphs = {
+    [[COMMAND runs without a shell, once for each attempt. It reads the task's input as JSON from standard input, and writes its result as JSON
+      to standard output; no output means true. Its environment has TIDELOCK_TASK_KEY, which is the same in every attempt, and TIDELOCK_TASK_ID,
+      TIDELOCK_TASK_ATTEMPT and TIDELOCK_TASK_NAME; and TRACEPARENT if the task has one. It does not have the worker's token or cluster key.]],
+    [[Exit status 75 means: no effect, try again. 65 means: no effect, do not try again. With both, the output may be {"code", "message",
+      "data"}. After any other failure the outcome is unknown, and the task is tried again.]],
+    [[The command's process group is killed when the command ends, exceeds the task's timeout or loses its lease, or when the worker dies. After
+      SIGINT or SIGTERM the worker finishes its attempts and exits with 0; a second signal ends it at once.]],
+  },
+  options = {
+    { '--concurrency N', 'how many commands run at once, 1 to 500 (1)' },
+    common.to "the nodes; given a member's own address, the worker discovers the others",
+  },
 }
 
 local OUTPUT_BYTES_MAX = command.output_bytes_max

@@ -1,4 +1,4 @@
--- The table of node options (src/library/options.c), its page in the manual, and the width of help.
+-- The table of node options (src/library/options.c), and its page in the manual.
 local P = require 'spec.support.processes'
 
 local page = select(2, P.sh 'cat lua/help/configuration.md')
@@ -33,20 +33,5 @@ describe('the default heartbeat of tidelock start', function()
     p:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. p.line)
     p:ready()
     p:says('query tidelock.recorded --json', 0, '"heartbeat":100,')
-  end)
-end)
-
-describe('help', function()
-  it('fits the terminal, and loses no word', function()
-    local function help(columns)
-      local status, text = P.sh(('COLUMNS=%d %s run -e \'%s\''):format(columns, P.BIN, [[
-        for _, name in ipairs(require "cli.manual".commands()) do io.write(require "cli.help".of(name)) end
-        io.write(require "cli.page".text((require "tidelock.pages".text "configuration":gsub("```.-```", ""):gsub("\n|[^\n]*", ""))))]]))
-      assert.equal(0, status, text)
-      return text
-    end
-    local narrow = help(80)
-    for line in narrow:gmatch '[^\n]+' do assert.is_true(#line:gsub('[\128-\191]', '') <= 80, line) end
-    assert.is_true(help(110):gsub('%s+', ' ') == narrow:gsub('%s+', ' '))
   end)
 end)

@@ -102,6 +102,13 @@ describe('with a cluster,', function()
     p:says('deploy --format examples/formats/csv_orders.lua', 0, 'has survived a round trip')
   end)
 
+  it('deploy takes --unchecked for a format that it has recognized, and for no other file', function()
+    local format = changed('broken', 'view:maps()', 'view:map()')
+    p:says('deploy ' .. format, 1, '--unchecked')
+    p:says('deploy --unchecked examples/counter.lua', 2, '--unchecked goes with')
+    p:says('deploy --unchecked ' .. format, 0)
+  end)
+
   it('deploy accepts a format that needs all rows of a map, of which it has only a sample', function()
     p:says('deploy ' .. p:write('list.lua', [[return { name = 'list', version = 1, state = { items = 'map' },
       commands = { fill = function(ctx, from) for i = from, from + 2999 do ctx.db.items:put(i, 'x') end end } }]]), 0)

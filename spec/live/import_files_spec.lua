@@ -134,7 +134,7 @@ describe('tidelock import', function()
   local FORMS = { csv = '"key","name"%s\nk,x%s\n', json = '[{"key":"k","name":"x"%s}]', jsonl = '{"key":"k","name":"x"%s}\n' }
   for format, form in pairs(FORMS) do
     it('follows each option for ' .. format .. ', or says that it has no effect', function()
-      for name in pairs(require 'internal.import_options'.ALL) do
+      for name in pairs((require 'cli.declaration'.index(require 'internal.import_options'.ROWS))) do
         local value, field, cell = unpack((assert(USES[name], name)))
         local text = field == 'name' and form:format('', ''):gsub('x', cell) or not field and form:format('', '')
           or format == 'csv' and form:format(',' .. field, ',"' .. cell .. '"') or form:format((',"%s":"%s"'):format(field, cell))

@@ -156,49 +156,7 @@ describe('the manual', function()
     assert.truthy(#told > 20)
   end)
 
-  -- `help --all` defines a command by a line that begins with its name, and COMMAND --help by a first line `tidelock COMMAND`. A flag is
-  -- defined where a line of COMMAND --help begins with it after two blanks, or where it follows another flag so defined: after three blanks,
-  -- or a comma. A help with several synopses may define it once below each. Flags that all commands share are in the table of one page.
-  it('has one definition of each command, and of each flag', function()
-    local function keys(path, name) return read(path):match('\nlocal ' .. name .. ' = (%b{})') end
-    local script = ([[
-      local shared = { 'token-file', 'tls-ca', 'cluster-key', 'tls-cert', 'tls-key' }
-      local raw = { call = %s, run = %s, query = { live = true } }
-      for _, name in ipairs(require 'cli.cli'.commands()) do
-        local command, flags = require('cli.' .. name), {}
-        for flag in pairs(raw[name] or command.options or {}) do flags[flag:gsub('^%%-%%-', '')] = true end
-        if flags.to then for _, flag in ipairs(shared) do flags[flag] = nil end end
-        flags.help = nil
-        io.write('\1', name)
-        for flag in pairs(flags) do io.write(' ', flag) end
-        io.write('\n', require 'cli.help'.usage_of(command), '\n')
-      end]]):format(keys('lua/cli/words.lua', 'own'), keys('lua/cli/run.lua', 'options'))
-    local list = select(2, sh(P.BIN .. ' help --all')):match '^(.-)\nManual: ' -- a page can have the name of a command
-    local status, all = sh(("%s run -e '%s' 2>&1"):format(P.BIN, (script:gsub("'", "'\\''"))))
-    assert.equal(0, status, all)
-    local wrong, count = {}, 0
-    for name, flags, usage in all:gmatch '\1(%l+)([^\n]*)\n([^\1]*)' do
-      count = count + 1
-      if select(2, list:gsub('\n  ' .. name .. ' +%l', '')) ~= 1 then wrong[#wrong + 1] = 'tidelock help: ' .. name end
-      if not usage:find('^tidelock ' .. name .. '%f[%s]') then wrong[#wrong + 1] = name .. ' --help: its first line' end
-      local defined = {}
-      for part in ('\n' .. usage):gsub('\n\ntidelock ', '\1%0'):gmatch '[^\1]+' do
-        local once = {}
-        for line in part:gmatch '\n  (%-%-[^\n]*)' do
-          for flag in ('   ' .. line):gsub(', %-%-', '   --'):gmatch '   %-%-(%l[%l-]*)' do
-            if once[flag] then wrong[#wrong + 1] = ('%s --%s: twice'):format(name, flag) end
-            once[flag], defined[flag] = true, true
-          end
-        end
-      end
-      for flag in flags:gmatch '%S+' do
-        if not defined[flag] then wrong[#wrong + 1] = ('%s --%s: never'):format(name, flag) end
-        defined[flag] = nil
-      end
-      for flag in pairs(defined) do wrong[#wrong + 1] = ('%s --%s: the command does not take it'):format(name, flag) end
-    end
-    assert.same({}, wrong)
-    assert.truthy(count > 25, count)
+  it('explains the options that secure a connection on one page', function()
     local shared = pages.calling:match '| Option | Variable | Contents |\n(.-)\n\n'
     for flag in ('token-file tls-ca cluster-key tls-cert tls-key'):gmatch '%S+' do
       assert.equal(1, select(2, shared:gsub('`%-%-' .. flag:gsub('%-', '%%-') .. ' ', '')), flag)

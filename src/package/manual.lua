@@ -30,40 +30,16 @@ end
 
 -- --- the help of commands ------------------------------------------------------------------------------------------------------------
 
--- Splits a line of help: columns are two blanks and more apart -> its parts, the width of its indent
-local function columns(line)
-  local indent, parts = #line:match '^ *', {}
-  for part in (line:sub(indent + 1) .. '  '):gmatch '(.-)   *' do if part ~= '' then parts[#parts + 1] = part end end
-  return parts, indent
-end
+local function prose(text) return escape((text:gsub('%s+', ' '))) end
 
--- Adds the help of a command: words to type with what they mean, and paragraphs.
-local function add_usage(out, text)
-  local item, paragraph = false, false
-  for line in (text .. '\n'):gmatch '([^\n]*)\n' do
-    local parts, indent = columns(line)
-    if #parts == 0 then item, paragraph = false, false
-    elseif indent == 0 and not line:find '^tidelock ' then -- a paragraph
-      if not paragraph then out[#out + 1] = '.PP' end
-      item, paragraph = false, true
-      out[#out + 1] = escape(line)
-    elseif item and indent > 6 and #parts == 1 then out[#out + 1] = escape(parts[1]) -- the item goes on
-    else
-      paragraph = false
-      local heads = {}
-      for at, part in ipairs(parts) do
-        if at == 1 or part:find '^%-%-' then
-          if #heads == 0 then out[#out + 1] = '.TP' end
-          heads[#heads + 1] = bold(part)
-        else
-          out[#out + 1] = table.concat(heads, '   ')
-          out[#out + 1] = escape(part)
-          heads = {}
-        end
-      end
-      if #heads > 0 then out[#out + 1] = table.concat(heads, '   ') end
-      item = #heads == 0
-    end
+-- Adds a section of a command's help (cli/declaration.lua).
+local function add_section(out, section)
+  if section.title or section.text then out[#out + 1] = '.PP\n' .. prose(section.title or section.text) end
+  for _, row in ipairs(section.forms or section.options or {}) do
+    out[#out + 1] = row[2] and ('.TP\n%s\n%s'):format(bold(row[1]), prose(row[2])) or '.PP\n' .. bold(row[1])
+  end
+  for _, row in ipairs(section.examples or {}) do
+    out[#out + 1] = ('.RS 4\n.nf\n%s%s\n.fi\n.RE'):format(row[2] and '.sp\n# ' .. prose(row[2]) .. '\n' or '', bold(row[1]))
   end
 end
 
@@ -75,7 +51,7 @@ local function commands_page(dir)
   for _, name in ipairs(cli.commands()) do
     local command = require('cli.' .. name)
     add(macro('SS', 'tidelock ' .. name), escape(command.summary) .. '.')
-    add_usage(out, require 'cli.help'.usage_of(command))
+    for _, section in ipairs(require 'cli.declaration'.sections(command)) do add_section(out, section) end
     local also = {}
     for i, topic in ipairs(manual.pages_of(name)) do also[i] = bold('tidelock-' .. topic) .. '(7)' end
     add('.PP', 'See also ' .. table.concat(also, ', ') .. '.')

@@ -100,7 +100,7 @@ local function read_before(asked, before, takes_value)
 end
 
 local function add_for_verb(asked, verb, before)
-  local options = verb.options or {}
+  local options = require 'cli.declaration'.index(verb.options or {})
   local waits = read_before(asked, before, function(name) return options[name] == 'value' end)
   if not waits and asked.typed:find '^%-%-?%a*$' then
     for name in pairs(options) do asked:add('--' .. name) end

@@ -81,7 +81,7 @@ local function list(console, listing)
 end
 
 rows.verbs = {
-  { name = 'row', takes = 'MOUNT.MAP KEY [--field NAME]', help = 'one row, whole', least = 2, most = 2, options = { field = 'value' },
+  { name = 'row', takes = 'MOUNT.MAP KEY [--field NAME]', help = 'one row, whole', least = 2, most = 2, options = { { '--field NAME' } },
     completes = { 'map', 'key', field = 'field' },
     run = function(console, words, options)
       local key = pack_key(words[2])
@@ -94,7 +94,7 @@ rows.verbs = {
     end },
   { name = 'rows', takes = 'MOUNT.MAP [PREFIX] [--from KEY] [--before KEY] [--reverse] [--limit N] [--field NAME]',
     help = 'rows in the order of their keys', least = 1, most = 2,
-    options = { from = 'value', before = 'value', reverse = 'flag', limit = 'value', field = 'value' },
+    options = { { '--from KEY' }, { '--before KEY' }, { '--reverse' }, { '--limit N' }, { '--field NAME' } },
     completes = { 'map', 'key', from = 'key', before = 'key', field = 'field' },
     run = function(console, words, options)
       local range = { reverse = options.reverse and wire.pack(true) }

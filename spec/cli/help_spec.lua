@@ -1,0 +1,99 @@
+-- The help of every command, checked against the rows that it declares (lua/cli/declaration.lua).
+local P = require 'spec.support.processes'
+
+local p
+
+before_each(function() p = P.new(0) end)
+after_each(function() p:close() end)
+
+local PRELUDE = [[
+local cli, declaration, help, page = require 'cli.cli', require 'cli.declaration', require 'cli.help', require 'cli.page'
+local function squeeze(text) return (text:gsub('%s+', ' ')) end
+local function width(line) return #line:gsub('[\128-\191]', '') end
+local commands = {}
+for _, name in ipairs(cli.commands()) do
+  commands[name] = require('cli.' .. name)
+  commands[name].name = name
+end
+assert(#cli.commands() > 40)
+]]
+
+-- Runs a script in the binary. It prints what is wrong.
+local function check(columns, script, argument)
+  local file = p:write('check.lua', PRELUDE .. script)
+  assert.same({ 0, '' }, { P.sh(('COLUMNS=%d %s run %s %s 2>&1'):format(columns, P.BIN, file, argument or columns)) })
+end
+
+for _, columns in ipairs { 80, 120 } do
+  describe(('help at %d columns'):format(columns), function()
+    it('begins a line with each form and option, wraps no example, and keeps all other lines within the width', function()
+      check(columns, [[
+        for name, command in pairs(commands) do
+          local text, examples = help.of(name), {}
+          local function expect(found, what) if not found then print(name, what) end end
+          local function begins(margin, words)
+            return text:find('\n' .. margin .. words:gsub('%p', '%%%0'):gsub(' ', '%%s+') .. '%s')
+          end
+          for _, form in ipairs(command.forms) do expect(form[1]:find('^tidelock ' .. name) and begins('', form[1]), form[1]) end
+          for _, section in ipairs(declaration.sections(command)) do
+            for _, row in ipairs(section.options or {}) do expect(begins('  ', row[1]), row[1]) end
+            for _, row in ipairs(section.options or section.forms or { { '', section.text } }) do
+              expect(squeeze(text):find(squeeze(row[2] or ''), 1, true), row[2])
+            end
+          end
+          for _, example in ipairs(command.examples or {}) do examples['  ' .. example[1] ] = false end
+          for line in text:gmatch '[^\n]+' do
+            local typed = line:gsub('  +# .*', '')
+            if examples[typed] ~= nil then examples[typed] = true end
+            expect(examples[line] or width(line) <= tonumber(arg[1]), line)
+          end
+          for line, is_shown in pairs(examples) do expect(is_shown, line) end
+        end]])
+    end)
+
+    it('has examples that a shell runs as they are printed, and whose options parse', function()
+      p:write('cert.pem', '')
+      p:write('lines.txt', '')
+      check(columns, [[
+        local pasted, expected, count = {}, 0, 0
+        for name, command in pairs(commands) do
+          if command.examples then
+            pasted[#pasted + 1] = assert(help.of(name):match '\nexamples:\n(.-)\n\n%S', name)
+            for _, example in ipairs(command.examples) do expected = expected + select(2, example[1]:gsub('tidelock ', '')) end
+          end
+        end
+        local script = assert(io.open(arg[1] .. '/pasted.sh', 'w'))
+        script:write('tidelock() { (IFS="|"; echo "$*|") >&3; }\n', table.concat(pasted, '\n'), '\n')
+        script:close()
+        table.insert(commands.call.options, { '--nx' }) -- an option of kv.set
+        for line in io.popen(('cd %s && sh -e pasted.sh 3>&1 2>&1'):format(arg[1])):lines() do
+          local words = {}
+          for word in line:gmatch '([^|]*)|' do words[#words + 1] = word end
+          local parsed, why = pcall(cli.parse, commands[table.remove(words, 1)], words)
+          if not parsed then print(line, why.text or why) end
+          count = count + 1
+        end
+        assert(count == expected and count > 80, count)]], p.dir)
+    end)
+
+    it('wraps the paragraphs and lists of a page', function()
+      check(columns, [[
+        local long = ('word '):rep(40)
+        local text = page.text(('%s\n%s\n\n- a %s\n  %s\n- b\n1. c %s\n\n    code  %s\n'):format(long, long, long, long, long, long))
+        assert(select(2, text:gsub('word', '')) == 240 and text:find '\n\n%- a word[^\n]*\n  word.*\n%- b\n1%. c word[^\n]*\n   word', text)
+        for line in text:gmatch '[^\n]+' do assert(width(line) <= tonumber(arg[1]) or line == '    code  ' .. long, line) end]])
+    end)
+  end)
+end
+
+describe('the forms of a command', function()
+  it('name only options that it declares', function()
+    check(80, [[
+      for name, command in pairs(commands) do
+        local kinds = declaration.index(command.options)
+        for _, form in ipairs(command.forms) do
+          for option in form[1]:gmatch '%-%-(%l[%l-]*)' do if not kinds[option] then print(name, option) end end
+        end
+      end]])
+  end)
+end)
