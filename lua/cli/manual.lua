@@ -8,8 +8,8 @@ local manual = {}
 -- The parts of the manual. A topic is the name of a page, followed by its summary.
 local START = { title = 'Start',
   'tutorial    write, test, run and deploy a service in 15 minutes',
-  'concepts    replicated state machines, the three hooks, a glossary',
-  'installing  from source, as a package, or in containers' }
+  'concepts    replicated state machines, kinds of module, a glossary',
+  'installing  from source, or as a package' }
 local WRITE = { title = 'Write services',
   'services    how to write a service: maps, indexes, timers, events',
   'state       variables and maps as plain Lua tables',
@@ -33,6 +33,7 @@ local CALL = { title = 'Call them',
 local OPERATE = { title = 'Operate',
   'running     starting, monitoring and stopping nodes',
   'production  a checklist for a cluster that others depend on',
+  'debian      a cluster from the Debian package, and its backups',
   'upgrading   new versions of tidelock, or of the system',
   'members     adding, replacing and removing nodes',
   'security    encryption, tokens and certificates',

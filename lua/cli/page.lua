@@ -4,12 +4,23 @@ local page = {}
 local WIDTH = tonumber(os.getenv 'COLUMNS' or '') or require 'tidelock.sys'.isatty(1) and require 'tidelock.terminal'.columns() or 110
 WIDTH = math.max(40, math.min(WIDTH, 110))
 
--- Removes the marks of Markdown, except those of code. Links to pages become the command that prints the page.
+--- Replaces the manual's links with the commands that print their pages. A link that begins with a capital is the name of a page
+--- or of a heading, which a sentence cites after "see". Any other link is part of its sentence, and the command follows it.
+---@param text string Markdown
+---@return string
+function page.links(text)
+  return (text:gsub('%[([^][]+)%]%(([%w.#_-]+)%)', function(words, target)
+    local topic, is_name = target:match '^(%l+)%.md', words:find '^%u' ~= nil
+    if not topic then return is_name and '"' .. words .. '"' or words end
+    local command = '`tidelock help ' .. topic .. '`'
+    if not is_name then return ('%s (%s)'):format(words, command) end
+    return words:lower() == topic and command or ('"%s" in %s'):format(words, command)
+  end))
+end
+
+-- Removes the marks of Markdown, except those of code.
 local function plain(text)
-  text = text:gsub('%[([^%]]+)%]%(([^)]+)%)', function(name, to)
-    local topic = to:match('([%w_]+)%.md$')
-    return topic and to:find('help/', 1, true) and 'tidelock help ' .. topic or name
-  end)
+  text = page.links(text)
   return (text:gsub('%*%*(.-)%*%*', '%1'):gsub('%f[%w*]%*(%a[^*]-)%*', '%1'))
 end
 

@@ -120,19 +120,26 @@ describe('the service API', function()
     assert(read(path) == wanted, path .. ' is out of date: run make types')
   end)
 
-  it('is in the manual, with the first runtime of each member', function()
-    local wanted, found, of_section = {}, {}, nil
-    for _, member in ipairs(api.ctx) do wanted['ctx.' .. member.name] = member.runtime end
-    for _, member in ipairs(api.map) do wanted['map:' .. member.name] = member.runtime end
-    for line in read 'lua/help/api.md':gmatch '[^\n]+' do
-      if line:find '^#' then of_section = line:match '%[(%d)%]$' end
-      local head = line:match '^%- (`.-[`%]]):%s' or ''
-      for name in head:gmatch '`(%l+[.:][%l_]+)' do
-        if name:find '^ctx%.' or name:find '^map:' then found[name] = found[name] or tonumber(head:match '%[(%d)%]$' or of_section or 1) end
-      end
+  it('is in the manual', function()
+    local wanted, found = {}, {}
+    for _, member in ipairs(api.ctx) do wanted['ctx.' .. member.name] = true end
+    for _, member in ipairs(api.map) do wanted['map:' .. member.name] = true end
+    for head in read 'lua/help/api.md':gmatch '\n%- (`[^\n]-`):%s' do
+      for name in head:gmatch '`(%l+[.:][%l_]+)' do found[name] = (name:find '^ctx%.' or name:find '^map:') and true or nil end
     end
-    assert.same(wanted, found, 'lua/help/api.md must list each member, marked with its runtime')
+    assert.same(wanted, found, 'lua/help/api.md must list each member')
     for _, member in ipairs(api.flow) do assert.matches('flow%.' .. member.name .. '%f[^%w_]', read 'lua/help/flows.md') end
+  end)
+
+  it('has the first runtime of each later member in the notes on upgrading', function()
+    local wanted, found = {}, {}
+    for object, prefix in pairs { ctx = 'ctx.', map = 'map:', flow = 'flow.' } do
+      for _, member in ipairs(api[object]) do wanted[prefix .. member.name] = member.runtime > 1 and member.runtime or nil end
+    end
+    for runtime, members in read 'lua/help/upgrading.md':gmatch '\n| (%d+) | [%d.]+ | ([^\n]*)' do
+      for name in members:gmatch '`(.-)`' do found[name] = tonumber(runtime) end
+    end
+    assert.same(wanted, found, 'lua/help/upgrading.md must list each member in the row of its first runtime')
   end)
 
   it('has the members that a flow gets', function()

@@ -21,6 +21,16 @@ local function blocks(text, kind)
   return list
 end
 
+-- Returns a page without its code.
+local function prose(text) return (text:gsub('```.-```', ''):gsub('`.-`', '')) end
+
+-- Returns the set of the anchors that a repository's browser gives to the headings of a page.
+local function anchors(text)
+  local set = {}
+  for heading in text:gsub('```.-```', ''):gmatch '\n#+ ([^\n]+)' do set[heading:lower():gsub('[^%w _-]', ''):gsub(' ', '-')] = true end
+  return set
+end
+
 -- Returns the names in the first cells of a page's tables, where they are names between commas, with how often each is there.
 local function listed(text)
   local found = {}
@@ -55,13 +65,47 @@ describe('the manual', function()
     for _, block in ipairs(components) do assert.is_nil(block:find('connect[<(]'), block) end
   end)
 
-  it('names every page in README.md, and none that does not exist', function()
+  it('names every page in README.md', function()
     local readme = read 'README.md'
     for name in pairs(pages) do assert.truthy(readme:find('(lua/help/' .. name .. '.md)', 1, true), name) end
-    for path in readme:gmatch('%]%(([^)]+)%)') do assert(io.open(path), path):close() end
-    for name, text in pairs(pages) do
-      for topic in text:gmatch('`tidelock help (%l+)`') do assert.truthy(pages[topic], name .. ' sends to ' .. topic) end
+  end)
+
+  it('refers to pages by links, whose files and headings exist', function()
+    local files, wrong, count = { 'README.md' }, {}, 0
+    for name in pairs(pages) do files[#files + 1] = 'lua/help/' .. name .. '.md' end
+    for _, path in ipairs(files) do
+      for target in prose(read(path)):gmatch '%]%((.-)%)' do
+        local file, anchor = target:match '^([^#]*)#?(.*)'
+        local exists, text = pcall(read, file == '' and path or path:gsub('[^/]*$', '') .. file)
+        if not exists or anchor ~= '' and not anchors(text)[anchor] then wrong[#wrong + 1] = path .. ' links to ' .. target end
+        count = count + 1
+      end
+      wrong[#wrong + 1] = read(path):find '`tidelock%s+help%s+%l+`' and path .. ' names a page by its command; write a link' or nil
     end
+    assert.same({}, wrong)
+    assert.truthy(count > 200, count)
+  end)
+
+  it('speaks of versions and runtimes only in upgrading.md', function()
+    local wrong = {}
+    for name, text in pairs(pages) do
+      text = prose(text):gsub('\n| [^\n]*tidelock help upgrading[^\n]*', '') -- the node options that only an upgrade needs
+      for _, mark in ipairs(name == 'upgrading' and {} or { '%[%d%]', '[Rr]untimes?%s+%d', '%f[%d.]0%.%d+%.%d' }) do
+        for found in text:gmatch(mark) do wrong[#wrong + 1] = name .. ': ' .. found end
+      end
+    end
+    assert.same({}, wrong)
+  end)
+
+  it('prints links as commands', function()
+    local script = "io.write(require [[cli.page]].links [=[%s]=])"
+    for markdown, text in pairs {
+      ['see [HTTP](http.md)'] = 'see `tidelock help http`',
+      ['see [Streams](sessions.md#streams)'] = 'see "Streams" in `tidelock help sessions`',
+      ['see [Roll back](#roll-back)'] = 'see "Roll back"',
+      ['it orders [tasks](tasks.md).'] = 'it orders tasks (`tidelock help tasks`).',
+      ['`ids:int[](1..20)`'] = '`ids:int[](1..20)`',
+    } do assert.same({ 0, text }, { sh(("%s run -e '%s'"):format(P.BIN, script:format(markdown))) }) end
   end)
 
   it('has figures in README.md that are those of the benchmarks, rounded', function()
@@ -89,6 +133,7 @@ describe('the manual', function()
       local status, said = sh(('%s help %s'):format(P.BIN, name))
       assert.equal(0, status)
       assert.truthy(said:find(text:match('^# ([^\n]+)'), 1, true), name)
+      assert.is_nil(said:match '[^\n]*%]%([%l#][^\n]*', name .. ' has a link that is not on one line')
     end
   end)
 

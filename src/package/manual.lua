@@ -74,15 +74,11 @@ local function inline(text)
     kept[#kept + 1] = made
     return '\1' .. #kept .. '\2'
   end
-  text = text:gsub('`([^`]+)`', function(code) return keep(bold(code)) end)
-  text = text:gsub('%[([^%]]+)%]%(([^)]+)%)', function(name, to)
-    local topic = to:match '([%w_]+)%.md$'
-    return topic and pages.text(topic) and keep(bold('tidelock-' .. topic) .. '(7)') or name
-  end)
+  text = require 'cli.page'.links(text):gsub('`([^`]+)`', function(code) return keep(bold(code)) end)
   text = text:gsub('%*%*(.-)%*%*', function(strong) return keep(bold(strong)) end)
   text = text:gsub('%f[%w*]%*(%a[^*]-)%*', function(word) return keep('\\fI' .. escape(word) .. '\\fP') end)
   text = escape(text)
-  for _ = 1, 2 do text = text:gsub('\1(%d+)\2', function(at) return kept[tonumber(at)] end) end -- a name in a link may be code
+  for _ = 1, 2 do text = text:gsub('\1(%d+)\2', function(at) return kept[tonumber(at)] end) end -- strong text may have code
   return (text:gsub('^%.', '\\&.'))
 end
 
