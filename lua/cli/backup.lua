@@ -70,8 +70,8 @@ local function copy(options, path, timeout, cli)
       got, problem = fetch(address, path, facts, timeout or 10000, cli)
     end
     if got then return facts, got, address end
-    -- The node has shut down, or a newer snapshot has replaced this one: start again.
-    if problem.code ~= 'NOT_FOUND' and problem.code ~= 'LOST' then return nil, problem end
+    -- The node has shut down, its disk hangs, or a newer snapshot has replaced this one: start again.
+    if problem.code ~= 'NOT_FOUND' and problem.code ~= 'LOST' and not (packed and problem.code == 'BUSY') then return nil, problem end
     failure = problem
   end
   return nil, failure

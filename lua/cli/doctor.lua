@@ -120,8 +120,10 @@ function doctor.find(nodes, said, own_keys, sum)
     elseif node.metrics_error then
       add(node, 'it was not checked, because its metrics cannot be read: ' .. node.metrics_error.message, 'correct that, and ask again')
     end
-    local cut_off = sum.leader ~= 0 and overview.why_cut_off(node, nodes)
-    if cut_off then add(node, 'it ' .. cut_off, 'check the firewalls and routes between the two') end
+    local cut_off, remedy = overview.why_cut_off(node, nodes)
+    if cut_off and sum.leader ~= 0 then
+      add(node, 'it ' .. cut_off, overview.waits_for_disk(node, nodes) and remedy or 'check the firewalls and routes between the two')
+    end
     if own and own.differs then
       clocks[#clocks + 1] = { node = node, differs = own.differs, took = own.took, is_rounded = own.is_rounded }
     end

@@ -90,7 +90,8 @@ local function state_of(m, own, leader, commit)
   if m.old then words[#words + 1] = 'votes until the change is done' end
   if there and (said.parked_at or 0) > 0 or not there and m.parked then words[#words + 1] = 'parked' end
   if said and said.down then words[#words + 1] = said.starting and 'starting' or 'does not answer' end
-  if there and said.leader == 0 then words[#words + 1] = 'knows no leader'
+  if there and overview.waits_for_disk(said, list) then words[#words + 1] = 'waits for its disk'
+  elseif there and said.leader == 0 then words[#words + 1] = 'knows no leader'
   elseif there and overview.why_cut_off(said, list) then words[#words + 1] = 'does not reach the leader' end
   if there and said.down_for == 'disk' then words[#words + 1] = 'disk hangs' end
   if there and overview.lacks_room(said) then words[#words + 1] = 'disk nearly full' end

@@ -97,6 +97,14 @@ local function is_cut_off(node, list)
   return leader > 0 and (node.leader == 0 or lacks_link(node, leader))
 end
 
+--- Whether a pending write explains why the leader misses a node: it cannot answer until it has stored the leader's term.
+---@param node table
+---@param list table[] the statuses of all nodes
+---@return boolean
+function overview.waits_for_disk(node, list)
+  return node.pending_write_ms ~= nil and node.pending_write_ms > node.election_ms / 2 and is_cut_off(node, list)
+end
+
 --- Whether a member is down: it does not answer, its disk hangs, or it is cut off (src/replica/shared/health.h).
 ---@param node table
 ---@param list table[] the statuses of all nodes
@@ -110,6 +118,10 @@ function overview.is_down(node, list) return node.down or node.down_for == 'disk
 ---@return string? advice
 function overview.why_cut_off(node, list)
   if not is_cut_off(node, list) then return nil end
+  if overview.waits_for_disk(node, list) then
+    return ('has waited %.1f s for its disk, and cannot answer the leader meanwhile'):format(node.pending_write_ms / 1000),
+      'check the disk (tidelock help disks)'
+  end
   return ('does not reach the leader, node %.0f'):format(find_leader(list)), 'check firewalls and routes; tidelock doctor lists broken links'
 end
 
@@ -193,7 +205,8 @@ function overview.will_pass(list, confirmed)
   local forms = false
   for _, node in ipairs(list) do
     local is_late = node.leader == 0 and (node.role == 'follower' or node.role == 'candidate') or is_cut_off(node, list)
-    if leader > 0 and is_late and not (lacks_link(node, leader) or why_away(node) or critical(node)) then return true end
+    local lasts = lacks_link(node, leader) or overview.waits_for_disk(node, list)
+    if leader > 0 and is_late and not (lasts or why_away(node) or critical(node)) then return true end
     forms = forms or node.role == 'forming'
   end
   return leader == 0 and (up == voters or not forms and up * 2 > voters)

@@ -24,10 +24,14 @@ local ATTEMPT_MS = 1000
 -- has just started.
 local function may_pass(err) return err.code == 'CONFLICT' and (err.message or ''):find('^node %d+ does not answer') ~= nil end
 
--- Says why the node that did not take over takes no entries, if that is so: then it lacks some.
+-- Says why the node that did not answer, or did not take over, takes no entries, if that is so.
 local function explain(err, addresses, cli)
-  local id = err.code == 'CONFLICT' and tonumber((err.message or ''):match '^node (%d+) did not take over')
-  for _, node in ipairs(id and status.gather(addresses, STATUS_MS) or {}) do
+  local id = err.code == 'CONFLICT' and tonumber((err.message or ''):match '^node (%d+) %a+ not ')
+  local list = id and status.gather(addresses, STATUS_MS) or {}
+  for _, node in ipairs(list) do
+    if node.id == id and overview.waits_for_disk(node, list) then
+      cli.say(('tidelock: node %.0f (%s) %s: %s'):format(id, node.address, overview.why_cut_off(node, list)))
+    end
     local problem = node.id == id and overview.find(node, 'removed_file_held', 'disk_hung', 'disk_full')
     if problem then cli.say(('tidelock: node %.0f (%s): %s; %s'):format(id, node.address, problem.message, problem.advice)) end
   end

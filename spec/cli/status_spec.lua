@@ -107,6 +107,16 @@ describe('the first line of status', function()
     assert.is_false(overview.of({ leader(1500), hung, down(3) }, true).writes)
   end)
 
+  it('blames the disk, not the network, if the leader misses a node whose write is pending', function()
+    local function list(down_ms, ms)
+      return { node(1, { members = { { id = 2, down_ms = down_ms } } }), node(2, { election_ms = 1000, pending_write_ms = ms }), node(3) }
+    end
+    assert.matches('^node 2 %(h:2%) has waited 2.5 s for its disk.*: check the disk', says(list(1500, 2500))[2])
+    assert.is_false(overview.will_pass(list(1500, 2500)))
+    assert.matches('firewalls', says(list(1500, 3))[2])
+    assert.same({ 'node 1 leads; all 3 nodes are up' }, says(list(0, 2500)))
+  end)
+
   it('blames no node for an election, and waits until its result has reached all nodes with a link', function()
     assert.same({}, overview.of({ lost(1), lost(2), node(3, { leader = 0, down_for = 'leader' }) }).missing)
     assert.is_true(overview.will_pass { node(1), node(2), node(3, { leader = 0, members = { { id = 1, linked = true } } }) })

@@ -24,6 +24,31 @@ describe('a member', function()
     assert.same({ '', 0 }, { w:report(ill).down_for, down_ms(w, ill) })
   end)
 
+  for what, ask in pairs {
+    snapshot = function(w, node) return w.C.replica_world_snapshot(w.world, node, 600000), 'BUSY' end,
+    rebuild = function(w, node) return w.C.replica_world_rebuild(w.world, node, 600000), 'LOST' end,
+    read = function(w, node) return w:ask(node, { query = true, forward = false, timeout = 600000 }, 'counter.value', 'x'), 'BUSY' end,
+  } do
+    it(('fails a %s as soon as its disk makes it down, also one that came earlier'):format(what), function()
+      local w = formed()
+      local leader = w:leader()
+      local ill = (leader + 1) % 3
+      local function fails(number, code)
+        local reply = w:wait(number, 100)
+        assert.equal(code, reply.code)
+        assert.matches('the disk of this node hangs', reply.message)
+      end
+      w.C.replica_world_hang(w.world, ill, FOREVER)
+      for _ = 1, 200 do assert.is_true(w:call(leader, 'counter.add', 'x').ok) end
+      local early, code = ask(w, ill)
+      w:run(1000)
+      assert.same({ '', true }, { w:report(ill).down_for, w:report(ill).pending_write_ms >= 1000 })
+      w:until_true('it is down', function() return w:report(ill).down_for == 'disk' end, 11000)
+      fails(early, code)
+      fails(ask(w, ill))
+    end)
+  end
+
   for _, way in ipairs { 'to', 'from' } do
     it(('stays down while no messages pass %s it'):format(way), function()
       local w = formed()

@@ -267,7 +267,10 @@ void metrics_logged(struct metrics *metrics, const struct log_job *job)
         return;
     metrics_observe(&metrics->log_sync, job->took_us);
     metrics->recent_syncs += metrics->recent_syncs < 256;
-    metrics->recent_sync_us += ((double)job->took_us - metrics->recent_sync_us) / metrics->recent_syncs;
+    /* With this cap, one hung write does not make the disk look slow, and a slow disk still raises the mean. */
+    const double cap_us = 2 * metrics->recent_sync_us + 100000;
+    const double took_us = (double)job->took_us < cap_us ? (double)job->took_us : cap_us;
+    metrics->recent_sync_us += (took_us - metrics->recent_sync_us) / metrics->recent_syncs;
 }
 
 /* --- writing ----------------------------------------------------------------------------------------------------------- */
