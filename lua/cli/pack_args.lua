@@ -1,5 +1,5 @@
 -- cli/pack_args.lua: packs the arguments of a call, which cli/words.lua has assigned, as MessagePack.
-local wire = require 'tidelock.wire'
+local schema, wire = require 'internal.schema', require 'tidelock.wire'
 
 local VALUE_BYTES_MAX = 1024 * 1024 -- the limit of a request
 
@@ -35,8 +35,7 @@ end
 local function pack_named(one, declared, as_text, cli)
   if one.value == true then return wire.pack(true) end
   if one.input and not (as_text and one.input == '-') then return wire.pack(read_value(one.input, cli)) end
-  local kind = declared and declared[one.place].type
-  local takes_text = (kind == 'text' or kind == 'chars') and one.value:find('^[{[]') ~= nil
+  local takes_text = declared and schema.type(declared[one.place].type).lua == 'string' and one.value:find('^[{[]') ~= nil
   return pack_word(one.value, as_text or takes_text, cli)
 end
 

@@ -1,5 +1,6 @@
 -- internal/cell.lua: one cell of a table, as a value of a declared type and back. `write` returns only what `read` turns into the same value.
 local quantity, wire = require 'tidelock.node'.quantity, require 'tidelock.wire'
+local types = require 'tidelock.api'.types
 
 local cell = {}
 local find, byte = string.find, string.byte
@@ -26,7 +27,6 @@ local function needs_mark(text)
 end
 
 function readers.text(text) return byte(text) == APOSTROPHE and needs_mark(text) and text:sub(2) or text end
-readers.chars = readers.text
 
 -- Returns the decimal mark of digits and marks; nil: there are two readings.
 local function decimal_mark(body, style)
@@ -73,7 +73,6 @@ end
 function readers.bool(text)
   return BOOLEANS[BOOLEANS[text] == nil and trim(text):lower() or text], 'is not true or false, yes or no, 1 or 0'
 end
-readers.flag = readers.bool
 
 function readers.map(text)
   local packed, why = wire.json_pack(text)
@@ -130,6 +129,7 @@ end
 --- The readers by the name of their type.
 ---@type table<string, fun(text: string, style: cell.Style, field: schema.Field): any, string?>
 cell.readers = readers
+for name, row in pairs(types) do readers[name] = readers[name] or readers[row.base] end
 
 local WRITTEN = { commas = true }
 
@@ -174,7 +174,8 @@ end
 --- and other numbers without an exponent. w: strings that need no apostrophe. t: the same, but they may look like a number or a boolean.
 --- The class - is an absent value, which depends on the column.
 ---@type table<string, string>
-cell.CLASSES = { text = 'wt', chars = 'wt', key = 'w', any = 'wbif', bool = 'b', int = 'i', ms = 'i', number = 'if' }
+cell.CLASSES = { key = 'w' }
+for name, row in pairs(types) do cell.CLASSES[name] = row.cell end
 
 --- Works like `write`, but puts an apostrophe before all text that a spreadsheet might convert. Which texts are dates, amounts or formulas
 --- depends on the program and its language, so only words without digits stay bare. Byte 239 begins the full-width = + - and @.

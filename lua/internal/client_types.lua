@@ -1,7 +1,7 @@
 -- internal/client_types.lua: writes the types of services for the JavaScript and Python clients.
 --
 -- Both generators take the answer of tidelock.commands: the interface of each mount (lua/help/protocol.md).
-local escape = require 'internal.escape'
+local escape, schema = require 'internal.escape', require 'internal.schema'
 
 local client_types = {}
 
@@ -41,8 +41,6 @@ end
 
 -- --- TypeScript ------------------------------------------------------------------------------------------------------------------
 
-local TS_TYPES = { text = 'string', chars = 'string', int = 'number', number = 'number', ms = 'number', bool = 'boolean', flag = 'boolean',
-  map = 'Record<string, unknown>', ['nil'] = 'null' }
 local TS_WRAPPERS = { list = 'Array<%s>', map = 'Record<string, %s>', optional = '%s | null' }
 
 local ts_type
@@ -68,7 +66,8 @@ end
 function ts_type(field, is_argument)
   if field.of then return TS_WRAPPERS[field.type]:format(ts_type(field.of, false)) end
   local name = field.enum and quote_all(field.enum, ' | ') or field.fields and ts_record(field.fields, false, field.open)
-    or is_argument and field.type == 'ms' and 'number | string' or TS_TYPES[field.type] or 'unknown'
+    or is_argument and field.type == 'ms' and 'number | string' or field.type == 'nil' and 'null'
+    or schema.type(field.type).typescript or 'unknown'
   if field.list then name = 'Array<' .. name .. '>' end
   return field.rest and 'Array<' .. name .. '>' or name
 end
@@ -143,8 +142,6 @@ if T.TYPE_CHECKING:
 local PYTHON_GLOBALS = 'T Client Stream AsyncClient AsyncStream Services AsyncServices None True False'
 local PYTHON_RESERVED = 'and as assert async await break class continue def del elif else except finally for from global if import in is '
   .. 'lambda nonlocal not or pass raise return try while with yield self bool float int str __debug__'
-local PYTHON_TYPES = { text = 'str', chars = 'str', int = 'int', number = 'float', ms = 'int', bool = 'bool', flag = 'bool',
-  map = 'T.Dict[str, T.Any]', ['nil'] = 'None' }
 local PYTHON_WRAPPERS = { list = 'T.List[%s]', map = 'T.Dict[str, %s]', optional = 'T.Optional[%s]' }
 
 -- Returns a function that makes identifiers. It appends _ to one that is reserved, or that it has made before.
@@ -177,7 +174,7 @@ local function camel_case(name) return (('_' .. name):gsub('_+(%w)', string.uppe
 local function python_type(module, field, class)
   if field.of then return PYTHON_WRAPPERS[field.type]:format(python_type(module, field.of, class)) end
   local name = field.enum and 'T.Literal[' .. quote_all(field.enum, ', ') .. ']' or not class and field.type == 'ms' and 'T.Union[int, str]'
-    or PYTHON_TYPES[field.type] or 'T.Any'
+    or field.type == 'nil' and 'None' or schema.type(field.type).python or 'T.Any'
   if field.fields and class then
     local lines = {}
     name = module.global(class)

@@ -1,11 +1,11 @@
 -- internal/schema.lua: the declarations `args` and `row` of a service, as the node's own parsers read them.
 local api, wire = require 'tidelock.api', require 'tidelock.wire'
 
-local schema = {}
+local schema, NO_TYPE = {}, {}
 
 --- An argument, a row or a field of a row. The members that are not listed here are those of type_pack_field (src/script/module/type.h).
 ---@class schema.Field
----@field type string any text int number bool ms flag json map chars list
+---@field type string a name from src/wire/types.h, or 'list'
 ---@field of? string the type of a list's elements
 ---@field fields? table<string, schema.Field> of a map, or of each map in a list; nil: it may have any
 ---@field optional? boolean a caller may leave it out, also because it has a default
@@ -38,5 +38,10 @@ end
 ---@param text string 'name age:int [email] lines[].sku'
 ---@return schema.Field
 function schema.row(text) return arrange(describe('row', text)) end
+
+--- Returns a row of src/wire/types.h. It is empty for other names, such as 'list' or a type of a newer node.
+---@param name string
+---@return table<string, any>
+function schema.type(name) return api.types[name] or NO_TYPE end
 
 return schema

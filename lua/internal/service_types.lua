@@ -8,9 +8,6 @@ local service_types = {}
 
 local HEAD = '-- `tidelock types` has written this: types of the service' -- what begins otherwise is not overwritten
 
-local names = { text = 'string', chars = 'string', int = 'integer', number = 'number', bool = 'boolean', ms = 'integer',
-  map = 'table<string, tidelock.value>', any = 'tidelock.value' }
-
 -- Says the bounds of a field for people: 'from 1 to 80 bytes'.
 local function bounds(field)
   local out = {}
@@ -19,8 +16,7 @@ local function bounds(field)
     out[#out + 1] = (least and most and ('from %.14g to %.14g'):format(least, most) or least and ('at least %.14g'):format(least)
       or ('at most %.14g'):format(most)) .. unit .. (unit:find '^ [bce]' and (most or least) ~= 1 and 's' or '')
   end
-  local kind = field.of or field.type
-  add(field.least, field.most, kind == 'text' and ' byte' or kind == 'chars' and ' character' or kind == 'ms' and ' ms' or '')
+  add(field.least, field.most, schema.type(field.of or field.type).unit)
   add(field.least_count, field.most_count, ' element')
   return #out > 0 and ' ' .. table.concat(out, '; ') or ''
 end
@@ -28,7 +24,7 @@ end
 -- Returns the type of a field, and adds the classes of the maps inside it to `out`.
 local function type_of(field, class, out)
   local kind = field.of or field.type
-  local name = kind == 'map' and field.fields and class or names[kind]
+  local name = kind == 'map' and field.fields and class or schema.type(kind).luacats
   if field.enum then name = "'" .. table.concat(field.enum, "'|'") .. "'" end
   if name == class then service_types.class(field, class, out) end
   if field.type ~= 'list' then return name end
@@ -56,7 +52,7 @@ function service_types.of_member(member, row)
 end
 
 --- Returns the annotations of the members of an object. With `row`, it returns only those that depend on it.
----@param object 'ctx'|'flow'|'map'
+---@param object 'ctx'|'flow'|'map'|'hooks'
 ---@param class string
 ---@param row? string
 ---@return string
@@ -66,7 +62,7 @@ function service_types.members(object, class, row)
     local text = service_types.of_member(member, row)
     if not row or text ~= member.type then
       if object == 'map' then text = 'fun(self: ' .. class .. (text:find '^fun%(%)' and '' or ', ') .. text:sub(#'fun(' + 1) end
-      lines[#lines + 1] = ('--- %s\n---@field %s %s'):format(member.help, member.name, text)
+      lines[#lines + 1] = ('--- %s\n---@field %s%s %s'):format(member.help, member.name, object == 'hooks' and '?' or '', text)
     end
   end
   return table.concat(lines, '\n')

@@ -24,7 +24,7 @@ local function evaluate(expression)
   return (machine.unpack(bytes))
 end
 
-local api = evaluate '{ ctx = api.ctx, flow = api.flow, map = api.map }'
+local api = evaluate '{ ctx = api.ctx, flow = api.flow, map = api.map, hooks = api.hooks }'
 local NEWEST = tonumber(machine.C.RUNTIME_NEWEST)
 
 describe('the table of ctx', function()

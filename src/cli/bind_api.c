@@ -6,7 +6,9 @@
 #include "script/host/map_methods.h"
 #include "script/language/runtime.h"
 #include "script/module/args.h"
+#include "script/module/fields.h"
 #include "script/module/row_schema.h"
+#include "wire/types.h"
 
 struct member {
     const char *name, *kind;
@@ -14,7 +16,8 @@ struct member {
     const char *type, *checks, *help;
 };
 
-#define MEMBER(name, kind, ...) {#name, #kind, __VA_ARGS__},
+#define MEMBER(name, kind, ...)                      {#name, #kind, __VA_ARGS__},
+#define HOOK(name, runtime, number, ctx, type, help) {#name, #ctx, runtime, 0, type, "", help},
 
 /* Sets the field `object` to a list of { name, kind, runtime, type, checks, help, places = { query = true, ... } }. */
 static void set_members(lua_State *L, const char *object, const struct member *members)
@@ -38,6 +41,31 @@ static void set_members(lua_State *L, const char *object, const struct member *m
         lua_rawseti(L, -2, i + 1);
     }
     lua_setfield(L, -2, object);
+}
+
+/* Sets the field `types` to the rows of wire/types.h, by name. */
+static void set_types(lua_State *L)
+{
+    lua_newtable(L);
+    for (const struct type_row *row = type_rows; row < type_rows + TYPE_KINDS; row++) {
+        const char *const columns[][2] = {{"base", type_rows[row->base].name},
+                                          {"unit", row->unit},
+                                          {"samples", row->samples},
+                                          {"lua", row->lua},
+                                          {"cell", row->cell},
+                                          {"luacats", row->luacats},
+                                          {"typescript", row->typescript},
+                                          {"python", row->python},
+                                          {"openapi", row->openapi}};
+        lua_newtable(L);
+        bind_set_number(L, "runtime", row->runtime);
+        for (size_t i = 0; i < sizeof columns / sizeof columns[0]; i++) {
+            lua_pushstring(L, columns[i][1]);
+            lua_setfield(L, -2, columns[i][0]);
+        }
+        lua_setfield(L, -2, row->name);
+    }
+    lua_setfield(L, -2, "types");
 }
 
 /* describe('args' or 'row', declaration) -> its MessagePack, as in the interface that a node reports; or nil, why */
@@ -68,6 +96,8 @@ int bind_api(lua_State *L)
     set_members(L, "ctx", (const struct member[]){CTX_MEMBERS(MEMBER){0}});
     set_members(L, "flow", (const struct member[]){FLOW_MEMBERS(MEMBER){0}});
     set_members(L, "map", (const struct member[]){MAP_METHODS(MEMBER){0}});
+    set_members(L, "hooks", (const struct member[]){MODULE_HOOKS(HOOK){0}});
+    set_types(L);
     lua_pushcfunction(L, api_describe);
     lua_setfield(L, -2, "describe");
     return 1;

@@ -9,6 +9,7 @@
 #include "wire/json_write.h"
 #include "wire/pack.h"
 #include "wire/scalar.h"
+#include "wire/types.h"
 
 static void text(struct buffer *out, const char *words)
 {
@@ -52,6 +53,14 @@ static bool has(struct slice map, const char *name)
 static bool is_of(struct slice arg, const char *type)
 {
     return slice_equal(pack_field_text(arg, "type"), slice_text(type));
+}
+
+/* `returns` has further types, such as nil and list. They count as any here. */
+static const struct type_row *row_of(struct slice arg)
+{
+    enum type_kind kind = TYPE_ANY;
+    (void)type_find_kind(pack_field_text(arg, "type"), UINT64_MAX, &kind);
+    return &type_rows[kind];
 }
 
 /* --- schemas ----------------------------------------------------------------------------------------------------------- */
@@ -114,16 +123,17 @@ static void default_value(struct buffer *out, struct slice arg)
 {
     const struct pack_item word = {.type = PACK_STR, .bytes = pack_field_text(arg, "default")};
     struct buffer packed = {0};
+    const enum type_kind base = row_of(arg)->base;
     double number = 0;
-    if (!has(arg, "default") || is_of(arg, "json"))
+    if (!has(arg, "default") || base == TYPE_JSON)
         return;
     if (word.bytes.data == NULL)
         buffer_append(&packed, pack_field_of(arg, "default").data, pack_field_of(arg, "default").size);
-    else if (is_of(arg, "bool") || is_of(arg, "flag"))
+    else if (base == TYPE_BOOL)
         pack_boolean(&packed, !slice_equal(word.bytes, slice_text("false")));
-    else if ((is_of(arg, "ms") && convert_ms(&word, &number) == NULL) ||
-             (is_of(arg, "int") && convert_int(&word, &number) == NULL) ||
-             (is_of(arg, "number") && convert_number(&word, NUMBER_LONG, &number) == NULL))
+    else if ((base == TYPE_MS && convert_ms(&word, &number) == NULL) ||
+             (base == TYPE_INT && convert_int(&word, &number) == NULL) ||
+             (base == TYPE_NUMBER && convert_number(&word, NUMBER_LONG, &number) == NULL))
         pack_number(&packed, number);
     else
         pack_text(&packed, word.bytes);
@@ -146,29 +156,26 @@ static void text_bounds(struct buffer *out, struct slice of)
     bound(out, "maxLength", of, "most");
 }
 
+static void bounds(struct buffer *out, struct slice of)
+{
+    const bool is_string = row_of(of)->base == TYPE_TEXT;
+    if (is_of(of, "text")) {
+        text_bounds(out, of);
+        return;
+    }
+    bound(out, "enum", of, "enum");
+    bound(out, is_string ? "minLength" : "minimum", of, "least");
+    bound(out, is_string ? "maxLength" : "maximum", of, "most");
+    if (row_of(of)->base == TYPE_MS && !has(of, "least"))
+        text(out, ",\"minimum\":0");
+    if (row_of(of)->base == TYPE_MS)
+        text(out, ",\"description\":\"in milliseconds\"");
+}
+
 /* The schema of one value of the type, without its closing brace. */
 static void element(struct buffer *out, struct slice of)
 {
-    if (is_of(of, "text")) {
-        text(out, "{\"type\":\"string\"");
-        text_bounds(out, of);
-    } else if (is_of(of, "chars")) {
-        text(out, "{\"type\":\"string\"");
-        bound(out, "enum", of, "enum");
-        bound(out, "minLength", of, "least");
-        bound(out, "maxLength", of, "most");
-    } else if (is_of(of, "int") || is_of(of, "ms") || is_of(of, "number")) {
-        text(out, is_of(of, "number") ? "{\"type\":\"number\",\"format\":\"double\""
-                                      : "{\"type\":\"integer\",\"format\":\"int64\"");
-        bound(out, "minimum", of, "least");
-        bound(out, "maximum", of, "most");
-        if (is_of(of, "ms") && !has(of, "least"))
-            text(out, ",\"minimum\":0");
-        if (is_of(of, "ms"))
-            text(out, ",\"description\":\"in milliseconds\"");
-    } else if (is_of(of, "bool") || is_of(of, "flag")) {
-        text(out, "{\"type\":\"boolean\"");
-    } else if (is_of(of, "nil")) {
+    if (is_of(of, "nil")) {
         text(out, "{\"type\":\"null\"");
     } else if (has(of, "of")) { /* script/module/result_schema.h */
         text(out, is_of(of, "list")  ? "{\"type\":\"array\",\"items\":"
@@ -179,15 +186,10 @@ static void element(struct buffer *out, struct slice of)
     } else if (is_of(of, "map") && has(of, "fields")) {
         object(out, pack_field_of(of, "fields"), has(of, "open"));
         out->size--; /* the brace, for more keywords */
-    } else if (is_of(of, "map")) {
-        text(out, "{\"type\":\"object\",\"additionalProperties\":true");
-    } else if (is_of(of, "json")) {
-        text(out, "{\"description\":\"any value; a string is parsed as JSON, so it must contain JSON\",\"anyOf\":["
-                  "{\"type\":\"object\",\"additionalProperties\":true},{\"type\":\"array\",\"items\":{}},"
-                  "{\"type\":\"number\"},{\"type\":\"boolean\"},"
-                  "{\"type\":\"string\",\"contentMediaType\":\"application/json\"}]");
     } else {
-        text(out, "{\"title\":\"any value\"");
+        text(out, "{");
+        text(out, row_of(of)->openapi);
+        bounds(out, of);
     }
 }
 

@@ -2,6 +2,7 @@
 local schema, flow, variables = require 'internal.schema', require 'tools.check.flow', require 'tools.check.variables'
 local escape, flow_object, parameters = require 'internal.escape', require 'tools.check.flow_object', require 'tools.check.parameters'
 local stored, value = require 'tools.check.stored', require 'tools.check.value'
+local hooks = require 'tidelock.api'.hooks
 
 local service = {}
 
@@ -20,15 +21,14 @@ local PLAIN_MAX = 4 -- arguments for which all combinations of types are tried
 ---@field call string? of a trial: the command or query of which no call succeeded
 ---@field doubt boolean? of a trial: a note, which does not fail the service
 
-local types = { text = 'string', chars = 'string', int = 'number', number = 'number', ms = 'number', bool = 'boolean', flag = 'boolean' }
-
 -- Returns the arguments that the host passes to a command with declared `args`: each has its type, and further ones are nil.
 local function declared(where, text, params)
   local list = schema.arguments(text)
   local out = {}
   for i, arg in ipairs(list) do
     if arg.rest then return out, true end
-    out[i] = types[arg.type] and value.typed(types[arg.type], arg.name) or any
+    local kind = schema.type(arg.type).lua
+    out[i] = kind and kind ~= 'table' and value.typed(kind, arg.name) or any
     if arg.optional and not arg.default then out[i] = value.join(out[i], value.known(nil)) end
   end
   for i = #list + 1, params do
@@ -36,6 +36,8 @@ local function declared(where, text, params)
   end
   return out, false
 end
+
+local HOOK_ARGUMENTS = { string = value.text, integer = value.number, ['tidelock.value'] = value.copy }
 
 -- Lists all functions that the host calls: { where, run, args, open: there may be more, answers: the result must be a value }.
 local function entries(is)
@@ -64,20 +66,16 @@ local function entries(is)
     out[#out + 1] = type(one) == 'table' and one.cancel and { where = ('flows.%s.cancel'):format(name), run = one.cancel, open = false,
       args = { value.host('flow', 'flow', 'cancel'), any, value.table } } or nil
   end
-  add('init', t.init, 'command')
-  add('apply', t.apply, 'command', nil, true)
-  add('query', t.query, 'query', nil, true)
-  add('migrate', t.migrate, 'migrate', { value.number })
-  add('on_expire', t.on_expire, 'command', { value.text, any, value.copy })
-  add('on_session_end', t.on_session_end, 'command', { value.text })
-  add('on_login', t.on_login, 'command', { value.text })
-  add('workload', t.workload, 'workload')
-  add('invariant', t.invariant, 'invariant')
-  for _, name in ipairs { 'observe', 'review', 'admit' } do if is.kind == 'policy' then add(name, t[name], 'policy', nil, true) end end
-  if type(t.upgrade_row) == 'function' then -- this function gets no ctx
-    out[#out + 1] = { where = 'upgrade_row', run = t.upgrade_row, args = { value.text, any, value.copy, value.number } }
+  for _, hook in ipairs(hooks) do
+    local list, open = {}, hook.type:find '%.%.%.%)'
+    for name in hook.type:match '%b()':gmatch ': ([%w.]+)' do
+      if name ~= 'tidelock.ctx' and not open then list[#list + 1] = HOOK_ARGUMENTS[name] or any end
+    end
+    if hook.kind ~= 'none' then add(hook.name, t[hook.name], hook.kind, list, open ~= nil)
+    elseif type(t[hook.name]) == 'function' then out[#out + 1] = { where = hook.name, run = t[hook.name], args = list } end
   end
-  for map, state in pairs(type(t.state) == 'table' and t.state or {}) do -- nor do the functions of indexes
+  for _, name in ipairs { 'observe', 'review', 'admit' } do if is.kind == 'policy' then add(name, t[name], 'policy', nil, true) end end
+  for map, state in pairs(type(t.state) == 'table' and t.state or {}) do -- the functions of indexes get no ctx
     for name, f in pairs(type(state) == 'table' and state.index or {}) do
       f = type(f) == 'table' and f.each or f
       if type(f) == 'function' then out[#out + 1] = { where = ('state.%s.index.%s'):format(map, name), run = f, args = { any, value.copy } } end
@@ -109,14 +107,15 @@ local function at_definition(result, text, kind)
 end
 
 -- Checks the result of a command or query; nil: no error.
-local function look_at_answer(result)
+local function look_at_answer(is, result)
   local answer = result.returns and result.returns[1]
-  local why = answer and parameters.look({}, 'answer', { answer }, 1)
+  local why = answer and parameters.look(is, 'answer', { answer }, 1)
   return why and at_definition(result, why)
 end
 
--- A command or query with one of these names was probably meant as the hook. Names such as init and migrate also suit commands.
-local HOOKS = { on_expire = true, on_login = true, on_session_end = true, upgrade_row = true }
+-- A command or query with one of these names was probably meant as the hook. Single words such as init and migrate also suit commands.
+local HOOKS = {}
+for _, hook in ipairs(hooks) do HOOKS[hook.name] = hook.name:find '_' end
 
 local function is_before(a, b)
   if a.file ~= b.file then return a.file < b.file end
@@ -178,7 +177,7 @@ function service.look(is)
     if debug.getlocal(entry.run, 1) == 'self' and (second == 'ctx' or second == 'flow') then -- its other findings follow from this
       take({ reports = {}, made = {} }, at_definition(result, entry.where .. ': define it with a dot, not with a colon'))
     else
-      take(result, entry.answers and look_at_answer(result) or nil)
+      take(result, entry.answers and look_at_answer(is, result) or nil)
     end
   end
   while #made > 0 do -- functions that were created, and for which no call was found

@@ -164,7 +164,7 @@ bool migration_load_upgrade(struct machine *machine, struct slice mount)
         struct pack_reader reader = pack_reader_make(value);
         CHECK(pack_read_u64(&reader, &base) == STATUS_OK);
     }
-    if (base > 0 && !vm_has_upgrade_row(machine->vm, mount))
+    if (base > 0 && !vm_has_hook(machine->vm, mount, HOOK_upgrade_row))
         return false;
     vm_set_upgrade(machine->vm, mount, base);
     defaults_load(machine);
@@ -179,8 +179,8 @@ bool migration_begin_upgrade(struct machine *machine, struct slice mount, uint64
     struct slice old;
     host_key(&key, HOST_UPGRADES, mount, slice_make(NULL, 0));
     bool on = tree_get(machine->tree, buffer_slice(&key), &old);
-    bool good = vm_has_upgrade_row(machine->vm, mount) || !on;
-    if (good && !on && vm_has_upgrade_row(machine->vm, mount)) {
+    bool good = vm_has_hook(machine->vm, mount, HOOK_upgrade_row) || !on;
+    if (good && !on && vm_has_hook(machine->vm, mount, HOOK_upgrade_row)) {
         pack_u64(&value, from_version);
         (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
     }
@@ -240,7 +240,7 @@ static enum vm_outcome go_on(struct machine *machine, const struct entry *entry,
     *more = false;
     if (position.size > 0 || checking)
         machine->migration.steps++;
-    else if (vm_has_migrate(machine->vm, mount))
+    else if (vm_has_hook(machine->vm, mount, HOOK_migrate))
         outcome = run_step(machine, entry, more, result);
     if (outcome == VM_OK && !*more && !checking)
         outcome = indexes_build(machine, entry, mount, more, result);

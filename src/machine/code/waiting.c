@@ -103,7 +103,7 @@ static uint32_t known_number(void *context, struct slice mount, struct slice map
 static uint64_t find_upgrade_base(const struct machine *machine, struct slice mount)
 {
     struct slice value;
-    uint64_t base = vm_has_upgrade_row(machine->vm, mount) ? machine->waiting.from_version : 0;
+    uint64_t base = vm_has_hook(machine->vm, mount, HOOK_upgrade_row) ? machine->waiting.from_version : 0;
     if (host_get(machine->tree, HOST_UPGRADES, mount, slice_make(NULL, 0), &value)) {
         struct pack_reader reader = pack_reader_make(value);
         CHECK(pack_read_u64(&reader, &base) == STATUS_OK);
@@ -128,7 +128,7 @@ static enum vm_outcome load_module(struct machine *machine, bool begins, struct 
     enum status status = vm_mount(machine->vm, deploy.bundle, known_number, machine, &why);
     if (status == STATUS_OK) {
         const uint64_t base = find_upgrade_base(machine, mount);
-        const bool fits = base == 0 || vm_has_upgrade_row(machine->vm, mount);
+        const bool fits = base == 0 || vm_has_hook(machine->vm, mount, HOOK_upgrade_row);
         vm_set_upgrade(machine->vm, mount, fits ? base : 0);
         if (fits && indexes_load_waiting(machine, mount, begins)) {
             vm_wait(machine->vm, mount);

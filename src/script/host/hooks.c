@@ -22,8 +22,7 @@ enum vm_outcome vm_init_variables(struct vm *vm, struct slice name, struct buffe
 enum vm_outcome vm_init(struct vm *vm, struct slice name, struct buffer *result)
 {
     const enum vm_outcome outcome = vm_init_variables(vm, name, result);
-    struct vm_mount *mount = vm_mount_find(vm, name);
-    return outcome == VM_OK ? vm_run_hook(vm, mount, mount->init_ref, slice_make(no_args, 1), result) : outcome;
+    return outcome == VM_OK ? vm_call_hook(vm, name, HOOK_init, slice_make(no_args, 1), result) : outcome;
 }
 
 /* A timer that has outlived its task's declaration has nothing left to do. */
@@ -69,27 +68,23 @@ enum vm_outcome vm_fire_schedule(struct vm *vm, struct slice mount_name, struct 
     return outcome;
 }
 
-enum vm_outcome vm_session_end(struct vm *vm, struct slice name, struct slice session, struct buffer *result)
+enum vm_outcome vm_call_hook(struct vm *vm, struct slice name, enum hook hook, struct slice args,
+                             struct buffer *result)
 {
     struct vm_mount *mount = vm_mount_find(vm, name);
-    struct buffer args = {0};
     CHECK(mount != NULL);
-    pack_array(&args, 1);
-    pack_text(&args, session);
-    enum vm_outcome outcome = vm_run_hook(vm, mount, mount->on_session_end_ref, buffer_slice(&args), result);
-    buffer_close(&args);
-    return outcome;
+    return vm_run_hook(vm, mount, mount->hooks[hook], args, result);
 }
 
 enum vm_outcome vm_login(struct vm *vm, struct slice name, struct slice args, struct buffer *result)
 {
     struct vm_mount *mount = vm_mount_find(vm, name);
     CHECK(mount != NULL);
-    if (mount->on_login_ref == LUA_NOREF)
+    if (mount->hooks[HOOK_on_login] == LUA_NOREF)
         return VM_OK;
     buffer_clear(result);
     if (!mount->busy)
-        return vm_run_hook(vm, mount, mount->on_login_ref, args, result);
+        return vm_run_hook(vm, mount, mount->hooks[HOOK_on_login], args, result);
     error_pack(result, ERROR_BUSY, "a service is being migrated; try again");
     return VM_REFUSED;
 }

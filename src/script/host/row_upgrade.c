@@ -79,7 +79,7 @@ void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct s
     const char *const map = map_name(vm, key, declared);
     luaL_checkstack(L, 12, "too deep");
     lua_pushlstring(L, (const char *)key.data, key.size); /* it may be in the scratch, which upgrade_row may use */
-    lua_rawgeti(L, LUA_REGISTRYINDEX, mount->upgrade_row_ref);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, mount->hooks[HOOK_upgrade_row]);
     lua_pushstring(L, map);
     map_push_key(L, key, ROW_NUMBER_BYTES);
     value_push_row(L, value);

@@ -74,19 +74,10 @@ struct vm_mount {
     bool entered;   /* it is in the list vm.entered */
     bool by_layout; /* it was loaded by the first rules: `#` is LuaJIT's own in it (script/language/length.h) */
     size_t longest_text; /* bytes of the longest that it may keep */
-    int apply_ref;       /* LUA_NOREF: dispatched by tables */
-    int query_ref;
-    int init_ref;
-    int workload_ref;  /* these three are for tools/test/sim_hooks.c */
-    int invariant_ref; /* the module's function */
-    int hold_ref;      /* what calls it; LUA_NOREF until it is needed */
-    int on_expire_ref;
-    int on_session_end_ref;
-    int on_login_ref;
-    int migrate_ref;
-    int upgrade_row_ref;
-    int state_ref;     /* ctx.state; LUA_NOREF before runtime 4 */
-    int variables_ref; /* stores the variables that have no row; LUA_NOREF: it declares none */
+    int hooks[HOOKS];    /* references; LUA_NOREF: the module lacks the hook */
+    int hold_ref;        /* what calls the invariant in tools/test/sim_hooks.c; LUA_NOREF until it is needed */
+    int state_ref;       /* ctx.state; LUA_NOREF before runtime 4 */
+    int variables_ref;   /* stores the variables that have no row; LUA_NOREF: it declares none */
     /* The version of rows without a mark (script/host/row_upgrade.h); 0: all rows are of this mount's version. */
     uint64_t upgrade_base;
     bool filling; /* vm_set_filling */

@@ -55,25 +55,19 @@ static const char *check_default(const struct arg *arg, char why[TYPE_WHY_BYTES]
     CHECK(pack_read(&reader, &item) == STATUS_OK);
     if (arg->type.list || arg->type.kind == TYPE_MAP)
         return "has no place here; write [name:type]";
-    switch (arg->type.kind) {
+    switch (type_base(&arg->type)) {
     case TYPE_INT:
-        wrong = convert_int(&item, &number);
-        break;
     case TYPE_NUMBER:
-        wrong = convert_number(&item, NUMBER_SHORT, &number);
-        break;
     case TYPE_MS:
-        wrong = convert_ms(&item, &number);
+        wrong = type_convert_number(&arg->type, &item, NUMBER_SHORT, &number);
         break;
     case TYPE_BOOL:
-    case TYPE_FLAG:
         return convert_boolean(&item, arg->type.kind == TYPE_FLAG ? arg->name : NULL, &boolean);
     case TYPE_JSON:
         wrong = json_to_pack(item.bytes, JSON_NULL_ABSENT, NUMBER_SHORT, &value);
         buffer_close(&value);
         return wrong;
     case TYPE_TEXT:
-    case TYPE_CHARS:
         return type_holds_text(&arg->type, item.bytes, why) ? NULL : why;
     default:
         return NULL;
@@ -92,7 +86,7 @@ static struct pack_item convert_default(const struct arg *arg)
     if (kind == TYPE_TEXT || kind == TYPE_ANY)
         return item;
     if (item.bytes.size < ARG_LONG_NUMBER && (kind == TYPE_INT || kind == TYPE_MS) &&
-        (kind == TYPE_INT ? convert_int(&item, &number) : convert_ms(&item, &number)) == NULL)
+        type_convert_number(&arg->type, &item, NUMBER_SHORT, &number) == NULL)
         return (struct pack_item){.type = PACK_INT, .integer = (int64_t)number};
     return (struct pack_item){.type = PACK_NIL};
 }
@@ -117,8 +111,7 @@ static const char *take_plain(struct arg *arg, struct slice *rest)
     const uint8_t *colon = memchr(rest->data, ':', rest->size);
     if (colon == NULL)
         return NULL;
-    if (!type_find_kind(slice_make(colon + 1, rest->size - (size_t)(colon + 1 - rest->data)), true,
-                        &arg->type.kind))
+    if (!type_find_kind(slice_make(colon + 1, rest->size - (size_t)(colon + 1 - rest->data)), 1, &arg->type.kind))
         return "the types are any text int number bool ms flag json";
     rest->size = (size_t)(colon - rest->data);
     return NULL;

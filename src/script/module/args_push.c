@@ -167,31 +167,24 @@ static bool push_one(lua_State *L, const struct arg *arg, struct slice value, ch
     double number = 0;
     bool boolean = false;
     const char *reason = NULL;
-    const enum type_kind kind = arg->type.kind;
+    const enum type_kind base = type_base(&arg->type);
     if (pack_read(&reader, &item) != STATUS_OK)
         return wrong(why, arg, "is no value");
-    if (kind == TYPE_INT || kind == TYPE_NUMBER || kind == TYPE_MS)
-        charge_digits(L, &item);
-    switch (kind) {
+    switch (base) {
     case TYPE_TEXT:
-    case TYPE_CHARS:
         return push_bounded_text(L, arg, &item, why);
     case TYPE_MAP:
         return push_map(L, arg, &item, value, why);
     case TYPE_INT:
-        reason = convert_int(&item, &number);
-        return push_number(L, arg, number, reason, why);
     case TYPE_NUMBER:
-        reason = convert_number(&item, longest_number(L), &number);
-        if (reason != NULL && runtime_version(L) >= 2)
+    case TYPE_MS:
+        charge_digits(L, &item);
+        reason = type_convert_number(&arg->type, &item, longest_number(L), &number);
+        if (reason != NULL && base == TYPE_NUMBER && runtime_version(L) >= 2)
             reason = "must be a number, like 2 or 2.5; a whole one is at most 2^53";
         return push_number(L, arg, number, reason, why);
-    case TYPE_MS:
-        reason = convert_ms(&item, &number);
-        return push_number(L, arg, number, reason, why);
     case TYPE_BOOL:
-    case TYPE_FLAG:
-        reason = convert_boolean(&item, kind == TYPE_FLAG ? arg->name : NULL, &boolean);
+        reason = convert_boolean(&item, arg->type.kind == TYPE_FLAG ? arg->name : NULL, &boolean);
         if (reason == NULL)
             lua_pushboolean(L, boolean);
         return reason == NULL || wrong(why, arg, reason);
@@ -214,9 +207,8 @@ static bool push_list(lua_State *L, const struct arg *arg, struct slice value, c
     if (pack_read(&reader, &item) != STATUS_OK ||
         (item.type != PACK_ARRAY && (item.type != PACK_MAP || item.count > 0)))
         return wrong(why, arg,
-                     arg->type.kind == TYPE_TEXT || arg->type.kind == TYPE_CHARS
-                         ? "must be a list, like [\"a\",\"b\"]"
-                         : "must be a list, like [1,2]");
+                     type_base(&arg->type) == TYPE_TEXT ? "must be a list, like [\"a\",\"b\"]"
+                                                        : "must be a list, like [1,2]");
     if (!type_holds_count(&arg->type, item.count, count))
         return wrong(why, arg, count);
     budget_charge(L, item.count);

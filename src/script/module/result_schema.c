@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "script/language/runtime.h"
 #include "script/module/row_schema_private.h"
 #include "wire/pack.h"
 
@@ -58,7 +57,7 @@ static bool refuse(struct buffer *why, const char *what)
     return false;
 }
 
-static bool parse(struct result_schema *schema, struct slice text, struct buffer *why)
+static bool parse(struct result_schema *schema, struct slice text, uint64_t rules, struct buffer *why)
 {
     enum type_kind kind = TYPE_ANY;
     if (slice_equal(text, slice_text("nil")))
@@ -80,18 +79,20 @@ static bool parse(struct result_schema *schema, struct slice text, struct buffer
     }
     struct slice element = text;
     (void)take(&element, "[]", false);
-    if (type_find_kind(element, false, &kind)) /* it would declare a record with a field of that name */
+    /* It would declare a record with a field of that name. Deployed modules may do that with the name of a later type. */
+    if (type_find_kind(element, 3, &kind))
         return refuse(why, "a type without a name begins with a colon, as in ':int'");
-    if (row_schema_parse(text, "returns", RUNTIME_NEWEST, &schema->owned, why) != STATUS_OK)
+    if (row_schema_parse(text, "returns", rules, &schema->owned, why) != STATUS_OK)
         return false;
     schema->row = schema->owned;
     return !schema->row->has_defaults || refuse(why, "a result has no defaults; write [name:type]");
 }
 
-enum status result_schema_parse(struct slice text, struct result_schema **parsed, struct buffer *why)
+enum status result_schema_parse(struct slice text, uint64_t rules, struct result_schema **parsed,
+                                struct buffer *why)
 {
     struct result_schema *schema = mem_zalloc(1, sizeof *schema);
-    if (!parse(schema, text, why)) {
+    if (!parse(schema, text, rules, why)) {
         result_schema_free(schema);
         return STATUS_INVALID;
     }

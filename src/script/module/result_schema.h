@@ -15,7 +15,8 @@
 struct result_schema;
 
 /* Parses a declaration. OK; INVALID with a sentence in `why`. The caller owns the result. */
-enum status result_schema_parse(struct slice text, struct result_schema **schema, struct buffer *why) MUST_USE;
+enum status result_schema_parse(struct slice text, uint64_t rules, struct result_schema **schema,
+                                struct buffer *why) MUST_USE;
 void result_schema_free(struct result_schema *schema);
 
 /* Returns the name after "@", or "". result_schema_bind then supplies the schema of that map, which stays borrowed. */

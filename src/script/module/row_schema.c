@@ -88,20 +88,19 @@ static const char *take_default(struct row_field *field, struct slice text)
 {
     const struct pack_item word = {.type = PACK_STR, .bytes = text};
     const struct type *type = &field->type;
+    const enum type_kind base = type_base(type);
     char why[TYPE_WHY_BYTES];
     double number = 0;
     bool boolean = false;
     bool good = false;
     if (type->list || type->kind == TYPE_MAP)
         return "a list or map has no default; write [name:type]";
-    if (type->kind == TYPE_BOOL) {
+    if (base == TYPE_BOOL) {
         good = convert_boolean(&word, NULL, &boolean) == NULL;
         pack_boolean(&field->standard, boolean);
-    } else if (type->kind == TYPE_INT || type->kind == TYPE_MS || type->kind == TYPE_NUMBER) {
-        const char *wrong = type->kind == TYPE_INT  ? convert_int(&word, &number)
-                            : type->kind == TYPE_MS ? convert_ms(&word, &number)
-                                                    : convert_number(&word, NUMBER_SHORT, &number);
-        good = wrong == NULL && type_holds_number(type, number, why);
+    } else if (base == TYPE_INT || base == TYPE_MS || base == TYPE_NUMBER) {
+        good =
+            type_convert_number(type, &word, NUMBER_SHORT, &number) == NULL && type_holds_number(type, number, why);
         pack_number(&field->standard, good ? number : 0);
     } else {
         good = type_holds_text(type, text, why);
@@ -347,10 +346,10 @@ static bool fits_number(const struct checking *checking, const struct type *type
     const double number = item->type == PACK_INT ? (double)item->integer : item->number;
     char why[TYPE_WHY_BYTES];
     if (item->type != PACK_INT && item->type != PACK_FLOAT)
-        return refuse_kind(checking, type->kind == TYPE_NUMBER ? "a number" : "a whole number", item);
-    if (type->kind != TYPE_NUMBER && number != floor(number))
+        return refuse_kind(checking, type_base(type) == TYPE_NUMBER ? "a number" : "a whole number", item);
+    if (type_base(type) != TYPE_NUMBER && number != floor(number))
         return refuse(checking, "must be a whole number");
-    if (type->kind == TYPE_MS && number < 0)
+    if (type_base(type) == TYPE_MS && number < 0)
         return refuse(checking, "must be a time in ms, from 0");
     return type_holds_number(type, number, why) || refuse(checking, why);
 }
@@ -376,9 +375,8 @@ static bool fits_one(struct checking *checking, const struct type *type, const s
         return pass(checking);
     if (pack_read(&checking->reader, &item) != STATUS_OK)
         return refuse(checking, "is no value");
-    switch (type->kind) {
+    switch (type_base(type)) {
     case TYPE_TEXT:
-    case TYPE_CHARS:
         if (item.type != PACK_STR && item.type != PACK_BIN)
             return refuse_kind(checking, "a text", &item);
         checking->steps += type->kind == TYPE_CHARS ? (item.bytes.size + type->choices.size) / PASSED_BYTES : 0;

@@ -1,6 +1,5 @@
-/* script/module/type.h - the types of arguments and of fields of rows.
+/* script/module/type.h - parses and checks the types of arguments and of fields of rows. wire/types.h lists their names.
  *
- *   any text int number bool ms map chars   flag json: of arguments alone
  *   int(1..100) number(0.5..) ms(1s..1h)    bounds, which belong to them
  *   text(1..80) chars(1..80)                a text of so many bytes; one that is UTF-8, of so many characters
  *   text(1..80)[](..20)                     a list, and how many elements it may have
@@ -9,26 +8,10 @@
 #ifndef SCRIPT_MODULE_TYPE_H
 #define SCRIPT_MODULE_TYPE_H
 
-#include <stdbool.h>
-
-#include "base/slice.h"
+#include "wire/scalar.h"
+#include "wire/types.h"
 
 enum { TYPE_WHY_BYTES = 160, TYPE_CHOICES_BYTES = 1024 };
-
-enum type_kind {
-    TYPE_ANY,
-    TYPE_TEXT,
-    TYPE_INT,
-    TYPE_NUMBER,
-    TYPE_BOOL,
-    TYPE_MS,
-    TYPE_FLAG,
-    TYPE_JSON,
-    TYPE_KINDS_OF_0_1_0, /* so many there were in version 0.1.0 */
-    TYPE_MAP = TYPE_KINDS_OF_0_1_0,
-    TYPE_CHARS,
-    TYPE_KINDS
-};
 
 /* Both ends belong to it. */
 struct type_range {
@@ -47,11 +30,14 @@ struct type {
 /* A type without bounds. */
 struct type type_of_kind(enum type_kind kind);
 
-/* Finds the kind that is called so. `plain`: among those of version 0.1.0. */
-bool type_find_kind(struct slice name, bool plain, enum type_kind *kind);
+static inline enum type_kind type_base(const struct type *type)
+{
+    return type_rows[type->kind].base;
+}
 
 /* Reads what follows the name of a field: "", ":int(1..)", "[]", ":text(1..80)[]"; without a kind it is `standard`. `of_row`:
- * of a field of a row. `rules`: runtime_declares. `text` must outlive the type. NULL, or what is wrong. */
+ * of a field of a row. `rules`: runtime_declares. `text` must outlive the type. NULL, or what is wrong, which
+ * lasts until the next call. */
 const char *type_parse(struct slice text, enum type_kind standard, bool of_row, uint64_t rules, struct type *type);
 
 /* Removes the first word from "held|sold", and returns it. */
@@ -61,6 +47,10 @@ static inline bool type_range_has(const struct type_range *range, double value)
 {
     return value >= range->least && value <= range->most;
 }
+
+/* Converts an item to a type whose base is int, number or ms. Returns NULL, or what is wrong. */
+const char *type_convert_number(const struct type *type, const struct pack_item *item, enum number_length longest,
+                                double *number);
 
 /* Whether a number is within the bounds of the type; whether a text is one of the type `text` or `chars`; and the elements of
  * a list. If not, `why` gets a part of a sentence: "must be from 1 to 100, got 0". */

@@ -207,7 +207,7 @@ static struct pair_value read_row(struct machine *machine, struct slice key, str
         return (struct pair_value){0};
     value.at_ms = deadline_ms != DEADLINE_NEVER ? deadline_ms : 0;
     const struct slice mount = vm_mount_of_row(machine->vm, key);
-    if (mount.size == 0 || !vm_has_upgrade_row(machine->vm, mount))
+    if (mount.size == 0 || !vm_has_hook(machine->vm, mount, HOOK_upgrade_row))
         return value;
     buffer_clear(out);
     machine_begin(machine, &entry, 0, NULL);
@@ -227,7 +227,7 @@ bool pair_rows_differ(struct pair *pair, const struct slice keys[SIDES], const s
     if (slice_equal(stored[REAL], stored[OTHER]))
         return false;
     const struct slice mount = keys[OTHER].size > 0 ? vm_mount_of_row(other->vm, keys[OTHER]) : (struct slice){0};
-    const int reader = mount.size > 0 && vm_has_upgrade_row(other->vm, mount) ? OTHER : REAL;
+    const int reader = mount.size > 0 && vm_has_hook(other->vm, mount, HOOK_upgrade_row) ? OTHER : REAL;
     values[REAL] = read_row(pair->sides[reader].machine, keys[reader], stored[REAL], &pair->read[REAL]);
     values[OTHER] = read_row(other, keys[OTHER], stored[OTHER], &pair->read[OTHER]);
     if (values[REAL].there != values[OTHER].there || values[REAL].at_ms != values[OTHER].at_ms)

@@ -12,6 +12,7 @@
 #include "script/module/row_schema_private.h"
 #include "tools/test/sim_hooks.h"
 #include "script/host/vm_private.h"
+#include "wire/json_read.h"
 #include "wire/pack.h"
 
 enum {
@@ -293,6 +294,21 @@ static void make_number(struct making *making, struct buffer *out)
         pack_number(out, (double)prng_below(making->prng, 40) / 4 - 1);
 }
 
+static void make_sample(const struct making *making, struct buffer *out)
+{
+    struct buffer list = {0};
+    struct slice sample = {0};
+    uint32_t count = 0;
+    CHECK(json_to_pack(slice_text(type_rows[making->type->kind].samples), JSON_NULL_ABSENT, NUMBER_SHORT, &list) ==
+          NULL);
+    struct pack_reader reader = pack_reader_make(buffer_slice(&list));
+    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
+    for (uint64_t left = prng_below(making->prng, count) + 1; left > 0; left--)
+        CHECK(pack_skip(&reader, PACK_DEPTH_MAX, &sample) == STATUS_OK);
+    buffer_append(out, sample.data, sample.size);
+    buffer_close(&list);
+}
+
 /* One value of the kind; of a list: one element. */
 static void make_kind(struct making *making, struct buffer *out)
 {
@@ -312,7 +328,6 @@ static void make_kind(struct making *making, struct buffer *out)
         make_number(making, out);
         return;
     case TYPE_BOOL:
-    case TYPE_FLAG:
         pack_boolean(out, prng_below(prng, 2) == 0);
         return;
     case TYPE_MS:
@@ -327,8 +342,11 @@ static void make_kind(struct making *making, struct buffer *out)
     case TYPE_JSON:
         make_json(making, out);
         return;
-    default:
+    case TYPE_ANY:
         make_any(making, out);
+        return;
+    default:
+        make_sample(making, out);
         return;
     }
 }

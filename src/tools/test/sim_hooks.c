@@ -15,7 +15,7 @@
 static int hold(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    vm->frame.function_ref = vm->frame.mount->invariant_ref;
+    vm->frame.function_ref = vm->frame.mount->hooks[HOOK_invariant];
     lua_rawgeti(L, LUA_REGISTRYINDEX, vm->frame.function_ref);
     lua_insert(L, 1);
     lua_call(L, 1, 2);
@@ -70,7 +70,7 @@ bool vm_check_invariants(struct vm *vm, struct buffer *why)
     struct buffer result = {0};
     bool holds = true;
     for (struct vm_mount *mount = vm->mounts; mount != NULL && holds; mount = mount->next) {
-        if (mount->invariant_ref == LUA_NOREF || mount->busy)
+        if (mount->hooks[HOOK_invariant] == LUA_NOREF || mount->busy)
             continue; /* during a migration its rows need not hold the invariant */
         buffer_clear(&result);
         enum vm_outcome outcome = prepare(vm, mount) ? vm_run(vm, mount, mount->hold_ref, &result) : VM_PARK;
@@ -96,22 +96,22 @@ bool vm_check_answer(struct vm *vm, struct slice name, struct slice answer, stru
 bool vm_has_invariant(const struct vm *vm, struct slice name)
 {
     const struct vm_mount *mount = vm_mount_find(vm, name);
-    return mount != NULL && mount->invariant_ref != LUA_NOREF;
+    return mount != NULL && mount->hooks[HOOK_invariant] != LUA_NOREF;
 }
 
 bool vm_has_workload(const struct vm *vm, struct slice name)
 {
     const struct vm_mount *mount = vm_mount_find(vm, name);
-    return mount != NULL && mount->workload_ref != LUA_NOREF;
+    return mount != NULL && mount->hooks[HOOK_workload] != LUA_NOREF;
 }
 
 enum vm_outcome vm_workload(struct vm *vm, struct slice name, struct buffer *result)
 {
     struct vm_mount *mount = vm_mount_find(vm, name);
     CHECK(mount != NULL);
-    CHECK(mount->workload_ref != LUA_NOREF);
+    CHECK(mount->hooks[HOOK_workload] != LUA_NOREF);
     CHECK(vm->entry.client > 0);
-    return vm_run(vm, mount, mount->workload_ref, result);
+    return vm_run(vm, mount, mount->hooks[HOOK_workload], result);
 }
 
 enum vm_outcome vm_simulate(struct vm *vm, struct slice mount, const char *task, struct slice input,

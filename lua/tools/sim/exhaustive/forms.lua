@@ -61,16 +61,17 @@ local function within(arg, wanted) return math.min(math.max(wanted, arg.least or
 
 -- Returns one or two values of a type, or all of an enum.
 local function two_values(arg, kind)
+  local row = schema.type(kind)
   if arg.enum then return { unpack(arg.enum) }
-  elseif kind == 'text' or kind == 'chars' then
+  elseif row.samples then return (select(2, wire.unpack(wire.json_pack(row.samples))))
+  elseif row.base == 'ms' then return { within(arg, 1000) }
+  elseif row.base == 'text' then
     local size = math.min(within(arg, 1), TEXT_BYTES)
     return { ('a'):rep(size), size > 0 and ('b'):rep(size) or nil }
-  elseif kind == 'int' or kind == 'number' then
-    local first = within(arg, 1)
-    local second = within(arg, first + 1) ~= first and within(arg, first + 1) or within(arg, first - 1)
-    return { first, second ~= first and second or nil }
   end
-  return ({ ms = { within(arg, 1000) }, bool = { false, true }, flag = { true }, any = { 'a', 1 }, json = { 1, 2 }, map = { { n = 1 } } })[kind]
+  local first = within(arg, 1)
+  local second = within(arg, first + 1) ~= first and within(arg, first + 1) or within(arg, first - 1)
+  return { first, second ~= first and second or nil }
 end
 
 local function slot_of(arg)

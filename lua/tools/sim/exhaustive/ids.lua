@@ -9,7 +9,8 @@ if jit then jit.off(true, true) end
 local ids = {}
 
 local RUNS, CALLS, SPINS_MAX = 80, 40, 2
-local takes = { text = 'string', chars = 'string', int = 'number' }
+local takes = {} -- the Lua type of each type that may hold an id
+for name, row in pairs(require 'tidelock.api'.types) do takes[name] = (row.base == 'text' or row.base == 'int') and row.lua or nil end
 
 -- --- runs ----------------------------------------------------------------------------------------------------------------------------
 
