@@ -234,7 +234,7 @@ describe('bench', function()
     for _, signal in ipairs { '', 'INT' } do
       local status, said = P.sh(([[TMPDIR=%s timeout -s KILL 600 %s bench --local --nodes 1 --seconds %d > %s 2>&1 & p=$!
         if test -n "%s"; then
-          for i in $(seq 200); do ls %s/tidelock.*/n1/log-* > /dev/null 2>&1 && break; sleep 0.05; done
+          sh spec/support/await.sh sh -c 'ls %s/tidelock.*/n1/log-*'
           kill -INT $(cat /proc/$p/task/$p/children)
         fi; wait $p]]):format(p.dir, P.BIN, signal == '' and 1 or 600, p:path 'own', signal, p.dir))
       assert.equal(signal == '' and 0 or 130, status, said .. p:read 'own')

@@ -102,7 +102,7 @@ return m
         .. 'return all[#b](ctx, b, c, { y = a }) end'):format(i, i)
     end
     lines[#lines + 1] = 'function m.commands.go(ctx, ...) return { f36(ctx), all[1](ctx, ...) } end\nreturn m\n'
-    local status, said = sh(('timeout 10 %s check %s 2>&1'):format(BIN, write('ways.lua', table.concat(lines, '\n'))))
+    local status, said = sh(('timeout 60 %s check %s 2>&1'):format(BIN, write('ways.lua', table.concat(lines, '\n'))))
     assert.same({ 1, "ways.lua:2: ctx has no field 'fial'; did you mean fail?\n" }, { status, said })
   end)
 
@@ -347,17 +347,17 @@ shop.lua:12: ctx.call: 'shop.i' is a command, and where calls none; do it in the
       for format in text json text; do
         : > %s/log
         %s start --id 1 --data %s/$format --listen 127.0.0.1:$p --cluster 1=127.0.0.1:$p --machine %s --log-format $format 2> %s/log &
-        for i in $(seq 200); do grep -q 'leads in term' %s/log && break; sleep 0.05; done
+        sh spec/support/await.sh grep -q 'leads in term' %s/log
         kill $!; wait $!; grep -h fial %s/log
       done]]):format(closed_port(), dir, BIN, dir, file, dir, dir, dir)
     assert.equal(finding .. '\n' .. ('{"comp":"check","level":"warn","msg":"%s"}\n'):format(finding), (select(2, sh(start))))
     local _, said = sh(([[TMPDIR=%s timeout -s KILL 600 %s dev %s --nodes 1 > %s/dev 2>&1 & p=$!
-      for i in $(seq 200); do grep -q 'call shaky' %s/dev && break; sleep 0.05; done
+      sh spec/support/await.sh grep -q 'call shaky' %s/dev
       save() { sed "$1" %s > %s/new; mv %s/new %s; } # at once: dev would report the file while it is empty
       save 's/fial/emti/'
-      for i in $(seq 200); do grep -q 'deployed again' %s/dev && break; sleep 0.05; done
+      sh spec/support/await.sh grep -q 'deployed again' %s/dev
       save 's/ctx.emti()/tonumber("x") + 1/'
-      for i in $(seq 600); do grep -q 'initial state' %s/dev && break; sleep 0.05; done
+      sh spec/support/await.sh grep -q 'initial state' %s/dev
       kill -INT $(cat /proc/$p/task/$p/children); wait $p; grep shaky.lua: %s/dev]])
       :format(dir, BIN, file, dir, dir, file, dir, dir, file, dir, dir, dir))
     local seen, called = said:match '^(.-emti.-\n)(.*)$'

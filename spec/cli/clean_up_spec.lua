@@ -17,7 +17,7 @@ describe('dev', function()
     it('cleans up at SIG' .. signal, function()
       local log = home .. '/out.' .. signal
       local status, said = sh(([[TMPDIR=%s timeout -s KILL 600 %s dev examples/kv.lua --nodes 1 > %s 2>&1 & p=$!
-        for i in $(seq 200); do grep -q 'call kv' %s && break; sleep 0.05; done
+        sh spec/support/await.sh grep -q 'call kv' %s
         child=$(cat /proc/$p/task/$p/children); kill -%s $child; wait $p]]):format(home, BIN, log, log, signal))
       assert.equal(130, status, said .. (select(2, sh('cat ' .. log))))
       clean(signal)
@@ -52,11 +52,10 @@ describe('cluster{...}', function()
     for signal, code_wanted in pairs { INT = 130, TERM = 130, HUP = 130, KILL = 137 } do
       os.remove(log) -- what the one before said is not for this one
       status, said = sh(([[TMPDIR=%s timeout -s KILL 600 %s run -e '%s' > %s 2>&1 & p=$!
-        for i in $(seq 200); do grep -q up %s && break; sleep 0.05; done
+        sh spec/support/await.sh grep -q up %s
         child=$(cat /proc/$p/task/$p/children); kill -%s $child; wait $p]]):format(home, BIN, code, log, log, signal))
       if signal == 'KILL' then -- nobody could remove the directory; but the nodes end
-        sh(("for i in $(seq 100); do pgrep -f '[s]tart --id .* --data %s/' > /dev/null || break; sleep 0.05; done; rm -rf %s/tidelock.*")
-          :format(home, home))
+        sh(([[sh spec/support/await.sh sh -c '! pgrep -f "[s]tart --id .* --data %s/"'; rm -rf %s/tidelock.*]]):format(home, home))
       else assert.equal(code_wanted, status, said .. (select(2, sh('cat ' .. log)))) end
       clean(signal)
     end

@@ -35,7 +35,7 @@ setup(function()
   dir = name:gsub('%s', '')
   port = closed_port()
   local _, started = sh(('%s start --id 1 --data %s/n1 --listen 127.0.0.1:%d --cluster 1=127.0.0.1:%d --machine examples/kv.lua '
-    .. '--heartbeat 20 --election 100 > /dev/null 2> %s/log & echo $!'):format(BIN, dir, port, port, dir))
+    .. '--heartbeat 20 > /dev/null 2> %s/log & echo $!'):format(BIN, dir, port, port, dir))
   pid = tonumber(started:match('%d+'))
   local status, said = run('status --wait --timeout 10000')
   assert.equal(0, status, said)

@@ -100,10 +100,10 @@ return { name = 'm', version = 1, state = { rows = {} }, commands = { put = { ar
     local _, name = sh 'mktemp -d'
     local dir = name:gsub('%s', '')
     local status, said = sh(([[exec 2> /dev/null; export TMPDIR=%s; %s test --check-determinism examples/bank.lua > /dev/null 2>&1 & p=$!
-      for i in $(seq 400); do c=$(cat /proc/$p/task/$p/children); [ -n "$c" ] && break; sleep 0.02; done
+      while c=$(cat /proc/$p/task/$p/children) && [ -z "$c" ]; do sleep 0.02; done
       [ -n "$c" ] || echo 'it had no other process'
       ls %s; kill -TERM $p; wait $p
-      for i in $(seq 400); do [ ! -e /proc/${c%%%% *} ] && break; sleep 0.02; done
+      sh spec/support/await.sh test ! -e /proc/${c%%%% *}
       ls %s; ls -d /proc/${c%%%% *} 2> /dev/null; true]]):format(dir, BIN, dir, dir))
     sh('rm -rf ' .. dir)
     assert.same({ 0, '' }, { status, said })

@@ -15,7 +15,7 @@ describe("dev's page", function()
     p:close()
   end)
 
-  local function get(path, options) return (select(2, P.sh(('curl -si -m 20 %s %s%s'):format(options or '', url, path)))) end
+  local function get(path, options) return (select(2, P.sh(('curl -si -m 60 %s %s%s'):format(options or '', url, path)))) end
 
   it('frames the forms, which can reach every node', function()
     assert.matches(('data-nodes="%s"'):format(to), get '', 1, true)

@@ -16,7 +16,7 @@ describe('the lab', function()
 
   -- -> status, body, head
   local function get(name, words)
-    local _, body = P.sh(("curl -sS -m 20 -D %s %s '%s%s' 2>&1"):format(p:path 'head', words or '', url, name))
+    local _, body = P.sh(("curl -sS -m 60 -D %s %s '%s%s' 2>&1"):format(p:path 'head', words or '', url, name))
     return tonumber(p:read 'head':match '^HTTP/1.1 (%d+)'), body, p:read 'head'
   end
 

@@ -175,7 +175,7 @@ describe('a shown script', function()
   it('waits for Enter on a terminal', function()
     if not P.has_terminals() then return pending 'there are no terminals' end
     local file, said = p:write('key.lua', OPEN .. "c:prompt('Ready') print('went on')"), p:write('said', '')
-    sh(([[(for i in $(seq 600); do grep -q Enter %s && break; sleep 0.1; done; cp %s %s; echo) |
+    sh(([[(sh spec/support/await.sh grep -q Enter %s; cp %s %s; echo) |
       timeout 100 script -qefc '%s run --mode sim %s' %s]]):format(said, said, p:path 'before', P.BIN, file, said))
     assert.matches('Ready  %[Enter%]%s*$', p:read 'before')
     assert.matches('went on', p:read 'said')

@@ -10,7 +10,7 @@ teardown(function() sh('rm -rf ' .. dir) end)
 local function play(code)
   local file = assert(io.open(dir .. '/script.lua', 'w'))
   file:write("local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, flags = { '--heartbeat', '30', "
-    .. "'--election', '300' } }\n" .. code)
+    .. "'--election', '1000' } }\n" .. code)
   file:close()
   return sh(('TMPDIR=%s timeout -s KILL 600 %s run %s/script.lua 2>&1'):format(dir, BIN, dir))
 end
@@ -89,7 +89,7 @@ describe('a script on real processes', function()
     local status, said = play([[
       c:close()
       c = require 'tidelock.cluster' { nodes = 3, machine = 'examples/kv.lua', priorities = { [2] = 10 }, snapshots = { keep = 10, bytes = 0 },
-        flags = { '--heartbeat', '30', '--election', '300' } }
+        flags = { '--heartbeat', '30', '--election', '1000' } }
       for i = 1, 40 do c:call('kv.set', 'a' .. i, i) end
       local index = c:wait_equal()
       print(c:snapshot(1).index >= index, c:node(1):status().base > 20)

@@ -13,15 +13,14 @@ wrong() { echo "$*"; cat "$dir"/dev*; exit 1; }
 dev() { # NAME: begins one, and waits until it says what to type
   "$tidelock" dev examples/poll.lua > "$dir/dev$1" 2>&1 &
   pids="$! $pids"
-  for _ in $(seq 400); do grep -q 'call poll' "$dir/dev$1" && return; sleep 0.05; done
-  wrong "dev does not start"
+  sh spec/support/await.sh grep -q 'call poll' "$dir/dev$1" || wrong "dev does not start"
 }
 
 dev 1
 grep -q 'Commands find these nodes by themselves' "$dir/dev1" || wrong "it does not say that no variable is needed"
 grep -q 'call poll.vote CHOICE$' "$dir/dev1" || wrong "it does not list what can be called"
 page=$(sed -n 's/^In a browser, \(http:[^ ]*\) shows .*/\1/p' "$dir/dev1")
-curl -sS -m 10 -H 'Accept: text/html' "$page" | grep -q '<title>tidelock</title>' || wrong "it does not say where the page is"
+curl -sS -m 60 -H 'Accept: text/html' "$page" | grep -q '<title>tidelock</title>' || wrong "it does not say where the page is"
 [ "$("$tidelock" call poll.vote tea)" = 1 ] || wrong "the README's first call fails"
 [ "$("$tidelock" query poll.result tea)" = '{"total":1,"votes":1}' ] || wrong "the README's first query fails"
 [ "$("$tidelock" run -e "print(require('tidelock.client').new():query('poll.result', 'tea').votes)")" = 1 ] || wrong "a script finds no node"
@@ -33,7 +32,7 @@ to=$(sed -n 's/.*export TIDELOCK_TO=//p' "$dir/dev2")
 [ "$("$tidelock" query poll.result tea)" = '{"total":1,"votes":1}' ] || wrong "the second one took the place of the first"
 
 # A module is saved before the file that it requires exists, and that file has a mistake at first.
-await() { for _ in $(seq 400); do grep -q "$1" "$dir/dev3" && return; sleep 0.05; done; wrong "dev does not say: $1"; }
+await() { sh spec/support/await.sh grep -q "$1" "$dir/dev3" || wrong "dev does not say: $1"; }
 service() { echo "$1 return { name = 'app', version = 1, queries = { word = function() return $2 end } }" > "$dir/app.lua"; }
 service '' "'old'"
 "$tidelock" key new "$dir/key" 2> /dev/null # of another cluster, so dev must not use it

@@ -39,7 +39,7 @@ local function recover(name) p:says('recover --force-new-cluster --yes --data ' 
 -- Runs a command that must refuse the directory `node`, and leave it as it is.
 local function refuses(words, status, ...)
   local before = files()
-  local got, said = P.sh(('timeout 20 %s %s --data %s 2>&1'):format(p.binary, words, p:path 'node'))
+  local got, said = P.sh(('timeout 60 %s %s --data %s 2>&1'):format(p.binary, words, p:path 'node'))
   assert.equal(before, files(), said)
   assert.equal(status, got, said)
   for _, text in ipairs { ... } do assert.matches(text, said, 1, true) end

@@ -23,7 +23,7 @@ describe('--http-files', function()
 
   -- -> status, body, head
   local function get(path, id, words)
-    local _, body = P.sh(("curl -sS --path-as-is -m 10 -D %s %s 'http://127.0.0.1:%d%s' 2>&1"):format(p:path 'head', words or '',
+    local _, body = P.sh(("curl -sS --path-as-is -m 60 -D %s %s 'http://127.0.0.1:%d%s' 2>&1"):format(p:path 'head', words or '',
       p.ports[id or 1], path))
     local head = p:read 'head'
     return tonumber(head:match '^HTTP/1.1 (%d+)'), body, head
@@ -76,7 +76,7 @@ describe('--http-files', function()
     other:start(1, 'n1', flags .. 'app.html --machine examples/kv.lua --cluster ' .. other.line)
     other:ready()
     local function open(path, accept)
-      return (select(2, P.sh(("curl -sf -m 10 -H 'Accept: %s' http://127.0.0.1:%d/files/%s"):format(accept, other.ports[1], path))))
+      return (select(2, P.sh(("curl -sf -m 60 -H 'Accept: %s' http://127.0.0.1:%d/files/%s"):format(accept, other.ports[1], path))))
     end
     for path, base in pairs { board = '', ['board/7?a=b/c'] = '<base href="../">', ['v1.2/users/'] = '<base href="../../">' } do
       assert.equal('<!DOCTYPE html>' .. base .. '<script src=main.js></script>', open(path, '*/*'))

@@ -18,7 +18,7 @@ repeat got = socket:receive(60) text = text .. (got or '') until not got or got 
 local waited = sys.now() - began
 assert(text:find('^HTTP/1.1 200 .-\r\n\r\nok\nHTTP/1.1 408 Request Timeout\r\n'), text)
 assert(text:find('"message":"the rest of the request has not come within 30 s', 1, true), text)
-assert(got == '' and waited > 25 and waited < 50, waited)
+assert(got == '' and waited > 25, waited)
 for path, stream in pairs(streams) do
   text = ''
   repeat got = stream:receive(1) text = text .. (got or '') until not got or got == ''

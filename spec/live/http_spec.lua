@@ -54,7 +54,7 @@ return { name = 'shop', version = 1, state = { rows = 'map' },
 
   -- curl with words, at node `id` -> status, body, head
   local function curl(words, path, id)
-    local _, said = P.sh(("curl -sS -m 10 -D %s %s 'http://127.0.0.1:%d%s' 2>&1"):format(p:path 'head', words, p.ports[id or 1], path))
+    local _, said = P.sh(("curl -sS -m 60 -D %s %s 'http://127.0.0.1:%d%s' 2>&1"):format(p:path 'head', words, p.ports[id or 1], path))
     local head = p:read 'head'
     local status
     for one in head:gmatch('HTTP/1.1 (%d+)') do status = tonumber(one) end

@@ -175,13 +175,13 @@ describe('a temporary refusal of a stream', function()
     end
   end
 
-  local function listens(p) return P.sh(('curl -sf -m 10 http://127.0.0.1:%d/livez'):format(p.ports[1])) == 0 end
+  local function listens(p) return P.sh(('curl -sf -m 60 http://127.0.0.1:%d/livez'):format(p.ports[1])) == 0 end
 
   it('is a stream that asks to reconnect: without a leader, and with a token that the node cannot judge', function()
     local p = P.new(3)
     finally(function() p:close() end)
     p:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. p.line)
-    p:wait('it has started', function() return P.sh(('curl -sf -m 10 http://127.0.0.1:%d/v1/status'):format(p.ports[1])) == 0 end)
+    p:wait('it has started', function() return P.sh(('curl -sf -m 60 http://127.0.0.1:%d/v1/status'):format(p.ports[1])) == 0 end)
     check(p, '', '[NT][%u_]+')
     check(p, 'Authorization: Bearer unknown\r\n', 'NO_LEADER')
   end)
@@ -212,7 +212,7 @@ describe('a client that offers only TLS 1.2', function()
     p:says('status --wait --timeout 60000 --cluster-key ' .. p:path 'key', 0)
     local url = (' https://127.0.0.1:%d/livez'):format(p.ports[1])
     assert.equal(60, (P.sh('curl -s -m 10' .. url))) -- another failure, which must not use up the log line
-    for _ = 1, 3 do assert.equal(35, (P.sh('curl -sk -m 10 --tls-max 1.2' .. url))) end
+    for _ = 1, 3 do assert.equal(35, (P.sh('curl -sk -m 60 --tls-max 1.2' .. url))) end
     p:stop(1)
     assert.equal(1, select(2, p:read 'n1.log':gsub('handshake with 127%.0%.0%.1 failed: it offers only TLS 1%.2', '')), p:read 'n1.log')
   end)

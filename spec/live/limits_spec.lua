@@ -14,6 +14,7 @@ describe('ten times as much as a node takes', function()
   -- Runs a try at a node of its own, which may take so many MiB of memory meanwhile. -> what it printed
   local function try(what, most, unled)
     p = P.new(unled and 3 or 1)
+    p.times = '--heartbeat 20 --election 60000' -- a node that is a few election timeouts behind its log ends its watches
     p:start(1, 'n1', ('--machine examples/kv.lua --machine flood=%s --cluster %s'):format(p:write('flood.lua', FLOOD), p.line))
     if unled then -- what comes while it still reads its log is refused in another way
       p:wait('the node has begun', function() return select(2, p:run 'call tidelock.status --json'):find('"role"', 1, true) end)

@@ -35,7 +35,7 @@ local function stop_all() for id = 1, 3 do p:stop(id) end end
 
 local function has_mended(id, times)
   p:wait('node ' .. id .. ' has mended its log', function()
-    return select(2, P.sh(('curl -s -m 5 127.0.0.1:%d/metrics'):format(p.ports[id]))):find('\ntidelock_log_mended_total ' .. times .. '\n')
+    return select(2, P.sh(('curl -s -m 60 127.0.0.1:%d/metrics'):format(p.ports[id]))):find('\ntidelock_log_mended_total ' .. times .. '\n')
   end)
   p:ready()
 end
@@ -108,7 +108,7 @@ describe('real nodes with damaged logs', function()
       return #whole == 3 and whole[2] == whole[1] and whole[3] == whole[1]
     end)
     assert.matches('does not vote: entry %d+ is damaged %(file log%-%x+, offset %d+%).*mending .* DAMAGED LOG', status)
-    assert.matches('is repairing its damaged log', (select(2, P.sh(('curl -s -m 5 127.0.0.1:%d/readyz'):format(p.ports[3])))))
+    assert.matches('is repairing its damaged log', (select(2, P.sh(('curl -s -m 60 127.0.0.1:%d/readyz'):format(p.ports[3])))))
     assert.matches('recover --data DIR --force-new-cluster on node 1, which has the longest intact log', status, 1, true)
     stop_all()
     p:says('log verify ' .. p:path 'node3', 1, ('the log is intact up to entry %d, '):format(whole[3]), 'tidelock help disks')

@@ -66,7 +66,7 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
   teardown(function() p:close() end)
 
   local function ask(id)
-    local _, text = P.sh(("curl -sS -m 5 'http://127.0.0.1:%d/metrics' 2>&1"):format(p.ports[id]))
+    local _, text = P.sh(("curl -sS -m 60 'http://127.0.0.1:%d/metrics' 2>&1"):format(p.ports[id]))
     return text, read(text)
   end
 
@@ -159,7 +159,7 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
   it('have the last refusals beside them, with their words', function()
     local address = '127.0.0.1:' .. p.ports[2]
     local function notable()
-      local _, text = P.sh('curl -sS -m 5 ' .. address .. '/v1/tidelock/notable')
+      local _, text = P.sh('curl -sS -m 60 ' .. address .. '/v1/tidelock/notable')
       local list = {}
       for at, command, result, took, code, message in text:gmatch(
         '{"at":(%d+),"command":"(.-)","result":"(.-)","took_us":(%d+),"code":"(.-)","message":"(.-)"}') do
@@ -175,7 +175,7 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
     assert(math.abs(list[1].at / 1000 - os.time()) < 60 and list[1].took > 0)
     assert.same({ 'kv.set', 'refused', 'EXISTS', 'the key is taken' }, { unpack(list[1]) })
     assert.same({ 'wordy.refuse', 'refused', 'WORDY', 'a' .. ('ü'):rep(199) }, { unpack(list[2]) })
-    P.sh(("curl -sS -m 20 '%s/v1/kv/get?key=none[1-60]'"):format(address))
+    P.sh(("curl -sS -m 60 '%s/v1/kv/get?key=none[1-60]'"):format(address))
     list = notable()
     assert.same({ 50, 'kv.get', 'kv.get' }, { #list, list[1][1], list[50][1] })
   end)

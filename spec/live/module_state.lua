@@ -3,7 +3,7 @@
 local deploy, sys, wire = require 'internal.deploy', require 'tidelock.sys', require 'tidelock.wire'
 
 local c = require 'tidelock.cluster' { nodes = 3, machine = 'examples/counter.lua', direct = true,
-  flags = { '--heartbeat', '30', '--election', '300' } }
+  flags = { '--heartbeat', '30', '--election', '1000' } }
 local leader = c:wait_leader()
 local restored, queried = c:node(leader.id % 3 + 1), c:node((leader.id + 1) % 3 + 1)
 

@@ -19,7 +19,7 @@ describe('the page', function()
 
   -- -> status, type, policy, body
   local function get(path, words)
-    local _, said = P.sh(("curl -sS -m 10 -D %s %s 'http://127.0.0.1:%d%s' 2>&1"):format(p:path 'head', words or '', p.ports[1], path))
+    local _, said = P.sh(("curl -sS -m 60 -D %s %s 'http://127.0.0.1:%d%s' 2>&1"):format(p:path 'head', words or '', p.ports[1], path))
     local head = p:read 'head'
     return tonumber(head:match('^HTTP/1.1 (%d+)')), head:match('Content%-Type: ([^\r]+)'),
       head:match('Content%-Security%-Policy: ([^\r]+)'), said

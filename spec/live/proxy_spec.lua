@@ -15,7 +15,7 @@ return { name = 'kv', version = 1, state = { rows = 'map' },
   commands = { set = { args = 'key value', run = function(ctx, key, value) ctx.db.rows:put(key, value) ctx.emit('set', key) end } },
   queries = { get = { args = 'key', run = function(ctx, key) return ctx.db.rows:get(key) end } } }]]
 
-local function curl(words) return select(2, P.sh('curl -sS -m 30 ' .. words .. ' 2>&1')) end
+local function curl(words) return select(2, P.sh('curl -sS -m 60 ' .. words .. ' 2>&1')) end
 
 -- A live query and a watch each deliver their start, and then a change, while they stay open.
 local function check_streams(p, words, base)

@@ -7,7 +7,7 @@ describe('a node whose leader stands still', function()
     for id = 1, 3 do p:start(id, 'n' .. id, '--machine examples/kv.lua --election 5000 --cluster ' .. p.line) end
     p:ready()
     local function ask(id, path)
-      local _, said = P.sh(("curl -s -m 5 -w '%%{http_code}' 'http://127.0.0.1:%d%s'"):format(p.ports[id], path))
+      local _, said = P.sh(("curl -s -m 60 -w '%%{http_code}' 'http://127.0.0.1:%d%s'"):format(p.ports[id], path))
       return tonumber(said:sub(-3)), said:sub(1, -4)
     end
     local leader = tonumber(select(2, ask(1, '/v1/status')):match('"leader":(%d)'))

@@ -5,7 +5,7 @@ local RUNS = tonumber(os.getenv 'RUNS') or 1
 
 local OPEN = [[
 local sys = require 'tidelock.sys'
-local c = require 'tidelock.cluster' { machines = { kv = 'examples/kv.lua' }, flags = { '--heartbeat', '30', '--election', '300' } }
+local c = require 'tidelock.cluster' { machines = { kv = 'examples/kv.lua' }, flags = { '--heartbeat', '30', '--election', '1000' } }
 local function last(kind, id)
   local found
   c.recording:follow(function(line) if line.kind == kind and line.node == id then found = line end end)()

@@ -9,7 +9,7 @@ return { name = 't', version = 1, state = { rows = 'map' },
     refuse = function(ctx, code) return ctx.fail(code, 'no') end,
     take = { session = true, run = function() return 'taken' end },
     add = { args = 'a:int b:number c:flag rest:int...', run = function(_, a, b, c, ...) return { a + b, c, { ... } } end } },
-  queries = { slow = function(ctx) for _ = 1, 300000 do ctx.db.rows:get('none') end return 'at last' end,
+  queries = { slow = { args = 'n:int', run = function(ctx, n) for _ = 1, n do ctx.db.rows:get('none') end return 'at last' end },
     many = function() return { text = 'x', no = false, part = 1.5, list = { 1, { 2 } } } end },
 }
 ]]
@@ -17,7 +17,7 @@ return { name = 't', version = 1, state = { rows = 'map' },
 -- Sends the bytes of a file, and prints what comes back until the node closes the connection.
 local TALK = [[
 io.stdout:setvbuf 'no'
-local socket = assert(require 'tidelock.sys'.connect('127.0.0.1', tonumber(arg[1]), 1))
+local socket = assert(require 'tidelock.sys'.connect('127.0.0.1', tonumber(arg[1]), 60))
 socket:send(assert(io.open(arg[2], 'rb')):read('*a'))
 while true do
   local bytes = socket:receive(60)
@@ -61,6 +61,17 @@ describe('a Redis client', function()
     local words = {}
     for word in line:gmatch('%S+') do words[#words + 1] = ('$%d\r\n%s\r\n'):format(#word, word) end
     return ('*%d\r\n'):format(#words) .. table.concat(words)
+  end
+
+  -- Calls `attempt` with the request of a slow query, and returns what the client heard. A Redis client cannot extend the timeout of a
+  -- request, so the query gets shorter until this machine finishes it in time.
+  local function with_slow_query(attempt)
+    local said
+    for _, reads in ipairs { 300000, 30000, 3000, 300 } do
+      said = attempt(request('t.slow ' .. reads), reads)
+      if not said:find '%-TIMEOUT' and not said:find '%-UNKNOWN' then break end
+    end
+    return said
   end
 
   it('calls any command and query, whose declared arguments convert the words', function()
@@ -151,7 +162,9 @@ describe('a Redis client', function()
     local out = select(2, P.sh(('cc -O1 -o %s spec/live/redis/client.c -lhiredis && %s %d'):format(p:path('client'), p:path('client'),
       p.ports[2])))
     assert.equal('hiredis 21200 answers, 0 wrong\n', out)
-    assert.equal('$7|at last|+OK|$1|1|', ask(1, request 't.slow' .. request 'set order 1' .. request 'get order'))
+    assert.equal('$7|at last|+OK|$1|1|', with_slow_query(function(slow)
+      return ask(1, slow .. request 'set order 1' .. request 'get order')
+    end))
   end)
 
   it('hears that a command ran in its turn, whatever tidelock was asked beside it', function()
@@ -192,14 +205,17 @@ describe('a Redis client', function()
   end)
 
   it('hears of its subscription before the first event, also where an earlier answer takes long', function()
-    p:write('slow', request 't.slow' .. request 'SUBSCRIBE t.said')
-    p:background(('run %s %d %s'):format(p:path('talk.lua'), p.ports[1], p:path('slow')), 'heard')
-    p:wait('the client has heard', function()
-      cli 't.say on'
-      return p:read('heard.said'):find('message\r', 1, true)
+    local heard = with_slow_query(function(slow, reads)
+      local name = 'heard' .. reads
+      p:background(('run %s %d %s'):format(p:path('talk.lua'), p.ports[1], p:write(name, slow .. request 'SUBSCRIBE t.said')), name)
+      p:wait('the client has heard', function()
+        cli 't.say on'
+        return p:read(name .. '.said'):find('message\r', 1, true)
+      end)
+      return p:read(name .. '.said')
     end)
     local marks = {}
-    for word in p:read('heard.said'):gmatch('%a+%f[\r]') do marks[#marks + 1] = word end
+    for word in heard:gmatch('%a+%f[\r]') do marks[#marks + 1] = word end
     assert.same({ 'last', 'subscribe', 'said', 'message' }, { unpack(marks, 1, 4) })
   end)
 

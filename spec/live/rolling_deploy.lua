@@ -24,7 +24,7 @@ if arg[1] == '--load' then
 end
 
 local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, direct = true,
-  flags = { '--heartbeat', '30', '--election', '300' } }
+  flags = { '--heartbeat', '30', '--election', '1000' } }
 c:wait_leader {}
 for first = 1, keys, 100 do
   local batch = {}

@@ -31,7 +31,7 @@ describe('a node under a service manager', function()
 
     for id = 2, 3 do p:start(id, 'n' .. id, words) end
     p:wait('it is ready', function() return manager:has 'READY=1' end)
-    assert.equal(0, (P.sh(('curl -sf -m 5 http://127.0.0.1:%d/readyz > /dev/null'):format(p.ports[1]))))
+    assert.equal(0, (P.sh(('curl -sf -m 60 http://127.0.0.1:%d/readyz > /dev/null'):format(p.ports[1]))))
     p:wait('its role', function() return manager:has 'STATUS=leads the cluster' or manager:has 'STATUS=follows node ' end)
 
     local before = #manager:read()

@@ -26,7 +26,7 @@ local function cluster(binaries, prepare)
   return function(title, language, case)
     it(('%s, in %s'):format(title, language), function()
       if language == 'Lua' then return p:says(('run spec/live/sessions/%s.lua'):format(case), 0) end
-      local status, said = P.sh(('timeout 40 %s %s %s %s %s 2>&1')
+      local status, said = P.sh(('timeout 60 %s %s %s %s %s 2>&1')
         :format(PROGRAMS[language], case, p.dir, table.concat(addresses, ','), table.concat(pids, ' ')))
       assert.same({ 0, '' }, { status, said })
     end)

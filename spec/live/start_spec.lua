@@ -29,7 +29,7 @@ describe('TIDELOCK_LUA_BYTES_MAX', function()
   it('is refused unless it is a number in its range, before the node makes its directory', function()
     p = P.new(1)
     for _, value in ipairs { '1024', '1048575', '32K', 'abc', '-5', '2000000.5', 'nan', '1e30' } do
-      local status, said = P.sh(('TIDELOCK_LUA_BYTES_MAX=%s timeout 10 %s start --id 1 --listen 127.0.0.1:%d --data %s --cluster %s %s 2>&1')
+      local status, said = P.sh(('TIDELOCK_LUA_BYTES_MAX=%s timeout 60 %s start --id 1 --listen 127.0.0.1:%d --data %s --cluster %s %s 2>&1')
         :format(value, P.BIN, p.ports[1], p:path 'n1', p.line, '--machine examples/kv.lua'))
       assert.equal(2, status, said)
       assert.matches(('TIDELOCK_LUA_BYTES_MAX=%s: expects a size from 1MiB '):format(value), said, 1, true)

@@ -42,7 +42,7 @@ describe('a cluster with a key', function()
   teardown(function() p:close() end)
 
   local function curl(words, scheme, id)
-    return select(2, P.sh(('curl -sS -m 10 %s %s://localhost:%d/v1/kv/get?key=a 2>&1'):format(words, scheme, p.ports[id])))
+    return select(2, P.sh(('curl -sS -m 60 %s %s://localhost:%d/v1/kv/get?key=a 2>&1'):format(words, scheme, p.ports[id])))
   end
 
   it('serves clients that trust its certificates, on every door', function()

@@ -63,9 +63,13 @@ end
 -- Containers and chroots without /dev/pts cannot make a pseudo-terminal.
 function P.has_terminals() return sh 'script -qec true /dev/null < /dev/null > /dev/null 2>&1' == 0 end
 
+-- The election timeout is the default one, because a busy machine stalls a node for longer than a short one. Nodes would then elect another
+-- leader, end streams and report each other as down. The first election does not wait for it, nor does the one after a leader has ended.
+local TIMES = '--heartbeat 20 --election 1000'
+
 function P.new(nodes)
   local dir = select(2, sh('mktemp -d')):gsub('%s', '')
-  local self = setmetatable({ dir = dir, ports = {}, pids = {}, begun = {}, binary = BIN, times = '--heartbeat 20 --election 150' }, P)
+  local self = setmetatable({ dir = dir, ports = {}, pids = {}, begun = {}, binary = BIN, times = TIMES }, P)
   local line = {}
   for id = 1, nodes or 3 do
     self.ports[id] = closed_port()

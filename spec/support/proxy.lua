@@ -49,7 +49,7 @@ function proxy.start(p, name, port, config)
   p.binary = binary
   p:wait(name .. ' listens', function()
     assert(not io.open(p:path(id .. '.status')), p:read(id .. '.said'))
-    return p.sh(('curl -s -m 10 -o /dev/null http://127.0.0.1:%d/livez'):format(port)) ~= 7
+    return p.sh(('curl -s -m 60 -o /dev/null http://127.0.0.1:%d/livez'):format(port)) ~= 7
   end)
 end
 
