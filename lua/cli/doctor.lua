@@ -121,7 +121,7 @@ function doctor.find(nodes, said, own_keys, sum)
       add(node, 'it was not checked, because its metrics cannot be read: ' .. node.metrics_error.message, 'correct that, and ask again')
     end
     local cut_off, remedy = overview.why_cut_off(node, nodes)
-    if cut_off and sum.leader ~= 0 then
+    if cut_off and sum.leader ~= 0 and not keys.tls_error(own, sum.leader) then -- check_links reports that cause
       add(node, 'it ' .. cut_off, overview.waits_for_disk(node, nodes) and remedy or 'check the firewalls and routes between the two')
     end
     if own and own.differs then

@@ -262,6 +262,7 @@ function status.has_settled(list, goal, needed, counts)
       why = needed(node.id) and overview.why_down(node)
     elseif node.down_for == 'disk' then why = needed(node.id) and 'is down: its disk hangs'
     elseif leader and node.down_for == 'leader' then why = needed(node.id) and 'does not reach the leader'
+    elseif leader and needed(node.id) and overview.is_down(node, list) then why = 'does not reach the leader'
     elseif node.ending and (not counts or counts(node.id)) then why = 'is ending'
     elseif held and (not counts or counts(node.id)) then why = ('is not safe to stop: %s; %s'):format(held.message, held.advice)
     elseif leader and (not counts or counts(node.id)) then

@@ -547,14 +547,26 @@ describe('status --wait', function()
     local file = write('settled.lua', [[
       local status = require 'cli.status'
       local function all() return true end
-      local leader = { id = 1, role = 'leader', service = { mounts = {} }, leader = 1, last = 9, applied = 9, digest = 'a' }
+      local leader = { id = 1, role = 'leader', service = { mounts = {} }, term = 1, leader = 1, last = 9, applied = 9, digest = 'a' }
       local function settled(more, allows_waits)
-        local node = { id = 2, role = 'follower', service = {}, leader = 1, last = 9, applied = 5, digest = 'b', parked_why = '' }
+        local node = { id = 2, role = 'follower', service = {}, term = 1, leader = 1, last = 9, applied = 5, digest = 'b', parked_why = '' }
         for k, v in pairs(more) do node[k] = v end
         return tostring((status.has_settled({ leader, node }, { allows_waits = allows_waits }, all)))
       end
       print(settled {}, settled { waits = true }, settled({ waits = true }, true), settled({ waits = true, last = 8 }, true))]])
     says('run ' .. file, 0, 'nil\tnil\ttrue\tnil\n')
+  end)
+
+  it('waits for a node that has not answered the leader yet', function()
+    local file = write('missed.lua', [[
+      local missed = { id = 2, down_ms = 1500 }
+      local list = { { id = 1, role = 'leader', service = { mounts = {} }, term = 1, leader = 1, last = 9, applied = 9, members = { missed } },
+        { id = 2, role = 'follower', service = {}, term = 1, leader = 1, last = 9, applied = 9 } }
+      local function settled() return require 'cli.status'.has_settled(list, {}, function() return true end) end
+      print(settled())
+      missed.down_ms = 0
+      print(settled())]])
+    says('run ' .. file, 0, 'nil\tnode 2 does not reach the leader\ntrue\n')
   end)
 
   it('waits for a node that holds a removed file, unless --up leaves it out', function()
@@ -563,8 +575,9 @@ describe('status --wait', function()
       local function all() return true end
       local function none() return false end
       local function first(id) return id == 1 end
-      local list = { { id = 1, role = 'leader', service = { mounts = {} }, leader = 1, last = 9, applied = 9, digest = 'a' },
-        { id = 2, role = 'follower', service = {}, leader = 1, last = 9, applied = 9, digest = 'a', full = true, holds_removed = true } }
+      local list = { { id = 1, role = 'leader', service = { mounts = {} }, term = 1, leader = 1, last = 9, applied = 9, digest = 'a' },
+        { id = 2, role = 'follower', service = {}, term = 1, leader = 1, last = 9, applied = 9, digest = 'a',
+          full = true, holds_removed = true } }
       local function settled(needed, counts) return tostring((status.has_settled(list, {}, needed, counts))) end
       print(settled(all), settled(none), settled(first, first))]])
     says('run ' .. file, 0, 'nil\tnil\ttrue\n')
