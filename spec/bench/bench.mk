@@ -1,7 +1,6 @@
 # The benchmarks; spec/bench/README.md has their method and results. The Makefile at the top includes this file.
 # The first lines of each script list the settings that it takes from the environment.
-
-.PHONY: exhaustive
+## Benchmarks
 
 # The binary that is measured. PGO=use selects the one of the packages, and PROGRAM=FILE any other.
 PROGRAM := $(BUILD)/tidelock
@@ -89,10 +88,7 @@ bench-durable: $(PROGRAM) build/.trace-deps ## trace the disk (as root): each wr
 # The releases that specs run are not optimized. These get the hardening of this build, which costs 2 to 4 % of the instructions.
 build/optimized/%/tidelock: spec/bench/bench.mk | deps
 	@echo "BUILD $@"
-	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive $* | tar -x -C $(@D)/source
-	@env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES -u MODE $(MAKE) -j2 -C $(@D)/source CC=$(GCC) $(subst -O0 -g0,$(HARDENING),$(RELEASED_FLAGS)) \
-	  build/release/tidelock > $(@D).log 2>&1 || { tail -n 20 $(@D).log; exit 1; }
-	@mv $(@D)/source/build/release/tidelock $@ && rm -rf $(@D)/source
+	@sh spec/support/build_release.sh $* $@ $(MAKE) CC=$(GCC) $(subst -O0 -g0,$(HARDENING),$(RELEASED_FLAGS))
 
 BASELINES ?= build/optimized/$(lastword $(RELEASED))/tidelock
 
@@ -104,6 +100,3 @@ bench-prices: $(BUILD)/libcore.so ## what one unit of a budget takes, for all th
 
 bench-arguments: $(BUILD)/libcore.so ## the arguments with which each sandbox function takes longest to spend a budget
 	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit spec/bench/worst_arguments.lua
-
-exhaustive: test-deps all ## sim --exhaustive 4: 20 services with a mistake, their twins, the examples (ONLY="bugs seeds examples")
-	@luajit spec/bench/exhaustive.lua $(BUILD)/tidelock $(ONLY)

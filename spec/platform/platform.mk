@@ -1,4 +1,6 @@
 # Builds for other platforms, and their specs. They compile everything again, so `make test` leaves them out.
+## Other platforms, and releases
+
 .PHONY: test-posix test-portable portable-objects arm64 test-arm64 debian test-debian test-dist test-fresh release-check
 
 POSIX_SPECS := spec/unit/storage_spec.lua spec/unit/snapshot_file_spec.lua spec/unit/memory_spec.lua spec/fault

@@ -1,5 +1,6 @@
 # Packages for others: the portable release, a Debian package, source rocks, and the clients for JavaScript and Python.
 # The top Makefile includes this file.
+## Packages
 
 .PHONY: dist deb rock npm wheel
 

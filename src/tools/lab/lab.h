@@ -1,6 +1,6 @@
 /* tools/lab/lab.h - what the page of the lab needs beside tools/sim/cores/stepper.h.
  *
- * The Makefile compiles this folder, the stepper and raft/ to WebAssembly. src/web/lab_core.js calls the stepper's
+ * lab.mk compiles this folder, the stepper and raft/ to WebAssembly. src/web/lab_core.js calls the stepper's
  * functions as they are. JavaScript does not know where the fields of a struct lie. So it fills a draft by names, and
  * reads the cluster as JSON. There is one draft, for one thread. An unknown name is a CHECK.
  */

@@ -1,4 +1,4 @@
--- tools/lab/lessons.lua: records the lessons of the lab, for the Makefile.
+-- tools/lab/lessons.lua: records the lessons of the lab, for lab.mk.
 --
 --   tidelock run src/tools/lab/lessons.lua FOLDER FILE...     writes FOLDER/lessons/NAME.json for each, and their list, FOLDER/lessons.json
 --

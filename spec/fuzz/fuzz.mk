@@ -1,0 +1,12 @@
+# Each reader of bytes from outside (spec/fuzz), by libFuzzer, from honest inputs that the project's own encoders make.
+
+.PHONY: fuzz
+
+fuzz: test-deps ## change what comes from outside, SECONDS=60 for each reader (ONLY="json frame"): what breaks one is kept
+	@$(MAKE) --no-print-directory CC='$(GCC)' MODE=release all
+	@$(MAKE) --no-print-directory CC='$(CLANG)' MODE=fuzz build/fuzz-clang/readers
+	@ONLY='$(ONLY)' bash spec/fuzz/run.sh build/fuzz-clang/readers $(or $(SECONDS),60)
+
+$(BUILD)/readers: $(wildcard spec/fuzz/*.c spec/fuzz/*.h) $(OBJ)
+	@echo "LINK $@"
+	$(Q)$(CC) $(CFLAGS_ALL) -DLIBFUZZER -Ispec/fuzz -fsanitize=fuzzer -o $@ $(filter %.c,$^) $(CORE_OBJ) $(LIBS)

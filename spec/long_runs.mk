@@ -1,0 +1,37 @@
+# The tests that take too long for `make test`.
+## Long runs
+
+.PHONY: sim soak orders damage overload storm shadow-changes test-page exhaustive
+
+sim: test-deps all ## many seeds of the simulated worlds: SEEDS=1..500
+	@SEEDS=$(or $(SEEDS),1..500) $(RUN_SPEC) spec/sim
+
+soak: test-deps all ## kill -9 of all nodes under load, LOOPS=50 times
+	@$(BUILD)/tidelock run spec/live/kill_loop.lua $(or $(LOOPS),50)
+
+orders: test-deps all ## ORDERS=10000 checkouts against a mock bank, with kill -9 of leaders and workers; then a full backlog
+	@$(BUILD)/tidelock run spec/live/orders.lua $(or $(ORDERS),10000)
+	@prlimit --as=268435456 $(BUILD)/tidelock run spec/live/backlog.lua
+
+damage: test-deps all ## DAMAGES=500 flips, zeroed blocks, cut and missing files in the logs of three nodes under load
+	@$(BUILD)/tidelock run spec/live/damage_loop.lua $(or $(DAMAGES),500)
+
+overload: test-deps all ## three nodes of 256 MiB, far beyond each limit; ONLY=TRIAL; OVERLOAD=rlimit uses ulimit -v, not a cgroup
+	@OVERLOAD=$(or $(OVERLOAD),cgroup) $(RUN_SPEC) spec/live/overload_spec.lua
+
+storm: test-deps all ## load by all protocols under kills, pauses and cuts, RUNS=10 times SECONDS_EACH=60 (600: memory, too)
+	@for seed in $$(seq $(or $(RUNS),10)); do \
+	  $(BUILD)/tidelock run spec/live/storm.lua $(or $(SECONDS_EACH),60) $$seed || exit 1; done
+
+shadow-changes: all ## 100 planted changes of behaviour: `deploy --shadow` must report each, and nothing else
+	@$(BUILD)/tidelock run spec/live/shadow/run.lua
+
+build/.page-deps:
+	$(call need,chromium:chromium node:nodejs)
+
+# The rest of `make test` holds what can be held without a browser, which is a large download.
+test-page: test-deps all build/.page-deps ## a node's pages, the lab, examples/guests.html and an EventSource, in a headless Chromium (SHOTS=FOLDER: with a picture of each step)
+	@$(RUN_SPEC) spec/live/page/in_browser.lua
+
+exhaustive: test-deps all ## sim --exhaustive 4: 20 services with a mistake, their twins, the examples (ONLY="bugs seeds examples")
+	@luajit spec/bench/exhaustive.lua $(BUILD)/tidelock $(ONLY)

@@ -1,0 +1,31 @@
+# Installs the binary and the files that go with it. The parts of the libraries add theirs to install and uninstall.
+## Installing
+
+.PHONY: manual install uninstall
+
+# Files that only editors read.
+TYPES := types base64 csv hash json
+SHARE  = $(DESTDIR)$(PREFIX)/share
+ZSH_FUNCTIONS := zsh/site-functions
+
+# The manual, from what the binary says about itself.
+MANUAL = $(BUILD)/man
+
+$(MANUAL)/tidelock.1: $(BUILD)/tidelock src/package/manual.lua
+	@rm -rf $(MANUAL) && mkdir -p $(MANUAL)
+	@$(BUILD)/tidelock run src/package/manual.lua $(MANUAL)
+
+manual: $(MANUAL)/tidelock.1 ## make the manual pages, build/release/man
+
+install: all manual ## install the binary, manual pages, completion, the examples, types for editors: PREFIX=/usr/local DESTDIR=
+	@install -D -m 755 $(BUILD)/tidelock $(DESTDIR)$(PREFIX)/bin/tidelock
+	@for f in $$(find examples -type f) $(addprefix lua/tidelock/,$(TYPES:=.lua)); do install -D -m 644 $$f $(DESTDIR)$(PREFIX)/share/tidelock/$$f; done
+	@for f in $(MANUAL)/*; do install -D -m 644 $$f $(SHARE)/man/man$${f##*.}/$${f##*/}; done
+	@install -D -m 644 src/package/tidelock.bash $(SHARE)/bash-completion/completions/tidelock
+	@install -D -m 644 src/package/tidelock.zsh $(SHARE)/$(ZSH_FUNCTIONS)/_tidelock
+	@install -D -m 644 src/package/tidelock.fish $(SHARE)/fish/vendor_completions.d/tidelock.fish
+	@echo "installed $(DESTDIR)$(PREFIX)/bin/tidelock"
+
+uninstall: ## take out what install put in
+	@rm -rf $(DESTDIR)$(PREFIX)/bin/tidelock $(SHARE)/tidelock $(SHARE)/man/man1/tidelock.1 $(SHARE)/man/man7/tidelock-*.7 \
+	  $(SHARE)/bash-completion/completions/tidelock $(SHARE)/$(ZSH_FUNCTIONS)/_tidelock $(SHARE)/fish/vendor_completions.d/tidelock.fish
