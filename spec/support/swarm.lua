@@ -9,16 +9,22 @@ C.log_setup(os.getenv('LOG') and C.LOG_DEBUG or C.LOG_ERROR, C.LOG_TEXT)
 local M = { C = C }
 local bundles, governed
 
+-- A leader may hand over to a higher priority just after a write. Status is then right that nobody leads, and is compared with a new write.
+local ELECTIONS_MAX = 3
+
 -- Takes out one node after another until writes stop. -> what `tidelock status` says wrongly on the way; nil: nothing
 local function find_false_status(swarm, nodes)
-  local served = true -- the phase of the lasting fault has ended with a write
+  local served, elections = true, 0 -- the phase of the lasting fault has ended with a write
   while true do
     local summary = simulated_status(C.swarm_world(swarm), nodes)
-    if summary.writes ~= served then
+    if summary.writes == served then
+      if not served then return nil end
+      served = C.swarm_lose_another_node(swarm)
+    elseif served and elections < ELECTIONS_MAX and C.swarm_write_after_election(swarm) then
+      elections = elections + 1
+    else
       return ('%s, but status says: %s'):format(served and 'writes are served' or 'no write is served', table.concat(summary.says, '; '))
     end
-    if not served then return nil end
-    served = C.swarm_lose_another_node(swarm)
   end
 end
 

@@ -225,7 +225,8 @@ struct replica_world_look replica_world_look(const struct replica_world *world, 
                                        .paused = node->paused_until > world->now,
                                        .raft = formed,
                                        .role = (uint32_t)raft.role,
-                                       .term = raft.current_term};
+                                       .term = raft.current_term,
+                                       .log_until = node->log_until};
 }
 
 void replica_world_pack_status(const struct replica_world *world, uint32_t number, struct buffer *out)

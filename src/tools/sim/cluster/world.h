@@ -98,6 +98,7 @@ struct replica_world_look {
     bool raft;     /* formed, as far as raft is concerned */
     uint32_t role; /* enum raft_role */
     uint64_t term;
+    uint64_t log_until; /* when the log thread ends the jobs that it has now */
 };
 
 /* The cluster line of `nodes` members, 1 and up, at the addresses by which their nodes find each other. */

@@ -12,8 +12,8 @@ enum {
     BOUND_SLOW_WRITES = 60,
     BOUND_MS = 4000,
     SLOW_ELECTIONS_MAX = 8, /* for one write of a slow disk */
-    /* With BOUND_MS, until all nodes know why a lost majority commits nothing: two slow jobs end, and the next hangs. */
-    STALL_ELECTIONS = 2 * SLOW_ELECTIONS_MAX + 10,
+    /* With BOUND_MS, until idle nodes know why a lost majority commits nothing: a slow write ends, and the next hangs. */
+    STALL_ELECTIONS = SLOW_ELECTIONS_MAX + 10,
     STEP_MS = 20,
     FOREVER_MS = 1000000000
 };
@@ -74,6 +74,7 @@ static bool commits_within(struct swarm *swarm, uint64_t bound_ms)
             (leader != asked || replica_world_settled(swarm->world, request))) {
             request = swarm_ask_rest(swarm, leader, (uint32_t)bound_ms);
             asked = leader;
+            swarm->lasting.term = replica_world_look(swarm->world, leader).term;
         }
         swarm_run_to(swarm, swarm_now(swarm) + STEP_MS);
     }
@@ -120,11 +121,25 @@ void swarm_run_lasting_fault(struct swarm *swarm)
     swarm_broke(swarm, text);
 }
 
+/* Returns how long the nodes that are left need for the log jobs that they have now. A hang spares those jobs, and a slow
+ * disk may have several. */
+static uint64_t backlog_ms(const struct swarm *swarm)
+{
+    uint64_t until = swarm_now(swarm);
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        const uint64_t own = replica_world_look(swarm->world, i).log_until;
+        if (!(swarm->lasting.out & 1u << i) && own > until)
+            until = own;
+    }
+    return until - swarm_now(swarm);
+}
+
 bool swarm_lose_another_node(struct swarm *swarm)
 {
     struct lasting_faults *lasting = &swarm->lasting;
     const uint32_t nodes = swarm->field.nodes;
     const uint32_t left = nodes - (uint32_t)__builtin_popcount(lasting->out);
+    const uint64_t stall_ms = backlog_ms(swarm) + BOUND_MS + (uint64_t)STALL_ELECTIONS * swarm->election_ms;
     uint32_t victim = (uint32_t)prng_below(&swarm->own_prng, nodes);
     CHECK(left > 0);
     while (lasting->out & 1u << victim)
@@ -134,6 +149,13 @@ bool swarm_lose_another_node(struct swarm *swarm)
         replica_world_crash(swarm->world, victim);
     else
         replica_world_hang(swarm->world, victim, FOREVER_MS);
-    const uint64_t stall_ms = BOUND_MS + (uint64_t)STALL_ELECTIONS * swarm->election_ms;
     return commits_within(swarm, (left - 1) * 2 > nodes ? lasting->bound_ms + RAFT_STALL_MS : stall_ms);
+}
+
+bool swarm_write_after_election(struct swarm *swarm)
+{
+    for (uint32_t i = 0; i < swarm->field.nodes; i++)
+        if (!(swarm->lasting.out & 1u << i) && replica_world_look(swarm->world, i).term > swarm->lasting.term)
+            return commits_within(swarm, swarm->lasting.bound_ms + RAFT_STALL_MS);
+    return false;
 }

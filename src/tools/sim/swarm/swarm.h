@@ -140,6 +140,9 @@ void swarm_run_lasting_fault(struct swarm *swarm);
  * write is served, and false if none is. */
 bool swarm_lose_another_node(struct swarm *swarm);
 
+/* Asks for another write if an election has begun since the last one. Returns true if one has, and the write is served. */
+bool swarm_write_after_election(struct swarm *swarm);
+
 /* How often a fault has struck, by its place. */
 uint32_t swarm_struck(const struct swarm *swarm, size_t fault);
 

@@ -66,6 +66,7 @@ enum { SWARM_FOLLOWERS = 12, SWARM_WATCHERS = 6, SWARM_STREAMS_STEP_MS = 100, SW
 /* The faults that never heal (lasting_faults.c). */
 struct lasting_faults {
     uint64_t bound_ms; /* within which a healthy majority commits a write */
+    uint64_t term;     /* of the leader that was asked for the last write */
     uint32_t out;      /* a bit for each node that they have taken out */
 };
 
