@@ -102,7 +102,7 @@ void branch_free(struct branch *branch)
 
 bool branch_has_hook(const struct machine *machine, struct slice mount, bool invariant)
 {
-    return invariant ? vm_has_invariant(machine->vm, mount) : vm_has_workload(machine->vm, mount);
+    return vm_has_hook(machine->vm, mount, invariant ? HOOK_invariant : HOOK_workload);
 }
 
 bool branch_visit(struct branch *branch, uint32_t level, double clock_ms, double number, const char *bytes,

@@ -93,18 +93,6 @@ bool vm_check_answer(struct vm *vm, struct slice name, struct slice answer, stru
     return false;
 }
 
-bool vm_has_invariant(const struct vm *vm, struct slice name)
-{
-    const struct vm_mount *mount = vm_mount_find(vm, name);
-    return mount != NULL && mount->hooks[HOOK_invariant] != LUA_NOREF;
-}
-
-bool vm_has_workload(const struct vm *vm, struct slice name)
-{
-    const struct vm_mount *mount = vm_mount_find(vm, name);
-    return mount != NULL && mount->hooks[HOOK_workload] != LUA_NOREF;
-}
-
 enum vm_outcome vm_workload(struct vm *vm, struct slice name, struct buffer *result)
 {
     struct vm_mount *mount = vm_mount_find(vm, name);

@@ -10,9 +10,6 @@
  * False: `why` gets a sentence. */
 bool vm_check_invariants(struct vm *vm, struct buffer *why) MUST_USE;
 
-bool vm_has_invariant(const struct vm *vm, struct slice mount);
-bool vm_has_workload(const struct vm *vm, struct slice mount);
-
 /* Asks the mount's workload for the next call of a client (vm_entry.client): VM_OK, and `result` gets its return values
  * as MessagePack; else the error map. Call it between vm_begin and vm_end, on a host whose state is not needed. */
 enum vm_outcome vm_workload(struct vm *vm, struct slice mount, struct buffer *result);

@@ -91,7 +91,7 @@ static void judge_failure(struct service *service, const struct service_op *op, 
 {
     char text[600] = "";
     struct buffer json = {0};
-    bool asked = vm_has_workload(service->vm, slice_text(service->mount));
+    bool asked = vm_has_hook(service->vm, slice_text(service->mount), HOOK_workload);
     if (!asked && !(declared && service_is_plain(args)))
         return;
     const struct slice user = service_ticket_of(service, op).user;

@@ -260,7 +260,7 @@ bool service_next_call(void *context, uint32_t client, uint64_t now_ms, struct p
     bool asks = true;
     buffer_clear(&service->caller);
     if (!repeat(service, client, prng, name, args)) {
-        const bool scripted = vm_has_workload(service->vm, slice_text(service->mount));
+        const bool scripted = vm_has_hook(service->vm, slice_text(service->mount), HOOK_workload);
         asks = scripted ? ask_workload(service, client, now_ms, prng, name, args)
                         : service_make_up(service, prng, name, args, query);
         if (asks && !scripted && vm_requires_session(service->vm, buffer_slice(name)))

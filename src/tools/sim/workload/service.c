@@ -112,7 +112,8 @@ struct service *service_new(struct slice bundle, struct buffer *why)
         snprintf(service->mount, sizeof service->mount, "%.*s", (int)mount.size, (const char *)mount.data);
         list_names(service);
         service_count_all(service);
-        good = try_init(service, mount, why) && (service->commands > 0 || vm_has_workload(service->vm, mount));
+        good = try_init(service, mount, why) &&
+               (service->commands > 0 || vm_has_hook(service->vm, mount, HOOK_workload));
     }
     if (good)
         return service;
