@@ -6,7 +6,7 @@ local query = {
   forms = { { 'tidelock query MOUNT.NAME ARG...' } },
   examples = {
     { 'tidelock query kv.get colour', 'run the query get of the service kv' },
-    { 'tidelock query kv.get colour --read stale', 'what the asked node has applied' },
+    { 'tidelock query kv.get colour --read stale', 'read what the node has applied, without asking the leader' },
     { 'tidelock query --live kv.get colour', 'the answer now, and again whenever it changes, until Ctrl-C' },
   },
   paragraphs = { [[If the node fails, a live query continues at another one, and prints no answer twice. Between two prints the answer may have

@@ -15,7 +15,8 @@ local token = {
     { 'tidelock token add mailer --role shop.mail=work', 'a worker for one task; shop=work: for all tasks of shop' },
     { 'tidelock token add anonymous --role kv=read', 'what clients without a token may do; it replaces what they could do before' },
   },
-  paragraphs = { "The first token needs the cluster's key: --cluster-key FILE." },
+  paragraphs = { [[If the cluster has a key, the first token needs it (--cluster-key FILE), or a member's certificate. Save an admin token
+    before you add `anonymous`, because clients without a token then lose all other rights.]] },
   options = {
     { '--role [MOUNT=]ROLE', [[read, write, deploy or work, in one service or in all; admin: everything; backup: take
       backups]], many = true, values = 'read write deploy work admin backup' },
