@@ -12,6 +12,7 @@
 #include "script/language/test_hooks.h"
 #include "script/module/args.h"
 #include "script/module/compile.h"
+#include "script/module/edition.h"
 #include "script/module/schedule.h"
 #include "script/module/time_zones.h"
 
@@ -65,6 +66,7 @@ struct vm_mount {
     char name[64];
     char module[64];
     double version;
+    enum edition edition;
     struct hash128 hash;
     struct vm_ctx ctx[2];      /* of commands; of queries */
     uint64_t ctx_known_in;     /* the serial of the call in which ctx_life.c last had their history */
@@ -98,6 +100,12 @@ struct vm_mount {
     struct buffer error_codes; /* error_codes_pack */
     struct vm_mount *next;
 };
+
+/* Whether the module whose function runs has edition 2. */
+static inline bool vm_runs_edition_2(const struct vm *vm)
+{
+    return vm->frame.mount != NULL && vm->frame.mount->edition >= EDITION_2;
+}
 
 /* --- mounted.c: mounts ------------------------------------------------------------------------------------------------------ */
 
