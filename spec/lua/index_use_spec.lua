@@ -82,7 +82,7 @@ describe('by', function()
     assert.equal("there is no option 'form'; there are from to prefix", why('price', { form = 1 }))
     assert.equal('prefix stands alone: it has no from and to beside it', why('price', { prefix = 'a', to = 'b' }))
     assert.equal("there is no option 'after'; there are limit reverse where", why('price', { opts = { after = 3 } }))
-    assert.equal('the keys are an empty table, which chooses nothing; nil chooses all', why('price', { n = 0 }))
+    assert.equal('the keys are an empty table, which chooses nothing; ctx.all chooses all', why('price', { n = 0 }))
   end)
 end)
 

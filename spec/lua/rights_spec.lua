@@ -8,6 +8,7 @@ local USES = {
   emit = "ctx.emit('topic')", fail = "assert(select(2, pcall(ctx.fail, 'NO')).code == 'NO', \"an index's function sees its row alone\")",
   call = "ctx.call 'other.look'", log = "ctx.log ''", random = 'ctx.random()', uuid = 'ctx.uuid()', task = "ctx.task 'job'",
   start = "ctx.start('wait', 'new')", signal = "ctx.signal('old', 'go')", flow = "ctx.flow 'old'", map = 'ctx.map()', copy = 'ctx.copy {}',
+  all = 'ctx.all',
   db = { "ctx.db.rows:get 'a'", "ctx.db.rows:put('b', 1)", "ctx.db.rows:del 'a'" },
   state = { 'ctx.state.rows.a', 'nil ctx.state.rows.b = 1', 'table.insert(ctx.state.rows.a, 1)',
     'table.insert(ctx.state.list, 1)' },

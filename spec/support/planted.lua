@@ -105,7 +105,7 @@ local mistakes = {
   { 'a time to live that is a time', 'lock', '{ ttl = ttl }', '{ ttl = ctx.now + 5000 }', 'is counted from now on, and this is a time' },
   { 'options in a local', 'lock', 'ctx.db.held:put(name, lease, { ttl = ttl })',
     "local options = { ttl = '5s' }\n  ctx.db.held:put(name, lease, options)", 'a number of milliseconds', at = 'ctx.db.held:put(name' },
-  { 'options in place of the prefix', 'kv', 'ctx.db.rows:pairs(prefix, {', 'ctx.db.rows:pairs({', 'write (nil, { after = ... })' },
+  { 'options in place of the prefix', 'kv', 'ctx.db.rows:pairs(prefix, {', 'ctx.db.rows:pairs({', 'write (ctx.all, { after = ... })' },
   { 'a number as the key of an event', 'orders', placed, "ctx.emit('placed', ctx.id())\n",
     'the key must be text, and is a number; write tostring(...)' },
   { 'a function for a timer', 'queue', "ctx.after(delay, 'ready', id)", 'ctx.after(delay, function() ready(ctx, id, job) end)',

@@ -60,7 +60,6 @@ local function key(one, what)
   if kind == nil then return nil end
   local name = name_in(one)
   if in_keys[kind] and not name then return nil end
-  if loop_options[name] and what == 'the prefix' then return 'the options come behind the prefix; write (nil, { ' .. name .. ' = ... })' end
   return ('%s is text, a number, a boolean or a list of these, and this is %s'):format(what,
     name and ("a table with names; write a list, like { %s, ... }"):format(name) or parameters.describe(one))
 end
@@ -162,6 +161,7 @@ local function checked_options(of)
 end
 
 function selector(one, what)
+  if loop_options[name_in(one)] then return ('the options come behind the selector; write (ctx.all, { %s = ... })'):format(name_in(one)) end
   if value.type_of(one) == 'table' and name_in(one) then return checked_options 'selector'(one) end
   return key(one, what)
 end
@@ -255,7 +255,7 @@ end
 
 -- The kinds, each with the argument's name in errors.
 local kinds = {
-  key = { key, 'the key' }, prefix = { key, 'the prefix' }, value = { stored, 'the value' }, data = { stored, 'the data' },
+  key = { key, 'the key' }, value = { stored, 'the value' }, data = { stored, 'the data' },
   answer = { stored, 'the answer' }, message = { message, 'the message' }, format = { is_text, 'the format' }, name = { is_text, 'the name' },
   number = { is_number, 'the number' }, whole = { is_whole, 'the number' }, id = { is_whole, 'the id' },
   change = { of_type('function', 'a function that gets the row and returns the new one'), 'the change' },

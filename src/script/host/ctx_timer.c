@@ -32,6 +32,14 @@ static int refuse_name(lua_State *L, const char *function, const struct vm_mount
     return luaL_error(L, "ctx.%s: there is no timer '%s'; there are%s", function, lua_tostring(L, 2), there);
 }
 
+/* 10^12 ms is 31 years, or a date in 2001. As seconds, 10^8 to 10^11 are the years 1973 to 5138. */
+static const double date_ms_min = 1e12, date_seconds_min = 1e8, date_seconds_max = 1e11;
+
+bool vm_is_date(const struct vm *vm, double duration_ms)
+{
+    return duration_ms > date_ms_min && vm_has_rule(vm, RULE_PLAUSIBLE_TIMES);
+}
+
 /* The number of milliseconds at 1. */
 static double read_ms(lua_State *L, const char *function, const char *what)
 {
@@ -99,6 +107,10 @@ int ctx_at(lua_State *L)
 {
     double now_ms = (double)vm_of(L)->entry.now_ms;
     double ms = read_ms(L, "at", "the time");
+    if (ms >= date_seconds_min && ms < date_seconds_max && vm_is_date(vm_of(L), now_ms))
+        return luaL_error(
+            L, "ctx.at: the time is in milliseconds since 1970, and %s is in seconds; multiply it by 1000",
+            lua_tostring(L, 1));
     return arm(L, "at", ms > now_ms ? ms : now_ms);
 }
 
@@ -106,7 +118,11 @@ int ctx_at(lua_State *L)
 int ctx_after(lua_State *L)
 {
     double now_ms = (double)vm_of(L)->entry.now_ms;
-    return arm(L, "after", now_ms + read_ms(L, "after", "the time"));
+    double ms = read_ms(L, "after", "the time");
+    if (vm_is_date(vm_of(L), ms))
+        return luaL_error(L, "ctx.after: a delay of %s ms is over 31 years; for a date, use ctx.at",
+                          lua_tostring(L, 1));
+    return arm(L, "after", now_ms + ms);
 }
 
 /* ctx.cancel(id) -> true if it waited; nil: nothing did. A mount cancels its own alone. */

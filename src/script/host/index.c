@@ -226,7 +226,7 @@ static void take_key(lua_State *L, const struct use *use, const struct vm_index 
         return;
     if (!index_keys_begin(keys))
         (void)refuse_row(L, use, index, &(struct index_fault){0});
-    (void)map_append_key(L, use, what, at, &keys->bytes, false);
+    (void)map_append_key(L, use, what, at, &keys->bytes, END_CLOSED);
     index_keys_end(keys);
 }
 

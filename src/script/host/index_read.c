@@ -48,14 +48,14 @@ static void begin(const struct use *use, const struct vm_index *index, struct bu
 
 /* Appends the key at `at`, which has at most as many elements as the index. Returns how many. */
 static int append(lua_State *L, const struct use *use, const struct vm_index *index, const char *what, int at,
-                  struct buffer *bound, bool open_text)
+                  struct buffer *bound, enum key_end end)
 {
     if (index == NULL)
-        return map_append_key(L, use, what, at, bound, open_text);
+        return map_append_key(L, use, what, at, bound, end);
     struct buffer *elements = &use->vm->index_work->key;
     const int fields = (int)index->declared.fields_count; /* 0: a function gives as many as it likes */
     buffer_clear(elements);
-    const int count = map_append_key(L, use, what, at, elements, open_text);
+    const int count = map_append_key(L, use, what, at, elements, end);
     if (fields > 0 && count > fields)
         map_refuse(L, use, "%s has %d elements, and the index %s has %d", what, count, index->declared.name,
                    fields);
@@ -72,7 +72,8 @@ static bool is_named(lua_State *L, const struct use *use, int at)
     const bool named = lua_isnil(L, -1);
     lua_pop(L, 1);
     if (named && !slots_any(L, at)) /* perhaps { from = a, to = b }, and both are nil */
-        map_refuse(L, use, "the keys are an empty table, which chooses nothing; nil chooses all");
+        map_refuse(L, use, "the keys are an empty table, which chooses nothing; %s chooses all",
+                   vm_has_rule(use->vm, RULE_SELECTORS) ? "ctx.all" : "nil");
     return named;
 }
 
@@ -89,14 +90,16 @@ static void narrow(lua_State *L, const struct use *use, const struct vm_index *i
     }
     if (!lua_isnil(L, top + 3) && (!lua_isnil(L, top + 1) || !lua_isnil(L, top + 2)))
         map_refuse(L, use, "prefix stands alone: it has no from and to beside it");
-    if (!lua_isnil(L, top + 2)) {
+    for (int i = 0; i < 2 && lua_isnil(L, top + 3); i++)
+        map_check_present(L, use, names[i], top + 1 + i);
+    if (!map_is_open(L, top + 2)) {
         begin(use, index, hi);
-        (void)append(L, use, index, "to", top + 2, hi, false);
+        (void)append(L, use, index, "to", top + 2, hi, END_CLOSED);
     }
-    if (!lua_isnil(L, top + 1))
-        (void)append(L, use, index, "from", top + 1, lo, false);
-    if (!lua_isnil(L, top + 3)) {
-        (void)append(L, use, index, "prefix", top + 3, lo, true);
+    if (!map_is_open(L, top + 1))
+        (void)append(L, use, index, "from", top + 1, lo, END_CLOSED);
+    if (!map_is_open(L, top + 3)) {
+        (void)append(L, use, index, "prefix", top + 3, lo, END_OPEN_TEXT);
         buffer_clear(hi);
         buffer_append(hi, lo->data, lo->size);
         key_after_prefix(hi);
@@ -107,11 +110,12 @@ static void narrow(lua_State *L, const struct use *use, const struct vm_index *i
 bool map_choose(lua_State *L, const struct use *use, const struct vm_index *index, int at, struct buffer *lo,
                 struct buffer *hi)
 {
+    map_check_selector(L, use, index, at, false);
     const bool named = is_named(L, use, at);
     int count = 0; /* the elements that all keys have which are chosen */
     begin(use, index, lo);
-    if (!named && !lua_isnil(L, at))
-        count = append(L, use, index, "the key", at, lo, false);
+    if (!named && !map_is_open(L, at))
+        count = append(L, use, index, "the key", at, lo, END_OPEN_LIST);
     buffer_clear(hi);
     buffer_append(hi, lo->data, lo->size);
     if (count > 0)
@@ -128,6 +132,7 @@ bool map_choose(lua_State *L, const struct use *use, const struct vm_index *inde
 int map_by(lua_State *L)
 {
     struct use use = map_use(L, "by", false, 3);
+    map_default_to_all(L, 3);
     lua_settop(L, 4);
     const struct vm_index *index = map_find_index(L, &use, 2);
     struct buffer *bounds = map_push_bounds(L);
@@ -144,6 +149,7 @@ int map_one(lua_State *L)
     struct slice value;
     uint64_t deadline_ms = 0;
     const bool missing = lua_gettop(L) == 3 && lua_isnil(L, 3);
+    map_default_to_all(L, 3);
     lua_settop(L, 3);
     const struct vm_index *index = map_find_index(L, &use, 2);
     if (missing) /* of an argument that a client has left out */
@@ -207,6 +213,7 @@ int map_count(lua_State *L)
 {
     struct use use = map_use(L, "count", false, 2);
     struct vm *vm = use.vm;
+    map_default_to_all(L, 3);
     lua_settop(L, 3);
     const struct vm_index *index = map_find_index(L, &use, 2);
     struct buffer *bounds = map_push_bounds(L);

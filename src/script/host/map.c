@@ -183,6 +183,20 @@ int map_take(lua_State *L)
     return 1;
 }
 
+/* Checks the results of update's function, which begin at 4. */
+static void check_update(lua_State *L, const struct use *use, bool exists)
+{
+    if (lua_gettop(L) < 4 && exists && map_is_strict(use))
+        map_refuse(L, use, "the function returned nothing; return the row, or nil to delete it");
+    if (lua_isnoneornil(L, 5) || lua_toboolean(L, 4))
+        return;
+    lua_settop(L, 5);
+    if (lua_isnil(L, 4) && vm_has_rule(use->vm, RULE_UPDATE_REFUSES))
+        vm_raise_refusal(L);
+    if (map_is_strict(use))
+        map_refuse(L, use, "the function returned false and a reason; to refuse, return nil and the reason");
+}
+
 int map_update(lua_State *L)
 {
     struct use use = map_use(L, "update", WRITES, 2);
@@ -192,7 +206,8 @@ int map_update(lua_State *L)
     struct slice value;
     uint64_t deadline_ms = DEADLINE_NEVER;
     lua_pushvalue(L, 3);
-    if (rows_get(&use.vm->rows, map_key(L, &use, "the key", 2), &value, &deadline_ms)) {
+    const bool exists = rows_get(&use.vm->rows, map_key(L, &use, "the key", 2), &value, &deadline_ms);
+    if (exists) {
         if (!budget_allows(&use.vm->budget, value.size / MAP_CHARGE_BYTES))
             budget_leave(L); /* the row is charged for once it is there, and that takes long */
         upgrade_push_value(L, buffer_slice(&use.vm->key), value);
@@ -206,6 +221,7 @@ int map_update(lua_State *L)
     lua_call(L, 1, LUA_MULTRET);
     use.vm->rows_of = map_mount(use.vm, use.map); /* the function may have used other maps */
     bool nothing = lua_gettop(L) < 4;
+    check_update(L, &use, exists);
     lua_settop(L, 4);
     struct slice key = map_key(L, &use, "the key", 2); /* the function may have used the scratch */
     if (nothing && use.vm->test_hooks != NULL)
@@ -219,7 +235,7 @@ int map_update(lua_State *L)
 
 /* --- many rows ---------------------------------------------------------------------------------------------------------------- */
 
-/* map:clear([prefix][, { limit = n }]). Without a limit, the whole range is charged before any row is removed. */
+/* map:clear(keys[, { limit = n }]). Without a limit, the whole range is charged before any row is removed. */
 int map_clear(lua_State *L)
 {
     static const char *const names[] = {"limit", NULL};
@@ -265,6 +281,7 @@ int map_len(lua_State *L)
 {
     struct use use = map_use(L, "len", READS, 1);
     struct vm *vm = use.vm;
+    map_default_to_all(L, 2);
     map_prefix(L, &use, 2, &vm->key, &vm->value);
     uint64_t looked = 0;
     uint64_t count = rows_count(&vm->rows, buffer_slice(&vm->key), buffer_slice(&vm->value), &looked);
@@ -278,6 +295,7 @@ static int one_end(lua_State *L, const char *method, bool reverse)
 {
     struct use use = map_use(L, method, READS, 1);
     struct vm *vm = use.vm;
+    map_default_to_all(L, 2);
     map_prefix(L, &use, 2, &vm->key, &vm->value);
     struct rows_cursor cursor = rows_open(&vm->rows, buffer_slice(&vm->key), buffer_slice(&vm->value), reverse);
     struct slice key;

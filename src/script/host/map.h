@@ -88,13 +88,17 @@ static inline void map_charge(lua_State *L, struct vm *vm, size_t bytes)
 /* Encodes the key at `at` behind the map's number, into the vm's scratch; `what` is its name in errors. */
 struct slice map_key(lua_State *L, const struct use *use, const char *what, int at);
 
-/* Appends the key at `at`, and returns how many elements it has. `open_text`: if the last one is text, without its end,
- * so that longer texts begin with it. */
-int map_append_key(lua_State *L, const struct use *use, const char *what, int at, struct buffer *key,
-                   bool open_text);
+enum key_end {
+    END_CLOSED,
+    END_OPEN_TEXT, /* a last element that is text lacks its end, so that longer texts begin with it */
+    END_OPEN_LIST  /* a list may end with ctx.all, which is no element */
+};
 
-/* The bounds of all rows, and of a prefix: nil: all rows; a list: keys that begin with its whole elements; text: keys
- * that begin with it. */
+/* Appends the key at `at`, and returns how many elements it has. */
+int map_append_key(lua_State *L, const struct use *use, const char *what, int at, struct buffer *key,
+                   enum key_end end);
+
+/* The bounds of all rows, and of a selector as map_choose takes it, except that text selects the keys that begin with it. */
 void map_whole(const struct use *use, struct buffer *lo, struct buffer *hi);
 bool map_is_whole(const struct use *use, const struct buffer *bounds);
 void map_prefix(lua_State *L, const struct use *use, int at, struct buffer *lo, struct buffer *hi);
@@ -134,6 +138,21 @@ double map_only_option(lua_State *L, const struct use *use, int at, const char *
 #define MAP_DECLARE(name, ...) int map_##name(lua_State *L);
 MAP_METHODS(MAP_DECLARE)
 
+/* map_selector.c: whether the value at `at` is ctx.all; whether it is that or nil. */
+bool map_is_all(lua_State *L, int at);
+bool map_is_open(lua_State *L, int at);
+
+/* Pushes ctx.all if the arguments end just before `at`, so that a nil there is one that the caller wrote. */
+void map_default_to_all(lua_State *L, int at);
+
+/* Whether the rules of edition 2 apply. They do not to the maps of tasks and flows, which only the host's Lua uses. */
+bool map_is_strict(const struct use *use);
+
+/* In edition 2, these raise if the value at `at` is nil, or is a selector that a nil may have widened. `is_prefix`: text would
+ * select the keys that begin with it. */
+void map_check_present(lua_State *L, const struct use *use, const char *what, int at);
+void map_check_selector(lua_State *L, const struct use *use, const struct vm_index *index, int at, bool is_prefix);
+
 /* map_type.c: makes a metatable `type` for userdata that are a struct map, with these methods; `missing` answers other names [-0,
  * +0]. */
 void map_make_type(lua_State *L, const char *type, const luaL_Reg *functions, lua_CFunction missing);
@@ -166,7 +185,7 @@ const char *map_enter_field(lua_State *L, const char *field);
 /* index_read.c: the index that the value at `at` names; raises if the map has none of that name. */
 const struct vm_index *map_find_index(lua_State *L, const struct use *use, int at);
 
-/* Gives the bounds of the index's entries that the value at `at` chooses; without an index, of the map's rows. nil: all; a
+/* Gives the bounds of the index's entries that the value at `at` chooses; without an index, of the map's rows. ctx.all or nil: all; a
  * key: those that begin with its elements; { from =, to = } and { prefix = }. True: a row may have several of them. */
 bool map_choose(lua_State *L, const struct use *use, const struct vm_index *index, int at, struct buffer *lo,
                 struct buffer *hi);

@@ -57,7 +57,7 @@ static void begin_key(struct buffer *key, const struct map *map)
 
 /* A list with holes is refused: its length would depend on how it was made. Returns how many elements it has. */
 static __attribute__((noinline)) int append_list(lua_State *L, const struct use *use, const char *what, int at,
-                                                 struct buffer *key, bool open_text)
+                                                 struct buffer *key, enum key_end end)
 {
     int count = 0;
     slots_fit(L, at);
@@ -72,19 +72,22 @@ static __attribute__((noinline)) int append_list(lua_State *L, const struct use 
         const int type = lua_type(L, -1);
         if (type == LUA_TNIL)
             map_refuse(L, use, "%s: a list has elements 1 to n, and nothing else", what);
-        append_element(L, use, what, lua_gettop(L), type, key, open_text && i == count);
+        if (i == count && end == END_OPEN_LIST && map_is_all(L, -1))
+            count--;
+        else
+            append_element(L, use, what, lua_gettop(L), type, key, end == END_OPEN_TEXT && i == count);
         lua_pop(L, 1);
     }
     return count;
 }
 
 int map_append_key(lua_State *L, const struct use *use, const char *what, int at, struct buffer *key,
-                   bool open_text)
+                   enum key_end end)
 {
     const int type = lua_type(L, at);
     if (type == LUA_TTABLE)
-        return append_list(L, use, what, at, key, open_text);
-    append_element(L, use, what, at, type, key, open_text);
+        return append_list(L, use, what, at, key, end);
+    append_element(L, use, what, at, type, key, end == END_OPEN_TEXT);
     return 1;
 }
 
@@ -92,7 +95,7 @@ __attribute__((flatten)) struct slice map_key(lua_State *L, const struct use *us
 {
     struct vm *vm = use->vm;
     begin_key(&vm->key, use->map);
-    (void)map_append_key(L, use, what, at, &vm->key, false);
+    (void)map_append_key(L, use, what, at, &vm->key, END_CLOSED);
     if (vm->key.size - use->map->head_size > vm->limits.key_bytes && use->map->name[0] != INTERNAL_MARK)
         fail(L, "TOO_LARGE", "%s:%s: %s of more than %d bytes%s", use->map->name, use->method, what,
              (int)vm->limits.key_bytes, fail_limit(L, "key_bytes", 0));
@@ -123,9 +126,14 @@ bool map_is_whole(const struct use *use, const struct buffer *bounds)
 
 void map_prefix(lua_State *L, const struct use *use, int at, struct buffer *lo, struct buffer *hi)
 {
+    if (lua_istable(L, at) && vm_has_rule(use->vm, RULE_SELECTORS)) {
+        (void)map_choose(L, use, NULL, at, lo, hi);
+        return;
+    }
+    map_check_selector(L, use, NULL, at, true);
     begin_key(lo, use->map);
-    if (!lua_isnoneornil(L, at))
-        (void)map_append_key(L, use, "the prefix", at, lo, !lua_istable(L, at));
+    if (!map_is_open(L, at))
+        (void)map_append_key(L, use, "the prefix", at, lo, lua_istable(L, at) ? END_CLOSED : END_OPEN_TEXT);
     buffer_clear(hi);
     buffer_append(hi, lo->data, lo->size);
     if (lua_istable(L, at) && runtime_version(L) >= 2)

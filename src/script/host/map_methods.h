@@ -24,19 +24,19 @@
       "key number add_field put_options", \
       "Adds to a row that is a number (0 if it is missing), or to a field of an existing row, such as 'stock.free'. Returns the sum.") \
     X(update, FUNCTION, 1, CTX_COMMAND, "fun(key: tidelock.key, f: (fun(copy?: ROW): ROW?)): ROW?", "key change", \
-      "Stores and returns the result of f. If that is nil, it deletes the row.") \
-    X(clear, FUNCTION, 1, CTX_COMMAND, "fun(prefix?: tidelock.key, options?: { limit?: integer }): integer", "prefix clear_options", \
-      "Deletes the rows with the prefix, or the first `limit` of them, and returns their number.") \
-    X(len, FUNCTION, 1, CTX_SERVICE, "fun(prefix?: tidelock.key): integer", "prefix", "Returns the number of rows with the prefix.") \
-    X(first, FUNCTION, 1, CTX_SERVICE, "fun(prefix?: tidelock.key): tidelock.key?, ROW?", "prefix", \
-      "Returns the first key with the prefix and its row, or nil.") \
-    X(last, FUNCTION, 1, CTX_SERVICE, "fun(prefix?: tidelock.key): tidelock.key?, ROW?", "prefix", \
-      "Returns the last key with the prefix and its row, or nil.") \
-    X(pairs, FUNCTION, 1, CTX_SERVICE, "fun(prefix?: tidelock.key, options?: tidelock.opts): fun(): tidelock.key, ROW, integer?", \
-      "prefix loop_options", \
-      "Iterates in key order over key, row and expiry time. The prefix 'ann' also matches 'anna'; the prefix { 'ann' } does not.") \
+      "Stores and returns the result of f. The result nil deletes the row; nil and a reason refuse the call.") \
+    X(clear, FUNCTION, 1, CTX_COMMAND, "fun(keys?: tidelock.selector, options?: { limit?: integer }): integer", "selector clear_options", \
+      "Deletes the selected rows, or the first `limit` of them, and returns their number.") \
+    X(len, FUNCTION, 1, CTX_SERVICE, "fun(keys?: tidelock.selector): integer", "selector", "Returns the number of selected rows.") \
+    X(first, FUNCTION, 1, CTX_SERVICE, "fun(keys?: tidelock.selector): tidelock.key?, ROW?", "selector", \
+      "Returns the first selected key and its row, or nil.") \
+    X(last, FUNCTION, 1, CTX_SERVICE, "fun(keys?: tidelock.selector): tidelock.key?, ROW?", "selector", \
+      "Returns the last selected key and its row, or nil.") \
+    X(pairs, FUNCTION, 1, CTX_SERVICE, "fun(keys?: tidelock.selector, options?: tidelock.opts): fun(): tidelock.key, ROW, integer?", \
+      "selector loop_options", \
+      "Iterates in key order over key, row and expiry time. { prefix = 'ann' } also selects 'anna'; { 'ann', ctx.all } does not.") \
     X(range, FUNCTION, 1, CTX_SERVICE, \
-      "fun(low?: tidelock.key, high?: tidelock.key, options?: tidelock.opts): fun(): tidelock.key, ROW, integer?", "key key loop_options", \
+      "fun(low?: tidelock.bound, high?: tidelock.bound, options?: tidelock.opts): fun(): tidelock.key, ROW, integer?", "key key loop_options", \
       "Iterates over key, row and expiry time, from `low` up to, but excluding, `high`.") \
     X(page, FUNCTION, 2, CTX_SERVICE, "fun(options?: tidelock.page_options): tidelock.page", "page_options", \
       "Returns { rows, next }: some rows, and the token for the next ones.") \

@@ -73,6 +73,9 @@ uint64_t map_deadline_of_options(lua_State *L, const struct use *use, int at)
     if (!(ms >= 1 && ms == floor(ms) && deadline_ms < (double)DEADLINE_TIME_MAX))
         map_refuse(L, use, "the option ttl must be a whole number of milliseconds from 1, got %s",
                    lua_tostring(L, -1));
+    if (vm_is_date(use->vm, ms))
+        map_refuse(L, use, "a ttl of %s ms is over 31 years; for a date, write { expires = time }",
+                   lua_tostring(L, -1));
     lua_pop(L, 1);
     map_charge(L, use->vm, 16 * MAP_CHARGE_ROW); /* the rows that wait for it */
     budget_charge_more(L, 16 * MAP_CHARGE_ROW);

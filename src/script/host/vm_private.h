@@ -107,6 +107,12 @@ static inline bool vm_runs_edition_2(const struct vm *vm)
     return vm->frame.mount != NULL && vm->frame.mount->edition >= EDITION_2;
 }
 
+/* vm.c: raises the reason at the top, which a function has returned after nil. */
+void vm_raise_refusal(lua_State *L);
+
+/* ctx_timer.c: whether a duration is so long that it must be a date, and the rules refuse that. */
+bool vm_is_date(const struct vm *vm, double duration_ms);
+
 /* --- mounted.c: mounts ------------------------------------------------------------------------------------------------------ */
 
 /* A command or query by "mount.name". NULL, here and below: not found. */

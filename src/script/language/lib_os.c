@@ -295,6 +295,20 @@ static int64_t local_to_utc(lua_State *L, const struct time_zone *zone, int64_t 
     return time_zone_period(zone, local - offset).offset == offset ? local - offset : time_zone_to_utc(zone, local);
 }
 
+/* os.date gives a table the field utc_offset only for a zone. */
+static void check_is_utc(lua_State *L)
+{
+    const struct vm *vm = vm_of(L);
+    if (vm->runs_edition_2 == NULL || !vm->runs_edition_2(vm))
+        return;
+    lua_pushliteral(L, "utc_offset");
+    lua_rawget(L, 1);
+    if (!lua_isnil(L, -1))
+        luaL_error(L,
+                   "os.time: the table is a local time, as it has utc_offset; name its zone: os.time(date, ZONE)");
+    lua_pop(L, 1);
+}
+
 static int os_time(lua_State *L)
 {
     if (lua_gettop(L) > 0 && !takes_table(L))
@@ -321,6 +335,8 @@ static int os_time(lua_State *L)
     if (!near || seconds < first_second || seconds > last_second)
         return luaL_error(L, "os.time: this is not in the years 0 to 9999");
     const struct time_zone *zone = take_zone(L, 2, "os.time");
+    if (zone == NULL)
+        check_is_utc(L);
     lua_pushnumber(L, (double)(zone != NULL ? local_to_utc(L, zone, seconds) : seconds));
     return 1;
 }

@@ -36,6 +36,7 @@ local function check_name(name, what) work.check_string(name, NAME_BYTES, what, 
 -- A duration is often a difference of times, which may be fractional or have just passed.
 local function check_duration(value, what)
   if type(value) == 'number' and value == value then value = math.max(0, math.ceil(value)) end
+  if type(value) == 'number' and host.is_date(value) then fail('SCRIPT_ERROR', what .. ' is over 31 years; give the time until a date') end
   return work.duration(value) or fail('SCRIPT_ERROR', what .. " must be milliseconds, or a string like '5s'")
 end
 
