@@ -187,7 +187,9 @@ end
 
 -- Returns what is wrong with the service beside the seed that failed, and notes. No more calls are made for a seed that is looked at.
 local function judge(found, sums, one_seed, strict, example_calls)
-  if not one_seed then return calls.judge(sums.calls, calls.try(found, strict, example_calls, sums.work)) end
+  if not one_seed then
+    return calls.add_tolerated(sums.calls, found.is, calls.judge(sums.calls, calls.try(found, strict, example_calls, sums.work)))
+  end
   local wrong = {}
   for i, one in ipairs(found) do wrong[i] = lint_service.text(one) end
   return wrong, {}

@@ -64,6 +64,22 @@ function calls.judge(list, found)
   return wrong, notes
 end
 
+--- Adds notes for the script errors that the seeds have tolerated, unless `wrong` or `notes` has them.
+---@param list tidelock.sim.call[]
+---@param is lint.module?
+---@param wrong string[]
+---@param notes string[]
+---@return string[] wrong, string[] notes
+function calls.add_tolerated(list, is, wrong, notes)
+  local errors, said = {}, { unpack(wrong) }
+  for _, text in ipairs(notes) do said[#said + 1] = text end
+  for _, call in ipairs(list) do
+    for _, message in ipairs(call.errors) do errors[#errors + 1] = { name = call.name, message = message } end
+  end
+  for _, one in ipairs(is and trial.tolerated(is, errors, said) or {}) do notes[#notes + 1] = lint_service.text(one) end
+  return wrong, notes
+end
+
 --- Reports timers, flows, `done`, on_expire and on_session_end that no seed has run.
 ---@param shape table what the service declares (tidelock.deploy)
 ---@param sums table of all seeds

@@ -4,6 +4,8 @@ local packed, setting = require 'tools.packed', require 'tools.cluster.script_op
 
 local sim = {}
 
+local ERRORS_MAX = 100
+
 ---@class tidelock.sim.strike
 ---@field at integer ms after the start of the first phase, which begins with the service's first answer
 ---@field fault string
@@ -21,6 +23,7 @@ local sim = {}
 ---@field unknown integer
 ---@field weight integer how much the refusal says: of a missing row least, of SCRIPT_ERROR most (src/tools/sim/workload/service.h)
 ---@field refusal? string the service's first refusal of this weight
+---@field errors? string[] in sums: the first SCRIPT_ERROR of each seed, without repetitions, and at most ERRORS_MAX
 
 ---@class tidelock.sim.report
 ---@field calls tidelock.sim.call[]
@@ -49,11 +52,14 @@ local function add_calls(sums, calls)
   for _, call in ipairs(calls) do
     local sum = sums[call.name]
     if not sum then
-      sum = { name = call.name, query = call.query, begun = 0, ok = 0, refused = 0, unknown = 0, weight = 0 }
+      sum = { name = call.name, query = call.query, begun = 0, ok = 0, refused = 0, unknown = 0, weight = 0, errors = {} }
       sums[call.name], sums[#sums + 1] = sum, sum
     end
     for _, field in ipairs { 'begun', 'ok', 'refused', 'unknown' } do sum[field] = sum[field] + call[field] end
     if call.refusal and (not sum.refusal or call.weight > sum.weight) then sum.refusal, sum.weight = call.refusal, call.weight end
+    local message = (call.refusal or ''):match '^SCRIPT_ERROR: (.*)$'
+    for _, known in ipairs(sum.errors) do message = message ~= known and message end
+    if message and #sum.errors < ERRORS_MAX then table.insert(sum.errors, message) end
   end
 end
 

@@ -97,6 +97,13 @@ describe('dev', function()
     p:wait('the error is gone', function() return not deploy_error() end)
   end)
 
+  it('keeps the previous code if a module of edition 2 has a finding', function()
+    local said = save(6, "m.edition = 2 function m.queries.get(ctx) return ctx.fial 'NO' end", 'was not deployed')
+    assert.matches("price.lua:4: ctx has no field 'fial'", said)
+    assert.equal('{"cents":300}\n', run 'query price.get tea')
+    save(6, '', 'deployed again')
+  end)
+
   it('does not watch an exported copy of the rules of time zones', function()
     sh('mkdir ' .. p:path 'tidelock')
     p:write('tidelock/time_zones.lua', '-- older rules\n')

@@ -23,7 +23,19 @@ function checker.write(name, text)
 end
 
 -- Runs `tidelock check` with these words. -> its exit status, what it said
-function checker.check(words) return checker.sh(('timeout 600 %s check %s 2>&1'):format(checker.BIN, words)) end
+function checker.check_fully(words) return checker.sh(('timeout 600 %s check %s 2>&1'):format(checker.BIN, words)) end
+
+-- Removes the notes about tolerated script errors and about edition 2, which most of the specs' small services get.
+function checker.without_asides(said)
+  return (said:gsub('[^\n]*\n', function(line)
+    return (line:find '^note: .*: some calls of ' or line:find '^note: .*: with edition = 2: ') and '' or nil
+  end))
+end
+
+function checker.check(words)
+  local status, said = checker.check_fully(words)
+  return status, checker.without_asides(said)
+end
 
 -- Returns the text with its first `from` changed, and the line in which that begins, or `at` is.
 function checker.change(text, from, to, at)

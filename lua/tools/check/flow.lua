@@ -177,6 +177,16 @@ function walk:read_row(at, row, key, sure)
   return value.row(row.map, name)
 end
 
+-- Reports a field that is read from a key. For a string, that gives nil and no error.
+function walk:read_key(at, one, name)
+  if not name or self.run.module.env.string[name] then return end
+  local text = ("'%s' is read from the key of a row, which has no fields; the key comes first, as in function(key, row)"):format(name)
+  if one == value.key then return self:say(at, text) end
+  if not self.final or self.run.module.third_party[self.code.file] then return end
+  local file, line = self.code.file, self.code.lines[at] or 0
+  add(self.run.notes, { key = file .. line .. text, file = file, line = line, text = text })
+end
+
 local indexed = { string = true, table = true }
 local writes_row = { put = true, update = true, insert = true, patch = true }
 
@@ -186,6 +196,7 @@ function walk:index(at, object, key, register)
     local got, kind = any, value.type_of(one)
     if (one == any or one.type == 'map') and writes_row[name_of_key(key)] then self:note_put(at) end -- perhaps of a map
     if one.kind == 'known' and kind == 'table' then got = self:read_table(one.is, key)
+    elseif one == object and (one == value.key or one == value.passed_key) then self:read_key(at, one, name_of_key(key))
     elseif one.map then got = self:read_row(at, one, key, one == object)
     elseif one.rows_of then got = value.row(one.rows_of)
     elseif one.kind == 'inside' or one.kind == 'copy' then got = one
@@ -298,14 +309,18 @@ end
 -- Checks the function that a loop or page asks which rows to keep: it changes nothing.
 function walk:look_at_where(map, options)
   local where = options and value.fields(options).where
-  if not where or where.kind ~= 'closure' then return end
-  self:adopt(flow.call(self.run, value.closure_of(where, 'where'), { any, self:copy_of(map) }, false, self.depth + 1))
+  if not where or not is_followed(self.run, where) then return end
+  local is_shared = where.kind == 'known' -- it may also serve other maps and callers
+  self:adopt(flow.call(self.run, is_shared and where or value.closure_of(where, 'where'),
+    { value.key, is_shared and any or self:copy_of(map) }, is_shared, self.depth + 1))
 end
 
 -- Follows the function that makes something else of each row of a list.
 function walk:look_at_row(map, options)
   local row = options and value.fields(options).row
-  if row and is_followed(self.run, row) then self:adopt(flow.call(self.run, row, { any, self:copy_of(map) }, false, self.depth + 1)) end
+  if not row or not is_followed(self.run, row) then return end
+  local is_shared = row.kind == 'known' and options.kind == 'made'
+  self:adopt(flow.call(self.run, row, { value.key, is_shared and any or self:copy_of(map) }, is_shared, self.depth + 1))
 end
 
 -- Follows the function of a flow's step. It gets a command's ctx, and its result is stored.
@@ -376,6 +391,7 @@ end
 
 function walk:call(at, f, args, open, register)
   local returns, more, back = {}, false, false
+  for i, one in ipairs(args) do args[i] = one == value.key and value.passed_key or one end
   for _, one in value.each(f) do
     local list, others = self:call_one(at, one, args, open, one == f, register)
     if list then

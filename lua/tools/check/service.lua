@@ -16,7 +16,7 @@ local PLAIN_MAX = 4 -- arguments for which all combinations of types are tried
 ---@field line integer
 ---@field text string the error, and what to do
 ---@field kind string? 'elsewhere': with other files it may be right; 'index': the line works, and an index stays empty; 'write': a note
---- of a write to the module; 'hook': a note that fails --strict
+--- of a write to the module; 'hook': a note that fails --strict; 'tolerated': a note of a script error in a trial
 ---@field branch string? names the instruction, if a condition may skip it
 ---@field call string? of a trial: the command or query of which no call succeeded
 ---@field doubt boolean? of a trial: a note, which does not fail the service
@@ -78,7 +78,9 @@ local function entries(is)
   for map, state in pairs(type(t.state) == 'table' and t.state or {}) do -- the functions of indexes get no ctx
     for name, f in pairs(type(state) == 'table' and state.index or {}) do
       f = type(f) == 'table' and f.each or f
-      if type(f) == 'function' then out[#out + 1] = { where = ('state.%s.index.%s'):format(map, name), run = f, args = { any, value.copy } } end
+      if type(f) == 'function' then
+        out[#out + 1] = { where = ('state.%s.index.%s'):format(map, name), run = f, args = { value.key, value.copy }, is_index = true }
+      end
     end
   end
   table.sort(out, function(a, b) return a.where < b.where end)
@@ -176,6 +178,8 @@ function service.look(is)
     end
     if debug.getlocal(entry.run, 1) == 'self' and (second == 'ctx' or second == 'flow') then -- its other findings follow from this
       take({ reports = {}, made = {} }, at_definition(result, entry.where .. ': define it with a dot, not with a colon'))
+    elseif entry.is_index and result.returns and not result.gives then
+      take(result, at_definition(result, entry.where .. ' returns nothing, so the index stays empty; return the key of the row in it', 'index'))
     else
       take(result, entry.answers and look_at_answer(is, result) or nil)
     end

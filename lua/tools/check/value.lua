@@ -40,6 +40,9 @@ end
 value.any = intern('any', { kind = 'any' })
 value.copy = intern('copy', { kind = 'copy' })
 
+-- The key of a row has one of several types, none of which has named fields. A helper to which it was passed may take rows as well.
+value.key, value.passed_key = intern('key', { kind = 'any' }), intern('passed key', { kind = 'any' })
+
 -- Makes a copy of a row of a map that says what its rows are. path: what is in this field of the row, 'address'; nil: the row
 function value.row(map, path)
   return intern(('copy of %s %s'):format(map, path or ''), { kind = 'copy', map = map, path = path })
@@ -109,9 +112,9 @@ local function field_of(one)
   return value.typed(kind)
 end
 
--- True for a function that was created with plain values around it: keeping it in a table makes no value that grows without end.
+-- True for a function of the module, or one with plain values around it: keeping it in a table makes no value that grows without end.
 local function is_small(one)
-  if one.kind ~= 'closure' then return false end
+  if one.kind ~= 'closure' then return type(one.is) == 'function' end
   for i = 0, one.code.upvalues_count - 1 do
     local kind = one.upvalues[i].kind
     if kind == 'made' or kind == 'closure' or kind == 'some' then return false end

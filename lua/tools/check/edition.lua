@@ -1,0 +1,92 @@
+-- tools/check/edition.lua: finds the lines of a module without the field `edition` that edition 2 would refuse.
+--
+-- The rules are in the host alone. The module is loaded and called as edition 2, and an error counts if the module as it is lacks it.
+local escape, service, trial = require 'internal.escape', require 'tools.check.service', require 'tools.check.trial'
+local machine, test, wire = require 'tools.native.machine', require 'tidelock.test', require 'tidelock.wire'
+local generated, sorted = require 'tools.test.random_calls', require 'internal.names'.sorted
+
+local edition = {}
+
+local RUNS, STEPS, SPENT_MAX = 3, 120, 5e6
+
+-- Returns the bundle with `edition = 2`. All lines keep their numbers.
+local function with_edition_2(bundle)
+  local _, opened = wire.unpack(bundle)
+  for _, file in ipairs(opened[5]) do
+    if file[1] == opened[4] then
+      file[2] = ("return rawset((function(...) %s\nend)(...), 'edition', 2)"):format((file[2]:gsub('^\239\187\191', ''):gsub('^#', '--')))
+    end
+  end
+  return wire.pack(opened)
+end
+
+local function place_of(message) return message:match '^[^:\n]+:%d+:' or message:gsub("%b''", ''):gsub('%d+', '') end
+
+-- Applies the first `count` steps of a run, and returns the errors of the last one, or with no `count`, of all timers, hooks and flows.
+-- An earlier call that has failed must have no effect here either, so it gets a name that does not exist.
+---@return table<string, string> errors by place
+local function replay(is, bundles, run, count)
+  local h, errors = test.host_of(bundles, { seed = run.seed }), {}
+  local function add(err) errors[place_of(err.message)] = err.message end
+  for at = 1, count or #run.steps do
+    local step = run.steps[at]
+    h.clock = step.at
+    local ok, answer = h:step(step.err and at ~= count and setmetatable({ name = is.mount .. '._' }, { __index = step }) or step)
+    if at == count and ok == false then add(select(2, wire.unpack(answer))) end
+  end
+  for _, failure in ipairs(not count and select(2, wire.unpack(h.machine:info())).failures or {}) do add(failure) end
+  for _, flows in ipairs(not count and (next(is.tasks) or next(is.flows)) and { false, true } or {}) do
+    for _, row in ipairs(h:query(is.mount .. '.tasks.list', flows, 'failed').rows) do add(row.error) end
+  end
+  h:close()
+  return errors
+end
+
+-- Adds the errors of generated calls that only edition 2 has to `out`, by place.
+local function try(is, bundle, out)
+  local old, new, seen = trial.bundles_of(is, {}), trial.bundles_of(is, {}), {}
+  new[is.mount] = bundle
+  local starts, h = pcall(test.host_of, new, {})
+  if not starts then
+    test.host_of(old, {}):close() -- raises if the edition is not the cause
+    out.init = h:match '[^:%s]+:%d+: .*' or h
+    return
+  end
+  h:close()
+  for seed = 1, RUNS do
+    local run = { seed = seed, steps = generated.steps(new, seed, STEPS, { most = SPENT_MAX }) }
+    for at, step in ipairs(run.steps) do
+      local place = step.err and step.err.code == 'SCRIPT_ERROR' and place_of(step.err.message)
+      if place and not out[place] and not seen[step.err.message] then
+        seen[step.err.message] = true
+        out[place] = not replay(is, old, run, at)[place] and step.err.message or nil
+      end
+    end
+    local errors = replay(is, new, run)
+    local anyway = next(errors) and replay(is, old, run)
+    for place, message in pairs(errors) do out[place] = out[place] or not anyway[place] and message or nil end
+  end
+end
+
+--- Returns the lines to print. A module that sets `edition` gets none.
+---@param is lint.module
+---@return string[]
+function edition.notes(is)
+  if rawget(is.table, 'edition') ~= nil then return {} end
+  local bundle, errors, lines = with_edition_2(is.bundle), {}, {}
+  local loads, why = require 'tidelock.node'.describe(bundle)
+  for line in (not loads and why or ''):gmatch '[^\n]+' do errors[line] = line end
+  -- A service that does not start, or offers nothing to call, is the concern of tools/check/trial.lua.
+  if loads and is.kind == 'machine' then pcall(machine.silently, try, is, bundle, errors) end
+  for _, place in ipairs(sorted(errors)) do
+    local file, line, text = errors[place]:match '^([^:\n]+):(%d+): (.*)$'
+    if not file then
+      lines[#lines + 1] = escape.line(('%s: with edition = 2: %s'):format(is.main, errors[place]:gsub('^[^:]*%.lua: ', '')))
+    elseif not service.is_excused(is, { file = file, line = tonumber(line) }) then
+      lines[#lines + 1] = service.text { file = file, line = tonumber(line), text = 'with edition = 2: ' .. text }
+    end
+  end
+  return lines
+end
+
+return edition
