@@ -29,7 +29,8 @@ local function describe(kind, text) return (select(2, wire.unpack(assert(api.des
 ---@param text string 'key [n:int=1] more...'
 ---@return schema.Field[]
 function schema.arguments(text)
-  local list, words = describe('args', text), text:gmatch '[^ ]+'
+  local list = describe('args', text)
+  local words = text:gmatch(select(2, text:gsub('%S+', '')) == #list and '%S+' or '[^ ]+') -- an old default may hold a line break
   for _, one in ipairs(list) do arrange(one).word = words() end
   return list
 end

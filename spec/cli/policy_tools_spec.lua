@@ -37,6 +37,37 @@ describe('a membership policy', function()
     assert.equal(2, (run 'new other --policy --web'))
   end)
 
+  it('of edition 2 may not drop a silent voter of three; its review is undone, and it continues', function()
+    for _, op in ipairs { 'remove', 'demote' } do
+      local body = ([[if view.members[4] and view.members[4].id == 9 and view.members[4].caught_up then
+          return { op = 'replace', id = 2, with = 9 }
+        end
+        if m.role == 'voter' and m.silent_ms > 5000 and ctx.db.asked:add(m.id, 1) == 1 then return { op = %q, id = m.id } end]]):format(op)
+      local fields = "every = '1s', state = { asked = 'map' }, admit = function() return true end,"
+      write('one.lua', for_each(body, fields))
+      write('two.lua', for_each(body, 'edition = 2, ' .. fields))
+      write('p_spec.lua', [[
+        local function after_outage(file, nodes)
+          local h = require 'tidelock.test'.policy(file, { nodes = nodes })
+          h:silence(2)
+          h:advance(20000)
+          return h
+        end
+        it('refuses', function()
+          assert.same({ 1, 3 }, after_outage('one.lua', 3):voters())
+          assert.same({ 1, 3, 4 }, after_outage('two.lua', 4):voters())
+          local h = after_outage('two.lua', 3)
+          assert.same({ 1, 2, 3 }, h:voters())
+          assert.truthy(h:status().waiting.why:find ' 2 is refused, because that voter is silent')
+          assert(h:join { id = 9 })
+          h:advance(2000)
+          assert.same({ 1, 3, 9 }, h:voters())
+        end)]])
+      local status, said = run 'test'
+      assert.equal(0, status, said)
+    end
+  end)
+
   it('runs in a host that elects leaders, stops without a majority, and reports failures and misuse', function()
     write('p.lua', for_each "if m.parked then return { op = 'remove', id = 9 } end")
     write('p_spec.lua', [[
@@ -104,6 +135,8 @@ describe('a membership policy', function()
         for _, other in ipairs(view.members) do voters = voters + (other.role == 'voter' and 1 or 0) end
         if voters < 3 then return { op = 'promote', id = m.id } end
       end]], 'with a dead voter without a spare, the policy makes a healthy cluster tolerate fewer failures', more = 'every = 1000,' },
+    ['is refused the removal of a dead voter'] = { [[if m.role == 'voter' and m.silent_ms > 60000 and #view.members == 3 then
+      return { op = 'remove', id = m.id } end]], 'is refused, because that voter is silent', more = "edition = 2, every = '1s'," },
     ['crowds one zone'] = { "if m.id == 4 and m.role == 'learner' and m.caught_up then return { op = 'promote', id = 4 } end",
       'no longer survives the loss of zone a' },
     ['counts in seconds'] = { "if m.role == 'learner' and m.silent_ms > 3600 then return { op = 'remove', id = m.id } end",

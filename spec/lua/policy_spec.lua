@@ -497,7 +497,7 @@ describe('a policy in force', function()
       ["return { name = 'p', review = 1 }"] = 'review must be a function',
       ["return { name = 'P', review = function() end }"] = 'name must be text',
       ["return { name = 'p', version = 0, review = function() end }"] = 'version must be a whole number from 1',
-      ["return { name = 'p', every = 10, review = function() end }"] = 'every must be a whole number of milliseconds from 100 to 86400000',
+      ["return { name = 'p', every = 10, review = function() end }"] = 'every must be a duration from 100 ms to 1 day',
       ["return { name = 'p', rewiew = function() end, admit = function() end }"] = "there is no field 'rewiew'; did you mean review?",
       ["return { name = 'p', version = 1, commands = {} }"] = 'this is a service, not a membership policy: give it with --machine',
       ["return { name = 'p', state = { a = 'list' }, admit = function() end }"] = 'state.a: state is a table like',

@@ -28,6 +28,8 @@ function run:step(text, f, ...)
   for i = 1, math.min(#made, SHOWN_DECISIONS) do self.story[#self.story + 1] = '  the policy decides: ' .. decision_text(made[i]) end
   if #made > SHOWN_DECISIONS then self.story[#self.story + 1] = ('  and %d more decisions'):format(#made - SHOWN_DECISIONS) end
   if not ok then error(why, 0) end
+  local waiting = self.host:status().waiting
+  if waiting and waiting.why:find '^%l+ %d+ is refused, because' then self:warn('the decision ' .. waiting.why) end
   return made
 end
 

@@ -71,7 +71,9 @@ local function entries(is)
     for name in hook.type:match '%b()':gmatch ': ([%w.]+)' do
       if name ~= 'tidelock.ctx' and not open then list[#list + 1] = HOOK_ARGUMENTS[name] or any end
     end
-    if hook.kind ~= 'none' then add(hook.name, t[hook.name], hook.kind, list, open ~= nil)
+    if type(t[hook.name]) == 'table' then -- migrate, by version
+      for version, f in pairs(t[hook.name]) do add(('%s[%d]'):format(hook.name, version), f, hook.kind, list, false) end
+    elseif hook.kind ~= 'none' then add(hook.name, t[hook.name], hook.kind, list, open ~= nil)
     elseif type(t[hook.name]) == 'function' then out[#out + 1] = { where = hook.name, run = t[hook.name], args = list } end
   end
   for _, name in ipairs { 'observe', 'review', 'admit' } do if is.kind == 'policy' then add(name, t[name], 'policy', nil, true) end end

@@ -260,6 +260,7 @@ static enum vm_outcome take_some_back(struct machine *machine, bool note, struct
     journal_log_version(machine, "again, as before its migration");
     migration_del(machine, "facts");
     migration_del(machine, "back");
+    migration_del(machine, "reached");
     migration_del(machine, "indexed");
     migration_del(machine, "fitting");
     sweep_load(machine); /* a node that started meanwhile has seen old indexes, which are now in use again */

@@ -191,11 +191,30 @@ bool migration_begin_upgrade(struct machine *machine, struct slice mount, uint64
 
 /* --- steps ------------------------------------------------------------------------------------------------------------ */
 
+/* The row {"reached"} exists while a function of a table continues, after an earlier one has ended. */
+static uint64_t load_reached(const struct machine *machine)
+{
+    struct slice value;
+    uint64_t version = machine->migration.from_version;
+    if (migration_get(machine, "reached", &value)) {
+        struct pack_reader reader = pack_reader_make(value);
+        CHECK(pack_read_u64(&reader, &version) == STATUS_OK);
+    }
+    return version;
+}
+
+static void save_reached(struct machine *machine, uint64_t version)
+{
+    struct buffer value = {0};
+    pack_u64(&value, version);
+    migration_put(machine, "reached", &value);
+    buffer_close(&value);
+}
+
 /* Runs migrate once. `more`: it needs a further step. */
 static enum vm_outcome run_step(struct machine *machine, const struct entry *entry, bool *more,
                                 struct buffer *result)
 {
-    static const uint8_t word[] = {0xA4, 'm', 'o', 'r', 'e'};
     struct machine_migration *migration = &machine->migration;
     struct vm_limits limits = machine->limits;
     struct old_maps maps = {0};
@@ -205,20 +224,27 @@ static enum vm_outcome run_step(struct machine *machine, const struct entry *ent
     machine->limits.budget = migration->budget;
     machine_begin(machine, entry, 0, NULL);
     machine->limits = limits;
-    enum vm_outcome outcome = vm_migrate(machine->vm, slice_text(migration->mount), (double)migration->from_version,
-                                         maps.list, maps.count, &answer);
+    struct vm_migrating migrating = {.from_version = migration->from_version,
+                                     .old = maps.list,
+                                     .old_count = maps.count,
+                                     .reached = load_reached(machine)};
+    enum vm_outcome outcome = vm_migrate(machine->vm, slice_text(migration->mount), &migrating, &answer);
     vm_end(machine->vm);
     close_old(&maps);
     migration->steps++;
-    *more = outcome == VM_OK && slice_equal(buffer_slice(&answer), slice_make(word, sizeof word));
+    *more = migrating.more;
     if (outcome != VM_OK)
         buffer_append(result, answer.data, answer.size);
     buffer_close(&answer);
     bool idle = tree_savepoint(machine->tree) == mark.rows;
+    if (*more && migrating.reached > migration->from_version)
+        save_reached(machine, migrating.reached);
     if (outcome == VM_OK && vm_wrote_misfit(machine->vm))
         fitting_distrust(machine, slice_text(migration->mount));
-    if (outcome == VM_OK && !*more)
+    if (outcome == VM_OK && !*more) {
+        migration_del(machine, "reached");
         indexes_begin(machine, slice_text(migration->mount), true);
+    }
     if (!*more || (!idle && migration->steps < DEPLOY_MORE_MAX))
         return outcome;
     vm_rollback(machine->vm, mark);
@@ -240,7 +266,7 @@ static enum vm_outcome go_on(struct machine *machine, const struct entry *entry,
     *more = false;
     if (position.size > 0 || checking)
         machine->migration.steps++;
-    else if (vm_has_hook(machine->vm, mount, HOOK_migrate))
+    else if (vm_migrates(machine->vm, mount, (double)machine->migration.from_version))
         outcome = run_step(machine, entry, more, result);
     if (outcome == VM_OK && !*more && !checking)
         outcome = indexes_build(machine, entry, mount, more, result);

@@ -123,7 +123,7 @@ bool members_joint(const struct members *members)
     return false;
 }
 
-static size_t voters_of(const struct members *members)
+size_t members_voters(const struct members *members)
 {
     size_t count = 0;
     for (size_t i = 0; i < members->count; i++)
@@ -133,7 +133,7 @@ static size_t voters_of(const struct members *members)
 
 size_t members_quorum(const struct members *members)
 {
-    return voters_of(members) / 2 + 1;
+    return members_voters(members) / 2 + 1;
 }
 
 size_t members_up(const struct members *members, const struct member_facts *facts)
@@ -366,7 +366,7 @@ static bool majority_is_up(const struct making *making)
         return true;
     return refuse_change(making->refusal, ERROR_CONFLICT,
                          "of the %zu voters that it would leave, %zu are heard, and no majority",
-                         voters_of(making->target), up);
+                         members_voters(making->target), up);
 }
 
 /* The members of both, while it is joint. */
@@ -394,7 +394,7 @@ bool changes_make(const struct changes *changes, const struct members *now, cons
     for (size_t i = 0; i < changes->count; i++)
         if (!make_one(&making, &changes->list[i]))
             return false;
-    if (voters_of(target) == 0)
+    if (members_voters(target) == 0)
         return refuse_change(refusal, ERROR_CONFLICT, "it would leave no voter");
     if (count_joint(now, target) > RAFT_MEMBERS_MAX)
         return refuse_change(refusal, ERROR_CONFLICT, "old and new members together are more than %d",

@@ -83,6 +83,7 @@ bool changes_make(const struct changes *changes, const struct members *now, cons
 
 /* How many of a majority's votes there must be, and how many voters were heard last. */
 size_t members_quorum(const struct members *members);
+size_t members_voters(const struct members *members);
 size_t members_up(const struct members *members, const struct member_facts *facts);
 bool members_joint(const struct members *members);
 

@@ -64,6 +64,7 @@ static const struct form forms[] = {
     {HOST_MIGRATION, "ended", "tn", "tv"},
     {HOST_MIGRATION, "fitting", "t", "bbbuut"},
     {HOST_MIGRATION, "indexed", "t", "t"},
+    {HOST_MIGRATION, "reached", "t", "u"},
     {HOST_MIGRATION, "swept", "t", "u"},
     {HOST_MIGRATION, "waits", "t", "3UUU"},
     {HOST_JOURNAL, "row", "tn", "*"}, /* is_journal */
@@ -413,7 +414,7 @@ static bool may_migrate(const struct machine *machine)
     if (tree_get(machine->tree, buffer_slice(&key), &value)) {
         struct pack_reader reader = pack_reader_make(value);
         good = pack_read_array(&reader, &count) == STATUS_OK && pack_read_text(&reader, &mount) == STATUS_OK &&
-               (vm_has_hook(machine->vm, mount, HOOK_migrate) || open_work_is_checking(machine) ||
+               (vm_migrates(machine->vm, mount, 0) || open_work_is_checking(machine) ||
                 migration_get(machine, "indexed", &value));
         for (size_t i = 0; i < 4; i++)
             good = good && pack_read_u64(&reader, &facts[i]) == STATUS_OK;

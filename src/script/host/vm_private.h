@@ -61,6 +61,12 @@ struct vm_map {
     bool unchecked;         /* vm_set_unchecked */
 };
 
+/* A function of the table `migrate`. */
+struct vm_migration {
+    uint32_t version;
+    int ref;
+};
+
 struct vm_mount {
     uint64_t number; /* no other one of this vm has it, nor had it */
     char name[64];
@@ -82,8 +88,10 @@ struct vm_mount {
     int variables_ref;   /* stores the variables that have no row; LUA_NOREF: it declares none */
     /* The version of rows without a mark (script/host/row_upgrade.h); 0: all rows are of this mount's version. */
     uint64_t upgrade_base;
-    bool filling; /* vm_set_filling */
-    bool busy;    /* migrate has not come to its end */
+    bool filling;                    /* vm_set_filling */
+    bool busy;                       /* migrate has not come to its end */
+    struct vm_migration *migrations; /* by ascending version */
+    size_t migrations_count;
     struct time_zones time_zones;
     struct vm_timer *timers;
     size_t timers_count;

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "script/language/runtime.h"
 #include "script/module/args_private.h"
 #include "wire/json_read.h"
 #include "wire/scalar.h"
@@ -171,22 +172,16 @@ static bool parse_word(struct arg *arg, struct slice word, uint64_t rules, struc
     return true;
 }
 
-enum status args_parse(struct slice text, uint64_t rules, struct args **parsed, struct buffer *why)
+static enum status parse(struct slice text, uint64_t rules, bool spaces_only, struct args **parsed,
+                         struct buffer *why)
 {
     struct args *args = mem_zalloc(1, sizeof *args);
     bool good = true;
-    size_t at = 0;
+    struct slice word;
+    args->spaces_only = spaces_only;
     buffer_append(&args->declaration, text.data, text.size);
     text = buffer_slice(&args->declaration);
-    while (good && at < text.size) {
-        if (text.data[at] == ' ') {
-            at++;
-            continue;
-        }
-        size_t end = at;
-        while (end < text.size && text.data[end] != ' ')
-            end++;
-        struct slice word = slice_make(text.data + at, end - at);
+    while (good && (word = type_take_word(&text, spaces_only)).size > 0) {
         if (args->count == ARGS_MAX)
             good = say(why, word, "too many arguments");
         else
@@ -194,7 +189,6 @@ enum status args_parse(struct slice text, uint64_t rules, struct args **parsed, 
         const char *misplaced = good ? check_place(args, &args->list[args->count - 1]) : NULL;
         if (misplaced != NULL)
             good = say(why, word, misplaced);
-        at = end;
     }
     if (!good) {
         args_free(args);
@@ -202,6 +196,16 @@ enum status args_parse(struct slice text, uint64_t rules, struct args **parsed, 
     }
     *parsed = args;
     return STATUS_OK;
+}
+
+enum status args_parse(struct slice text, uint64_t rules, struct args **parsed, struct buffer *why)
+{
+    const size_t said = why->size;
+    const enum status status = parse(text, rules, true, parsed, why);
+    if (status == STATUS_OK || !runtime_has(rules, RULE_DECLARED_FORMS))
+        return status;
+    why->size = said;
+    return parse(text, rules, false, parsed, why);
 }
 
 /* See holds_options in args_push.c. */

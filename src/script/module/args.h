@@ -1,6 +1,6 @@
 /* script/module/args.h - declared arguments: parsed once, checked and converted the same way at every door.
  *
- *   words separated by spaces, no type means text: name[:type][=default]  [optional]  name...
+ *   words separated by white space, no type means text: name[:type][=default]  [optional]  name...
  *   types: script/module/type.h
  */
 #ifndef SCRIPT_MODULE_ARGS_H

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "script/language/runtime.h"
 #include "script/module/nearest.h"
 #include "script/module/row_schema_private.h"
 #include "wire/pack.h"
@@ -197,8 +198,8 @@ static const char *parse_word(struct row_schema *schema, struct slice word, size
     return take_word(schema, optional ? slice_make(word.data + 1, word.size - 2) : word, optional, rules);
 }
 
-enum status row_schema_parse(struct slice text, const char *what, uint64_t rules, struct row_schema **parsed,
-                             struct buffer *why)
+static enum status parse(struct slice text, const char *what, uint64_t rules, bool spaces_only,
+                         struct row_schema **parsed, struct buffer *why)
 {
     struct row_schema *schema = mem_zalloc(1, sizeof *schema);
     const char *wrong = NULL;
@@ -207,13 +208,9 @@ enum status row_schema_parse(struct slice text, const char *what, uint64_t rules
     schema->row.type = type_of_kind(TYPE_MAP);
     buffer_append(&schema->declaration, text.data, text.size);
     text = buffer_slice(&schema->declaration);
-    for (size_t at = 0; at < text.size && wrong == NULL; at += word.size > 0 ? word.size : 1) {
-        word = slice_make(text.data + at, 0);
-        while (at + word.size < text.size && text.data[at + word.size] != ' ')
-            word.size++;
-        if (word.size > 0)
-            wrong = parse_word(schema, word, words++, rules);
-    }
+    schema->spaces_only = spaces_only;
+    while (wrong == NULL && (word = type_take_word(&text, spaces_only)).size > 0)
+        wrong = parse_word(schema, word, words++, rules);
     if (wrong == NULL && words == 0)
         wrong = "it names no field; it is like 'name age:int [email] tags[]'";
     if (wrong != NULL) {
@@ -227,6 +224,17 @@ enum status row_schema_parse(struct slice text, const char *what, uint64_t rules
     settle(&schema->row.inside);
     *parsed = schema;
     return STATUS_OK;
+}
+
+enum status row_schema_parse(struct slice text, const char *what, uint64_t rules, struct row_schema **parsed,
+                             struct buffer *why)
+{
+    const size_t said = why->size;
+    const enum status status = parse(text, what, rules, true, parsed, why);
+    if (status == STATUS_OK || !runtime_has(rules, RULE_DECLARED_FORMS))
+        return status;
+    why->size = said;
+    return parse(text, what, rules, false, parsed, why);
 }
 
 /* --- checking ----------------------------------------------------------------------------------------------------------- */
@@ -546,10 +554,11 @@ static void lacks(const struct row_fields *fields, struct slice name, const char
              field, nearest != NULL ? nearest : all);
 }
 
+static const struct type undeclared = {.kind = TYPE_ANY};
+
 /* Gives the type of a field, "address.city"; one of any kind: it may be there. NULL: it cannot, and `why` gets a sentence. */
 static const struct type *find_type(const struct row_schema *schema, const char *field, char why[ROW_SAYS_BYTES])
 {
-    static const struct type any = {.kind = TYPE_ANY};
     const struct row_fields *fields = &schema->row.inside;
     const struct type *type = &schema->row.type;
     struct slice rest = slice_text(field);
@@ -561,7 +570,7 @@ static const struct type *find_type(const struct row_schema *schema, const char 
         const size_t at = find_place(fields, name, &found);
         if (type->kind == TYPE_ANY ||
             (type->kind == TYPE_MAP && !type->list && !found && (open || fields->count == 0)))
-            return &any;
+            return &undeclared;
         if (type->kind != TYPE_MAP || type->list) {
             snprintf(why, ROW_SAYS_BYTES, "row has no field '%s': what it would be in is %s", field,
                      type->list ? "a list" : "no map");
@@ -583,6 +592,13 @@ static const struct type *find_type(const struct row_schema *schema, const char 
 bool row_schema_knows(const struct row_schema *schema, const char *field, char why[ROW_SAYS_BYTES])
 {
     return find_type(schema, field, why) != NULL;
+}
+
+bool row_schema_declares(const struct row_schema *schema, const char *field)
+{
+    char why[ROW_SAYS_BYTES];
+    const struct type *const type = find_type(schema, field, why);
+    return type != NULL && type != &undeclared;
 }
 
 static bool has_optional(const struct row_fields *fields, struct slice name, uint64_t *steps)

@@ -28,6 +28,7 @@ struct row_schema {
     struct row_field row; /* or maps with the fields inside this */
     size_t count;
     bool has_defaults;
+    bool spaces_only;          /* type_take_word */
     struct buffer declaration; /* enums point into it */
 };
 

@@ -40,6 +40,11 @@ static inline enum type_kind type_base(const struct type *type)
  * lasts until the next call. */
 const char *type_parse(struct slice text, enum type_kind standard, bool of_row, uint64_t rules, struct type *type);
 
+/* Removes the first word from a declaration, and returns it; it is empty at the end. Any white space separates words, unless
+ * `spaces_only`. Before runtime 5 only spaces did, so a default could hold a line break. To keep the meaning of deployed modules,
+ * the parsers try that reading first. */
+struct slice type_take_word(struct slice *text, bool spaces_only);
+
 /* Removes the first word from "held|sold", and returns it. */
 struct slice type_take_choice(struct slice *choices);
 

@@ -24,6 +24,9 @@ enum status validate_format(struct lua_State *L, int module, const char *file, s
  * admit. */
 enum status validate_policy(struct lua_State *L, int module, const char *file, struct buffer *why) MUST_USE;
 
+/* Converts a policy's `every`, which is at the top. Returns 0 if it is no duration [-0, +0]. */
+double module_every_ms(struct lua_State *L);
+
 /* True for a table that means to be one: it has a function that policies alone have [-0, +0]. */
 bool module_is_policy(struct lua_State *L, int module);
 

@@ -247,7 +247,7 @@ static bool has_migrated(const struct pair *pair, struct slice mount)
     double versions[SIDES];
     for (int side = REAL; side < SIDES; side++)
         CHECK(vm_describe(pair->sides[side].machine->vm, mount, &names[side], &versions[side]));
-    return vm_has_hook(pair->sides[OTHER].machine->vm, mount, HOOK_migrate) &&
+    return vm_migrates(pair->sides[OTHER].machine->vm, mount, versions[REAL]) &&
            (versions[REAL] != versions[OTHER] || strcmp(names[REAL], names[OTHER]) != 0);
 }
 
