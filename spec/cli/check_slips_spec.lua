@@ -43,6 +43,33 @@ describe('a callback', function()
   end)
 end)
 
+describe('a module without the field edition', function()
+  local LINES = 'function m.commands.drop(ctx) ctx.db.rows:clear() ctx.after(1, "tidy") end\n'
+    .. 'function m.commands.later(ctx) ctx.after(1, "tidy") ctx.start("count", "id" .. ctx.id()) end\n'
+    .. 'm.timers = { tidy = function(ctx) ctx.db.rows:len(ctx.claims) end }\n'
+    .. 'm.flows = { count = function(flow) flow.step("count", function(ctx) local _ = ctx.db.rows:len(ctx.claims) end) end }\n'
+    .. 'function m.commands.odd(ctx) assert(ctx.index % 2 == 0) end -- fails in each edition'
+
+  local function noted(body, fields)
+    local lines = {}
+    for line in says(service(body, fields), 0, ''):gmatch 'note: m.lua:(%d+): with edition = 2: ' do lines[#lines + 1] = tonumber(line) end
+    return lines
+  end
+
+  it('gets a note for each line of a command, timer or flow that only edition 2 refuses, and passes', function()
+    assert.same({ 3, 5, 6 }, noted(LINES))
+    says(service(LINES), 0, 'note: m.lua:3: with edition = 2: [^\n]*ctx.all')
+  end)
+
+  it('gets a note for its init', function() assert.same({ 3 }, noted 'function m.init(ctx) ctx.db.rows:clear() end') end)
+
+  it('gets a note for a declaration', function()
+    says(service "m.timers = { tidy = { every = 300, run = function() end } }", 0, '^note: m.lua[:%d]*: with edition = 2: [^\n]*every')
+  end)
+
+  it('gets none if it asks for edition 1', function() assert.same({}, noted(LINES, 'edition = 1')) end)
+end)
+
 describe('a script error that fails nothing', function()
   local SOMETIMES = "function m.commands.odd(ctx) if ctx.index % 2 == 0 then error('even ' .. ctx.index) end end"
 

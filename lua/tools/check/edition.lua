@@ -4,6 +4,7 @@
 local escape, service, trial = require 'internal.escape', require 'tools.check.service', require 'tools.check.trial'
 local machine, test, wire = require 'tools.native.machine', require 'tidelock.test', require 'tidelock.wire'
 local generated, sorted = require 'tools.test.random_calls', require 'internal.names'.sorted
+local clients, node = require 'tools.native.random_calls', require 'tidelock.node'
 
 local edition = {}
 
@@ -46,13 +47,11 @@ end
 local function try(is, bundle, out)
   local old, new, seen = trial.bundles_of(is, {}), trial.bundles_of(is, {}), {}
   new[is.mount] = bundle
-  local starts, h = pcall(test.host_of, new, {})
+  local starts, why = clients.service(bundle)
   if not starts then
-    test.host_of(old, {}):close() -- raises if the edition is not the cause
-    out.init = h:match '[^:%s]+:%d+: .*' or h
+    out.init = clients.service(is.bundle) and why:gsub('^init: ', '') or nil
     return
   end
-  h:close()
   for seed = 1, RUNS do
     local run = { seed = seed, steps = generated.steps(new, seed, STEPS, { most = SPENT_MAX }) }
     for at, step in ipairs(run.steps) do
@@ -74,10 +73,10 @@ end
 function edition.notes(is)
   if rawget(is.table, 'edition') ~= nil then return {} end
   local bundle, errors, lines = with_edition_2(is.bundle), {}, {}
-  local loads, why = require 'tidelock.node'.describe(bundle)
-  for line in (not loads and why or ''):gmatch '[^\n]+' do errors[line] = line end
+  local refusal = machine.silently(node.refusal, bundle)
+  for line in (refusal or ''):gmatch '[^\n]+' do errors[line] = line end
   -- A service that does not start, or offers nothing to call, is the concern of tools/check/trial.lua.
-  if loads and is.kind == 'machine' then pcall(machine.silently, try, is, bundle, errors) end
+  if not refusal and is.kind == 'machine' then pcall(machine.silently, try, is, bundle, errors) end
   for _, place in ipairs(sorted(errors)) do
     local file, line, text = errors[place]:match '^([^:\n]+):(%d+): (.*)$'
     if not file then
