@@ -4,7 +4,7 @@
 local GUESTS_MAX = 500
 
 return {
-  name = 'guests', version = 2, state = { people = { row = ':int(1..9)' } }, -- by name
+  name = 'guests', version = 2, edition = 2, state = { people = { row = ':int(1..9)' } }, -- by name
   commands = {
     come = {
       args = 'name:chars(1..40) people:int(1..9)=1', help = 'put a name on the list, or change how many come with it',
@@ -17,7 +17,7 @@ return {
   },
   queries = {
     list = { args = '', returns = 'list of name people:int', help = 'all names, and how many come with each', run = function(ctx)
-      return ctx.db.people:list { row = function(name, people) return { name = name, people = people } end }
+      return ctx.db.people:list { keys = ctx.all, row = function(name, people) return { name = name, people = people } end }
     end },
   },
 }

@@ -5,7 +5,7 @@
 --   tidelock call lock.release door 7
 --
 -- A token is greater than every earlier one: whatever the lock guards should refuse a smaller one than it has seen.
-local lock = { name = 'lock', version = 2, commands = {}, queries = {}, state = {
+local lock = { name = 'lock', version = 2, edition = 2, commands = {}, queries = {}, state = {
   held = { row = 'owner token:int ttl:ms' },
   waiting = { row = 'owner ttl:ms' }, -- { lock, number } -> who waits
 } }
@@ -21,7 +21,7 @@ end
 local function holder(ctx, name)
   local lease = ctx.db.held:get(name)
   if lease then return lease end
-  local key, next_one = ctx.db.waiting:first { name }
+  local key, next_one = ctx.db.waiting:first { name, ctx.all }
   if not key then return nil end
   ctx.db.waiting:del(key)
   return grant(ctx, name, next_one.owner, next_one.ttl)
@@ -41,7 +41,7 @@ lock.commands.acquire = {
     if lease.owner == owner then return lease end
     if not wait then return ctx.fail('HELD', 'the lock is held by ' .. lease.owner) end
     local place = 0
-    for _, one in ctx.db.waiting:pairs { name } do
+    for _, one in ctx.db.waiting:pairs { name, ctx.all } do
       place = place + 1
       if one.owner == owner then return { place = place } end
     end
@@ -68,7 +68,7 @@ lock.commands.release = {
 }
 
 lock.queries.holder = { args = 'name', help = 'the lease, or null', run = function(ctx, name) return ctx.db.held:get(name) end }
-lock.queries.waiting = { args = 'name', help = 'how many wait', run = function(ctx, name) return ctx.db.waiting:len { name } end }
+lock.queries.waiting = { args = 'name', help = 'how many wait', run = function(ctx, name) return ctx.db.waiting:len { name, ctx.all } end }
 
 function lock.on_expire(ctx, _, name) holder(ctx, name) end
 

@@ -9,15 +9,15 @@
 local KEPT = 60
 
 return {
-  name = 'meter', version = 1, state = { now = 'map', minutes = 'map' },
+  name = 'meter', version = 1, edition = 2, state = { now = 'map', minutes = 'map' },
   timers = {
     close = { every = '1m', run = function(ctx, due)
       for name, hits in ctx.db.now:pairs() do
         ctx.db.minutes:put({ name, due }, hits)
         ctx.emit('minute', name, hits)
-        if ctx.db.minutes:len { name } > KEPT then ctx.db.minutes:del((ctx.db.minutes:first { name })) end
+        if ctx.db.minutes:len { name, ctx.all } > KEPT then ctx.db.minutes:del((ctx.db.minutes:first { name, ctx.all })) end
       end
-      ctx.db.now:clear()
+      ctx.db.now:clear(ctx.all)
     end },
   },
   commands = {
@@ -25,7 +25,7 @@ return {
   },
   queries = {
     minutes = { args = 'name', help = 'hits by minute, the oldest first', run = function(ctx, name)
-      return ctx.db.minutes:list { keys = { name } }
+      return ctx.db.minutes:list { keys = { name, ctx.all } }
     end },
   },
 }

@@ -3,7 +3,7 @@
 --   tidelock dev examples/poll.lua
 --   tidelock call poll.vote tea
 --   tidelock query poll.result tea
-local poll = { name = 'poll', version = 1, vars = { total = 0 }, state = { votes = 'map' }, commands = {}, queries = {} }
+local poll = { name = 'poll', version = 1, edition = 2, vars = { total = 0 }, state = { votes = 'map' }, commands = {}, queries = {} }
 
 poll.commands.vote = { args = 'choice', run = function(ctx, choice)
   local s = ctx.state -- whatever a command changes in it is replicated

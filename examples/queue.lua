@@ -3,7 +3,7 @@
 --   tidelock call queue.push mail '{"to":"ada"}' --delay 5s    7, the job
 --   tidelock call queue.pull mail                             {"body":{"to":"ada"},"id":7,"lease":9,"tries":1}
 --   tidelock call queue.done 7 9                              or queue.failed 7 9
-local queue = { name = 'queue', version = 3, state = { jobs = 'map', ready = 'map', leased = 'map', dead = 'map' },
+local queue = { name = 'queue', version = 3, edition = 2, state = { jobs = 'map', ready = 'map', leased = 'map', dead = 'map' },
   commands = {}, queries = {}, timers = {} }
 
 local TRIES = 3
@@ -40,7 +40,7 @@ queue.commands.push = {
 queue.commands.pull = {
   args = 'queue lease:ms=30s', returns = 'id:int lease:int body:any tries:int or nil', help = 'the oldest job that is ready, or null',
   run = function(ctx, name, ms)
-    local key = ctx.db.ready:first { name }
+    local key = ctx.db.ready:first { name, ctx.all }
     if not key then return nil end
     local id, lease = key[2], ctx.id()
     local tries = ctx.db.jobs:add(id, 1, 'tries')
@@ -61,7 +61,7 @@ queue.commands.failed = { args = 'id:int lease:int', help = 'the job was not don
 end }
 
 queue.queries.count = { args = 'queue', returns = 'ready:int dead:int', help = 'jobs that are ready, and dead ones', run = function(ctx, name)
-  return { ready = ctx.db.ready:len { name }, dead = ctx.db.dead:len { name } }
+  return { ready = ctx.db.ready:len { name, ctx.all }, dead = ctx.db.dead:len { name, ctx.all } }
 end }
 
 function queue.timers.ready(ctx, id) ready(ctx, id, ctx.db.jobs:get(id)) end

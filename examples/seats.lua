@@ -6,7 +6,7 @@ local PER_USER, ALL_GUESTS = 4, 10 -- anybody can become a new guest, so guests 
 local SEAT = ('seat:int(1..%d)'):format(SEATS)
 local function is_guest(user) return user:find '^guest|' ~= nil end
 
-local seats = { name = 'seats', version = 1, commands = {}, queries = {}, state = {
+local seats = { name = 'seats', version = 1, edition = 2, commands = {}, queries = {}, state = {
   taken = { row = 'user state:enum(held|paying|sold|unclear)',
     index = { user = 'user', guest = function(_, row) return is_guest(row.user) end } },
 } }
@@ -14,8 +14,8 @@ local seats = { name = 'seats', version = 1, commands = {}, queries = {}, state 
 seats.commands.hold = { allow = 'guests', args = SEAT, help = 'hold a free seat for a minute', run = function(ctx, seat)
   local taken, user = ctx.db.taken, ctx.user or ctx.fail('DENIED', 'only a guest, a user or a token can hold a seat')
   if taken:has(seat) then return ctx.fail('TAKEN', 'this seat is taken; choose another') end
-  if taken:count('user', { user }) >= PER_USER then return ctx.fail('TOO_MANY', ('you can have at most %d seats'):format(PER_USER)) end
-  if is_guest(user) and taken:count('guest', { true }) >= ALL_GUESTS then return ctx.fail('LOG_IN', 'no seats are left for guests; log in') end
+  if taken:count('user', user) >= PER_USER then return ctx.fail('TOO_MANY', ('you can have at most %d seats'):format(PER_USER)) end
+  if is_guest(user) and taken:count('guest', true) >= ALL_GUESTS then return ctx.fail('LOG_IN', 'no seats are left for guests; log in') end
   taken:put(seat, { user = user, state = 'held' }, { ttl = HOLD_MS })
 end }
 
@@ -38,7 +38,7 @@ end }
 
 function seats.on_login(ctx, guest)
   for seat in ctx.db.taken:by('user', guest) do ctx.db.taken:patch(seat, { user = ctx.user }) end
-  if ctx.db.taken:count('user', { ctx.user }) > PER_USER then ctx.fail('TOO_MANY', 'you have too many seats to keep those of the guest') end
+  if ctx.db.taken:count('user', ctx.user) > PER_USER then ctx.fail('TOO_MANY', 'you have too many seats to keep those of the guest') end
 end
 
 -- It names no user and does not read ctx.user, so all viewers share one live query.
@@ -48,7 +48,7 @@ seats.queries.plan = { allow = 'guests', args = '', help = 'the state of each se
   return plan
 end }
 seats.queries.mine = { allow = 'guests', args = '', help = 'your name and your seats', run = function(ctx)
-  return { user = ctx.user, seats = ctx.db.taken:list { by = 'user', keys = { ctx.user or '' }, row = function(seat) return seat end } }
+  return { user = ctx.user, seats = ctx.db.taken:list { by = 'user', keys = ctx.user or '', row = function(seat) return seat end } }
 end }
 
 return seats

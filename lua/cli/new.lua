@@ -16,7 +16,7 @@ local MODULE = [[
 --   tidelock sim NAME_scenario.lua             a leader that is killed; `tidelock run` it, and the nodes are real
 
 ---@type tidelock.module
-local NAME = { name = 'NAME', version = 1, commands = {}, queries = {}, state = {
+local NAME = { name = 'NAME', version = 1, edition = 2, commands = {}, queries = {}, state = {
   counts = { row = ':int(0..)' }, -- a whole number for each name
 } }
 
@@ -53,7 +53,7 @@ NAME.queries.list = {
   ---@param ctx NAME.ctx
   run = function(ctx)
     -- ctx.db has the same rows, and adds lists, ranges, indexes and expiry.
-    return ctx.db.counts:list { limit = 100, row = function(name, count) return { name = name, count = count } end }
+    return ctx.db.counts:list { keys = ctx.all, limit = 100, row = function(name, count) return { name = name, count = count } end }
   end,
 }
 

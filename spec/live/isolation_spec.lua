@@ -61,7 +61,7 @@ describe('a cluster with a key', function()
   it('does not open a session of version 0.2.0 to clients without a token by a restore', function()
     p:stop(1)
     p.binary = P.released '0.2.0'
-    start('old', '--machine examples/kv.lua --cluster ' .. p.line)
+    start('old', '--machine spec/fixtures/0.2.0/examples/kv.lua --cluster ' .. p.line)
     local anonymous = ' --tls-ca ' .. p:path 'crt'
     local anna = anonymous .. ' --token-file ' .. p:write('anna', p:says('token add anna --role write' .. key, 0))
     p:says('token add anonymous --role kv=write' .. key, 0)

@@ -8,7 +8,7 @@ describe('a node that gets one small command at a time', function()
   it('packs a full file of its log, reads its past there, starts from it, and says how far a damaged copy is whole', function()
     local released = P.released '0.1.0'
     p = P.new(1)
-    local words = '--machine examples/kv.lua --cluster ' .. p.line
+    local words = '--machine spec/fixtures/0.1.0/examples/kv.lua --cluster ' .. p.line
     p:start(1, 'n1', words)
     p:ready()
     p:says('call kv.set colour teal', 0)

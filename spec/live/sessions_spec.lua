@@ -2,7 +2,7 @@
 local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
 
-local MACHINES = '--machine spec/live/sessions/journal.lua --machine examples/election.lua --machine examples/presence.lua'
+local MACHINES = '--machine spec/live/sessions/journal.lua --machine DIR/election.lua --machine DIR/presence.lua'
 local PROGRAMS = { JavaScript = 'node spec/live/sessions/cases.mjs',
   Python = 'env PYTHONPATH=src/package/python /usr/bin/python3 -B -W error spec/live/sessions/cases.py' }
 PROGRAMS['JavaScript and Python'] = PROGRAMS.JavaScript -- it starts a candidate of each
@@ -13,9 +13,11 @@ local function cluster(binaries, prepare)
   lazy_setup(function()
     p = P.new(#binaries)
     assert(P.sh(('cp build/src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(p.dir, npm(), p.dir)) == 0)
+    local examples = 'examples'
+    for _, binary in ipairs(binaries) do examples = binary == 'this' and examples or 'spec/fixtures/0.4.0/examples' end
     for id, binary in ipairs(binaries) do
       p.binary = binary == 'this' and P.BIN or P.released(binary)
-      p:start(id, 'n' .. id, ('%s --cluster %s'):format(MACHINES, p.line))
+      p:start(id, 'n' .. id, ('%s --cluster %s'):format(MACHINES:gsub('DIR', examples), p.line))
       addresses[id], pids[id] = '127.0.0.1:' .. p.ports[id], p.pids[id].pid
     end
     p.binary = P.BIN

@@ -114,7 +114,7 @@ describe('the one of three nodes that is left', function()
   it('says why it has nothing, if neither a seal nor the file committed shows what is committed', function()
     p = P.new(3)
     p.binary = P.released '0.3.0' -- writes no seals
-    for id = 1, 3 do p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
+    for id = 1, 3 do p:start(id, 'n' .. id, '--machine spec/fixtures/0.3.0/examples/kv.lua --cluster ' .. p.line) end
     p:ready()
     for id = 1, 3 do p:stop(id, 'TERM') end
     P.sh('rm ' .. p:path('n1/committed'))

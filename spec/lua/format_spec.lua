@@ -55,8 +55,10 @@ local first_orders = [[
 ]]
 
 local function new(format, runtime)
-  local orders = runtime == 1 and first_orders or file(runtime == 2 and 'spec/fixtures/0.2.0/examples/orders.lua' or 'examples/orders.lua')
-  local m = machine.new { runtime = runtime, m = service, kv = file('examples/kv.lua'), orders = orders }
+  local folder = runtime and ('spec/fixtures/0.%d.0/examples/'):format(math.min(runtime, 4)) or 'examples/'
+  local orders = runtime == 1 and first_orders or file(folder .. 'orders.lua')
+  local kv = file(runtime and 'spec/fixtures/0.4.0/examples/kv.lua' or 'examples/kv.lua')
+  local m = machine.new { runtime = runtime, m = service, kv = kv, orders = orders }
   if format then m:entry(3, format) end
   return m
 end
