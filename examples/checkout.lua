@@ -4,7 +4,7 @@
 --   tidelock call shop.restock lamp 10
 --   tidelock call shop.order o1 lamp 1950 5s
 --   tidelock query shop.state o1
-local shop = { name = 'shop', version = 2, edition = 2, commands = {}, queries = {}, flows = {}, state = {
+local shop = { name = 'shop', version = 3, edition = 2, commands = {}, queries = {}, flows = {}, state = {
   stock = { row = 'free:int(0..) total:int' },
   orders = { row = 'item state:enum(open|shipped|declined|refunded|unclear)', index = { item = { 'item', 'state' } } },
   ended = { row = ':int' }, -- the number of orders in each final state

@@ -4,7 +4,7 @@
 local GUESTS_MAX = 500
 
 return {
-  name = 'guests', version = 2, edition = 2, state = { people = { row = ':int(1..9)' } }, -- by name
+  name = 'guests', version = 3, edition = 2, state = { people = { row = ':int(1..9)' } }, -- by name
   commands = {
     come = {
       args = 'name:chars(1..40) people:int(1..9)=1', help = 'put a name on the list, or change how many come with it',

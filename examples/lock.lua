@@ -5,7 +5,7 @@
 --   tidelock call lock.release door 7
 --
 -- A token is greater than every earlier one: whatever the lock guards should refuse a smaller one than it has seen.
-local lock = { name = 'lock', version = 2, edition = 2, commands = {}, queries = {}, state = {
+local lock = { name = 'lock', version = 3, edition = 2, commands = {}, queries = {}, state = {
   held = { row = 'owner token:int ttl:ms' },
   waiting = { row = 'owner ttl:ms' }, -- { lock, number } -> who waits
 } }

@@ -25,7 +25,7 @@ local function until_open(now)
 end
 
 return {
-  name = 'office_hours', version = 1, edition = 2,
+  name = 'office_hours', version = 2, edition = 2,
 
   admit = function(_, view, change)
     if change.by ~= 'operator' or is_open(view.now) then return true end

@@ -10,7 +10,7 @@ local function is_ready(one)
 end
 
 return {
-  name = 'spares', version = 1, edition = 2, state = { memory = 'map' },
+  name = 'spares', version = 2, edition = 2, state = { memory = 'map' },
 
   admit = function(_, _, change)
     if change.by == 'join' and change.op == 'add' and change.tags.spare ~= 'yes' then

@@ -6,7 +6,7 @@ local PER_USER, ALL_GUESTS = 4, 10 -- anybody can become a new guest, so guests 
 local SEAT = ('seat:int(1..%d)'):format(SEATS)
 local function is_guest(user) return user:find '^guest|' ~= nil end
 
-local seats = { name = 'seats', version = 1, edition = 2, commands = {}, queries = {}, state = {
+local seats = { name = 'seats', version = 2, edition = 2, commands = {}, queries = {}, state = {
   taken = { row = 'user state:enum(held|paying|sold|unclear)',
     index = { user = 'user', guest = function(_, row) return is_guest(row.user) end } },
 } }

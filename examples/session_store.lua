@@ -5,7 +5,7 @@
 --   tidelock call session_store.close_all ada             how many there were
 --
 -- Browsers cannot guess the ids. Anybody who may ask the cluster for its status can compute them.
-local store = { name = 'session_store', version = 2, edition = 2, commands = {}, queries = {} }
+local store = { name = 'session_store', version = 3, edition = 2, commands = {}, queries = {} }
 
 store.state = { sessions = { row = 'user ttl:ms data:map', index = { user = 'user' } } }
 
