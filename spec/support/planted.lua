@@ -75,7 +75,7 @@ local mistakes = {
   { 'what the module remembers', 'queue', "ctx.emit('ready', job.queue, id)", 'queue.state.last = id', "writes to the table 'queue.state'",
     passes = true },
   { 'a default row that is written to', 'session_store', 'local session = find(ctx, id)\n    session.data[field]',
-    'local session = ctx.db.sessions:get(id) or store.state\n    session[field]', "may write to the table 'store.state'",
+    'local session = ctx.db.sessions:get(id) or store.state.sessions.index\n    session[field]', "may write to the table 'store.state",
     at = 'session[field] = value', passes = true },
   { 'a list of the module that grows', 'queue', 'ctx.db.jobs:put(id, job)', 'ctx.db.jobs:put(id, job) table.insert(queue.state, id)',
     'writes to the table', passes = true },
