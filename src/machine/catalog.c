@@ -1,7 +1,6 @@
 /* machine/catalog.c - see machine/catalog.h. Packed: the number of bundles that came at formation, a list of name,
- * kind, optional arguments, allow, role, name, ... with "mount.*" for one that dispatches itself (the kind also has
- * catalog_names_at + 1, times CATALOG_KINDS), and a list of refused mounts: mount, why, mount,
- * why, ... */
+ * kind, places of maps, optional arguments, allow, role, name, ... with "mount.*" for one that dispatches itself, and a
+ * list of refused mounts: mount, why, mount, why, ... */
 #include "machine/catalog.h"
 
 #include <stdio.h>
@@ -17,7 +16,7 @@
 struct name {
     struct slice text; /* in `bytes` */
     enum catalog_kind kind;
-    int names_at;
+    uint64_t map_places;
     struct slice optional; /* in `bytes` */
     struct user_rule rule;
 };
@@ -62,6 +61,7 @@ struct catalog *catalog_new(struct slice packed)
         uint64_t kind = 0;
         CHECK(pack_read_text(&reader, &name.text) == STATUS_OK);
         CHECK(pack_read_u64(&reader, &kind) == STATUS_OK);
+        CHECK(pack_read_u64(&reader, &name.map_places) == STATUS_OK);
         CHECK(pack_read_text(&reader, &name.optional) == STATUS_OK);
         uint64_t allow = 0;
         struct slice role;
@@ -72,8 +72,7 @@ struct catalog *catalog_new(struct slice packed)
         catalog->has_rule[allow] = true;
         if (role.size > 0 && !catalog_names_role(catalog, role))
             pack_text(&catalog->roles, role);
-        name.kind = (enum catalog_kind)(kind % CATALOG_KINDS);
-        name.names_at = (int)(kind / CATALOG_KINDS) - 1;
+        name.kind = (enum catalog_kind)kind;
         *find(catalog, name.text) = name;
         catalog->has_work = catalog->has_work || roles_task_of(name.text).size > 0;
     }
@@ -113,10 +112,13 @@ static struct slice mount_of(struct slice name)
     return slice_make(name.data, dot != NULL ? (size_t)(dot - name.data) : 0);
 }
 
-int catalog_names_at(const struct catalog *catalog, struct slice name)
+int64_t catalog_names_at(const struct catalog *catalog, struct slice name, uint32_t given)
 {
-    const struct name *found = find(catalog, name);
-    return found->text.size > 0 ? found->names_at : 0;
+    const uint64_t places = find(catalog, name)->map_places;
+    for (uint32_t at = given; at < 64; at++)
+        if ((places >> at & 1) == 0)
+            return at;
+    return places >> 63 ? -1 : (int64_t)given;
 }
 
 struct slice catalog_optional(const struct catalog *catalog, struct slice name)

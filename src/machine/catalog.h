@@ -16,7 +16,6 @@ enum catalog_kind {
     CATALOG_QUERY,
     CATALOG_RAW,     /* the mount dispatches itself: a command unless the client asked for a query */
     CATALOG_REFUSED, /* its module was refused: catalog_refused says why */
-    CATALOG_KINDS
 };
 
 struct catalog;
@@ -28,9 +27,9 @@ void catalog_free(struct catalog *catalog);
 /* Looks up "mount.name". */
 enum catalog_kind catalog_find(const struct catalog *catalog, struct slice name);
 
-/* Returns how many places a map of arguments by name needs before it in the list of "mount.name"'s arguments
- * (args_names_at, script/module/args.h); -1: it cannot be given. 0 for unknown names. */
-int catalog_names_at(const struct catalog *catalog, struct slice name);
+/* Returns how many places a map of arguments by name needs before it in the list of "mount.name"'s arguments, if `given` come
+ * by place (args_map_places, script/module/args.h); -1: it cannot be given. `given` for unknown names. */
+int64_t catalog_names_at(const struct catalog *catalog, struct slice name, uint32_t given);
 
 /* Returns the arguments that "mount.name" can do without (args_list_optional, script/module/args.h). */
 struct slice catalog_optional(const struct catalog *catalog, struct slice name);

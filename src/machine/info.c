@@ -90,10 +90,10 @@ const char *machine_timer_failure(const struct machine *machine)
 static void list_name(void *context, const char *name, enum vm_kind kind)
 {
     struct listing *listing = context;
-    const uint64_t places = (uint64_t)(vm_names_at(listing->vm, slice_text(name)) + 1);
     /* VM_COMMAND, VM_QUERY, VM_RAW stand for the same numbers of the catalog */
     pack_name(&listing->items, name);
-    pack_u64(&listing->items, kind + places * CATALOG_KINDS);
+    pack_u64(&listing->items, kind);
+    pack_u64(&listing->items, vm_map_places(listing->vm, slice_text(name)));
     struct buffer optional = {0};
     vm_list_optional(listing->vm, slice_text(name), &optional);
     pack_text(&listing->items, buffer_slice(&optional));

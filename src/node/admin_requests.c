@@ -168,6 +168,7 @@ static void take_ping(struct node *node, uint64_t call, const struct request *re
     pack_array(pack_put(ping, "addresses"), (uint32_t)members.count);
     for (size_t i = 0; i < members.count; i++)
         pack_text(&value, slice_text(members.list[i].address));
+    pack_put_boolean(ping, "by_name", true);
     pack_put_string(ping, "cluster", cluster);
     pack_put_boolean(ping, "current", replica != NULL && replica_is_current(replica));
     pack_put_string(ping, "down_for", replica != NULL ? replica_down_for(replica) : "");

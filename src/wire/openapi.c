@@ -234,7 +234,7 @@ static void schema(struct buffer *out, struct slice of, bool nullable)
 struct signature {
     bool rest; /* the last argument takes all further values */
     bool
-        typed; /* some argument cannot be a map, so a map in its place holds names (args_names_at, script/module/args.h) */
+        typed; /* some argument cannot be a map, so a map in its place holds names (args_map_places, script/module/args.h) */
     bool reserved; /* some argument has the name of an option in an address */
 };
 

@@ -62,8 +62,7 @@ struct request {
     bool forward;     /* default true */
     bool query_only;
     bool dry_run;
-    bool
-        by_name; /* the only argument is a map that has all of them by name; protocols without such maps leave it false */
+    bool by_name;         /* the last argument is a map of arguments by name */
     bool proven;          /* the client holds the cluster's key */
     bool encrypted;       /* it came by TLS */
     const uint8_t *token; /* borrowed: the SHA-256 of the token that the client has shown; NULL: none */

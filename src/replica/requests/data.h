@@ -94,7 +94,7 @@ struct live_query {
     uint16_t visitor;    /* The slot of its user's account in live_queries.accounts. */
     uint16_t payer;      /* The slot of the account that pays for its current run. */
     uint16_t user_slot;  /* in live_queries.accounts */
-    bool by_name;        /* its only argument is a map of all by name (requests/names.c) */
+    bool by_name;        /* its last argument is a map of arguments by name (requests/names.c) */
     bool of_tasks;       /* at its last answer, it was a query that the host adds to a service with tasks */
     bool costly;         /* Its current run counts in live_lane.costly. */
     bool migrating;      /* its last run found the mount busy */

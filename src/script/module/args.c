@@ -209,16 +209,15 @@ enum status args_parse(struct slice text, uint64_t rules, struct args **parsed, 
 }
 
 /* See holds_options in args_push.c. */
-int args_names_at(const struct args *args)
+uint64_t args_map_places(const struct args *args)
 {
-    if (args == NULL)
-        return 0;
-    for (size_t i = 0; i < args->count; i++) {
+    uint64_t places = 0;
+    for (size_t i = 0; args != NULL && i < args->count; i++) {
         const struct type *type = &args->list[i].type;
-        if (type->list || (type->kind != TYPE_ANY && type->kind != TYPE_JSON && type->kind != TYPE_MAP))
-            return (int)i;
+        if (!type->list && (type->kind == TYPE_ANY || type->kind == TYPE_JSON || type->kind == TYPE_MAP))
+            places |= args->list[i].rest ? UINT64_MAX << i : UINT64_C(1) << i;
     }
-    return args->count > 0 && args->list[args->count - 1].rest ? -1 : (int)args->count;
+    return places;
 }
 
 void args_list_optional(const struct args *args, struct buffer *out)

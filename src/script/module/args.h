@@ -19,9 +19,9 @@ enum { ARGS_MAX = 32 };
 enum status args_parse(struct slice text, uint64_t rules, struct args **args, struct buffer *why) MUST_USE;
 void args_free(struct args *args);
 
-/* Returns how many places a map of arguments by name needs before it in the list of a call's arguments, so that it cannot be
- * taken for a value; -1: there is no such place. `args` NULL: 0. */
-int args_names_at(const struct args *args);
+/* Returns a bit for each place in the list of a call's arguments where a map is a value, not the arguments by name. The highest
+ * bit also stands for all later places. `args` NULL: 0. */
+uint64_t args_map_places(const struct args *args);
 
 /* Appends the names of the arguments that may be left out, for protocols that have words alone: "2 nx! ttl" says that the
  * third argument is nx, a flag, and the fourth ttl. Appends nothing if there are none, or if the call takes any number of
