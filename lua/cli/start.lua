@@ -56,7 +56,8 @@ local function read_config(path, options, cli)
   if text then chunk, why = loadstring(text, '@' .. path)
   elseif line then chunk = loadfile(path, 't') end
   if not chunk then cli.stop(78, '--config ', why) end
-  setfenv(chunk, {})
+  local undefined = {} -- only warned of: the node may have run with this file for long
+  setfenv(chunk, setmetatable({}, { __index = function(_, name) undefined[name] = true end }))
   debug.sethook(function() error('runs too long', 0) end, '', 1000000)
   local ok, config = pcall(chunk)
   debug.sethook()
@@ -86,6 +87,10 @@ local function read_config(path, options, cli)
       elseif type(value) == 'string' or type(value) == 'number' then options[name] = tostring(value)
       else cli.stop(78, '--config ', path, ': ', tostring(key), ' must be text or a number, as its flag takes it') end
     end
+  end
+  for _, name in ipairs(require 'internal.names'.sorted(undefined)) do
+    warn_in(options['log-format'])(("--config %s: warning: %s is not defined, so it sets nothing; for text, write '%s'")
+      :format(path, name, name))
   end
   if line and is_first_start(options.data) then cli.stop(78, '--config ', why) end
   if line then warn_in(options['log-format'])('--config ' .. why) end
