@@ -19,6 +19,8 @@ local CASES = {
   { 'old Mac line ends', 'key,a\r1,x\r\r2,y', 'key/a 2:1/x 4:2/y' },
   { 'a declared separator', 'sep=:\r\nkey:a;b\r\n1:x;y\r\n', 'key/a;b 3:1/x;y' },
   { 'a padded header', 'key , a\n1   , " x"\n2   , y \n', 'key/a 2:1/ x 3:2/y' },
+  { 'a partly padded header', 'key, a,b\n1, x,y\n2, x,y\n',
+    'key/a/b 2:1/ x/y 3:2/ x/y (line 2: cells keep the spaces around them; to remove them, put a space after each separator of the header)' },
   { 'spaces under a plain header', 'key,a\n1, x \n', 'key/a 2:1/ x ' },
   { 'empty columns at the end', 'key;a;;\n1;x;;\n2;y\n', 'key/a 2:1/x 3:2/y' },
   { 'titles', 'Made,by,me\n\nId:int;a\n1;x\n', 'Id:int/a 4:1/x (line 3 is the header, and the lines above it are skipped (--header-line))',
