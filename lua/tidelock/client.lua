@@ -21,6 +21,7 @@
 -- next node. Its port is open a moment longer, and who connects then gets no goodbye. So a client with one address checks the node, too, before
 -- it sends a command without a session on a connection that replaces another.
 local transport, wire, read_addresses = require 'tidelock.transport', require 'tidelock.wire', require('tidelock.address').list
+local check_options = require 'tidelock.options'.check
 
 ---@class tidelock.error it prints as "CODE: message"
 ---@field code string
@@ -114,6 +115,7 @@ end
 ---@return tidelock.client? client
 ---@return string? why
 function client.new(addresses, options)
+  check_options('client.new', options)
   options = options or {}
   local list, why = read_addresses(addresses or client.default_addresses())
   if not list then return nil, why end
@@ -545,14 +547,20 @@ end
 --- replaces it; what to call when it may be gone
 ---@return tidelock.session? session
 ---@return tidelock.error? error
-function client:session(options) return require 'tidelock.session'.open(self, options) end
+function client:session(options)
+  check_options('client:session', options)
+  return require 'tidelock.session'.open(self, options)
+end
 
 --- Watches events, from now on, or after the event `from`.
 ---@param what string 'MOUNT' or 'MOUNT.TOPIC'
 ---@param options? { prefix?: string, from?: string } of their keys; an event's id
 ---@return tidelock.watch? watch
 ---@return tidelock.error? error
-function client:watch(what, options) return require 'tidelock.watch'.new(self, what, options) end
+function client:watch(what, options)
+  check_options('client:watch', options)
+  return require 'tidelock.watch'.new(self, what, options)
+end
 
 --- Follows a query, whose answer comes again whenever it has changed.
 ---@param name string 'kv.get'

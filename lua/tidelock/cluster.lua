@@ -36,7 +36,7 @@ end
 local function check(options)
   local function wrong(text) error('cluster: ' .. text, 4) end
   if type(options) ~= 'table' then wrong("takes a table, like { nodes = 3, machine = 'kv.lua' }") end
-  local unknown = known.unknown(options)
+  local unknown = known.check('cluster', options)
   if unknown then wrong(unknown) end
   local mode = options.mode or 'live'
   if mode ~= 'live' and mode ~= 'sim' then wrong("mode '" .. tostring(mode) .. "' is not there; 'live' and 'sim' are") end
@@ -313,7 +313,7 @@ end
 -- c:with{ session = s }, or with its own call method. -> tidelock/session.lua; nil, error
 local function open_session(self, options, token)
   local c = own_client(self, nil, self.timeout, token)
-  local session, err = c:session(options)
+  local session, err = sessions.open(c, options)
   if not session then return nil, err end
   if (options or {}).keep ~= false then
     tasks.go(function()
@@ -335,7 +335,7 @@ function handle:session(options) return open_session(self.cluster, options, self
 -- Watches events: c:watch('kv.changed', { prefix, from, node }). -> tidelock/watch.lua
 function cluster:watch(what, options)
   local one = options and options.node and pick(self, options.node)
-  local watch, err = self.back:client(one, self.timeout):watch(what, options)
+  local watch, err = self.back:client(one, self.timeout):watch(what, options and { from = options.from, prefix = options.prefix })
   self.single[#self.single + 1] = watch
   return watch, err
 end

@@ -4,6 +4,7 @@
 --
 -- One loop makes all requests, and each attempt is a coroutine that yields to it. The requests are idempotent, so they need no session:
 -- after a failure, a later turn of the loop sends them again.
+local check_options = require 'tidelock.options'.check
 local transport, wire = require 'tidelock.transport', require 'tidelock.wire'
 
 local CONCURRENCY_MAX, MESSAGE_BYTES_MAX = 1000, 1000
@@ -55,6 +56,7 @@ end
 ---@param unique? string the prefix of its leases, for simulations
 ---@return tidelock.worker
 function worker.new(client, name, handler, options, unique)
+  check_options('client:work', options)
   options = options or {}
   local slots = options.concurrency or 1
   if type(name) ~= 'string' or not name:find '^[^.]+%.[^.]+$' then error("work: name a task, like 'shop.charge'", 2) end
@@ -156,6 +158,7 @@ local function new_attempt(self, taken, lease, timeout_ms)
     return not stop_reason(self, attempt)
   end
   function task.fail(code, message, options)
+    check_options('task.fail', options)
     options = options or {}
     error(setmetatable({ code = code, message = message or code, data = options.data, definite = options.definite, retry = options.retry },
       task_error))

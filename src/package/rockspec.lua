@@ -12,6 +12,7 @@ local modules = {
   ['tidelock.node'] = 'src/package/client/tidelock/node.lua',
   ['tidelock.node_native'] = 'src/package/client/tidelock/node_native.lua',
   ['tidelock.node_stream'] = 'src/package/client/tidelock/node_stream.lua',
+  ['tidelock.options'] = 'lua/tidelock/options.lua',
   ['tidelock.session'] = 'lua/tidelock/session.lua',
   ['tidelock.subscription'] = 'lua/tidelock/subscription.lua',
   ['tidelock.test'] = 'src/package/client/tidelock/test.lua',

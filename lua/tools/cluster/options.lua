@@ -1,29 +1,34 @@
--- tools/cluster/options.lua: the keys that the tables of options in tidelock.cluster may have. Any other key is an error.
+-- tools/cluster/options.lua: the options of tidelock.cluster. An unknown key is an error, and a value of another kind at least a warning.
+local shared, setting = require 'tidelock.options', require 'tools.cluster.script_options'
+
 local options = {}
 
--- By method, and by the position of the argument.
+if setting.clock then shared.write = function(line) setting.say(line, true) end end
+
+-- By method, and by the position of the argument. `any` is for values that the method checks.
 local KEYS = {
-  change_members = { 'add by demote promote remove replace', 'at_once expected force timeout why' },
-  check_history = { [2] = 'seconds' },
-  corrupt = { [2] = 'at bytes file' },
-  cut = { [3] = 'one_way' },
-  deploy = { [2] = 'any_version budget keep_rows kind strict' },
-  lose = { 'doubled lost overtaken' },
-  prompt = { [2] = 'kill' },
-  report = { 'html svg title trace' },
-  session = { 'keep renew ttl' },
-  slow = { 'from links to', 'disk links script snapshots' },
-  undeploy = { [2] = 'abort kind' },
-  wait_commit = { 'within', 'within' },
-  wait_equal = { 'within' },
-  wait_leader = { 'not_node within' },
-  watch = { [2] = 'from node prefix' },
-  with = { 'name node read role session timeout token user' },
-  work = { [3] = 'concurrency log name on_error' },
+  change_members = { 'add:any by:any demote:any promote:any remove:any replace:any',
+    'at_once:boolean expected:number force:boolean timeout:ms why:string' },
+  check_history = { [2] = 'seconds:number' },
+  corrupt = { [2] = 'at:any bytes:number file:any' },
+  cut = { [3] = 'one_way:boolean' },
+  deploy = { [2] = 'any_version:boolean budget:number keep_rows:boolean kind:text strict:boolean' },
+  lose = { 'doubled:number lost:number overtaken:number' },
+  prompt = { [2] = 'kill:any' },
+  report = { 'html:any svg:any title:string trace:any' },
+  session = { 'keep:boolean renew:boolean ttl:ms' },
+  slow = { 'from:any links:number to:any', 'disk:number links:number script:number snapshots:number' },
+  undeploy = { [2] = 'abort:boolean kind:text' },
+  wait_commit = { 'within:number', 'within:number' },
+  wait_equal = { 'within:number' },
+  wait_leader = { 'not_node:any within:number' },
+  watch = { [2] = 'from:text node:any prefix:string' },
+  with = { 'name:any node:any read:any role:any session:any timeout:any token:any user:any' },
+  work = { [3] = 'concurrency:number log:text name:any on_error:function' },
 }
 
-local CLUSTER_KEYS = 'direct flags format founders latency machine machines may_fail mode nodes policy ports priorities seed snapshots tags '
-  .. 'timeout title zones'
+local CLUSTER_KEYS = 'direct:boolean flags:any format:text founders:any latency:any machine:any machines:any may_fail:boolean mode:any '
+  .. 'nodes:any policy:text ports:any priorities:any seed:any snapshots:any tags:any timeout:any title:any zones:any'
 local IGNORED = {
   live = { where = "in mode 'live'", 'seed' },
   sim = { where = "in mode 'sim'", 'direct', 'flags', 'ports' },
@@ -31,17 +36,14 @@ local IGNORED = {
   command = { where = 'on a worker that is a command', 'on_error' },
 }
 
+--- Warns of mistyped options.
+---@param name string the method, or 'cluster'
 ---@param given any
----@param keys? string separated by spaces; without it, those of a cluster
+---@param keys? string as in tidelock/options.lua; without it, those of a cluster
 ---@return string? why a key is refused
-function options.unknown(given, keys)
-  keys = keys or CLUSTER_KEYS
-  local is_options = type(given) == 'table' and not (given.cluster and given.id) -- some methods take a node in the same position
-  for key in pairs(is_options and given or {}) do
-    if type(key) ~= 'string' or not (' ' .. keys .. ' '):find(' ' .. key .. ' ', 1, true) then
-      return ('unknown key %s; there are %s'):format(tostring(key), (keys:gsub(' ', ', ')))
-    end
-  end
+function options.check(name, given, keys)
+  if type(given) ~= 'table' or given.cluster and given.id then return nil end -- some methods take a node in the same position
+  return shared.unknown(given, keys or CLUSTER_KEYS) or shared.check(name, given, keys or CLUSTER_KEYS)
 end
 
 --- Makes the methods of a class check their options before they run.
@@ -51,7 +53,7 @@ function options.enforce(class)
     local method = class[name]
     class[name] = method and function(self, ...)
       for i = 1, select('#', ...) do
-        local why = positions[i] and options.unknown(select(i, ...), positions[i])
+        local why = positions[i] and options.check(name, select(i, ...), positions[i])
         if why then error(name .. ': ' .. why, 2) end
       end
       return method(self, ...) -- a tail call, so the method's errors still name the script's line

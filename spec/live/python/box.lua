@@ -8,6 +8,9 @@ function box.commands.large(_, bytes) return ('x'):rep(bytes) end
 function box.commands.session(ctx) return ctx.session end
 function box.queries.echo(_, value) return value end
 box.queries.size = { args = 'text', returns = 'bytes:int', run = function(_, text) return { bytes = #text } end }
+box.queries.bind = { args = 'id:int [meta:map] [title] [more:any]',
+  run = function(_, id, meta, title, more) return { id = id, meta = meta, title = title, more = more } end }
+box.queries.rest = { args = 'id:int values:any...', run = function() end }
 function box.queries.ended(ctx, session) return ctx.db.rows:get(session) or false end
 function box.on_session_end(ctx, session) ctx.db.rows:put(session, true) end
 

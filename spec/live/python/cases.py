@@ -37,6 +37,21 @@ class Blocking(unittest.TestCase):
         value = [b'\xff\0', 'é"\n', 2 ** 53, 0.1, {'$base64': 'AA=='}, {'$map': [1]}, {b'\xfe': {'a': b'\xfd'}}]
         self.assertEqual(value, self.db.box.echo(value))
 
+    def test_keywords_name_declared_arguments(self):
+        self.db.kv.set('named', 'first')
+        self.refused('EXISTS', lambda: self.db.kv.set('named', value='second', nx=True))
+        self.assertEqual({'id': 1, 'title': 'x'}, self.db.box.bind(1, title='x'))
+        self.assertEqual({'id': 1, 'title': 'x', 'more': 2}, self.db.box.bind(1, None, 'x', more=2))
+        self.assertEqual({'id': 1, 'meta': {'title': 'x'}}, self.db.box.bind(1, {'title': 'x'}))
+        with self.db.box.bind.live(1, title='x') as named, self.db.box.bind.live(1, {'title': 'x'}) as placed:
+            self.assertEqual(({'id': 1, 'title': 'x'}, {'id': 1, 'meta': {'title': 'x'}}), (named.next(60), placed.next(60)))
+        self.refused('BAD_ARGS', lambda: self.db.box.rest(1, title='x'))
+        self.assertEqual({'a': 1}, self.db.box.echo(a=1))
+
+    def test_keywords_are_not_marked_for_a_node_that_does_not_announce_it(self):
+        with unittest.mock.patch('tidelock._connection.Connection.by_name', property(lambda _: False, lambda *_: None), create=True):
+            self.assertEqual({'id': 1, 'meta': {'title': 'x'}}, self.db.box.bind(1, title='x'))
+
     def test_bad_arguments_fail_definitely(self):
         for value in (float('nan'), {1}, {1: 2}, '\ud800', 2 ** 53 + 1):
             with self.subTest(value=value):

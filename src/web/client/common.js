@@ -1,4 +1,5 @@
 // Errors, and the small functions that all parts of the client use.
+import { checkOptions } from './options.js'
 
 export const TEMPORARY = ['NO_LEADER', 'PARKED', 'BUSY', 'TIMEOUT', 'LOST']
 
@@ -30,8 +31,9 @@ export class TaskError extends Error {
    * @param {string} [message]
    * @param {{ definite?: boolean, retry?: boolean, data?: unknown }} [options] `definite`: this attempt had no effect
    */
-  constructor(code, message = code, { definite = false, retry = true, data } = {}) {
+  constructor(code, message = code, options = {}) {
     super(message)
+    const { definite = false, retry = true, data } = checkOptions('TaskError', options)
     this.name = 'TaskError'
     this.code = code
     this.definite = definite

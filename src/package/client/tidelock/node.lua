@@ -224,6 +224,7 @@ end
 ---@return tidelock.node_stream? stream
 ---@return tidelock.error? error
 function node:watch(what, options)
+  require 'tidelock.options'.check('client:watch', options)
   local mount, topic = what:match '^([^.]*)%.(.+)$'
   return stream.open(self, 'watch', mount or what, topic, options or {})
 end

@@ -7,7 +7,7 @@ from typing import Any
 from ._connection import Connection, Signal
 from ._link import Link
 from ._streams import Live, Subscription
-from ._values import Error, encode, read_error
+from ._values import Error, encode, naming, read_error
 
 
 class _View(Subscription):
@@ -67,7 +67,7 @@ class LiveQueries:
         self.agreed_on: Connection | None = None  # whose step has followed the last result
 
     def subscribe(self, name: str, args: tuple[Any, ...]) -> Subscription:
-        key = encode([name, args])
+        key = encode([name, args, naming(args)])
         if key not in self.shared or self.shared[key].closed:
             self.shared[key] = _Shared(self, name, args)
             self.shared[key].task.add_done_callback(lambda _: self._forget(key, query))

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from ._connection import Connection, Signal, back_off
 from ._link import Link
-from ._values import TEMPORARY, Error, decode, encode, read_error
+from ._values import TEMPORARY, Error, decode, encode, naming, read_error
 
 BUFFER_BYTES = 4 * 2 ** 20
 REFUSALS_MAX = 10  # BUSY so many times in a row is no passing state, and other live queries continue without this one
@@ -31,6 +31,7 @@ class Subscription:
 
     def __init__(self, link: Link, args: list[Any], after: str | None, items: deque[Any]):
         self._link, self._args, self._after, self._items = link, decode(encode(args)), after, items
+        self._options: dict[str, Any] = {}
         self.changed = Signal()
         self.latest: Any = None
         self.started = self.closed = self.refused = self._paused = False
@@ -114,7 +115,7 @@ class Subscription:
 
         self._ending = None
         timeout_ms = int(min(max(1, self._link.timeout * 1000), 600_000))
-        request = connection.send(self.request, encode(self._arguments(connection)), {'timeout_ms': timeout_ms}, listen)
+        request = connection.send(self.request, encode(self._arguments(connection)), {**self._options, 'timeout_ms': timeout_ms}, listen)
         try:
             if not await self.changed.until(lambda: self.started or self._ending, deadline + 0.25):
                 raise Error('TIMEOUT', f'{connection.url} did not answer in time')
@@ -145,6 +146,7 @@ class Live(Subscription):
 
     def __init__(self, link: Link, name: str, args: tuple[Any, ...]):
         super().__init__(link, [name, args], None, deque(maxlen=1))
+        self._options = naming(args)
 
     def _arguments(self, connection: Connection) -> list[Any]:
         return [*self._args, self._after]

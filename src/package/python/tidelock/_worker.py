@@ -16,6 +16,7 @@ from typing import Any, Awaitable, Callable, Coroutine, NamedTuple, Sequence
 
 from ._connection import Signal, back_off
 from ._link import Link
+from ._options import check_options
 from ._streams import Live
 from ._values import TEMPORARY, Error, encode
 
@@ -45,6 +46,7 @@ class TaskError(Exception):
 
     def __init__(self, code: str, message: str = '', *, definite: bool = False, retry: bool = True, data: Any = None):
         super().__init__(code, message)
+        check_options('TaskError', definite=definite, retry=retry)
         self.code, self.message, self.definite, self.retry, self.data = code, message or code, definite, retry, data
 
     def __str__(self) -> str:

@@ -1,0 +1,81 @@
+-- tidelock/options.lua: checks a table of options against the list of those that a function takes, like 'ttl:ms renew:boolean'.
+--
+-- A slip is a warning, because a program that has one may work otherwise. The client for plain Lua has this file too.
+local options = {}
+
+--- The options of the client and the test host, by function. A kind is a type of Lua, or one of KINDS.
+---@type table<string, string>
+options.OF = {
+  ['client.new'] = 'ca:text connect:function discover:boolean key:text now:function sleep:function timeout:ms token:text|function',
+  ['client:session'] = 'on_lost:function renew:boolean ttl:ms',
+  ['client:watch'] = 'from:text prefix:string',
+  ['client:work'] = 'concurrency:number on_error:function stop:function',
+  ['task.fail'] = 'data:any definite:boolean retry:boolean',
+  ['test.host'] = 'now:number seed:number',
+  ['test.policy'] = 'may_fail:boolean nodes:number|table now:number',
+  ['h:advance'] = 'due:boolean may_fail:boolean',
+  ['h:cancel'] = 'force:boolean service:text',
+  ['h:deploy'] = 'budget:number keep_rows:boolean strict:boolean',
+  ['h:retry'] = 'service:text',
+  ['h:session'] = 'ttl:ms',
+  ['h:show'] = 'service:text',
+  ['h:with'] = 'done_below:number seq:number session:text',
+  ['attempt:fail'] = 'code:text data:any definite:boolean message:string retry:boolean',
+}
+
+local KINDS = {
+  any = { 'anything', function() return true end },
+  ms = { 'a positive number of ms', function(value) return type(value) == 'number' and value > 0 end },
+  text = { 'a string that is not empty', function(value) return type(value) == 'string' and value ~= '' end },
+}
+
+local warned = {}
+
+--- Writes a line to standard error. A script on virtual time replaces it.
+---@param line string
+function options.write(line) io.stderr:write(line) end
+
+--- Prints a warning, unless it has been printed before.
+---@param text string
+function options.warn(text)
+  if not warned[text] then options.write('tidelock: warning: ' .. text .. '\n') end
+  warned[text] = true
+end
+
+---@param given table
+---@param list string
+---@return string? why a key is not in the list
+function options.unknown(given, list)
+  for key in pairs(given) do
+    if type(key) ~= 'string' or not (' ' .. list):find(' ' .. key .. ':', 1, true) then
+      return ('unknown key %s; there are %s'):format(tostring(key), (list:gsub(':%S+', ''):gsub(' ', ', ')))
+    end
+  end
+end
+
+-- Returns what the value should have been; nil if it is of one of these kinds.
+local function expected(value, kinds)
+  local words = {}
+  for kind in kinds:gmatch '[^|]+' do
+    if type(value) == kind or KINDS[kind] and KINDS[kind][2](value) then return nil end
+    words[#words + 1] = KINDS[kind] and KINDS[kind][1] or 'a ' .. kind
+  end
+  return table.concat(words, ' or ')
+end
+
+--- Warns of unknown and mistyped options. `false` counts as absent, as in `token = secure and TOKEN`.
+---@param name string the function
+---@param given any
+---@param list? string by default, options.OF[name]
+function options.check(name, given, list)
+  if not given then return end
+  if type(given) ~= 'table' then return options.warn(('%s: the options must be a table, not a %s'):format(name, type(given))) end
+  list = list or options.OF[name]
+  for key, value in pairs(given) do
+    local unknown = options.unknown({ [key] = true }, list)
+    local wanted = not unknown and value and expected(value, (' ' .. list):match(' ' .. key .. ':(%S+)'))
+    if unknown or wanted then options.warn(name .. ': ' .. (unknown or ('%s must be %s'):format(key, wanted))) end
+  end
+end
+
+return options

@@ -1,0 +1,29 @@
+"""Makes each slip with each option of the Python client, for option_slips_spec.lua."""
+import logging
+
+import tidelock
+from tidelock._options import OPTIONS, _warn_once
+
+warnings = []
+logging.getLogger('tidelock').addFilter(warnings.append)
+
+with tidelock.connect(timeout=60) as db:
+    calls = {
+        'connect': lambda **options: tidelock.connect(**options).close(),
+        'call': lambda **options: db.call('box.echo', 1, **options),
+        'watch': lambda **options: db.watch('box', **options).close(),
+        'work': lambda **options: db.work('box.brief', print, **options).stop(),
+        'TaskError': lambda **options: tidelock.TaskError('NO', **options),
+    }
+    for name, kinds in OPTIONS.items():
+        for option, kind in kinds.items():
+            slips = {'absent': {}, 'None': {option: None}, 'false': {option: False}, 'empty': {option: ''}, 'name': {option + 'x': True},
+                     'type': {option: 5 if 'str' in kind else '5000'}, **({'unit': {option: 5000}} if 'seconds' in kind else {})}
+            for slip, given in slips.items():
+                warnings.clear()
+                _warn_once.cache_clear()
+                try:
+                    calls[name](**given)
+                except Exception as error:
+                    warnings.append(error)
+                print(name, option, kind, slip, 'told' if warnings else 'silent', sep='\t')

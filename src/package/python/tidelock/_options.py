@@ -1,0 +1,40 @@
+"""Checks the values of options; Python itself refuses unknown ones. A slip is a warning, because a program that has one may work otherwise."""
+import functools
+import logging
+import numbers
+import os
+import ssl
+from typing import Any, Callable
+
+KINDS: dict[str, tuple[str, Callable[[Any], bool]]] = {
+    'bool': ('True or False', lambda value: isinstance(value, bool)),
+    'bytes': ('bytes', lambda value: isinstance(value, (bytes, bytearray, memoryview))),
+    'ca': ('a path or an SSLContext', lambda value: isinstance(value, (str, os.PathLike, ssl.SSLContext))),
+    'function': ('a function', callable),
+    'int': ('an int', lambda value: isinstance(value, int) and not isinstance(value, bool)),
+    'None': ('None', lambda value: value is None),
+    'read': ("'linearizable', 'lease' or 'stale'", lambda value: value in ('linearizable', 'lease', 'stale')),
+    'seconds': ('a positive number of seconds', lambda value: isinstance(value, numbers.Real) and value is not True and float(value) > 0),
+    'str': ('a str', lambda value: isinstance(value, str)),
+}
+
+OPTIONS = {
+    'connect': {'token': 'str|function|None', 'ca': 'ca|None', 'timeout': 'seconds', 'discover': 'bool', 'session_ttl': 'seconds',
+                'on_state': 'function|None', 'on_session_lost': 'function|None'},
+    'call': {'timeout': 'seconds|None', 'read': 'read|None', 'traceparent': 'str|None'},
+    'watch': {'prefix': 'str|bytes|None', 'after': 'str|None'},
+    'work': {'concurrency': 'int', 'on_error': 'function|None'},
+    'TaskError': {'definite': 'bool', 'retry': 'bool'},
+}
+
+
+@functools.cache
+def _warn_once(function: str, option: str) -> None:
+    wanted = ' or '.join(KINDS[kind][0] for kind in OPTIONS[function][option].split('|'))
+    logging.getLogger('tidelock').warning('%s: %s must be %s', function, option, wanted)
+
+
+def check_options(function: str, **given: object) -> None:
+    for option, kinds in OPTIONS[function].items():
+        if not any(KINDS[kind][1](given[option]) for kind in kinds.split('|')):
+            _warn_once(function, option)
