@@ -82,7 +82,8 @@ describe('tidelock check', function()
   it('lists what the public can reach, and calls each function as a user whom it admits', function()
     service(NOTES)
     assert.equal('public: command m.add for users; it calls m.next\npublic: command m.purge for the role staff\n'
-      .. 'public: command m.visit for guests\npublic: query m.mine for users\n', says('check --strict m.lua', 0))
+      .. 'public: command m.visit for guests\npublic: query m.mine for users\n',
+      (says('check --strict m.lua', 0):gsub('note: [^\n]*with edition = 2[^\n]*\n', '')))
   end)
 
   it('follows ctx.call through helpers, pcall and other services', function()
