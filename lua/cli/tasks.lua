@@ -1,9 +1,9 @@
--- cli/tasks.lua: lists and shows the tasks and flows of services, and retries, cancels or releases them.
+-- cli/tasks.lua: lists and shows the tasks, flows and failed timers of services, and retries, cancels or releases them.
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local call, escape, work, common = require 'cli.call', require 'internal.escape', require 'cli.work_text', require 'cli.common_options'
 
 local tasks = {
-  summary = 'show tasks and flows; retry, cancel or release them', part = 'Operate', pages = 'tasks flows',
+  summary = 'show tasks, flows and failed timers; retry, cancel or release them', part = 'Operate', pages = 'tasks flows',
   forms = { { 'tidelock tasks [MOUNT [ID]]' } },
   examples = {
     { 'tidelock tasks', 'counts for all services' },
@@ -13,18 +13,20 @@ local tasks = {
     { 'tidelock tasks shop 17', 'one task, with its whole input and result' },
     { 'tidelock tasks shop --retry 17', 'retry one task' },
     { 'tidelock tasks shop --name mail --state failed --retry all', 'retry all failed tasks of one name' },
+    { 'tidelock tasks shop --timers --retry all', 'retry its failed timers and hooks' },
   },
   paragraphs = { [[With a MOUNT, the command needs the role deploy for it. An ID of digits names a task, unless you add --flows. Any other ID
-    names a flow. With --name or --state, the ID `all` selects what the list holds at that moment; the command shows the count, and asks
-    first.]] },
+    names a flow. With --name, --state or --timers, the ID `all` selects what the list holds at that moment; the command shows the count,
+    and asks first.]] },
   options = {
     { '--flows', 'list flows instead of tasks' },
-    { '--name NAME', 'only the tasks or flows of this name' },
+    { '--timers', 'list failed timers and hooks instead of tasks; an ID names one of them' },
+    { '--name NAME', 'only the tasks, flows or timers of this name' },
     { '--state STATE', [[tasks: ready, delayed, running, finishing, failed, late or unknown. Flows: open, failed or ended; error and unhandled
       select among the ended]] },
     { '--limit N', 'at most this many rows, or last steps of a flow (100); for `all`, no limit' },
-    { '--retry ID', 'run a failed done or flow again, give a failed task new tries, or end a backoff' },
-    { '--cancel ID', 'end a task or flow with the error CANCELLED, or discard a failed or late task' },
+    { '--retry ID', 'run a failed done, flow or timer again, give a failed task new tries, or end a backoff' },
+    { '--cancel ID', 'end a task or flow with the error CANCELLED, or discard a failed timer, or a failed or late task' },
     { '--force', 'with --cancel: end a flow at once, without running its function cancel' },
     { '--yes', 'do not ask for confirmation; `all` needs it without a terminal' },
     { '--release', 'let workers take tasks again after a restore' },
@@ -33,6 +35,7 @@ local tasks = {
 }
 
 local PAGE_ROWS = 100
+local LOST_ID = 0 -- stands for a service's count of failed timers that were not kept
 
 -- What to say if an action has changed something, and if it has not.
 local OUTCOMES = {
@@ -57,6 +60,13 @@ local function show_all(c, options, cli)
   if options.json then call.print_answer(options, next(all) and wire.pack(all) or '\128', node.applied) return 0 end
   if not next(all) then cli.say('no service declares tasks or flows (tidelock help tasks)') end
   print_lines(work.counts(all))
+  local keeping = {} ---@type table<string, table>
+  for _, failure in ipairs(node.service.failures) do
+    if failure.kept then keeping[failure.mount] = failure end
+  end
+  for _, mount in ipairs(require 'internal.names'.sorted(keeping)) do
+    print_lines { work.timer_counts(mount, keeping[mount].kept, keeping[mount].lost) }
+  end
   return 0
 end
 
@@ -66,10 +76,22 @@ end
 ---@param filter table<string, any>
 ---@param limit number
 ---@param keep? fun(row: table): any returns what to keep of a row; nil skips it
----@return table? found { rows, more }
+---@return table? found { rows, more }, and for timers { kept, lost }
 ---@return tidelock.error? error
+---@return integer? index for timers
 local function read_rows(c, mount, filter, limit, keep)
   local rows = {} ---@type any[]
+  if filter.timers then
+    local value, err, index = c:raw('tidelock.failed_timers', wire.pack { mount }, {}, true)
+    if not value then return nil, err end
+    local all, more = select(2, wire.unpack(value)), false
+    for _, row in ipairs(all.rows) do
+      local selected = row.name == (filter.name or row.name)
+      more = more or selected and #rows == limit
+      rows[#rows + 1] = selected and not more and (keep and keep(row) or row) or nil
+    end
+    return { rows = rows, more = more, kept = #all.rows, lost = all.lost }, nil, index
+  end
   repeat
     filter.limit = math.min(PAGE_ROWS, limit - #rows)
     local page, err = c:query(mount .. '.tasks.list', filter)
@@ -84,10 +106,19 @@ end
 ---@param mount string
 ---@return tidelock.error
 local function explain(err, mount)
-  if err.code == 'UNKNOWN_COMMAND' then
+  if err.code == 'UNKNOWN_COMMAND' and not err.message:find('tidelock.failed_timer', 1, true) then
     err.message = ('no service with tasks or flows runs as %s; tidelock tasks lists those that have them'):format(mount)
   end
   return err
+end
+
+---@param mount string
+---@param found table from read_rows
+---@param cli table
+local function print_timers(mount, found, cli)
+  print_lines { work.timer_counts(mount, found.kept, found.lost) }
+  for _, row in ipairs(found.rows) do print_lines { work.timer(row) } end
+  if found.more then cli.say('there are more: narrow the list with --timers --name, or raise --limit') end
 end
 
 ---@param c tidelock.client
@@ -97,7 +128,21 @@ end
 ---@return integer status
 local function show_mount(c, mount, options, cli)
   local limit = cli.number(options, 'limit', 1, 1000000) or PAGE_ROWS
+  -- A plain list also shows failed timers. Older nodes refuse that request.
+  local timers, refusal, read_at ---@type table?, tidelock.error?, integer?
+  if options.timers or not (options.flows or options.state or options.name or options.json) then
+    timers, refusal, read_at = read_rows(c, mount, { timers = true, name = options.name }, limit)
+  end
+  if options.timers then
+    if not timers then return call.refused(options, assert(refusal), cli, true) end
+    if options.json then call.print_answer(options, wire.pack(timers), read_at) else print_timers(mount, timers, cli) end
+    return 0
+  end
   local counts, err, index = c:raw(mount .. '.tasks.counts', wire.pack {}, {}, true)
+  if timers and timers.kept + timers.lost > 0 then
+    print_timers(mount, timers, cli)
+    if err and err.code == 'UNKNOWN_COMMAND' then return 0 end
+  end
   local found ---@type table?
   if counts then found, err = read_rows(c, mount, { flows = options.flows, state = options.state, name = options.name }, limit) end
   if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
@@ -114,6 +159,7 @@ end
 ---@param cli table
 ---@return number|string id of a task or a flow
 local function read_id(word, options, cli)
+  if options.timers and not word:find '^%d+$' then cli.stop(2, 'the ID of a timer is a number; tidelock tasks MOUNT --timers lists them') end
   local task = not options.flows and word:find '^%d+$' and tonumber(word)
   if task and task >= 2^53 then cli.stop(2, 'there is no task ', word, '; for a flow, add --flows') end
   return task or word
@@ -126,13 +172,30 @@ end
 ---@param cli table
 ---@return integer status
 local function show_one(c, mount, id, options, cli)
-  local value, err, index = c:raw(mount .. '.tasks.show', wire.pack { id, cli.number(options, 'limit', 1, 1000) }, {}, true)
-  if err and err.code == 'UNKNOWN_COMMAND' and c:query(mount .. '.tasks.counts') then
+  local name, args = mount .. '.tasks.show', { id, cli.number(options, 'limit', 1, 1000) }
+  if options.timers then name, args = 'tidelock.failed_timers', { mount, id } end
+  local value, err, index = c:raw(name, wire.pack(args), {}, true)
+  if err and err.code == 'UNKNOWN_COMMAND' and not options.timers and c:query(mount .. '.tasks.counts') then
     cli.stop(1, 'showing one task or flow needs runtime 4; finish the upgrade (tidelock help upgrading), or list them without an ID')
   end
   if not value then return call.refused(options, explain(assert(err), mount), cli, true) end
-  if options.json then call.print_answer(options, value, index) else print_lines(work.details((select(2, wire.unpack(value))))) end
+  local shown = select(2, wire.unpack(value))
+  if options.json then call.print_answer(options, value, index) return 0 end
+  print_lines(options.timers and { work.timer(shown) } or work.details(shown))
   return 0
+end
+
+--- Returns the request that changes one task, flow or timer, as the arguments of client:raw.
+---@param mount string
+---@param action string
+---@param id? number|string
+---@param options table<string, any>
+---@return string name
+---@return string args
+---@return table options
+local function request(mount, action, id, options)
+  if options.timers then return 'tidelock.failed_timer_change', wire.pack { mount, action, id }, {} end
+  return ('%s.tasks.%s'):format(mount, action), wire.pack { id, options.force }, {}
 end
 
 --- Retries or cancels a selection. It reads all ids first, so work that fails again is not repeated.
@@ -143,8 +206,8 @@ end
 ---@param cli table
 ---@return integer status
 local function change_all(c, mount, action, options, cli)
-  local seen, noun = {}, options.flows and 'flow' or 'task' ---@type table<any, true>, string
-  local filter = { flows = options.flows, state = options.state, name = options.name }
+  local seen, noun = {}, options.timers and 'timer' or options.flows and 'flow' or 'task' ---@type table<any, true>, string
+  local filter = { timers = options.timers, flows = options.flows, state = options.state, name = options.name }
   local found, err = read_rows(c, mount, filter, cli.number(options, 'limit', 1, 1000000) or math.huge, function(row)
     -- A row that changes its state may be on two pages. Late results are discarded only on request.
     if seen[row.id] or row.state == 'ended' or row.state == 'late' and not options.state then return nil end
@@ -159,17 +222,23 @@ local function change_all(c, mount, action, options, cli)
   end
   c.notice = nil -- a long run is no sign of trouble
   for _, id in ipairs(found.rows) do
-    local value, refusal, index = c:raw(('%s.tasks.%s'):format(mount, action), wire.pack { id, options.force }, {})
+    local value, refusal, index = c:raw(request(mount, action, id, options))
     if refusal and refusal.code ~= 'NOT_FOUND' then -- otherwise it has ended meanwhile
       cli.say('stopped after changing ', changed, ' of ', selected)
       return call.refused(options, refusal, cli)
     end
     changed, last_index = changed + (value == wire.pack(true) and 1 or 0), index or last_index
   end
+  if action == 'cancel' and (found.lost or 0) > 0 and not (options.name or found.more) then
+    local _, refusal = c:raw(request(mount, action, LOST_ID, options))
+    if refusal and refusal.code ~= 'NOT_FOUND' then return call.refused(options, refusal, cli) end
+    cli.say('reset the count of ', cli.count(found.lost, 'lost timer'))
+  end
   if options.json then call.print_answer(options, wire.pack { selected = #found.rows, changed = changed }, last_index) return 0 end
   cli.say(action == 'retry' and 'retried ' or 'cancelled ', changed, ' of ', selected, found.more and '; --limit has left more' or '')
   if action == 'retry' and changed > 0 then
-    cli.say('they may fail again; to see those that do: tidelock tasks ', mount, options.flows and ' --flows' or '', ' --state failed')
+    cli.say('they may fail again; to see those that do: tidelock tasks ', mount,
+      options.timers and ' --timers' or options.flows and ' --flows --state failed' or ' --state failed')
   end
   return 0
 end
@@ -183,10 +252,10 @@ end
 local function change(c, mount, action, options, cli)
   local word = action ~= 'release' and options[action] or nil ---@type string?
   local id = word and read_id(word, options, cli)
-  local value, err, index = c:raw(('%s.tasks.%s'):format(mount, action), wire.pack { id, options.force }, {})
+  local value, err, index = c:raw(request(mount, action, id, options))
   if not value then return call.refused(options, explain(assert(err), mount), cli) end
   if options.json then call.print_answer(options, value, index) return 0 end
-  local kind, outcomes = type(id) == 'string' and 'flow' or 'task', OUTCOMES[action]
+  local kind, outcomes = options.timers and 'timer' or type(id) == 'string' and 'flow' or 'task', OUTCOMES[action]
   cli.say_verbatim(word and kind .. ' ' .. word or mount, ' ', value ~= wire.pack(false) and outcomes[1] or outcomes[kind] or outcomes[2])
   return 0
 end
@@ -198,7 +267,7 @@ end
 function tasks.run(options, words, cli)
   local mount, id, action = words[1], words[2], nil
   local selection = options.state and 'state' or options.name and 'name'
-  local is_bulk = selection and (options.retry or options.cancel) == 'all'
+  local is_bulk = (selection or options.timers) and (options.retry or options.cancel) == 'all'
   local of_list = not is_bulk and (selection or options.limit and 'limit')
   if words[3] or mount and not mount:find '^[%w_]+$' then cli.stop(2, 'tasks takes at most a mount and an ID, like: tidelock tasks shop 17') end
   for _, name in ipairs { 'retry', 'cancel', 'release' } do
@@ -209,6 +278,10 @@ function tasks.run(options, words, cli)
     action = options[name] and name or action
   end
   if id and (action or selection) then cli.stop(2, 'an ID after the mount shows it, and cannot be combined with --', action or selection) end
+  for _, name in ipairs { 'flows', 'state', 'force', 'release' } do
+    if options.timers and options[name] then cli.stop(2, '--timers cannot be combined with --', name) end
+  end
+  if options.timers and not mount then cli.stop(2, 'name the mount, like: tidelock tasks shop --timers') end
   if options.force and not options.cancel then cli.stop(2, '--force needs --cancel') end
   if not mount and (action or options.flows or of_list) then
     cli.stop(2, 'name the mount, like: tidelock tasks shop --', action == 'release' and action or action and action .. ' 17' or 'state failed')

@@ -84,6 +84,21 @@ function work.row(row)
   return join(parts, row, { 'attempts', 'key', 'flow', 'version', 'restarts', 'input', 'result' })
 end
 
+---@param mount string
+---@param kept integer
+---@param lost integer
+---@return string
+function work.timer_counts(mount, kept, lost)
+  return ('%-24s %.0f failed'):format(mount .. ' timers', kept) .. unusual({ lost = lost }, { 'lost' })
+end
+
+--- Describes a row of tidelock.failed_timers.
+---@param row table<string, any>
+---@return string
+function work.timer(row)
+  return join({ 'timer ' .. json(row.id), row.name, 'failed at ' .. date(row.since) }, row, { 'failures', 'args' })
+end
+
 --- Describes the answer of MOUNT.tasks.show.
 ---@param shown table<string, any>
 ---@return string[]

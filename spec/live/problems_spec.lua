@@ -45,7 +45,11 @@ describe('the problems of a node', function()
     assert.not_matches('| [wn]%l+ | .*| critical |', table.concat(real, '\n')) -- commands expect critical problems first
   end)
 
-  it('include a timer, until it succeeds', function() lasts_until('timer_failed', 'shop.billing FAILED', 'call shop.repair') end)
+  it('include a timer, until a retry succeeds', function()
+    p:wait('the timer fails', function() return count 'timer_failed' == 1 end)
+    p:says('call shop.repair', 0)
+    lasts_until('timer_failed', 'shop.billing FAILED', 'tasks shop --timers --retry all --yes')
+  end)
 
   it('include a flow, until it is cancelled', function()
     p:says('call shop.begin', 0)

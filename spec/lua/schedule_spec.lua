@@ -52,7 +52,7 @@ describe('a schedule', function()
     assert.equal(0, m:query('m.get', 'bad'))
   end)
 
-  it('is named by status while its last run failed: when, and why', function()
+  it('is named by status after a run failed: when, and why', function()
     local text = "{ tick = { every = 1000 }, cross = { every = '1s' } }"
     local heals = "function m.timers.cross(ctx) if ctx.db.rows:len() < 2 then error('too few') end end"
     local m = machine.new { m = module(1, text, heals), other = 'return { name = "other", version = 1, commands = { a = function() end } }' }
@@ -66,17 +66,7 @@ describe('a schedule', function()
     assert.truthy(failures[1].message:find('too few', 1, true))
     m:call('m.add', 'second')
     advance(m, 1000)
-    assert.same({}, m:info().failures)
-  end)
-
-  it('that fails is forgotten when its service gets other code, and no other is', function()
-    local fails = "{ cross = { every = '1s' } }"
-    local m = machine.new { m = module(1, fails), mm = (module(1, fails):gsub("name = 'm'", "name = 'mm'")) }
-    advance(m, 1000)
-    assert.equal(2, #m:info().failures)
-    deploy(m, module(2, fails))
-    assert.equal('the timer mm.cross', m:info().failures[1].what)
-    assert.equal(1, #m:info().failures)
+    assert.same(failures, m:info().failures)
   end)
 
   it('makes up for time that passed unseen with one call', function()

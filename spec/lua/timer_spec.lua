@@ -229,7 +229,16 @@ describe('a timer', function()
   end)
 end)
 
--- The model: waiting is a list in the order of (deadline, id).
+-- The model: waiting is a list in the order of (deadline, id), and failed is a set of ids.
+local function cancel(model, id)
+  for i, t in ipairs(model.waiting) do
+    if t.id == id then return table.remove(model.waiting, i) ~= nil end
+  end
+  local found = model.failed[id] or false
+  model.failed[id] = nil
+  return found
+end
+
 local function due(model)
   local last = model.id
   for _ = 1, 128 do
@@ -237,20 +246,12 @@ local function due(model)
     local t = model.waiting[1]
     if not t or t.at > model.now or t.id > last then return end
     table.remove(model.waiting, 1)
-    if t.timer ~= 'broken' then model.fired[#model.fired + 1] = { t.token, model.now } end
+    if t.timer == 'broken' then model.failed[t.id] = true else model.fired[#model.fired + 1] = { t.token, model.now } end
     if t.timer == 'chain' then
       model.id = model.id + 1
       table.insert(model.waiting, { at = model.now + t.more, id = model.id, timer = 'tick', token = t.token .. '+' })
     elseif t.timer == 'cancels' then
-      local found = false
-      for i, other in ipairs(model.waiting) do
-        if other.id == t.more then
-          table.remove(model.waiting, i)
-          found = true
-          break
-        end
-      end
-      model.fired[#model.fired][1] = { t.token, found }
+      model.fired[#model.fired][1] = { t.token, cancel(model, t.more) }
     end
   end
 end
@@ -261,7 +262,7 @@ describe('timers over random histories', function()
       for seed = 1, 20, seeds.step() do
         local random = core.random(seed)
         local m = machine.new { m = module }
-        local model = { now = m.now, id = 0, waiting = {}, fired = {} }
+        local model = { now = m.now, id = 0, waiting = {}, fired = {}, failed = {} }
         for at = 1, 150 do
           local roll = random(100)
           m.now = m.now + (random(3) == 1 and random(60) or 0)
@@ -275,15 +276,8 @@ describe('timers over random histories', function()
             local id = roll % 2 == 0 and m:call('m.after', ms, timer, token, more) or m:call('m.at', m.now + ms, timer, token, more)
             assert.equal(model.id, id)
           elseif roll <= 70 then
-            local id, found = random(model.id + 3), false
-            for i, t in ipairs(model.waiting) do
-              if t.id == id then
-                table.remove(model.waiting, i)
-                found = true
-                break
-              end
-            end
-            assert.equal(found, m:call('m.cancel', id))
+            local id = random(model.id + 3)
+            assert.equal(cancel(model, id), m:call('m.cancel', id))
           elseif roll <= 75 then m:call('m.refused', random(model.id + 3))
           else
             m:due()

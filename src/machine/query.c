@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "machine/apply/failed_timers.h"
 #include "machine/apply/import.h"
 #include "machine/apply/audit.h"
 #include "machine/apply/refused.h"
@@ -104,6 +105,8 @@ static enum vm_outcome read_state(struct machine *machine, enum state_read read,
         return deploy_describe_services(machine, &machine->result);
     case READ_rows:
         return vm_browse(machine->vm, args, now_ms, &machine->result);
+    case READ_failed_timers:
+        return failed_timers_list(machine, args, &machine->result);
     case READ_audit:
         audit_list(machine, &machine->result);
         break;

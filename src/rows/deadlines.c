@@ -88,7 +88,7 @@ uint64_t deadline_last_id(const struct tree *tree)
     return id;
 }
 
-static uint64_t next_id(struct tree *tree)
+uint64_t deadline_next_id(struct tree *tree)
 {
     STACK_BUFFER(key);
     uint64_t id = deadline_last_id(tree) + 1;
@@ -107,7 +107,7 @@ void deadline_set(struct tree *tree, const struct deadline *due, struct slice wh
 
 uint64_t deadline_arm(struct tree *tree, enum deadline_kind kind, uint64_t deadline_ms, struct slice what)
 {
-    struct deadline due = {.kind = kind, .deadline_ms = deadline_ms, .id = next_id(tree)};
+    struct deadline due = {.kind = kind, .deadline_ms = deadline_ms, .id = deadline_next_id(tree)};
     deadline_set(tree, &due, what);
     return due.id;
 }
@@ -234,7 +234,7 @@ uint64_t deadline_count_own_timers(const struct tree *tree)
 
 uint64_t deadline_arm_timer(struct tree *tree, uint64_t deadline_ms, struct slice what)
 {
-    const uint64_t id = next_id(tree);
+    const uint64_t id = deadline_next_id(tree);
     deadline_arm_timer_as(tree, id, deadline_ms, what);
     return id;
 }

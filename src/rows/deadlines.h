@@ -62,6 +62,9 @@ struct tree_cursor *deadline_cursor(struct tree *tree, enum deadline_kind kind, 
 /* Returns the last id that was given. The next id is greater. */
 uint64_t deadline_last_id(const struct tree *tree);
 
+/* Takes the next id. */
+uint64_t deadline_next_id(struct tree *tree);
+
 /* Calls `each` for everything of a kind, in order, with a copy of the row's value. `each` may drop the row it gets. */
 void deadline_each(struct tree *tree, enum deadline_kind kind,
                    void (*each)(void *context, const struct deadline *due, struct slice what), void *context);

@@ -193,6 +193,12 @@ void host_key_numbered(struct buffer *key, enum host_kind kind, struct slice fir
     key_append_number(key, (double)second);
 }
 
+void host_key_failed_timer(struct buffer *key, struct slice mount, uint64_t id)
+{
+    host_key(key, HOST_COUNTERS, slice_text("failed_timer"), mount);
+    key_append_number(key, (double)id);
+}
+
 uint64_t host_counter(const struct tree *tree, const char *name)
 {
     struct slice value;

@@ -56,6 +56,8 @@
     STATE(code, READ, NAMED_MOUNT, 1_MIB, 0, NO_ROUTE, "lists the deployed code, or returns one bundle or interface") \
     STATE(commands, READ, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "the interface of each service") \
     LEADER(deploy, DEPLOY, DEPLOYED_MOUNT, BUNDLE, 0, NO_ROUTE, "deploys a service, a snapshot format or a membership policy") \
+    LEADER(failed_timer_change, DEPLOY, NAMED_MOUNT, 1_MIB, 0, NO_ROUTE, "retries or cancels a failed timer or hook") \
+    STATE(failed_timers, DEPLOY, NAMED_MOUNT, 1_MIB, 0, NO_ROUTE, "lists the failed timers and hooks of a service") \
     LEADER(import, DEPLOY, NAMED_MOUNT, 1_MIB, 0, NO_ROUTE, "stores a batch of rows in a map, or calls a command with each") \
     LEADER(join, ADMIN, ALL_MOUNTS, 1_MIB, 0, NO_ROUTE, "adds the sending node to the cluster") \
     BOTH(limits, READ, NO_ARGUMENTS, 1_MIB, 0, NO_ROUTE, "lists the replicated limits, or sets one") \

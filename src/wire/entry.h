@@ -52,6 +52,8 @@ enum entry_kind {
     ENTRY_TIME = 16,  /* no payload: cluster time becomes this stamp, even if that is earlier. From runtime 3 on */
     ENTRY_IMPORT =
         17, /* list [target, calls, before, after, rows] [, ticket] (machine/apply/import.h). From runtime 3 on */
+    /* list [mount, "retry" or "cancel", id] (machine/apply/failed_timers.h). From runtime 5 on */
+    ENTRY_FAILED_TIMER = 18,
     ENTRY_KINDS
 };
 

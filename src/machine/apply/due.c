@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "machine/apply/failed_timers.h"
 #include "machine/apply/run_entry.h"
 #include "rows/host_rows.h"
 #include "machine/machine_private.h"
@@ -26,7 +27,8 @@ struct firing {
     struct slice key; /* of a row */
     struct slice value;
     const char *old_map; /* which `mount` had; NULL: the row's map is there */
-    char text[160];      /* name_timer's result, once it has run */
+    const struct failed_timer *retried;
+    char text[FAILED_TIMER_NAME_BYTES]; /* name_timer's result, once it has run */
 };
 
 static enum vm_outcome call_timer(struct vm *vm, const void *context, struct buffer *result)
@@ -48,6 +50,31 @@ static enum vm_outcome call_schedule(struct vm *vm, const void *context, struct 
 {
     const struct firing *firing = context;
     return vm_fire_schedule(vm, firing->mount, firing->name, firing->due_ms, result);
+}
+
+static enum vm_outcome call_again(struct vm *vm, const void *context, struct buffer *result)
+{
+    const struct firing *firing = context;
+    const struct failed_timer *timer = firing->retried;
+    struct pack_reader args = pack_reader_make(timer->args);
+    vm_allow_growth(vm, firing->freed);
+    if (timer->kind == DEADLINE_TIMER)
+        return vm_fire(vm, timer->mount, timer->name, timer->args, result);
+    if (timer->kind == DEADLINE_SCHEDULE) {
+        uint64_t due_ms = 0;
+        CHECK(pack_read_array(&args, &(uint32_t){0}) == STATUS_OK && pack_read_u64(&args, &due_ms) == STATUS_OK);
+        return vm_fire_schedule(vm, timer->mount, timer->name, due_ms, result);
+    }
+    if (!vm_has_hook(vm, timer->mount, timer->kind == DEADLINE_ROW ? HOOK_on_expire : HOOK_on_session_end))
+        return machine_refuse(result, ERROR_SCRIPT_ERROR, "the module has no such hook any more");
+    if (timer->kind == DEADLINE_SESSION)
+        return vm_call_hook(vm, timer->mount, HOOK_on_session_end, timer->args, result);
+    char map[HOST_TEXT_BYTES];
+    snprintf(map, sizeof map, "%.*s", (int)timer->name.size, (const char *)timer->name.data);
+    const struct slice key = pack_text_of(pack_own_next(&args));
+    const struct slice value = pack_text_of(pack_own_next(&args));
+    return vm_mount_of_row(vm, key).size > 0 ? vm_expire(vm, key, value, result)
+                                             : vm_expire_old(vm, timer->mount, map, key, value, result);
 }
 
 /* Names a timer for people. An internal one is named by the service's function that it runs. The last word begins with the mount. */
@@ -81,6 +108,40 @@ static enum vm_outcome run_timer(struct machine *machine, struct firing *firing,
     return outcome;
 }
 
+/* Runs a function of the service, and keeps `timer` if that fails or is skipped. */
+static enum vm_outcome run_or_keep(struct machine *machine, struct firing *firing, machine_part *call, bool skipped,
+                                   struct failed_timer timer)
+{
+    struct buffer error = {0};
+    const enum vm_outcome outcome = skipped ? VM_OK : run_timer(machine, firing, call, &error);
+    if (skipped)
+        machine_say_skipped(&error);
+    timer.error = buffer_slice(&error);
+    failed_timers_keep(machine, &timer);
+    buffer_close(&error);
+    return outcome;
+}
+
+/* The failed timer may have been cancelled since, or another retry may have succeeded. */
+static enum vm_outcome fire_retry(struct machine *machine, const struct deadline *due, struct firing *firing,
+                                  bool skipped)
+{
+    struct failed_timer timer = {.mount = firing->mount, .id = due->id};
+    struct buffer copy = {0};
+    const uint64_t footprint = tree_footprint(machine->tree);
+    if (!failed_timers_take(machine, &timer, &copy))
+        return VM_OK;
+    firing->freed += footprint - tree_footprint(machine->tree);
+    firing->retried = &timer;
+    firing->name = failed_timer_function(&timer);
+    firing->args = timer.kind == DEADLINE_TIMER ? timer.args : (struct slice){0};
+    failed_timer_name(&timer, firing->text, sizeof firing->text);
+    const enum vm_outcome outcome = run_or_keep(machine, firing, call_again, skipped, timer);
+    firing->retried = NULL;
+    buffer_close(&copy);
+    return outcome;
+}
+
 /* A failed internal timer is not dropped: the library gets its name, error and arguments, and keeps the work. */
 static enum vm_outcome fire_internal(struct machine *machine, struct firing *firing, bool skipped)
 {
@@ -89,7 +150,7 @@ static enum vm_outcome fire_internal(struct machine *machine, struct firing *fir
     struct slice code, message, data;
     enum vm_outcome outcome = skipped ? VM_OK : run_timer(machine, firing, call_timer, &error);
     if (skipped)
-        error_pack(&error, ERROR_SKIPPED, "an operator had this entry skipped");
+        machine_say_skipped(&error);
     if (error.size == 0)
         return outcome;
     CHECK(error_unpack(buffer_slice(&error), &code, &message, &data) == STATUS_OK);
@@ -158,9 +219,13 @@ static enum vm_outcome fire_timer(struct machine *machine, const struct deadline
     firing.freed = footprint - tree_footprint(machine->tree);
     if (firing.name.size > 6 && memcmp(firing.name.data, "_done.", 6) == 0)
         return fire_each(machine, due, &firing, skipped, spent);
+    if (slice_equal(firing.name, slice_text(FAILED_TIMER_RETRY)))
+        return fire_retry(machine, due, &firing, skipped);
     if (deadline_is_internal(what))
         return fire_internal(machine, &firing, skipped);
-    return skipped ? VM_OK : run_timer(machine, &firing, call_timer, NULL);
+    const struct failed_timer timer = {
+        .kind = due->kind, .id = due->id, .mount = firing.mount, .name = firing.name, .args = firing.args};
+    return run_or_keep(machine, &firing, call_timer, skipped, timer);
 }
 
 /* The next one is armed, whatever becomes of this one. */
@@ -170,7 +235,29 @@ static enum vm_outcome fire_schedule(struct machine *machine, const struct deadl
     struct schedule_run run;
     const bool runs = schedule_next(machine, due, what, &run);
     struct firing firing = {.mount = run.mount, .name = run.timer, .due_ms = run.due_ms};
-    return skipped || !runs ? VM_OK : run_timer(machine, &firing, call_schedule, NULL);
+    STACK_BUFFER(args);
+    pack_array(&args, 1);
+    pack_u64(&args, run.due_ms);
+    const struct failed_timer timer = {
+        .kind = due->kind, .id = due->id, .mount = run.mount, .name = run.timer, .args = buffer_slice(&args)};
+    return runs ? run_or_keep(machine, &firing, call_schedule, skipped, timer) : VM_OK;
+}
+
+static void keep_expired(struct machine *machine, struct slice owner, const struct firing *firing,
+                         struct slice error)
+{
+    const char *map = firing->old_map != NULL ? firing->old_map : vm_map_name_of_row(machine->vm, firing->key);
+    struct buffer args = {0};
+    if (map == NULL || map[0] == INTERNAL_MARK || !vm_has_hook(machine->vm, owner, HOOK_on_expire))
+        return;
+    pack_bin(&args, firing->key);
+    pack_bin(&args, firing->value);
+    failed_timers_keep(machine, &(struct failed_timer){.kind = DEADLINE_ROW,
+                                                       .mount = owner,
+                                                       .name = slice_text(map),
+                                                       .args = buffer_slice(&args),
+                                                       .error = error});
+    buffer_close(&args);
 }
 
 static enum vm_outcome expire_row(struct machine *machine, const struct deadline *due, struct slice what,
@@ -193,7 +280,13 @@ static enum vm_outcome expire_row(struct machine *machine, const struct deadline
         machine->part_runs(machine->part_context, owner, slice_text("on_expire"));
     char text[100];
     snprintf(text, sizeof text, "on_expire of %.*s", (int)owner.size, (const char *)owner.data);
-    enum vm_outcome outcome = skipped ? VM_OK : machine_run_part(machine, text, call_expire, &firing);
+    struct buffer error = {0};
+    enum vm_outcome outcome = skipped ? VM_OK : machine_try_part(machine, text, call_expire, &firing, &error);
+    if (skipped)
+        machine_say_skipped(&error);
+    if (error.size > 0)
+        keep_expired(machine, owner, &firing, buffer_slice(&error));
+    buffer_close(&error);
     buffer_close(&key);
     buffer_close(&value);
     return outcome;

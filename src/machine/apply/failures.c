@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "machine/apply/failed_timers.h"
 #include "rows/host_rows.h"
+#include "rows/roles.h"
 #include "state/key.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -89,14 +91,12 @@ void failures_end(struct machine *machine, const char *what)
         machine->info_version++;
 }
 
-static bool is_of(struct slice what, struct slice mount)
+static struct slice mount_of(struct slice what)
 {
     size_t at = what.size;
     while (at > 0 && what.data[at - 1] != ' ')
         at--;
-    const size_t size = what.size - at;
-    return size >= mount.size && memcmp(what.data + at, mount.data, mount.size) == 0 &&
-           (size == mount.size || what.data[at + mount.size] == '.');
+    return roles_mount_of(slice_make(what.data + at, what.size - at));
 }
 
 void failures_forget(struct machine *machine, struct slice mount)
@@ -108,7 +108,7 @@ void failures_forget(struct machine *machine, struct slice mount)
     struct tree_cursor *cursor = open_rows(machine);
     while (count <= FAILURES_MAX && tree_cursor_next(cursor, &key, &value)) {
         struct key_reader reader;
-        if (is_of(read_what(key, &reader), mount))
+        if (slice_equal(mount_of(read_what(key, &reader)), mount))
             buffer_append(&keys[count++], key.data, key.size);
         buffer_close(&reader.scratch);
     }
@@ -119,22 +119,62 @@ void failures_forget(struct machine *machine, struct slice mount)
     }
 }
 
+struct listing {
+    const struct machine *machine;
+    struct buffer items;
+    uint32_t count;
+};
+
+static void list_failure(struct listing *listing, struct slice what, struct failure failure)
+{
+    uint64_t kept = 0, lost = 0;
+    const bool keeps =
+        failed_timers_count(listing->machine, mount_of(what), &kept, &lost, &(struct failed_timer){0});
+    const struct pack_fields fields = pack_fields(&listing->items);
+    pack_put_u64(fields, "at", failure.at_ms);
+    pack_put_text(fields, "code", failure.code);
+    pack_put_u64(fields, "entry", failure.entry);
+    if (keeps) {
+        pack_put_u64(fields, "kept", kept);
+        pack_put_u64(fields, "lost", lost);
+    }
+    pack_put_text(fields, "message", failure.message);
+    if (keeps)
+        pack_put_text(fields, "mount", mount_of(what));
+    pack_put_text(fields, "what", what);
+    listing->count++;
+}
+
+/* Lists a mount's first failed timer, unless the list has that name already. So a later success or a deploy cannot hide it. */
+static void list_kept(void *context, const char *mount, const char *module, double version, struct hash128 hash)
+{
+    struct listing *listing = context;
+    struct failed_timer first;
+    char what[FAILED_TIMER_NAME_BYTES];
+    (void)module, (void)version, (void)hash;
+    if (!failed_timers_count(listing->machine, slice_text(mount), &(uint64_t){0}, &(uint64_t){0}, &first))
+        return;
+    failed_timer_name(&first, what, sizeof what);
+    const struct failure failure = {first.entry, first.at_ms, pack_field_text(first.error, "code"),
+                                    pack_field_text(first.error, "message")};
+    if (!host_get(listing->machine->tree, HOST_COUNTERS, slice_text(FAILURE), slice_text(what), &(struct slice){0}))
+        list_failure(listing, slice_text(what), failure);
+}
+
 void failures_pack(const struct machine *machine, struct buffer *out)
 {
+    struct listing listing = {.machine = machine};
     struct slice key;
     struct slice value;
-    pack_array(out, (uint32_t)row_count(machine->tree, HOST_COUNTERS, slice_text(FAILURE)));
     struct tree_cursor *cursor = open_rows(machine);
     while (tree_cursor_next(cursor, &key, &value)) {
         struct key_reader reader;
-        const struct failure failure = read_failure(value);
-        const struct pack_fields fields = pack_fields(out);
-        pack_put_u64(fields, "at", failure.at_ms);
-        pack_put_text(fields, "code", failure.code);
-        pack_put_u64(fields, "entry", failure.entry);
-        pack_put_text(fields, "message", failure.message);
-        pack_put_text(fields, "what", read_what(key, &reader));
+        list_failure(&listing, read_what(key, &reader), read_failure(value));
         buffer_close(&reader.scratch);
     }
     tree_cursor_close(cursor);
+    vm_mounts(machine->vm, list_kept, &listing);
+    pack_array(out, listing.count);
+    buffer_append(out, listing.items.data, listing.items.size);
+    buffer_close(&listing.items);
 }

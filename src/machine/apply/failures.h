@@ -20,7 +20,8 @@ void failures_end(struct machine *machine, const char *what);
 /* Forgets those of a mount, whose code has changed. */
 void failures_forget(struct machine *machine, struct slice mount);
 
-/* Appends a list of {at, code, entry, message, what}; `at` is cluster time in ms. */
+/* Appends a list of {at, code, entry, message, what}; `at` is cluster time in ms. A service with failed timers
+ * (machine/apply/failed_timers.h) has at least one item, and its items also have kept, lost and mount. */
 void failures_pack(const struct machine *machine, struct buffer *out);
 
 #endif

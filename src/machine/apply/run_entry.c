@@ -145,6 +145,11 @@ enum vm_outcome machine_call_all(struct machine *machine, struct slice list, str
 
 /* --- parts ------------------------------------------------------------------------------------------------------------ */
 
+void machine_say_skipped(struct buffer *error)
+{
+    error_pack(error, ERROR_SKIPPED, "an operator had this entry skipped");
+}
+
 static void tell_failure(struct machine *machine, const char *what, struct slice error)
 {
     struct slice code = {0}, message = {0}, data = {0};
@@ -160,11 +165,6 @@ static void tell_failure(struct machine *machine, const char *what, struct slice
         (const char *)message.data, log_is_on(LOG_DEBUG) ? traceback_find(machine->entry->index, message) : "");
 }
 
-enum vm_outcome machine_run_part(struct machine *machine, const char *what, machine_part *call, const void *context)
-{
-    return machine_try_part(machine, what, call, context, NULL);
-}
-
 enum vm_outcome machine_try_part(struct machine *machine, const char *what, machine_part *call, const void *context,
                                  struct buffer *error)
 {
@@ -173,7 +173,7 @@ enum vm_outcome machine_try_part(struct machine *machine, const char *what, mach
     if (skip_has_part(machine, machine->parts)) {
         LOG(LOG_WARN, "machine", "%s is skipped at entry %llu", what, (unsigned long long)machine->entry->index);
         if (error != NULL)
-            error_pack(error, ERROR_SKIPPED, "an operator had this entry skipped");
+            machine_say_skipped(error);
         return VM_OK;
     }
     const tree_mark from = tree_savepoint(machine->tree);

@@ -35,13 +35,12 @@ enum vm_outcome machine_refuse(struct buffer *result, enum error_code code, cons
 typedef enum vm_outcome machine_part(struct vm *vm, const void *context, struct buffer *result);
 
 /* Runs it as a part of the entry in progress, and logs and counts its failure; `what` names it. VM_OK, also when it
- * failed, or VM_PARK. */
-enum vm_outcome machine_run_part(struct machine *machine, const char *what, machine_part *call,
-                                 const void *context);
-
-/* Like machine_run_part. If the part fails or is skipped, appends the error to `error`. */
+ * failed, or VM_PARK. If the part fails or is skipped, appends the error to `error`, which may be NULL. */
 enum vm_outcome machine_try_part(struct machine *machine, const char *what, machine_part *call, const void *context,
                                  struct buffer *error);
+
+/* Appends the error of a part that does not run, because its entry is skipped. */
+void machine_say_skipped(struct buffer *error);
 
 /* Counts an answer, or what came of a part of an entry, in the hash that is in the digest. */
 static inline void machine_hash_answer(struct machine *machine, enum vm_outcome outcome, struct slice answer)

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
+#include "machine/apply/failed_timers.h"
 #include "machine/apply/defaults.h"
 #include "machine/apply/run_entry.h"
 #include "machine/code/deploy_private.h"
@@ -295,6 +296,7 @@ static void end_step(struct machine *machine, bool more, tree_mark mark)
     migration_del(machine, "facts");
     vm_set_busy(machine->vm, slice_text(migration->mount), false);
     schedule_follow(machine, slice_text(migration->mount));
+    failed_timers_deployed(machine, slice_text(migration->mount));
     *migration = (struct machine_migration){0};
     if (machine->limits.runtime >= 2)
         sweep_step(machine);

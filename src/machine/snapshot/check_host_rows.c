@@ -49,6 +49,7 @@ static const struct form forms[] = {
     {HOST_COUNTERS, "skipped", "tnn", "b"},
     {HOST_COUNTERS, "due", "t", "u"},
     {HOST_COUNTERS, "failed", "t", "u"},
+    {HOST_COUNTERS, "failed_timer", "ttn", "uUUuet*"}, /* is_failed_timer */
     {HOST_COUNTERS, "failure", "tt", "3UUe"},
     {HOST_COUNTERS, "grant", "t", "u"},
     {HOST_COUNTERS, "maps", "t", "u"},
@@ -242,6 +243,24 @@ static bool is_due(struct slice key, struct slice what)
            (value.data == NULL || service_row_is_sound(row, value));
 }
 
+/* Checks the arguments by their kind (machine/apply/failed_timers.h). */
+static bool is_failed_timer(struct slice value)
+{
+    struct pack_reader reader = pack_reader_make(value);
+    struct slice key;
+    struct slice row;
+    for (const char *form = "uUUuet"; *form != 0; form++)
+        if (!part_fits(&reader, *form))
+            return false;
+    const struct slice args = pack_rest(&reader);
+    if (value.data[0] == DEADLINE_ROW)
+        return take_row(args, &key, &row) && row_number(key) >= USER_MAPS_FIRST && row.data != NULL &&
+               service_row_is_sound(key, row);
+    if (value.data[0] == DEADLINE_SCHEDULE)
+        return value_fits(args, "1u");
+    return (value.data[0] == DEADLINE_TIMER || value.data[0] == DEADLINE_SESSION) && value_fits(args, "v");
+}
+
 /* Checks a line of the journal: it holds a row from before a migration, or says that there was none. A bundle that was
  * in force is put back, so its line has a value. */
 static bool is_journal(struct slice line)
@@ -271,6 +290,8 @@ bool host_row_is_sound(struct slice key, struct slice value)
             continue;
         good = key_fits(key, &forms[i], &same) && same && value_fits(value, forms[i].value);
         known = known || same;
+        if (good && kind == HOST_COUNTERS && strcmp(forms[i].first, "failed_timer") == 0)
+            return is_failed_timer(value);
     }
     if (kind == HOST_DUE)
         return good && is_due(key, value);

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "rows/deadlines.h"
+#include "rows/host_rows.h"
 #include "script/host/state_limit.h"
 #include "script/language/errors.h"
 #include "script/language/value.h"
@@ -125,7 +126,23 @@ int ctx_after(lua_State *L)
     return arm(L, "after", now_ms + ms);
 }
 
-/* ctx.cancel(id) -> true if it waited; nil: nothing did. A mount cancels its own alone. */
+uint64_t vm_failed_timers_cancelled(const struct vm *vm)
+{
+    return vm->failed_timers_cancelled;
+}
+
+/* Discards a failed timer, so that no retry runs what the service has cancelled. The row's first byte is its kind. */
+static bool cancel_failed(struct vm *vm, uint64_t id)
+{
+    struct slice row;
+    host_key_failed_timer(&vm->key, slice_text(vm->frame.mount->name), id);
+    const struct slice key = buffer_slice(&vm->key);
+    const bool found = tree_get(vm->tree, key, &row) && row.data[0] == DEADLINE_TIMER && tree_del(vm->tree, key);
+    vm->failed_timers_cancelled += found;
+    return found;
+}
+
+/* ctx.cancel(id) -> true if it waited or had failed; nil: nothing did. A mount cancels its own alone. */
 int ctx_cancel(lua_State *L)
 {
     struct vm *vm = vm_of(L);
@@ -149,6 +166,6 @@ int ctx_cancel(lua_State *L)
     }
     if (found)
         deadline_drop_timer(vm->tree, &due);
-    lua_pushboolean(L, found);
+    lua_pushboolean(L, found || cancel_failed(vm, (uint64_t)id));
     return 1;
 }

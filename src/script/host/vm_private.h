@@ -73,6 +73,7 @@ struct vm_mount {
     char module[64];
     double version;
     enum edition edition;
+    bool retries_on_deploy;
     struct hash128 hash;
     struct vm_ctx ctx[2];      /* of commands; of queries */
     uint64_t ctx_known_in;     /* the serial of the call in which ctx_life.c last had their history */
