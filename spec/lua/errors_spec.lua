@@ -155,7 +155,7 @@ describe('errors of ctx', function()
       ["ctx.after('1s', 'tick')"] = 'ctx.after: the time must be a whole number of milliseconds from 0, got string',
       ["ctx.after(-1, 'tick')"] = 'ctx.after: the time must be a whole number of milliseconds from 0, got -1',
       ["ctx.at(0/0, 'tick')"] = 'ctx.at: the time must be a whole number of milliseconds from 0, got nan',
-      ["ctx.after(2 * 4503599627370495, 'tick')"] = 'ctx.after: a delay of 9.007199254741e+15 ms is over 31 years; for a date, use ctx.at',
+      ["ctx.after(2 * 4503599627370495, 'tick')"] = 'ctx.after: there is no such time',
       ['ctx.after(1)'] = "ctx.after: the timer must be the name of a function in the module's timers, got no value",
       ["ctx.after(1, 'tack')"] = "ctx.after: there is no timer 'tack'; there are tick tock",
       ["ctx.after(1, 'tick', 1, f)"] = 'ctx.after: argument 2 of tick: value: a function is no value',

@@ -60,6 +60,8 @@ describe('edition 2', function()
     ['must end with ctx.all'] = { "rows:clear { 'an', ctx.user }", "rows:list { keys = { 'an' } }", "rows:one('made', { 'an' })" },
     ['{ prefix = text }'] = { "rows:pairs 'an'", "rows:clear ''", "rows:len 'an'", "rows:first 'an'" },
     ['returned nothing'] = { "rows:update({ 'an', 1 }, function() end)" },
+    ['use ctx.at'] = { "ctx.after(ctx.now, 'tick')" },
+    ['expires = time'] = { "rows:put(1, { org = '', n = 1 }, { ttl = 100 * 365 * 86400000 })" },
     ['name its zone'] = { 'os.time { year = 2026, month = 7, day = 1, utc_offset = 7200 }' },
   } do
     for _, code in ipairs(codes) do
@@ -92,19 +94,16 @@ describe('runtime 5', function()
     assert.equal(3, run(false, code:format "'poor'", 4))
   end)
 
-  it('refuses a date in seconds, and a date as a duration', function()
-    for code, pattern in pairs { ["ctx.at(os.time() + 60, 'tick')"] = 'multiply it by 1000', ["ctx.after(ctx.now, 'tick')"] = 'use ctx.at',
-      ["rows:put(1, { org = '', n = 1 }, { ttl = ctx.now })"] = 'expires = time' } do
-      assert.matches(pattern, refusal(false, code))
-      assert.is_nil(select(2, run(false, code, 4)))
-    end
-    assert.is_number(run(false, "ctx.at(0, 'tick') + ctx.at(ctx.now - 1, 'tick') + ctx.after(1e12, 'tick')"))
+  it('refuses a date in seconds', function()
+    assert.matches('multiply it by 1000', refusal(false, "ctx.at(os.time() + 60, 'tick')"))
+    assert.is_number(run(false, "ctx.at(os.time() + 60, 'tick')", 4))
+    assert.is_number(run(true, "ctx.at(0, 'tick') + ctx.at(ctx.now - 1, 'tick') + ctx.after(1e12, 'tick')"))
   end)
 
-  it('fails a flow that waits for a date', function()
+  it('fails a flow that waits for a date only in edition 2', function()
     for _, name in ipairs { 'nap', 'wait' } do
-      for runtime, state in pairs { [4] = 'open', [5] = 'failed' } do
-        local m = start(false, ("ctx.start('%s', 'f', ctx.now)"):format(name), runtime)
+      for edition, state in pairs { [false] = 'open', [true] = 'failed' } do
+        local m = start(edition, ("ctx.start('%s', 'f', ctx.now)"):format(name))
         m:cost 'm.run'
         m:due()
         assert.equal(state, m:query('m.flow').state)

@@ -36,9 +36,10 @@ static int refuse_name(lua_State *L, const char *function, const struct vm_mount
 /* 10^12 ms is 31 years, or a date in 2001. As seconds, 10^8 to 10^11 are the years 1973 to 5138. */
 static const double date_ms_min = 1e12, date_seconds_min = 1e8, date_seconds_max = 1e11;
 
+/* Only in edition 2: a correct program may write 100 years for "never", and an open flow replays the durations it has used. */
 bool vm_is_date(const struct vm *vm, double duration_ms)
 {
-    return duration_ms > date_ms_min && vm_has_rule(vm, RULE_PLAUSIBLE_TIMES);
+    return duration_ms > date_ms_min && vm_runs_edition_2(vm);
 }
 
 /* The number of milliseconds at 1. */
@@ -108,7 +109,8 @@ int ctx_at(lua_State *L)
 {
     double now_ms = (double)vm_of(L)->entry.now_ms;
     double ms = read_ms(L, "at", "the time");
-    if (ms >= date_seconds_min && ms < date_seconds_max && vm_is_date(vm_of(L), now_ms))
+    if (ms >= date_seconds_min && ms < date_seconds_max && now_ms > date_ms_min &&
+        vm_has_rule(vm_of(L), RULE_PLAUSIBLE_TIMES))
         return luaL_error(
             L, "ctx.at: the time is in milliseconds since 1970, and %s is in seconds; multiply it by 1000",
             lua_tostring(L, 1));
