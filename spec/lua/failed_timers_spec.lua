@@ -157,6 +157,18 @@ describe('a failed timer or hook', function()
     end)
   end
 
+  it('comes back if a migration cancels it and is then undone', function()
+    local m = machine.new { m = module(1) }
+    local id = m:call('m.arm', 1)
+    advance(m, 10)
+    local before = list(m)
+    deploy(m, module(2, ("function m.migrate(ctx) assert(ctx.cancel(%d)) return 'more' end"):format(id)))
+    assert.same({}, list(m).rows)
+    m = restored(m)
+    assert.is_true((m:entry(ENTRY_DEPLOY, machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm', abort = true })))
+    assert.same(before, list(m))
+  end)
+
   it('needs a boolean as retry_on_deploy', function()
     assert.matches('retry_on_deploy must be true or false', machine.refusal(module(1, "m.retry_on_deploy = 'no'")))
   end)

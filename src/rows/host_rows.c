@@ -199,6 +199,13 @@ void host_key_failed_timer(struct buffer *key, struct slice mount, uint64_t id)
     key_append_number(key, (double)id);
 }
 
+bool host_key_is_failed_timer(struct slice key)
+{
+    STACK_BUFFER(head);
+    host_key(&head, HOST_COUNTERS, slice_text("failed_timer"), (struct slice){0});
+    return key.size > head.size && slice_equal(slice_make(key.data, head.size), buffer_slice(&head));
+}
+
 uint64_t host_counter(const struct tree *tree, const char *name)
 {
     struct slice value;

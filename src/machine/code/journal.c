@@ -62,7 +62,7 @@ void journal_write(struct machine *machine, tree_mark mark)
         struct slice before;
         bool was = tree_change(machine->tree, at, &changed, &before);
         uint32_t kind = row_number(changed);
-        if (kind == HOST_COUNTERS || kind == HOST_MIGRATION)
+        if ((kind == HOST_COUNTERS && !host_key_is_failed_timer(changed)) || kind == HOST_MIGRATION)
             continue;
         buffer_clear(&line);
         pack_bin(&line, changed);

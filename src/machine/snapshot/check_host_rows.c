@@ -290,9 +290,9 @@ bool host_row_is_sound(struct slice key, struct slice value)
             continue;
         good = key_fits(key, &forms[i], &same) && same && value_fits(value, forms[i].value);
         known = known || same;
-        if (good && kind == HOST_COUNTERS && strcmp(forms[i].first, "failed_timer") == 0)
-            return is_failed_timer(value);
     }
+    if (host_key_is_failed_timer(key))
+        return good && is_failed_timer(value);
     if (kind == HOST_DUE)
         return good && is_due(key, value);
     if (kind == HOST_JOURNAL)
