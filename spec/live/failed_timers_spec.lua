@@ -39,6 +39,7 @@ describe('failed timers on three nodes', function()
     p:says('doctor', 1, 'the timer lots.close FAILED', '2 kept', 'tidelock tasks lots --timers')
     p:says('tasks lots --timers --retry ' .. ids[1], 0, 'runs again')
     for id = 1, 3 do p:stop(id, 'KILL') end
+    p:says('log cat ' .. p:path 'n1', 0, ('["lots","cancel",%s]'):format(ids[2]))
     start()
     shows('query lots.closed', '1 lots, 1 times')
 

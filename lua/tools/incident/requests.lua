@@ -52,6 +52,7 @@ function readers.session(payload)
 end
 
 function readers.limit(payload) return 'call', { name = 'tidelock.limits', packed = payload } end
+function readers.failed_timer(payload) return 'call', { name = 'tidelock.failed_timer_change', packed = payload } end
 function readers.deploy(payload) return deploy_of(select(2, wire.unpack_first(payload))) end
 
 -- The simulated cluster makes such entries by itself.
