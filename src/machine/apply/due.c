@@ -23,11 +23,10 @@ struct firing {
     struct slice name;
     struct slice args;
     uint64_t freed;   /* the footprint of its row: a timer can arm itself again in a full state */
-    uint64_t due_ms;  /* of a schedule */
     struct slice key; /* of a row */
     struct slice value;
-    const char *old_map; /* which `mount` had; NULL: the row's map is there */
-    const struct failed_timer *retried;
+    const char *old_map;                /* which `mount` had; NULL: the row's map is there */
+    const struct failed_timer *timer;   /* in run_or_keep */
     char text[FAILED_TIMER_NAME_BYTES]; /* name_timer's result, once it has run */
 };
 
@@ -46,16 +45,11 @@ static enum vm_outcome call_expire(struct vm *vm, const void *context, struct bu
     return vm_expire(vm, firing->key, firing->value, result);
 }
 
-static enum vm_outcome call_schedule(struct vm *vm, const void *context, struct buffer *result)
+/* Calls a timer or a schedule, or retries a hook. */
+static enum vm_outcome call_by_kind(struct vm *vm, const void *context, struct buffer *result)
 {
     const struct firing *firing = context;
-    return vm_fire_schedule(vm, firing->mount, firing->name, firing->due_ms, result);
-}
-
-static enum vm_outcome call_again(struct vm *vm, const void *context, struct buffer *result)
-{
-    const struct firing *firing = context;
-    const struct failed_timer *timer = firing->retried;
+    const struct failed_timer *timer = firing->timer;
     struct pack_reader args = pack_reader_make(timer->args);
     vm_allow_growth(vm, firing->freed);
     if (timer->kind == DEADLINE_TIMER)
@@ -109,11 +103,17 @@ static enum vm_outcome run_timer(struct machine *machine, struct firing *firing,
 }
 
 /* Runs a function of the service, and keeps `timer` if that fails or is skipped. */
-static enum vm_outcome run_or_keep(struct machine *machine, struct firing *firing, machine_part *call, bool skipped,
+static enum vm_outcome run_or_keep(struct machine *machine, struct firing firing, bool skipped,
                                    struct failed_timer timer)
 {
     struct buffer error = {0};
-    const enum vm_outcome outcome = skipped ? VM_OK : run_timer(machine, firing, call, &error);
+    firing.timer = &timer;
+    firing.mount = timer.mount;
+    firing.name = failed_timer_function(&timer);
+    firing.args = timer.kind == DEADLINE_TIMER ? timer.args : (struct slice){0};
+    if (timer.kind == DEADLINE_ROW || timer.kind == DEADLINE_SESSION)
+        failed_timer_name(&timer, firing.text, sizeof firing.text);
+    const enum vm_outcome outcome = skipped ? VM_OK : run_timer(machine, &firing, call_by_kind, &error);
     if (skipped)
         machine_say_skipped(&error);
     timer.error = buffer_slice(&error);
@@ -127,19 +127,11 @@ static enum vm_outcome fire_retry(struct machine *machine, const struct deadline
                                   bool skipped)
 {
     struct failed_timer timer = {.mount = firing->mount, .id = due->id};
-    struct buffer copy = {0};
     const uint64_t footprint = tree_footprint(machine->tree);
-    if (!failed_timers_take(machine, &timer, &copy))
+    if (!failed_timers_take(machine, &timer))
         return VM_OK;
     firing->freed += footprint - tree_footprint(machine->tree);
-    firing->retried = &timer;
-    firing->name = failed_timer_function(&timer);
-    firing->args = timer.kind == DEADLINE_TIMER ? timer.args : (struct slice){0};
-    failed_timer_name(&timer, firing->text, sizeof firing->text);
-    const enum vm_outcome outcome = run_or_keep(machine, firing, call_again, skipped, timer);
-    firing->retried = NULL;
-    buffer_close(&copy);
-    return outcome;
+    return run_or_keep(machine, *firing, skipped, timer);
 }
 
 /* A failed internal timer is not dropped: the library gets its name, error and arguments, and keeps the work. */
@@ -225,7 +217,7 @@ static enum vm_outcome fire_timer(struct machine *machine, const struct deadline
         return fire_internal(machine, &firing, skipped);
     const struct failed_timer timer = {
         .kind = due->kind, .id = due->id, .mount = firing.mount, .name = firing.name, .args = firing.args};
-    return run_or_keep(machine, &firing, call_timer, skipped, timer);
+    return run_or_keep(machine, firing, skipped, timer);
 }
 
 /* The next one is armed, whatever becomes of this one. */
@@ -234,13 +226,12 @@ static enum vm_outcome fire_schedule(struct machine *machine, const struct deadl
 {
     struct schedule_run run;
     const bool runs = schedule_next(machine, due, what, &run);
-    struct firing firing = {.mount = run.mount, .name = run.timer, .due_ms = run.due_ms};
     STACK_BUFFER(args);
     pack_array(&args, 1);
     pack_u64(&args, run.due_ms);
     const struct failed_timer timer = {
         .kind = due->kind, .id = due->id, .mount = run.mount, .name = run.timer, .args = buffer_slice(&args)};
-    return runs ? run_or_keep(machine, &firing, call_schedule, skipped, timer) : VM_OK;
+    return runs ? run_or_keep(machine, (struct firing){0}, skipped, timer) : VM_OK;
 }
 
 static void keep_expired(struct machine *machine, struct slice owner, const struct firing *firing,

@@ -145,15 +145,14 @@ void failed_timers_keep(struct machine *machine, const struct failed_timer *time
                                         .error = row.error});
 }
 
-bool failed_timers_take(struct machine *machine, struct failed_timer *timer, struct buffer *copy)
+bool failed_timers_take(struct machine *machine, struct failed_timer *timer)
 {
     struct buffer key = {0};
     struct slice value;
     host_key_failed_timer(&key, timer->mount, timer->id);
     const bool found = tree_remove(machine->tree, buffer_slice(&key), &value);
     if (found) {
-        buffer_append(copy, value.data, value.size);
-        read_value(buffer_slice(copy), timer);
+        read_value(value, timer);
         machine->info_version++;
     }
     buffer_close(&key);

@@ -46,8 +46,8 @@ static inline struct slice failed_timer_function(const struct failed_timer *time
 /* Keeps what has failed with timer->error in the entry in progress. Without an error, it does nothing. */
 void failed_timers_keep(struct machine *machine, const struct failed_timer *timer);
 
-/* Removes the row with timer->mount and timer->id, and fills in the other fields from a `copy` of it. False: there is none. */
-bool failed_timers_take(struct machine *machine, struct failed_timer *timer, struct buffer *copy);
+/* Removes the row with timer->mount and timer->id, and fills in the other fields, which last for the entry. False: there is none. */
+bool failed_timers_take(struct machine *machine, struct failed_timer *timer);
 
 /* Names it as machine/apply/failures.h does. */
 void failed_timer_name(const struct failed_timer *timer, char *text, size_t size);
