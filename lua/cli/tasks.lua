@@ -107,7 +107,7 @@ end
 ---@return tidelock.error
 local function explain(err, mount)
   if err.code == 'UNKNOWN_COMMAND' and not err.message:find('tidelock.failed_timer', 1, true) then
-    err.message = ('no service with tasks or flows runs as %s; tidelock tasks lists those that have them'):format(mount)
+    err.message = ('no service with tasks or flows runs as %s; for its failed timers add --timers, or see tidelock tasks'):format(mount)
   end
   return err
 end
