@@ -49,7 +49,7 @@ local function try(is, bundle, out)
   new[is.mount] = bundle
   local starts, why = clients.service(bundle)
   if not starts then
-    out.init = clients.service(is.bundle) and why:gsub('^init: ', '') or nil
+    out.init = clients.service(is.bundle) and tostring(why):gsub('^init: ', '') or nil
     return
   end
   for seed = 1, RUNS do
@@ -62,7 +62,7 @@ local function try(is, bundle, out)
       end
     end
     local errors = replay(is, new, run)
-    local anyway = next(errors) and replay(is, old, run)
+    local anyway = next(errors) and replay(is, old, run) or {}
     for place, message in pairs(errors) do out[place] = out[place] or not anyway[place] and message or nil end
   end
 end
@@ -79,10 +79,11 @@ function edition.notes(is)
   if not refusal and is.kind == 'machine' then pcall(machine.silently, try, is, bundle, errors) end
   for _, place in ipairs(sorted(errors)) do
     local file, line, text = errors[place]:match '^([^:\n]+):(%d+): (.*)$'
+    local finding = { key = place, file = file, line = math.floor(tonumber(line) or 0), text = 'with edition = 2: ' .. (text or '') }
     if not file then
       lines[#lines + 1] = escape.line(('%s: with edition = 2: %s'):format(is.main, errors[place]:gsub('^[^:]*%.lua: ', '')))
-    elseif not service.is_excused(is, { file = file, line = tonumber(line) }) then
-      lines[#lines + 1] = service.text { file = file, line = tonumber(line), text = 'with edition = 2: ' .. text }
+    elseif not service.is_excused(is, finding) then
+      lines[#lines + 1] = service.text(finding)
     end
   end
   return lines

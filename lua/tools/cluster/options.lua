@@ -3,6 +3,7 @@ local shared, setting = require 'tidelock.options', require 'tools.cluster.scrip
 
 local options = {}
 
+---@diagnostic disable-next-line: duplicate-set-field
 if setting.clock then shared.write = function(line) setting.say(line, true) end end
 
 -- By method, and by the position of the argument. `any` is for values that the method checks.

@@ -245,9 +245,15 @@ static void pack_row(const struct failed_timer *timer, size_t most, struct buffe
     pack_put_u64(fields, "since", timer->at_ms);
 }
 
+static enum vm_outcome refuse(struct buffer *result, enum error_code code, const char *text)
+{
+    error_pack(result, code, text);
+    return VM_REFUSED;
+}
+
 static enum vm_outcome refuse_id(struct buffer *result)
 {
-    return machine_refuse(result, ERROR_NOT_FOUND, "the service has no failed timer with this id");
+    return refuse(result, ERROR_NOT_FOUND, "the service has no failed timer with this id");
 }
 
 enum vm_outcome failed_timers_list(struct machine *machine, struct slice args, struct buffer *result)
@@ -259,7 +265,7 @@ enum vm_outcome failed_timers_list(struct machine *machine, struct slice args, s
     uint64_t id = 0, kept = 0, lost = 0;
     if (pack_read_array(&reader, &count) != STATUS_OK || count > 2 ||
         pack_read_text(&reader, &mount) != STATUS_OK || (count == 2 && pack_read_u64(&reader, &id) != STATUS_OK))
-        return machine_refuse(result, ERROR_BAD_ARGS, "tidelock.failed_timers takes a mount, and optionally an id");
+        return refuse(result, ERROR_BAD_ARGS, "tidelock.failed_timers takes a mount, and optionally an id");
     if (count == 2) {
         if (id == LOST_ID || !find(machine, mount, id, &timer))
             return refuse_id(result);
@@ -268,7 +274,7 @@ enum vm_outcome failed_timers_list(struct machine *machine, struct slice args, s
     }
     if (!failed_timers_count(machine, mount, &kept, &lost, &timer) &&
         !vm_describe(machine->vm, mount, &(const char *){0}, &(double){0}))
-        return machine_refuse(result, ERROR_NOT_FOUND, "there is no such mount");
+        return refuse(result, ERROR_NOT_FOUND, "there is no such mount");
     const struct pack_fields fields = pack_fields(result);
     pack_put_u64(fields, "lost", lost);
     pack_array(pack_put(fields, "rows"), (uint32_t)kept);
@@ -306,7 +312,7 @@ enum vm_outcome failed_timers_change(struct machine *machine, struct slice paylo
     uint64_t id = 0;
     char what[FAILED_TIMER_NAME_BYTES];
     if (!read_change(payload, &mount, &retries, &id))
-        return machine_refuse(result, ERROR_BAD_ARGS, change_usage);
+        return refuse(result, ERROR_BAD_ARGS, change_usage);
     if (!find(machine, mount, id, &timer) || (retries && id == LOST_ID))
         return refuse_id(result);
     if (retries) {

@@ -36,12 +36,6 @@ static int refuse_name(lua_State *L, const char *function, const struct vm_mount
 /* 10^12 ms is 31 years, or a date in 2001. As seconds, 10^8 to 10^11 are the years 1973 to 5138. */
 static const double date_ms_min = 1e12, date_seconds_min = 1e8, date_seconds_max = 1e11;
 
-/* Only in edition 2: a correct program may write 100 years for "never", and an open flow replays the durations it has used. */
-bool vm_is_date(const struct vm *vm, double duration_ms)
-{
-    return duration_ms > date_ms_min && vm_runs_edition_2(vm);
-}
-
 /* The number of milliseconds at 1. */
 static double read_ms(lua_State *L, const char *function, const char *what)
 {

@@ -127,6 +127,24 @@ bool map_choose(lua_State *L, const struct use *use, const struct vm_index *inde
     return index != NULL && (index->ref != LUA_NOREF || count < (int)index->declared.each);
 }
 
+void map_prefix(lua_State *L, const struct use *use, int at, struct buffer *lo, struct buffer *hi)
+{
+    if (lua_istable(L, at) && vm_has_rule(use->vm, RULE_SELECTORS)) {
+        (void)map_choose(L, use, NULL, at, lo, hi);
+        return;
+    }
+    map_check_selector(L, use, NULL, at, true);
+    begin(use, NULL, lo);
+    if (!map_is_open(L, at))
+        (void)map_append_key(L, use, "the prefix", at, lo, lua_istable(L, at) ? END_CLOSED : END_OPEN_TEXT);
+    buffer_clear(hi);
+    buffer_append(hi, lo->data, lo->size);
+    if (lua_istable(L, at) && runtime_version(L) >= 2)
+        key_after_elements(hi);
+    else
+        key_after_prefix(hi); /* in 0.1.0 { 'z' } chose { 'z\0' }, too */
+}
+
 /* --- methods ---------------------------------------------------------------------------------------------------------- */
 
 int map_by(lua_State *L)

@@ -192,7 +192,7 @@ static void check_update(lua_State *L, const struct use *use, bool exists)
         return;
     lua_settop(L, 5);
     if (lua_isnil(L, 4) && vm_has_rule(use->vm, RULE_UPDATE_REFUSES))
-        vm_raise_refusal(L);
+        origin_raise_refusal(L);
     if (map_is_strict(use))
         map_refuse(L, use, "the function returned false and a reason; to refuse, return nil and the reason");
 }

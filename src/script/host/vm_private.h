@@ -116,11 +116,12 @@ static inline bool vm_runs_edition_2(const struct vm *vm)
     return vm->frame.mount != NULL && vm->frame.mount->edition >= EDITION_2;
 }
 
-/* vm.c: raises the reason at the top, which a function has returned after nil. */
-void vm_raise_refusal(lua_State *L);
-
-/* ctx_timer.c: whether a duration is so long that it must be a date, and the rules refuse that. */
-bool vm_is_date(const struct vm *vm, double duration_ms);
+/* Whether a duration is so long that it must be a date. Only edition 2 refuses that: a correct program may write 100 years for
+ * "never", and an open flow replays the durations that it has used. */
+static inline bool vm_is_date(const struct vm *vm, double duration_ms)
+{
+    return duration_ms > 1e12 && vm_runs_edition_2(vm);
+}
 
 /* --- mounted.c: mounts ------------------------------------------------------------------------------------------------------ */
 

@@ -17,6 +17,18 @@ int origin_raise(lua_State *L, enum error_origin origin)
     return lua_error(L);
 }
 
+__attribute__((cold)) void origin_raise_refusal(lua_State *L)
+{
+    if (lua_isstring(L, -1)) {
+        lua_createtable(L, 0, 2);
+        lua_pushvalue(L, -2);
+        lua_setfield(L, -2, "message");
+        lua_pushliteral(L, "FAILED");
+        lua_setfield(L, -2, "code");
+    }
+    origin_raise(L, ORIGIN_SERVICE);
+}
+
 void origin_note(lua_State *L)
 {
     struct error_origins *origins = &vm_of(L)->origins;
