@@ -4,10 +4,9 @@
 #include <tidelock.h>
 
 static const struct tidelock_service counter = {
-    .source =
-        "return { name = 'counter', version = 1, edition = 2, state = { count = 'map' }, commands = {\n"
-        "  add = { args = 'name n:int', run = function(ctx, name, n) return ctx.db.count:add(name, n) end },\n"
-        "} }"};
+    .source = "return { name = 'counter', version = 1, edition = 2, state = { count = 'map' }, commands = {\n"
+              "  add = { args = 'name n:int', run = function(ctx, name, n) return ctx.db.count:add(name, n) end },\n"
+              "} }"};
 
 static void on_answer(void *node, const struct tidelock_answer *answer)
 {
@@ -17,8 +16,7 @@ static void on_answer(void *node, const struct tidelock_answer *answer)
 
 int main(void)
 {
-    struct tidelock_options options = {
-        .size = sizeof options, .data = "data", .services = &counter, .services_count = 1};
+    struct tidelock_options options = {.size = sizeof options, .data = "data", .services = &counter, .services_count = 1};
     struct tidelock_error error;
     struct tidelock *node = tidelock_open(&options, &error);
     if (node == NULL) {
