@@ -3,6 +3,8 @@
 -- A slip is a warning, because a program that has one may work otherwise. The client for plain Lua has this file too.
 local options = {}
 
+if jit then jit.off(true, true) end -- a compiled loop over pairs() can miss keys: LuaJIT's issues 827 and 1510
+
 --- The options of the client and the test host, by function. A kind is a type of Lua, or one of KINDS.
 ---@type table<string, string>
 options.OF = {
