@@ -39,11 +39,13 @@ end
 ---@field run fun(port: integer, c: tidelock.client)
 
 ---@type bench.case[]
+local KV = 'spec/fixtures/0.4.0/examples/kv.lua' -- the baseline cannot load today's example
+
 local CASES = {
-  { name = 'write', service = 'examples/kv.lua', run = load '-p rpc' },
-  { name = 'read', service = 'examples/kv.lua', fill = load '-p rpc', run = load '-p rpc -a kv.get -v 0' },
+  { name = 'write', service = KV, run = load '-p rpc' },
+  { name = 'read', service = KV, fill = load '-p rpc', run = load '-p rpc -a kv.get -v 0' },
   { name = 'write with a schema and two indexes', service = 'spec/bench/instructions_service.lua', run = load '-p rpc -a items.put' },
-  { name = 'write in a session over WebSocket', service = 'examples/kv.lua', run = load '-p websocket -S' },
+  { name = 'write in a session over WebSocket', service = KV, run = load '-p websocket -S' },
   { name = 'task', service = 'spec/bench/tasks_service.lua', run = tasks },
 }
 
@@ -76,7 +78,7 @@ end
 local function count(nodes, case)
   local clients, pids = {}, {}
   for id, node in ipairs(nodes) do
-    clients[id], pids[id] = assert(client.new('127.0.0.1:' .. node.port, { timeout = TIMEOUT_MS, read = 'stale' })), node.pid
+    clients[id], pids[id] = assert(client.new('127.0.0.1:' .. node.port, { timeout = TIMEOUT_MS })), node.pid
   end
   local function status(id) return clients[id]:status() or {} end
   -- These requests are counted too. A status takes a million instructions, so this asks for something cheap.
