@@ -4,7 +4,8 @@
 # the nodes, and the client shows a token.
 . "$(dirname "$0")/lib.sh"
 TIDELOCK=$PROGRAM; TB=${TB:-17400}; HB=100; EL=1000; declare -A NODE
-MACHINE=$HERE/../../../examples/kv.lua; [ "${PARTS:-serve}" = around ] && MACHINE=$HERE/tally.lua
+# A released baseline cannot load the present example, and both builds must run the same service.
+MACHINE=$HERE/../../fixtures/0.4.0/examples/kv.lua; [ "${PARTS:-serve}" = around ] && MACHINE=$HERE/tally.lua
 port() { echo $((TB + $1)); }
 if [ "${PEER:-}" = baseline ]; then machines 2; else machines 1; fi
 at() { echo "$(host "$1"):$((TB + $1))"; }
