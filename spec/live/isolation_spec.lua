@@ -32,6 +32,18 @@ describe('a cluster with a key', function()
     passes 'reach_after_restart'
   end)
 
+  it('shows a large variable only to those who may read its service', function()
+    local diary = p:write('diary.lua', "return { name = 'diary', version = 1, vars = { text = ('x'):rep(70000) }, apply = function() end }")
+    p:says('deploy ' .. diary .. key, 0)
+    local function status_for(mount)
+      local secret = p:says(('token add %s --role %s=read%s'):format(mount, mount, key), 0):match '(%S+)\n$'
+      return p:says(('query tidelock.status --tls-ca %s --token-file %s'):format(p:path 'crt', p:write(mount, secret)), 0)
+    end
+    p:wait('the node has measured it', function() return p:says('status --json' .. key, 0):find '"code":"variable_large"' end)
+    assert.matches('the variable text of diary', status_for 'diary')
+    assert.not_matches('diary', status_for 'kv')
+  end)
+
   it('tells a deployer with limited roles which services the new code can call', function()
     local function as(name, roles)
       local secret = p:says(('token add %s %s%s'):format(name, roles, key), 0):match '(%S+)\n$' -- after a note that desk does not run yet

@@ -1,6 +1,6 @@
-/* machine/catalog.c - see machine/catalog.h. Packed: the number of bundles that came at formation, a list of name,
- * kind, places of maps, optional arguments, allow, role, name, ... with "mount.*" for one that dispatches itself, and a
- * list of refused mounts: mount, why, mount, why, ... */
+/* machine/catalog.c - see machine/catalog.h. Packed: the number of bundles that came at formation, 1 if any mount has
+ * variables, a list of name, kind, places of maps, optional arguments, allow, role, name, ... with "mount.*" for one that
+ * dispatches itself, and a list of refused mounts: mount, why, mount, why, ... */
 #include "machine/catalog.h"
 
 #include <stdio.h>
@@ -29,6 +29,7 @@ struct catalog {
     size_t capacity;
     size_t mounts;
     bool has_work;
+    bool has_variables;
     bool has_rule[ALLOW_NOBODY + 1];
 };
 
@@ -46,12 +47,14 @@ struct catalog *catalog_new(struct slice packed)
     buffer_append(&catalog->bytes, packed.data, packed.size);
     struct pack_reader reader = pack_reader_make(buffer_slice(&catalog->bytes));
     uint32_t count = 0;
-    uint64_t mounts = 0;
+    uint64_t mounts = 0, has_variables = 0;
     if (packed.size > 0) {
         CHECK(pack_read_u64(&reader, &mounts) == STATUS_OK);
+        CHECK(pack_read_u64(&reader, &has_variables) == STATUS_OK);
         CHECK(pack_read_array(&reader, &count) == STATUS_OK);
     }
     catalog->mounts = (size_t)mounts;
+    catalog->has_variables = has_variables != 0;
     catalog->capacity = 16;
     while (catalog->capacity < 2 * (size_t)count)
         catalog->capacity *= 2;
@@ -180,4 +183,9 @@ size_t catalog_mounts(const struct catalog *catalog)
 bool catalog_has_work(const struct catalog *catalog)
 {
     return catalog->has_work;
+}
+
+bool catalog_has_variables(const struct catalog *catalog)
+{
+    return catalog->has_variables;
 }

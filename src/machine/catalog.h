@@ -53,4 +53,7 @@ size_t catalog_mounts(const struct catalog *catalog);
 /* Whether any service declares tasks or flows. */
 bool catalog_has_work(const struct catalog *catalog);
 
+/* Whether any service declares variables. */
+bool catalog_has_variables(const struct catalog *catalog);
+
 #endif

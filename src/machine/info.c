@@ -109,6 +109,7 @@ void machine_catalog(const struct machine *machine, struct buffer *out)
     struct listing listing = {.vm = machine->vm};
     vm_names(machine->vm, list_name, &listing);
     pack_u64(out, host_counter(machine->tree, "bundles"));
+    pack_u64(out, vm_has_variables(machine->vm));
     pack_array(out, listing.count);
     buffer_append(out, listing.items.data, listing.items.size);
     pack_array(out, machine->refused_count * 2);

@@ -64,3 +64,8 @@ void machine_pack_work(struct machine *machine, struct buffer *out)
     buffer_close(&pairs);
     buffer_close(&listing.names);
 }
+
+void machine_pack_large_variables(const struct machine *machine, struct buffer *out)
+{
+    vm_pack_large_variables(machine->vm, machine->limits.row_bytes, out);
+}

@@ -1,4 +1,4 @@
-/* machine/work_counts.h - what status, metrics and a restore need to know about tasks and flows. */
+/* machine/work_counts.h - what status, metrics and a restore need to know about tasks, flows and large variables. */
 #ifndef MACHINE_WORK_COUNTS_H
 #define MACHINE_WORK_COUNTS_H
 
@@ -14,5 +14,8 @@ bool machine_hold_work(struct machine *machine);
 /* Appends a map from each mount with tasks or flows to its answer to MOUNT.tasks.counts. A mount that refuses the query, as it does during a migration,
  * is left out. */
 void machine_pack_work(struct machine *machine, struct buffer *out);
+
+/* Appends the map of vm_pack_large_variables. */
+void machine_pack_large_variables(const struct machine *machine, struct buffer *out);
 
 #endif

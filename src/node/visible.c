@@ -71,9 +71,9 @@ static void filter_service(struct slice roles, struct slice service, struct buff
     }
 }
 
-static void filter_work(struct slice roles, struct slice work, struct buffer *out)
+static void filter_mounts(struct slice roles, struct slice by_mount, struct buffer *out)
 {
-    filter_items(roles, work, true, out);
+    filter_items(roles, by_mount, true, out);
 }
 
 static void filter_field(struct slice roles, struct buffer *status, const char *name,
@@ -94,7 +94,8 @@ void visible_filter_status(struct slice roles, struct buffer *status)
     if (roles.size == 0)
         return;
     filter_field(roles, status, "service", filter_service);
-    filter_field(roles, status, "work", filter_work);
+    filter_field(roles, status, "work", filter_mounts);
+    filter_field(roles, status, "large_variables", filter_mounts);
 }
 
 /* Returns the value of the label that `start` begins; a NULL slice if the line has none. */
