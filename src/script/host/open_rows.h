@@ -43,6 +43,9 @@ void open_rows_finish(lua_State *L, const struct vm_mount *mount);
 /* Whether this call has opened a row of the mount. */
 bool open_rows_are_of(const struct vm *vm, const struct vm_mount *mount);
 
+/* Pushes a table whose keys are the tables of all open rows [-0, +1]. */
+void open_rows_push_tables(lua_State *L);
+
 struct open_mark {
     uint32_t epoch;
     uint32_t changes;

@@ -589,7 +589,20 @@ void sandbox_open(lua_State *L)
     add_libraries(L, names);
     lua_pushvalue(L, names);
     lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.names");
+    sandbox_set_rules(L);
     sandbox_freeze(L);
+}
+
+/* LuaJIT's `type` returns one of its upvalues. Replacing that one costs a call nothing, unlike a function of our own. */
+void sandbox_set_rules(lua_State *L)
+{
+    enum { OF_LIGHT_USERDATA = 4, OF_TABLE = STACK_TABLE + 1, OF_USERDATA = STACK_USERDATA + 1 };
+    lua_getfield(L, LUA_REGISTRYINDEX, "tidelock.names");
+    lua_getfield(L, -1, "type");
+    CHECK(lua_getupvalue(L, -1, vm_has_rule(vm_of(L), RULE_MAPS_ARE_TABLES) ? OF_TABLE : OF_LIGHT_USERDATA) !=
+          NULL);
+    CHECK(lua_setupvalue(L, -2, OF_USERDATA) != NULL);
+    lua_pop(L, 2);
 }
 
 void sandbox_add(lua_State *L, const char *name)

@@ -19,6 +19,10 @@ struct lua_State;
  * here. */
 void sandbox_open(struct lua_State *L);
 
+/* Makes `type` follow the vm's load_rules. Under RULE_MAPS_ARE_TABLES it answers 'table' for a full userdata, and the only ones that
+ * a service can get are ctx.state and maps. A library then walks a map or raises, and does not take it for a simple value [-0, +0]. */
+void sandbox_set_rules(struct lua_State *L);
+
 /* Pushes what tostring gives for the value at `at`, which never contains an address [-0, +1]. */
 void sandbox_push_text(struct lua_State *L, int at);
 

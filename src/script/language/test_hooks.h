@@ -27,10 +27,17 @@ struct test_hooks {
     /* A row's value, at the top, goes to the service: it may become another table that is equal [-1, +1]. */
     void (*give_copy)(struct lua_State *L, struct slice key, const char *map);
 
+    /* The table at `at` is the copy of a row that this step of a flow has returned. */
+    void (*note_carried)(struct lua_State *L, int at, const char *step);
+
+    /* A step or a flow has ended, so a change to such a copy can no longer be used. */
+    void (*report_carried)(struct lua_State *L);
+
     /* A row is written or removed. */
     void (*note_write)(struct vm *vm, struct slice key);
 
-    /* The value at `at` goes into a row, an event, a timer, an answer, or the arguments of another call. */
+    /* The value at `at` goes into a row, an event, a timer, an answer, or the arguments of another call. For the
+     * function of a step, that may be true of its upvalues. */
     void (*note_use)(struct lua_State *L, int at);
 
     /* The function at `function` was given the row's copy by `update`, and gave nothing back, not even nil: the row is

@@ -9,6 +9,7 @@
 local host, module, work = ...
 local at, now, fail, pack, unpack = host.at, host.now, host.fail, host.pack, host.unpack
 local COST, check_string, task_life, counters, steps = work.COST, work.check_string, work.tasks, work.counters, work.steps
+local carried = work.carried
 
 local OPEN_MAX, STEPS_MAX, SIGNALS_MAX = 1000000, 1000, 100
 local ID_BYTES, NAME_BYTES, SMALL_BYTES = 200, 100, 256
@@ -93,9 +94,9 @@ local function stop_waiting(row)
   row.timer, row.due, row.awaits = nil, nil, nil
 end
 
-local function replay(id, row, run_step)
+local function replay(id, row, run_step, watch)
   local flow = declared[row.name]
-  return work.replay(id, row, row.cancelled and (flow.cancel or function() end) or flow.run, run_step)
+  return work.replay(id, row, row.cancelled and (flow.cancel or function() end) or flow.run, run_step, watch)
 end
 
 ---Appends a step without an outcome, and returns its row.
@@ -188,13 +189,21 @@ end
 
 local function is_uncertain(row) return row.restored ~= host.restored() end
 
+local function take_results(rows, result, err) return raise_returned(result, err), rows end
+
 ---Runs a step's function, and returns what it has saved. `ms`: as for `store`.
-local function run_step(ctx, id, row, name, f, ms)
+local function run_step(ctx, id, row, name, f, ms, watch)
   local saved = add_step(id, row, 'step', name)
   store(id, row, ms) -- first, because `f` may read or signal its own flow
   local key = ('%s %d %s'):format(row.key, row.steps, row.step)
-  local ok, value = pcall(function() return raise_returned(host.call(key, is_uncertain(row), f, ctx)) end)
+  if watch then host.note_use(watch.tables) end -- earlier changes are not this step's
+  local ok, value, rows = pcall(function() return take_results(host.call_step(key, is_uncertain(row), f, ctx)) end)
   if ok then saved.result = pack(value, 'the result of the step ' .. row.step) else saved.error, saved.public = pack_refusal(value) end
+  if ok and watch then
+    carried.check(watch, rows)
+    host.report_carried()
+    saved.marks = carried.mark(watch, value, rows)
+  end
   steps:put({ id, row.steps }, saved)
   return saved
 end
@@ -202,7 +211,7 @@ end
 -- These begin the step at which a replay has stopped.
 local begin = {}
 
-function begin.step(ctx, id, row, step) run_step(ctx, id, row, step.name, step.argument, 0) end
+function begin.step(ctx, id, row, step, watch) run_step(ctx, id, row, step.name, step.argument, 0, watch) end
 
 function begin.task(_, id, row, step)
   row.tasks = {}
@@ -269,25 +278,28 @@ end
 
 local function advance(ctx, id)
   local row = assert(find(id))
-  local before = row.steps
+  local before, watch = row.steps, carried.new()
   local most = before >= LONG_FROM and not row.careful and before + STEPS_AT_ONCE or 0
   row.timer, row.due, row.awaits = nil, nil, nil
   if row.traceparent then host.continue_trace(row.traceparent) end
   local step, ok, result, err = replay(id, row, function(name, f)
     local copy = row.steps < most and host.enter_step(f)
     if not copy then return nil end
-    local ran, saved = pcall(run_step, ctx, id, row, name, f, false)
+    local ran, saved = pcall(run_step, ctx, id, row, name, f, false, watch)
     local may_go_on = host.leave_step(copy)
+    if watch then host.note_use(watch.tables) end -- undoing the step's assignments is no change
     if not ran then error(saved, 0) end
     return may_go_on and saved
-  end)
+  end, watch)
+  if watch then carried.check(watch) end
   if step and step.kind ~= 'step' then row.careful = nil end
   if not step then
     conclude(id, row, ok, result, err)
+    if ok then host.report_carried() end
   elseif step.kind == 'step' and row.steps > before then
     store(id, row, 0) -- the replay has stopped at a step that has just run, or that needs an advance of its own
   else
-    begin[step.kind](ctx, id, row, step)
+    begin[step.kind](ctx, id, row, step, watch)
   end
   host.fit()
 end

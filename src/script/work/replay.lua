@@ -1,13 +1,14 @@
 -- The replay of a flow's function, and the object `flow` that it receives. common.lua has the rules for this code.
 local host, _, work = ...
 local fail, unpack, operation = host.fail, host.unpack, host.operation
-local COST = work.COST
+local COST, carried = work.COST, work.carried
 
 local NAME_BYTES, SIGNALS_MAX, TASKS_MAX = 100, 16, 100
 
 -- { state, id } -> a flow; flows.lua lists the fields.
 work.flows_map = host.map('flows')
--- { id, 0 } -> the packed input. { id, position } -> { kind, name, at[, signal][, public][, result][, error] }; the last two are packed.
+-- { id, 0 } -> the packed input. { id, position } -> { kind, name, at[, signal][, public][, result][, error][, marks] }. `result` and
+-- `error` are packed, and carried.lua explains `marks`.
 local steps = host.map('steps')
 work.steps = steps
 
@@ -85,7 +86,8 @@ end
 ---@param id string
 ---@param row table
 ---@param reach fun(kind: string, name: string, argument: any, more: any): table?, integer? nil: the replay is suspended, so return at once
-local function make_handle(id, row, reach)
+---@param watch? carried
+local function make_handle(id, row, reach, watch)
   local function task_outcome(name, saved, position)
     if not saved then return nil end
     if saved.error then return nil, work.error_of(saved), work.task_key(row, position, name) end
@@ -98,7 +100,7 @@ local function make_handle(id, row, reach)
     local saved = reach('step', name, f)
     if not saved then return nil end
     if saved.error then error(work.error_of(saved)) end
-    return (work.unpack(saved.result))
+    return (carried.unpack(watch, saved))
   end
   function methods.task(name, input)
     check_name(name, 'flow.task: the name')
@@ -137,13 +139,13 @@ local function make_handle(id, row, reach)
 end
 
 ---Returns what a function `cancel` gets: the steps and tasks that ran before it.
-local function list_finished(id, count)
+local function list_finished(id, count, watch)
   local list = {}
   host.charge(COST.call * count)
   for position = 1, count do
     local saved = steps:get({ id, position })
     if saved.kind == 'step' or saved.kind == 'task' then
-      list[#list + 1] = { kind = saved.kind, name = saved.name, result = work.unpack(saved.result), error = work.error_of(saved) }
+      list[#list + 1] = { kind = saved.kind, name = saved.name, result = carried.unpack(watch, saved), error = work.error_of(saved) }
     end
   end
   return list
@@ -155,14 +157,16 @@ end
 ---@param f function the flow's `run`, or its `cancel`
 ---@param run_step? fun(name: string, f: function): table|false|nil may run a new step, and return what it has saved if the replay is to go on.
 ---Without it, the replay stops at the last saved step
+---@param watch? carried
 ---@return table? step at which it has stopped, { kind, name, argument, more }
 ---@return boolean? ok if there is no new step: whether the function returned
 ---@return any result its first result, or its error
 ---@return any err its second result
-function work.replay(id, row, f, run_step)
+function work.replay(id, row, f, run_step, watch)
   local position, stop, mismatch, failure, is_inside = row.cancelled or 0, nil, nil, nil, false
   local function reach(kind, name, argument, more)
     if is_inside then fail('SCRIPT_ERROR', ('flow.%s cannot be called inside a step'):format(kind)) end
+    if watch and watch.tables[1] then host.note_use(argument) end -- the step may store what the flow's function has changed
     position = position + 1
     local saved = position <= row.steps and steps:get({ id, position }) ---@type table|false|nil
     if not saved and kind == 'step' and run_step then
@@ -178,10 +182,10 @@ function work.replay(id, row, f, run_step)
     return saved, position
   end
   host.for_user(row.for_user)
-  local flow, input = make_handle(id, row, reach), unpack(steps:get({ id, 0 }))
+  local flow, input = make_handle(id, row, reach, watch), unpack(steps:get({ id, 0 }))
   local ok, result, err
   if row.cancelled then
-    ok, result, err = host.replay(f, flow, input, list_finished(id, row.cancelled))
+    ok, result, err = host.replay(f, flow, input, list_finished(id, row.cancelled, watch))
   else
     ok, result, err = host.replay(f, flow, input)
   end

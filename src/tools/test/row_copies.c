@@ -44,6 +44,7 @@ struct copy {
     uint64_t change;           /* change_of, at the last look */
     uint64_t changed_at;       /* row_copies.clock */
     bool written;
+    bool carried; /* a step of a flow has returned it: `map` names that step, and there is no key */
 };
 
 struct row_copies {
@@ -62,7 +63,7 @@ struct row_copies {
     unsigned line_number;   /* in the function that the registry has by the address of this struct */
     char remark[512];
     bool told;     /* the remark was asked for */
-    bool remarked; /* it is of an earlier call of this entry */
+    bool remarked; /* it stands even if this call is refused */
 };
 
 void row_copies_open(struct vm *vm)
@@ -168,14 +169,14 @@ static void add_parts(lua_State *L, struct row_copies *row_copies, int tables, i
             add_parts(L, row_copies, tables, depth + 1);
 }
 
-void row_copies_watch(lua_State *L, struct slice key, const char *map)
+static void watch(lua_State *L, struct slice key, const char *map, bool carried)
 {
     struct row_copies *row_copies = vm_of(L)->row_copies;
-    if (!row_copies->watching || map[0] == INTERNAL_MARK || row_copies->count == COPIES_MAX ||
-        !lua_checkstack(L, 8))
+    if (row_copies == NULL || !row_copies->watching || row_copies->count == COPIES_MAX || !lua_checkstack(L, 8))
         return;
     struct copy *copy = &row_copies->copies[row_copies->count++];
     memset(copy, 0, sizeof *copy);
+    copy->carried = carried;
     buffer_append(&copy->key, key.data, key.size);
     snprintf(copy->map, sizeof copy->map, "%s", map);
     snprintf(copy->got, sizeof copy->got, "%s", row_copies->line);
@@ -189,6 +190,19 @@ void row_copies_watch(lua_State *L, struct slice key, const char *map)
     add_parts(L, row_copies, lua_gettop(L) - 1, 0);
     lua_pop(L, 2);
     copy->count = row_copies->parts_count + 1 - copy->first;
+}
+
+void row_copies_watch(lua_State *L, struct slice key, const char *map)
+{
+    if (map[0] != INTERNAL_MARK)
+        watch(L, key, map, false);
+}
+
+void row_copies_note_carried(lua_State *L, int at, const char *step)
+{
+    lua_pushvalue(L, at);
+    watch(L, slice_text(""), step, true);
+    lua_pop(L, 1);
 }
 
 /* 0 if all parts of the copy are as they were; else a hash of what they are. `tables` is a stack index. */
@@ -374,7 +388,12 @@ static void look_at_reads(lua_State *L, struct row_copies *row_copies, lua_Debug
 
 /* --- what becomes of them ---------------------------------------------------------------------------------------------------------- */
 
-/* Takes the table at the top as it is, and those inside it. `seen`, `tables` are stack indexes. */
+static bool has_parts(lua_State *L, int at)
+{
+    return lua_istable(L, at) || (lua_isfunction(L, at) && !lua_iscfunction(L, at));
+}
+
+/* Takes the table at the top as it is, and those inside it; or those that the function there has as upvalues. `seen`, `tables` are stack indexes. */
 static void settle(lua_State *L, struct row_copies *row_copies, int tables, int seen, int depth)
 {
     int at = lua_gettop(L);
@@ -383,6 +402,12 @@ static void settle(lua_State *L, struct row_copies *row_copies, int tables, int 
     lua_pushvalue(L, at);
     lua_pushinteger(L, 1);
     lua_rawset(L, seen);
+    if (lua_isfunction(L, at)) {
+        for (int i = 1; lua_getupvalue(L, at, i) != NULL; i++, lua_pop(L, 1))
+            if (has_parts(L, -1))
+                settle(L, row_copies, tables, seen, depth + 1);
+        return;
+    }
     size_t part = part_at(L, tables, at);
     if (part > 0)
         take_part(L, row_copies, tables, part);
@@ -394,7 +419,7 @@ static void settle(lua_State *L, struct row_copies *row_copies, int tables, int 
 void row_copies_note_use(lua_State *L, int at)
 {
     struct row_copies *row_copies = vm_of(L)->row_copies;
-    if (row_copies == NULL || !row_copies->watching || row_copies->count == 0 || !lua_istable(L, at) ||
+    if (row_copies == NULL || !row_copies->watching || row_copies->count == 0 || !has_parts(L, at) ||
         !lua_checkstack(L, 8))
         return;
     int top = lua_gettop(L);
@@ -504,6 +529,29 @@ static void forget(struct vm *vm)
     row_copies->tables = LUA_NOREF;
 }
 
+static bool may_remark(const struct row_copies *row_copies)
+{
+    return row_copies->remark[0] == 0 || strncmp(row_copies->remark, "note: ", 6) == 0;
+}
+
+/* The end of a call says nothing about these copies: the next replay repeats the change, and may use it. */
+void row_copies_report_carried(lua_State *L)
+{
+    struct row_copies *row_copies = vm_of(L)->row_copies;
+    if (row_copies == NULL || !row_copies->watching || !lua_checkstack(L, 16))
+        return;
+    look(L, row_copies, 0);
+    for (size_t i = 0; i < row_copies->count && may_remark(row_copies); i++) {
+        const struct copy *copy = &row_copies->copies[i];
+        if (copy->carried && is_lost(copy))
+            snprintf(row_copies->remark, sizeof row_copies->remark,
+                     "%s: this changes a copy of a row, which the step '%s' has returned, and the change is lost; "
+                     "return the key, and read the row again in the step that changes it",
+                     copy->changed, copy->map);
+        row_copies->remarked |= copy->carried && is_lost(copy); /* edition 2 is about to fail the call */
+    }
+}
+
 void row_copies_end(struct vm *vm, bool refused)
 {
     struct row_copies *row_copies = vm->row_copies;
@@ -516,11 +564,9 @@ void row_copies_end(struct vm *vm, bool refused)
         look(vm->L, row_copies, 0);
         look_at_reads(vm->L, row_copies, NULL);
     }
-    bool free = row_copies->remark[0] == 0 || strncmp(row_copies->remark, "note: ", 6) == 0;
-    for (size_t i = 0; i < row_copies->count && free && !refused; i++) {
+    for (size_t i = 0; i < row_copies->count && may_remark(row_copies) && !refused; i++) {
         const struct copy *copy = &row_copies->copies[i];
-        free = copy->written || copy->changed[0] == 0;
-        if (!free)
+        if (!copy->carried && is_lost(copy))
             snprintf(row_copies->remark, sizeof row_copies->remark,
                      "%s: this writes to the copy of a row that %s gave at %s, and the row is never put: what was "
                      "written is lost; put it back, or write to a table of your own",
