@@ -178,21 +178,11 @@ describe('ctx.state', function()
 
   for pattern, source in pairs {
     ['module.lua:3: ctx.state has no \'tunr\'; declare'] = { 's.tunr = 1' },
-    ['ctx.state.turn: a variable cannot be nil'] = { 's.turn = nil' },
     ['ctx.state.players is a map, and cannot be replaced'] = { 's.players = {}' },
     ['ctx.state.players: the key must be'] = { 's.players[print] = 1' },
-    ['module.lua:3: ctx.state.turn: value: a function is no value'] = { 's.turn = print' },
-    ['ctx.state.players%["ann"%]: value.f: a function is no value'] = { 's.players.ann.f = print' },
-    ['ctx.state.line: value: a list with holes'] = { 's.line[2] = 1' },
     ['ctx.state.winner: it shares a table with ctx.state.players%["ann"%]'] = { 's.winner = s.players.ann' },
     ['%["bob"%]: it shares a table with ctx.state.players%["ann"%]'] = { 'local bag = s.players.ann.bag s.players.bob.bag = bag' },
-    ['%["ann"%]: it contains itself, or one table twice'] = { 'local p = s.players.ann p.bag.owner = p' },
-    ['ctx.state.line: it contains itself, or one table twice'] = { 'local t = {} s.line = { t, t }' },
     ['%["bob"%]: it shares a table'] = { 's.players.ann.bag, s.players.bob.bag = EMPTY, EMPTY', nil, 'EMPTY = {}' },
-    ['value.1.class: a table with a metatable'] = { 's.line[1] = { class = setmetatable({}, { __index = {} }) }' },
-    ['only a whole row can have a class'] = { 's.line[1] = setmetatable({}, Class)', nil, PLAYER },
-    ['ctx.state.line: the table has a metatable that'] = { 's.line = setmetatable({}, Class)', nil, PLAYER },
-    ['%["ann"%]: the table has a metatable that'] = { 'setmetatable(s.players.ann, { __index = {} })' },
     ['count the rows of a map with'] = { 'return #s.players' },
     ['the answer: value: a whole map is no value'] = { 'return s.players' },
     ['ctx.state is no value'] = { 'return { s }' },
@@ -202,6 +192,27 @@ describe('ctx.state', function()
     ['ctx.state.turn: a query does not write'] = { "ctx.call 't.look'", 's.turn = 1' },
   } do
     it('refuses: ' .. source[1], function() refused(pattern, unpack(source, 1, 3)) end)
+  end
+
+  -- any_data_spec.lua has what runtime 5 does instead.
+  for pattern, source in pairs {
+    ['ctx.state.turn: a variable cannot be nil'] = { 's.turn = nil' },
+    ['module.lua:3: ctx.state.turn: value: a function is no value'] = { 's.turn = print' },
+    ['ctx.state.players%["ann"%]: value.f: a function is no value'] = { 's.players.ann.f = print' },
+    ['ctx.state.line: value: a list with holes'] = { 's.line[2] = 1' },
+    ['%["ann"%]: it contains itself, or one table twice'] = { 'local p = s.players.ann p.bag.owner = p' },
+    ['ctx.state.line: it contains itself, or one table twice'] = { 'local t = {} s.line = { t, t }' },
+    ['value.1.class: a table with a metatable'] = { 's.line[1] = { class = setmetatable({}, { __index = {} }) }' },
+    ['only a whole row can have a class'] = { 's.line[1] = setmetatable({}, Class)', nil, PLAYER },
+    ['ctx.state.line: the table has a metatable that'] = { 's.line = setmetatable({}, Class)', nil, PLAYER },
+    ['%["ann"%]: the table has a metatable that'] = { 'setmetatable(s.players.ann, { __index = {} })' },
+  } do
+    it('refuses in runtime 4: ' .. source[1], function()
+      local m = machine.new { runtime = 4, t = module(unpack(source, 1, 3)) }
+      m:cost('t.put', 'players', 'ann', { score = 1, bag = { 'key' } })
+      local _, err = m:call 't.run'
+      assert.matches(pattern, err and err.message or 'no error')
+    end)
   end
 
   it('refuses a change in a query, and allows one to a copy', function()

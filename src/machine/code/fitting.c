@@ -52,24 +52,29 @@ void fitting_begin(struct machine *machine, bool strict)
 
 /* --- the maps --- */
 
-/* Whether the map has a schema that its rows are not known to fit. A map that is new with a version that waits has no number. */
+/* Whether the map has a schema that its rows are not known to fit, or they may use other constants. A map that is new with a version that waits has no number. */
 static bool is_unchecked(const struct machine *machine, struct slice mount, const struct vm_schema_facts *schema)
 {
     struct slice value, hash;
     uint64_t number = 0;
-    if (schema->hash[0] == 0 || !host_get(machine->tree, HOST_MAPS, mount, slice_text(schema->map), &value))
+    if (!host_get(machine->tree, HOST_MAPS, mount, slice_text(schema->map), &value))
         return false;
     struct pack_reader reader = pack_reader_make(value);
-    return pack_read_u64(&reader, &number) != STATUS_OK || pack_read_text(&reader, &hash) != STATUS_OK ||
-           !slice_equal(hash, slice_text(schema->hash));
+    if (pack_read_u64(&reader, &number) != STATUS_OK || pack_read_text(&reader, &hash) != STATUS_OK)
+        return schema->hash[0] != 0;
+    return schema->hash[0] != 0 ? !slice_equal(hash, slice_text(schema->hash))
+                                : memchr(hash.data, '+', hash.size) != NULL;
 }
 
 static void list(struct machine *machine, struct slice mount, const struct vm_schema_facts *schema, bool fits)
 {
+    const struct vm_schema_facts no_schema = {.map = schema->map};
     struct buffer value = {0};
     pack_u64(&value, schema->number);
     if (fits && schema->hash[0] != 0)
         pack_text(&value, slice_text(schema->hash));
+    else if (!fits && (strchr(schema->hash, '+') != NULL || is_unchecked(machine, mount, &no_schema)))
+        pack_text(&value, slice_text("+")); /* its rows may use constants */
     host_put(machine->tree, HOST_MAPS, mount, slice_text(schema->map), buffer_slice(&value));
     buffer_close(&value);
 }

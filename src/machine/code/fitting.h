@@ -8,6 +8,8 @@
  * after migrate or while the old version serves. It counts the rows that do not fit, and the bytes of the defaults that they lack. The
  * indexes that depend on those defaults are built anew. Once the version has the mount, machine/apply/defaults.h stores the defaults.
  *
+ * The hash also covers the names of the module's constants. If they change, the walk fails at a row that uses a name which is gone.
+ *
  * Rows that do not fit fail the deploy if it is strict, or if its migrate has written such a row. Otherwise their maps stay unchecked, so
  * the next deploy reports them again. Private to machine/.
  */

@@ -302,15 +302,16 @@ bool host_row_is_sound(struct slice key, struct slice value)
 
 /* --- rows of services ------------------------------------------------------------------------------------------------- */
 
-/* Whether what begins as the mark of a version (script/host/row_upgrade.h) says one. */
+/* Whether a value that begins with the host's mark has a version after it (script/host/row_upgrade.h), or a list (script/host/graph.h). */
 static bool is_marked_well(struct slice value)
 {
     static const uint8_t mark[] = {0x93, 0xA2, 0x01, 'v'};
-    uint64_t version = 0;
+    struct pack_item item;
     if (value.size <= sizeof mark || memcmp(value.data, mark, sizeof mark) != 0)
         return true;
     struct pack_reader reader = pack_reader_make(slice_make(value.data + sizeof mark, value.size - sizeof mark));
-    return pack_read_u64(&reader, &version) == STATUS_OK;
+    return pack_read(&reader, &item) == STATUS_OK &&
+           (item.type == PACK_ARRAY || (item.type == PACK_INT && item.integer >= 0));
 }
 
 /* Whether the next value is one that value_push accepts. */

@@ -4,6 +4,7 @@
  */
 #include "script/host/ctx_state.h"
 
+#include "script/host/constants.h"
 #include "script/host/ctx.h"
 #include "script/host/map_loop.h"
 #include "script/host/open_rows.h"
@@ -15,7 +16,7 @@
 #define STATE_TYPE  "tidelock.state"
 #define MEMBER_TYPE "tidelock.state_member"
 
-enum { CHARGE_MEMBER = 4, VARIABLES_MAX = 200, VARIABLE_NAME_BYTES = 48 };
+enum { CHARGE_MEMBER = 4, VARIABLES_MAX = 200, VARIABLE_NAME_BYTES = 48, PACKED_NIL = 0xC0 };
 
 /* What the environment of a member keeps alive. */
 enum { KEPT_PATH = 1, KEPT_INITIAL, KEPT_CLASS };
@@ -132,6 +133,12 @@ static const struct state_member *push_member(lua_State *L)
     lua_rawget(L, -2);
     if (lua_type(L, 2) != LUA_TSTRING)
         luaL_error(L, "ctx.state has variables and maps by name, got a %s as the name", luaL_typename(L, 2));
+    if (lua_isnil(L, -1) && vm_has_rule(vm_of(L), RULE_ANY_DATA))
+        luaL_error(
+            L,
+            "ctx.state has no '%s'; declare a map in the module's state, or a variable in its vars: one that "
+            "begins as nil is listed, as in vars = { '%s' }",
+            lua_tostring(L, 2), lua_tostring(L, 2));
     if (lua_isnil(L, -1))
         luaL_error(L, "ctx.state has no '%s'; declare a variable in the module's vars, or a map in its state",
                    lua_tostring(L, 2));
@@ -144,6 +151,11 @@ static int state_index(lua_State *L)
     return member->initial.size > 0 ? read_row(L, member) : 1;
 }
 
+static bool may_be_nil(const struct state_member *member)
+{
+    return member->initial.data[0] == PACKED_NIL && member->mount->names_ref != LUA_NOREF;
+}
+
 static int state_new_index(lua_State *L)
 {
     const struct state_member *member = push_member(L);
@@ -152,8 +164,12 @@ static int state_new_index(lua_State *L)
             L, "%s is a map, and cannot be replaced; assign its rows, or empty it with ctx.db.%s:clear()",
             member->path, member->map.name);
     const struct use use = begin_use(L, member, true);
-    if (lua_isnil(L, 3))
+    if (lua_isnil(L, 3) && member->mount->names_ref == LUA_NOREF)
         map_refuse(L, &use, "a variable cannot be nil; assign false");
+    if (lua_isnil(L, 3) && !may_be_nil(member))
+        luaL_error(L,
+                   "%s has an initial value, so it cannot be nil; declare it as vars = { '%s' }, or assign false",
+                   member->path, lua_tostring(L, 2));
     open_rows_assign(L, member, 2, 3);
     return 0;
 }
@@ -176,11 +192,19 @@ int ctx_copy(lua_State *L)
     size_t size = 0;
     lua_settop(L, 1);
     buffer_clear(&vm->value);
-    const char *why = value_pack_within(L, 1, &vm->value, most, &size);
+    struct vm_mount *mount =
+        vm->frame.mount != NULL && vm->frame.mount->names_ref != LUA_NOREF ? vm->frame.mount : NULL;
+    /* Released services rely on a plain value's repeated tables becoming separate ones. */
+    const struct graph graph = {.mount = mount,
+                                .kind = lua_istable(L, 1) && constants_include(L, mount, 1) ? GRAPH_DETACHED
+                                                                                            : GRAPH_COPY,
+                                .is_tree = mount != NULL && !mount->converts};
+    const char *why = mount != NULL ? graph_pack(L, &graph, 1, &vm->value, most, &size)
+                                    : value_pack_within(L, 1, &vm->value, most, &size);
     if (why != NULL || size > most)
         return luaL_error(L, "ctx.copy: %s", why != NULL ? why : "the value is larger than all memory");
     vm_charge(L, vm, size / MAP_CHARGE_BYTES);
-    value_push_row(L, buffer_slice(&vm->value));
+    graph_push_row(L, mount, buffer_slice(&vm->value));
     return 1;
 }
 
@@ -227,13 +251,16 @@ static int store_new_variables(lua_State *L)
     const int members = lua_gettop(L);
     for (int i = 1; i <= (int)lua_objlen(L, members); i++, lua_settop(L, members)) {
         lua_rawgeti(L, members, i);
-        const struct use use = begin_use(L, lua_touserdata(L, -1), true);
+        struct use use = begin_use(L, lua_touserdata(L, -1), true);
+        const struct graph graph = {.mount = use.member->mount, .class = use.member->class};
         struct slice value;
         uint64_t deadline_ms = 0;
         lua_pushstring(L, use.member->path + strlen("ctx.state."));
-        if (rows_get(&use.vm->rows, map_key(L, &use, "the name", members + 2), &value, &deadline_ms))
+        if (rows_get(&use.vm->rows, map_key(L, &use, "the name", members + 2), &value, &deadline_ms) ||
+            may_be_nil(use.member))
             continue;
-        value_push_row(L, use.member->initial);
+        use.graph = graph_is_converted(use.member->initial) && graph.mount->names_ref != LUA_NOREF ? &graph : NULL;
+        graph_push_row(L, graph.mount, use.member->initial);
         map_put_value(L, &use, members + 3, DEADLINE_NEVER, false);
     }
     return 0;
@@ -248,10 +275,10 @@ bool ctx_state_has_variables(lua_State *L, int module)
     return has;
 }
 
-/* Pushes a field of the module, and a sorted list of its names, so that every replica reports the same mistake. Returns their number
- * [-0, +2]. */
+/* Pushes a field of the module, and a sorted list of its names, so that every replica reports the same mistake. Returns their number.
+ * `lists`: names may also be listed without a value [-0, +2]. */
 static int push_declared(lua_State *L, const struct vm_mount *mount, int module, const char *field,
-                         const char *example)
+                         const char *example, bool lists)
 {
     int count = 0;
     lua_pushstring(L, field);
@@ -260,9 +287,10 @@ static int push_declared(lua_State *L, const struct vm_mount *mount, int module,
     bool good = lua_isnil(L, table) || lua_istable(L, table);
     lua_newtable(L);
     for (lua_pushnil(L); lua_istable(L, table) && lua_next(L, table) != 0; lua_pop(L, 1)) {
-        good = good && lua_type(L, -2) == LUA_TSTRING && lua_objlen(L, -2) <= VARIABLE_NAME_BYTES &&
-               strlen(lua_tostring(L, -2)) == lua_objlen(L, -2);
-        lua_pushvalue(L, -2);
+        const int name = lists && lua_type(L, -2) == LUA_TNUMBER ? table + 3 : table + 2;
+        good = good && lua_type(L, name) == LUA_TSTRING && lua_objlen(L, name) <= VARIABLE_NAME_BYTES &&
+               strlen(lua_tostring(L, name)) == lua_objlen(L, name);
+        lua_pushvalue(L, name);
         lua_rawseti(L, table + 1, ++count);
     }
     lua_settop(L, table + 1);
@@ -274,11 +302,13 @@ static int push_declared(lua_State *L, const struct vm_mount *mount, int module,
 }
 
 /* Adds a member that uses the map `map` of the table at `maps`, and pushes its environment [-0, +1]. */
-static struct state_member *add_member(lua_State *L, int members, const char *name, int maps, const char *map)
+static struct state_member *add_member(lua_State *L, struct vm_mount *mount, int members, const char *name,
+                                       int maps, const char *map)
 {
     struct state_member *member = lua_newuserdata(L, sizeof *member);
     lua_getfield(L, maps, map);
-    *member = (struct state_member){.map = *(const struct map *)lua_touserdata(L, -1), .class = UINT64_MAX};
+    *member = (struct state_member){
+        .map = *(const struct map *)lua_touserdata(L, -1), .mount = mount, .class = UINT64_MAX};
     lua_pop(L, 1);
     luaL_getmetatable(L, MEMBER_TYPE);
     lua_setmetatable(L, -2);
@@ -296,7 +326,7 @@ static struct state_member *add_member(lua_State *L, int members, const char *na
 static void take_classes(lua_State *L, const struct vm_mount *mount, int module, int members)
 {
     const int top = lua_gettop(L), classes = top + 1, name = top + 3, member = top + 4, class = top + 5;
-    const int count = push_declared(L, mount, module, "classes", "{ players = Player }");
+    const int count = push_declared(L, mount, module, "classes", "{ players = Player }", false);
     for (int i = 1; i <= count; i++, lua_settop(L, classes + 1)) {
         lua_rawgeti(L, classes + 1, i);
         const char *named = lua_tostring(L, name);
@@ -313,7 +343,8 @@ static void take_classes(lua_State *L, const struct vm_mount *mount, int module,
         lua_getfenv(L, member);
         lua_pushvalue(L, class);
         lua_rawseti(L, -2, KEPT_CLASS);
-        value_set_class(L, class, true);
+        if (value_class_of(L, class) == VALUE_NO_CLASS)
+            value_set_class(L, class, VALUE_CLASS);
         lua_pushvalue(L, class);
         luaL_unref(L, LUA_REGISTRYINDEX, pristine_ref(L)); /* calls reach its methods through rows */
     }
@@ -327,12 +358,15 @@ static void take_initial(lua_State *L, const struct vm_mount *mount, const char 
     struct state_member *member = lua_touserdata(L, -2);
     const int value = lua_gettop(L);
     size_t size = 0;
-    if (lua_istable(L, value) && luaL_getmetafield(L, value, "__index") &&
+    const struct graph graph = {.mount = member->mount, .kind = GRAPH_INITIAL, .class = member->class};
+    const bool any_data = mount->names_ref != LUA_NOREF;
+    if (!any_data && lua_istable(L, value) && luaL_getmetafield(L, value, "__index") &&
         (lua_getmetatable(L, value), stack_value(L, -1) != member->class))
         luaL_error(L, "%s: vars.%s is an object; name its class, as in classes = { %s = Class }", mount->module,
                    name, name);
     buffer_clear(packed);
-    const char *why = value_pack_free(L, value, packed, ROW_BYTES_MAX, &size);
+    const char *why = any_data ? graph_pack(L, &graph, value, packed, ROW_BYTES_MAX, &size)
+                               : value_pack_free(L, value, packed, ROW_BYTES_MAX, &size);
     if (why != NULL || size > ROW_BYTES_MAX)
         luaL_error(L, "%s: vars.%s: %s", mount->module, name, why != NULL ? why : "it is larger than a row can be");
     budget_charge_more(L, size);
@@ -347,6 +381,9 @@ void ctx_state_take(lua_State *L, struct vm_mount *mount, int module)
 {
     const int maps = lua_gettop(L), state = maps + 1, members = maps + 2, variables = maps + 3;
     const bool has_variables = ctx_state_has_variables(L, module);
+    const bool any_data = runtime_has(vm_of(L)->load_rules, RULE_ANY_DATA);
+    if (any_data)
+        constants_take(L, mount, module);
     (void)lua_newuserdata(L, 0);
     luaL_getmetatable(L, STATE_TYPE);
     lua_setmetatable(L, state);
@@ -357,16 +394,22 @@ void ctx_state_take(lua_State *L, struct vm_mount *mount, int module)
     mount->state_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     for (size_t i = 0; i < mount->maps_count; i++, lua_settop(L, members))
         if (!has_variables || strcmp(mount->maps[i].name, STATE_VARIABLES) != 0)
-            (void)add_member(L, members, mount->maps[i].name, maps, mount->maps[i].name);
-    const int count = push_declared(L, mount, module, "vars", "{ turn = 0, line = {} }");
+            (void)add_member(L, mount, members, mount->maps[i].name, maps, mount->maps[i].name);
+    const int count =
+        push_declared(L, mount, module, "vars",
+                      any_data ? "{ 'winner', turn = 0, line = {} }" : "{ turn = 0, line = {} }", any_data);
     for (int i = 1; i <= count; i++, lua_settop(L, variables + 1)) {
         lua_rawgeti(L, variables + 1, i);
         const char *name = lua_tostring(L, -1);
         lua_getfield(L, members, name);
-        if (!lua_isnil(L, -1))
+        lua_rawgeti(L, members, i - 1);
+        if (!lua_isnil(L, -1) && lua_rawequal(L, -1, -2))
+            luaL_error(L, "%s: vars has '%s' twice; list it if it begins as nil, or else give it a value",
+                       mount->module, name);
+        if (!lua_isnil(L, -2))
             luaL_error(L, "%s: '%s' is both a variable in vars and a map in state; rename one", mount->module,
                        name);
-        (void)add_member(L, members, name, maps, STATE_VARIABLES);
+        (void)add_member(L, mount, members, name, maps, STATE_VARIABLES);
         lua_getfield(L, members, name);
         lua_rawseti(L, members, i);
     }
@@ -387,6 +430,7 @@ void ctx_state_take(lua_State *L, struct vm_mount *mount, int module)
 void ctx_state_drop(lua_State *L, const struct vm_mount *mount)
 {
     const int top = lua_gettop(L);
+    constants_drop(L, mount);
     if (mount->state_ref == LUA_NOREF)
         return;
     lua_rawgeti(L, LUA_REGISTRYINDEX, mount->state_ref);
@@ -394,7 +438,7 @@ void ctx_state_drop(lua_State *L, const struct vm_mount *mount)
     for (lua_pushnil(L); lua_next(L, top + 2) != 0; lua_settop(L, top + 3)) {
         stack_push_value(L, ((const struct state_member *)lua_touserdata(L, -1))->class);
         if (lua_istable(L, -1))
-            value_set_class(L, lua_gettop(L), false);
+            value_set_class(L, lua_gettop(L), VALUE_NO_CLASS);
     }
     lua_settop(L, top);
     luaL_unref(L, LUA_REGISTRYINDEX, mount->state_ref);

@@ -176,7 +176,7 @@ bool index_stored_keys(struct vm *vm, const struct vm_mount *mount, const struct
     struct index_fault unsaid;
     struct slice packed;
     (void)deadline_split(&value);
-    const bool noted = upgrade_take_mark(mount, &value) || index->ref != LUA_NOREF;
+    const bool noted = upgrade_needs_lua(mount, &value) || index->ref != LUA_NOREF;
     if (!noted) {
         if (index->uses_defaults && (mount->filling || (index->map->unchecked && !index->ready)))
             value = upgrade_add_defaults(vm, index->map, value,
@@ -267,7 +267,7 @@ static void call_function(lua_State *L, const struct use *use, const struct vm_i
     luaL_checkstack(L, 8, "too deep");
     lua_rawgeti(L, LUA_REGISTRYINDEX, index->ref);
     map_push_key(L, buffer_slice(&vm->index_work->key), 0);
-    value_push_row(L, buffer_slice(&vm->index_work->row));
+    graph_push_row(L, vm->rows_of, buffer_slice(&vm->index_work->row));
     budget_charge_call(L, top + 1);
     vm->frame.depth = 0;
     vm->frame.scopes |= IN_INDEX;
@@ -289,6 +289,25 @@ static void call_function(lua_State *L, const struct use *use, const struct vm_i
         (void)refuse_row(L, use, index, &(struct index_fault){0});
 }
 
+/* Returns the row at hand. For a converted one, that is a view with the fields of the index, in the vm's scratch `filled`. */
+static struct slice fields_of_row(lua_State *L, const struct declared_index *index)
+{
+    struct vm *vm = vm_of(L);
+    int most = 0;
+    if (!graph_is_converted(buffer_slice(&vm->index_work->row)))
+        return buffer_slice(&vm->index_work->row);
+    for (uint32_t i = 0; i < index->fields_count; i++) {
+        int levels = 1 + (index->each == i + 1);
+        for (const char *at = index->fields[i]; *at != 0; at++)
+            levels += *at == '.';
+        most = levels > most ? levels : most;
+    }
+    graph_push_row(L, vm->rows_of, buffer_slice(&vm->index_work->row));
+    graph_pack_view(L, most, &vm->filled);
+    lua_pop(L, 1);
+    return buffer_slice(&vm->filled);
+}
+
 /* Finds the keys of the row at hand, and charges for it, also where the row is refused. */
 static void find_keys(lua_State *L, const struct use *use, const struct vm_index *index, struct index_keys *keys)
 {
@@ -299,7 +318,7 @@ static void find_keys(lua_State *L, const struct use *use, const struct vm_index
         call_function(L, use, index, keys);
     else
         good = index_keys_read(keys, &index->declared, buffer_slice(&use->vm->index_work->key),
-                               buffer_slice(&use->vm->index_work->row), &fault);
+                               fields_of_row(L, &index->declared), &fault);
     charge_steps(L, keys->steps);
     if (!good)
         (void)refuse_row(L, use, index, &fault);
@@ -425,9 +444,10 @@ static void follow(lua_State *L, const struct use *use, const struct vm_index *i
     if (index->declared.unique)
         check_unique(L, use, index, expired ? NULL : &work->before, &work->after);
     const uint64_t changed = change_entries(vm, index, &work->before, &work->after);
-    if (index->ref == LUA_NOREF)
+    const bool is_converted = graph_is_converted(buffer_slice(&work->row));
+    if (index->ref == LUA_NOREF && !is_converted)
         index_keys_clear(&work->after); /* the stored bytes tell them */
-    if (index->ref == LUA_NOREF ? noted : changed > 0)
+    if (index->ref == LUA_NOREF ? noted || is_converted : changed > 0)
         note_keys(vm, index, &work->after);
     budget_charge(L, CHARGE_INDEX + changed * CHARGE_ENTRY);
 }
@@ -480,14 +500,14 @@ void index_add(lua_State *L, const struct use *use, struct slice key, struct sli
     struct slice row = value;
     const bool expired = deadline_split(&row) <= vm->entry.now_ms;
     value = row;
-    const bool older = upgrade_take_mark(vm->rows_of, &row);
+    const bool older = upgrade_needs_lua(vm->rows_of, &row);
     set(&work->key, row_key(key));
     set(&work->row, map->unchecked && !older ? upgrade_add_defaults(vm, map, row, &vm->work.steps) : row);
     if (older) {
         size_t size = 0;
         upgrade_push_value(L, key, value);
         buffer_clear(&work->row);
-        const char *why = value_pack_within(L, -1, &work->row, ROW_BYTES_MAX, &size);
+        const char *why = upgrade_pack_value(L, &work->row, &size);
         if (why != NULL || size > ROW_BYTES_MAX)
             map_refuse(L, use, "upgrade_row: %s", why != NULL ? why : "a row is too large");
         lua_pop(L, 1);

@@ -51,6 +51,7 @@ struct index_work {
     const struct use *user;                    /* of the index whose function runs */
     void (*task)(lua_State *L, void *context); /* what index_run_task does */
     void *context;
+    const char *reads; /* the name of the map whose row at hand is being read, and not indexed; for errors */
 };
 
 /* Prepares a state, and makes vm.index_work. */

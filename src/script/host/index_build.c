@@ -30,11 +30,12 @@ static struct vm_index *index_at(const struct vm_mount *mount, size_t at, const 
 /* Appends what the index is, as text: if it differs, the entries do, too. */
 static void define(const struct vm_mount *mount, const struct vm_index *index, struct buffer *out)
 {
-    const struct hash128 code =
-        mount->upgrade_base > 0 ? mount->hash : index->code; /* upgrade_row has a say, too */
+    const bool by_module =
+        mount->upgrade_base > 0 || mount->names_hash != 0; /* upgrade_row and constants give fields, too */
+    const struct hash128 code = by_module ? mount->hash : index->code;
     char text[HASH128_TEXT_BYTES];
     declared_index_text(&index->declared, out);
-    if (index->declared.fields_count > 0 && mount->upgrade_base == 0)
+    if (index->declared.fields_count > 0 && !by_module)
         return;
     hash128_text(code, text);
     buffer_append_text(out, " by the code ");
@@ -206,7 +207,9 @@ static void name_row(const struct vm *vm, struct buffer *result, size_t start)
     CHECK(error_unpack(error, &code, &message, &data) == STATUS_OK);
     buffer_append_text(&text, "the row ");
     row_text_key(&text, buffer_slice(&vm->index_work->key));
-    buffer_append_text(&text, " cannot be indexed: ");
+    buffer_append_text(&text, vm->index_work->reads != NULL ? " of " : " cannot be indexed");
+    buffer_append_text(&text, vm->index_work->reads != NULL ? vm->index_work->reads : "");
+    buffer_append_text(&text, ": ");
     buffer_append(&text, message.data, message.size);
     const struct pack_fields fields = pack_fields(&named);
     pack_put_text(fields, "code", code);
@@ -236,6 +239,7 @@ static enum vm_outcome run(struct vm *vm, struct index_building *building, struc
     row_set_close(&building->followed);
     if (outcome == VM_REFUSED)
         name_row(vm, result, start);
+    vm->index_work->reads = NULL;
     return outcome;
 }
 

@@ -34,7 +34,7 @@ int map_get(lua_State *L)
         return 1;
     }
     map_charge(L, use.vm, value.size);
-    upgrade_push_value(L, key, value);
+    map_push_row(L, key, value);
     if (use.vm->test_hooks != NULL)
         use.vm->test_hooks->give_copy(L, buffer_slice(&use.vm->key), use.map->name);
     return 1 + map_push_expires(L, use.vm, deadline_ms);
@@ -62,12 +62,20 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     if (vm->test_hooks != NULL)
         vm->test_hooks->note_use(L, at);
     size_t size = 0;
-    const char *why = value_pack_quickly(L, vm, at, &vm->value, row_bytes, &size);
+    const bool converts =
+        use->graph != NULL || (vm->rows_of != NULL && vm->rows_of->converts && use->map->name[0] != INTERNAL_MARK);
+    const char *why =
+        converts
+            ? graph_pack(
+                  L, use->graph != NULL ? use->graph : &(struct graph){.mount = vm->rows_of, .kind = GRAPH_COPY},
+                  at, &vm->value, row_bytes, &size)
+            : value_pack_quickly(L, vm, at, &vm->value, row_bytes, &size);
     if (why != NULL && use->member != NULL)
         vm->map_hooks->refuse_value(L, use->member, buffer_slice(&vm->key), why);
     if (why != NULL)
         map_refuse(L, use, "%s", why);
-    if (vm->format == NULL && upgrade_is_mark(slice_make(vm->value.data + start, vm->value.size - start)))
+    if (row_is_marked(slice_make(vm->value.data + start, vm->value.size - start)) && vm->format == NULL &&
+        !converts)
         map_refuse(L, use, "a list that begins with the text '\\1v' is the host's own mark");
     if (size > row_bytes)
         fail(L, "TOO_LARGE", "%s:%s: a row of %zu bytes%s", use->map->name, use->method, size,
@@ -117,6 +125,10 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
     struct slice old;
     const bool limited = use->map->name[0] != INTERNAL_MARK; /* open tasks and flows must be able to end */
     map_pack_value(L, use, at, deadline_ms, limited ? vm->limits.row_bytes : ROW_BYTES_MAX);
+    const bool keeps_written =
+        vm->open_count > 0 && use->member == NULL && vm->rows_of != NULL && vm->rows_of->names_ref != LUA_NOREF;
+    if (keeps_written)
+        lua_pushvalue(L, at); /* row_check may replace it */
     if (use->map->row != NULL)
         row_check(L, use, at);
     vm_charge_more(L, vm, MAP_CHARGE_WRITE);
@@ -142,7 +154,9 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
     if (!keeps_deadline && deadline_ms != DEADLINE_NEVER)
         deadline_arm_row(vm->tree, key, deadline_ms);
     if (vm->open_count > 0 && use->member == NULL)
-        vm->map_hooks->after_put(L);
+        vm->map_hooks->after_put(L, keeps_written ? lua_gettop(L) : 0);
+    if (keeps_written)
+        lua_pop(L, 1);
 }
 
 int map_put(lua_State *L)
@@ -178,7 +192,7 @@ int map_take(lua_State *L)
     }
     map_charge(L, use.vm, value.size);
     budget_charge_more(L, MAP_CHARGE_WRITE);
-    upgrade_push_value(L, key, value);
+    map_push_row(L, key, value);
     (void)map_remove(L, &use, map_key(L, &use, "the key", 2)); /* the scratch may have been used */
     return 1;
 }
@@ -210,7 +224,7 @@ int map_update(lua_State *L)
     if (exists) {
         if (!budget_allows(&use.vm->budget, value.size / MAP_CHARGE_BYTES))
             budget_leave(L); /* the row is charged for once it is there, and that takes long */
-        upgrade_push_value(L, buffer_slice(&use.vm->key), value);
+        map_push_row(L, buffer_slice(&use.vm->key), value);
         if (use.vm->test_hooks != NULL)
             use.vm->test_hooks->give_copy(L, buffer_slice(&use.vm->key), use.map->name);
     } else {
@@ -312,7 +326,7 @@ static int one_end(lua_State *L, const char *method, bool reverse)
         return 1;
     }
     map_push_key(L, key, use.map->head_size);
-    upgrade_push_value(L, key, value);
+    map_push_row(L, key, value);
     if (use.vm->test_hooks != NULL)
         use.vm->test_hooks->give_copy(L, key, use.map->name);
     return 2 + map_push_expires(L, use.vm, deadline_ms);

@@ -5,7 +5,7 @@
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "script/host/map_methods.h"
-#include "script/host/vm_private.h"
+#include "script/host/row_upgrade.h"
 
 #define MAP_TYPE     "tidelock.map"
 #define INDEXED_TYPE "tidelock.indexed"
@@ -37,14 +37,17 @@ struct use {
     const char *method;
     const struct state_member
         *member; /* the use is through ctx.state (script/host/open_rows.h); NULL: through ctx.db */
+    const struct graph
+        *graph; /* how ctx.state converts the value; NULL: it does not, or the use is through ctx.db */
 };
 
 /* What maps tell script/host/open_rows.c, which builds on them. All but the last are called for ctx.db, while rows are open. */
 struct map_hooks {
     void (*before_use)(lua_State *L, const struct map *map);
-    void (*after_put)(lua_State *L);                       /* the key is in the vm's scratch */
-    void (*after_remove)(struct vm *vm, struct slice key); /* raises nothing */
-    void (*end_filter)(lua_State *L, bool returned);       /* false: an error may have ended the last one */
+    void (*read)(lua_State *L, struct slice key, struct slice value); /* in the place of upgrade_push_value */
+    void (*after_put)(lua_State *L, int written);                     /* the key is in the vm's scratch */
+    void (*after_remove)(struct vm *vm, struct slice key);            /* raises nothing */
+    void (*end_filter)(lua_State *L, bool returned); /* false: an error may have ended the last one */
     void (*refuse_value)(lua_State *L, const struct state_member *member, struct slice key, const char *why);
 };
 
@@ -83,6 +86,15 @@ __attribute__((cold, noreturn)) int map_refuse(lua_State *L, const struct use *u
 static inline void map_charge(lua_State *L, struct vm *vm, size_t bytes)
 {
     vm_charge(L, vm, MAP_CHARGE_ROW + bytes / MAP_CHARGE_BYTES);
+}
+
+/* Pushes a copy of a row for the service [-0, +1]. */
+static inline void map_push_row(lua_State *L, struct slice key, struct slice value)
+{
+    if (vm_of(L)->open_count > 0)
+        vm_of(L)->map_hooks->read(L, key, value);
+    else
+        upgrade_push_value(L, key, value);
 }
 
 /* Encodes the key at `at` behind the map's number, into the vm's scratch; `what` is its name in errors. */

@@ -8,6 +8,7 @@
 #include "script/module/declared_index.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/errors.h"
+#include "script/language/identity.h"
 #include "script/language/runtime.h"
 #include "script/language/slots.h"
 #include "script/language/value.h"
@@ -62,7 +63,7 @@ static void push_row(lua_State *L, const struct use *use, int code, int message,
     if (!rows_get(&use->vm->rows, key, &value, deadline_ms))
         (void)refuse_key(L, use, false, code, message);
     map_charge(L, use->vm, value.size);
-    upgrade_push_value(L, key, value);
+    map_push_row(L, key, value);
 }
 
 /* Notes that the copy at the top goes to the service [-1, +1]. */
@@ -158,6 +159,9 @@ static void check_writable(lua_State *L, const struct use *use)
     if (!upgrade_is_on(use->vm) || runtime_version(L) < 3 || !lua_getmetatable(L, at))
         return;
     lua_pop(L, 1);
+    if (vm_has_rule(use->vm, RULE_ANY_DATA) && identity_of(lua_topointer(L, at)) >= IDENTITY_CALL &&
+        value_has_class(L, at))
+        return;
     if (!value_is_map(L, at) && !value_is_error(L, at) && luaL_getmetafield(L, at, "__index"))
         map_refuse(L, use,
                    "upgrade_row returned a table with a metatable, which cannot be stored; return a plain table");
@@ -202,7 +206,7 @@ int map_add(lua_State *L)
         lua_insert(L, 6); /* below the row */
     } else {
         if (rows_get(&use.vm->rows, map_key(L, &use, "the key", 2), &value, &deadline_ms)) {
-            upgrade_push_value(L, buffer_slice(&use.vm->key), value);
+            map_push_row(L, buffer_slice(&use.vm->key), value);
         } else {
             lua_pushnil(L);
             deadline_ms = DEADLINE_NEVER;
@@ -302,7 +306,8 @@ int map_patch(lua_State *L)
     if (!lua_isnil(L, 4))
         remove_fields(L, &use, ROW);
     set_fields(L, &use, ROW);
-    if (!lua_isnil(L, 4) && !slots_any(L, ROW)) {
+    if (!lua_isnil(L, 4) && !slots_any(L, ROW) &&
+        !(vm_has_rule(use.vm, RULE_ANY_DATA) && value_has_class(L, ROW))) {
         value_push_map(L); /* a plain empty table would be stored as a list */
         lua_replace(L, ROW);
     }

@@ -3,7 +3,7 @@
  * A row whose value is a table is *open* from its first use until the call ends: each use gives the same table. An assignment
  * goes to the tree at once, so the tree always has the right keys. A change inside an open table is found by comparing it with a copy
  * (script/language/deep_copy.h), and is stored before ctx.db uses its map, and when the service's function returns. A write by
- * ctx.db changes the open table in place.
+ * ctx.db changes the open table in place (script/host/row_merge.h).
  *
  * pcall stores nothing, because a row may be incomplete at that point. It takes new copies of the rows that have changed, and a journal
  * leads back to those. Private to script/.
@@ -15,9 +15,10 @@
 
 /* A map or a variable of ctx.state. It is a userdata, whose environment keeps its strings and its class alive. */
 struct state_member {
-    struct map map;       /* for a variable, the map `vars` */
-    const char *path;     /* "ctx.state.players" */
-    struct slice initial; /* the packed value of a variable without a row; empty for a map */
+    struct map map;   /* for a variable, the map `vars` */
+    const char *path; /* "ctx.state.players" */
+    struct vm_mount *mount;
+    struct slice initial; /* the packed value of a variable without a row, which may be nil; empty for a map */
     uint64_t class;       /* the metatable of its rows, as stack_value gives it; nil if there is none */
 };
 

@@ -3,6 +3,7 @@
 #define SCRIPT_HOST_ROW_CHECK_H
 
 #include "script/host/map.h"
+#include "script/module/row_schema.h"
 
 /* Raises BAD_ARGS if the row that is packed in the vm's scratch is not as the map's schema says; its `data` names the map,
  * the key and the field. SCRIPT_ERROR, if the row that is stored has the same fault: the caller did not bring it. Charges
@@ -13,6 +14,12 @@ void row_check(lua_State *L, const struct use *use, int at);
 /* Like row_check, for a row that upgrade_row has made. The row is at the top of the stack, above a text that is its
  * key. A fault is not the caller's, so it raises SCRIPT_ERROR [-0, +0]. */
 void row_check_upgraded(lua_State *L, const struct vm_map *map);
+
+/* Adds the defaults that the revived row at the top lacks, and returns whether there were any [-0, +0]. */
+bool row_check_add_defaults(lua_State *L, const struct row_schema *schema);
+
+/* Whether the revived row at the top fits. Charges for the work [-0, +0]. */
+bool row_check_revived(lua_State *L, const struct row_schema *schema, struct row_fault *fault);
 
 /* Like args_push, for a call to `receiver`: a null field of an argument is absent if one of the receiver's schemas
  * declares an optional field of that name. Many JSON encoders send a missing field as null. */

@@ -5,16 +5,17 @@
 
 #include "rows/row_text.h"
 #include "script/host/index.h"
+#include "script/host/row_check.h"
 #include "script/host/row_upgrade.h"
 #include "script/module/row_schema.h"
 
 enum { EXAMPLE_BYTES = 400 };
 
-/* Returns the row in `stored` without its deadline and mark, or nothing if upgrade_row must see it first. */
+/* Returns the row in `stored` without its deadline and mark, or nothing if only Lua can read it. */
 static struct slice current_row(const struct vm_mount *mount, struct slice stored)
 {
     (void)deadline_split(&stored);
-    return upgrade_take_mark(mount, &stored) ? (struct slice){0} : stored;
+    return upgrade_needs_lua(mount, &stored) ? (struct slice){0} : stored;
 }
 
 bool vm_fill_row(struct vm *vm, struct slice mount_name, struct slice key, struct slice stored, struct buffer *out)
@@ -32,15 +33,22 @@ bool vm_fill_row(struct vm *vm, struct slice mount_name, struct slice key, struc
     return true;
 }
 
-/* upgrade(key, value) raises an error unless upgrade_row makes a row that fits. */
+/* upgrade(key, value) raises an error unless the row fits as it is read. */
 static int upgrade(lua_State *L)
 {
     const struct slice *row = lua_touserdata(L, 1);
-    upgrade_push_value(L, row[0], row[1]);
+    const struct vm_mount *mount = vm_of(L)->rows_of;
+    struct slice value = row[1];
+    struct row_fault fault;
+    upgrade_push_value(L, row[0], value);
+    if (!upgrade_take_mark(mount, &value) && !row_check_revived(L, vm_map_of_row(mount, row[0])->row, &fault)) {
+        lua_pushfstring(L, "%s%s%s", fault.path, fault.path[0] != 0 ? " " : "", fault.what);
+        return lua_error(L);
+    }
     return 0;
 }
 
-/* Pushes why a row of an older version does not fit, or nil [-0, +1]. */
+/* Pushes why a converted row, or one of an older version, does not fit, or nil [-0, +1]. */
 static void push_upgrade_fault(lua_State *L, struct slice key, struct slice stored)
 {
     struct vm_mount *mount = vm_of(L)->rows_of;
@@ -80,6 +88,19 @@ static size_t push_fault(lua_State *L, const struct vm_map *map, struct slice ro
     return filled.size - row.size;
 }
 
+/* Raises if the row uses a constant that the version lacks. Unlike a row that does not fit, it could not be read at all. */
+static void check_names(lua_State *L, const struct vm_map *map, struct slice key, struct slice row)
+{
+    struct vm *vm = vm_of(L);
+    buffer_clear(&vm->index_work->key);
+    buffer_append(&vm->index_work->key, row_key(key).data, row_key(key).size);
+    map_charge(L, vm, row.size);
+    vm->index_work->reads = map->name;
+    graph_push_row(L, vm->rows_of, row);
+    vm->index_work->reads = NULL;
+    lua_pop(L, 1);
+}
+
 void row_fit_count(lua_State *L, const struct vm_map *map, struct slice key, struct slice stored, int sign,
                    struct vm_fit *fit)
 {
@@ -87,6 +108,13 @@ void row_fit_count(lua_State *L, const struct vm_map *map, struct slice key, str
     const struct slice row = current_row(vm->rows_of, stored);
     struct slice rest = stored;
     const bool has_expired = deadline_split(&rest) <= vm->entry.now_ms;
+    (void)upgrade_take_mark(vm->rows_of, &rest);
+    if (sign > 0 && graph_is_converted(rest))
+        check_names(L, map, key, rest);
+    if (map->row == NULL) {
+        map_charge(L, vm, 0);
+        return;
+    }
     buffer_clear(&vm->index_work->key); /* an error of the walk names this row */
     buffer_append(&vm->index_work->key, row_key(key).data, row_key(key).size);
     map_charge(L, vm, stored.size);
@@ -120,6 +148,10 @@ bool vm_get_schema(const struct vm *vm, struct slice mount_name, size_t at, stru
     if (map->row != NULL) {
         hash128_text(row_schema_hash(map->row), facts->hash);
         facts->has_defaults = row_schema_has_default(map->row, NULL);
+    }
+    if (mount->names_hash != 0) {
+        const size_t used = strlen(facts->hash);
+        snprintf(facts->hash + used, sizeof facts->hash - used, "+%016llx", (unsigned long long)mount->names_hash);
     }
     return true;
 }

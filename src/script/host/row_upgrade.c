@@ -11,17 +11,17 @@
 
 void upgrade_append_mark(const struct vm *vm, struct buffer *value)
 {
-    buffer_append(value, UPGRADE_MARK, UPGRADE_MARK_BYTES);
+    buffer_append(value, ROW_MARK, ROW_MARK_BYTES);
     pack_u64(value, (uint64_t)vm->rows_of->version);
 }
 
 /* Takes the mark off: the version that wrote the value. */
 static uint64_t take_mark(const struct vm_mount *mount, struct slice *value)
 {
-    if (!upgrade_is_mark(*value))
+    if (!row_is_marked(*value) || graph_is_converted(*value))
         return mount->upgrade_base;
     struct pack_reader reader =
-        pack_reader_make(slice_make(value->data + UPGRADE_MARK_BYTES, value->size - UPGRADE_MARK_BYTES));
+        pack_reader_make(slice_make(value->data + ROW_MARK_BYTES, value->size - ROW_MARK_BYTES));
     uint64_t version = 0;
     CHECK(pack_read_u64(&reader, &version) == STATUS_OK);
     *value = pack_rest(&reader);
@@ -63,12 +63,27 @@ struct slice upgrade_add_defaults(struct vm *vm, const struct vm_map *map, struc
     return added && vm->filled.size <= ROW_BYTES_MAX ? buffer_slice(&vm->filled) : row;
 }
 
+const char *upgrade_pack_value(lua_State *L, struct buffer *out, size_t *size)
+{
+    const struct graph graph = {.mount = vm_of(L)->rows_of, .kind = GRAPH_COPY};
+    if (graph.mount->names_ref == LUA_NOREF)
+        return value_pack_within(L, -1, out, ROW_BYTES_MAX, size);
+    return graph_pack(L, &graph, lua_gettop(L), out, ROW_BYTES_MAX, size);
+}
+
 void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct slice value)
 {
     struct vm_mount *const mount = vm->rows_of;
     uint64_t version = mount->upgrade_base > 0 ? take_mark(mount, &value) : (uint64_t)mount->version;
     const struct vm_map *const declared = version < (uint64_t)mount->version ? vm_map_of_row(mount, key) : NULL;
     if (version >= (uint64_t)mount->version || (declared != NULL && declared->name[0] == INTERNAL_MARK)) {
+        if (graph_is_converted(value)) {
+            const struct vm_map *map = vm_map_of_row(mount, key);
+            graph_push_row(L, mount, value);
+            if (map != NULL && map->row != NULL) /* vm_fill_row passes over converted rows */
+                (void)row_check_add_defaults(L, map->row);
+            return;
+        }
         uint64_t steps = 0;
         value_push_row(L,
                        mount->filling ? upgrade_add_defaults(vm, vm_map_of_row(mount, key), value, &steps) : value);
@@ -82,7 +97,7 @@ void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct s
     lua_rawgeti(L, LUA_REGISTRYINDEX, mount->hooks[HOOK_upgrade_row]);
     lua_pushstring(L, map);
     map_push_key(L, key, ROW_NUMBER_BYTES);
-    value_push_row(L, value);
+    graph_push_row(L, mount, value);
     lua_pushnumber(L, (double)version);
     lua_call(L, 4, 1);
     vm->rows_of = mount; /* upgrade_row may have used other maps */
@@ -90,7 +105,7 @@ void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct s
         luaL_error(L, "upgrade_row gave nil for a row of the map %s; it gives what stands there from now on", map);
     /* The caller may write to the row, and upgrade_row may return one default for many rows. */
     if (mount->pristine != NULL && pristine_has_tables(mount->pristine))
-        module_copy_tables(L);
+        module_copy_tables(L, mount);
     if (declared != NULL && declared->row != NULL)
         row_check_upgraded(L, declared);
     lua_remove(L, -2);

@@ -13,12 +13,8 @@
 #ifndef SCRIPT_HOST_ROW_UPGRADE_H
 #define SCRIPT_HOST_ROW_UPGRADE_H
 
-#include "script/host/vm_private.h"
+#include "script/host/graph.h"
 #include "script/language/value.h"
-
-#define UPGRADE_MARK "\x93\xA2\x01v"
-
-enum { UPGRADE_MARK_BYTES = sizeof UPGRADE_MARK - 1 };
 
 /* Whether the mount of the call in progress has rows of several versions. */
 static inline bool upgrade_is_on(const struct vm *vm)
@@ -26,14 +22,15 @@ static inline bool upgrade_is_on(const struct vm *vm)
     return vm->rows_of != NULL && vm->rows_of->upgrade_base > 0;
 }
 
-/* The part of upgrade_push_value for a mount with rows of several versions, or one that is filling. */
+/* The part of upgrade_push_value for a marked row, a mount with rows of several versions, or one that is filling. */
 void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct slice value);
 
-/* Pushes a row's value as the module in force sees it: as value_push_row, but for rows of older versions [-0, +1]. */
+/* Pushes a row's value as the module in force sees it: as value_push_row, but for converted rows and those of older
+ * versions [-0, +1]. */
 static inline void upgrade_push_value(lua_State *L, struct slice key, struct slice value)
 {
     struct vm *vm = vm_of(L);
-    if (vm->rows_of != NULL && (vm->rows_of->upgrade_base > 0 || vm->rows_of->filling))
+    if (vm->rows_of != NULL && (vm->rows_of->upgrade_base > 0 || vm->rows_of->filling || row_is_marked(value)))
         upgrade_push_marked(L, vm, key, value);
     else
         value_push_row(L, value);
@@ -49,12 +46,14 @@ void upgrade_append_mark(const struct vm *vm, struct buffer *value);
 /* Takes the mark off a value of a row in this mount. True: the row is of an older version than the module's. */
 bool upgrade_take_mark(const struct vm_mount *mount, struct slice *value);
 
-/* Whether a value of a service begins as marked ones do: it may not. */
-static inline bool upgrade_is_mark(struct slice value)
+/* Likewise, but also true for a converted row: in both cases, only upgrade_push_value can tell its fields. */
+static inline bool upgrade_needs_lua(const struct vm_mount *mount, struct slice *value)
 {
-    return value.size > UPGRADE_MARK_BYTES && value.data[0] == (uint8_t)UPGRADE_MARK[0] &&
-           memcmp(value.data, UPGRADE_MARK, UPGRADE_MARK_BYTES) == 0;
+    return upgrade_take_mark(mount, value) || graph_is_converted(*value);
 }
+
+/* Packs the value at the top, which upgrade_push_value has given, as value_pack_within does. It converts it if necessary. */
+const char *upgrade_pack_value(lua_State *L, struct buffer *out, size_t *size);
 
 /* The mount's map that a row with this key is of; NULL: it is of none of them. */
 const struct vm_map *vm_map_of_row(const struct vm_mount *mount, struct slice key);

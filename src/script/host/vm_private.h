@@ -87,6 +87,9 @@ struct vm_mount {
     int hold_ref;        /* what calls the invariant in tools/test/sim_hooks.c; LUA_NOREF until it is needed */
     int state_ref;       /* ctx.state; LUA_NOREF before runtime 4 */
     int variables_ref;   /* stores the variables that have no row; LUA_NOREF: it declares none */
+    int names_ref;       /* script/host/constants.h; LUA_NOREF before runtime 5 */
+    uint64_t names_hash; /* of the names of its constants; 0: it has none */
+    bool converts;       /* ctx.db stores any Lua data: it has constants, or see graph_note_met */
     /* The version of rows without a mark (script/host/row_upgrade.h); 0: all rows are of this mount's version. */
     uint64_t upgrade_base;
     bool filling;                    /* vm_set_filling */
@@ -257,8 +260,8 @@ int ctx_pcall(lua_State *L);
 int ctx_xpcall(lua_State *L);
 int ctx_print(lua_State *L);
 
-/* Replaces the tables of a module in the value at the top with copies [-0, +0]. */
-void module_copy_tables(lua_State *L);
+/* Replaces the tables of a module in the value at the top with copies, except the constants of `mount` [-0, +0]. */
+void module_copy_tables(lua_State *L, const struct vm_mount *mount);
 
 /* Turns the error value at the top into {code, message, data} appended to `out` [-1, +0]. */
 void ctx_pack_error(lua_State *L, struct buffer *out);

@@ -134,46 +134,83 @@ static bool is_object(lua_State *L, uint64_t word)
     return object;
 }
 
-/* Notes that the copy includes a table, and returns whether it did before. */
-static bool note_included(lua_State *L, struct vm *vm, const struct deep_copy *copy, uint64_t word)
+void deep_copies_push_notes(lua_State *L)
 {
+    const struct vm *vm = vm_of(L);
     vm_push_ref(L, vm, vm->copies.ref);
     if (vm->copies.words[0] == UINT64_MAX) {
         lua_newtable(L);
         lua_rawseti(L, -2, 0);
     }
     lua_rawgeti(L, -1, 0);
+    lua_replace(L, -2);
+}
+
+/* Notes that the copy includes a table, and returns whether it did before. */
+static bool note_included(lua_State *L, const struct deep_copy *copy, uint64_t word)
+{
+    deep_copies_push_notes(L);
     stack_push_value(L, word);
     lua_rawget(L, -2);
     const bool included = stack_value(L, -1) == word_of_number(copy->first);
     stack_push_value(L, word);
     lua_pushnumber(L, copy->first);
     lua_rawset(L, -4);
-    lua_pop(L, 3);
+    lua_pop(L, 2);
     return included;
 }
 
-struct deep_copy deep_copy_take(lua_State *L, int at)
+static bool is_named(lua_State *L, int names_ref, uint64_t word)
+{
+    vm_push_ref(L, vm_of(L), names_ref);
+    stack_push_value(L, word);
+    lua_rawget(L, -2);
+    const bool named = !lua_isnil(L, -1);
+    lua_pop(L, 2);
+    return named;
+}
+
+/* Adds a table that the copy refers to, unless it has it or leaves it out. */
+static void include(lua_State *L, struct deep_copy *copy, uint64_t word, int names_ref)
 {
     struct vm *vm = vm_of(L);
-    const uint64_t root = stack_value(L, at);
+    if (names_ref != LUA_NOREF) {
+        const bool is_of_call = identity_of(stack_object(word)) >= IDENTITY_CALL;
+        copy->has_objects |= !is_of_call || metatable_of(L, word) != NO_METATABLE;
+        if (!is_of_call && is_named(L, names_ref, word))
+            return;
+    }
+    if (word == vm->copies.words[copy->first + TABLE] || note_included(L, copy, word))
+        copy->has_repeats = true;
+    else if (names_ref == LUA_NOREF && is_object(L, word))
+        copy->has_objects = true;
+    else
+        append_table(L, vm, word);
+}
+
+struct deep_copy deep_copy_take(lua_State *L, int at, int names_ref)
+{
+    struct vm *vm = vm_of(L);
     struct deep_copy copy = {.first = vm->copies.count + 1};
     uint64_t nested = 0;
-    append_table(L, vm, root);
+    append_table(L, vm, stack_value(L, at));
     const uint64_t *words = vm->copies.words;
     for (copy.end = copy.first; copy.end <= vm->copies.count; copy.tables++) {
         const uint32_t end = copy.end + HEAD + 2 * count_fields(words + copy.end);
-        for (copy.end += HEAD; copy.end < end; copy.end += 2) {
-            const uint64_t value = words[copy.end + 1];
-            if (stack_tag(value) != STACK_TABLE)
+        const uint64_t metatable = words[copy.end + METATABLE];
+        if (metatable != NO_METATABLE && names_ref != LUA_NOREF &&
+            identity_of(stack_object(metatable)) >= IDENTITY_CALL && is_object(L, words[copy.end + TABLE])) {
+            include(L, &copy, metatable, names_ref);
+            words = vm->copies.words;
+        }
+        for (copy.end += HEAD; copy.end < end; copy.end++) {
+            if (stack_tag(words[copy.end]) != STACK_TABLE)
+                continue;
+            const bool is_key = (end - copy.end) % 2 == 0;
+            if (is_key && names_ref == LUA_NOREF)
                 continue;
             nested++;
-            if (value == root || note_included(L, vm, &copy, value))
-                copy.has_repeats = true;
-            else if (is_object(L, value))
-                copy.has_objects = true;
-            else
-                append_table(L, vm, value);
+            include(L, &copy, words[copy.end], names_ref);
             words = vm->copies.words;
         }
     }

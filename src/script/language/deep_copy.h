@@ -24,11 +24,16 @@ struct deep_copy {
     uint32_t first, end; /* its slots; 0: this is no copy */
     uint32_t tables;
     bool has_repeats; /* a table occurs twice in it */
-    bool has_objects; /* a table inside it has a metatable with __index, and is not copied */
+    bool
+        has_objects; /* a table inside it has a metatable or is of a module. Without names: it has __index, and is not copied */
 };
 
-/* Copies the table at `at` [-0, +0]. */
-struct deep_copy deep_copy_take(struct lua_State *L, int at);
+/* Copies the table at `at`. From runtime 5 on, `names_ref` is that of a mount (script/host/constants.h): the copy then leaves out
+ * constants, and includes objects, keys, and metatables that the call has created. Before, it is LUA_NOREF [-0, +0]. */
+struct deep_copy deep_copy_take(struct lua_State *L, int at, int names_ref);
+
+/* Pushes the table of slot 0. A caller may keep values there under numbers, until the copies are discarded [-0, +1]. */
+void deep_copies_push_notes(struct lua_State *L);
 
 /* Pushes the table that was copied [-0, +1]. */
 void deep_copy_push(struct lua_State *L, struct deep_copy copy);

@@ -49,11 +49,18 @@ void value_freeze(struct lua_State *L, int at);
 /* Whether the table at `at` lives as long as its module, and has no metatable of its own. */
 bool value_is_frozen(struct lua_State *L, int at);
 
-/* Declares that the table at `at` is a class of rows, or no longer is one. Its objects are values, although it has __index. */
-void value_set_class(struct lua_State *L, int at, bool is_class);
+/* How a table is declared: in a module's `classes`, or in its `constants`. */
+enum value_class { VALUE_NO_CLASS, VALUE_CLASS, VALUE_CONSTANT };
 
-/* Whether the metatable of the table at `at` is such a class. */
+/* The objects of a declared table are values, although it has __index. */
+void value_set_class(struct lua_State *L, int at, enum value_class class);
+enum value_class value_class_of(struct lua_State *L, int at);
+
+/* Whether the metatable of the table at `at` is declared, or has a constant as its __index. */
 bool value_has_class(struct lua_State *L, int at);
+
+/* Pushes the metatable of the table at `at`, and returns true, unless it has none or only a mark of the host [-0, +0 | +1]. */
+bool value_push_metatable(struct lua_State *L, int at);
 
 /* Prepares a state: the marks of empty maps and of frozen tables. */
 void value_setup(struct lua_State *L);

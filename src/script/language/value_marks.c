@@ -67,21 +67,39 @@ static bool is_marked(lua_State *L, int at, const char *mark)
     return marked;
 }
 
-void value_set_class(lua_State *L, int at, bool is_class)
+void value_set_class(lua_State *L, int at, enum value_class class)
 {
     lua_pushvalue(L, at);
-    is_class ? lua_pushboolean(L, 1) : lua_pushnil(L);
+    class != VALUE_NO_CLASS ? lua_pushboolean(L, class == VALUE_CLASS) : lua_pushnil(L);
     lua_rawset(L, LUA_REGISTRYINDEX);
+}
+
+enum value_class value_class_of(lua_State *L, int at)
+{
+    lua_pushvalue(L, at);
+    lua_rawget(L, LUA_REGISTRYINDEX);
+    const enum value_class class = !lua_isboolean(L, -1)  ? VALUE_NO_CLASS
+                                   : lua_toboolean(L, -1) ? VALUE_CLASS
+                                                          : VALUE_CONSTANT;
+    lua_pop(L, 1);
+    return class;
 }
 
 bool value_has_class(lua_State *L, int at)
 {
     if (!lua_getmetatable(L, at))
         return false;
-    lua_rawget(L, LUA_REGISTRYINDEX);
-    const bool has = lua_toboolean(L, -1);
-    lua_pop(L, 1);
+    lua_pushliteral(L, "__index");
+    lua_rawget(L, -2);
+    const bool has = value_class_of(L, -2) != VALUE_NO_CLASS || value_class_of(L, -1) == VALUE_CONSTANT;
+    lua_pop(L, 2);
     return has;
+}
+
+bool value_push_metatable(lua_State *L, int at)
+{
+    return ((const struct stack_table *)lua_topointer(L, at))->metatable != 0 && !value_is_map(L, at) &&
+           !value_is_error(L, at) && !least_key_is_watched(L, at) && lua_getmetatable(L, at);
 }
 
 /* "CODE: message" */

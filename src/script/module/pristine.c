@@ -8,6 +8,7 @@
 #include "script/language/dump.h"
 #include "script/language/environment.h"
 #include "script/language/identity.h"
+#include "script/language/least_key.h"
 #include "script/language/lua_state.h"
 #include "script/language/sandbox.h"
 #include "script/language/slots.h"
@@ -527,18 +528,23 @@ static inline void restore_tables(lua_State *L, struct pristine *pristine)
             restore_table(L, &pristine->tables[i]);
 }
 
-/* Restores a table that was written. Returns false if it has no copy here. */
-static bool restore_written(lua_State *L, void *context, uint64_t table)
+/* Returns NULL if the table has no copy here. */
+static struct table_copy *find_copy(lua_State *L, const struct pristine *pristine, uint64_t table)
 {
-    struct pristine *pristine = context;
     pristine_push_reached(L, pristine);
     stack_push_value(L, table);
     lua_rawget(L, -2);
     const double index = lua_tonumber(L, -1) - COPIED;
     lua_pop(L, 2);
-    if (index < 0)
+    return index < 0 ? NULL : &pristine->tables[(size_t)index];
+}
+
+/* Restores a table that was written. Returns false if it has no copy here. */
+static bool restore_written(lua_State *L, void *context, uint64_t table)
+{
+    struct table_copy *copy = find_copy(L, context, table);
+    if (copy == NULL)
         return false;
-    struct table_copy *copy = &pristine->tables[(size_t)index];
     vm_of(L)->work.steps++;
     if (!has_same_slots(copy))
         restore_table(L, copy);
@@ -588,4 +594,55 @@ void pristine_undo(lua_State *L, struct pristine *pristine)
         restore_upvalue(L, &pristine->upvalues[i]); /* the slot of an open upvalue tells nothing */
     pristine->upvalues_count = 0;
     pristine_restore(L, pristine);
+}
+
+/* --- finding changes -------------------------------------------------------------------------------------------------- */
+
+struct finding {
+    const struct pristine *pristine;
+    void (*found)(lua_State *L, void *context);
+    void *context;
+};
+
+/* Whether the key and the value at the top are `__index` and the table at `table`. */
+static bool is_own_index(lua_State *L, int table)
+{
+    return lua_rawequal(L, -1, table) && lua_type(L, -2) == LUA_TSTRING && lua_objlen(L, -2) == strlen("__index") &&
+           strcmp(lua_tostring(L, -2), "__index") == 0;
+}
+
+static void compare_contents(lua_State *L, void *context, uint64_t word)
+{
+    const struct finding *finding = context;
+    const struct table_copy *copy = find_copy(L, finding->pristine, word);
+    const int table = lua_gettop(L) + 1;
+    int64_t surplus = 0;
+    if (copy == NULL || has_same_slots(copy))
+        return;
+    stack_push_value(L, word);
+    bool same = ((const struct stack_table *)stack_object(word))->metatable == copy->metatable ||
+                (copy->metatable == 0 && least_key_is_watched(L, table));
+    for (lua_pushnil(L); lua_next(L, table) != 0; lua_pop(L, 1))
+        surplus += !is_own_index(L, table);
+    for (uint32_t slot = 0; slot < copy->list_size + copy->pairs_count; slot++, lua_settop(L, table))
+        if (push_slot(L, copy, slot)) {
+            surplus -= !is_own_index(L, table);
+            lua_insert(L, -2);
+            lua_rawget(L, table);
+            same &= lua_rawequal(L, -1, -2) || (!lua_rawequal(L, -1, -1) && !lua_rawequal(L, -2, -2));
+        }
+    if (!same || surplus != 0)
+        finding->found(L, finding->context);
+    lua_settop(L, table - 1);
+}
+
+void pristine_each_changed(lua_State *L, const struct pristine *pristine, void (*found)(lua_State *, void *),
+                           void *context)
+{
+    struct finding finding = {pristine, found, context};
+    if (pristine->watch.marker != NULL && watch_peek(L, &pristine->watch, compare_contents, &finding))
+        return;
+    for (size_t i = 0; i < pristine->tables_count; i++)
+        if (!has_same_slots(&pristine->tables[i]))
+            compare_contents(L, &finding, pristine->tables[i].table);
 }

@@ -634,6 +634,21 @@ bool row_schema_has_default(const struct row_schema *schema, const char *field)
     return schema->has_defaults;
 }
 
+static int count_levels(const struct row_field *field)
+{
+    int inside = 0;
+    for (size_t i = 0; i < field->inside.count; i++) {
+        const int levels = count_levels(&field->inside.list[i]);
+        inside = levels > inside ? levels : inside;
+    }
+    return field->type.list + (field->type.kind == TYPE_MAP) + inside;
+}
+
+int row_schema_levels(const struct row_schema *schema)
+{
+    return count_levels(&schema->row);
+}
+
 struct hash128 row_schema_hash(const struct row_schema *schema)
 {
     return hash128(schema->declaration.data, schema->declaration.size, 0);

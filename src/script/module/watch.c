@@ -83,3 +83,17 @@ bool watch_visit(lua_State *L, struct watch *watch, bool (*restore)(lua_State *,
     stack_note_write(L, watch->marker);
     return true;
 }
+
+bool watch_peek(lua_State *L, const struct watch *watch, void (*each)(lua_State *, void *, uint64_t), void *context)
+{
+    struct stack_collector *collector = stack_collector(L);
+    if (!is_complete(L, watch))
+        return false;
+    const uint64_t threshold = collector->threshold;
+    collector->threshold = UINT64_MAX;
+    for (struct stack_table *object = collector->written; object != watch->marker; object = object->gray)
+        if (object->type == STACK_TABLE)
+            each(L, context, stack_table_value((uintptr_t)object));
+    collector->threshold = threshold;
+    return true;
+}

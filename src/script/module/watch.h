@@ -43,4 +43,8 @@ void watch_start(struct lua_State *L, struct watch *watch);
 bool watch_visit(struct lua_State *L, struct watch *watch,
                  bool (*restore)(struct lua_State *, void *, uint64_t table), void *context);
 
+/* Calls `each` for the same tables, and leaves the record as it is. Returns false, and calls nothing, if it is incomplete. */
+bool watch_peek(struct lua_State *L, const struct watch *watch,
+                void (*each)(struct lua_State *, void *, uint64_t table), void *context);
+
 #endif

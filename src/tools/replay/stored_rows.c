@@ -46,7 +46,7 @@ static void upgrade(lua_State *L, void *context)
     const struct stored_row *row = context;
     size_t size = 0;
     upgrade_push_value(L, row->key, row->value);
-    const char *why = value_pack_within(L, -1, row->read, ROW_BYTES_MAX, &size);
+    const char *why = upgrade_pack_value(L, row->read, &size);
     if (why != NULL || size > ROW_BYTES_MAX)
         luaL_error(L, "upgrade_row: %s", why != NULL ? why : "a row is too large");
 }

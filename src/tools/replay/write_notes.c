@@ -201,7 +201,7 @@ uint64_t write_take_version(struct slice *value)
     struct slice mark;
     uint32_t count = 0;
     uint64_t version = 0;
-    if (!upgrade_is_mark(*value) || pack_read_array(&reader, &count) != STATUS_OK ||
+    if (!row_is_marked(*value) || pack_read_array(&reader, &count) != STATUS_OK ||
         pack_read_text(&reader, &mark) != STATUS_OK || pack_read_u64(&reader, &version) != STATUS_OK)
         return 0;
     *value = pack_rest(&reader);

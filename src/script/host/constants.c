@@ -1,0 +1,193 @@
+/* script/host/constants.c - see script/host/constants.h. */
+#include "script/host/constants.h"
+
+#include "script/language/identity.h"
+#include "script/language/key_order.h"
+#include "script/language/paths.h"
+#include "script/language/value.h"
+#include "script/module/pristine.h"
+
+static bool is_module_table(lua_State *L, int at)
+{
+    return lua_istable(L, at) && identity_is_of_module(lua_topointer(L, at));
+}
+
+bool constants_include(lua_State *L, const struct vm_mount *mount, int at)
+{
+    if (mount == NULL || mount->names_hash == 0)
+        return false;
+    const uint64_t value = stack_value(L, at);
+    vm_push_ref(L, vm_of(L), mount->names_ref);
+    stack_push_value(L, value);
+    lua_rawget(L, -2);
+    const bool is_named = lua_type(L, -1) == LUA_TSTRING;
+    lua_pop(L, 2);
+    return is_named;
+}
+
+/* --- declaring --- */
+
+struct naming {
+    struct vm_mount *mount;
+    int names, variables; /* stack positions */
+};
+
+static bool give_name(lua_State *L, void *context, bool is_exact)
+{
+    const struct naming *naming = context;
+    const int value = lua_gettop(L), name = value - 1;
+    /* The initial values of variables are data, even if the service's own table is declared. */
+    if (!is_exact || !(is_module_table(L, value) || lua_isfunction(L, value)) ||
+        lua_rawequal(L, value, naming->variables))
+        return false;
+    lua_pushvalue(L, name);
+    lua_rawget(L, naming->names);
+    if (!lua_isnil(L, -1) && !lua_rawequal(L, -1, value))
+        luaL_error(L, "%s: constants: two values have the path %s; rename a key that has a dot or a bracket",
+                   naming->mount->module, lua_tostring(L, name));
+    lua_pushvalue(L, name);
+    lua_pushvalue(L, value);
+    lua_rawset(L, naming->names);
+    naming->mount->names_hash =
+        hash64_of_two(naming->mount->names_hash, hash64(lua_tostring(L, name), lua_objlen(L, name))) | 1;
+    if (constants_include(L, naming->mount, value))
+        return false;
+    lua_pushvalue(L, value);
+    lua_pushvalue(L, name);
+    lua_rawset(L, naming->names);
+    if (lua_istable(L, value))
+        value_set_class(L, value, VALUE_CONSTANT);
+    return true;
+}
+
+void constants_take(lua_State *L, struct vm_mount *mount, int module)
+{
+    const int top = lua_gettop(L), declared = top + 3, keys = top + 4;
+    struct naming naming = {mount, top + 1, top + 2};
+    lua_newtable(L);
+    lua_pushvalue(L, naming.names);
+    mount->names_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    lua_pushliteral(L, "vars");
+    lua_rawget(L, module);
+    lua_pushliteral(L, "constants");
+    lua_rawget(L, module);
+    if (lua_isnil(L, declared)) {
+        lua_settop(L, top);
+        return;
+    }
+    if (!lua_istable(L, declared))
+        luaL_error(L, "%s: constants must be a table like { Ring = Ring, ITEMS = ITEMS }", mount->module);
+    for (int i = 1, count = paths_push_keys(L, declared); i <= count; i++, lua_settop(L, keys)) {
+        lua_rawgeti(L, keys, i);
+        if (lua_type(L, -1) != LUA_TSTRING || lua_objlen(L, -1) == 0)
+            luaL_error(L, "%s: each of the constants needs a name, as in { Ring = Ring }", mount->module);
+        lua_pushvalue(L, -1);
+        lua_rawget(L, declared);
+        if (!is_module_table(L, -1) && !lua_isfunction(L, -1))
+            luaL_error(L, "%s: constants.%s: only the module's tables and functions need a name; remove it",
+                       mount->module, lua_tostring(L, -2));
+    }
+    paths_walk(L, declared, "", give_name, &naming);
+    mount->converts = mount->names_hash != 0;
+    lua_pushvalue(L, declared);
+    luaL_unref(L, LUA_REGISTRYINDEX, pristine_ref(L)); /* calls reach them through rows */
+    lua_settop(L, top);
+}
+
+void constants_drop(lua_State *L, const struct vm_mount *mount)
+{
+    if (mount->names_ref == LUA_NOREF)
+        return;
+    lua_rawgeti(L, LUA_REGISTRYINDEX, mount->names_ref);
+    for (lua_pushnil(L); lua_next(L, -2) != 0; lua_pop(L, 1))
+        if (lua_istable(L, -1))
+            value_set_class(L, lua_gettop(L), VALUE_NO_CLASS);
+    lua_pop(L, 1);
+    luaL_unref(L, LUA_REGISTRYINDEX, mount->names_ref);
+}
+
+/* --- changes --- */
+
+/* Keeps the least name, because the order of the changed tables differs between nodes. `context` has the position of the names, and
+ * that name is above them. */
+static void note_changed(lua_State *L, void *context)
+{
+    const int names = *(const int *)context;
+    lua_rawget(L, names);
+    if (!lua_isnil(L, -1) && (lua_isnil(L, names + 1) || order_compare(L, lua_gettop(L), names + 1) < 0))
+        lua_replace(L, names + 1);
+}
+
+void constants_check(lua_State *L)
+{
+    for (const struct vm_mount *mount = vm_of(L)->entered; mount != NULL; mount = mount->next_entered) {
+        if (mount->names_hash == 0)
+            continue;
+        int names = lua_gettop(L) + 1;
+        luaL_checkstack(L, 16, "too deep");
+        vm_push_ref(L, vm_of(L), mount->names_ref);
+        lua_pushnil(L);
+        pristine_each_changed(L, mount->pristine, note_changed, &names);
+        if (!lua_isnil(L, -1))
+            luaL_error(L,
+                       "the call has changed the constant %s, and that change would be lost; store and change "
+                       "ctx.copy(%s), or keep what changes in a variable of ctx.state",
+                       lua_tostring(L, -1), lua_tostring(L, -1));
+        lua_pop(L, 2);
+    }
+}
+
+/* --- advice --- */
+
+struct search {
+    int wanted, found; /* stack positions */
+};
+
+static bool look_for(lua_State *L, void *context, bool is_exact)
+{
+    const struct search *search = context;
+    if (!is_exact || !lua_isnil(L, search->found))
+        return false;
+    if (lua_rawequal(L, -1, search->wanted)) {
+        lua_pushlstring(L, lua_tostring(L, -2), strcspn(lua_tostring(L, -2), ".["));
+        lua_replace(L, search->found);
+    }
+    return is_module_table(L, -1);
+}
+
+/* Adds the value at the top to the table at `variables`. Of two with one name, it keeps the wanted one, or else the older [-1, +0]. */
+static void add_variable(lua_State *L, int variables, const char *name, int wanted)
+{
+    const int value = lua_gettop(L);
+    lua_getfield(L, variables, name);
+    if (lua_rawequal(L, value, wanted) ||
+        (is_module_table(L, value) && strcmp(name, "_G") != 0 && !lua_rawequal(L, value + 1, wanted) &&
+         (lua_isnil(L, value + 1) || order_compare(L, value, value + 1) < 0))) {
+        lua_pushvalue(L, value);
+        lua_setfield(L, variables, name);
+    }
+    lua_settop(L, value - 1);
+}
+
+const char *constants_push_variable(lua_State *L, const struct vm_mount *mount, int at, const char *fallback)
+{
+    const int found = lua_gettop(L) + 1, variables = found + 1, reached = found + 2;
+    luaL_checkstack(L, 16, "too deep");
+    lua_pushnil(L);
+    lua_newtable(L);
+    if (mount->pristine != NULL) {
+        uint64_t count = 0;
+        pristine_push_reached(L, mount->pristine);
+        for (lua_pushnil(L); lua_next(L, reached) != 0; lua_settop(L, reached + 1)) {
+            const char *name;
+            const bool is_lua = lua_isfunction(L, reached + 1) && !lua_iscfunction(L, reached + 1);
+            for (int i = 1; is_lua && (name = lua_getupvalue(L, reached + 1, i)) != NULL; i++)
+                add_variable(L, variables, name, at);
+            count += lua_isfunction(L, reached + 1) || lua_istable(L, reached + 1);
+        }
+        budget_charge_more(L, 4 * count);
+        paths_walk(L, variables, "", look_for, &(struct search){at, found});
+    }
+    lua_settop(L, found);
+    return lua_isnil(L, found) ? fallback : lua_tostring(L, found);
+}

@@ -1,0 +1,27 @@
+/* script/host/constants.h - the tables and functions of a module that rows may refer to: `constants = { ITEMS = ITEMS }`.
+ *
+ * Each has a name, and those inside a table are named by their path, as `ITEMS.sword`. A row stores the name (script/host/graph.h).
+ * The host undoes writes to a module, so a call that changes a constant fails. Private to script/.
+ */
+#ifndef SCRIPT_HOST_CONSTANTS_H
+#define SCRIPT_HOST_CONSTANTS_H
+
+#include "script/host/vm_private.h"
+
+/* Takes `constants` of the module, and sets names_ref: a table from each name to its value, and from each value to its shortest name.
+ * Raises if the declaration is wrong [-0, +0]. */
+void constants_take(lua_State *L, struct vm_mount *mount, int module);
+
+/* Releases what constants_take has kept. */
+void constants_drop(lua_State *L, const struct vm_mount *mount);
+
+/* Whether the table or function at `at` has a name in the mount. */
+bool constants_include(lua_State *L, const struct vm_mount *mount, int at);
+
+/* Raises if the call has changed a constant of a mount that it has entered. */
+void constants_check(lua_State *L);
+
+/* Returns the module's variable through which the value at `at` is reached, for advice, or else `fallback` [-0, +1]. */
+const char *constants_push_variable(lua_State *L, const struct vm_mount *mount, int at, const char *fallback);
+
+#endif

@@ -1,0 +1,163 @@
+/* script/host/row_merge.c - see script/host/row_merge.h. */
+#include "script/host/row_merge.h"
+
+#include "script/host/constants.h"
+#include "script/language/identity.h"
+#include "script/language/least_key.h"
+#include "script/language/paths.h"
+#include "script/language/value.h"
+
+enum { CHARGE_TABLE = 12, CHARGE_FIELD = 4 };
+
+/* Two values that are walked side by side. */
+struct pairing {
+    const struct vm_mount *mount;
+    /* Stack positions: each table of the first value -> its partner in the second, or false; the partners as keys; the first ones as a
+     * list. */
+    int partners, taken, queue;
+    int queued;
+};
+
+static bool is_data(lua_State *L, const struct pairing *pairing, int at)
+{
+    return lua_istable(L, at) && !constants_include(L, pairing->mount, at);
+}
+
+static bool push_field(lua_State *L, int table, int key)
+{
+    lua_pushvalue(L, key);
+    lua_istable(L, table) ? lua_rawget(L, table) : (lua_pop(L, 1), lua_pushnil(L));
+    return !lua_isnil(L, -1);
+}
+
+/* Pairs the values at `first` and `second`, unless one of them has been met. */
+static void meet(lua_State *L, struct pairing *pairing, int first, int second)
+{
+    const int top = lua_gettop(L);
+    if (is_data(L, pairing, first) && !push_field(L, pairing->partners, first)) {
+        const bool is_free = is_data(L, pairing, second) && !push_field(L, pairing->taken, second);
+        lua_pushvalue(L, first);
+        is_free ? lua_pushvalue(L, second) : lua_pushboolean(L, 0);
+        lua_pushvalue(L, -1);
+        lua_pushboolean(L, 1);
+        lua_rawset(L, pairing->taken);
+        lua_rawset(L, pairing->partners);
+        lua_pushvalue(L, first);
+        lua_rawseti(L, pairing->queue, ++pairing->queued);
+    }
+    lua_settop(L, top);
+}
+
+/* Pairs the contents of the table at the top with those of its partner. Tables that are keys keep their order when they are stored, so
+ * they are paired by it. */
+static void meet_fields(lua_State *L, struct pairing *pairing)
+{
+    const int first = lua_gettop(L), second = first + 1, keys = first + 2, others = first + 3, key = first + 4;
+    int other = 0;
+    (void)push_field(L, pairing->partners, first);
+    const int count = paths_push_keys(L, first);
+    const int others_count = lua_istable(L, second) ? paths_push_keys(L, second) : (lua_newtable(L), 0);
+    for (int i = 1; i <= count; i++, lua_settop(L, others)) {
+        lua_rawgeti(L, keys, i);
+        lua_pushvalue(L, key);
+        for (bool seeks = lua_istable(L, key); seeks; seeks = other <= others_count && !lua_istable(L, key + 1)) {
+            lua_rawgeti(L, others, ++other);
+            lua_replace(L, key + 1);
+        }
+        meet(L, pairing, key, key + 1);
+        (void)push_field(L, first, key);
+        (void)push_field(L, second, key + 1);
+        meet(L, pairing, key + 2, key + 3);
+    }
+    if (value_push_metatable(L, first) && identity_of(lua_topointer(L, key)) >= IDENTITY_CALL) {
+        if (!lua_istable(L, second) || !value_push_metatable(L, second) ||
+            identity_of(lua_topointer(L, -1)) < IDENTITY_CALL)
+            lua_pushnil(L);
+        meet(L, pairing, key, lua_gettop(L));
+    }
+    budget_charge_more(L, CHARGE_TABLE + CHARGE_FIELD * (uint64_t)count);
+}
+
+/* [-0, +3] */
+static struct pairing pair(lua_State *L, const struct vm_mount *mount, int first, int second)
+{
+    const int top = lua_gettop(L);
+    struct pairing pairing = {mount, top + 1, top + 2, top + 3, 0};
+    luaL_checkstack(L, 32, "too deep");
+    for (int i = 0; i < 3; i++)
+        lua_newtable(L);
+    meet(L, &pairing, first, second);
+    for (int i = 1; i <= pairing.queued; i++, lua_settop(L, pairing.queue)) {
+        lua_rawgeti(L, pairing.queue, i);
+        meet_fields(L, &pairing);
+    }
+    return pairing;
+}
+
+void row_merge_push_origins(lua_State *L, const struct vm_mount *mount, int copy, int original)
+{
+    const struct pairing pairing = pair(L, mount, copy, original);
+    lua_settop(L, pairing.partners);
+    lua_pushvalue(L, copy);
+    lua_pushnil(L);
+    lua_rawset(L, pairing.partners);
+}
+
+/* Replaces the value at the top with the table that takes its place, if there is one. */
+static void substitute(lua_State *L, int targets)
+{
+    (void)push_field(L, targets, lua_gettop(L));
+    lua_remove(L, lua_istable(L, -1) ? -2 : -1);
+}
+
+/* Moves the contents of the table at the top to its target, which may be the table itself. */
+static void move_fields(lua_State *L, int targets)
+{
+    const int source = lua_gettop(L), target = source + 1, fields = source + 2;
+    int count = 0;
+    lua_pushvalue(L, source);
+    substitute(L, targets);
+    lua_newtable(L);
+    for (lua_pushnil(L); lua_next(L, source) != 0;) {
+        substitute(L, targets);
+        lua_rawseti(L, fields, ++count);
+        lua_pushvalue(L, -1);
+        substitute(L, targets);
+        lua_rawseti(L, fields, ++count);
+    }
+    least_key_forget(L, target);
+    for (lua_pushnil(L); lua_next(L, target) != 0; lua_rawset(L, target)) {
+        lua_pop(L, 1);
+        lua_pushvalue(L, -1);
+        lua_pushnil(L);
+    }
+    for (int i = 1; i < count; i += 2) {
+        lua_rawgeti(L, fields, i + 1);
+        lua_rawgeti(L, fields, i);
+        lua_rawset(L, target);
+    }
+    lua_getmetatable(L, source) ? substitute(L, targets) : lua_pushnil(L);
+    lua_setmetatable(L, target);
+}
+
+void row_merge(lua_State *L, const struct vm_mount *mount, int row, int stored, int written, int origins)
+{
+    const struct pairing pairing = pair(L, mount, stored, written);
+    const int table = pairing.queue + 1;
+    for (int i = 1; i <= pairing.queued; i++, lua_settop(L, pairing.queue)) {
+        lua_rawgeti(L, pairing.queue, i);
+        (void)push_field(L, pairing.partners, table);
+        if (i == 1)
+            lua_pushvalue(L, row);
+        else if (!lua_rawequal(L, written, row))
+            (void)push_field(L, origins, table + 1);
+        lua_pushvalue(L, table);
+        lua_insert(L, -2);
+        lua_rawset(L, pairing.partners);
+    }
+    for (int i = 1; i <= pairing.queued; i++, lua_settop(L, pairing.queue)) {
+        lua_rawgeti(L, pairing.queue, i);
+        move_fields(L, pairing.partners);
+    }
+    lua_settop(L, pairing.partners - 1);
+}
