@@ -22,7 +22,7 @@ local interface = {}
 ---@field schedule table<string, string> by the name of a timer, when it is due: '5m', '30 6 * * mon-fri'
 ---@field open boolean it has `apply` or `query`, which take any name
 ---@field rows table<string, string> by the name of a map, the schema that it declares: 'name age:int'
----@field vars? table<string, string> by the name of a variable, the Lua type of its initial value; nil: it has none
+---@field vars? table<string, string> by the name of a variable, the Lua type of its initial value, or 'nil'; nil: no variables
 ---@field topics? string[] sorted; nil: they cannot be read from the code
 
 local function offers(declared, help)

@@ -77,8 +77,8 @@ end
 ---@return string
 function service_types.write(service, state, vars, classes)
   local out, db, members = {}, { ('---@class %s.db'):format(service) }, { ('---@class %s.ctx.state'):format(service) }
-  for _, name in ipairs(sorted(vars or {})) do -- false stands for "none", so such a variable may get any value
-    members[#members + 1] = ('---@field %s %s'):format(name, vars[name] == 'boolean' and 'any' or vars[name])
+  for _, name in ipairs(sorted(vars or {})) do -- false and nil stand for "none", so such a variable may get any value
+    members[#members + 1] = ('---@field %s %s'):format(name, (vars[name] == 'boolean' or vars[name] == 'nil') and 'any' or vars[name])
   end
   for _, map in ipairs(sorted(state)) do
     local class, row = service .. '.' .. map, 'any'

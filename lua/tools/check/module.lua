@@ -86,7 +86,7 @@ function module.load(bundle)
   local function field(name) return type(is[name]) == 'table' and is[name] or {} end
   local maps, members = set_of(is.state), {}
   for name in pairs(maps) do members[name] = 'map' end
-  for name in next, field 'vars' do members[name] = 'variable' end
+  for key, listed in next, field 'vars' do members[type(key) == 'number' and listed or key] = 'variable' end
   maps.vars = maps.vars or is.vars ~= nil or nil
   return { mount = opened[3], kind = opened[2], version = is.version or 1, table = is, env = env, maps = maps, members = members,
     timers = field 'timers', commands = field 'commands', queries = field 'queries', dispatches = is.apply ~= nil, others = {}, calls = {},

@@ -66,9 +66,9 @@ end
 
 local no_values = { map = true, db = true, state = true, ctx = true, flow = true, ['function'] = true }
 
--- Checks a value that is stored, sent or answered.
-local function stored(one, what)
-  if no_values[value.type_of(one)] then
+-- Checks a value that is stored, sent or answered. has_constants: it is a row of a module with `constants`, which may name any function.
+local function stored(one, what, _, has_constants)
+  if no_values[value.type_of(one)] and not (has_constants and value.type_of(one) == 'function') then
     local is_map = value.type_of(one) == 'map'
     return ('%s is %s, and can only be text, a number, a boolean, a list or a table of these%s'):format(what, parameters.describe(one),
       is_map and '; collect its rows in a table' or '')
@@ -76,7 +76,8 @@ local function stored(one, what)
   local fields = value.fields(one)
   for _, name in ipairs(words.sorted(fields)) do
     local inner = fields[name]
-    if inner and no_values[value.type_of(inner)] then return stored(inner, ("%s has a field '%s' that"):format(what, name)) end
+    local why = inner and no_values[value.type_of(inner)] and stored(inner, ("%s has a field '%s' that"):format(what, name), nil, has_constants)
+    if why then return why end
   end
 end
 
@@ -249,8 +250,8 @@ local function add_field(one)
 end
 
 -- Checks what map:patch sets.
-local function fields(one, what)
-  return of_type('table', 'a table like { open = false }')(one, what) or stored(one, what)
+local function fields(one, what, ...)
+  return of_type('table', 'a table like { open = false }')(one, what) or stored(one, what, ...)
 end
 
 -- The kinds, each with the argument's name in errors.
@@ -278,11 +279,12 @@ local function is_there(one) return not value.is_nil(one) end
 ---@param takes string a kind for each argument, in order; further arguments may be anything
 ---@param args lint.value[]
 ---@param from integer the place of the first one
+---@param has_constants? boolean the call stores a row of a module that declares `constants`
 ---@return string?
-function parameters.look(module, takes, args, from)
+function parameters.look(module, takes, args, from, has_constants)
   for name in takes:gmatch '%S+' do
     local kind, one = kinds[name], args[from] and value.filter(args[from], is_there)
-    local why = one and kind[1](one, kind[2], module)
+    local why = one and kind[1](one, kind[2], module, has_constants)
     if why then return why end
     from = from + 1
   end
