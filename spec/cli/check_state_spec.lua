@@ -22,23 +22,27 @@ describe('ctx.state', function()
   end)
 
   it('lets rows hold any Lua data, and knows listed variables', function()
-    local path = checker.write('any.lua', [[
+    local source = [[
 local Ring = {} Ring.__index = Ring function Ring:size() return #self end
 local ITEMS = { sword = { damage = 7 } }
 local function double(n) return 2 * n end
-local m = { name = 'any', version = 1, edition = 2, vars = { 'head', odd = {} }, state = { rows = 'map' }, commands = {}, queries = {},
-  constants = { Ring = Ring, ITEMS = ITEMS, double = double } }
+local m = { name = 'any', version = 1, edition = 2, vars = { 'head', odd = {} }, commands = {}, queries = {},
+  state = { rows = 'map', rings = { row = 'n:int' } }, constants = { Ring = Ring, ITEMS = ITEMS, double = double } }
 function m.commands.run(ctx)
   local s = ctx.state
   s.head = not s.head and { ring = setmetatable({}, Ring), item = ITEMS.sword } or nil
   s.odd = { [0] = math.huge, [7] = double, name = 'mixed' }
   s.odd.self = s.odd
   ctx.db.rows:put(1, { [5] = ITEMS.sword, change = double })
-  ctx.db.rows:patch(1, { change = double })
+  ctx.db.rows:patch(1, ctx.copy { change = double })
+  ctx.db.rings:put(1, setmetatable({ n = 1 }, Ring))
+  return ctx.db.rings:need(1):size()
 end
 function m.queries.look(ctx) return ctx.state.head and ctx.state.head.ring:size() end
-return m]])
-    assert.same({ 0, '' }, { checker.check('--strict ' .. path) })
+return m]]
+    assert.same({ 0, '' }, { checker.check('--strict ' .. checker.write('any.lua', source)) })
+    local _, said = checker.check(checker.write('any.lua', (source:gsub('need%(1%):size%(%)', 'need(1).count'))))
+    assert.matches("the schema of the map 'rings' has no field 'count'", said, 1, true)
   end)
 
   for text, source in pairs { -- in a branch that no trial takes

@@ -177,7 +177,8 @@ local function check_count(say, what, rule, args, from, open)
 end
 
 local function check_kinds(module, say, what, rule, args, from)
-  local why = rule.takes and parameters.look(module, rule.takes, args, from, rule.stores and module.table.constants ~= nil)
+  local has_constants = (rule.stores or rule == functions.copy) and module.table.constants ~= nil
+  local why = rule.takes and parameters.look(module, rule.takes, args, from, has_constants)
   if why then say(what .. ': ' .. why) end
 end
 

@@ -279,7 +279,7 @@ local function is_there(one) return not value.is_nil(one) end
 ---@param takes string a kind for each argument, in order; further arguments may be anything
 ---@param args lint.value[]
 ---@param from integer the place of the first one
----@param has_constants? boolean the call stores a row of a module that declares `constants`
+---@param has_constants? boolean the call stores or copies a row of a module that declares `constants`
 ---@return string?
 function parameters.look(module, takes, args, from, has_constants)
   for name in takes:gmatch '%S+' do

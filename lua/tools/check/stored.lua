@@ -1,6 +1,7 @@
 -- tools/check/stored.lua: finds indexes of fields that no row has, and fields that the schema of a map lacks. Collects what a module puts into
 -- its maps and reads from their rows, and compares it with `state`.
 local declarations, value, words = require 'internal.schema', require 'tools.check.value', require 'tools.check.words'
+local lookup = require 'tools.check.module'.lookup
 
 local stored = {}
 
@@ -144,6 +145,18 @@ function stored.look(all, state)
   return found
 end
 
+-- Whether an object may inherit `name` from a class among the module's constants, at any depth.
+local function is_inherited(constant, name, seen)
+  if type(constant) ~= 'table' or seen[constant] then return false end
+  seen[constant] = true
+  local found, computed = lookup(setmetatable({}, { __index = rawget(constant, '__index') }), name)
+  if found ~= nil or computed then return true end
+  for _, inner in next, constant do
+    if is_inherited(inner, name, seen) then return true end
+  end
+  return false
+end
+
 --- Reports fields that the schema of a map lacks: of rows that are put there, which is refused; and of those that are read. A row that was read
 --- may have been given other fields, to answer with. Before a schema came, rows may have had them, too: then only a field that is nearly
 --- called like one of the schema is reported.
@@ -162,7 +175,8 @@ function stored.look_at_fields(all, module)
   for _, one in pairs(all.put) do look(one, "put: the schema of the map '%s' has no field '%s'; %s") end
   for _, one in pairs(all.unknown and {} or all.read) do
     local name, fields = stored.missing(stored.schema(module, one.map) or {}, one.name)
-    if name and not all.written[name] and (module.version == 1 or words.nearest(name, fields)) then
+    if name and not all.written[name] and (module.version == 1 or words.nearest(name, fields))
+      and not is_inherited(module.table.constants, name, {}) then
       look(one, "the schema of the map '%s' has no field '%s'; %s")
     end
   end
