@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "rows/deadlines.h"
 #include "script/host/index.h"
+#include "script/host/row_check.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/value.h"
 #include "script/module/row_schema.h"
@@ -17,6 +18,8 @@ struct stored_row {
     struct slice key;
     struct slice value;
     struct buffer *read; /* gets the value that upgrade_row makes */
+    struct row_fault fault;
+    bool fits;
 };
 
 static struct stored_row find_row(const struct vm *vm, struct slice key, struct slice value)
@@ -55,7 +58,7 @@ enum vm_outcome vm_read_row(struct vm *vm, struct slice key, struct slice stored
 {
     (void)deadline_split(&stored);
     struct stored_row row = find_row(vm, key, stored);
-    if (!upgrade_take_mark(row.mount, &stored)) {
+    if (!upgrade_needs_lua(row.mount, &stored)) {
         uint64_t steps = 0;
         stored = row.mount->filling ? upgrade_add_defaults(vm, row.map, stored, &steps) : stored;
         buffer_append(result, stored.data, stored.size);
@@ -70,23 +73,33 @@ enum vm_outcome vm_read_row(struct vm *vm, struct slice key, struct slice stored
     return outcome;
 }
 
+static void check_converted(lua_State *L, void *context)
+{
+    struct stored_row *row = context;
+    graph_push_row(L, row->mount, row->value);
+    row->fits = row_check_revived(L, row->map->row, &row->fault);
+}
+
 enum vm_outcome vm_check_row(struct vm *vm, struct slice key, struct slice stored, struct buffer *result)
 {
-    const struct row_schema *schema = find_row(vm, key, stored).map->row;
-    const size_t start = result->size;
-    struct row_fault fault = {0};
+    struct stored_row row = find_row(vm, key, stored);
+    struct buffer read = {0};
     uint64_t steps = 0;
     bool mended = false;
-    const enum vm_outcome outcome = vm_read_row(vm, key, stored, result);
+    enum vm_outcome outcome = vm_read_row(vm, key, stored, &read);
+    row.value = buffer_slice(&read);
     if (outcome != VM_OK)
+        buffer_append(result, read.data, read.size);
+    else if (row.map->row != NULL && graph_is_converted(row.value))
+        outcome = run_task(vm, check_converted, &row, result);
+    else
+        row.fits = row.map->row == NULL || row_schema_fits(row.map->row, &read, 0, &row.fault, &mended, &steps);
+    buffer_close(&read);
+    if (outcome != VM_OK || row.fits)
         return outcome;
-    const bool fits = schema == NULL || row_schema_fits(schema, result, start, &fault, &mended, &steps);
-    result->size = start;
-    if (fits)
-        return VM_OK;
-    char text[sizeof fault + 40];
-    snprintf(text, sizeof text, "it does not fit the schema: %s %s", fault.path[0] != 0 ? fault.path : "the row",
-             fault.what);
+    char text[sizeof row.fault + 40];
+    snprintf(text, sizeof text, "it does not fit the schema: %s %s",
+             row.fault.path[0] != 0 ? row.fault.path : "the row", row.fault.what);
     error_pack(result, ERROR_BAD_ARGS, text);
     return VM_REFUSED;
 }

@@ -10,7 +10,7 @@
 #include "script/host/vm.h"
 
 /* Appends the value that the module reads in this row: upgrade_row converts one of an older version, and defaults that
- * are still being stored are added. VM_REFUSED: upgrade_row failed, and `result` gets the error map. */
+ * it lacks are added. VM_REFUSED: the row cannot be read, and `result` gets the error map. */
 enum vm_outcome vm_read_row(struct vm *vm, struct slice key, struct slice stored, struct buffer *result);
 
 /* Checks that the module can read the row, and that it fits the schema of its map. VM_REFUSED: `result` gets the error

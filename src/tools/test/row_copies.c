@@ -20,6 +20,7 @@
 #include "base/memory.h"
 #include "rows/host_rows.h"
 #include "script/language/dump.h"
+#include "script/language/identity.h"
 #include "script/module/bytecode.h"
 #include "tools/test/instrument.h"
 #include "script/language/lua_state.h"
@@ -29,8 +30,7 @@ enum {
     PARTS_MAX = 4096, /* likewise */
     LATEST = 16,      /* of these every line is told apart; of the others only the end */
     PLACE_BYTES = 96,
-    FIELDS_MAX = 64, /* of a line; more are not looked at */
-    NESTED_MAX = 32
+    FIELDS_MAX = 64 /* of a line; more are not looked at */
 };
 
 /* A copy that a command was given. */
@@ -151,28 +151,53 @@ static void take_part(lua_State *L, struct row_copies *row_copies, int tables, s
     lua_rawseti(L, tables, (int)part + PARTS_MAX);
 }
 
-/* Notes the table at the top and those inside it. */
-static void add_parts(lua_State *L, struct row_copies *row_copies, int tables, int depth)
+/* Whether the value at `at` is a table that this call has created, and so no constant or class of the module. */
+static bool is_new_table(lua_State *L, int at)
 {
-    int at = lua_gettop(L);
-    if (row_copies->parts_count == PARTS_MAX || depth == NESTED_MAX || !lua_checkstack(L, 8))
-        return;
-    size_t part = ++row_copies->parts_count;
-    take_part(L, row_copies, tables, part);
-    lua_pushvalue(L, at);
-    lua_rawseti(L, tables, (int)part);
-    lua_pushvalue(L, at);
-    lua_pushinteger(L, (lua_Integer)part);
-    lua_rawset(L, tables);
-    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1))
-        if (lua_istable(L, -1))
-            add_parts(L, row_copies, tables, depth + 1);
+    return lua_istable(L, at) && identity_of(lua_topointer(L, at)) >= IDENTITY_CALL;
+}
+
+/* A walk over tables, which may form cycles and long chains. The table at `found` has each by its number, and its number by
+ * the table; `first` to `last` are those of this walk. */
+struct walk {
+    int found;
+    size_t first, last, most;
+    bool only_new;
+};
+
+/* Adds the value at the top to the walk, unless it has been found before [-1, +0]. */
+static void reach(lua_State *L, struct walk *walk)
+{
+    const int at = lua_gettop(L);
+    if ((walk->only_new ? is_new_table(L, at) : lua_istable(L, at)) && walk->last < walk->most &&
+        part_at(L, walk->found, at) < walk->first) {
+        lua_pushvalue(L, at);
+        lua_rawseti(L, walk->found, (int)++walk->last);
+        lua_pushinteger(L, (lua_Integer)walk->last);
+        lua_rawset(L, walk->found);
+    }
+    lua_settop(L, at - 1);
+}
+
+/* Pushes the walk's table of this number, and adds its keys, values and own metatable to the walk [-0, +1]. */
+static void visit(lua_State *L, struct walk *walk, size_t number)
+{
+    lua_rawgeti(L, walk->found, (int)number);
+    const int at = lua_gettop(L);
+    for (lua_pushnil(L); lua_next(L, at) != 0;) {
+        reach(L, walk);
+        lua_pushvalue(L, -1);
+        reach(L, walk);
+    }
+    if (lua_getmetatable(L, at) != 0 && is_new_table(L, -1))
+        reach(L, walk);
+    lua_settop(L, at);
 }
 
 static void watch(lua_State *L, struct slice key, const char *map, bool carried)
 {
     struct row_copies *row_copies = vm_of(L)->row_copies;
-    if (row_copies == NULL || !row_copies->watching || row_copies->count == COPIES_MAX || !lua_checkstack(L, 8))
+    if (row_copies == NULL || !row_copies->watching || row_copies->count == COPIES_MAX || !lua_checkstack(L, 16))
         return;
     struct copy *copy = &row_copies->copies[row_copies->count++];
     memset(copy, 0, sizeof *copy);
@@ -186,9 +211,14 @@ static void watch(lua_State *L, struct slice key, const char *map, bool carried)
         row_copies->tables = luaL_ref(L, LUA_REGISTRYINDEX);
     }
     lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
+    struct walk walk = {
+        .found = lua_gettop(L), .first = copy->first, .last = copy->first - 1, .most = PARTS_MAX, .only_new = true};
     lua_pushvalue(L, -2);
-    add_parts(L, row_copies, lua_gettop(L) - 1, 0);
-    lua_pop(L, 2);
+    for (reach(L, &walk); row_copies->parts_count < walk.last; lua_pop(L, 1)) {
+        visit(L, &walk, ++row_copies->parts_count);
+        take_part(L, row_copies, walk.found, row_copies->parts_count);
+    }
+    lua_pop(L, 1);
     copy->count = row_copies->parts_count + 1 - copy->first;
 }
 
@@ -393,34 +423,25 @@ static bool has_parts(lua_State *L, int at)
     return lua_istable(L, at) || (lua_isfunction(L, at) && !lua_iscfunction(L, at));
 }
 
-/* Takes the table at the top as it is, and those inside it; or those that the function there has as upvalues. `seen`, `tables` are stack indexes. */
-static void settle(lua_State *L, struct row_copies *row_copies, int tables, int seen, int depth)
+/* Adds the value at the top to the walk, or the upvalues of the function there [-1, +0]. */
+static void reach_used(lua_State *L, struct walk *walk)
 {
-    int at = lua_gettop(L);
-    if (depth == NESTED_MAX || !lua_checkstack(L, 8) || part_at(L, seen, at) > 0)
-        return;
-    lua_pushvalue(L, at);
-    lua_pushinteger(L, 1);
-    lua_rawset(L, seen);
-    if (lua_isfunction(L, at)) {
-        for (int i = 1; lua_getupvalue(L, at, i) != NULL; i++, lua_pop(L, 1))
-            if (has_parts(L, -1))
-                settle(L, row_copies, tables, seen, depth + 1);
-        return;
+    const int at = lua_gettop(L);
+    if (lua_isfunction(L, at) && has_parts(L, at) && lua_checkstack(L, 8) && part_at(L, walk->found, at) == 0) {
+        lua_pushvalue(L, at);
+        lua_pushinteger(L, 1);
+        lua_rawset(L, walk->found);
+        for (int i = 1; lua_getupvalue(L, at, i) != NULL; i++)
+            reach_used(L, walk);
     }
-    size_t part = part_at(L, tables, at);
-    if (part > 0)
-        take_part(L, row_copies, tables, part);
-    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1))
-        if (lua_istable(L, -1))
-            settle(L, row_copies, tables, seen, depth + 1);
+    reach(L, walk);
 }
 
 void row_copies_note_use(lua_State *L, int at)
 {
     struct row_copies *row_copies = vm_of(L)->row_copies;
     if (row_copies == NULL || !row_copies->watching || row_copies->count == 0 || !has_parts(L, at) ||
-        !lua_checkstack(L, 8))
+        !lua_checkstack(L, 16))
         return;
     int top = lua_gettop(L);
     at = at < 0 ? top + 1 + at : at;
@@ -428,7 +449,14 @@ void row_copies_note_use(lua_State *L, int at)
     lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
     lua_newtable(L);
     lua_pushvalue(L, at);
-    settle(L, row_copies, top + 1, top + 2, 0);
+    struct walk walk = {.found = top + 2, .first = 1, .most = SIZE_MAX};
+    reach_used(L, &walk);
+    for (size_t i = 1; i <= walk.last; i++, lua_pop(L, 1)) {
+        visit(L, &walk, i);
+        const size_t part = part_at(L, top + 1, top + 3);
+        if (part > 0)
+            take_part(L, row_copies, top + 1, part);
+    }
     look_again(L, row_copies, top + 1);
     lua_settop(L, top);
 }
