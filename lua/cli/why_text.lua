@@ -1,6 +1,6 @@
 -- cli/why_text.lua: shows an entry that changed a row (tools/native/changes.lua), as text or as JSON.
 local wire, escape, past = require 'tidelock.wire', require 'internal.escape', require 'tools.replay.past'
-local values_of = require 'tools.packed'.values
+local stored_form, values_of = require 'internal.stored_form', require 'tools.packed'.values
 
 local why_text = {}
 
@@ -128,6 +128,9 @@ function why_text.text(entry, key)
     if write.lines[2] then add('from', table.concat(write.lines, ', ', 2)) end
     add('before', row_text(write, 'before', entry.stamp))
     add('after', row_text(write, 'after', entry.stamp))
+    local before, after = value_of(write.before), value_of(write.after)
+    local fields = (stored_form.is_converted(before) or stored_form.is_converted(after)) and stored_form.changed_fields(before, after) or {}
+    if fields[1] then add('changed', cut(table.concat(fields, ', '))) end
     last = cause
   end
   if #entry.writes > WRITES_MAX then add('and', ('%d earlier writes of this entry: --json has them'):format(#entry.writes - WRITES_MAX)) end

@@ -1,6 +1,7 @@
 -- cli/console/rows.lua: the words `row`, `rows` and `more`, which read a map by tidelock.rows.
 local cli, pack_args, wire = require 'cli.cli', require 'cli.pack_args', require 'tidelock.wire'
 local nearest, show, split = require 'internal.names'.nearest, require 'cli.console.show', require 'cli.console.split'
+local stored_form = require 'internal.stored_form'
 
 local rows = {}
 
@@ -45,7 +46,9 @@ local function pack_key(word) return wire.parts(pack_args({ arguments = { { word
 
 -- Leaves one field of a row's value; null, if it has none of this name.
 local function keep_field(row, field)
-  if field then row.value = (show.fields(row.value) or {})[field] or '\192' end
+  if not field then return end
+  local _, value = wire.unpack(row.value)
+  row.value = (show.fields(stored_form.is_converted(value) and wire.pack(stored_form.root(value)) or row.value) or {})[field] or '\192'
 end
 
 local function remarks(row)

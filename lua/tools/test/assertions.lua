@@ -12,7 +12,9 @@ local grammar = { is = true, are = true, was = true, were = true, has = true, ha
 local function show(value, indent, seen)
   if type(value) == 'string' then return ('%q'):format(value):gsub('\\\n', '\\n') end
   if type(value) ~= 'table' then return tostring(value) end
-  if seen[value] then return '(a cycle)' end
+  seen.has_cycle = seen.has_cycle or seen[value]
+  if seen[value] then return '(shown before)' end
+  if #indent > 128 then return '{ ... }' end
   seen[value] = true
   local keys, lines, long = {}, {}, 0
   for k in pairs(value) do keys[#keys + 1] = k end
@@ -26,7 +28,7 @@ local function show(value, indent, seen)
     lines[i] = name .. show(value[k], indent .. '  ', seen)
     long = long + #lines[i]
   end
-  seen[value] = nil
+  seen[value] = seen.has_cycle -- showing every path through a graph would take exponential time
   if #lines == 0 then return '{}' end
   if long < 80 and not table.concat(lines):find('\n') then return '{ ' .. table.concat(lines, ', ') .. ' }' end
   return '{\n' .. indent .. '  ' .. table.concat(lines, ',\n' .. indent .. '  ') .. '\n' .. indent .. '}'
