@@ -62,8 +62,8 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     if (vm->test_hooks != NULL)
         vm->test_hooks->note_use(L, at);
     size_t size = 0;
-    const bool converts =
-        use->graph != NULL || (vm->rows_of != NULL && vm->rows_of->converts && use->map->name[0] != INTERNAL_MARK);
+    const bool converts = use->graph != NULL || (vm->rows_of != NULL && vm->rows_of->converts &&
+                                                 use->member == NULL && use->map->name[0] != INTERNAL_MARK);
     const char *why =
         converts
             ? graph_pack(
@@ -125,8 +125,8 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
     struct slice old;
     const bool limited = use->map->name[0] != INTERNAL_MARK; /* open tasks and flows must be able to end */
     map_pack_value(L, use, at, deadline_ms, limited ? vm->limits.row_bytes : ROW_BYTES_MAX);
-    const bool keeps_written =
-        vm->open_count > 0 && use->member == NULL && vm->rows_of != NULL && vm->rows_of->names_ref != LUA_NOREF;
+    const bool keeps_written = vm->open_count > 0 && use->member == NULL && !use->moves_no_table &&
+                               vm->rows_of != NULL && vm->rows_of->names_ref != LUA_NOREF;
     if (keeps_written)
         lua_pushvalue(L, at); /* row_check may replace it */
     if (use->map->row != NULL)

@@ -35,6 +35,7 @@ struct use {
     struct vm *vm;
     const struct map *map;
     const char *method;
+    bool moves_no_table; /* the write stores no new table in the row, so those of an open row keep their places */
     const struct state_member
         *member; /* the use is through ctx.state (script/host/open_rows.h); NULL: through ctx.db */
     const struct graph

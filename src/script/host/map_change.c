@@ -63,7 +63,7 @@ static void push_row(lua_State *L, const struct use *use, int code, int message,
     if (!rows_get(&use->vm->rows, key, &value, deadline_ms))
         (void)refuse_key(L, use, false, code, message);
     map_charge(L, use->vm, value.size);
-    map_push_row(L, key, value);
+    use->moves_no_table ? upgrade_push_value(L, key, value) : map_push_row(L, key, value);
 }
 
 /* Notes that the copy at the top goes to the service [-1, +1]. */
@@ -193,6 +193,7 @@ int map_add(lua_State *L)
     if (lua_type(L, 3) != LUA_TNUMBER)
         map_refuse(L, &use, "n must be a number, got %s", luaL_typename(L, 3));
     const double n = lua_tonumber(L, 3);
+    use.moves_no_table = true;
     lua_settop(L, 5);
     if (lua_istable(L, 4) && lua_isnil(L, 5))
         lua_insert(L, 4); /* no field, but options */
@@ -289,6 +290,15 @@ static void remove_fields(lua_State *L, const struct use *use, int row)
     lua_settop(L, top);
 }
 
+static bool has_table(lua_State *L, int at)
+{
+    bool has = false;
+    slots_fit(L, at);
+    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1))
+        has |= lua_istable(L, -1);
+    return has;
+}
+
 /* map:patch(key, fields[, options]). It removes fields before it sets any, so that { note = maybe_nil } together with
  * { remove = 'note' } either sets or removes the note. */
 int map_patch(lua_State *L)
@@ -299,6 +309,7 @@ int map_patch(lua_State *L)
     if (!lua_istable(L, 3))
         map_refuse(L, &use, "the fields must be a table like { open = false }, got %s", luaL_typename(L, 3));
     lua_settop(L, 4);
+    use.moves_no_table = use.vm->open_count > 0 && !has_table(L, 3);
     push_row(L, &use, 0, 0, &deadline_ms);
     if (!lua_istable(L, ROW))
         map_refuse(L, &use, "the row is a %s, and has no fields; put stores another one", luaL_typename(L, ROW));
