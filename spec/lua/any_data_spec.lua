@@ -8,7 +8,7 @@ function Vec.__add(a, b) return vec(a.x + b.x) end
 local Pil = {} function Pil:new(o) self.__index = self return setmetatable(o, self) end function Pil:get() return self.n end
 local Sub = setmetatable({}, Vec) Sub.__index = Sub
 local Set = { __tostring = function() return 'set' end }
-local ITEMS = { sword = { name = 'Sword', tags = { 'sharp' } }, { name = 'first' } }
+local ITEMS = { sword = { name = 'Sword', tags = { 'sharp' } }, { name = 'first' }, start = { class = Vec, bag = {} } }
 local function red() return 'red' end
 local m = { name = 't', version = 1, vars = { 'x', 'y', n = 0 }, commands = {}, queries = {}, state = { rows = 'map',
   users = { row = 'name role:text=guest [tags[]] [item.name] [item.tags[]] [best:number] [more:any]', unique = { 'name' },
@@ -74,6 +74,7 @@ describe('a row of ctx.state', function()
     { 'what pcall has left', "local a = {} s.x = { [0] = a, b = a } pcall(function() s.x.b.n = 1 s.x[0] = nil error 'no' end) a.m = 2",
       's.x[0] == s.x.b and s.x.b.m == 2 and s.x.b.n == nil' },
     { 'a copy of a constant', 's.x = ctx.copy(ITEMS.sword) s.x.tags[2] = 1', '#s.x.tags == 2 and #ITEMS.sword.tags == 1' },
+    { 'a copy of a constant that contains another', 's.x = ctx.copy(ITEMS.start)', 's.x.class == Vec and s.x.bag ~= ITEMS.start.bag' },
     { 'a copy of a graph', 'local v = vec(1) s.x = { v, v, ITEMS } s.y = ctx.copy(s.x) v.x = 2',
       's.y[1] == s.y[2] and (s.y[1] + s.x[1]).x == 3 and s.y[3] == ITEMS' },
   } do
@@ -112,11 +113,19 @@ describe('a row of ctx.state', function()
     { 's.x = { ITEMS.sword } s.x[1].tags[2] = 1', 'changed the constant ITEMS.sword.tags.*ctx.copy%(ITEMS.sword.tags%)' },
     { 'for i = 1, 2 do BIG[i * 300][1] = 0 end', 'changed the constant BIG%[300%]',
       'BIG = {} for i = 1, 900 do BIG[i] = { i } end m.constants = { BIG = BIG }' },
+    { 's.x = ctx.copy { setmetatable({}, Set) }', 'its metatable is not declared', 'm.edition = 2' },
+    { "db.rows:put('a', setmetatable({}, Set))", 'its metatable would be lost', 'm.edition = 2' },
+    { "s.rows.a = vec(1) db.rows:add('a', 1, 'inherited')", 'no field inherited of its own' },
     { 's.n = nil', "declare it as vars = { 'n' }" },
     { 's.head = 1', "vars = { 'head' }" },
   } do
     it('refuses ' .. case[1], function() assert.matches(case[2], answer({ case[1] }, case[3])) end)
   end
+
+  it('refuses keys that are tables of another module, because they have no order', function()
+    local m = machine.new { t = source({ "s.x = ctx.call 'u.a'" }), u = source({ 'return { [ITEMS[1]] = 1, [Set] = 2 }' }, '') }
+    assert.matches("another service's module", select(2, m:call 't.a').message)
+  end)
 
   it('copies undeclared tables and drops a metatable without __index in edition 1, as 0.4.0 did', function()
     assert.same({ false, true }, answer({ 's.x = { ITEMS[1], setmetatable({}, Set) }',
@@ -151,6 +160,17 @@ describe('ctx.db', function()
       home.city, stats.n, second[1], key[1] = 9, 5, 3, 8]],
       'local row = s.rows.a return { s.x, { row.home.city, row.stats.n, row.list[1][1], next(row.set)[1] } }' })
   end)
+
+  for _, write in ipairs {
+    "local copy = db.rows:get 'a' db.rows:get 'a' copy.n = 1 db.rows:put('a', copy) db.rows:put('a', copy)",
+    "db.rows:update('a', function(copy) for _ in db.rows:pairs() do end copy.stats.n = 1 return copy end)",
+    "db.rows:put('a', { stats = stats })", "db.rows:patch('a', { stats = stats, more = {} })",
+  } do
+    it('keeps a table that it has not replaced in the row: ' .. write, function()
+      assert.equal(5, answer { 's.rows.a = { stats = { { 0 } } }', 'local stats = s.rows.a.stats ' .. write .. ' stats[1][1] = 5',
+        'return s.rows.a.stats[1][1]' })
+    end)
+  end
 
   it('finds a converted row by its indexes, and forgets it', function()
     local stored = "s.users.a = { name = 'a', item = ITEMS.sword, tags = { 'x' }, best = 1 / 0, more = Pil:new { n = 4, [0] = 0 } }"
@@ -202,9 +222,26 @@ describe('a deploy', function()
     assert.same({ 2, 4, true }, (m:call 't.b'))
   end)
 
+  it('stores new defaults in converted rows, so that a later default does not reach them', function()
+    local _, m = run { 'local row = { part = {} } row[row], row.again = 1, row.part s.rows.a = row' }
+    for version, default in ipairs { 3, 7 } do
+      assert(deploy(m, source({ 'return { s.rows.a.n, s.rows.a.again.k }' },
+        ("m.version, m.state.rows = %d, { row = 'n:int=%d part.k:int=%d ...' }"):format(version + 1, default, default))))
+      assert.same({ 3, 3 }, (m:call 't.a'))
+    end
+  end)
+
+  it('finds a name under its old path when a shorter one is added', function()
+    local _, m = run { 's.x = ITEMS.sword.tags' }
+    assert(deploy(m, source({ 'return s.x == ITEMS.sword.tags' }, 'm.version, m.constants = 2, { ITEMS = ITEMS, BEST = ITEMS.sword }')))
+    assert.equal(true, (m:call 't.a'))
+  end)
+
   it('refuses declarations with two readings', function()
     for more, pattern in pairs {
       ["m.vars = { 'a', a = 1 }"] = "vars has 'a' twice", ['m.constants = { Vec }'] = 'needs a name',
+      ['local t = {} m.edition, m.vars.a, m.vars.b = 2, t, t'] = 'one table',
+      ['m.edition, m.vars.a = 2, { ITEMS[1] } function m.commands.f() return ITEMS end'] = 'vars.a%[1%] is a table.*{ ITEMS = ITEMS }',
       ["m.constants = { A = { b = {} }, ['A.b'] = {} }"] = 'two values have the path A.b', ['m.constants = { N = 5 }'] = 'constants.N',
     } do
       assert.matches(pattern, select(2, machine.bundle('t', source({}, more))))

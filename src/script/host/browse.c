@@ -176,7 +176,7 @@ static void pack_row(const struct page *page, struct slice by, struct slice key,
     const bool expires = deadline_ms != DEADLINE_NEVER;
     const bool older = upgrade_take_mark(page->mount, &value);
     uint64_t steps = 0;
-    if (page->mount->filling && !older && !graph_is_converted(value))
+    if (page->mount->filling && !older)
         value = upgrade_add_defaults(page->vm, page->map, value, &steps);
     const struct pack_fields fields = pack_fields(out);
     if (by.size > 0)

@@ -7,22 +7,71 @@
 #include "script/language/value.h"
 #include "script/module/pristine.h"
 
+enum { IN_SEVERAL = 0 }; /* the names have under this key the set of tables that two declared ones contain */
+
 static bool is_module_table(lua_State *L, int at)
 {
     return lua_istable(L, at) && identity_is_of_module(lua_topointer(L, at));
 }
 
-bool constants_include(lua_State *L, const struct vm_mount *mount, int at)
+const char *constants_name_of(lua_State *L, const struct vm_mount *mount, int at)
 {
-    if (mount == NULL || mount->names_hash == 0)
-        return false;
     const uint64_t value = stack_value(L, at);
     vm_push_ref(L, vm_of(L), mount->names_ref);
     stack_push_value(L, value);
     lua_rawget(L, -2);
-    const bool is_named = lua_type(L, -1) == LUA_TSTRING;
+    const char *name = lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : NULL;
     lua_pop(L, 2);
-    return is_named;
+    return name;
+}
+
+/* The size of the declared name with which a path begins. */
+static size_t measure_root(const char *path)
+{
+    return strcspn(path, ".[");
+}
+
+bool constants_is_part(lua_State *L, const struct vm_mount *mount, int at, const char *whole)
+{
+    const char *name = constants_name_of(L, mount, at);
+    if (name == NULL || strncmp(name, whole, strlen(whole)) != 0 || measure_root(name + strlen(whole)) > 0)
+        return false;
+    const uint64_t table = stack_value(L, at);
+    vm_push_ref(L, vm_of(L), mount->names_ref);
+    lua_rawgeti(L, -1, IN_SEVERAL);
+    stack_push_value(L, table);
+    lua_rawget(L, -2);
+    const bool is_part = lua_isnil(L, -1) || name[strlen(whole)] == 0;
+    lua_pop(L, 3);
+    return is_part;
+}
+
+/* The tables inside one that has two names are listed under its shortest only, and a row may have the other. */
+void constants_resolve(lua_State *L, const struct vm_mount *mount)
+{
+    const int name = lua_gettop(L), names = name + 1;
+    vm_push_ref(L, vm_of(L), mount->names_ref);
+    for (size_t end = 1; lua_pushvalue(L, name), lua_rawget(L, names), lua_isnil(L, -1);
+         end++, lua_settop(L, names)) {
+        const char *path = lua_tostring(L, name);
+        const size_t size = lua_objlen(L, name);
+        while (end < size && measure_root(path + end) > 0)
+            end++;
+        if (end >= size || size > PATHS_BYTES_MAX)
+            break;
+        lua_pushlstring(L, path, end);
+        lua_rawget(L, names);
+        if (!lua_istable(L, -1))
+            continue;
+        lua_rawget(L, names);
+        const size_t shortest = lua_objlen(L, -1);
+        lua_pushlstring(L, path + end, size - end);
+        lua_concat(L, 2);
+        lua_replace(L, name);
+        end = shortest;
+    }
+    lua_replace(L, name);
+    lua_settop(L, name);
 }
 
 /* --- declaring --- */
@@ -50,7 +99,14 @@ static bool give_name(lua_State *L, void *context, bool is_exact)
     lua_rawset(L, naming->names);
     naming->mount->names_hash =
         hash64_of_two(naming->mount->names_hash, hash64(lua_tostring(L, name), lua_objlen(L, name))) | 1;
-    if (constants_include(L, naming->mount, value))
+    const char *first = constants_name_of(L, naming->mount, value);
+    if (first != NULL && strncmp(first, lua_tostring(L, name), measure_root(first) + 1) != 0) {
+        lua_rawgeti(L, naming->names, IN_SEVERAL);
+        lua_pushvalue(L, value);
+        lua_pushboolean(L, 1);
+        lua_rawset(L, -3);
+    }
+    if (first != NULL)
         return false;
     lua_pushvalue(L, value);
     lua_pushvalue(L, name);
@@ -87,6 +143,8 @@ void constants_take(lua_State *L, struct vm_mount *mount, int module)
             luaL_error(L, "%s: constants.%s: only the module's tables and functions need a name; remove it",
                        mount->module, lua_tostring(L, -2));
     }
+    lua_newtable(L);
+    lua_rawseti(L, naming.names, IN_SEVERAL);
     paths_walk(L, declared, "", give_name, &naming);
     mount->converts = mount->names_hash != 0;
     lua_pushvalue(L, declared);
@@ -129,10 +187,12 @@ void constants_check(lua_State *L)
         lua_pushnil(L);
         pristine_each_changed(L, mount->pristine, note_changed, &names);
         if (!lua_isnil(L, -1))
-            luaL_error(L,
-                       "the call has changed the constant %s, and that change would be lost; store and change "
-                       "ctx.copy(%s), or keep what changes in a variable of ctx.state",
-                       lua_tostring(L, -1), lua_tostring(L, -1));
+            luaL_error(
+                L,
+                "the call has changed the constant %s, and that change would be lost; make it when the module "
+                "loads, or keep "
+                "what changes in a variable of ctx.state; if it is a row's starting value, store ctx.copy(%s)",
+                lua_tostring(L, -1), lua_tostring(L, -1));
         lua_pop(L, 2);
     }
 }
@@ -149,7 +209,7 @@ static bool look_for(lua_State *L, void *context, bool is_exact)
     if (!is_exact || !lua_isnil(L, search->found))
         return false;
     if (lua_rawequal(L, -1, search->wanted)) {
-        lua_pushlstring(L, lua_tostring(L, -2), strcspn(lua_tostring(L, -2), ".["));
+        lua_pushlstring(L, lua_tostring(L, -2), measure_root(lua_tostring(L, -2)));
         lua_replace(L, search->found);
     }
     return is_module_table(L, -1);
@@ -169,7 +229,7 @@ static void add_variable(lua_State *L, int variables, const char *name, int want
     lua_settop(L, value - 1);
 }
 
-const char *constants_push_variable(lua_State *L, const struct vm_mount *mount, int at, const char *fallback)
+const char *constants_push_variable(lua_State *L, const struct vm_mount *mount, int at)
 {
     const int found = lua_gettop(L) + 1, variables = found + 1, reached = found + 2;
     luaL_checkstack(L, 16, "too deep");
@@ -189,5 +249,5 @@ const char *constants_push_variable(lua_State *L, const struct vm_mount *mount, 
         paths_walk(L, variables, "", look_for, &(struct search){at, found});
     }
     lua_settop(L, found);
-    return lua_isnil(L, found) ? fallback : lua_tostring(L, found);
+    return lua_isnil(L, found) ? NULL : lua_tostring(L, found);
 }

@@ -15,13 +15,24 @@ void constants_take(lua_State *L, struct vm_mount *mount, int module);
 /* Releases what constants_take has kept. */
 void constants_drop(lua_State *L, const struct vm_mount *mount);
 
-/* Whether the table or function at `at` has a name in the mount. */
-bool constants_include(lua_State *L, const struct vm_mount *mount, int at);
+/* Returns the name of the value at `at`, or NULL. */
+const char *constants_name_of(lua_State *L, const struct vm_mount *mount, int at);
+
+static inline bool constants_include(lua_State *L, const struct vm_mount *mount, int at)
+{
+    return mount != NULL && mount->names_hash != 0 && constants_name_of(L, mount, at) != NULL;
+}
+
+/* Whether the table at `at` is the constant `whole`, or lies inside it and inside no other declared one. */
+bool constants_is_part(lua_State *L, const struct vm_mount *mount, int at, const char *whole);
+
+/* Replaces the name at the top with its value, or nil [-1, +1]. */
+void constants_resolve(lua_State *L, const struct vm_mount *mount);
 
 /* Raises if the call has changed a constant of a mount that it has entered. */
 void constants_check(lua_State *L);
 
-/* Returns the module's variable through which the value at `at` is reached, for advice, or else `fallback` [-0, +1]. */
-const char *constants_push_variable(lua_State *L, const struct vm_mount *mount, int at, const char *fallback);
+/* Returns the module's variable through which the value at `at` is reached, for advice, or NULL [-0, +1]. */
+const char *constants_push_variable(lua_State *L, const struct vm_mount *mount, int at);
 
 #endif

@@ -9,6 +9,7 @@
 #include "script/host/map_loop.h"
 #include "script/host/open_rows.h"
 #include "script/language/key_order.h"
+#include "script/language/paths.h"
 #include "script/language/slots.h"
 #include "script/language/value.h"
 #include "script/module/pristine.h"
@@ -196,11 +197,14 @@ int ctx_copy(lua_State *L)
         vm->frame.mount != NULL && vm->frame.mount->names_ref != LUA_NOREF ? vm->frame.mount : NULL;
     /* Released services rely on a plain value's repeated tables becoming separate ones. */
     const struct graph graph = {.mount = mount,
-                                .kind = lua_istable(L, 1) && constants_include(L, mount, 1) ? GRAPH_DETACHED
-                                                                                            : GRAPH_COPY,
+                                .kind = GRAPH_COPY,
+                                .detached =
+                                    mount != NULL && lua_istable(L, 1) ? constants_name_of(L, mount, 1) : NULL,
                                 .is_tree = mount != NULL && !mount->converts};
+    vm->frame.keeps_metatables = vm_runs_edition_2(vm);
     const char *why = mount != NULL ? graph_pack(L, &graph, 1, &vm->value, most, &size)
                                     : value_pack_within(L, 1, &vm->value, most, &size);
+    vm->frame.keeps_metatables = false;
     if (why != NULL || size > most)
         return luaL_error(L, "ctx.copy: %s", why != NULL ? why : "the value is larger than all memory");
     vm_charge(L, vm, size / MAP_CHARGE_BYTES);
@@ -377,6 +381,74 @@ static void take_initial(lua_State *L, const struct vm_mount *mount, const char 
     lua_settop(L, value - 2);
 }
 
+static void take_initials(lua_State *L, const struct vm_mount *mount, int members, int variables)
+{
+    for (int i = 1; i <= (int)lua_objlen(L, members); i++) {
+        lua_rawgeti(L, members, i);
+        const char *name = ((const struct state_member *)lua_touserdata(L, -1))->path + strlen("ctx.state.");
+        lua_pushstring(L, name);
+        lua_rawget(L, variables);
+        take_initial(L, mount, name);
+    }
+}
+
+struct initials {
+    const struct vm_mount *mount;
+    int paths; /* the stack position of: table -> its first path */
+};
+
+/* In edition 2, refuses a table that two variables share, and one inside a variable that the code may compare it with. A variable that
+ * is itself such a table is a template, and is copied. */
+static bool check_initial(lua_State *L, void *context, bool is_exact)
+{
+    const struct initials *initials = context;
+    const struct vm_mount *mount = initials->mount;
+    const int table = lua_gettop(L);
+    const char *path = lua_tostring(L, table - 1);
+    const size_t root = strcspn(path, ".[");
+    if (!is_exact || !lua_istable(L, table) || constants_include(L, mount, table))
+        return false;
+    const bool is_reached = pristine_reaches(L, mount->pristine, table);
+    lua_pushvalue(L, table);
+    lua_rawget(L, initials->paths);
+    const char *first = lua_isnil(L, -1) ? path : lua_tostring(L, -1);
+    if (mount->edition >= EDITION_2 && (strcspn(first, ".[") != root || strncmp(first, path, root) != 0))
+        luaL_error(L,
+                   "%s: vars.%s and vars.%s are one table, but variables share nothing; give each its own, or make "
+                   "both fields "
+                   "of one variable",
+                   mount->module, first, path);
+    if (mount->edition >= EDITION_2 && is_reached && path[root] != 0) {
+        const char *name = constants_push_variable(L, mount, table);
+        luaL_error(L,
+                   "%s: vars.%s is a table that the code uses too, and calls would find a different one; add "
+                   "constants = { %s = %s } "
+                   "to the service, or create a new table for the variable",
+                   mount->module, path, name ? name : "Name", name ? name : "Name");
+    }
+    lua_pushvalue(L, table);
+    lua_pushstring(L, first);
+    lua_rawset(L, initials->paths);
+    return !is_reached;
+}
+
+void ctx_state_finish(lua_State *L, const struct vm_mount *mount, int module)
+{
+    const int top = lua_gettop(L), members = top + 2, variables = top + 3;
+    if (mount->names_ref == LUA_NOREF || mount->variables_ref == LUA_NOREF)
+        return;
+    lua_rawgeti(L, LUA_REGISTRYINDEX, mount->state_ref);
+    lua_getfenv(L, -1);
+    lua_pushliteral(L, "vars");
+    lua_rawget(L, module);
+    if (!lua_istable(L, variables))
+        luaL_error(L, "the module changed its declarations while they were read; return plain tables");
+    take_initials(L, mount, members, variables);
+    lua_newtable(L);
+    paths_walk(L, variables, "", check_initial, &(struct initials){mount, variables + 1});
+    lua_settop(L, top);
+}
+
 void ctx_state_take(lua_State *L, struct vm_mount *mount, int module)
 {
     const int maps = lua_gettop(L), state = maps + 1, members = maps + 2, variables = maps + 3;
@@ -414,13 +486,8 @@ void ctx_state_take(lua_State *L, struct vm_mount *mount, int module)
         lua_rawseti(L, members, i);
     }
     take_classes(L, mount, module, members);
-    for (int i = 1; i <= count; i++, lua_settop(L, variables + 1)) {
-        lua_rawgeti(L, variables + 1, i);
-        lua_rawgeti(L, members, i);
-        lua_pushvalue(L, -2);
-        lua_rawget(L, variables);
-        take_initial(L, mount, lua_tostring(L, variables + 2));
-    }
+    if (!any_data)
+        take_initials(L, mount, members, variables);
     lua_settop(L, state);
     lua_pushcclosure(L, store_new_variables, 1);
     mount->variables_ref = count > 0 ? luaL_ref(L, LUA_REGISTRYINDEX) : LUA_NOREF;

@@ -21,6 +21,9 @@ bool ctx_state_has_variables(lua_State *L, int module);
  * Raises if a declaration is wrong [-0, +0]. */
 void ctx_state_take(lua_State *L, struct vm_mount *mount, int module);
 
+/* From runtime 5 on, takes the initial values of the variables. Call it after vm_take_pristine [-0, +0]. */
+void ctx_state_finish(lua_State *L, const struct vm_mount *mount, int module);
+
 /* Releases what ctx_state_take has kept. */
 void ctx_state_drop(lua_State *L, const struct vm_mount *mount);
 

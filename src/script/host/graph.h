@@ -41,14 +41,14 @@ static inline bool graph_is_converted(struct slice value)
 enum graph_kind {
     GRAPH_STATE, /* for ctx.state: edition 2 refuses both. Edition 1 copies the table, and drops a metatable without __index */
     GRAPH_INITIAL, /* for `vars`: likewise, but the module's tables are data */
-    GRAPH_COPY,    /* for ctx.db and ctx.copy: as in edition 1, and one of `classes` is dropped, too */
-    GRAPH_DETACHED /* for ctx.copy of a constant: likewise, and named tables are copied */
+    GRAPH_COPY     /* for ctx.db and ctx.copy: the table is copied, and a metatable of `classes` is dropped */
 };
 
 struct graph {
     struct vm_mount *mount;
     enum graph_kind kind;
-    uint64_t class; /* a metatable that the value gets anyway when it is read; 0: none */
+    uint64_t class;       /* a metatable that the value gets anyway when it is read; 0: none */
+    const char *detached; /* the name of a constant that is copied, with its parts; NULL: none */
     bool
         is_tree; /* the caller knows that the value has no repeated table, metatable or table of the module to keep */
 };

@@ -12,6 +12,7 @@
 #include "script/language/paths.h"
 #include "script/language/slots.h"
 #include "script/language/value.h"
+#include "script/module/pristine.h"
 
 /* A level of Lua takes up to three of the stored form, and that must fit into the answers of tools. */
 enum { LEVELS_INLINE = 7, CHARGE_TABLE = 10, CHARGE_FIELD = 2 };
@@ -24,6 +25,7 @@ struct packing {
     uint64_t fields;
     bool has_identity; /* the plain form would lose something */
     bool has_fault;
+    bool has_foreign; /* a shared table is of another module, whose order of creation says nothing here */
 };
 
 /* --- what a value or a metatable becomes --- */
@@ -32,7 +34,7 @@ enum fate { IS_PLAIN, IS_NAMED, IS_DATA, IS_REFUSED };
 
 static bool is_strict(const struct graph *graph)
 {
-    return graph->kind < GRAPH_COPY && graph->mount->edition >= EDITION_2;
+    return graph->mount->edition >= EDITION_2;
 }
 
 static bool is_of_call(lua_State *L, int at)
@@ -46,7 +48,7 @@ static enum fate fate_of_value(lua_State *L, const struct graph *graph, int at)
         return constants_include(L, graph->mount, at) ? IS_NAMED : IS_REFUSED;
     if (!lua_istable(L, at))
         return lua_isuserdata(L, at) || lua_isthread(L, at) ? IS_REFUSED : IS_PLAIN;
-    if (is_of_call(L, at) || graph->kind == GRAPH_DETACHED)
+    if (is_of_call(L, at) || (graph->detached != NULL && constants_is_part(L, graph->mount, at, graph->detached)))
         return IS_DATA;
     if (constants_include(L, graph->mount, at))
         return IS_NAMED;
@@ -73,7 +75,7 @@ static enum fate push_metatable(lua_State *L, const struct packing *packing, int
         return is_strict(graph) ? IS_REFUSED : IS_PLAIN;
     if (is_of_call(L, -1) || (graph->kind == GRAPH_INITIAL && !is_class)) /* as in { __index = Class } */
         return IS_DATA;
-    return graph->kind >= GRAPH_COPY && value_class_of(L, -1) == VALUE_CLASS ? IS_PLAIN : IS_REFUSED;
+    return graph->kind == GRAPH_COPY && value_class_of(L, -1) == VALUE_CLASS ? IS_PLAIN : IS_REFUSED;
 }
 
 /* --- the fault --- */
@@ -92,16 +94,17 @@ static void push_reason(lua_State *L, const struct graph *graph, int at, bool is
             "and add it to the service's constants, as in constants = { Name = Name }",
             is_metatable ? "its metatable" : "this function");
     } else {
-        const char *name = constants_push_variable(L, graph->mount, at, "Name");
-        lua_pushfstring(L, "%s is not declared, so the next call %s; add constants = { %s = %s } to the service%s",
-                        is_metatable         ? "its metatable"
-                        : lua_istable(L, at) ? "this table of the module"
-                                             : "this function",
-                        is_metatable         ? "would find a plain table"
-                        : lua_istable(L, at) ? "would find a different table"
-                                             : "could not find it",
-                        name, name,
-                        lua_istable(L, at) && !is_metatable ? ", or store ctx.copy(table) if it is to change" : "");
+        const char *name = constants_push_variable(L, graph->mount, at);
+        lua_pushfstring(
+            L, "%s is not declared, so the next call %s; add %sconstants = { %s = %s } to the service%s",
+            is_metatable         ? "its metatable"
+            : lua_istable(L, at) ? "this table of the module"
+                                 : "this function",
+            is_metatable         ? "would find a plain table"
+            : lua_istable(L, at) ? "would find a different table"
+                                 : "could not find it",
+            name != NULL ? "" : "its variable as in ", name != NULL ? name : "Name", name != NULL ? name : "Name",
+            lua_istable(L, at) && !is_metatable ? ", or store ctx.copy(table) if it is only a starting value" : "");
     }
 }
 
@@ -133,6 +136,8 @@ static bool find_fault(lua_State *L, void *context, bool is_exact)
 /* Replaces the stack from `seen` on with the reason, and returns it. */
 static const char *push_fault(lua_State *L, struct packing *packing)
 {
+    if (packing->has_foreign)
+        return "it has a table of another service's module; store a copy of its contents";
     lua_createtable(L, 0, 1);
     lua_pushvalue(L, packing->root);
     lua_setfield(L, -2, "value");
@@ -169,6 +174,8 @@ static void meet(lua_State *L, struct packing *packing, int at, bool is_apart)
     if (is_apart || !is_new) {
         lua_pushvalue(L, at);
         lua_rawseti(L, packing->shared, ++packing->shared_count);
+        packing->has_foreign |= !is_of_call(L, at) && packing->graph->kind != GRAPH_INITIAL &&
+                                !pristine_reaches(L, packing->graph->mount->pristine, at);
     }
 }
 
@@ -381,6 +388,8 @@ const char *graph_pack(lua_State *L, const struct graph *graph, int at, struct b
         return push_fault(L, &packing);
     const char *why = NULL;
     if (is_tree || packing.has_identity || !pack_plain(L, at, out, most, size)) {
+        if (packing.has_foreign)
+            return push_fault(L, &packing);
         graph_note_met(vm_of(L), graph->mount);
         push_converted(L, &packing);
         why = value_pack_within(L, -1, out, most, size);

@@ -5,6 +5,7 @@
 #include <float.h>
 #include <math.h>
 
+#include "script/host/constants.h"
 #include "script/host/graph.h"
 #include "script/language/contents.h"
 #include "script/language/errors.h"
@@ -13,10 +14,11 @@
 #include "script/language/slots.h"
 #include "script/language/value.h"
 
-enum { CHARGE_TABLE = 6, CHARGE_FIELD = 2 };
+enum { CHARGE_TABLE = 6, CHARGE_FIELD = 2, BYTES_PER_UNIT = 16 };
 
 struct revival {
-    int names, shared, missing; /* stack positions; `missing` has the least name that the module lacks */
+    const struct vm_mount *mount;
+    int shared, missing; /* stack positions; `missing` has the least name that the module lacks */
     uint64_t units;
     bool is_invalid;
 };
@@ -49,7 +51,8 @@ static void resolve_name(lua_State *L, struct revival *revival)
     const bool is_name = lua_type(L, name) == LUA_TSTRING;
     revival->is_invalid |= !is_name;
     lua_pushvalue(L, name);
-    lua_rawget(L, revival->names);
+    if (is_name)
+        constants_resolve(L, revival->mount);
     if (!is_name || lua_isnil(L, -1)) {
         if (is_name && (lua_isnil(L, revival->missing) || order_compare(L, name, revival->missing) < 0)) {
             lua_pushvalue(L, name);
@@ -171,13 +174,12 @@ static bool revive(lua_State *L, struct revival *revival)
 void graph_revive(lua_State *L, struct vm_mount *mount)
 {
     struct vm *vm = vm_of(L);
-    const int marked = lua_gettop(L), value = marked + 4;
-    struct revival revival = {.names = marked + 1, .shared = marked + 2, .missing = marked + 3};
+    const int marked = lua_gettop(L), value = marked + 3;
+    struct revival revival = {.mount = mount, .shared = marked + 1, .missing = marked + 2};
     luaL_checkstack(L, 16, "too deep");
     vm_note_entered(vm, mount);
     graph_note_met(vm, mount);
     vm->progress.called_module_state = true; /* a step of a flow does not know what the methods assign */
-    vm_push_ref(L, vm, mount->names_ref);
     lua_rawgeti(L, marked, 2);
     lua_pushnil(L);
     lua_rawgeti(L, revival.shared, 1);
@@ -290,5 +292,6 @@ void graph_pack_view(lua_State *L, int levels, struct buffer *out)
         fail(L, "TOO_LARGE",
              "with its shared tables repeated, the row is too large for its schema or index; declare "
              "fewer levels of fields");
+    budget_charge_more(L, size / BYTES_PER_UNIT);
     lua_settop(L, value);
 }

@@ -176,7 +176,7 @@ bool index_stored_keys(struct vm *vm, const struct vm_mount *mount, const struct
     struct index_fault unsaid;
     struct slice packed;
     (void)deadline_split(&value);
-    const bool noted = upgrade_needs_lua(mount, &value) || index->ref != LUA_NOREF;
+    const bool noted = upgrade_take_mark(mount, &value) || graph_is_converted(value) || index->ref != LUA_NOREF;
     if (!noted) {
         if (index->uses_defaults && (mount->filling || (index->map->unchecked && !index->ready)))
             value = upgrade_add_defaults(vm, index->map, value,
@@ -500,7 +500,7 @@ void index_add(lua_State *L, const struct use *use, struct slice key, struct sli
     struct slice row = value;
     const bool expired = deadline_split(&row) <= vm->entry.now_ms;
     value = row;
-    const bool older = upgrade_needs_lua(vm->rows_of, &row);
+    const bool older = upgrade_take_mark(vm->rows_of, &row);
     set(&work->key, row_key(key));
     set(&work->row, map->unchecked && !older ? upgrade_add_defaults(vm, map, row, &vm->work.steps) : row);
     if (older) {
@@ -514,7 +514,8 @@ void index_add(lua_State *L, const struct use *use, struct slice key, struct sli
     }
     for (size_t i = 0; i < map->indexes_count; i++)
         if (!map->indexes[i].ready)
-            add(L, use, &map->indexes[i], older || map->indexes[i].ref != LUA_NOREF, expired);
+            add(L, use, &map->indexes[i], older || graph_is_converted(row) || map->indexes[i].ref != LUA_NOREF,
+                expired);
 }
 
 uint64_t index_forget(struct vm *vm, const struct vm_mount *mount, const struct vm_map *map, struct slice key,

@@ -186,7 +186,7 @@ int map_one(lua_State *L)
         return 0;
     map_charge(L, vm, key.size + value.size);
     map_push_key(L, key, use.map->head_size);
-    map_push_row(L, key, value);
+    upgrade_push_value(L, key, value);
     if (vm->test_hooks != NULL)
         vm->test_hooks->give_copy(L, key, use.map->name);
     return 2;

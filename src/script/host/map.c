@@ -34,7 +34,7 @@ int map_get(lua_State *L)
         return 1;
     }
     map_charge(L, use.vm, value.size);
-    map_push_row(L, key, value);
+    upgrade_push_value(L, key, value);
     if (use.vm->test_hooks != NULL)
         use.vm->test_hooks->give_copy(L, buffer_slice(&use.vm->key), use.map->name);
     return 1 + map_push_expires(L, use.vm, deadline_ms);
@@ -64,12 +64,15 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     size_t size = 0;
     const bool converts = use->graph != NULL || (vm->rows_of != NULL && vm->rows_of->converts &&
                                                  use->member == NULL && use->map->name[0] != INTERNAL_MARK);
+    vm->frame.keeps_metatables =
+        vm->rows_of != NULL && vm->rows_of->edition >= EDITION_2 && use->map->name[0] != INTERNAL_MARK;
     const char *why =
         converts
             ? graph_pack(
                   L, use->graph != NULL ? use->graph : &(struct graph){.mount = vm->rows_of, .kind = GRAPH_COPY},
                   at, &vm->value, row_bytes, &size)
             : value_pack_quickly(L, vm, at, &vm->value, row_bytes, &size);
+    vm->frame.keeps_metatables = false;
     if (why != NULL && use->member != NULL)
         vm->map_hooks->refuse_value(L, use->member, buffer_slice(&vm->key), why);
     if (why != NULL)
@@ -125,8 +128,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
     struct slice old;
     const bool limited = use->map->name[0] != INTERNAL_MARK; /* open tasks and flows must be able to end */
     map_pack_value(L, use, at, deadline_ms, limited ? vm->limits.row_bytes : ROW_BYTES_MAX);
-    const bool keeps_written = vm->open_count > 0 && use->member == NULL && !use->moves_no_table &&
-                               vm->rows_of != NULL && vm->rows_of->names_ref != LUA_NOREF;
+    const bool keeps_written = use->change == CHANGE_EDITS && vm->open_count > 0;
     if (keeps_written)
         lua_pushvalue(L, at); /* row_check may replace it */
     if (use->map->row != NULL)
@@ -154,7 +156,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
     if (!keeps_deadline && deadline_ms != DEADLINE_NEVER)
         deadline_arm_row(vm->tree, key, deadline_ms);
     if (vm->open_count > 0 && use->member == NULL)
-        vm->map_hooks->after_put(L, keeps_written ? lua_gettop(L) : 0);
+        vm->map_hooks->after_put(L, use->change, lua_gettop(L));
     if (keeps_written)
         lua_pop(L, 1);
 }
@@ -192,7 +194,7 @@ int map_take(lua_State *L)
     }
     map_charge(L, use.vm, value.size);
     budget_charge_more(L, MAP_CHARGE_WRITE);
-    map_push_row(L, key, value);
+    upgrade_push_value(L, key, value);
     (void)map_remove(L, &use, map_key(L, &use, "the key", 2)); /* the scratch may have been used */
     return 1;
 }
@@ -224,7 +226,11 @@ int map_update(lua_State *L)
     if (exists) {
         if (!budget_allows(&use.vm->budget, value.size / MAP_CHARGE_BYTES))
             budget_leave(L); /* the row is charged for once it is there, and that takes long */
-        map_push_row(L, buffer_slice(&use.vm->key), value);
+        upgrade_push_value(L, buffer_slice(&use.vm->key), value);
+        if (use.vm->open_count > 0 && vm_has_rule(use.vm, RULE_ANY_DATA)) {
+            use.change = CHANGE_EDITS;
+            use.vm->map_hooks->before_update(L, map_key(L, &use, "the key", 2));
+        }
         if (use.vm->test_hooks != NULL)
             use.vm->test_hooks->give_copy(L, buffer_slice(&use.vm->key), use.map->name);
     } else {
@@ -326,7 +332,7 @@ static int one_end(lua_State *L, const char *method, bool reverse)
         return 1;
     }
     map_push_key(L, key, use.map->head_size);
-    map_push_row(L, key, value);
+    upgrade_push_value(L, key, value);
     if (use.vm->test_hooks != NULL)
         use.vm->test_hooks->give_copy(L, key, use.map->name);
     return 2 + map_push_expires(L, use.vm, deadline_ms);

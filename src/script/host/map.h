@@ -30,12 +30,19 @@ struct map {
     const struct row_schema *row; /* NULL: its rows may be anything */
 };
 
+/* What a write of ctx.db does to the tables inside a row that ctx.state has open (script/host/row_merge.h). */
+enum map_change {
+    CHANGE_REPLACES, /* put, patch: those whose contents differ are replaced */
+    CHANGE_IN_PLACE, /* add: all keep their places */
+    CHANGE_EDITS     /* update: each goes where its copy has gone */
+};
+
 /* A method in use: for what it does, and for what its errors say. */
 struct use {
     struct vm *vm;
     const struct map *map;
     const char *method;
-    bool moves_no_table; /* the write stores no new table in the row, so those of an open row keep their places */
+    enum map_change change;
     const struct state_member
         *member; /* the use is through ctx.state (script/host/open_rows.h); NULL: through ctx.db */
     const struct graph
@@ -45,9 +52,9 @@ struct use {
 /* What maps tell script/host/open_rows.c, which builds on them. All but the last are called for ctx.db, while rows are open. */
 struct map_hooks {
     void (*before_use)(lua_State *L, const struct map *map);
-    void (*read)(lua_State *L, struct slice key, struct slice value); /* in the place of upgrade_push_value */
-    void (*after_put)(lua_State *L, int written);                     /* the key is in the vm's scratch */
-    void (*after_remove)(struct vm *vm, struct slice key);            /* raises nothing */
+    void (*before_update)(lua_State *L, struct slice key); /* the copy for its function is at the top */
+    void (*after_put)(lua_State *L, enum map_change change, int written); /* the key is in the vm's scratch */
+    void (*after_remove)(struct vm *vm, struct slice key);                /* raises nothing */
     void (*end_filter)(lua_State *L, bool returned); /* false: an error may have ended the last one */
     void (*refuse_value)(lua_State *L, const struct state_member *member, struct slice key, const char *why);
 };
@@ -87,15 +94,6 @@ __attribute__((cold, noreturn)) int map_refuse(lua_State *L, const struct use *u
 static inline void map_charge(lua_State *L, struct vm *vm, size_t bytes)
 {
     vm_charge(L, vm, MAP_CHARGE_ROW + bytes / MAP_CHARGE_BYTES);
-}
-
-/* Pushes a copy of a row for the service [-0, +1]. */
-static inline void map_push_row(lua_State *L, struct slice key, struct slice value)
-{
-    if (vm_of(L)->open_count > 0)
-        vm_of(L)->map_hooks->read(L, key, value);
-    else
-        upgrade_push_value(L, key, value);
 }
 
 /* Encodes the key at `at` behind the map's number, into the vm's scratch; `what` is its name in errors. */

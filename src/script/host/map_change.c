@@ -63,7 +63,7 @@ static void push_row(lua_State *L, const struct use *use, int code, int message,
     if (!rows_get(&use->vm->rows, key, &value, deadline_ms))
         (void)refuse_key(L, use, false, code, message);
     map_charge(L, use->vm, value.size);
-    use->moves_no_table ? upgrade_push_value(L, key, value) : map_push_row(L, key, value);
+    upgrade_push_value(L, key, value);
 }
 
 /* Notes that the copy at the top goes to the service [-1, +1]. */
@@ -179,6 +179,10 @@ static void add_to_field(lua_State *L, const struct use *use, const char *field,
     check_writable(L, use);
     lua_pushstring(L, name);
     lua_rawget(L, -2);
+    if (lua_isnil(L, -1) && vm_has_rule(use->vm, RULE_ANY_DATA) && value_has_class(L, lua_gettop(L) - 1))
+        map_refuse(L, use,
+                   "the object has no field %s of its own; add to it through ctx.state, which sees its class",
+                   field);
     add_number(L, use, "the field", n);
     lua_pushstring(L, name);
     lua_pushvalue(L, -2);
@@ -193,7 +197,7 @@ int map_add(lua_State *L)
     if (lua_type(L, 3) != LUA_TNUMBER)
         map_refuse(L, &use, "n must be a number, got %s", luaL_typename(L, 3));
     const double n = lua_tonumber(L, 3);
-    use.moves_no_table = true;
+    use.change = CHANGE_IN_PLACE;
     lua_settop(L, 5);
     if (lua_istable(L, 4) && lua_isnil(L, 5))
         lua_insert(L, 4); /* no field, but options */
@@ -207,7 +211,7 @@ int map_add(lua_State *L)
         lua_insert(L, 6); /* below the row */
     } else {
         if (rows_get(&use.vm->rows, map_key(L, &use, "the key", 2), &value, &deadline_ms)) {
-            map_push_row(L, buffer_slice(&use.vm->key), value);
+            upgrade_push_value(L, buffer_slice(&use.vm->key), value);
         } else {
             lua_pushnil(L);
             deadline_ms = DEADLINE_NEVER;
@@ -309,7 +313,7 @@ int map_patch(lua_State *L)
     if (!lua_istable(L, 3))
         map_refuse(L, &use, "the fields must be a table like { open = false }, got %s", luaL_typename(L, 3));
     lua_settop(L, 4);
-    use.moves_no_table = use.vm->open_count > 0 && !has_table(L, 3);
+    use.change = use.vm->open_count > 0 && has_table(L, 3) ? CHANGE_REPLACES : CHANGE_IN_PLACE;
     push_row(L, &use, 0, 0, &deadline_ms);
     if (!lua_istable(L, ROW))
         map_refuse(L, &use, "the row is a %s, and has no fields; put stores another one", luaL_typename(L, ROW));

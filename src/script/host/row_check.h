@@ -15,9 +15,6 @@ void row_check(lua_State *L, const struct use *use, int at);
  * key. A fault is not the caller's, so it raises SCRIPT_ERROR [-0, +0]. */
 void row_check_upgraded(lua_State *L, const struct vm_map *map);
 
-/* Adds the defaults that the revived row at the top lacks, and returns whether there were any [-0, +0]. */
-bool row_check_add_defaults(lua_State *L, const struct row_schema *schema);
-
 /* Whether the revived row at the top fits. Charges for the work [-0, +0]. */
 bool row_check_revived(lua_State *L, const struct row_schema *schema, struct row_fault *fault);
 

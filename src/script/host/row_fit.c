@@ -11,11 +11,11 @@
 
 enum { EXAMPLE_BYTES = 400 };
 
-/* Returns the row in `stored` without its deadline and mark, or nothing if only Lua can read it. */
+/* Returns the row in `stored` without its deadline and mark, or nothing if upgrade_row must see it first. */
 static struct slice current_row(const struct vm_mount *mount, struct slice stored)
 {
     (void)deadline_split(&stored);
-    return upgrade_needs_lua(mount, &stored) ? (struct slice){0} : stored;
+    return upgrade_take_mark(mount, &stored) ? (struct slice){0} : stored;
 }
 
 bool vm_fill_row(struct vm *vm, struct slice mount_name, struct slice key, struct slice stored, struct buffer *out)
@@ -33,22 +33,15 @@ bool vm_fill_row(struct vm *vm, struct slice mount_name, struct slice key, struc
     return true;
 }
 
-/* upgrade(key, value) raises an error unless the row fits as it is read. */
+/* upgrade(key, value) raises an error unless upgrade_row makes a row that fits. */
 static int upgrade(lua_State *L)
 {
     const struct slice *row = lua_touserdata(L, 1);
-    const struct vm_mount *mount = vm_of(L)->rows_of;
-    struct slice value = row[1];
-    struct row_fault fault;
-    upgrade_push_value(L, row[0], value);
-    if (!upgrade_take_mark(mount, &value) && !row_check_revived(L, vm_map_of_row(mount, row[0])->row, &fault)) {
-        lua_pushfstring(L, "%s%s%s", fault.path, fault.path[0] != 0 ? " " : "", fault.what);
-        return lua_error(L);
-    }
+    upgrade_push_value(L, row[0], row[1]);
     return 0;
 }
 
-/* Pushes why a converted row, or one of an older version, does not fit, or nil [-0, +1]. */
+/* Pushes why a row of an older version does not fit, or nil [-0, +1]. */
 static void push_upgrade_fault(lua_State *L, struct slice key, struct slice stored)
 {
     struct vm_mount *mount = vm_of(L)->rows_of;
@@ -80,12 +73,19 @@ static size_t push_fault(lua_State *L, const struct vm_map *map, struct slice ro
     const struct slice filled = upgrade_add_defaults(vm, map, row, &steps);
     buffer_clear(&vm->value);
     buffer_append(&vm->value, filled.data, filled.size);
-    if (row_schema_fits(map->row, &vm->value, 0, &fault, &mended, &steps))
+    const size_t added = filled.size - row.size;
+    bool fits = false;
+    if (graph_is_converted(row)) {
+        graph_push_row(L, vm->rows_of, buffer_slice(&vm->value));
+        fits = row_check_revived(L, map->row, &fault);
+        lua_pop(L, 1);
+    }
+    if (graph_is_converted(row) ? fits : row_schema_fits(map->row, &vm->value, 0, &fault, &mended, &steps))
         lua_pushnil(L);
     else
         lua_pushfstring(L, "%s%s%s", fault.path, fault.path[0] != 0 ? " " : "", fault.what);
     budget_charge(L, steps);
-    return filled.size - row.size;
+    return added;
 }
 
 /* Raises if the row uses a constant that the version lacks. Unlike a row that does not fit, it could not be read at all. */
@@ -109,7 +109,7 @@ void row_fit_count(lua_State *L, const struct vm_map *map, struct slice key, str
     struct slice rest = stored;
     const bool has_expired = deadline_split(&rest) <= vm->entry.now_ms;
     (void)upgrade_take_mark(vm->rows_of, &rest);
-    if (sign > 0 && graph_is_converted(rest))
+    if (graph_is_converted(rest))
         check_names(L, map, key, rest);
     if (map->row == NULL) {
         map_charge(L, vm, 0);

@@ -140,24 +140,72 @@ static void move_fields(lua_State *L, int targets)
     lua_setmetatable(L, target);
 }
 
-void row_merge(lua_State *L, const struct vm_mount *mount, int row, int stored, int written, int origins)
+/* Gives the first table `row` as its partner, and moves the contents of all tables to their partners [-3, +0]. */
+static void move_all(lua_State *L, const struct pairing *pairing, int row)
 {
-    const struct pairing pairing = pair(L, mount, stored, written);
+    lua_rawgeti(L, pairing->queue, 1);
+    lua_pushvalue(L, row);
+    lua_rawset(L, pairing->partners);
+    for (int i = 1; i <= pairing->queued; i++, lua_settop(L, pairing->queue)) {
+        lua_rawgeti(L, pairing->queue, i);
+        move_fields(L, pairing->partners);
+    }
+    lua_settop(L, pairing->partners - 1);
+}
+
+/* Whether the table at the top has a partner that move_fields would change. */
+static bool differs(lua_State *L, int partners)
+{
+    const int table = lua_gettop(L), partner = table + 1;
+    uint64_t count = 0, others = 0;
+    if (!push_field(L, partners, table) || !lua_istable(L, partner))
+        return false;
+    value_push_metatable(L, table) ? substitute(L, partners) : lua_pushnil(L);
+    bool same = value_push_metatable(L, partner) ? lua_rawequal(L, -1, -2) : lua_isnil(L, -1);
+    lua_settop(L, partner);
+    for (lua_pushnil(L); lua_next(L, table) != 0; lua_settop(L, partner + 1), count++) {
+        substitute(L, partners);
+        lua_pushvalue(L, -2);
+        substitute(L, partners);
+        lua_rawget(L, partner);
+        same &= lua_rawequal(L, -1, -2) || (!lua_rawequal(L, -1, -1) && !lua_rawequal(L, -2, -2));
+    }
+    for (lua_pushnil(L); lua_next(L, partner) != 0; lua_pop(L, 1))
+        others++;
+    budget_charge_more(L, count + others + 1);
+    return !same || count != others;
+}
+
+void row_merge_by_place(lua_State *L, const struct vm_mount *mount, int row, bool replaces)
+{
+    const struct pairing pairing = pair(L, mount, row + 1, row);
+    /* A table differs if one inside it does. Passes alternate in direction, because links may lead up or down. */
+    for (bool again = replaces, backward = true; again; backward = !backward) {
+        again = false;
+        for (int i = 2; i <= pairing.queued; i++, lua_settop(L, pairing.queue)) {
+            lua_rawgeti(L, pairing.queue, backward ? pairing.queued + 2 - i : i);
+            if (!differs(L, pairing.partners))
+                continue;
+            lua_settop(L, pairing.queue + 1);
+            lua_pushnil(L);
+            lua_rawset(L, pairing.partners);
+            again = true;
+        }
+        budget_charge_more(L, (uint64_t)pairing.queued);
+    }
+    move_all(L, &pairing, row);
+}
+
+void row_merge_edited(lua_State *L, const struct vm_mount *mount, int row, int written, int origins)
+{
+    const struct pairing pairing = pair(L, mount, row + 1, written);
     const int table = pairing.queue + 1;
-    for (int i = 1; i <= pairing.queued; i++, lua_settop(L, pairing.queue)) {
+    for (int i = 2; i <= pairing.queued; i++, lua_settop(L, pairing.queue)) {
         lua_rawgeti(L, pairing.queue, i);
         (void)push_field(L, pairing.partners, table);
-        if (i == 1)
-            lua_pushvalue(L, row);
-        else if (!lua_rawequal(L, written, row))
-            (void)push_field(L, origins, table + 1);
-        lua_pushvalue(L, table);
-        lua_insert(L, -2);
+        (void)push_field(L, origins, table + 1);
+        lua_remove(L, table + 1);
         lua_rawset(L, pairing.partners);
     }
-    for (int i = 1; i <= pairing.queued; i++, lua_settop(L, pairing.queue)) {
-        lua_rawgeti(L, pairing.queue, i);
-        move_fields(L, pairing.partners);
-    }
-    lua_settop(L, pairing.partners - 1);
+    move_all(L, &pairing, row);
 }

@@ -59,7 +59,10 @@ struct slice upgrade_add_defaults(struct vm *vm, const struct vm_map *map, struc
         return row;
     buffer_clear(&vm->filled);
     buffer_append(&vm->filled, row.data, row.size);
-    const bool added = row_schema_add_defaults(map->row, &vm->filled, 0, ROW_BYTES_MAX, steps);
+    const bool added =
+        graph_is_converted(row)
+            ? row_schema_add_converted_defaults(map->row, &vm->filled, ROW_MARK_BYTES, ROW_BYTES_MAX, steps)
+            : row_schema_add_defaults(map->row, &vm->filled, 0, ROW_BYTES_MAX, steps);
     return added && vm->filled.size <= ROW_BYTES_MAX ? buffer_slice(&vm->filled) : row;
 }
 
@@ -77,15 +80,8 @@ void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct s
     uint64_t version = mount->upgrade_base > 0 ? take_mark(mount, &value) : (uint64_t)mount->version;
     const struct vm_map *const declared = version < (uint64_t)mount->version ? vm_map_of_row(mount, key) : NULL;
     if (version >= (uint64_t)mount->version || (declared != NULL && declared->name[0] == INTERNAL_MARK)) {
-        if (graph_is_converted(value)) {
-            const struct vm_map *map = vm_map_of_row(mount, key);
-            graph_push_row(L, mount, value);
-            if (map != NULL && map->row != NULL) /* vm_fill_row passes over converted rows */
-                (void)row_check_add_defaults(L, map->row);
-            return;
-        }
         uint64_t steps = 0;
-        value_push_row(L,
+        graph_push_row(L, mount,
                        mount->filling ? upgrade_add_defaults(vm, vm_map_of_row(mount, key), value, &steps) : value);
         if (steps > 0)
             vm_charge(L, vm, steps);

@@ -46,12 +46,6 @@ void upgrade_append_mark(const struct vm *vm, struct buffer *value);
 /* Takes the mark off a value of a row in this mount. True: the row is of an older version than the module's. */
 bool upgrade_take_mark(const struct vm_mount *mount, struct slice *value);
 
-/* Likewise, but also true for a converted row: in both cases, only upgrade_push_value can tell its fields. */
-static inline bool upgrade_needs_lua(const struct vm_mount *mount, struct slice *value)
-{
-    return upgrade_take_mark(mount, value) || graph_is_converted(*value);
-}
-
 /* Packs the value at the top, which upgrade_push_value has given, as value_pack_within does. It converts it if necessary. */
 const char *upgrade_pack_value(lua_State *L, struct buffer *out, size_t *size);
 

@@ -33,7 +33,8 @@ struct frame {
     int function_ref;        /* the function that the innermost call began with */
     uint16_t depth;          /* the number of open calls; 0 also hides them from the function of an index */
     uint8_t scopes;
-    bool defers_schemas; /* migrate may write rows that do not fit yet, except inside a pcall */
+    bool keeps_metatables; /* edition 2 packs a row or a copy, so a metatable must not be dropped */
+    bool defers_schemas;   /* migrate may write rows that do not fit yet, except inside a pcall */
 };
 
 enum frame_right {

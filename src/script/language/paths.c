@@ -9,7 +9,7 @@
 #include "script/language/slots.h"
 #include "script/language/value.h"
 
-enum { PATH_BYTES = 200, CHARGE_KEY = 4, CHARGE_PATH = 12 };
+enum { CHARGE_KEY = 4, CHARGE_PATH = 12 };
 
 int paths_push_keys(lua_State *L, int table)
 {
@@ -67,7 +67,7 @@ static void meet(lua_State *L, struct walk *walk, int parent, int key, int value
                         : "[...]",
              is_whole ? number + 0.0 : 0);
     lua_pushvalue(L, parent);
-    if (lua_objlen(L, parent) + (type == LUA_TSTRING ? lua_objlen(L, key) : 0) > PATH_BYTES) {
+    if (lua_objlen(L, parent) + (type == LUA_TSTRING ? lua_objlen(L, key) + 1 : strlen(step)) > PATHS_BYTES_MAX) {
         is_exact = false;
     } else {
         lua_pushstring(L, type != LUA_TSTRING ? step : lua_objlen(L, parent) > 0 ? "." : "");

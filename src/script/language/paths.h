@@ -6,6 +6,8 @@
 
 struct lua_State;
 
+enum { PATHS_BYTES_MAX = 200 };
+
 /* Pushes a sorted list of the keys of the table at `table`, and returns their number. Charges for them [-0, +1]. */
 int paths_push_keys(struct lua_State *L, int table);
 

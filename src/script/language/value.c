@@ -192,6 +192,8 @@ static bool pack_table(struct packer *packer, int at, int depth)
             lua_pop(L, has_index);
             if (has_index || packer->most == SIZE_MAX || runtime_version(L) < 3)
                 return refuse(packer, "a table with a metatable is no value");
+            if (vm_of(L)->frame.keeps_metatables)
+                return refuse(packer, "its metatable would be lost; declare it, as in constants = { Set = Set }");
         }
     }
     if (packer->most < SIZE_MAX)

@@ -414,6 +414,16 @@ void pristine_push_reached(lua_State *L, const struct pristine *pristine)
     lua_rawgeti(L, LUA_REGISTRYINDEX, pristine->reached_ref);
 }
 
+bool pristine_reaches(lua_State *L, const struct pristine *pristine, int at)
+{
+    pristine_push_reached(L, pristine);
+    lua_pushvalue(L, at);
+    lua_rawget(L, -2);
+    const bool reaches = !lua_isnil(L, -1);
+    lua_pop(L, 2);
+    return reaches;
+}
+
 bool pristine_is_empty(const struct pristine *pristine)
 {
     return pristine->tables_count == 0 && pristine->upvalues_count == 0;

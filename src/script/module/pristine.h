@@ -45,6 +45,9 @@ bool pristine_has_tables(const struct pristine *pristine);
 /* Pushes a table whose keys are all that calls can reach of the module [-0, +1]. */
 void pristine_push_reached(struct lua_State *L, const struct pristine *pristine);
 
+/* Whether calls can reach the table at `at`. */
+bool pristine_reaches(struct lua_State *L, const struct pristine *pristine, int at);
+
 /* Calls `found` with each table at the top whose contents differ from the module's, in an order that differs between nodes. The
  * `self.__index = self` of a constructor is no change. `found` must raise nothing [-0, +0]. */
 void pristine_each_changed(struct lua_State *L, const struct pristine *pristine,

@@ -455,7 +455,30 @@ struct filling {
     size_t room; /* bytes that defaults may still add */
     bool added;
     uint64_t steps;
+    struct shared_field *shared; /* in a converted row, by the number of a shared table; otherwise NULL */
+    uint32_t shared_count;
 };
+
+struct shared_field {
+    const struct row_field *field; /* one that refers to the table */
+    bool list;
+};
+
+/* Whether the next value of a converted row stands for another. If that is a shared table, notes its field. */
+static bool is_reference(const struct filling *filling, const struct row_field *field, bool list)
+{
+    struct pack_reader reader = filling->reader;
+    struct pack_item item;
+    struct slice tag;
+    uint64_t number = 0;
+    if (filling->shared == NULL || pack_read(&reader, &item) != STATUS_OK || item.type != PACK_MAP ||
+        item.count != 1 || pack_read_text(&reader, &tag) != STATUS_OK)
+        return false;
+    const bool is_shared = slice_equal(tag, slice_text("%ref"));
+    if (is_shared && pack_read_u64(&reader, &number) == STATUS_OK && number <= filling->shared_count)
+        filling->shared[number] = (struct shared_field){field, list};
+    return is_shared || slice_equal(tag, slice_text("%const")) || slice_equal(tag, slice_text("%number"));
+}
 
 static void fill_value(struct filling *filling, const struct row_field *field, bool list, struct buffer *out);
 
@@ -503,8 +526,8 @@ static void fill_value(struct filling *filling, const struct row_field *field, b
     const struct pack_reader before = filling->reader;
     struct pack_item item;
     struct slice value;
-    const bool has_fields =
-        field != NULL && field->inside.count > 0 && pack_read(&filling->reader, &item) == STATUS_OK;
+    const bool has_fields = field != NULL && field->inside.count > 0 && !is_reference(filling, field, list) &&
+                            pack_read(&filling->reader, &item) == STATUS_OK;
     filling->steps++;
     if (has_fields && list && item.type == PACK_ARRAY) {
         pack_array(out, item.count);
@@ -533,6 +556,35 @@ bool row_schema_add_defaults(const struct row_schema *schema, struct buffer *pac
         buffer_append(packed, out.data, out.size);
     }
     *steps += filling.steps + out.size / PASSED_BYTES;
+    buffer_close(&out);
+    return filling.added;
+}
+
+bool row_schema_add_converted_defaults(const struct row_schema *schema, struct buffer *packed, size_t from,
+                                       size_t bytes_max, uint64_t *steps)
+{
+    if (!schema->has_defaults)
+        return false;
+    struct buffer out = {0};
+    struct filling filling = {.reader = pack_reader_make(slice_make(packed->data + from, packed->size - from)),
+                              .room = bytes_max};
+    CHECK(pack_read_array(&filling.reader, &filling.shared_count) == STATUS_OK);
+    filling.shared = mem_zalloc((size_t)filling.shared_count + 1, sizeof *filling.shared);
+    /* Each pass finds the fields of the shared tables of one more level. */
+    for (int passes = filling.shared_count > 0 ? row_schema_levels(schema) + 1 : 1; passes > 0; passes--) {
+        filling.reader = pack_reader_make(slice_make(packed->data + from, packed->size - from));
+        CHECK(pack_read_array(&filling.reader, &filling.shared_count) == STATUS_OK);
+        buffer_clear(&out);
+        pack_array(&out, filling.shared_count);
+        for (uint32_t i = 1; i <= filling.shared_count; i++)
+            fill_value(&filling, filling.shared[i].field, filling.shared[i].list, &out);
+        fill_value(&filling, &schema->row, false, &out);
+        packed->size = from;
+        buffer_append(packed, out.data, out.size);
+        *steps += out.size / PASSED_BYTES;
+    }
+    *steps += filling.steps;
+    mem_free(filling.shared);
     buffer_close(&out);
     return filling.added;
 }

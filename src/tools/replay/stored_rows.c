@@ -58,7 +58,7 @@ enum vm_outcome vm_read_row(struct vm *vm, struct slice key, struct slice stored
 {
     (void)deadline_split(&stored);
     struct stored_row row = find_row(vm, key, stored);
-    if (!upgrade_needs_lua(row.mount, &stored)) {
+    if (!upgrade_take_mark(row.mount, &stored) && !graph_is_converted(stored)) {
         uint64_t steps = 0;
         stored = row.mount->filling ? upgrade_add_defaults(vm, row.map, stored, &steps) : stored;
         buffer_append(result, stored.data, stored.size);
