@@ -140,6 +140,12 @@ describe('ctx.db', function()
       "db.rows:put('b', db.rows:take 'a')", 'return s.rows.b.n == 2 and s.rows.b.t == s.rows.b[0] and s.rows.b[0].k == 1' }, ''))
   end)
 
+  it('patches a row that has both a list and fields', function()
+    assert.same({ 5, 7 }, answer { 's.rows.a = { 5, a = 6 }', "db.rows:patch('a', { b = 7 }, { remove = 'a' })",
+      'return { s.rows.a[1], s.rows.a.b, s.rows.a.a }' })
+    assert.matches('the row is a list', answer { "s.rows.a = { 1 / 0 } db.rows:patch('a', { b = 7 })" })
+  end)
+
   it('takes what it took, unless the service has constants', function()
     assert.matches('keys must be 1..n', answer({ "db.rows:put('a', { [0] = 1 })" }, ''))
     assert.matches("host's own mark", answer({ "db.rows:put('a', { '\\1v', {}, 1 })" }, ''))

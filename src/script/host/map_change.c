@@ -225,15 +225,29 @@ int map_add(lua_State *L)
     return 1;
 }
 
+/* Whether the row at `row` has both a list and named fields, as ctx.state can store it. */
+static bool is_mixed(lua_State *L, const struct use *use, int row)
+{
+    const int top = lua_gettop(L);
+    bool has_name = false;
+    lua_rawgeti(L, row, 1);
+    if (!lua_isnil(L, -1) && vm_has_rule(use->vm, RULE_ANY_DATA))
+        for (lua_pushnil(L); !has_name && lua_next(L, row) != 0; lua_pop(L, 1))
+            has_name = lua_type(L, -2) == LUA_TSTRING;
+    lua_settop(L, top);
+    return has_name;
+}
+
 /* Sets the fields of the table at 3 in the row at `row`. */
-static void set_fields(lua_State *L, const struct use *use, int row)
+static void set_fields(lua_State *L, const struct use *use, int row, bool may_have_list)
 {
     bool good = true;
     uint64_t count = 0;
     lua_rawgeti(L, row, 1);
-    if (!lua_isnil(L, -1))
+    if (!lua_isnil(L, -1) && !may_have_list)
         map_refuse(L, use, "the row is a list, and has no fields; put stores another one");
     slots_fit(L, 3);
+    lua_pushnil(L);
     /* upgrade_row may have kept the row, so a refusal must not leave it with the fields that lua_next gave first. */
     while ((good || runtime_version(L) >= 3) && lua_next(L, 3) != 0) {
         count++;
@@ -318,9 +332,10 @@ int map_patch(lua_State *L)
     if (!lua_istable(L, ROW))
         map_refuse(L, &use, "the row is a %s, and has no fields; put stores another one", luaL_typename(L, ROW));
     check_writable(L, &use);
+    const bool may_have_list = is_mixed(L, &use, ROW);
     if (!lua_isnil(L, 4))
         remove_fields(L, &use, ROW);
-    set_fields(L, &use, ROW);
+    set_fields(L, &use, ROW, may_have_list);
     if (!lua_isnil(L, 4) && !slots_any(L, ROW) &&
         !(vm_has_rule(use.vm, RULE_ANY_DATA) && value_has_class(L, ROW))) {
         value_push_map(L); /* a plain empty table would be stored as a list */
