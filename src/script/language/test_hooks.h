@@ -24,7 +24,7 @@ struct test_hooks {
     /* The arguments of a call are on the stack from `first` to the top. */
     void (*take_arguments)(struct lua_State *L, int first);
 
-    /* A row's value, at the top, goes to the service: it may become another table that is equal [-1, +1]. */
+    /* A row's value, at the top, goes to the service: the layout of its tables may change [-0, +0]. */
     void (*give_copy)(struct lua_State *L, struct slice key, const char *map);
 
     /* The table at `at` is the copy of a row that this step of a flow has returned. */

@@ -8,6 +8,7 @@
 #include "rows/host_rows.h"
 #include "script/host/index.h"
 #include "script/host/vm_private.h"
+#include "script/language/identity.h"
 #include "tools/replay/debugger.h"
 #include "tools/test/line_counts.h"
 #include "tools/test/row_copies.h"
@@ -40,46 +41,90 @@ static void fill_heap(lua_State *L)
     lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.ballast");
 }
 
-/* Replaces the table at the top by one that is equal and has another history: its list lies among its fields, or has
- * room to spare [-1, +1]. The depth of values is bounded. */
-static void regrow(lua_State *L, bool roomy)
+static void remove_fields(lua_State *L, int table)
 {
-    luaL_checkstack(L, 8, "too deep");
-    int old = lua_gettop(L);
-    int count = (int)lua_objlen(L, old);
-    lua_createtable(L, roomy ? count + SPARE_LIST : 0, roomy ? SPARE_FIELDS : 2 * count);
-    for (int i = count; i >= 1; i--) {
-        lua_rawgeti(L, old, i);
-        if (lua_istable(L, -1))
-            regrow(L, roomy);
-        lua_rawseti(L, old + 1, i);
+    for (lua_pushnil(L); lua_next(L, table) != 0; lua_rawset(L, table)) {
+        lua_pop(L, 1);
+        lua_pushvalue(L, -1);
+        lua_pushnil(L);
     }
-    for (lua_pushnil(L); lua_next(L, old) != 0; lua_pop(L, 1)) {
-        if (lua_type(L, -2) == LUA_TNUMBER)
-            continue; /* it is in the list */
-        lua_pushvalue(L, -2);
-        lua_pushvalue(L, -2);
-        if (lua_istable(L, -1))
-            regrow(L, roomy);
-        lua_rawset(L, old + 1);
+}
+
+/* Gives the table at the top another history: its list lies among its fields, or has room to spare. Pushes its keys and values as
+ * a list, and returns their number [-0, +1]. */
+static int regrow_table(lua_State *L, bool roomy)
+{
+    const int table = lua_gettop(L), fields = table + 1;
+    int count = 0, room = 1;
+    lua_newtable(L);
+    for (lua_pushnil(L); lua_next(L, table) != 0; count += 2) {
+        lua_rawseti(L, fields, count + 2);
+        lua_pushvalue(L, -1);
+        lua_rawseti(L, fields, count + 1);
     }
-    if (lua_getmetatable(L, old)) /* what marks an empty map */
-        lua_setmetatable(L, old + 1);
-    lua_replace(L, old);
+    remove_fields(L, table);
+    while (room < count / 2)
+        room *= 2;
+    /* One key more than a power of two doubles the room, so that the real keys fit without another rehash. */
+    for (int i = roomy ? -room - SPARE_FIELDS : -room; i <= (roomy ? room + SPARE_LIST : 0); i++) {
+        lua_pushboolean(L, 1);
+        lua_rawseti(L, table, i > 0 ? i : i - 1);
+    }
+    remove_fields(L, table);
+    for (int i = count; i > 0; i -= 2) {
+        lua_rawgeti(L, fields, i - 1);
+        lua_rawgeti(L, fields, i);
+        lua_rawset(L, table);
+    }
+    return count;
+}
+
+/* Adds the value at the top to the queue, if it is a table of the call that is not yet there. The queue also has its tables as
+ * keys [-1, +0]. */
+static void enqueue(lua_State *L, int queue, int *queued)
+{
+    const int value = lua_gettop(L);
+    lua_pushvalue(L, value);
+    lua_rawget(L, queue);
+    if (lua_isnil(L, -1) && lua_istable(L, value) && identity_of(lua_topointer(L, value)) >= IDENTITY_CALL) {
+        lua_pushvalue(L, value);
+        lua_rawseti(L, queue, ++*queued);
+        lua_pushvalue(L, value);
+        lua_pushboolean(L, 1);
+        lua_rawset(L, queue);
+    }
+    lua_settop(L, value - 1);
+}
+
+/* Regrows all tables of the value at `at`. It works in place, because cycles, the order of keys and script/host/row_merge.h depend
+ * on their identity [-0, +0]. */
+static void regrow(lua_State *L, int at)
+{
+    const unsigned instruments = vm_of(L)->instruments;
+    if ((instruments & (INSTRUMENT_TABLES_HASHED | INSTRUMENT_TABLES_OVERSIZED)) == 0)
+        return;
+    const int queue = lua_gettop(L) + 1;
+    int queued = 0;
+    luaL_checkstack(L, 12, "too deep");
+    lua_newtable(L);
+    lua_pushvalue(L, at);
+    enqueue(L, queue, &queued);
+    for (int done = 0; done < queued; lua_settop(L, queue)) {
+        lua_rawgeti(L, queue, ++done);
+        for (int i = regrow_table(L, (instruments & INSTRUMENT_TABLES_OVERSIZED) != 0); i > 0; i--) {
+            lua_rawgeti(L, queue + 2, i);
+            enqueue(L, queue, &queued);
+        }
+        if (lua_getmetatable(L, queue + 1))
+            enqueue(L, queue, &queued);
+    }
+    lua_pop(L, 1);
 }
 
 static void take_arguments(lua_State *L, int first)
 {
-    struct vm *vm = vm_of(L);
-    if ((vm->instruments & (INSTRUMENT_TABLES_HASHED | INSTRUMENT_TABLES_OVERSIZED)) == 0)
-        return;
-    for (int i = first; i <= lua_gettop(L); i++) {
-        if (!lua_istable(L, i))
-            continue;
-        lua_pushvalue(L, i);
-        regrow(L, (vm->instruments & INSTRUMENT_TABLES_OVERSIZED) != 0);
-        lua_replace(L, i);
-    }
+    for (int i = first; i <= lua_gettop(L); i++)
+        regrow(L, i);
 }
 
 /* Fills the memory with garbage. The collector rests until it is told to collect all. */
@@ -125,8 +170,7 @@ static void give_copy(lua_State *L, struct slice key, const char *map)
     struct vm *vm = vm_of(L);
     if (!lua_istable(L, -1))
         return;
-    if ((vm->instruments & (INSTRUMENT_TABLES_HASHED | INSTRUMENT_TABLES_OVERSIZED)) != 0)
-        regrow(L, (vm->instruments & INSTRUMENT_TABLES_OVERSIZED) != 0);
+    regrow(L, lua_gettop(L));
     if (vm->row_copies != NULL)
         row_copies_watch(L, key, map);
 }
