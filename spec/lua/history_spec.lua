@@ -4,6 +4,7 @@ local random_log = require 'spec.support.random_log'
 local seeds = require 'spec.support.seeds'
 local services = require 'spec.support.random_services'
 local C = require 'spec.support.vm_internals'
+core.load 'tools/test/instrument.h'
 
 local LOGS, ENTRIES = 60, 50
 
@@ -52,7 +53,8 @@ describe('the history of a machine', function()
     local first, last = seeds.range(LOGS)
     local entries, measured = 0, 0
     for seed = first, last do
-      local fresh, warm, busy = random_log.new_machine(), random_log.new_machine(), random_log.new_machine()
+      local layout = ({ 0, C.INSTRUMENT_TABLES_HASHED, C.INSTRUMENT_TABLES_OVERSIZED })[seed % 3 + 1]
+      local fresh, warm, busy = random_log.new_machine(), random_log.new_machine(layout), random_log.new_machine()
       for _, entry in ipairs(random_log.make(seed, ENTRIES)) do
         local old = fresh
         fresh = random_log.reloaded(old)

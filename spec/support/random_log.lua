@@ -86,7 +86,7 @@ for _, step in ipairs(STEPS) do
 end
 
 -- Returns a machine at the start of such a log. It has the first runtime, as a new cluster does.
-function random_log.new_machine() return machine.new { runtime = C.RUNTIME_FIRST } end
+function random_log.new_machine(instruments) return machine.new { runtime = C.RUNTIME_FIRST, instruments = instruments } end
 
 -- Returns a list of at least `length` entries { index, term, now, kind, payload, skipped_part? }. It sets machine_sweep_rows for that log.
 function random_log.make(seed, length)
