@@ -178,6 +178,10 @@ describe('ctx.db', function()
     end)
   end
 
+  it('keeps a shared table in the row when patch replaces one of its fields', function()
+    assert.equal(5, answer { "local t = {} s.rows.a = { a = t, b = t } db.rows:patch('a', { a = { 1 } }) t.n = 5", 'return s.rows.a.b.n' })
+  end)
+
   it('finds a converted row by its indexes, and forgets it', function()
     local stored = "s.users.a = { name = 'a', item = ITEMS.sword, tags = { 'x' }, best = 1 / 0, more = Pil:new { n = 4, [0] = 0 } }"
     local counts = [[return { db.users:one('item', 'Sword') or '-', db.users:one('tag', 'x') or '-', db.users:one('kind', 4) or '-',

@@ -82,7 +82,7 @@ local function run(s, db, host, program, seed)
   local function fit(map, row) return map == 'typed' and { a = row, b = true } or row end
 
   local log, held = {}, {}
-  -- put and patch may leave an unchanged table in the row, where plain Lua has a new one. Either way, it keeps its contents.
+  -- put may leave an unchanged table in the row, where plain Lua has a new one. Either way, it keeps its contents.
   local function release(rows, key)
     for slot = 1, 3 do
       for _, field in ipairs(keys_of(held[slot] or {})) do
@@ -117,10 +117,7 @@ local function run(s, db, host, program, seed)
       local is_record = type(keys_of(row)[1]) == 'string'
       if op == 'db_edit' then db[map]:put(key, edit(row)) release(rows, key)
       elseif op == 'db_update' then db[map]:update(key, edit)
-      elseif op == 'db_patch' and is_record then
-        local fields = { a = value() }
-        db[map]:patch(key, fields)
-        if type(fields.a) == 'table' then release(rows, key) end
+      elseif op == 'db_patch' and is_record then db[map]:patch(key, { a = value() })
       elseif op == 'db_add' and is_record and (rawget(row, 'count') or not getmetatable(row)) then db[map]:add(key, 1, 'count')
       end
     end

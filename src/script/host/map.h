@@ -34,7 +34,7 @@ struct map {
 enum map_change {
     CHANGE_REPLACES, /* put, patch: those whose contents differ are replaced */
     CHANGE_IN_PLACE, /* add: all keep their places */
-    CHANGE_EDITS     /* update: each goes where its copy has gone */
+    CHANGE_EDITS     /* update, and patch of any Lua data: each goes where its copy has gone */
 };
 
 /* A method in use: for what it does, and for what its errors say. */

@@ -332,6 +332,11 @@ int map_patch(lua_State *L)
     if (!lua_istable(L, ROW))
         map_refuse(L, &use, "the row is a %s, and has no fields; put stores another one", luaL_typename(L, ROW));
     check_writable(L, &use);
+    /* A table that occurs twice has no single place, and must stay in the row if only one of its fields is replaced. */
+    if (use.change == CHANGE_REPLACES && use.vm->rows_of != NULL && use.vm->rows_of->converts) {
+        use.change = CHANGE_EDITS;
+        use.vm->map_hooks->before_update(L, map_key(L, &use, "the key", 2));
+    }
     const bool may_have_list = is_mixed(L, &use, ROW);
     if (!lua_isnil(L, 4))
         remove_fields(L, &use, ROW);

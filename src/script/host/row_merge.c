@@ -200,11 +200,20 @@ void row_merge_edited(lua_State *L, const struct vm_mount *mount, int row, int w
 {
     const struct pairing pairing = pair(L, mount, row + 1, written);
     const int table = pairing.queue + 1;
+    /* An open table that was written instead of its copy stands for itself. */
+    for (lua_pushnil(L); lua_next(L, origins) != 0; lua_settop(L, table))
+        if (!push_field(L, pairing.taken, table) && push_field(L, pairing.taken, table + 1)) {
+            lua_settop(L, table + 1);
+            lua_pushvalue(L, -1);
+            lua_rawset(L, pairing.taken);
+        }
     for (int i = 2; i <= pairing.queued; i++, lua_settop(L, pairing.queue)) {
         lua_rawgeti(L, pairing.queue, i);
         (void)push_field(L, pairing.partners, table);
-        (void)push_field(L, origins, table + 1);
-        lua_remove(L, table + 1);
+        if (!push_field(L, origins, table + 1))
+            (void)push_field(L, pairing.taken, table + 1);
+        lua_replace(L, table + 1);
+        lua_settop(L, table + 1);
         lua_rawset(L, pairing.partners);
     }
     move_all(L, &pairing, row);
