@@ -37,7 +37,7 @@ function stored_form.revive(row, comparable)
     for i, value in ipairs(form['%list'] or {}) do into[i] = revive(value) end
     for i, pair in ipairs(form['%pairs'] or {}) do
       local key = revive(pair[1])
-      into[comparable and type(key) == 'table' and ('[%s]'):format(key['%const'] or 'table ' .. i) or key] = revive(pair[2])
+      into[comparable and type(key) == 'table' and ('[%s]'):format(key['%const'] or ('table ' .. i)) or key] = revive(pair[2])
     end
     return into
   end

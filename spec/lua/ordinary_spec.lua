@@ -143,7 +143,7 @@ describe('tables and functions as keys', function()
   it('have no order if the host or another service created them', function()
     fails('for _ in pairs { [ctx.db.rows] = 1 } do end', 'have no order')
     for _, key in ipairs { 'ctx', 'ctx.db', 'ctx.id' } do fails('for _ in pairs { [' .. key .. '] = 1 } do end', 'have no order') end
-    local m = machine.new { m = source 'local a, b = unpack(ctx.call "o.run") for _ in pairs { [a] = 1, [b] = 1 } do end',
+    local m = machine.new { runtime = 4, m = source 'local a, b = unpack(ctx.call "o.run") for _ in pairs { [a] = 1, [b] = 1 } do end',
       o = 'local both = { {}, {} }\n' .. source 'return both' }
     assert.matches('have no order', select(2, m:call 'm.run').message)
   end)

@@ -36,7 +36,7 @@ return {
     spec = 'lua/contents', case = 'a list that others change is never taken for one that they do not' },
   { name = 'caller_modifies_the_callees_tables', fault = 'A service can modify a table of another service, until the node restarts.',
     file = 'script/host/ctx.c',
-    find = 'module_copy_tables(L);',
+    find = 'module_copy_tables(L, vm_of(L)->frame.mount);',
     replace = ';',
     spec = 'lua/machine', case = 'gives nobody its tables to change' },
   { name = 'error_changes_stay_in_the_module', fault = "A change to a module's error table persists until the node restarts.",

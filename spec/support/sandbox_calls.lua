@@ -155,7 +155,7 @@ local function walk(found, value, path, words, seen)
   if type(value) ~= 'table' and type(value) ~= 'userdata' or seen[value] or value == _G then return end
   seen[value] = true
   local keys = {}
-  if type(value) == 'table' and not rawget(value, 'code') then for key in pairs(value) do keys[#keys + 1] = key end end
+  if type(value) == 'table' and select(2, pcall(rawget, value, 'code')) == nil then for key in pairs(value) do keys[#keys + 1] = key end end
   for _, key in ipairs(#keys > 0 and keys or words) do
     local ok, item = pcall(get, value, key)
     if ok and item and key ~= 'loaded' then

@@ -95,7 +95,7 @@ void visible_filter_status(struct slice roles, struct buffer *status)
         return;
     filter_field(roles, status, "service", filter_service);
     filter_field(roles, status, "work", filter_mounts);
-    filter_field(roles, status, "large_variables", filter_mounts);
+    filter_field(roles, status, "variables_large", filter_mounts);
 }
 
 /* Returns the value of the label that `start` begins; a NULL slice if the line has none. */

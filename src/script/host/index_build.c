@@ -207,9 +207,11 @@ static void name_row(const struct vm *vm, struct buffer *result, size_t start)
     CHECK(error_unpack(error, &code, &message, &data) == STATUS_OK);
     buffer_append_text(&text, "the row ");
     row_text_key(&text, buffer_slice(&vm->index_work->key));
-    buffer_append_text(&text, vm->index_work->reads != NULL ? " of " : " cannot be indexed");
-    buffer_append_text(&text, vm->index_work->reads != NULL ? vm->index_work->reads : "");
-    buffer_append_text(&text, ": ");
+    buffer_append_text(&text, vm->index_work->reads != NULL ? " of " : " cannot be indexed: ");
+    if (vm->index_work->reads != NULL) {
+        buffer_append_text(&text, vm->index_work->reads);
+        buffer_append_text(&text, ": ");
+    }
     buffer_append(&text, message.data, message.size);
     const struct pack_fields fields = pack_fields(&named);
     pack_put_text(fields, "code", code);

@@ -68,8 +68,9 @@ struct slice upgrade_add_defaults(struct vm *vm, const struct vm_map *map, struc
 
 const char *upgrade_pack_value(lua_State *L, struct buffer *out, size_t *size)
 {
-    const struct graph graph = {.mount = vm_of(L)->rows_of, .kind = GRAPH_COPY};
-    if (graph.mount->names_ref == LUA_NOREF)
+    struct vm_mount *mount = vm_of(L)->rows_of;
+    const struct graph graph = {.mount = mount, .kind = GRAPH_COPY, .is_tree = !mount->converts};
+    if (mount->names_ref == LUA_NOREF)
         return value_pack_within(L, -1, out, ROW_BYTES_MAX, size);
     return graph_pack(L, &graph, lua_gettop(L), out, ROW_BYTES_MAX, size);
 }
