@@ -12,7 +12,6 @@ local REASONS = {
   ['^lua .* false$'] = '`condition and value` leaves an option out',
   [' prefix %S+ empty$'] = 'every key has the empty prefix',
   [' message string empty$'] = 'an error need not have a message',
-  ['^[jp]%l+ connect token %S+ empty$'] = 'it means no token, whatever TIDELOCK_TOKEN is',
   ['^[jp]%l+ connect ca %S+ empty$'] = 'like an empty environment variable, it names no certificates',
   ['^[jp]%l+ call traceparent %S+ empty$'] = 'W3C Trace Context asks that an invalid value is ignored',
   ['^js watch from %S+ empty$'] = 'the node refuses it later, to onError',

@@ -11,8 +11,9 @@ const clients = new Map()
 function chosenClient() {
   const address = frameElement?.getAttribute('data-node') ?? frameElement?.getAttribute('data-nodes')?.split(',')[0]
     ?? new URL('.', location.href).href
+  const token = storedToken()
   if (!clients.has(address))
-    clients.set(address, connect(address, { token: storedToken(), discover: false, onState: () => listeners.forEach(listener => listener()) }))
+    clients.set(address, connect(address, { ...token && { token }, discover: false, onState: () => listeners.forEach(listener => listener()) }))
   return /** @type {import('./client.js').Client} */ (clients.get(address))
 }
 

@@ -2,7 +2,7 @@
 import logging
 
 import tidelock
-from tidelock._options import OPTIONS, _warn_once
+from tidelock._options import OPTIONS, _warn_once, warn_of_empty_token
 
 warnings = []
 logging.getLogger('tidelock').addFilter(warnings.append)
@@ -22,6 +22,7 @@ with tidelock.connect(timeout=60) as db:
             for slip, given in slips.items():
                 warnings.clear()
                 _warn_once.cache_clear()
+                warn_of_empty_token.cache_clear()
                 try:
                     calls[name](**given)
                 except Exception as error:

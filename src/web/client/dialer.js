@@ -1,5 +1,6 @@
 // Finds a healthy node, and keeps a connection to it.
 import { backoff, failure, host, messageOf, notify, now } from './common.js'
+import { ClusterChoice, clusterOf } from './cluster.js'
 import { Connection, discard } from './connection.js'
 import { Credentials, identityOf } from './credentials.js'
 /** @import { TidelockError } from './common.js' */
@@ -37,10 +38,9 @@ export class Dialer {
   timeouts = 0 // those that ended in silence
   denials = 0 // those that refused the token
   downSince = now() // the last moment with a connection
-  cluster = '' // whose members were discovered
   /** @type {any} */
   timer
-  /** @type {() => any} to the current node */
+  /** @type {(url: string) => any} */
   openSocket = () => {}
 
   /**
@@ -55,7 +55,8 @@ export class Dialer {
     this.options = options
     this.engine = engine
     this.tls = Boolean(options.tls || options.ca || host.location?.protocol === 'https:' || addresses.some(one => /^(https|wss):/i.test(one)))
-    this.seeds = this.urls = addresses.map(address => socketUrl(address, this.tls))
+    this.seeds = this.urls = [...new Set(addresses.map(address => socketUrl(address, this.tls)))]
+    this.cluster = new ClusterChoice(this)
     this.discover = options.discover !== false && this.seeds.every(url => url === socketUrl(new URL(url).origin, this.tls))
     this.url = ''
     this.credentials = new Credentials(options, [...this.seeds].sort()[0])
@@ -72,25 +73,33 @@ export class Dialer {
     if (problem) return this.redial(problem)
     if (!Socket) return this.engine.close(failure('BAD_REQUEST', 'this client needs the package ws here: run npm install ws'))
     const url = this.url = this.urls[(this.urls.indexOf(this.url) + 1) % this.urls.length]
+    if (this.cluster.id) this.cluster.answers.delete(url) // before that, a node that dies must not end a tie
     try {
-      this.openSocket = () => new Socket(`${url}?announce=1`, ...Socket === host.WebSocket ? [] : [{ ca: this.options.ca }])
-      const socket = this.openSocket()
-      const connection = this.connection = new Connection(socket, url, error => this.redial(error))
-      socket.onopen = () => this.greet(connection).catch(error => this.refused(connection, error))
+      this.openSocket = url => new Socket(`${url}?announce=1`, ...Socket === host.WebSocket ? [] : [{ ca: this.options.ca }])
+      this.connection = this.open(url, error => this.redial(error), one => this.greet(one).catch(error => this.refused(one, error)))
     } catch (error) {
       this.redial(failure('NO_LEADER', `${url}: ${/** @type {Error} */ (error).message}`))
     }
+  }
+
+  /** @type {(url: string, onClose: (error: TidelockError) => void, onOpen: (connection: Connection) => Promise<void>) => Connection} */
+  open(url, onClose, onOpen) {
+    const connection = new Connection(this.openSocket(url), url, onClose)
+    connection.socket.onopen = () => onOpen(connection).catch(error => connection.close(error.message))
+    return connection
   }
 
   /** @param {TidelockError} error */
   redial(error) {
     this.connection = undefined
     if (this.state === 'closed') return
-    this.error = error
+    const refusal = this.cluster.refusal()
+    this.error = error = refusal ?? error
     // Every address gets an attempt before the pause grows.
     this.timer = setTimeout(() => this.dial(), backoff(Math.floor(this.failures++ / this.urls.length)))
     this.engine.disconnected()
     this.report('connecting', error)
+    if (refusal && this.cluster.isRefused()) this.engine.failAll(refusal)
     if (this.failures < 3 * this.urls.length) return
     // This is no ordinary failover. A client that has never connected, or a worker without calls, would otherwise say nothing.
     if (this.failures === 3 * this.urls.length) notify(this.options.onState, this.state, error)
@@ -99,9 +108,13 @@ export class Dialer {
 
   /** @param {Connection} connection */
   async greet(connection) {
+    const id = this.cluster.isPinned && await clusterOf(connection)
+    if (id) await this.cluster.admit(connection, id)
+    if (connection.closed) return
     const identity = await this.credentials.present(connection)
     const [pong, services] = await Promise.all([connection.ask('tidelock.ping'),
       connection.ask('tidelock.commands', [], { read: 'stale', timeout_ms: 1000 }).catch(() => ({}))]) // a starting node may not answer
+    if (!connection.closed) await this.cluster.admit(connection, pong.cluster)
     if (connection.closed) return
     this.denials = 0
     this.engine.actAs(identity)
@@ -130,19 +143,14 @@ export class Dialer {
 
   /**
    * @param {Connection} connection
-   * @param {{ cluster: string, leader: number, addresses: string[], current: boolean, down_for?: string }} pong
+   * @param {{ leader: number, addresses: string[], current: boolean, down_for?: string }} pong
    */
-  examine(connection, { cluster, leader, addresses, current, down_for: downFor }) {
-    // Behind a tunnel or a proxy, a member's address may lead to another cluster.
-    if (cluster !== this.cluster && !this.seeds.includes(connection.url)) return connection.close('it is not a member of this cluster')
+  examine(connection, { leader, addresses, current, down_for: downFor }) {
     connection.silence = undefined
     connection.current = current
     connection.healthy = current && Boolean(leader)
     if (connection.healthy) for (const worker of this.engine.workers) worker.inOutage = false
-    if (this.discover && addresses.length > 0) {
-      this.cluster = cluster
-      this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
-    }
+    if (this.discover && addresses.length > 0) this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
     if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = 0
     if (connection.healthy && now() - connection.pingedAt < PATIENCE_MS / 2) this.timeouts = 0 // a slow link still needs the patience
     // A node whose disk hangs is current, because it forwards requests. Another node is better, if there is one.
@@ -186,7 +194,8 @@ export class Dialer {
       connection.send('tidelock.ping', '[]', {}, (error, pong) => {
         connection.confirmed = sent
         if (error) connection.close(error.message)
-        else this.examine(connection, pong)
+        else if (pong.cluster === this.cluster.id) this.examine(connection, pong)
+        else this.cluster.admit(connection, pong.cluster).then(() => connection.closed || this.examine(connection, pong))
       })
     }
   }
@@ -200,7 +209,7 @@ export class Dialer {
     const silence = { since: now(), ticks: 0, probed: true }
     connection.silence = silence
     discard(connection.probe)
-    const socket = connection.probe = this.openSocket()
+    const socket = connection.probe = this.openSocket(connection.url)
     socket.onerror = () => {}
     socket.onopen = () => {
       silence.probed = false

@@ -12,7 +12,7 @@ const OPTION_KINDS = {
 /** @type {Record<string, Record<string, string>>} the kinds of each option, by function */
 export const OPTIONS = {
   connect: { token: 'string|function', guest: 'boolean', timeout: 'ms', discover: 'boolean', tls: 'boolean', ca: 'string|bytes|list', ttl: 'ms',
-    onState: 'function', onUser: 'function', onSessionLost: 'function', WebSocket: 'function' },
+    clusterId: 'string', onState: 'function', onUser: 'function', onSessionLost: 'function', WebSocket: 'function' },
   call: { timeout: 'ms', read: 'read', traceparent: 'string' },
   watch: { from: 'string', prefix: 'string|bytes', onStart: 'function', onError: 'function' },
   work: { concurrency: 'number', onError: 'function' },
@@ -22,7 +22,7 @@ export const OPTIONS = {
 const warnings = new Set()
 
 /**
- * Warns once of each unknown or mistyped option, and returns the options. null and undefined count as absent.
+ * Warns once of each unknown or mistyped option, and returns the options. null and undefined count as absent, except as a token.
  * @type {<T>(name: string, options: T) => T}
  */
 export function checkOptions(name, options) {
@@ -38,5 +38,8 @@ export function checkOptions(name, options) {
     else if (value !== undefined && value !== null && !kinds.some(kind => OPTION_KINDS[kind]?.[1](value) ?? typeof value === kind))
       warn(`${key} must be ${kinds.map(kind => OPTION_KINDS[kind]?.[0] ?? `a ${kind}`).join(' or ')}`)
   }
+  const { token, guest } = Object(options)
+  if (name === 'connect' && 'token' in Object(options) && (token ?? '') === '' && !guest)
+    warn('token is empty, so the client may have the rights of TIDELOCK_TOKEN, or all rights; use connectVisitor for a visitor, or omit token')
   return options
 }

@@ -14,6 +14,7 @@ from typing import Any, Awaitable, Callable, Iterable, Sequence, TypeVar, cast
 
 from . import aio
 from ._link import Authority, State
+from ._options import ABSENT, visitor_token
 from ._streams import Event
 from ._worker import OnError, Task
 
@@ -129,15 +130,16 @@ class Worker:
 class Client:
     """Has the options and methods of `tidelock.aio.Client`. Callbacks other than `token` run on the background thread, and must not block."""
 
-    def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | Callable[[str | None], str] | None = None,
+    def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | Callable[[str | None], str] | None = ABSENT,
                  ca: Authority | None = None, timeout: float = 10, discover: bool = True, session_ttl: float = 30,
-                 on_state: Callable[[State], object] | None = None, on_session_lost: Callable[[], object] | None = None):
+                 on_state: Callable[[State], object] | None = None, on_session_lost: Callable[[], object] | None = None,
+                 cluster_id: str | None = None):
         def renew(old: str | None) -> Awaitable[str]:
             return _in_thread(lambda: cast(Callable[[str | None], str], token)(old))
 
         async def create() -> aio.Client:
             return aio.Client(addresses, token=renew if callable(token) else token, ca=ca, timeout=timeout, discover=discover,
-                              session_ttl=session_ttl, on_state=on_state, on_session_lost=on_session_lost)
+                              session_ttl=session_ttl, on_state=on_state, on_session_lost=on_session_lost, cluster_id=cluster_id)
 
         self._loop = _loop_of(os.getpid())
         self._client = self._loop.run(create)
@@ -189,3 +191,8 @@ class Client:
 
 
 connect = Client
+
+
+def connect_visitor(addresses: str | Sequence[str] | None, token: str | None, **options: Any) -> Client:
+    """Returns a client that has only the rights of a visitor's token. Raises DENIED without one, because no token may mean all rights."""
+    return Client(addresses, token=visitor_token(token, options), **options)

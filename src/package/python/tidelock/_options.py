@@ -6,6 +6,10 @@ import os
 import ssl
 from typing import Any, Callable
 
+from ._values import Error
+
+ABSENT: Any = object()  # a default that differs from None
+
 KINDS: dict[str, tuple[str, Callable[[Any], bool]]] = {
     'bool': ('True or False', lambda value: isinstance(value, bool)),
     'bytes': ('bytes', lambda value: isinstance(value, (bytes, bytearray, memoryview))),
@@ -20,7 +24,7 @@ KINDS: dict[str, tuple[str, Callable[[Any], bool]]] = {
 
 OPTIONS = {
     'connect': {'token': 'str|function|None', 'ca': 'ca|None', 'timeout': 'seconds', 'discover': 'bool', 'session_ttl': 'seconds',
-                'on_state': 'function|None', 'on_session_lost': 'function|None'},
+                'on_state': 'function|None', 'on_session_lost': 'function|None', 'cluster_id': 'str|None'},
     'call': {'timeout': 'seconds|None', 'read': 'read|None', 'traceparent': 'str|None'},
     'watch': {'prefix': 'str|bytes|None', 'after': 'str|None'},
     'work': {'concurrency': 'int', 'on_error': 'function|None'},
@@ -32,6 +36,20 @@ OPTIONS = {
 def _warn_once(function: str, option: str) -> None:
     wanted = ' or '.join(KINDS[kind][0] for kind in OPTIONS[function][option].split('|'))
     logging.getLogger('tidelock').warning('%s: %s must be %s', function, option, wanted)
+
+
+@functools.cache
+def warn_of_empty_token() -> None:
+    logging.getLogger('tidelock').warning('connect: token is empty, so the client may have the rights of TIDELOCK_TOKEN, or all rights; '
+                                          'use connect_visitor for a visitor, or omit token')
+
+
+def visitor_token(token: object, options: dict[str, Any]) -> str:
+    if isinstance(options.get('ca'), ssl.SSLContext):
+        raise TypeError("an SSLContext could show a client certificate for the visitor: pass a file or 'system' as ca")
+    if not isinstance(token, str) or not token.strip():
+        raise Error('DENIED', 'the visitor has no token: pass its credential as a str, or ask the visitor to log in')
+    return token
 
 
 def check_options(function: str, **given: object) -> None:
