@@ -280,7 +280,9 @@ function bench.run(options, words, cli)
   local is_own = options['local']
   if not is_own and (options.machine or options.nodes) then cli.stop(2, '--machine and --nodes go with --local') end
   if is_own and options.to then cli.stop(2, '--local starts nodes, and --to names some: give one of them') end
-  if not is_own then return measure_until_interrupted(options, words, call.addresses(options), cli) end
+  if not is_own then
+    return measure_until_interrupted(options, words, require 'cli.status'.choose_cluster(call.addresses(options), cli), cli)
+  end
   local shape, size = read_shape(options, cli)
   read_requests(options, words, shape, size, cli) -- a mistake shows before the nodes start
   sys.on_interrupt()

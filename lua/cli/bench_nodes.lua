@@ -65,6 +65,7 @@ function nodes.find(to, ms)
   local deadline = sys.now() + ms / 1000
   for _, c in ipairs(asked) do
     local node, err = c:end_status(deadline)
+    if node and c.link.pin and node.cluster ~= c.link.pin then node = nil end
     local leads = node and node.role == 'leader' and node.term > led
     if leads then led = node.term end
     if node or is_refusal(err) then table.insert(found, leads and 1 or #found + 1, c.list[1].name) end
@@ -80,6 +81,7 @@ function nodes.connect(load, found, spread, ms)
   for _ = 1, load:missing() do
     turn = spread and turn % #found + 1 or 1
     local c = client.new(found[turn], { timeout = ms })
+    c.link.follows = not c.link.pin -- the load takes the socket, so no answer to a ping may be pending
     local connected, why = c:connect(ms / 1000)
     if not connected then return nil, why end
     load:connect(c.socket)

@@ -31,7 +31,8 @@ local call = {
       one of those below. Before MOUNT.NAME, those below always belong to tidelock.]],
     [[If both have the name, the command gets --as, --file and --traceparent. Any other goes to tidelock if the command's argument is also given
       by position. Otherwise the command gets a --timeout with a unit, such as 30s, and any value that tidelock's option cannot take; a value
-      that suits both, as in --timeout 500, is refused.]],
+      that suits both, as in --timeout 500, is refused. While TIDELOCK_DEV_USERS is set, --as is tidelock's unless
+      the command declares it.]],
   },
   options = words.OPTIONS,
 }

@@ -3,6 +3,7 @@ local common = {}
 
 ---@type cli.Option[] every command with --to takes these, too
 common.SECURITY = {
+  { '--cluster-id ID', 'use only nodes of this cluster' },
   { '--cluster-key FILE', "the cluster's key" },
   { '--tls-ca FILE', "the authority that signed the nodes' certificates" },
   { '--tls-cert FILE', "this client's certificate" },

@@ -101,7 +101,7 @@ end
 -- which its clock differs from this machine's, took = ms that asking took }. own_keys: the keys of this command (cli/doctor_keys.lua).
 -- sum: the result of overview.of. -> a list of { node = id, or 0 for the cluster, what, todo }
 function doctor.find(nodes, said, own_keys, sum)
-  local findings, clocks = {}, {}
+  local findings, clocks = { (status.strays(nodes)) }, {}
   local function add(node, what, todo)
     findings[#findings + 1] = { node = node.id, what = shell.complete(what), todo = shell.complete(todo) }
   end

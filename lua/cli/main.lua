@@ -189,11 +189,15 @@ function cli.use_token(options)
   end
 end
 
--- Has clients use the key, certificates and token of --cluster-key, --tls-ca and --token-file, or of the environment.
+-- Has clients use the values of --cluster-id, --cluster-key, --tls-ca and --token-file, or of the environment.
 function cli.encrypt(options)
   local transport = require 'tidelock.transport'
   shell.remember(options)
   cli.use_token(options)
+  local client, wrong = require 'tidelock.client', nil
+  local pin = options['cluster-id'] or client.cluster_id
+  if pin then client.cluster_id, wrong = require 'tidelock.identity'.read(pin) end
+  if wrong then cli.stop(2, options['cluster-id'] and '--cluster-id: ' or 'TIDELOCK_CLUSTER_ID: ', wrong) end
   if (options['tls-cert'] == nil) ~= (options['tls-key'] == nil) then cli.stop(2, '--tls-cert and --tls-key go together') end
   if options['cluster-key'] or options['tls-ca'] or options['tls-cert'] then
     transport.files = { key = options['cluster-key'], ca = options['tls-ca'] or os.getenv 'TIDELOCK_TLS_CA' or options['tls-cert'] and 'system',

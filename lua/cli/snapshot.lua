@@ -40,6 +40,7 @@ end
 -- Chooses the node to ask. Of several, it is the one that has applied most, preferably one that knows a leader: a node with a full disk
 -- answers, but lags. -> a client of it, a second client to ask for progress, its address
 function snapshot.connect(addresses, cli)
+  addresses = require 'cli.status'.choose_cluster(addresses, cli)
   local why, reason, several, best, most, found = nil, nil, addresses:find(',', 1, true), nil, -1, nil
   for address in addresses:gmatch('[^,]+') do
     local c, bad = client.new(address)

@@ -1,6 +1,7 @@
 -- cli/status.lua: asks every member for its status, and can wait until the cluster is healthy.
 local wire, client, sys = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.sys'
 local call, overview, text = require 'cli.call', require 'cli.overview', require 'cli.status_text'
+local identity = require 'tidelock.identity'
 local shell, work, common = require 'internal.shell', require 'cli.work_text', require 'cli.common_options'
 
 local status = {
@@ -47,24 +48,30 @@ local function refusal(c, why)
   return err.code == 'DENIED' and err.message or nil, err.code == 'DENIED'
 end
 
--- Asks all addresses at the same time, each once, so that a dead or hanging node delays nothing. -> the first answer; or nil, the progress of
--- a node that is starting, and for each address that cannot be asked, { why, reason }, with the transport's reason if that failed;
--- `denial` in that list is the message of one that denies access
+-- Asks all addresses at the same time, each once, so that a dead or hanging node delays little. -> the first answer of the pinned cluster,
+-- or of the one that most addresses have; the progress of a node that is starting; for each address that cannot be asked, { why, reason }, with
+-- the transport's reason if that failed. In that list, `denial` is the message of one that denies access, `strays` names those of other
+-- clusters, and `wrong` is the message of WRONG_CLUSTER
 local function ask(addresses, timeout)
-  local asked, first, unreached = {}, nil, {}
+  local asked, answers, seen, unreached = {}, {}, {}, {}
   for address in addresses:gmatch('[^,]+') do
     local c = client.new(address, { timeout = timeout })
     if c then
+      c.link.seen = seen
       c:begin_status()
       asked[#asked + 1], unreached[#unreached + 1] = c, c.unreached and { why = c.unreached, reason = c.reason }
     end
   end
   local deadline, waiting, begins = sys.now() + timeout / 1000, asked, nil
-  while not first and waiting[1] and sys.now() < deadline do
+  while waiting[1] and sys.now() < deadline do
     local still = {}
     for _, c in ipairs(waiting) do
-      local why
-      if not first then first, why = c:end_status(0) end
+      local answer, why = c:end_status(0)
+      if answer then
+        answers[#answers + 1], seen[c.list[1].name] = answer, identity.read(answer.cluster)
+        local is_stray = c.link.pin and c.link.pin ~= answer.cluster
+        if not is_stray then deadline = math.min(deadline, sys.now() + identity.BRIEF_MS / 1000) end
+      end
       local refused, denied = refusal(c, why)
       if why == 'timeout' then still[#still + 1] = c
       elseif refused and not c.unreached then unreached[#unreached + 1] = { why = c.list[1].name .. ': ' .. refused, reason = c.reason } end
@@ -74,7 +81,27 @@ local function ask(addresses, timeout)
     waiting = still
   end
   for _, c in ipairs(asked) do c:close() end
-  return first, begins, unreached
+  local pin = asked[1] and asked[1].link.pin
+  local own = pin or identity.most(seen)
+  unreached.seen, unreached.strays = seen, identity.strays(seen, own)
+  for _, answer in ipairs(answers) do if answer.cluster == own then return answer, begins, unreached end end
+  unreached.wrong = unreached.strays and identity.refusal(seen, own, pin)
+  return not unreached.wrong and answers[1] or nil, begins, unreached
+end
+
+--- Chooses the cluster for a command that makes a client for each address, and pins it for all of them. Ends the command if there is none.
+---@param addresses string
+---@param cli table
+---@return string addresses without those of other clusters
+function status.choose_cluster(addresses, cli)
+  if not client.cluster_id and not addresses:find(',', 1, true) then return addresses end
+  local first, _, unreached = ask(addresses, 1000)
+  if unreached.wrong then cli.stop(3, 'WRONG_CLUSTER: ', unreached.wrong) end
+  if not unreached.strays then return addresses end
+  client.cluster_id = first.cluster
+  local own = {}
+  for address in addresses:gmatch '[^,]+' do own[#own + 1] = (unreached.seen[address] or first.cluster) == first.cluster and address or nil end
+  return table.concat(own, ',')
 end
 
 -- Returns the answer at a member's address, if it comes from that member. `node` names the member.
@@ -116,6 +143,16 @@ local function ask_members(node, timeout, told)
   return list
 end
 
+local strays_of = setmetatable({}, { __mode = 'k' }) -- by list; a field would turn the list into a map in JSON
+
+--- Returns a finding if some of the addresses that led to this list are of other clusters.
+---@param list table[] of status.gather
+---@return cli.finding?
+function status.strays(list)
+  return strays_of[list] and { node = 0, what = 'not all given addresses are of this cluster: ' .. strays_of[list],
+    todo = 'correct the addresses; if such a node was a member, stop it and replace it (tidelock help members)' }
+end
+
 -- Asks one node, then each member that it names, with `timeout` ms for each. If one of these leads, its list of members is used, because a node
 -- that accepts no entries does not know newer members. -> list by id; or nil, and what else `ask` returns
 function status.gather(addresses, timeout)
@@ -126,7 +163,9 @@ function status.gather(addresses, timeout)
   for _, node in ipairs(list) do
     if node.role == 'leader' and node.term >= leader.term then leader = node end
   end
-  return leader == first and list or ask_members(leader, timeout, told)
+  if leader ~= first then list = ask_members(leader, timeout, told) end
+  strays_of[list] = unreached.strays
+  return list
 end
 
 -- True if a majority confirms a read through any leader. Only needed if the list leaves this open.
@@ -155,6 +194,7 @@ end
 
 -- Explains why no node gives its status, and what to do. begins, unreached: of status.examine. -> a sentence, the exit code
 function status.nobody(addresses, begins, unreached)
+  if unreached.wrong then return 'WRONG_CLUSTER: ' .. unreached.wrong, 3 end
   if unreached.denial then return 'no node can be asked: ' .. unreached.denial, 7 end
   if begins then return ('no node serves yet; one is starting, and %s'):format(begins), 3 end
   for _, one in ipairs(unreached) do if not MAY_BE_DOWN[one.reason] then return 'no node can be asked: ' .. one.why, 3 end end
@@ -184,6 +224,7 @@ end
 
 -- Explains why no address accepts a connection; nil: one does, or it may only be slow. unreached: of `ask`
 local function why_absent(addresses, unreached)
+  if unreached.wrong then return unreached.wrong end
   if unreached.denial then return 'no node can be asked: ' .. unreached.denial end
   local others = {}
   for _, one in ipairs(unreached) do
@@ -345,6 +386,8 @@ function status.run(options, rest, cli)
     if not options.json then cli.stop(code, late and 'not settled in time: ' or '', sum) end
     list, sum = {}, { leader = 0, writes = false, missing = {}, says = { sum } }
   end
+  local strays = status.strays(list)
+  if strays then sum.says[#sum.says + 1] = strays.what .. '; ' .. strays.todo end
   local odd = not late and strangers(list, ids)
   local ready = sum.writes and not late and not odd
   for _, node in ipairs(list) do ready = ready and not (needed(node.id) and overview.is_down(node, list)) end

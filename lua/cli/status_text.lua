@@ -53,6 +53,7 @@ end
 local function add_service(lines, node)
   local service = node.service
   local quota = service.limits.quota
+  lines[#lines + 1] = node.cluster and 'cluster ' .. node.cluster
   lines[#lines + 1] = ('state %d bytes in %d rows%s, %d sessions, %d timers%s'):format(node.quota_bytes,
     node.service_rows or node.rows,
     quota > 0 and (' (quota %.0f bytes)'):format(quota) or '', node.sessions, node.timers,

@@ -101,7 +101,7 @@ function words.asks(line)
 end
 
 local LIKELY = { to = true, timeout = true, read = true, ['cluster-key'] = true, ['tls-ca'] = true, ['tls-cert'] = true,
-  ['tls-key'] = true, ['token-file'] = true }
+  ['tls-key'] = true, ['cluster-id'] = true, ['token-file'] = true }
 
 -- Returns --to, --timeout, --read, --json and the keys, assuming that those after the name belong to tidelock. They are used to ask for the
 -- command's declaration.
@@ -192,6 +192,7 @@ local function place_option(line, given, both, declared, at, near)
   local place, arg
   for i, one in ipairs(declared or {}) do if one.name == name then place, arg = i, one end end
   local was_the_commands = (name == 'traceparent' or name == 'as') and (arg or not declared) -- in versions that lack these options
+  if name == 'as' and not arg and (os.getenv 'TIDELOCK_DEV_USERS' or '') ~= '' then was_the_commands = false end
   if own[name] and not (arg and name == 'file') and not was_the_commands then
     if name == 'help' and not arg then return nil, '--help stands alone (tidelock help call)' end
     if name == 'file' and not declared and not line.name:find('^tidelock%.') then

@@ -121,8 +121,8 @@ function work.run(options, words, cli)
     if err.code == 'UNKNOWN_COMMAND' then return cli.say('the cluster has no task ', name, '; waiting for a deploy that declares it') end
     cli.say(name, ': ', tostring(err), '; trying again')
   end
-  c:work(name, handler(name, words), { concurrency = concurrency, stop = sys.interrupted, on_error = on_error })
-  return 0
+  local failure = c:work(name, handler(name, words), { concurrency = concurrency, stop = sys.interrupted, on_error = on_error })
+  return failure and call.refused(options, failure, cli, true) or 0
 end
 
 return work

@@ -8,8 +8,8 @@
 -- addresses nor the files that the user gave.
 local shell = {}
 
--- The options by which a command reaches a cluster. Each names an address or a file, so none holds a secret.
-shell.CONNECTION_OPTIONS = { 'to', 'cluster-key', 'tls-ca', 'tls-cert', 'tls-key', 'token-file' }
+-- The options by which a command reaches a cluster. Each names an address, an id or a file, so none holds a secret.
+shell.CONNECTION_OPTIONS = { 'to', 'cluster-id', 'cluster-key', 'tls-ca', 'tls-cert', 'tls-key', 'token-file' }
 
 ---@param words string
 ---@return table<string, true>

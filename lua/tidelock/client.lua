@@ -21,7 +21,8 @@
 -- next node. Its port is open a moment longer, and who connects then gets no goodbye. So a client with one address checks the node, too, before
 -- it sends a command without a session on a connection that replaces another.
 local transport, wire, read_addresses = require 'tidelock.transport', require 'tidelock.wire', require('tidelock.address').list
-local check_options = require 'tidelock.options'.check
+local slips, identity = require 'tidelock.options', require 'tidelock.identity'
+local check_options = slips.check
 
 ---@class tidelock.error it prints as "CODE: message"
 ---@field code string
@@ -99,7 +100,36 @@ function client.given_token()
   return given and given:match('%S+')
 end
 
+-- The pin of clients that name none. Scripts on virtual time have no environment.
+client.cluster_id = (rawget(os, 'getenv') and os.getenv('TIDELOCK_CLUSTER_ID') or ''):match('%S.*')
+
+-- The set of addresses of nodes that this process has started. That pin is not meant for them, and their clients follow a restore.
+client.own_nodes = {}
+
+local function failure(code, message, definite)
+  return wire.error { code = code, message = message, definite = definite }
+end
+
+-- Makes a client with this token alone. It shares `link` with its subscriptions: cluster (the id that it keeps), pin, seen (the ids that
+-- addresses last gave), follows (it accepts any cluster), tells_nobody (nodes give their id only for a credential).
+local function make(addresses, options, token, is_visitor)
+  local list, why = read_addresses(addresses or client.default_addresses())
+  if not list then return nil, why end
+  local dial, problem, is_encrypted = transport.dialer(options, is_visitor)
+  if not dial then return nil, problem end
+  local is_own = client.own_nodes[list[1].name]
+  local pin = options.cluster_id or not is_own and client.cluster_id or nil
+  if pin then pin, why = identity.read(pin) end
+  if why then return nil, why end
+  return setmetatable({ list = list, at = 1, id = 0, timeout = options.timeout or 5000, dial = dial, now = options.now,
+    seeds = options.discover and list, sleep = options.sleep,
+    link = { silences = 0, cluster = pin, pin = pin, seen = {}, follows = is_own and not pin, tells_nobody = is_encrypted },
+    token = type(token) == 'string' and token:gsub('%s+$', '') or nil,
+    login = type(token) == 'function' and require 'tidelock.login'.new(token) or nil }, client)
+end
+
 ---@class tidelock.client_options
+---@field cluster_id? string TIDELOCK_CLUSTER_ID; use only nodes of this cluster
 ---@field timeout? number ms for a request (5000)
 ---@field token? string|fun(old?: string): string? TIDELOCK_TOKEN; a function is called again before its credential expires
 ---@field discover? boolean also use the addresses of the other members, as its node lists them; see client:prefer_discovery
@@ -117,15 +147,24 @@ end
 function client.new(addresses, options)
   check_options('client.new', options)
   options = options or {}
-  local list, why = read_addresses(addresses or client.default_addresses())
-  if not list then return nil, why end
-  local dial, problem = transport.dialer(options)
-  if not dial then return nil, problem end
-  local token = options.token or client.token or client.given_token()
-  return setmetatable({ list = list, at = 1, id = 0, timeout = options.timeout or 5000, dial = dial, now = options.now,
-    seeds = options.discover and list, sleep = options.sleep, link = { silences = 0 },
-    token = type(token) == 'string' and token:gsub('%s+$', '') or nil,
-    login = type(token) == 'function' and require 'tidelock.login'.new(token) or nil }, client)
+  if options.token == '' or options.token == false then
+    slips.warn("client.new: token is empty, so the client may have this program's own rights; for a visitor, use client.connect_visitor")
+  end
+  return make(addresses, options, options.token or client.token or client.given_token())
+end
+
+--- Makes a client that acts for a visitor: it has this token, and none of the program's own credentials.
+---@param addresses? string
+---@param token? string|fun(old?: string): string?
+---@param options? tidelock.client_options without `token` and `key`
+---@return tidelock.client? client
+---@return (tidelock.error|string)? why DENIED if there is no token
+function client.connect_visitor(addresses, token, options)
+  check_options('client.connect_visitor', options)
+  if type(token) ~= 'function' and not (type(token) == 'string' and token:find '%S') then
+    return nil, failure('DENIED', 'the visitor has no token', true)
+  end
+  return make(addresses, options or {}, token, true)
 end
 
 --- Returns the factor for the times in which a node must answer. It doubles while all nodes are too slow, as on a long link.
@@ -140,11 +179,7 @@ end
 
 function client:close()
   if self.socket then self.socket:close() end
-  self.socket, self.status_denied = nil, nil
-end
-
-local function failure(code, message, definite)
-  return wire.error { code = code, message = message, definite = definite }
+  self.socket, self.status_denied, self.shut_out = nil, nil, nil
 end
 
 -- True if the next message in these bytes is the server's goodbye: it has shut down, and accepts no more requests.
@@ -155,16 +190,17 @@ local function is_goodbye(bytes) return bytes ~= '' and select(2, wire.response(
 ---@return table
 local function read_pong(packed)
   local pong, members = select(2, wire.unpack(packed)), {}
-  for i, address in ipairs(pong.addresses) do members[i] = { address = address } end
+  if type(pong) ~= 'table' then return {} end
+  for i, address in ipairs(pong.addresses or {}) do members[i] = { address = address } end
   return { cluster = pong.cluster, members = members }
 end
 
 -- Asks the connected node for its cluster and members in a way that every token may, also one that only works on tasks.
--- -> these fields of its status; nil: no answer
+-- -> these fields of its status; nil, the packed error if it has answered
 local function ping(self, ms)
   local id, sent = self:post('tidelock.ping', wire.pack {}, { timeout_ms = math.max(1, math.ceil(ms)) }, ms)
   local got, err, value = self:receive(id, self.now() + (sent and ms or 0))
-  return got and not err and read_pong(value) or nil
+  return got and not err and read_pong(value) or nil, got and err
 end
 
 -- Replaces the addresses by the given ones and those of the members that a node lists. The list is new, because subscriptions share the
@@ -204,10 +240,107 @@ local function discover(self, seconds)
   return true
 end
 
+-- Shows the token, if there is one. -> true; nil, why
+local function authenticate(self, seconds)
+  if not self.token then return true end
+  local id = self:post('tidelock.auth', wire.pack { self.token }, { timeout_ms = math.ceil(seconds * 1000) }, seconds * 1000)
+  local got, err = self:receive(id, self.now() + seconds * 1000)
+  local _, refused = wire.unpack(got and err or '')
+  -- A node of version 0.1.0 knows no tokens, and asks for none.
+  if got and (not err or refused.code == 'UNKNOWN_COMMAND') then self.denials = 0 return true end
+  self.denials = got and refused.code == 'DENIED' and (self.denials or 0) + 1 or 0
+  if self.login and self.denials > 0 then self.login:refuse(self.token) end
+  return nil, self.list[self.at].name .. ': ' .. (got and refused.message or err or 'no answer')
+end
+
+-- Asks for the node's cluster, and notes it in link.seen. -> its id; false: it has none yet; nil, the packed refusal if there is one
+local function ask_cluster(self, ms)
+  local node, err = ping(self, ms)
+  if err and select(2, wire.unpack(err)).code == 'UNKNOWN_COMMAND' then node = self:look(ms) end -- an early release
+  if type(node) ~= 'table' or not node.cluster then return nil, err end
+  self.link.seen[self.list[self.at].name] = identity.read(node.cluster)
+  return identity.read(node.cluster) or false
+end
+
+-- Returns another client of one address, which asks nothing by itself.
+local function probe(self, address)
+  return setmetatable({ list = { address }, at = 1, id = 0, dial = self.dial, token = self.token, now = self.now,
+    link = { silences = 0, seen = self.link.seen, follows = true } }, getmetatable(self))
+end
+
+-- Asks the other addresses for their clusters, each for `ms`, until more than half agree. -> the id that most have; nil: a tie
+local function vote(self, ms)
+  local seen = self.link.seen
+  for i, address in ipairs(self.list) do
+    if select(2, identity.most(seen)) > #self.list / 2 then break end
+    if i ~= self.at then
+      local other = probe(self, address)
+      other.token = self.link.tells_nobody and self.token or nil
+      if other:connect(ms / 1000) then ask_cluster(other, ms) end
+      other:close()
+    end
+  end
+  return (identity.most(seen))
+end
+
+-- Authenticates a new connection, and makes sure that it leads to the client's cluster. -> true; nil, why, a packed error for the caller
+local function admit(self, seconds, began)
+  local link, name = self.link, self.list[self.at].name
+  if link.follows or self.is_inspecting and not (self.token and link.pin) then return authenticate(self, seconds) end
+  if not link.cluster and #self.list == 1 then -- there is nothing to compare, so client:connect asks without waiting
+    self.unidentified = true
+    return authenticate(self, seconds)
+  end
+  if not link.cluster then link.seen = {} end
+  local id, err
+  if not (self.token and link.tells_nobody) then
+    id, err = ask_cluster(self, seconds * 1000)
+    if id == nil and not err then return nil, name .. (self.reason == 'tls' and ': ' .. self.broke or ' does not answer') end
+    if err and select(2, wire.unpack(err)).code == 'DENIED' then
+      self.shut_out = err
+      if not (self.token or link.pin) then return true end -- every role may ping, so the request is denied too, and told why
+      link.tells_nobody = true
+    end
+    if id and not link.cluster then link.cluster = vote(self, identity.BRIEF_MS + 2 * (self.now() - began)) end
+  end
+  if not id or id == link.cluster then
+    local ok, why = authenticate(self, seconds)
+    if not ok then return nil, why end
+  end
+  if id == nil and self.token then
+    id, err = ask_cluster(self, seconds * 1000)
+    if id and not link.cluster then link.cluster = vote(self, identity.BRIEF_MS + 2 * (self.now() - began)) end
+  end
+  if id and id ~= link.cluster then
+    link.strayed_at, link.is_lost = link.strayed_at or self.now(), true
+    for _, one in ipairs(self.list) do link.is_lost = link.is_lost and (link.seen[one.name] or link.cluster) ~= link.cluster end
+    self.reason = 'stray'
+    local why = identity.refusal(link.seen, link.cluster, link.pin)
+    -- The right nodes may only be restarting, so they get the time of a request.
+    local is_final = link.is_lost or not link.cluster or self.now() >= link.strayed_at + self.timeout
+    if not is_final then return nil, why end
+    link.seen, link.strayed_at = {}, nil -- the next request tries all addresses again
+    return nil, why, wire.pack { code = 'WRONG_CLUSTER', message = why, definite = true }
+  end
+  if id then link.strayed_at, link.is_lost = nil, nil end
+  self.unidentified = not link.cluster
+  if id or self.is_inspecting or not link.cluster and (id == false or err) then return true end
+  return nil, name .. (id == false and ' has no cluster yet' or ' does not answer'), err
+end
+
+-- Asks for the cluster's id ahead of a request. client:receive takes the answer.
+local function identify(self, seconds)
+  if self.unidentified and not self.link.cluster then
+    self.identifying = self:post('tidelock.ping', wire.pack {}, { timeout_ms = math.max(1, math.ceil(seconds * 1000)) }, seconds * 1000)
+  end
+  self.unidentified = nil
+  return true
+end
+
 -- Connects to the current server, if there is no connection. The time of the name lookup does not count towards `seconds`; it is added to
 -- self.looked_up (ms). self.reached: some server has taken a connection.
--- self.reason: why the transport failed since, if it did: 'refused', 'timeout', 'tls', 'lookup' or 'other'. self.silent: the last wait
--- for the server has timed out. -> true; nil, why
+-- self.reason: why the transport failed since, if it did: 'refused', 'timeout', 'tls', 'lookup', 'stray' or 'other'. self.silent: the
+-- last wait for the server has timed out. -> true; nil, why, a packed error if there is one for the caller
 function client:connect(seconds)
   self.reason, self.silent = nil, nil
   if self.login then
@@ -219,25 +352,19 @@ function client:connect(seconds)
       return nil, problem
     end
   end
-  if self.socket and not self.left and not is_goodbye(self.input) and self.socket:is_open() then return true end
+  if self.socket and not self.left and not is_goodbye(self.input) and self.socket:is_open() then return identify(self, seconds) end
   self:close()
-  local address = self.list[self.at]
+  local address, began = self.list[self.at], self.now()
   local socket, why, looked_up, reason = self.dial(address.host, address.port, seconds)
   self.reason, self.silent = reason, reason == 'timeout'
   self.looked_up = (self.looked_up or 0) + looked_up * 1000
   self.absent_since = not socket and reason ~= 'timeout' and (self.absent_since or self.now()) or nil
   if not socket then return nil, reason == 'lookup' and why or address.name .. ': ' .. why end
   self.socket, self.input, self.sign_at, self.left, self.reached = socket, '', nil, nil, true
-  if not self.token then return discover(self, seconds) end
-  local id = self:post('tidelock.auth', wire.pack { self.token }, { timeout_ms = math.ceil(seconds * 1000) }, seconds * 1000)
-  local got, err = self:receive(id, self.now() + seconds * 1000)
-  local _, refused = wire.unpack(got and err or '')
-  -- A node of version 0.1.0 knows no tokens, and asks for none.
-  if got and (not err or refused.code == 'UNKNOWN_COMMAND') then self.denials = 0 return discover(self, seconds) end
-  self.denials = got and refused.code == 'DENIED' and (self.denials or 0) + 1 or 0
-  if self.login and self.denials > 0 then self.login:refuse(self.token) end
+  local ok, problem, err = admit(self, seconds, began)
+  if ok and identify(self, seconds) then return discover(self, seconds) end
   self:close()
-  return nil, address.name .. ': ' .. (got and refused.message or err or 'no answer')
+  return nil, problem, err
 end
 
 -- Sends a request. Gives up if nothing of it can be sent for `ms`. -> its id, true if all of it was sent
@@ -287,8 +414,15 @@ function client:receive(id, deadline)
         self.left = true
         return nil, self.list[self.at].name .. ' has ended'
       end
+      if got ~= self.identifying then self.shut_out = nil end
       if got == id then return true, err, value, index end
       if got == self.pinged and not err then use_members(self, read_pong(value)) end
+      if got == self.identifying and err and select(2, wire.unpack(err)).code == 'DENIED' then
+        self.shut_out = err
+      elseif got == self.identifying and not err and not self.link.cluster then
+        self.link.cluster = identity.read(read_pong(value).cluster)
+        self.unidentified = not self.link.cluster
+      end
       if got == self.awaited then self.early = { id = got, err = err, value = value, index = index } end
       if type(got) == 'string' and self.heard then
         self.heard[#self.heard + 1] = { got, value }
@@ -299,6 +433,9 @@ function client:receive(id, deadline)
       if self.silent then return nil, 'timeout' end
       local bytes, why, reason = read_until(self, deadline)
       self.reason, self.silent = reason, why == 'timeout'
+      self.broke = why
+      -- A node that accepts no such connection denies the first request, which was the ping, and closes.
+      if (bytes or '') == '' and not self.silent and self.shut_out then return true, self.shut_out end
       if not bytes then return nil, why end
       if bytes == '' then return nil, 'the connection was closed' end
       self.input, self.sign_at = self.input .. bytes, self.now()
@@ -343,8 +480,7 @@ end
 ---@param ms number
 ---@return boolean
 local function answers_elsewhere(self, ms)
-  local other = setmetatable({ list = { self.list[self.at] }, at = 1, id = 0, dial = self.dial, token = self.token, now = self.now },
-    getmetatable(self))
+  local other = probe(self, self.list[self.at])
   local alive = other:connect(ms / 1000) and other:look(ms)
   other:close()
   return alive and true or false
@@ -385,7 +521,8 @@ end
 -- or, with a sentence: 'unreached' (the server certainly got nothing), 'unsent' (it did not get all), 'timeout', 'lost'
 function client:attempt(name, args, options, deadline, how)
   local before, began, slowness = self.looked_up or 0, self.now(), self:slowness()
-  local ok, why = self:connect(math.min(how.patience or math.huge, 1000 * slowness, deadline - began) / 1000)
+  local ok, why, refusal = self:connect(math.min(how.patience or math.huge, 1000 * slowness, deadline - began) / 1000)
+  if refusal then return 'answered', refusal end
   if ok and not how.again and is_in_doubt(self, how) then
     local denied
     ok, why, denied = self:look(how.patience or math.max(1, deadline - self.now()), how.wants_leader)
@@ -467,7 +604,7 @@ function client:raw(name, args, options, is_query)
   end
   local deadline, tried = self.now() + self.timeout, 0
   local last, unsure = failure('NO_LEADER', 'no server answered', true), false
-  local refused -- by a server: this says more than that another one cannot be reached
+  local refused, stray -- by a server: these say more than that another one cannot be reached
   self.looked_up = 0
   if self.seeds == self.list then self:connect(math.min(1000, self.timeout / 2) / 1000) end -- `manner` needs the number of addresses
   while self.now() < deadline + self.looked_up do
@@ -484,7 +621,8 @@ function client:raw(name, args, options, is_query)
       end
       self:close()
     elseif how == 'unreached' then
-      last = refused or failure('NO_LEADER', err, true)
+      if self.reason == 'stray' then stray = failure('WRONG_CLUSTER', err, true) end
+      last = refused or stray and self.link.strayed_at and stray or failure('NO_LEADER', err, true)
       if self.reason == 'tls' then refused = last end -- the last attempt has little time, and its time-out would hide this
     else
       last = failure(how == 'timeout' and 'TIMEOUT' or 'LOST', 'no answer: ' .. tostring(err), is_query == true)
@@ -577,7 +715,8 @@ end
 ---@param name string 'shop.charge'
 ---@param handler tidelock.handler
 ---@param options? tidelock.work_options
-function client:work(name, handler, options) require 'tidelock.worker'.new(self, name, handler, options):run() end
+---@return tidelock.error? failure WRONG_CLUSTER, if that has ended it
+function client:work(name, handler, options) return require 'tidelock.worker'.new(self, name, handler, options):run() end
 
 --- Runs a query.
 ---@param name string 'kv.get'
@@ -595,6 +734,7 @@ end
 -- Reads the status in two steps, so that many nodes can be asked at once. begin_status sends the request. end_status waits until `deadline`
 -- (seconds of transport.now). -> the table; nil, why: after 'timeout' it can be called again. self.unreached: why there is no connection
 function client:begin_status()
+  self.is_inspecting = true -- a status names its cluster, so only a token has to be kept from a stray
   local connected, why = self:connect(self.timeout / 1000)
   self.asked, self.unreached = nil, why
   if not connected then return end

@@ -31,7 +31,7 @@ end
 
 -- Decides about a node's error. -> the error, if it is for the caller; nil: another node may succeed
 local function judge(self, err)
-  local final = self:is_final(err)
+  local final = self.client.reason == 'stray' or self:is_final(err)
   leave(self)
   return final and err or nil
 end

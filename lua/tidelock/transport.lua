@@ -28,8 +28,14 @@ end
 local contexts = {} -- for TLS, by the files
 
 -- Returns what sys.connect needs for TLS; nil: connections are plain; nil, why: a file cannot be used.
-local function context_of(options)
+local function context_of(options, is_visitor)
   local files = (options.key or options.ca) and options or transport.default_files()
+  if is_visitor then
+    if (files.key or '') ~= '' and (files.ca or '') == '' then
+      return nil, "a visitor cannot use the cluster key: give the cluster's certificate as `ca` or TIDELOCK_TLS_CA"
+    end
+    files = { ca = files.ca }
+  end
   local key, ca = files.key ~= '' and files.key or nil, files.ca ~= '' and files.ca or nil
   if not key and not ca then return nil end
   if key and ca then ca = nil end -- the key says enough
@@ -42,11 +48,12 @@ local function context_of(options)
   return contexts[name]
 end
 
--- Returns the function that connects a client with these options (tidelock.client.new). -> function; nil, why: a file cannot be used
-function transport.dialer(options)
-  local tls, why = context_of(options)
+-- Returns the function that connects a client with these options (tidelock.client.new). A visitor's shows no key or certificate.
+-- -> function, nil, true if it encrypts; nil, why: a file cannot be used
+function transport.dialer(options, is_visitor)
+  local tls, why = context_of(options, is_visitor)
   if why then return nil, why end
-  return function(host, port, seconds) return sys.connect(host, port, seconds, tls) end
+  return function(host, port, seconds) return sys.connect(host, port, seconds, tls) end, nil, tls ~= nil
 end
 
 return transport

@@ -90,7 +90,10 @@ local function request_failed(self, err)
   local repeated = self.said[kind]
   self.pause_ms = repeated and math.min(2 * self.pause_ms, TURN_MS) or RETRY_MS
   self.said[kind], self.retry_at = true, self.now() + self.pause_ms
-  if not repeated then self.on_error(err) end
+  if err.code == 'WRONG_CLUSTER' and self.client.link and (self.client.link.is_lost or not self.client.link.cluster) then
+    self.failure = err
+    self:stop()
+  elseif not repeated then self.on_error(err) end
 end
 
 ---@param attempt table
@@ -387,8 +390,10 @@ function worker:step(ms)
 end
 
 --- Works until the worker is stopped. It outlasts outages, and waits for a service that is not deployed yet.
+---@return tidelock.error? failure WRONG_CLUSTER, if it has ended because its addresses lead to another cluster
 function worker:run()
   repeat until not self:step(TURN_MS)
+  return self.failure
 end
 
 return worker

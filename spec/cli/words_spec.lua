@@ -143,3 +143,13 @@ describe('a word behind the name of a command', function()
     assert.is_true(asks('kv.set', 'a', '1', '--to', 'a:1'))
   end)
 end)
+
+describe('--as after the name of a command that declares nothing', function()
+  it("is tidelock's while the users of dev are in effect", function()
+    local P = require 'spec.support.processes'
+    local line = [[TIDELOCK_DEV_USERS=%s %s run -e 'local words = require "cli.words"
+      print(words.place(words.read { "notes.purge", "--as", "ann" }).options.as)']]
+    assert.same({ 0, 'ann\n' }, { P.sh(line:format('users.json', P.BIN)) })
+    assert.same({ 0, 'nil\n' }, { P.sh(line:format('', P.BIN)) })
+  end)
+end)

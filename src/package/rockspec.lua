@@ -6,6 +6,7 @@ local name = '@NAME@'
 local modules = {
   ['tidelock.address'] = 'lua/tidelock/address.lua',
   ['tidelock.client'] = 'lua/tidelock/client.lua',
+  ['tidelock.identity'] = 'lua/tidelock/identity.lua',
   ['tidelock.libraries'] = 'src/package/client/tidelock/libraries.lua',
   ['tidelock.live'] = 'lua/tidelock/live.lua',
   ['tidelock.login'] = 'lua/tidelock/login.lua',

@@ -6,6 +6,10 @@ local sys, client, tasks, reasons = require 'tidelock.sys', require 'tidelock.cl
 local world, proxy, node_facts = require 'tools.native.world', require 'tools.cluster.proxy', require 'tools.cluster.node_facts'
 local setting = require 'tools.cluster.script_options'
 
+local ffi = require 'ffi'
+
+ffi.cdef 'int unsetenv(const char *name);'
+
 local live, node = {}, {}
 live.__index, node.__index = live, node
 
@@ -214,6 +218,7 @@ function live.open(cluster, options)
     machines = options.machines or { options.machine }, founders = options.founders or options.nodes,
     hooks = { policy = options.policy, format = options.format } }, live)
   tasks.drive(driver)
+  ffi.C.unsetenv 'TIDELOCK_CLUSTER_ID' -- it names another cluster, so nodes, workers and commands must not inherit it
   local why
   self.dir, why = sys.tmpdir()
   if not self.dir then error(why, 0) end
@@ -234,6 +239,7 @@ function live.open(cluster, options)
     self.list[id] = setmetatable({ id = id, port = port, member = '127.0.0.1:' .. doors[id].listen, cluster = cluster, live = self,
       data = (setting.data or self.dir) .. '/n' .. id, log = self.dir .. '/n' .. id .. '.log' }, node)
     addresses[id] = self.list[id]:address()
+    client.own_nodes[addresses[id]], client.own_nodes[self.list[id].member] = true, true
     if id <= self.founders then members[id] = id .. '=' .. self.list[id].member end
   end
   self.to, self.line = table.concat(addresses, ','), table.concat(members, ',')
@@ -297,6 +303,7 @@ function live:start_restored()
   self.cluster.recording:restored()
   self.machines, self.hooks = {}, {} -- the snapshot has the code
   for id = 1, self.founders do self.list[id]:start() end
+  for _, one in ipairs(self.cluster.single) do if one.follow_restore then one:follow_restore() end end
   return true
 end
 

@@ -86,6 +86,13 @@ function workers:close()
   self.pid, self.loop = nil, nil
 end
 
+-- A process keeps the cluster that it knows, so the restored one needs a new process.
+function workers:follow_restore()
+  if not (self:alive() and self.pid) then return end
+  self:close()
+  self.pid = spawn(self)
+end
+
 -- Ends the worker at once, as kill -9 does.
 ---@return tidelock.cluster_worker
 function workers:kill()

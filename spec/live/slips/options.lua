@@ -20,6 +20,7 @@ local function try_all(_, task)
   local client = assert(clients.new(nil, { timeout = 60000 }))
   local calls = {
     ['client.new'] = function(o) assert(clients.new(nil, o)) end,
+    ['client.connect_visitor'] = function(o) assert(clients.connect_visitor(nil, 'token', o)) end,
     ['client:session'] = function(o) assert(client:session(o)):close() end,
     ['client:watch'] = function(o) assert(client:watch('box', o)):close() end,
     ['client:work'] = function(o) require 'tidelock.worker'.new(client, 'box.job', print, o) end,

@@ -1,0 +1,90 @@
+-- The Lua client and the commands, given addresses of several clusters.
+local P = require 'spec.support.processes'
+
+describe('addresses of two clusters', function()
+  local ours, stray, id, stray_id, a, b, x
+  local function address(p, node) return '127.0.0.1:' .. p.ports[node] end
+  local function id_of(p) return (p:says('status --json', 0):match '"cluster":"(%x+)"') end
+  local function found(p, name)
+    for node in ipairs(p.ports) do p:start(node, name .. node, '--machine examples/kv.lua --cluster ' .. p.line) end
+    p:ready()
+    return id_of(p)
+  end
+  local function lua(code, before)
+    local status, said = ours:run('run ' .. ours:write('script.lua', 'local client = require "tidelock.client"\n' .. code), before)
+    assert.equal(0, status, said)
+    return said
+  end
+
+  setup(function()
+    ours, stray = P.new(2), P.new(1)
+    id, stray_id = found(ours, 'n'), found(stray, 'n')
+    a, b, x = address(ours, 1), address(ours, 2), address(stray, 1)
+  end)
+  teardown(function() ours:close() stray:close() end)
+
+  it('takes the cluster of most addresses, and refuses a tie', function()
+    ours:says(('call kv.set most 1 --to %s,%s,%s'):format(x, a, b), 0)
+    assert.equal('1\n', ours:says('query kv.get most', 0))
+    for _, command in ipairs { 'call kv.set tie 1', 'status', 'doctor', 'snapshot', 'watch kv', 'bench', 'backup ' .. ours:path 'copy' } do
+      ours:says(('%s --to %s,%s'):format(command, x, a), 3, 'WRONG_CLUSTER', x, a, id, stray_id)
+    end
+    for _, key in ipairs { 'most', 'tie' } do stray:says('query kv.get ' .. key, 5, 'NOT_FOUND') end
+  end)
+
+  it('follows a pin, also against the majority', function()
+    ours:says(('call kv.set pinned 1 --to %s,%s,%s --cluster-id %s'):format(a, b, x, stray_id:upper()), 0)
+    assert.equal('1\n', stray:says('query kv.get pinned', 0))
+    for _, command in ipairs { 'call kv.set pinned 2', 'status', 'snapshot', 'work kv.task -- true' } do
+      local status, said = ours:run(command, 'TIDELOCK_CLUSTER_ID=' .. stray_id .. ' ')
+      assert.equal(3, status, said)
+      assert.matches('WRONG_CLUSTER.*' .. id, said)
+    end
+    assert.same({ 0, '1\n' }, { ours:run('query kv.get most', 'TIDELOCK_CLUSTER_ID= ') })
+    ours:says('status --cluster-id 12', 2, '16 hex digits')
+  end)
+
+  it('shows no token to another cluster', function()
+    assert.equal('WRONG_CLUSTER\ttrue\ttidelock.ping\n', lua(([[
+      local c, sent = client.new(%q, { cluster_id = %q, token = 'secret' }), {}
+      function c:post(name, ...) sent[#sent + 1] = name return client.post(self, name, ...) end
+      local _, err = c:call('kv.set', 'a', 1)
+      print(err.code, err.definite, unpack(sent))]]):format(x, id)))
+  end)
+
+  it('names the strays in status and doctor, and the cluster in deploy', function()
+    local to = (' --to %s,%s,%s'):format(x, a, b)
+    ours:says('status' .. to, 0, 'cluster ' .. id, x .. ' is of cluster ' .. stray_id)
+    ours:says('doctor' .. to, 1, x .. ' is of cluster ' .. stray_id)
+    ours:says('deploy other=examples/kv.lua' .. to, 0, ('cluster %s at %s'):format(id, a))
+  end)
+
+  it('keeps the pin from the clusters that a script starts', function()
+    assert.matches('^1\n', lua([[
+      local c = require 'tidelock.cluster' { nodes = 1, machine = 'examples/kv.lua', mode = 'live' }
+      assert(c:call('kv.set', 'a', 1))
+      print((client.new(c.to):query('kv.get', 'a')))]], 'TIDELOCK_CLUSTER_ID=' .. id .. ' '))
+  end)
+
+  it('gives a visitor nothing but its own token', function()
+    assert.equal('DENIED\nDENIED\nDENIED\nDENIED\n', lua([[
+      for _, token in ipairs { false, '', ' ' } do print(select(2, client.connect_visitor(nil, token or nil)).code) end
+      print(select(2, client.connect_visitor(nil, 'unknown'):call('kv.set', 'a', 1)).code)]]))
+    assert.matches('^[^\n]*connect_visitor[^\n]*\n$', lua [[client.new(nil, { token = false }) client.new(nil, { token = '' })]])
+  end)
+
+  it('tells a connected client that its cluster was replaced', function()
+    stray:background('run ' .. stray:write('kept.lua', ([[
+      local c = require 'tidelock.client'.new(nil, { timeout = 60000 })
+      c:query('kv.get', 'a')
+      local watch = assert(c:watch 'kv')
+      io.open(%q, 'w'):close()
+      print(select(2, watch:next()))
+      print(select(2, c:call('kv.set', 'moved', 1)))]]):format(stray:path 'connected')), 'kept')
+    stray:wait('the client', function() return io.open(stray:path 'connected') end)
+    stray:stop(1)
+    found(stray, 'again')
+    stray:wait('its end', function() return io.open(stray:path 'kept.status') end)
+    assert.equal(2, select(2, stray:read 'kept.said':gsub('WRONG_CLUSTER[^\n]*connect again', '')), stray:read 'kept.said')
+  end)
+end)
