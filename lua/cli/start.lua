@@ -200,6 +200,9 @@ function start.run(options, rest, cli)
     cli.stop(2, '--join goes without --machine, --format and --policy: the cluster has them. With --cluster, too, this node joins only if the '
       .. 'cluster has formed without its directory')
   end
+  if (os.getenv 'TIDELOCK_CLUSTER_KEY' or '') ~= '' and not options.key and not options['tls-ca'] then
+    cli.say('TIDELOCK_CLUSTER_KEY is only for commands, so this node has no key; to give it one, add --key FILE')
+  end
   local shown = http_files.of(options, cli)
   sys.end_with_parent()
   local _, code, why = node.run(options, { bundles = bundles_of(options, cli), http_files = shown, reload = read_again })

@@ -29,6 +29,7 @@ local users = {
 }
 
 local KEYS_BYTES_MAX, DEV_EXPIRES = 1024 * 1024, 4102444800 -- the year 2100
+local NOT_IN_EFFECT = 'not in effect: tidelock dev did not start this node'
 
 --- Converts a JSON Web Key (RFC 7517) to the form of wire/issuer.h.
 ---@param jwk table
@@ -193,13 +194,16 @@ function users.run(options, rest, cli)
   local c = call.client(options, cli, options.timeout or 5000)
   local before = action == 'trust' and c:raw('tidelock.users', wire.pack({}), {}, true)
   local value, err, index = c:raw('tidelock.users', wire.pack(arguments), {}, action == 'list')
+  local status = action == 'list' and value and c:raw('tidelock.status', wire.pack({}), {}, true)
+  local refuses_dev = status and select(2, wire.unpack(status)).refuses_dev_logins
   c:close()
   if not value then return call.refused(options, err, cli, action == 'list') end
   if options.json then
     call.print_answer(options, value, index)
+    if refuses_dev then cli.say('the issuer dev is ', NOT_IN_EFFECT) end
   elseif action == 'list' then
     local _, list = wire.unpack(value)
-    for _, one in ipairs(list) do io.stdout:write(describe(one), '\n') end
+    for _, one in ipairs(list) do io.stdout:write(describe(one), refuses_dev and one.issuer == 'dev' and '  ' .. NOT_IN_EFFECT or '', '\n') end
     if #list == 0 then cli.say('no issuer is trusted yet: tidelock users trust --issuer URL --audience NAME --keys FILE') end
   else
     cli.say(arguments[1], action == 'trust' and ' is trusted' or ' is no longer trusted')

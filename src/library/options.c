@@ -227,8 +227,10 @@ const struct option_row option_rows[] = {
      .help = "without --key: the authority that signed the members' certificates"},
     {"allow-plain", "", OPTION_FLAG, 0, AT(node.keys.allow_plain),
      .help = "also accept unencrypted connections, while a running cluster gets its key; beyond loopback it needs --insecure"},
+    {"dev-logins", "", OPTION_FLAG, OPTION_START_ONLY, AT(node.dev_logins),
+     .help = "accept the users of tidelock dev; dev and scripts set it for their nodes"},
     {"insecure", "", OPTION_FLAG, 0, AT(node.insecure),
-     .help = "listen beyond loopback without a key: anybody who reaches the port may do everything"},
+     .help = "run without a key beyond loopback, or after the cluster had one: anybody who reaches the port may do everything"},
     {0}};
 /* clang-format on */
 

@@ -55,7 +55,7 @@ static void take_backup_done(struct node *node, uint64_t call, const struct requ
 static void take_adopt(struct node *node, uint64_t call, const struct request *request)
 {
     struct pack_reader reader = pack_reader_make(request->args);
-    const struct login_trust trust = {replica_issuers(node->replica), replica_access_time(node->replica)};
+    const struct login_trust trust = {replica_issuers(node->replica), replica_access_time(node->replica), false};
     struct login guest = {0};
     struct slice token;
     const char *why = NULL;
@@ -119,6 +119,10 @@ static struct pack_fields pack_status(struct node *node, const struct request *r
     visible_filter_status(replica_visible(node->replica, request), empty);
     if (node_places_taken(node) >= node->door.clients_max)
         pack_put_u64(status, "at_client_limit", node->door.clients_max);
+    if (replica_misses_key(node->replica))
+        pack_put_boolean(status, "key_missing", true);
+    if (!node->options->dev_logins && login_has_dev_key(replica_issuers(node->replica)))
+        pack_put_boolean(status, "refuses_dev_logins", true);
     return status;
 }
 

@@ -248,8 +248,10 @@ static void count_refused_token(void *context, const char *from, const char *why
 
 static struct login_trust trust(void *context)
 {
-    const struct replica *replica = ((const struct node *)context)->replica;
-    return replica != NULL ? (struct login_trust){replica_issuers(replica), replica_access_time(replica)}
+    const struct node *node = context;
+    const struct replica *replica = node->replica;
+    return replica != NULL ? (struct login_trust){replica_issuers(replica), replica_access_time(replica),
+                                                  node->options->dev_logins}
                            : (struct login_trust){0};
 }
 
@@ -307,6 +309,12 @@ static void announce_leader(struct node *node)
 void door_turn(struct node *node, uint64_t now_ms)
 {
     announce_leader(node);
+    if (!node->door.said_key && replica_misses_key(node->replica)) {
+        node->door.said_key = true;
+        LOG(LOG_WARN, "net",
+            "this cluster had a key, and this node has none, so it refuses requests through a proxy: restart it "
+            "with --key, or with --insecure (tidelock help security)");
+    }
     fair_configure(clients_fair(node->clients), replica_user_rate(node->replica), node->door.clients_max);
     const uint64_t version = replica_access_version(node->replica);
     guests_turn(node, now_ms);

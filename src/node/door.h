@@ -24,6 +24,7 @@ struct door {
     uint64_t outsiders_due;    /* boot_ms from which on the log names the next one that is refused as a member */
     uint64_t leader;           /* the last one that was announced to Redis clients; 0: none */
     struct resp *resp_clients; /* see struct client_settings */
+    bool said_key;             /* a log line has said that the key is missing */
     bool said;                 /* a log line has said that clients are refused; reset when there is room again */
 };
 

@@ -66,6 +66,7 @@ struct node_options {
     const char *join;       /* "[ID=]H:P,...": members that the node itself asks for admission; NULL: none */
     const char *token_file; /* an admin token for `join`; NULL: none */
     struct node_keys keys;
+    bool dev_logins;             /* accepts the credentials that `tidelock dev` has signed */
     bool insecure;               /* may listen on other addresses than loopback */
     const char *http_hosts;      /* "a,b": other names by which browsers may call this node; NULL: none */
     const char *http_origins;    /* "http://a,https://b": pages of these sites may call it; "*": all; NULL: none */

@@ -26,6 +26,8 @@ enum http_field {
     FIELD_TRANSFER_ENCODING,
     FIELD_UPGRADE,
     FIELD_FORWARDED_FOR,
+    FIELD_FORWARDED,
+    FIELD_REAL_IP,    /* not a list, but only its presence counts */
     HTTP_LIST_FIELDS, /* the fields above are lists, and may come in several lines */
     FIELD_AUTHORIZATION = HTTP_LIST_FIELDS,
     FIELD_HOST,

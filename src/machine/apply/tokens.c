@@ -10,11 +10,13 @@
 #include "machine/apply/run_entry.h"
 #include "machine/machine_private.h"
 #include "rows/host_rows.h"
+#include "script/language/runtime.h"
 #include "state/key.h"
 #include "wire/pack.h"
 #include "wire/request.h"
 
 #define TOKEN "token"
+#define KEYED "keyed"
 
 static const char usage[] = "tidelock.tokens takes nothing; or the name of a token, to revoke it; or a name, the "
                             "SHA-256 of the token as 64 "
@@ -167,6 +169,14 @@ enum vm_outcome tokens_change(struct machine *machine, struct slice payload, str
     struct buffer key = {0};
     if (machine->limits.runtime >= 3 && issuers_is_change(payload))
         return issuers_change(machine, payload, result);
+    if (runtime_has(machine->limits.runtime, RULE_KEY_REMEMBERED) &&
+        slice_equal(payload, slice_text(TOKENS_KEYED))) {
+        host_put(machine->tree, HOST_MEMBERSHIP, slice_text(KEYED), (struct slice){0},
+                 slice_text("\xC3")); /* true */
+        machine->access_version++;
+        pack_boolean(result, true);
+        return VM_OK;
+    }
     if (!read_token(payload, &token))
         return machine_refuse(result, ERROR_BAD_ARGS, usage);
     host_key(&key, HOST_MEMBERSHIP, slice_text(TOKEN), token.name);
@@ -244,6 +254,8 @@ void machine_pack_access(const struct machine *machine, struct buffer *out)
     struct buffer list = {0};
     pack_array(out, each_token(machine, &list, pack_one));
     buffer_append(out, list.data, list.size);
+    pack_boolean(
+        out, host_get(machine->tree, HOST_MEMBERSHIP, slice_text(KEYED), (struct slice){0}, &(struct slice){0}));
     issuers_pack(machine, out);
     buffer_close(&list);
 }

@@ -13,6 +13,9 @@ struct machine;
 
 enum { TOKENS_MAX = 1000, TOKEN_MOUNTS_MAX = 64 };
 
+/* The payload of the entry TOKEN which records that the cluster has a key. Nothing removes its row {"keyed"}. */
+#define TOKENS_KEYED "\xA5keyed"
+
 /* Makes the payload of an entry TOKEN of a request's arguments: [name, hash in hexadecimal digits, {mount = role}, ends_ms],
  * or [name]. Returns why it cannot, or NULL. */
 const char *tokens_encode(struct slice args, struct buffer *payload);

@@ -84,6 +84,7 @@ static const struct form forms[] = {
     {HOST_MEMBERSHIP, "import", "tttn", "ut"},
     {HOST_MEMBERSHIP, "invited", "tn", "3aUw"},
     {HOST_MEMBERSHIP, "issuer", "tt", "i"},
+    {HOST_MEMBERSHIP, "keyed", "t", "b"},
     {HOST_MEMBERSHIP, "leader", "t", "U"},
     {HOST_MEMBERSHIP, "memory", "tt*", "l"},
     {HOST_MEMBERSHIP, "misfits", "tt", "v"},

@@ -52,6 +52,7 @@ struct client {
     bool has_token;
     bool token_was_known;              /* so if this node lacks it later, it has applied its end */
     uint8_t token[CLIENT_TOKEN_BYTES]; /* its SHA-256 */
+    bool proxied;                      /* its last HTTP request had a field that proxies add */
     bool has_credential;               /* the token has the form of an end user's credential */
     struct login login;                /* once that is verified */
     struct buffer unverified;          /* the credential itself, while this node is too far behind to judge it */
@@ -671,8 +672,9 @@ bool client_knows_host(const struct client *client, struct slice name)
     return owner->knows_host(owner->context, name);
 }
 
-void client_forwarded_for(struct client *client, struct slice field)
+void client_forwarded_for(struct client *client, struct slice field, bool has_other)
 {
+    client->proxied = field.size > 0 || has_other;
     fair_forwarded_for(client->clients->fair, &client->fair, connection_name(client->connection), field);
 }
 
@@ -836,6 +838,7 @@ void client_request(struct client *client, const struct client_call *own, struct
     clients->owner.begins(clients->owner.context, request, &call->mark);
     request->sender = client->number;
     request->encrypted = connection_is_encrypted(client->connection);
+    request->proxied = client->proxied;
     name_caller(client, request);
     const bool has_memory = flow_begin(client, slot, request);
     client->visits = client->admission == CLIENT_VISITOR && is_administrative(request->name);

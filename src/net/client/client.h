@@ -289,8 +289,8 @@ void client_switch(struct client *client, const struct client_protocol *protocol
 /* True if the nodes of this cluster are known by this host name. */
 bool client_knows_host(const struct client *client, struct slice name);
 
-/* Takes the field X-Forwarded-For of a request, which may be empty. */
-void client_forwarded_for(struct client *client, struct slice field);
+/* Takes the field X-Forwarded-For of a request, which may be empty. `has_other`: it has another field that proxies add. */
+void client_forwarded_for(struct client *client, struct slice field, bool has_other);
 
 /* True if clients_adopt took the client only to refuse it. */
 bool client_is_refused(const struct client *client);

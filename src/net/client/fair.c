@@ -40,6 +40,7 @@ static const double TICK_SECONDS = 0.01;
 static const double BURST_SECONDS = 2; /* an idle account may spend the rate of so long at once */
 static const double GUEST_SECONDS = 0.5, GUEST_BURST_SECONDS = 50; /* 2 new guests a second, 100 at once */
 static const double PRICE_SECONDS = 0.25, NODE_DEBT_SECONDS = 60;  /* see charge */
+static const size_t HOPS_MAX = 16;
 static const double IGNORED_SECONDS = 600; /* how long an ignored X-Forwarded-For is reported */
 
 struct share {
@@ -81,6 +82,7 @@ struct fair {
     void *context;
     struct fair_range *proxies;
     size_t proxies_count;
+    size_t hops_max;               /* how many proxies are skipped in X-Forwarded-For */
     struct fair_account **buckets; /* the accounts of users and of addresses, or NULL */
     uint64_t verdicts[FAIR_VERDICTS];
 };
@@ -221,7 +223,7 @@ static bool read_address(struct slice text, uint8_t address[ADDRESS_BYTES])
     char copy[64];
     snprintf(copy, sizeof copy, "%.*s", (int)text.size, (const char *)text.data);
     char *host = copy + strspn(copy, " \t[");
-    host[strcspn(host, "]")] = 0;
+    host[strcspn(host, "] \t")] = 0;
     if (inet_pton(AF_INET6, host, address) == 1)
         return true;
     host[strcspn(host, ":")] = 0;
@@ -248,6 +250,8 @@ void fair_trust(struct fair *fair, const char *proxies)
 {
     const char *list =
         proxies != NULL ? proxies : "127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,::1,fc00::/7";
+    /* Visitors may have private addresses too. Skipping those would let them choose their own. */
+    fair->hops_max = proxies != NULL ? HOPS_MAX : 0;
     for (size_t size = 0; *list != 0; list += size + (list[size] == ',')) {
         size = strcspn(list, ",");
         fair->proxies = mem_realloc(fair->proxies, (fair->proxies_count + 1) * sizeof *fair->proxies);
@@ -255,10 +259,10 @@ void fair_trust(struct fair *fair, const char *proxies)
     }
 }
 
-static bool is_proxy(const struct fair *fair, const char *peer)
+static bool is_proxy(const struct fair *fair, struct slice text)
 {
     uint8_t address[ADDRESS_BYTES];
-    if (!read_address(slice_text(peer), address))
+    if (!read_address(text, address))
         return false;
     for (const struct fair_range *range = fair->proxies; range < fair->proxies + fair->proxies_count; range++) {
         const unsigned bytes = range->bits / 8, rest = range->bits % 8;
@@ -295,13 +299,21 @@ void fair_enter(struct fair *fair, struct fair_client *client, const char *peer)
 void fair_forwarded_for(struct fair *fair, struct fair_client *client, const char *peer, struct slice field)
 {
     client->forwarded_for = 0;
-    client->untrusted = field.size > 0 && !is_proxy(fair, peer);
+    client->untrusted = field.size > 0 && !is_proxy(fair, slice_text(peer));
     if (field.size == 0 || client->untrusted)
         return;
-    size_t last = field.size; /* the proxy has added the last element; the client may have written the others */
-    while (last > 0 && field.data[last - 1] != ',')
-        last--;
-    client->forwarded_for = address_key(slice_make(field.data + last, field.size - last));
+    /* Each proxy has appended its peer. The client may have written what is left of the first address that is no proxy. */
+    for (size_t hops = 0, end = field.size;; hops++) {
+        size_t start = end;
+        while (start > 0 && field.data[start - 1] != ',')
+            start--;
+        const struct slice element = slice_make(field.data + start, end - start);
+        if (start == 0 || hops == fair->hops_max || !is_proxy(fair, element)) {
+            client->forwarded_for = address_key(element);
+            break;
+        }
+        end = start - 1;
+    }
     if (client->account != NULL && !client->is_user)
         fair_enter(fair, client, peer);
 }

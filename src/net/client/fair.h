@@ -58,7 +58,8 @@ void fair_configure(struct fair *fair, uint64_t rate, size_t clients_max);
 /* Reads "10.0.0.1", "10.0.0.0/8" or "fc00::/7". */
 bool fair_read_range(struct slice text, struct fair_range *range);
 
-/* Sets the trusted proxies: valid ranges, separated by commas. NULL: loopback and private addresses. */
+/* Sets the trusted proxies: valid ranges, separated by commas. NULL: loopback and private addresses, which are not
+ * skipped in X-Forwarded-For. */
 void fair_trust(struct fair *fair, const char *proxies);
 
 /* Charges a connection without a credential to its address. `peer` is the connection's name. */

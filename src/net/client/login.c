@@ -210,6 +210,21 @@ static const char *admit(const struct jwt *jwt, const struct issuer *issuer, con
     return NULL;
 }
 
+/* Every version of dev has made such a key. `tidelock users trust` cannot, because it takes only public keys. */
+static bool is_dev_key(const struct issuer *issuer, const struct issuer_key *key)
+{
+    return slice_equal(issuer->name, slice_text(ISSUER_DEV)) && slice_equal(key->id, slice_text("dev")) &&
+           slice_equal(key->algorithm, slice_text("HS256"));
+}
+
+bool login_has_dev_key(struct slice issuers)
+{
+    struct issuer issuer;
+    struct issuer_key key;
+    return issuer_find(issuers, slice_text(ISSUER_DEV), &issuer) && issuer_next_key(&issuer, &key) &&
+           is_dev_key(&issuer, &key);
+}
+
 enum login_verdict login_verify(struct slice credential, struct login_trust trust, struct login *login,
                                 const char **why)
 {
@@ -234,7 +249,11 @@ enum login_verdict login_verify(struct slice credential, struct login_trust trus
     else if (!find_key(&jwt, issuer, &key))
         *why = "no trusted key has the kid and the algorithm of this credential: log in again, or renew the keys "
                "with tidelock users trust";
-    else
+    else if (!trust.dev && is_dev_key(&issuer, &key)) {
+        verdict = LOGIN_INVALID;
+        *why = "this credential is from tidelock dev, and only nodes that dev has started accept it: log in with a "
+               "trusted provider (tidelock help users)";
+    } else
         verdict = (*why = admit(&jwt, &issuer, &key, trust.now_ms, login)) == NULL ? LOGIN_VALID : LOGIN_INVALID;
     if (verdict != LOGIN_VALID)
         login_close(login);

@@ -17,6 +17,7 @@ enum {
 struct login_trust {
     struct slice issuers; /* one after another */
     uint64_t now_ms;
+    bool dev; /* accepts the credentials that `tidelock dev` has signed */
 };
 
 /* A verified credential. Zeroed: none. */
@@ -40,6 +41,9 @@ enum login_verdict login_verify(struct slice credential, struct login_trust trus
 
 /* True if a verified credential has not expired, and its key is still trusted with the same settings. */
 bool login_holds(const struct login *login, struct login_trust trust);
+
+/* True if the key of `tidelock dev` is among these issuers. */
+bool login_has_dev_key(struct slice issuers);
 
 void login_close(struct login *login);
 

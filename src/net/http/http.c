@@ -528,7 +528,8 @@ static enum outcome serve(struct client *client, const struct http_request *http
         answer_options(client, http, &route, call);
         return SERVED;
     }
-    client_forwarded_for(client, http->fields[FIELD_FORWARDED_FOR]);
+    client_forwarded_for(client, http->fields[FIELD_FORWARDED_FOR],
+                         http->fields[FIELD_FORWARDED].size > 0 || http->fields[FIELD_REAL_IP].size > 0);
     if (route.file.type == NULL && !http_check_token(client, http, &route))
         state->dismissed = true;
     if (route.status == 0 && route.kind == KIND_SOCKET)

@@ -372,6 +372,16 @@ bool replica_knows_access(const struct replica *replica)
     return trust_in_tokens(replica) == TRUST_ALL && !is_forming;
 }
 
+void replica_set_key(struct replica *replica, enum replica_key key)
+{
+    replica->access_control.key = key;
+}
+
+bool replica_misses_key(const struct replica *replica)
+{
+    return replica->access_control.key == REPLICA_KEY_ABSENT && access_had_key(replica->applier.access);
+}
+
 struct slice replica_issuers(const struct replica *replica)
 {
     return access_issuers(replica->applier.access);
@@ -447,6 +457,16 @@ static const char not_owner[] =
 bool replica_admits(const struct replica *replica, const struct replica_caller *caller, struct request *request,
                     struct replica_refusal *refusal)
 {
+    if (request->proxied && replica_misses_key(replica)) {
+        refusal->code = ERROR_DENIED;
+        (void)snprintf(refusal->why, sizeof refusal->why,
+                       "this cluster had a key, and this node has none, so it refuses requests through a proxy: "
+                       "restart it with --key, or with --insecure");
+        return false;
+    }
+    /* A new member does not know yet whether the cluster had a key. */
+    if (request->proxied && replica->access_control.key == REPLICA_KEY_ABSENT && has_outdated_tokens(replica))
+        return refuse_as_behind(replica, refusal);
     if (!has_role(replica, caller, request, refusal))
         return false;
     if (!rules_admit(replica, request, slice_equal(request->name, admin_rows[ADMIN_batch].name))) {

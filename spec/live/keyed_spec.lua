@@ -1,0 +1,122 @@
+-- What a node refuses because of its cluster's past: a key that is now missing, and the logins of `tidelock dev`.
+local processes, users = require 'spec.support.processes', require 'spec.support.users'
+
+local SERVICE = "return { name = 's', version = 1, "
+  .. "queries = { me = { allow = 'users', run = function(ctx) return ctx.user or 'nobody' end } } }"
+
+local function ask(p, id, header)
+  return select(2, p.sh(("curl -s -H '%s' http://127.0.0.1:%d/v1/s/me"):format(header, p.ports[id])))
+end
+
+local function found(p, words)
+  p:start(1, 'n1', ('--machine %s --cluster 1=127.0.0.1:%d %s'):format(p:write('s.lua', SERVICE), p.ports[1], words))
+end
+
+describe('a cluster that had a key', function()
+  it('refuses proxied requests without it until --insecure, also after a restore and on a node that joins', function()
+    local p = processes.new(2)
+    finally(function() p:close() end)
+    local key, to = p:path 'cluster.key', ' --to 127.0.0.1:' .. p.ports[1]
+    local function refuses(id)
+      p:wait('a direct request', function() return ask(p, id, 'Accept: */*'):find 'nobody' end)
+      p:wait('a refusal', function() -- a new member answers NO_LEADER until it has caught up
+        local answer = ask(p, id, 'X-Forwarded-For: 192.0.2.1')
+        assert.not_matches('nobody', answer)
+        return answer:find 'DENIED'
+      end)
+      for _, header in ipairs { 'X-Forwarded-For: 192.0.2.1', 'Forwarded: for=192.0.2.1', 'X-Real-IP: 192.0.2.1' } do
+        assert.matches('DENIED.*had a key', ask(p, id, header))
+      end
+      assert.matches('key_missing', select(2, p:run('status --json --to 127.0.0.1:' .. p.ports[id])))
+    end
+    p:says('key new ' .. key, 0)
+    found(p, '--key ' .. key)
+    p:says('status --wait --timeout 60000 --cluster-key ' .. key .. to, 0)
+    p:says('token add anna --role admin --cluster-key ' .. key .. to, 0)
+    p:says(('backup %s --cluster-key %s%s'):format(p:path 'backup', key, to), 0)
+    p:stop(1)
+    p:start(1, 'n1', '')
+    refuses(1)
+    assert.matches('warn[^\n]*had a key', p:read 'n1.log')
+    p:stop(1)
+    p:start(1, 'n1', '--insecure')
+    p:wait('a proxied request', function() return ask(p, 1, 'X-Forwarded-For: 192.0.2.1'):find 'nobody' end)
+    assert.not_matches('key_missing', p:says('status --json' .. to, 0))
+    p:stop(1)
+    p:says(('restore %s --data %s --drop-tokens'):format(p:path 'backup', p:path 'restored'), 0)
+    p:start(1, 'restored', '--cluster 1=127.0.0.1:' .. p.ports[1])
+    refuses(1)
+    p:says('members add 2=127.0.0.1:' .. p.ports[2] .. to, 0)
+    p:start(2, 'n2', '--join 127.0.0.1:' .. p.ports[1])
+    refuses(2)
+  end)
+
+  it('says that a node does not take its key from TIDELOCK_CLUSTER_KEY', function()
+    local p = processes.new(1)
+    finally(function() p:close() end)
+    local _, said = p:run(('start --id 1 --data %s --listen 127.0.0.1:%d'):format(p:path 'none', p.ports[1]), 'TIDELOCK_CLUSTER_KEY=k ')
+    assert.matches('TIDELOCK_CLUSTER_KEY is only for commands', said)
+  end)
+end)
+
+describe('the logins of dev', function()
+  it("are refused by a node that dev did not start, unlike those of an operator's issuer named dev", function()
+    local p = processes.new(1)
+    finally(function() p:close() end)
+    found(p, '--dev-logins')
+    p:ready()
+    local script = "local list = { { name = 'ann' } }; "
+      .. "require 'cli.users'.add_for_dev('127.0.0.1:%d', list, ('s'):rep(32)); print(list[1].credential)"
+    local ann = 'Authorization: Bearer ' .. p:says('run ' .. p:write('add.lua', script:format(p.ports[1])), 0):match 'eyJ%S+'
+    assert.matches('dev|ann', ask(p, 1, ann))
+    assert.not_matches('not in effect', p:says('users list', 0))
+    p:stop(1)
+    p:start(1, 'n1', '')
+    p:ready()
+    assert.matches('DENIED.*tidelock dev', ask(p, 1, ann))
+    assert.matches('dev  audience dev[^\n]*not in effect', p:says('users list', 0))
+    assert.matches('dev_issuer', p:says('status --json', 0))
+    local issuer = users.trust(p)
+    p:says(('users trust --issuer dev --audience %s --keys %s'):format(users.AUDIENCE, p:path 'jwks.json'), 0)
+    assert.matches('dev|bob', ask(p, 1, 'Authorization: Bearer ' .. issuer:mint('bob', { iss = 'dev' })))
+    assert.not_matches('not in effect', p:says('users list', 0))
+  end)
+end)
+
+describe('X-Forwarded-For with several addresses', function()
+  -- An address gets about 100 new guests at once. Returns whether two visitors, who ask for 80 each, count as one.
+  local function are_one(p, first, lines)
+    local curl, codes = "curl -s --json '[]' %s -o /dev/null -w '%%{http_code} ' 'http://127.0.0.1:%d/v1/guest#[1-80]'", ''
+    for visitor = first, first + 1 do
+      local headers = lines:format(visitor):gsub('[^\n]+', "-H 'X-Forwarded-For: %0'"):gsub('\n', ' ')
+      codes = codes .. select(2, p.sh(curl:format(headers, p.ports[1])))
+    end
+    assert.matches('200', codes)
+    return codes ~= ('200 '):rep(160)
+  end
+
+  local function start(p, words)
+    p:start(1, 'n1', ('--machine %s --cluster %s %s'):format(p:write('s.lua', (SERVICE:gsub('users', 'guests'))), p.line, words))
+    p:ready()
+    users.guest(p)
+  end
+
+  it('skips up to 16 named proxies from the right', function()
+    local p = processes.new(1)
+    finally(function() p:close() end)
+    start(p, '--trusted-proxy 127.0.0.1 --trusted-proxy 10.0.0.0/8 --trusted-proxy fd00::/8')
+    assert.is_false(are_one(p, 1, '198.51.100.1, 192.0.2.%d:4711 , [fd00::1]:80\nfd00::2,10.0.0.9:80'))
+    assert.is_false(are_one(p, 3, '10.1.0.%d, 10.0.0.9'))
+    assert.is_false(are_one(p, 5, '192.0.2.%d' .. (', 10.0.0.9'):rep(16)))
+    assert.is_true(are_one(p, 7, '192.0.2.%d' .. (', 10.0.0.9'):rep(17)))
+    assert.is_true(are_one(p, 9, '192.0.2.%d, 198.51.100.2, 10.0.0.9'))
+    assert.is_true(are_one(p, 11, '192.0.2.%d, unknown, 10.0.0.8'))
+  end)
+
+  it('does not skip addresses that are trusted only by default', function()
+    local p = processes.new(1)
+    finally(function() p:close() end)
+    start(p, '')
+    assert.is_true(are_one(p, 1, '192.0.2.%d, 10.0.0.9'))
+  end)
+end)
