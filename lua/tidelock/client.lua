@@ -312,12 +312,6 @@ local function admit(self, seconds, began)
     if id and not link.cluster then link.cluster = vote(self, identity.BRIEF_MS + 2 * (self.now() - began)) end
   end
   if id and id ~= link.cluster then
-    if link.cluster and not link.pin and select(2, identity.most(link.seen)) == #self.list and identity.most(link.seen) == id then
-      slips.warn(('cluster %s has replaced %s at all addresses; the client continues there'):format(id, link.cluster))
-      link.cluster = id -- as after a restore, which streams are promised to outlast
-      for _, one in ipairs(self.list) do one.cluster = nil end
-      return admit(self, seconds, began)
-    end
     link.strayed_at, link.is_lost = link.strayed_at or self.now(), true
     for _, one in ipairs(self.list) do link.is_lost = link.is_lost and (link.seen[one.name] or link.cluster) ~= link.cluster end
     self.reason = 'stray'

@@ -73,25 +73,18 @@ describe('addresses of two clusters', function()
     assert.matches('^[^\n]*connect_visitor[^\n]*\n$', lua [[client.new(nil, { token = false }) client.new(nil, { token = '' })]])
   end)
 
-  it('follows a cluster that has replaced its own at all addresses, but no other', function()
+  it('tells a connected client that its cluster was replaced', function()
     stray:background('run ' .. stray:write('kept.lua', ([[
-      local new = require 'tidelock.client'.new
-      local alone, pinned, partly = new(nil, { timeout = 60000 }), new(nil, { cluster_id = %q }), new(%q)
-      for _, c in ipairs { alone, pinned, partly } do assert(c:status()) end
+      local c = require 'tidelock.client'.new(nil, { timeout = 60000 })
+      c:query('kv.get', 'a')
+      local watch = assert(c:watch 'kv')
       io.open(%q, 'w'):close()
-      while not io.open(%q) do alone.sleep(10) end
-      print('alone', select(2, alone:call('kv.set', 'moved', 1)) == nil)
-      print('pinned', select(2, pinned:watch 'kv').code)
-      partly.timeout = 1000
-      print('partly', select(2, partly:call('kv.set', 'moved', 2)))]]):format(stray_id,
-      x .. ',127.0.0.1:' .. require 'spec.support.closed_port'(), stray:path 'connected', stray:path 'replaced')), 'kept')
-    stray:wait('the clients', function() return io.open(stray:path 'connected') end)
+      print(select(2, watch:next()))
+      print(select(2, c:call('kv.set', 'moved', 1)))]]):format(stray:path 'connected')), 'kept')
+    stray:wait('the client', function() return io.open(stray:path 'connected') end)
     stray:stop(1)
     found(stray, 'again')
-    stray:write('replaced', '')
-    stray:wait('their end', function() return io.open(stray:path 'kept.status') end)
-    for _, text in ipairs { 'has replaced ' .. stray_id, 'alone\ttrue', 'pinned\tWRONG_CLUSTER', 'partly\tWRONG_CLUSTER.*connect again' } do
-      assert.matches(text, stray:read 'kept.said')
-    end
+    stray:wait('its end', function() return io.open(stray:path 'kept.status') end)
+    assert.equal(2, select(2, stray:read 'kept.said':gsub('WRONG_CLUSTER[^\n]*connect again', '')), stray:read 'kept.said')
   end)
 end)
