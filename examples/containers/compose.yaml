@@ -4,6 +4,9 @@
 #   sudo chown 7301 cluster.key                  # the user of the containers
 #   docker compose up --detach --wait            # returns when all three serve
 #   docker compose exec node-1 tidelock token add anna --role admin
+#   docker compose exec node-1 tidelock status   # shows the id of the cluster
+#   echo TIDELOCK_CLUSTER_ID=THE_ID > .env       # pins it, so that nodes without their volumes found no second one
+#   docker compose up --detach --wait
 #
 # The address of a container may change: the nodes find each other by their names.
 name: tidelock
@@ -21,6 +24,7 @@ x-node: &node
       --cluster 1=node-1:7301,2=node-2:7301,3=node-3:7301 --machine /usr/share/tidelock/examples/kv.lua --join $$TIDELOCK_TO
   environment: # also for commands that are run in the container
     TIDELOCK_CLUSTER_KEY: /run/secrets/cluster.key
+    TIDELOCK_CLUSTER_ID: ${TIDELOCK_CLUSTER_ID:-}
     TIDELOCK_TO: node-1:7301,node-2:7301,node-3:7301
   secrets: [cluster.key]
   healthcheck: # /livez would only say that the node runs

@@ -6,6 +6,11 @@
 #   kubectl rollout status statefulset/tidelock
 #   kubectl exec tidelock-0 -- tidelock token add anna --role admin
 #
+# Then pin the cluster to the id that status shows, so that nodes without their volumes found no second one:
+#
+#   kubectl exec tidelock-0 -- tidelock status
+#   kubectl create configmap tidelock --from-literal=cluster-id=THE_ID
+#
 # A node that has lost its volume joins anew when it is invited. For node 3, which is tidelock-2:
 #
 #   kubectl exec tidelock-0 -- tidelock members remove 3
@@ -79,6 +84,7 @@ spec:
           env: # also for commands that are run in the container
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: TIDELOCK_CLUSTER_KEY, value: /run/secrets/tidelock/cluster.key }
+            - { name: TIDELOCK_CLUSTER_ID, valueFrom: { configMapKeyRef: { name: tidelock, key: cluster-id, optional: true } } }
             - { name: TIDELOCK_TO, value: 'tidelock-0.tidelock-nodes:7301,tidelock-1.tidelock-nodes:7301,tidelock-2.tidelock-nodes:7301' }
           ports: [{ name: tidelock, containerPort: 7301 }]
           livenessProbe: # the process answers, also while it reads its log

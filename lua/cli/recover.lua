@@ -91,6 +91,7 @@ function recover.run(options, rest, cli)
   end
   restore.tell_hold(report, cli)
   cli.say('start the node as before, but without --cluster and --join; if it uses --config, remove both keys from that file')
+  cli.say('pin nodes and clients to the new id: --cluster-id ', report.cluster)
   return 0
 end
 

@@ -19,6 +19,7 @@ local restore = {
   },
   options = {
     { '--data DIR', 'an empty directory, or one that does not exist yet' },
+    { '--cluster ID=H:P', 'begin the new cluster with this node alone, and print its id; add the other nodes later' },
     { '--format F', 'read the file with this Lua module instead of the format in the file' },
     { '--drop-tokens', 'drop all tokens; the row anonymous stays' },
     { '--drop-token NAME', 'drop this token', many = true },
@@ -98,10 +99,14 @@ function restore.run(options, rest, cli)
   if options['keep-tokens'] and (options['drop-tokens'] or options['drop-token']) then
     cli.stop(2, '--keep-tokens cannot be combined with --drop-tokens or --drop-token')
   end
+  if (options.cluster or ''):find ',' then
+    cli.stop(2, '--cluster takes one node here; for several, restore each directory without it, and give it to tidelock start')
+  end
   local found = { kept = {}, dropped = {} }
   local report, why, status = files.restore(path, options.data, start.other('format', options.format, cli), function(list)
     return review(select(2, wire.unpack(list)), found, options, cli)
-  end)
+  end, options.cluster)
+  local cluster = report and options.cluster and report.cluster
   if not report then cli.stop(restore.exit_codes[status] or 1, why) end
   if report.format_failed then
     cli.say('the directory has the default format, because the deployed one failed: ', report.format_failed,
@@ -109,7 +114,7 @@ function restore.run(options, rest, cli)
   end
   if options.json then
     io.stdout:write(wire.pack_json(wire.pack {
-      bytes = report.bytes, digest = report.digest, from_cluster = report.old_cluster, from_index = report.from,
+      bytes = report.bytes, cluster = cluster, digest = report.digest, from_cluster = report.old_cluster, from_index = report.from,
       hash = report.hash, index = report.index, rows = report.rows, term = report.term, tokens = found.kept, dropped_tokens = found.dropped,
       anonymous = found.anonymous, holds_tasks = report.holds_tasks > 0 or nil }), '\n')
   else
@@ -117,8 +122,13 @@ function restore.run(options, rest, cli)
       options.data, report.old_cluster, report.from, report.rows, report.bytes, report.digest))
     tell_tokens(found, cli)
     restore.tell_hold(report, cli)
-    cli.say(('restore every directory of the new cluster from this file, then start each with --cluster; its first entry '
-      .. 'will be %.0f'):format(report.index + 1))
+    if cluster then
+      io.stdout:write(('%s now belongs to cluster %s\n'):format(options.data, cluster))
+      cli.say('start the node, and pin nodes and clients to the new id: --cluster-id ', cluster)
+    else
+      cli.say(('restore every directory of the new cluster from this file, then start each with --cluster and without --cluster-id; its '
+        .. 'first entry will be %.0f. The nodes choose its id together, and tidelock status then shows it'):format(report.index + 1))
+    end
   end
   return 0
 end

@@ -153,7 +153,7 @@ local function validate(options, cli)
   local variables = {}
   for _, row in ipairs(start.rows) do
     local value = os.getenv(row.variable) or ''
-    if not options[row.name] and value ~= '' and tonumber(value) ~= 0 then
+    if not options[row.name] and value ~= '' and (tonumber(value) ~= 0 or row.name == 'cluster-id') then
       options[row.name], variables[row.name] = value, row.variable .. '='
     end
   end

@@ -15,6 +15,7 @@
 #include "cli/progress_printer.h"
 #include "library/backup_file.h"
 #include "replica/restore/restore.h"
+#include "replica/shared/formation.h"
 
 static int fail(lua_State *L, enum status status, struct buffer *why)
 {
@@ -378,7 +379,14 @@ static int files_restore(lua_State *L)
     struct buffer why = {0};
     const char *name = NULL;
     how.format.data = (const uint8_t *)luaL_optlstring(L, 3, "", &how.format.size);
-    enum status status = backup_file_open_beside(luaL_checkstring(L, 1), &source, &name, &why);
+    const char *line = lua_tostring(L, 5);
+    struct identity_member members[RAFT_MEMBERS_MAX];
+    size_t count = 0;
+    uint64_t seed = 0;
+    CHECK(getentropy(&seed, sizeof seed) == 0);
+    enum status status = line != NULL ? formation_parse_line(line, members, &count, &why) : STATUS_OK;
+    if (status == STATUS_OK)
+        status = backup_file_open_beside(luaL_checkstring(L, 1), &source, &name, &why);
     if (status == STATUS_OK)
         status = disk_posix_open(luaL_checkstring(L, 2), true, true, &target, &why);
     if (status == STATUS_OK) {
@@ -387,6 +395,8 @@ static int files_restore(lua_State *L)
         status = restore_file_reviewed(source, name, &how, target, &review, &progress, &report, &why);
         progress_printer_stop(restoring.printer);
     }
+    if (status == STATUS_OK && count == 1)
+        status = restore_found_alone(target, members[0].id, line, seed, &report, &why);
     if (target != NULL)
         target->free(target);
     if (source != NULL)

@@ -3,6 +3,7 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -56,6 +57,13 @@ static const char *take_entries(struct settings *settings, const char *value)
     const bool valid = self_calls_parse(value, &ranges);
     buffer_close(&ranges);
     return valid ? NULL : "expects none, or indexes and ranges like 12,15-20";
+}
+
+static const char *take_cluster_id(struct settings *settings, const char *value)
+{
+    const bool is_id = strlen(value) == 16 && strspn(value, "0123456789abcdefABCDEF") == 16;
+    settings->node.cluster_id = is_id ? strtoull(value, NULL, 16) : 0;
+    return settings->node.cluster_id != 0 ? NULL : "expects the 16 hexadecimal digits that tidelock status shows";
 }
 
 static const char *take_machine(struct settings *settings, const char *value)
@@ -152,6 +160,8 @@ const struct option_row option_rows[] = {
      .help = "the address at which other nodes reach --listen through a proxy or NAT; --cluster has it, too"},
     {"cluster", "LINE", OPTION_TEXT, 0, AT(node.cluster),
      .help = "all members, as 1=H:P,2=H:P,...; needed again only after all have moved to new addresses"},
+    {"cluster-id", "ID", OPTION_TEXT, 0, NOWHERE, .variable = "TIDELOCK_CLUSTER_ID", .take = take_cluster_id,
+     .help = "run only in the cluster with this id, and never found one; give it once the cluster has formed"},
     {"machine", "[NAME=]FILE", OPTION_TEXT, OPTION_MANY, NOWHERE, .help = "a service, on a first start", .take = take_machine},
     {"format", "FILE", OPTION_TEXT, 0, AT(format), .help = "the snapshot format, on a first start; without it, rows are MessagePack"},
     {"policy", "FILE", OPTION_TEXT, 0, AT(policy), .help = "the membership policy, on a first start; without it, operators decide"},

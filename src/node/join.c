@@ -146,12 +146,13 @@ static void describe(const struct node_options *options, const struct identity *
 static uint64_t ask_once(struct ask *ask, const struct identity *identity)
 {
     const uint64_t cluster = cluster_of(ask);
-    if (cluster != 0 && identity->cluster_id != 0 && cluster != identity->cluster_id)
-        return ask_fail(
-            ask, ASK_REFUSED, NODE_EXIT_CONFIG,
-            "this directory belongs to cluster %016llx, and %s to cluster %016llx: to join that cluster, "
-            "start with an empty directory",
-            (unsigned long long)identity->cluster_id, ask->member.address, (unsigned long long)cluster);
+    const uint64_t wanted = identity->cluster_id != 0 ? identity->cluster_id : ask->node->options->cluster_id;
+    if (cluster != 0 && wanted != 0 && cluster != wanted) { /* the next address may be of the right one */
+        ask->node->joining->stray_cluster = cluster;
+        memcpy(ask->node->joining->stray, ask->member.address, sizeof ask->member.address);
+        return ask_fail(ask, ASK_LEADERLESS, NODE_EXIT_UNAVAILABLE, "%s is in cluster %016llx, and not in %016llx",
+                        ask->member.address, (unsigned long long)cluster, (unsigned long long)wanted);
+    }
     if (cluster == 0 || !ask_member(ask, "tidelock.members", (struct slice){0}))
         return 0;
     const struct slice known = find_member(ask->value, identity->id);
@@ -238,7 +239,7 @@ static bool should_join(struct ask *ask)
     const bool is_new = (!has_identity || identity.cluster_id == 0) &&
                         restore_read_mark(node->disk, &mark, &ignored) == STATUS_NOT_FOUND;
     bool joins = node->options->cluster == NULL || node->options->cluster_is_default ||
-                 (is_new && has_identity && identity.joined);
+                 (is_new && has_identity && identity.joined) || (is_new && node->options->cluster_id != 0);
     buffer_close(&ignored);
     for (const char *rest = node->options->join; is_new && !joins && rest != NULL;) {
         rest = next_member(rest, &ask->member);
@@ -266,7 +267,9 @@ int join_ask(struct node *node)
     struct identity identity;
     node->reading.id = node->options->id;
     /* A program's transport may pass connections to this node while it asks. */
-    int exit_code = node->options->owns_process ? NODE_EXIT_OK : secure_open(node);
+    int exit_code = node_check_cluster(node, true);
+    if (exit_code == NODE_EXIT_OK && !node->options->owns_process)
+        exit_code = secure_open(node);
     if (exit_code == NODE_EXIT_OK)
         exit_code = ask_open(&ask, node);
     if (exit_code == NODE_EXIT_OK && should_join(&ask)) {

@@ -50,6 +50,7 @@ struct node_options {
     const char *cluster;      /* "1=H:P,2=H:P,...", for the first start; NULL: not given */
     bool
         cluster_is_default; /* `cluster` names only this node because none was given, so it moves no member of a larger one */
+    uint64_t cluster_id;         /* the pin: the node runs only in this cluster, and founds none; 0: not given */
     const struct slice *bundles; /* for the first start, in the order of the flags */
     size_t bundles_count;
     uint32_t heartbeat_ms; /* 0: default */

@@ -73,6 +73,8 @@ struct node_reading {
 struct node_joining {
     struct node_options options;
     char address[MEMBER_ADDRESS_BYTES]; /* options.advertise may point here */
+    char stray[MEMBER_ADDRESS_BYTES];   /* an address of `join` at which another cluster has answered */
+    uint64_t stray_cluster;             /* 0: there is none */
 };
 
 struct node {
@@ -167,6 +169,9 @@ int node_open_disk(struct node *node, bool create);
 
 /* At a first start: checks that the volume of the data directory can hold a node at all. Returns an exit code. */
 int node_check_volume(struct node *node);
+
+/* Refuses a directory that contradicts the pin, or whose node was displaced. `may_join`: one of no cluster passes. Changes nothing. */
+int node_check_cluster(struct node *node, bool may_join);
 
 /* Checks that the node may listen at its address. Returns an exit code. */
 int node_check_address(struct node *node, const struct node_options *options);

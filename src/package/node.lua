@@ -13,6 +13,9 @@ return {
   -- cluster = '1=db1.example:7301,2=db2.example:7301,3=db3.example:7301',
   -- machine = { '/usr/share/tidelock/examples/kv.lua' },
 
-  -- In place of these two, for a node that joins a running cluster (tidelock members add):
+  -- Once the cluster has formed, so that a node which loses its data founds no second one:
+  -- cluster_id = '0123456789abcdef',      -- tidelock status shows it
+
+  -- In place of cluster and machine, for a node that joins a running cluster (tidelock members add):
   -- join = 'db1.example:7301,db2.example:7301,db3.example:7301',
 }

@@ -25,7 +25,7 @@
 #include "wire/members.h"
 #include "wire/pack.h"
 
-enum { IDENTITY_VERSION = 1, IDENTITY_VERSION_NEWER = 2, IDENTITY_FIELDS_MIN = 8, IDENTITY_FIELDS = 18 };
+enum { IDENTITY_VERSION = 1, IDENTITY_VERSION_NEWER = 2, IDENTITY_FIELDS_MIN = 8, IDENTITY_FIELDS = 20 };
 enum { COPIES_BYTES_MAX = 8 * DISK_BLOCK_BYTES /* a list with RAFT_MEMBERS_MAX members takes three blocks */ };
 
 static const char file_name[] = "identity";
@@ -60,6 +60,8 @@ static enum status save_as(struct disk *disk, const char *name, const struct ide
     pack_u64(&out, identity->mended);
     pack_boolean(&out, identity->packs);
     pack_u64(&out, identity->lua_bytes);
+    pack_boolean(&out, identity->is_alone);
+    pack_u64(&out, identity->displaced_by);
     const uint64_t hash = hash64(out.data, out.size);
     buffer_append(&out, &hash, sizeof hash);
     const size_t copy_bytes = out.size;
@@ -159,7 +161,9 @@ static bool read_fields(struct pack_reader *reader, uint32_t fields, struct iden
                                                   pack_read_u64(reader, &identity->owed.index) == STATUS_OK &&
                                                   pack_read_u64(reader, &identity->mended) == STATUS_OK)) &&
            (fields <= IDENTITY_FIELDS_MIN + 8 || pack_read_boolean(reader, &identity->packs) == STATUS_OK) &&
-           (fields <= IDENTITY_FIELDS_MIN + 9 || pack_read_u64(reader, &identity->lua_bytes) == STATUS_OK);
+           (fields <= IDENTITY_FIELDS_MIN + 9 || pack_read_u64(reader, &identity->lua_bytes) == STATUS_OK) &&
+           (fields <= IDENTITY_FIELDS_MIN + 10 || (pack_read_boolean(reader, &identity->is_alone) == STATUS_OK &&
+                                                   pack_read_u64(reader, &identity->displaced_by) == STATUS_OK));
 }
 
 static void say(struct buffer *why, const char *text)

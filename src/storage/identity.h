@@ -43,7 +43,10 @@ struct identity {
     struct identity_owed owed; /* until the log is that far again (replica/repair/repair.h) */
     uint64_t mended;           /* how often the log was mended */
     bool packs;                /* the log may have packed segments (replica/log/pack_log.h) */
-    uint64_t lua_bytes;   /* the most memory with which the node may have applied its log (replica/log/skip.c) */
+    uint64_t lua_bytes; /* the most memory with which the node may have applied its log (replica/log/skip.c) */
+    bool is_alone;      /* it has founded its cluster alone, not from a backup, and has never had another member */
+    uint64_t
+        displaced_by;     /* a cluster whose member it has probably been (replica/links/other_cluster.c); 0: none */
     size_t members_count; /* members of the --cluster line; with all incarnations once the set is pinned */
     struct identity_member members[RAFT_MEMBERS_MAX];
 };

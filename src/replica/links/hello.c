@@ -316,6 +316,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
         request_peer_ended(replica, link->peer);
     }
     link->peer = hello->from;
+    other_cluster_note(replica, link, hello);
     char text[REASON_BYTES];
     const char *why = object_to(replica, hello, peer, text);
     if (why == NULL && !first && members_was_removed(replica, hello))

@@ -78,6 +78,9 @@ void log_pin_founders(struct replica *replica, struct buffer *set);
 void log_save_formed(struct replica *replica);
 /* Takes over a founding member's hash of the same modules. The next write of the identity saves it. */
 void log_adopt_code_hash(struct replica *replica, uint64_t code_hash);
+/* These change the fields is_alone and displaced_by of the identity, and save it. */
+void log_save_has_peers(struct replica *replica);
+void log_save_displaced(struct replica *replica, uint64_t cluster);
 /* Notes in the identity for how long a read lease of this node may last. */
 void log_save_lease(struct replica *replica, uint64_t lease_ms);
 /* Notes that a repair drops entries up to `tail`, unless a longer tail is lost already. The caller saves the identity. */

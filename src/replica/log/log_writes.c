@@ -356,6 +356,18 @@ void log_adopt_code_hash(struct replica *replica, uint64_t code_hash)
     replica->identity.code_hash = code_hash;
 }
 
+void log_save_has_peers(struct replica *replica)
+{
+    replica->identity.is_alone = false;
+    log_submit_identity(replica, false);
+}
+
+void log_save_displaced(struct replica *replica, uint64_t cluster)
+{
+    replica->identity.displaced_by = cluster;
+    log_submit_identity(replica, false);
+}
+
 void log_save_lease(struct replica *replica, uint64_t lease_ms)
 {
     replica->identity.lease_ms = lease_ms;

@@ -295,15 +295,10 @@ static enum status go_on(struct disk *disk, struct restore_report *report, struc
 /* --- before it ----------------------------------------------------------------------------------------------------------- */
 
 /* An identity of a cluster of one that has pinned its set: its start forms it. */
-static enum status make_identity(const struct identity *old, const char *address, uint64_t seed,
-                                 struct hash128 file, struct identity *identity, struct buffer *why)
+static enum status make_sole_identity(node_id id, const char *line, uint64_t seed, struct hash128 file,
+                                      struct identity *identity, struct buffer *why)
 {
-    char line[300];
-    for (size_t i = 0; i < old->members_count && address == NULL; i++)
-        if (old->members[i].id == old->id)
-            address = old->members[i].address;
-    snprintf(line, sizeof line, "%llu=%s", (unsigned long long)old->id, address != NULL ? address : "");
-    enum status status = formation_identity(old->id, line, 0, seed, identity, why);
+    enum status status = formation_identity(id, line, 0, seed, identity, why);
     if (status != STATUS_OK)
         return status;
     struct buffer set = {0};
@@ -313,6 +308,28 @@ static enum status make_identity(const struct identity *old, const char *address
     identity->restored = formation_restored(file);
     buffer_close(&set);
     return STATUS_OK;
+}
+
+static enum status make_identity(const struct identity *old, const char *address, uint64_t seed,
+                                 struct hash128 file, struct identity *identity, struct buffer *why)
+{
+    char line[300];
+    for (size_t i = 0; i < old->members_count && address == NULL; i++)
+        if (old->members[i].id == old->id)
+            address = old->members[i].address;
+    snprintf(line, sizeof line, "%llu=%s", (unsigned long long)old->id, address != NULL ? address : "");
+    return make_sole_identity(old->id, line, seed, file, identity, why);
+}
+
+enum status restore_found_alone(struct disk *disk, node_id id, const char *line, uint64_t seed,
+                                struct restore_report *report, struct buffer *why)
+{
+    struct identity identity;
+    const enum status status = make_sole_identity(id, line, seed, report->hash, &identity, why);
+    if (status != STATUS_OK)
+        return status;
+    report->cluster = identity.cluster_id;
+    return restore_io(disk, identity_save(disk, &identity), why);
 }
 
 static enum status check_aside(struct disk *disk, struct buffer *why)

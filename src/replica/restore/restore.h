@@ -42,7 +42,7 @@ struct restore_report {
     uint64_t tokens;       /* rows of tokens in the state */
     uint64_t replayed;     /* entries of the log behind the old snapshot */
     uint64_t aside;        /* files that were put aside */
-    uint64_t cluster;      /* restore_alone: the new cluster's id */
+    uint64_t cluster;      /* restore_alone, restore_found_alone: the new cluster's id */
     bool holds_tasks;      /* services have tasks or flows, which wait for an operator's release */
     bool drops;            /* restore_alone: the log is damaged, and its entries after `from` are dropped */
     bool owes;             /* restore_alone: the log was mended by shortening it, and has not got the rest back */
@@ -87,6 +87,10 @@ enum status restore_alone(struct disk *disk, const char *address, const struct m
 enum status restore_foresee(struct disk *disk, const char *address, const struct machine_options *options,
                             uint64_t seed, bool drop, struct snapshot_progress *progress,
                             struct restore_report *report, struct buffer *why) MUST_USE;
+
+/* After restore_file, makes the directory that of the only member in `line`, so that report->cluster is known before its start. */
+enum status restore_found_alone(struct disk *disk, node_id id, const char *line, uint64_t seed,
+                                struct restore_report *report, struct buffer *why) MUST_USE;
 
 /* Whether restore_alone was cut short after the point of no return: the next call ends it. */
 bool restore_is_half(struct disk *disk);

@@ -245,3 +245,15 @@ uint64_t formation_cluster_id(struct slice set)
     uint64_t id = hash64(set.data, set.size);
     return id != 0 ? id : 1;
 }
+
+void formation_say_displaced(const struct identity *identity, char why[FORMATION_WHY_BYTES])
+{
+    const unsigned long long own = identity->cluster_id, other = identity->displaced_by;
+    snprintf(why, FORMATION_WHY_BYTES,
+             "this node has founded cluster %016llx alone, but cluster %016llx takes it for its node %llu, so it "
+             "has probably lost that "
+             "data directory. Put the directory back, or replace the node (tidelock help members); keep this one "
+             "if clients have written "
+             "to it. If this cluster is the right one, start with --cluster-id %016llx",
+             own, other, (unsigned long long)identity->id, own);
+}

@@ -47,6 +47,11 @@ enum status formation_check(struct identity *identity, node_id id, const char *l
  * disk, and the identity names them. A crash before that is saved does no harm. Later they replace only a damaged file. */
 enum status formation_take_files(struct disk *disk, struct identity *identity, struct slice packed) MUST_USE;
 
+enum { FORMATION_WHY_BYTES = 600 };
+
+/* Says why a node whose identity has displaced_by does not run. */
+void formation_say_displaced(const struct identity *identity, char why[FORMATION_WHY_BYTES]);
+
 /* How a restored file is named in identities and HELLOs: by its whole hash. Never 0. */
 uint64_t formation_restored(struct hash128 file);
 
