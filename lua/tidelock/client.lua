@@ -270,7 +270,7 @@ end
 
 -- Asks the other addresses for their clusters, each for `ms`, until more than half agree. -> the id that most have; nil: a tie
 local function vote(self, ms)
-  local seen = self.link.seen
+  local seen, began = self.link.seen, self.now()
   for i, address in ipairs(self.list) do
     if select(2, identity.most(seen)) > #self.list / 2 then break end
     if i ~= self.at then
@@ -280,6 +280,7 @@ local function vote(self, ms)
       other:close()
     end
   end
+  self.looked_up = (self.looked_up or 0) + self.now() - began -- a hung address must not use up the request's time
   return (identity.most(seen))
 end
 
@@ -322,10 +323,18 @@ local function admit(self, seconds, began)
     link.seen, link.strayed_at = {}, nil -- the next request tries all addresses again
     return nil, why, wire.pack { code = 'WRONG_CLUSTER', message = why, definite = true }
   end
-  if id then link.strayed_at, link.is_lost = nil, nil end
+  if id then link.strayed_at, link.is_lost, link.refusing = nil, nil, nil end
   self.unidentified = not link.cluster
   if id or self.is_inspecting or not link.cluster and (id == false or err) then return true end
-  return nil, name .. (id == false and ' has no cluster yet' or ' does not answer'), err
+  if not err then return nil, name .. (id == false and ' has no cluster yet' or ' does not answer') end
+  -- A node that does not name its cluster may be a stray, so its refusal is final only if most addresses refuse.
+  local refusals = 0
+  link.refusing = link.refusing or {}
+  link.refusing[name] = true
+  for _, one in ipairs(self.list) do refusals = refusals + (link.refusing[one.name] and 1 or 0) end
+  if refusals <= #self.list / 2 then return nil, ('%s: %s'):format(name, select(2, wire.unpack(err)).message) end
+  link.refusing = nil
+  return nil, name .. ' refuses', err
 end
 
 -- Asks for the cluster's id ahead of a request. client:receive takes the answer.
@@ -520,6 +529,10 @@ end
 -- -> 'answered', packed error or nil, packed value, index;
 -- or, with a sentence: 'unreached' (the server certainly got nothing), 'unsent' (it did not get all), 'timeout', 'lost'
 function client:attempt(name, args, options, deadline, how)
+  if self.is_inspecting then -- begin_status has not checked the connection's cluster
+    self.is_inspecting = nil
+    self:close()
+  end
   local before, began, slowness = self.looked_up or 0, self.now(), self:slowness()
   local ok, why, refusal = self:connect(math.min(how.patience or math.huge, 1000 * slowness, deadline - began) / 1000)
   if refusal then return 'answered', refusal end

@@ -76,7 +76,7 @@ export class ClusterChoice {
     const found = [...this.answers].map(([url, id]) => `${url} is in cluster ${id}`).join(', ')
     return failure('WRONG_CLUSTER', this.id
       ? `no node of cluster ${this.id} answers: ${found}; check the addresses, or connect again if the cluster was replaced`
-      : `no cluster has most of the addresses: ${found}; correct the addresses, or set clusterId`)
+      : `no cluster has most of the addresses: ${found}; correct the addresses or set clusterId, and connect again`)
   }
 
   // True if waiting for an address that does not answer is useless.

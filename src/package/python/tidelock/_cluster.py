@@ -70,6 +70,7 @@ class ClusterChoice:
             return None
         found = ', '.join(f'{url} is in cluster {id}' for url, id in self.answers.items())
         if not self.id:
-            return Error('WRONG_CLUSTER', f'no cluster has most of the addresses: {found}; correct the addresses, or set cluster_id')
+            return Error('WRONG_CLUSTER', f'no cluster has most of the addresses: {found}; correct the addresses or set cluster_id, '
+                         'and connect again')
         return Error('WRONG_CLUSTER', f'no node of cluster {self.id} answers: {found}; check the addresses, or connect again if the cluster '
                      'was replaced')
