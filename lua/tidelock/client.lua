@@ -256,7 +256,9 @@ end
 -- Asks for the node's cluster, and notes it in link.seen. -> its id; false: it has none yet; nil, the packed refusal if there is one
 local function ask_cluster(self, ms)
   local node, err = ping(self, ms)
-  if err and select(2, wire.unpack(err)).code == 'UNKNOWN_COMMAND' then node = self:look(ms) end -- an early release
+  local refusal = err and select(2, wire.unpack(err)) or {}
+  if refusal.code == 'UNKNOWN_COMMAND' then node = self:look(ms) end -- an early release
+  if refusal.code == 'DENIED' and refusal.data then node, self.shut_out = refusal.data, err end
   if type(node) ~= 'table' or not node.cluster then return nil, err end
   self.link.seen[self.list[self.at].name] = identity.read(node.cluster)
   return identity.read(node.cluster) or false

@@ -263,6 +263,20 @@ static struct replica_time arrival_time(struct node *node)
     return node->arrival_time;
 }
 
+/* Names the cluster, so that a client can choose its nodes before it shows a credential. */
+static void refuse_ping(struct node *node, uint64_t call, const char *why)
+{
+    struct buffer error = {0};
+    char cluster[17];
+    snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)replica_identity(node->replica)->cluster_id);
+    const struct pack_fields fields = pack_fields(&error);
+    pack_put_string(fields, "code", error_row(ERROR_DENIED)->name);
+    pack_put_string(pack_fields(pack_put(fields, "data")), "cluster", cluster);
+    pack_put_string(fields, "message", why);
+    clients_refuse(node->clients, call, buffer_slice(&error));
+    buffer_close(&error);
+}
+
 static void take(struct node *node, uint64_t call, struct request *request)
 {
     struct replica_refusal refusal;
@@ -277,7 +291,11 @@ static void take(struct node *node, uint64_t call, struct request *request)
     const struct replica_caller caller = {
         .proven = request->proven, .closed = secure_is_closed(node->options), .token = request->token};
     if (!replica_admits(node->replica, &caller, request, &refusal)) {
-        clients_fail(node->clients, call, refusal.code, refusal.why);
+        if (refusal.code == ERROR_DENIED && request->token == NULL &&
+            slice_equal(request->name, admin_rows[ADMIN_ping].name))
+            refuse_ping(node, call, refusal.why);
+        else
+            clients_fail(node->clients, call, refusal.code, refusal.why);
         return;
     }
     const struct admin_row *row = admin_find(request->name);

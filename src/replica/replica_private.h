@@ -73,6 +73,7 @@ struct replica_config {
     struct replica_self self;
     uint64_t secret[2];
     bool needs_no_token;
+    bool refuses_dev_token;
     bool may_be_displaced;
     bool limits_clock_jumps;
 };

@@ -436,6 +436,14 @@ static bool has_role(const struct replica *replica, const struct replica_caller 
                            "this token is not known here: it was revoked, has ended, or is of another cluster");
             return false;
         }
+        if (user != NULL && replica->config.refuses_dev_token &&
+            slice_equal(access_name(user), slice_text("tidelock-dev"))) {
+            (void)snprintf(refusal->why, sizeof refusal->why,
+                           "this is the token of tidelock dev, and only nodes that dev has started accept it; "
+                           "create another with "
+                           "tidelock token add");
+            return false;
+        }
         request->user = user != NULL ? access_name(user) : (struct slice){0};
         request->user_mark = user != NULL ? mark_of(user) : 0;
     } else {

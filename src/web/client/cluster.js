@@ -75,7 +75,7 @@ export class ClusterChoice {
     if (this.answers.size === 0 || [...this.answers.values()].includes(this.id)) return undefined
     const found = [...this.answers].map(([url, id]) => `${url} is in cluster ${id}`).join(', ')
     return failure('WRONG_CLUSTER', this.id
-      ? `no node of cluster ${this.id} answers: ${found}; check the addresses, or connect again if the cluster was replaced`
+      ? `no node of cluster ${this.id} answers: ${found}; check the addresses and the pin, or connect again if the cluster was replaced`
       : `no cluster has most of the addresses: ${found}; correct the addresses or set clusterId, and connect again`)
   }
 
@@ -85,7 +85,8 @@ export class ClusterChoice {
   }
 }
 
-/** @type {(connection: Connection) => Promise<string | undefined>} returns nothing if the node tells its cluster only for a credential */
+/** @type {(connection: Connection) => Promise<string | undefined>} returns nothing if an older node tells its cluster only for a credential */
 export const clusterOf = connection => connection.ask('tidelock.ping').then(pong => pong.cluster, error => {
   if (error.code !== 'DENIED') throw error
+  return error.data?.cluster
 })
