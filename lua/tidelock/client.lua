@@ -260,6 +260,7 @@ local function ask_cluster(self, ms)
   if refusal.code == 'UNKNOWN_COMMAND' then node = self:look(ms) end -- an early release
   if refusal.code == 'DENIED' and refusal.data then node, self.shut_out = refusal.data, err end
   if type(node) ~= 'table' or not node.cluster then return nil, err end
+  self.sign_at = nil -- this answer does not tell whether the node is well, so client:look still has to
   self.link.seen[self.list[self.at].name] = identity.read(node.cluster)
   return identity.read(node.cluster) or false
 end
@@ -342,7 +343,8 @@ end
 -- Asks for the cluster's id ahead of a request. client:receive takes the answer.
 local function identify(self, seconds)
   if self.unidentified and not self.link.cluster then
-    self.identifying = self:post('tidelock.ping', wire.pack {}, { timeout_ms = math.max(1, math.ceil(seconds * 1000)) }, seconds * 1000)
+    self.identifying = 0 -- the caller's requests count from 1, and tidelock.unwatch takes those numbers
+    self.socket:send(wire.request(0, 'tidelock.ping', wire.pack {}, wire.pack { timeout_ms = math.max(1, math.ceil(seconds * 1000)) }), seconds)
   end
   self.unidentified = nil
   return true

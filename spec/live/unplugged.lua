@@ -40,4 +40,5 @@ assert(not machines.read('log3'):find('link to ' .. address(1), 1, true), 'the l
 
 machines.sh 'ip link set vm1 nomaster'
 machines.wait('a follower notices', function() return logs():find(ALARM) end)
-assert(c:call('kv.set', 'colour', 'sand') == true)
+-- The client's follower may not be the one that has noticed, and then forwards the first command in vain.
+assert(c:call('kv.set', 'colour', 'sand') or c:call('kv.set', 'colour', 'sand'))

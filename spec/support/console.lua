@@ -59,7 +59,7 @@ local ID = '%x+%-' .. ('%x'):rep(8) .. '%x*'
 
 -- Entries, events and sessions have other numbers in each run.
 local function comparable(text)
-  return (text:gsub(ID, 'ID'):gsub('entry %d+', 'entry N'):gsub('%s+$', ''))
+  return (text:gsub(ID, 'ID'):gsub('entry %d+', 'entry N'):gsub('cluster %x+ at %S+', 'cluster'):gsub('%s+$', ''))
 end
 
 -- Runs commands. The ports 7301 to 7305 and 7312 of the manual stand for those of p, from p.ports[first] on. -> a list of what went wrong: a

@@ -17,16 +17,17 @@
 #define COUNT(array)      (sizeof array / sizeof array[0])
 
 static struct tidelock_service service = {
-    .source = "return { name = 's', version = 1, state = { rows = 'map' }, commands = {\n"
-              "  add = function(ctx) local n = (ctx.db.rows:get('n') or 0) + 1 ctx.db.rows:put('n', n) return n end,\n"
-              "  put = function(ctx, value) ctx.db.rows:put('large', value) end },\n"
-              "  queries = { sum = function(ctx) return ctx.db.rows:get('n') or 0 end } }\n"};
+    .source =
+        "return { name = 's', version = 1, state = { rows = 'map' }, commands = {\n"
+        "  add = function(ctx) local n = (ctx.db.rows:get('n') or 0) + 1 ctx.db.rows:put('n', n) return n end,\n"
+        "  put = function(ctx, value) ctx.db.rows:put('large', value) end },\n"
+        "  queries = { sum = function(ctx) return ctx.db.rows:get('n') or 0 end } }\n"};
 
 static struct member {
     struct memory_disk disk;
     struct tidelock *node;
     const char *key, *certificate; /* the second file is its own authority, and has its private key */
-    const char *join, *address; /* with an address, it has no `cluster` */
+    const char *join, *address;    /* with an address, it has no `cluster` */
     struct tidelock_state state;
     int stops;
     struct tidelock_error reason;
@@ -78,11 +79,24 @@ static void on_log(void *context, int level, const char *line)
 static bool start(int id)
 {
     struct member *member = &members[id];
-    const struct tidelock_options options = {
-        .size = sizeof options, .id = id, .services = &service, .services_count = 1, .key = member->key,
-        .cluster = member->address != NULL ? NULL : cluster, .advertise = member->address, .join = member->join, .on_change = on_change,
-        .tls_cert = member->certificate, .tls_key = member->certificate, .tls_ca = member->certificate,
-        .disk = &member->disk.table, .dial = pair_dial, .election_ms = 400, .context = member, .on_stop = on_stop, .log = on_log};
+    const struct tidelock_options options = {.size = sizeof options,
+                                             .id = id,
+                                             .services = &service,
+                                             .services_count = 1,
+                                             .key = member->key,
+                                             .cluster = member->address != NULL ? NULL : cluster,
+                                             .advertise = member->address,
+                                             .join = member->join,
+                                             .on_change = on_change,
+                                             .tls_cert = member->certificate,
+                                             .tls_key = member->certificate,
+                                             .tls_ca = member->certificate,
+                                             .disk = &member->disk.table,
+                                             .dial = pair_dial,
+                                             .election_ms = 400,
+                                             .context = member,
+                                             .on_stop = on_stop,
+                                             .log = on_log};
     member->node = tidelock_open(&options, &member->reason);
     pair_serve(id, member->node);
     return member->node != NULL;
@@ -198,6 +212,8 @@ static void join(void)
     stop(2);
     memory_disk_free(&members[1].disk);
     memory_disk_init(&members[1].disk);
+    members[2].join =
+        "1=elsewhere:1"; /* at a member's address, another cluster would be a stray, and stop nobody */
     EXPECT(start(1) && call(1, "s.sum", NULL) == 0 && start(2));
     await_stop(2, TIDELOCK_CONFIG, "this directory belongs to cluster");
 }
@@ -230,12 +246,14 @@ static bool awaited(uint64_t id)
 
 static bool deploy(const char *source)
 {
-    return awaited(tidelock_deploy(members[1].node, &(struct tidelock_service){.source = source}, NULL, note, &latest));
+    return awaited(
+        tidelock_deploy(members[1].node, &(struct tidelock_service){.source = source}, NULL, note, &latest));
 }
 
 static void code(void)
 {
-    const char *second = "return { name = 's', version = 2, state = { rows = 'map' }, queries = { sum = function() return 7 end } }";
+    const char *second =
+        "return { name = 's', version = 2, state = { rows = 'map' }, queries = { sum = function() return 7 end } }";
     members[1].address = "one:1";
     EXPECT(start(1) && call(1, "s.add", NULL) == 1 && !deploy("return {") && latest.definite);
     HAS(latest.text, "service.lua:2: unexpected symbol");
@@ -278,9 +296,10 @@ static void backup(void)
     void *file;
     members[1].address = "one:1", members[2].address = "two:1";
     EXPECT(start(1) && call(1, "s.add", NULL) == 1);
-    EXPECT(deploy("return { name = 'big', version = 1, state = { rows = 'map' }, commands = { put = function(ctx, key)\n"
-                  "  local parts = {} for i = 1, 20000 do parts[i] = math.random(1e9) end\n"
-                  "  ctx.db.rows:put(key, table.concat(parts)) end } }"));
+    EXPECT(deploy(
+        "return { name = 'big', version = 1, state = { rows = 'map' }, commands = { put = function(ctx, key)\n"
+        "  local parts = {} for i = 1, 20000 do parts[i] = math.random(1e9) end\n"
+        "  ctx.db.rows:put(key, table.concat(parts)) end } }"));
     for (char args[] = "[\"a\"]"; args[2] < 'm'; args[2]++)
         call(1, "big.put", args);
     EXPECT(awaited(tidelock_backup(members[1].node, store, "good", NULL, note, &latest)));
@@ -294,7 +313,8 @@ static void backup(void)
     (void)store->remove(store->context, "cut");
     EXPECT(store->list(store->context, count_name, &names) == 0 && names == 2);
     memory_disk_crash(&members[3].disk);
-    EXPECT(store->open(store->context, "bad", false, &file) == 0 && store->write(store->context, file, 9000, "damage", 6) == 0);
+    EXPECT(store->open(store->context, "bad", false, &file) == 0 &&
+           store->write(store->context, file, 9000, "damage", 6) == 0);
     store->close(store->context, file);
     EXPECT(!tidelock_restore(&target, store, "bad", &error) && error.code == TIDELOCK_FAILED);
     EXPECT(tidelock_restore(&target, store, "good", &error));
@@ -533,11 +553,26 @@ static void each_operation(void)
 
 /* --- broken disks --------------------------------------------------------------------------------------------- */
 
-static int succeed(void *disk, void *file) { return (void)disk, (void)file, 0; }
-static int skip_directory(void *disk) { return (void)disk, 0; }
-static int skip_truncate(void *disk, void *file, uint64_t bytes) { return (void)bytes, succeed(disk, file); }
-static int tiny_space(void *disk, uint64_t *available, uint64_t *total) { return *available = *total = 1 << 20, skip_directory(disk); }
-static int remove_quietly(void *disk, const char *name) { return memory_remove(disk, name), 0; }
+static int succeed(void *disk, void *file)
+{
+    return (void)disk, (void)file, 0;
+}
+static int skip_directory(void *disk)
+{
+    return (void)disk, 0;
+}
+static int skip_truncate(void *disk, void *file, uint64_t bytes)
+{
+    return (void)bytes, succeed(disk, file);
+}
+static int tiny_space(void *disk, uint64_t *available, uint64_t *total)
+{
+    return *available = *total = 1 << 20, skip_directory(disk);
+}
+static int remove_quietly(void *disk, const char *name)
+{
+    return memory_remove(disk, name), 0;
+}
 
 static int open_truncating(void *disk, const char *name, bool create, void **file)
 {
@@ -559,7 +594,8 @@ static int write_keeping_gap(void *disk, void *file, uint64_t offset, const void
 
 static int rename_unless_taken(void *disk, const char *from, const char *to)
 {
-    return memory_find(disk, from) != NULL && memory_find(disk, to) != NULL ? EEXIST : memory_rename(disk, from, to);
+    return memory_find(disk, from) != NULL && memory_find(disk, to) != NULL ? EEXIST
+                                                                            : memory_rename(disk, from, to);
 }
 
 static int remove_emptying(void *disk, const char *name)
@@ -657,12 +693,16 @@ static int relay_dial(void *context, uint64_t id, const char *address)
     return near[0];
 }
 
-static void relay_serve(void *context, struct tidelock *node) { ((struct relay *)context)->node = node; }
+static void relay_serve(void *context, struct tidelock *node)
+{
+    ((struct relay *)context)->node = node;
+}
 
 static void transport_check(void)
 {
     static const char *const rules[] = {"", "dial returns a stream socket", "all bytes arrive unchanged",
-                                        "after the remaining bytes", "closing the dialled end closes the accepted end"};
+                                        "after the remaining bytes",
+                                        "closing the dialled end closes the accepted end"};
     struct tidelock_error error;
     for (char **fault = arguments; *fault != NULL; fault++) {
         relay = (struct relay){.fault = atoi(*fault)};
@@ -690,14 +730,17 @@ static int count_entries(const char *path)
 
 int main(int argc, char **argv)
 {
-#define CASE(name) {#name, name}
+#define CASE(name)                                                                                                 \
+    {                                                                                                              \
+#name, name                                                                                                \
+    }
     static const struct {
         const char *name;
         void (*run)(void);
-    } cases[] = {CASE(power_failure), CASE(catch_up),       CASE(failing_leader), CASE(keys),           CASE(clients),
-                 CASE(small_table),   CASE(each_operation), CASE(disk_check),
-                 CASE(full_disk), CASE(each_read), CASE(certificates),     CASE(transport_check),
-                 CASE(join), CASE(roles), CASE(code), CASE(backup)};
+    } cases[] = {CASE(power_failure), CASE(catch_up),    CASE(failing_leader), CASE(keys),
+                 CASE(clients),       CASE(small_table), CASE(each_operation), CASE(disk_check),
+                 CASE(full_disk),     CASE(each_read),   CASE(certificates),   CASE(transport_check),
+                 CASE(join),          CASE(roles),       CASE(code),           CASE(backup)};
     const int descriptors = count_entries("/proc/self/fd"), threads = count_entries("/proc/self/task");
     size_t chosen = 0;
     while (argc > 1 && chosen < COUNT(cases) && strcmp(cases[chosen].name, argv[1]) != 0)
