@@ -12,7 +12,7 @@ describe('the JavaScript client of an end user', function()
     p:write('tally.lua', [[return { name = 'tally', version = 1, state = { count = 'map' },
       commands = { add = { allow = 'guests', run = function(ctx) return ctx.db.count:add(ctx.user, 1) end },
         reset = function(ctx) ctx.db.count:clear() end },
-      queries = { mine = { allow = 'guests',
+      queries = { secret = { allow = 'users', run = function(ctx) return ctx.user end }, mine = { allow = 'guests',
         run = function(ctx) return { user = ctx.user, count = ctx.db.count:get(ctx.user) or 0 } end } } }]])
     p:start(1, 'n1', ('--machine examples/seats.lua --machine %s --cluster %s'):format(p:path 'tally.lua', p.line))
     p:ready()
@@ -25,6 +25,9 @@ describe('the JavaScript client of an end user', function()
     { 'retry', 'runs a command once if its answer is lost and the token is renewed' },
     { 'change', 'does not send a command again as another user' },
     { 'refusal', 'reports a token that stays refused, and waits for a token function that fails' },
+    { 'denied', 'continues a denied live query as the next user, also after a logout or an expiry' },
+    { 'unadmitted', 'logs out where guests are not admitted' },
+    { 'kept', 'keeps a login across a reload, until it is refused or the user logs out' },
     { 'seats', 'books, pays for and frees a seat of examples/seats.lua' },
   } do
     it(case[2], function()

@@ -9,7 +9,7 @@ import { replacer } from '../web/client.js'
  *   | { loading: false, value: undefined, error: TidelockError }} Result
  */
 /** @typedef {(onValue: (value: any) => void, onError: (error: any) => void) => () => void} Follow returns a function that stops it */
-/** @typedef {{ live(args: any, onValue: any, onError?: any): () => void }} Query */
+/** @typedef {{ live(args: any, onValue: any, onError?: any, onOutage?: any): () => void }} Query */
 /** @template {Query} Q @typedef {0 extends 1 & Q ? any : Parameters<Q['live']>[0]} ArgsOf */
 /** @template {Query} Q @typedef {0 extends 1 & Q ? any : Parameters<Parameters<Q['live']>[1]>[0]} ValueOf */
 
@@ -63,7 +63,7 @@ function useFollowed(follow, dependencies) {
  */
 export function useLive(query, ...rest) {
   const [args = []] = rest
-  return useFollowed((onValue, onError) => query.live(args, onValue, onError), [query, JSON.stringify(args, replacer)])
+  return useFollowed((onValue, onError) => query.live(args, onValue, onError, onError), [query, JSON.stringify(args, replacer)])
 }
 
 /**

@@ -98,6 +98,55 @@ const cases = {
     await assert.rejects(db.tally.reset(), { code: 'DENIED', definite: true })
   },
 
+  async denied() {
+    const mint = newKey(), db = open({ guest: true }), plain = open({ token: mint({ sub: 'ida' }, 2) })
+    let shown, other, stopped = 0
+    const stop = db.tally.secret.live([], () => stopped++, () => {})
+    const error = await new Promise(resolve => db.tally.secret.live([], value => { shown = value }, error => resolve(shown = error)))
+    assert.deepEqual([error.code, error.ended], ['DENIED', true], 'a program that waits for the end does not hang')
+    stop()
+    plain.tally.secret.live([], value => { other = value }, error => { other = error.code })
+    for (const sub of ['gus', 'hal']) {
+      await db.logIn(mint({ sub }))
+      assert.equal(shown, `${ISSUER}|${sub}`)
+      await db.logIn(null)
+      assert.equal(shown.code, 'DENIED')
+    }
+    await until(() => other === 'DENIED')
+    await plain.logIn(mint({ sub: 'ida' }))
+    assert.deepEqual([other, stopped], [`${ISSUER}|ida`, 0])
+  },
+
+  async unadmitted() {
+    const mint = newKey(), users = []
+    const db = open({ guest: true, token: mint({ sub: 'jo' }), onUser: user => users.push(user), WebSocket: class extends Socket {
+      send(text) {
+        const [, id, name] = JSON.parse(text)
+        if (name !== 'tidelock.guest') return super.send(text)
+        setImmediate(() => this.onmessage({ data: JSON.stringify([1, id, { code: 'DENIED', message: 'no guests' }, null]) }))
+      }
+    } })
+    let shown
+    db.tally.secret.live([], value => { shown = value }, error => { shown = error.code })
+    await until(() => shown)
+    await db.logIn(null)
+    assert.deepEqual([shown, db.currentUser], ['DENIED', undefined])
+    await db.logIn(mint({ sub: 'kim' }))
+    assert.deepEqual([shown, users], [`${ISSUER}|kim`, [`${ISSUER}|jo`, undefined, `${ISSUER}|kim`]])
+  },
+
+  async kept() {
+    const mint = newKey(), items = new Map(), load = () => open({ guest: true, keepLogin: true })
+    globalThis.sessionStorage = { getItem: key => items.get(key), setItem: items.set.bind(items), removeItem: items.delete.bind(items) }
+    await load().logIn(mint({ sub: 'lea' }))
+    const db = load()
+    assert.equal(await db.tally.secret(), `${ISSUER}|lea`)
+    await db.logIn(null)
+    await assert.rejects(load().tally.secret(), { code: 'DENIED' })
+    await assert.rejects(db.logIn(mint({ sub: 'lea' }, -3600)), { code: 'DENIED' })
+    assert.equal(items.size, 0)
+  },
+
   async seats() {
     const mint = trust(binary, folder, ISSUER, 'seats', '--to', address)
     const guest = open({ guest: true }), staff = open({ token: mint({ sub: 'fay', role: 'staff' }) })

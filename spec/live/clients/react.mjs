@@ -77,7 +77,25 @@ const second = await db.currentSession()
 assert.notEqual(second.id, first.id)
 await shows(second.id)
 
-await Promise.all([db.close(), writer.close()])
+let reachable = false
+const late = connect(process.argv[2], { WebSocket: class extends WebSocket {
+  constructor(url) {
+    if (!reachable) throw new Error('refused')
+    super(url)
+  }
+} })
+let problem
+render(h(() => {
+  const result = useLive(late.kv.get, ['a'])
+  problem ??= result.error
+  return text(result)
+}))
+await shows('NO_LEADER')
+assert(problem.message.includes(process.argv[2]) && !problem.ended, problem.message)
+reachable = true
+await shows('32')
+
+await Promise.all([late.close(), db.close(), writer.close()])
 render(h(Session), ...values('a'))
 await shows('CLOSED CLOSED')
 root.unmount()

@@ -34,10 +34,11 @@ export class Credentials {
    * @param {Options} options
    * @param {string} url separates the guests of the clusters that one origin uses
    */
-  constructor({ token, guest = false }, url) {
+  constructor({ token, guest = false, keepLogin = false }, url) {
     this.source = token ?? (guest ? undefined : /** @type {Token} */ (host.process?.env?.TIDELOCK_TOKEN))
     this.allowsGuest = guest
     this.key = `tidelock_guest ${url}`
+    this.loginKey = keepLogin ? `tidelock_login ${url}` : undefined
   }
 
   // A token is kept until it is refused, so that a failover does not depend on the login provider.
@@ -57,6 +58,17 @@ export class Credentials {
     this.source = typeof token === 'string' && this.allowsGuest ? (/** @type {Token} */ refused) => refused ? undefined : token : token
     this.token = ''
     this.loaded = false
+  }
+
+  /** @param {Options['token']} token a function cannot be kept, so it only removes the previous login */
+  keepLogin(token) {
+    const key = this.loginKey
+    if (key) this.storage(store => token && typeof token === 'string' ? store.setItem(key, token) : store.removeItem(key), 'sessionStorage')
+  }
+
+  /** @returns {string | undefined} */
+  keptLogin() {
+    return this.loginKey && this.storage(storage => storage.getItem(this.loginKey), 'sessionStorage')
   }
 
   forgetGuest() {
@@ -120,12 +132,12 @@ export class Credentials {
     return this.storage(storage => storage.getItem(this.key)) ?? ''
   }
 
-  /** @type {(use: (storage: any) => any) => any} */
-  storage(use) {
+  /** @type {(use: (storage: any) => any, name?: string) => any} */
+  storage(use, name = 'localStorage') {
     try {
-      return use(host.localStorage)
+      return use(host[name])
     } catch {
-      return undefined // it is missing, blocked or full, so the guest lasts as long as this client
+      return undefined // it is missing, blocked or full, so the credential lasts as long as this client
     }
   }
 }

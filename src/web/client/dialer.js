@@ -116,8 +116,8 @@ export class Dialer {
       connection.ask('tidelock.commands', [], { read: 'stale', timeout_ms: 1000 }).catch(() => ({}))]) // a starting node may not answer
     if (!connection.closed) await this.cluster.admit(connection, pong.cluster)
     if (connection.closed) return
-    this.denials = 0
     this.engine.actAs(identity)
+    this.denials = 0
     connection.services = services
     connection.liveOptions = Boolean(pong.live_options)
     connection.ready = true
@@ -138,6 +138,7 @@ export class Dialer {
     const limit = this.urls.length * (this.credentials.renew(++this.denials % this.urls.length === 0) ? 2 : 1)
     if (this.denials < limit) return
     this.engine.failAll(error)
+    this.engine.setUser(undefined)
     if (this.denials === limit && this.state !== 'closed') notify(this.options.onState, this.state, error)
   }
 
@@ -222,7 +223,8 @@ export class Dialer {
   async renewLogin() {
     if (!await this.credentials.refresh()) return
     const { connection, credentials: { token } } = this
-    if (connection?.ready && identityOf(token) === this.engine.identity) connection.ask('tidelock.auth', [token]).catch(() => {})
+    if (connection?.ready && identityOf(token) === this.engine.identity)
+      connection.ask('tidelock.auth', [token]).then(() => this.engine.lives.reopenDenied(), () => {}) // it may have other roles
     else connection?.close('the login has changed')
   }
 

@@ -7,7 +7,7 @@ import { Stream } from './stream.js'
 /** @import { OnError } from '../client.js' */
 
 /** @typedef {{ index: number, json: string, error?: any }} LiveResult `json` is the value as the node wrote it; patches refer to it */
-/** @typedef {{ onValue: Function, onError: OnError, seen?: LiveResult }} Subscriber */
+/** @typedef {{ onValue: Function, onError: OnError, onOutage?: OnError, seen?: LiveResult, stopped?: boolean }} Subscriber */
 /** @typedef {{ stream: Stream, subscribers: Set<Subscriber>, latest?: LiveResult, shown?: LiveResult }} LiveQuery */
 
 /** @type {(json: string, patch: (number | string | Uint8Array)[]) => string} */
@@ -47,21 +47,47 @@ export class LiveQueries {
   overLimit = new Set()
   /** @type {any} until the oldest of them is tried again */
   timer
+  /** @type {Map<Subscriber, string>} those that wait for another login, with the keys of their queries */
+  denied = new Map()
 
   /** @param {Engine} engine */
   constructor(engine) {
     this.engine = engine
   }
 
-  /** @type {(key: string, onValue: Function, onError?: OnError) => () => void} */
-  subscribe(key, onValue, onError = console.error) {
+  /** @type {(key: string, onValue: Function, onError?: OnError, onOutage?: OnError) => () => void} */
+  subscribe(key, onValue, onError = console.error, onOutage = undefined) {
     if (typeof onValue !== 'function') throw new TypeError('a live query or a watch needs a callback')
     if (this.engine.dialer.state === 'closed') throw this.engine.dialer.error
-    const query = this.queries.get(key) ?? this.open(key), subscriber = { onValue, onError }
+    const subscriber = { onValue, onError, onOutage, stopped: false }
+    this.join(key, subscriber)
+    return () => {
+      const query = this.queries.get(key)
+      subscriber.stopped = true
+      this.denied.delete(subscriber)
+      if (query?.subscribers.delete(subscriber) && query.subscribers.size === 0) this.forget(key, query)
+    }
+  }
+
+  /** @type {(key: string, subscriber: Subscriber) => void} */
+  join(key, subscriber) {
+    const query = this.queries.get(key) ?? this.open(key)
     query.subscribers.add(subscriber)
     queueMicrotask(() => this.engine.streams.has(query.stream) && showResult(query, subscriber))
-    return () => {
-      if (query.subscribers.delete(subscriber) && query.subscribers.size === 0) this.forget(key, query)
+  }
+
+  // The credential has changed, so the queries that the previous one was denied get another try.
+  reopenDenied() {
+    const denied = [...this.denied]
+    this.denied.clear()
+    if (this.engine.dialer.state !== 'closed') for (const [subscriber, key] of denied) this.join(key, subscriber)
+  }
+
+  /** @param {TidelockError} error goes, once, to each subscriber that has asked for it and still has no result */
+  reportOutage(error) {
+    for (const query of this.queries.values()) for (const one of query.subscribers) {
+      if (!one.seen) notify(one.onOutage, error)
+      one.onOutage = undefined
     }
   }
 
@@ -71,7 +97,12 @@ export class LiveQueries {
       `[${key},${encode(id ?? null)}${this.engine.dialer.connection?.liveOptions ? ',{"patches":true,"steps":true}' : ''}]`
     const onError = (/** @type {TidelockError} */ error) => {
       this.forget(key, query)
-      for (const one of query.subscribers) if (query.subscribers.delete(one)) notify(one.onError, error)
+      for (const one of query.subscribers) {
+        query.subscribers.delete(one)
+        if (one.stopped) continue // by the callback of another
+        if (error.code === 'DENIED') this.denied.set(one, key)
+        notify(one.onError, error)
+      }
     }
     /** @type {LiveQuery} */
     const query = { stream: new Stream(this.engine, 'tidelock.live', args, () => {}, { onError }), subscribers: new Set() }

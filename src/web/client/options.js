@@ -12,7 +12,7 @@ const OPTION_KINDS = {
 /** @type {Record<string, Record<string, string>>} the kinds of each option, by function */
 export const OPTIONS = {
   connect: { token: 'string|function', guest: 'boolean', timeout: 'ms', discover: 'boolean', tls: 'boolean', ca: 'string|bytes|list', ttl: 'ms',
-    clusterId: 'string', onState: 'function', onUser: 'function', onSessionLost: 'function', WebSocket: 'function' },
+    keepLogin: 'boolean', clusterId: 'string', onState: 'function', onUser: 'function', onSessionLost: 'function', WebSocket: 'function' },
   call: { timeout: 'ms', read: 'read', traceparent: 'string' },
   watch: { from: 'string', prefix: 'string|bytes', onStart: 'function', onError: 'function' },
   work: { concurrency: 'number', onError: 'function' },
