@@ -41,6 +41,10 @@ local function add_control(self, body)
     return outcome(400, 'a control is a JSON object, like {"do":"kill","node":1}')
   end
   if self.refusal then return outcome(409, self.refusal) end
+  if control['do'] == 'confirm' and self.confirm then -- of cli/dev_guard.lua
+    local refusal = self.confirm(control.id)
+    return outcome(refusal and 409 or 200, refusal)
+  end
   if #self.controls >= CONTROLS_MAX then return outcome(503, 'too many controls are waiting; try again') end
   return function(connection) self.controls[#self.controls + 1] = { text = body, connection = connection } end
 end

@@ -16,6 +16,7 @@ function dev_page.files(cluster)
     :gsub('</head>', '<link rel="stylesheet" href="page/dev.css">%0'):gsub('</body>', frame .. '%0')
   local sockets = cluster.to:gsub('[^,]+', 'ws://%0'):gsub(',', ' ')
   return {
+    ['/question.json'] = { status = 200, type = 'application/json', body = '{}' }, -- cli/dev_guard.lua replaces it
     ['/'] = { status = 200, type = type, policy = policy .. "; frame-src 'self'", body = show },
     ['/node'] = { status = 200, type = type, body = assert(pages.web '/page/index.html'):gsub('<body', '%0 class="framed"'),
       policy = policy:gsub("frame%-ancestors 'none'", "frame-ancestors 'self'"):gsub("connect%-src 'self'", '%0 ' .. sockets) },

@@ -9,7 +9,8 @@ local write_atomically, quote = require 'tidelock.cluster_key'.save, require 'in
 ---@field secret? string signs the credentials of --users
 ---@field users? string the last --users
 ---@field seeded? table<string, boolean> by MOUNT.MAP
----@field before? { mount: string, version: integer, time: string } the deploy that before.snapshot precedes
+---@field before? { mount: string, version: integer, time: string, plain: boolean? } the deploy that before.snapshot precedes. plain: the code
+--- in that backup has no upgrade_row
 ---@field discarded? integer the number of files discarded-N.snapshot
 ---@field restoring? boolean the nodes' directories are being replaced by before.snapshot
 
@@ -44,6 +45,18 @@ end
 function project.default_ports(nodes)
   local ports = free_ports(client.DEFAULT_PORTS[1], math.max(nodes, #client.DEFAULT_PORTS))
   return ports and { unpack(ports, 1, nodes) }
+end
+
+--- Returns consecutive free ports, chosen at random.
+---@param nodes integer
+---@return integer[]? ports
+---@return integer? busy the last port that was in use, if none were found
+function project.random_ports(nodes)
+  local ports, busy
+  for _ = 1, PORT_TRIES do
+    if not ports then ports, busy = free_ports(assert(sys.free_port()), nodes) end
+  end
+  return ports, busy
 end
 
 --- Replaces a file of the project. Only its owner can read it.
@@ -114,9 +127,8 @@ function project.open(options, cli)
   if old.token and nodes ~= old.nodes and not options.reset then
     cli.stop(2, self.dir, ' has ', cli.count(old.nodes, 'node'), '; omit --nodes, or add --reset to delete its data')
   end
-  for _ = 1, port and 1 or self.dir and PORT_TRIES or 0 do
-    if not self.ports then self.ports, busy = free_ports(port or assert(sys.free_port()), nodes) end
-  end
+  if port then self.ports, busy = free_ports(port, nodes) elseif self.dir then self.ports = project.default_ports(nodes) end
+  if self.dir and not (port or self.ports) then self.ports, busy = project.random_ports(nodes) end
   if busy then cli.stop(75, 'cannot listen on port ', tostring(busy), '; stop the program that uses it, or choose other ports with --port') end
   if self.dir and (options.reset or not old.token) then -- without a token, the first start has failed, and left no data
     for id = 1, old.nodes or 0 do self:remove('n' .. id) end

@@ -49,7 +49,8 @@ function remigrate:prepare(before, built)
   return function(deployed)
     if not deployed then return project:remove 'next.snapshot' end
     saved = saved and os.rename(project.dir .. '/next.snapshot', project.dir .. '/before.snapshot') or false
-    project.state.before = saved and { mount = built.mount, version = built.shape.version, time = time } or nil
+    project.state.before = saved and { mount = built.mount, version = built.shape.version, time = time, plain = not before.shape.upgrade_row }
+      or nil
     project:save()
   end
 end
@@ -61,6 +62,19 @@ function remigrate:offer(before, built)
   local last = self.project.state.before
   if not (last and last.mount == built.mount and last.version == built.shape.version and deploy.edits_migration(before, built)) then return end
   self.cli.say(('To migrate the rows from before version %.0f again, and discard all writes to all services since %s:'):format(last.version,
+    last.time))
+  self.cli.say_verbatim('  touch ', quote(self.project.dir .. '/remigrate'))
+end
+
+--- Says what to do if a file was not deployed, and lacks the upgrade_row of the deployed code.
+---@param before table
+---@param built table
+function remigrate:offer_undo(before, built)
+  if not (before.shape and before.shape.upgrade_row) or built.shape.upgrade_row then return end
+  local last = self.project.state.before
+  self.cli.say('Rows of several versions may be stored, so the file needs an upgrade_row, if only one that returns the row unchanged.')
+  if not (last and last.mount == built.mount and last.plain) then return end
+  self.cli.say(('To return to the rows from before version %.0f instead, and discard all writes to all services since %s:'):format(last.version,
     last.time))
   self.cli.say_verbatim('  touch ', quote(self.project.dir .. '/remigrate'))
 end

@@ -24,6 +24,7 @@ describe('dev', function()
   end
 
   local function start(options)
+    if options:find '%-%-data' and not to then options = options .. ' ' .. P.dev_port() end
     os.remove(p:path 'said') -- a child of a killed dev may still write to it
     p:write('said', '')
     local _, started = sh(('TMPDIR=%s %s dev %s %s >> %s 2>&1 & echo $!'):format(p.dir, P.BIN, p:path 'app.lua', options, p:path 'said'))
@@ -51,7 +52,7 @@ describe('dev', function()
   end
 
   before_each(function()
-    p = P.new(0)
+    p, to = P.new(0), nil
     write(1)
   end)
 
@@ -106,7 +107,8 @@ describe('dev', function()
     p:says(dev .. ' --data ' .. p:path 'app.lua', 78, 'not a directory that dev has made')
     sh(('mkdir %s && echo x > %s'):format(p:path 'site', p:path 'site/index.html'))
     for _, code in ipairs { 1, 2 } do -- first the nodes find the new directory, and then dev itself
-      p:says(('%s --nodes 1 --http-files %s --data %s'):format(dev, p:path 'site', p:path 'site/data'), code, 'has the data and secrets of dev')
+      p:says(('%s --nodes 1 --http-files %s --data %s %s'):format(dev, p:path 'site', p:path 'site/data', P.dev_port()), code,
+        'has the data and secrets of dev')
     end
     p:says(dev .. ' --reset', 2, '--reset needs --data')
     p:says(dev .. " --http-origin 'http://*.example'", 2, 'write it as browsers do')
@@ -128,6 +130,85 @@ describe('dev', function()
     end
     p:wait('a WebSocket', function() return status("-H 'Origin: http://localhost:5173'" .. upgrade, 'socket') == '101' end)
     assert.equal('421', status("-H 'Host: rebound.example' -H 'Origin: http://localhost:5173'", 'status'))
+  end)
+
+  describe('with kept rows', function()
+    local options, page
+
+    local function edit(from, to_text)
+      p:write('new', (p:read 'app.lua':gsub(from, to_text)))
+      os.rename(p:path 'new', p:path 'app.lua')
+    end
+    local function restart()
+      stop 'INT'
+      page = start(options):match 'In a browser, (%S+)'
+    end
+    local function question()
+      local status, body = sh(('curl -fsS %squestion.json 2>&1'):format(page))
+      assert.equal(0, status, body)
+      return { id = body:match '"id":"(.-)"', text = body:match '"text":"(.-)"' }
+    end
+    local function confirm(id, header)
+      return select(2, sh(("curl -s -o /dev/null -w '%%{http_code}' %s -d '{\"do\":\"confirm\",\"id\":\"%s\"}' %scontrol")
+        :format(header or '', id, page)))
+    end
+
+    before_each(function()
+      options = '--nodes 1 --data ' .. p:path 'data'
+      restart()
+      run 'call app.set tea 3'
+    end)
+
+    it('holds a lower version, at a save and at the start, and migrates once', function()
+      after('deployed again', write, 2, times(100))
+      assert.matches('from 2 to 1', after('To deploy it', write, 1))
+      restart()
+      local asked = question()
+      assert.matches('from 2 to 1', asked.text)
+      assert.equal('300\n', run 'query app.get tea')
+      after('withdrawn', write, 2, times(100))
+      assert.same({ {}, '409' }, { question(), confirm(asked.id) })
+      assert.equal('300\n', run 'query app.get tea')
+    end)
+
+    it('removes rows only after a confirmation of the latest save, from its own page', function()
+      assert.matches('app.rows with 1 row', after('To deploy it', edit, 'rows =', 'row ='))
+      local old = question().id
+      after('To deploy it', edit, 'row =', 'ro =')
+      assert.same({ '409', '403' }, { confirm(old), confirm(question().id, "-H 'Origin: http://localhost:5173'") })
+      assert.equal('3\n', run 'query app.get tea')
+      after('removed app.rows', function() assert.equal('200', confirm(question().id)) end)
+      after('deployed again', edit, 'ro =', 'rows =') -- an empty map is no loss
+    end)
+
+    it('holds a renamed service, and its seed', function()
+      after('To deploy it', edit, "'app'", "'shop'")
+      options = options .. ' --seed ' .. p:write('rows.csv', 'key,$value\nmilk,2\n')
+      restart()
+      assert.matches('mount shop.*app keeps', question().text)
+      assert.matches('no mount shop', run 'code shop')
+      after('shop deployed', confirm, question().id)
+      p:wait('the seed', function() return run 'query shop.get milk' == '2\n' end)
+      assert.equal('3\n', run 'query app.get tea')
+    end)
+
+    it('takes y and Enter on a terminal, and no other line', function()
+      if not P.has_terminals() then return pending 'script cannot make a terminal' end
+      stop 'INT'
+      edit('rows =', 'row =')
+      p:write('type.sh', ([[
+        said() { for _ in $(seq 600); do grep -qs "$1" %s && return; sleep 0.1; done; }
+        said 'In a browser'; echo; said 'nothing was changed'; echo y; said 'removed app.rows'; printf '\003'; said ending
+      ]]):format(p:path 'tty'))
+      sh(('sh %s | script -qec "exec %s dev %s %s" /dev/null > %s'):format(p:path 'type.sh', P.BIN, p:path 'app.lua', options, p:path 'tty'))
+      assert.matches('type y and Enter.*nothing was changed.*removed app.rows', p:read 'tty')
+    end)
+
+    it('says how to undo an upgrade_row', function()
+      after('deployed again', write, 2, 'function m.upgrade_row(_, _, n) return n + 1 end')
+      after('withdrawn', sh, after('/remigrate\n', write, 1):match '  (touch [^\n]+)')
+      assert.equal('3\n', run 'query app.get tea')
+    end)
   end)
 
   for _, kept in ipairs { true, false } do

@@ -25,11 +25,12 @@ return m
 
 describe("dev's terminal", function()
   local p, pid, exports
+  local port = P.dev_port()
 
   local function start()
     p:write('said', '')
-    local line = 'TMPDIR=%s %s dev %s --data %s --work mail=false > %s 2>&1 & echo $!'
-    pid = tonumber(select(2, P.sh(line:format(p.dir, P.BIN, p:path 'app.lua', p:path 'data', p:path 'said'))):match '%d+')
+    local line = 'TMPDIR=%s %s dev %s --data %s %s --work mail=false > %s 2>&1 & echo $!'
+    pid = tonumber(select(2, P.sh(line:format(p.dir, P.BIN, p:path 'app.lua', p:path 'data', port, p:path 'said'))):match '%d+')
     p:wait('dev is ready', function() return p:read 'said':find 'TIDELOCK_TOKEN=' end)
     exports = p:read 'said':match 'export TIDELOCK_TO=%S+' .. '; ' .. p:read 'said':match 'export TIDELOCK_DEV_USERS=%S+' .. '; '
   end

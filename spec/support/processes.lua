@@ -79,6 +79,11 @@ function P.new(nodes)
   return self
 end
 
+-- Returns --port for a project of dev. Another spec could take the default ports between two of its starts.
+function P.dev_port()
+  return '--port ' .. select(2, sh(P.BIN .. [[ run -e "print(require 'cli.dev_project'.random_ports(3)[1])"]])):match '%d+'
+end
+
 function P:path(name) return self.dir .. '/' .. name end
 
 function P:write(name, bytes)

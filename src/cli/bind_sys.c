@@ -432,21 +432,26 @@ static int sys_isatty(lua_State *L)
     return 1;
 }
 
-/* entered() -> true if a line has arrived on standard input, which it consumes; false if none has; nil if none can, because the
- * input has ended or this is a background job of its terminal. Never waits. */
+/* entered() -> true and its first byte if a line has arrived on standard input, which it consumes; false if none has; nil if
+ * none can, because the input has ended or this is a background job of its terminal. Never waits. */
 static int sys_entered(lua_State *L)
 {
     enum { BYTES_MAX = 4096 };
     struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
     const pid_t foreground = tcgetpgrp(STDIN_FILENO);
     char byte = 0;
+    char first = 0;
     if (foreground > 0 && foreground != getpgrp())
         return 0;
-    for (int i = 0; i < BYTES_MAX && byte != '\n' && poll(&input, 1, 0) > 0; i++)
+    for (int i = 0; i < BYTES_MAX && byte != '\n' && poll(&input, 1, 0) > 0; i++) {
         if (read(STDIN_FILENO, &byte, 1) != 1)
             return 0;
+        if (i == 0)
+            first = byte;
+    }
     lua_pushboolean(L, byte == '\n');
-    return 1;
+    lua_pushlstring(L, &first, 1);
+    return 2;
 }
 
 /* Below the ports that the kernel gives to outgoing connections, so no such connection can take the port before it is

@@ -1,5 +1,6 @@
-// The part of dev's page that chooses the replica whose data and forms the frame shows. connection.js follows the frame's `data-node`.
-import { make } from './dom.js'
+// The part of dev's page that chooses the replica whose data and forms the frame shows, and confirms deploys.
+// connection.js follows the frame's `data-node`.
+import { make, setText } from './dom.js'
 
 const frame = /** @type {HTMLElement} */ (document.querySelector('iframe')), addresses = (frame.dataset.nodes ?? '').split(',')
 const buttons = addresses.map((_, i) => make('button', { type: 'button', id: `replica-${i + 1}`, click: () => choose(i) }, String(i + 1)))
@@ -22,3 +23,24 @@ addEventListener('scene', event => {
 
 document.querySelector('#service nav')?.append('Data and calls at node', ...buttons)
 choose(0)
+
+// Under --data, a deploy that endangers the kept rows waits for this button (lua/cli/dev_guard.lua).
+const text = make('p'), question = make('div', { id: 'question', role: 'alert', hidden: true }, text,
+  make('button', { type: 'button', click: confirmDeploy }, 'Deploy anyway'))
+let questionId = ''
+
+async function showQuestion() {
+  const open = await fetch('question.json').then(answer => answer.json()).catch(() => ({}))
+  questionId = open.id
+  question.hidden = !open.id
+  setText(text, open.text ?? '')
+}
+
+async function confirmDeploy() {
+  const body = JSON.stringify({ do: 'confirm', id: questionId })
+  await fetch('control', { method: 'POST', headers: { 'Content-Type': 'application/json' }, body }).finally(showQuestion)
+}
+
+document.querySelector('#service')?.prepend(question)
+showQuestion()
+setInterval(showQuestion, 1000)

@@ -1,0 +1,106 @@
+-- cli/dev_guard.lua: holds back the deploys of `tidelock dev --data` that endanger the kept rows, until the user confirms them.
+--
+-- dev's page polls /question.json, and answers with the control `confirm`. Each set of questions has a new id, so that a page cannot
+-- confirm a save that it has not shown.
+local sys, json, deploy, sorted = require 'tidelock.sys', require 'tidelock.json', require 'internal.deploy', require 'internal.names'.sorted
+
+---@class cli.dev_guard
+---@field audience table of cli/audience.lua
+---@field cli table
+---@field open table<string, { text: string, key: string }> the questions, by [NAME=]FILE
+---@field agreed table<string, string> the keys of the confirmed questions whose deploys are due, by [NAME=]FILE
+---@field id? string
+local guard = {}
+guard.__index = guard
+
+--- Lists what a deploy would do to the kept rows.
+---@param mount string at which the file was served so far
+---@param before table the deployed code, as deploy.look returns it
+---@param built table
+---@param deployed table[] as deploy.list returns it
+---@return string[] risks
+---@return string[] maps that would lose rows
+local function risks_of(mount, before, built, deployed, cli)
+  local risks, maps, old, new = {}, {}, before.shape, built.shape
+  if mount ~= built.mount and before.hash ~= built.hash then
+    risks[1] = ('%s mount %s; %s keeps its rows and its old code. To use those rows, start dev with %s=%s'):format(
+      old and 'replace the service at the' or 'create the empty', built.mount, mount, mount, built.path)
+  end
+  if old and (new.version < old.version or new.name ~= old.name) then
+    risks[#risks + 1] = ('change %s. It may misread the rows, and going back would migrate them again'):format(new.name == old.name
+      and ('the version from %.0f to %.0f'):format(old.version, new.version) or ('the module from %s to %s'):format(old.name, new.name))
+  end
+  for _, one in ipairs(old and deployed or {}) do
+    for _, map in ipairs(one.kind == 'machine' and one.mount == built.mount and sorted(one.rows or {}) or {}) do
+      if deploy.loses_rows(before, built, { [map] = one.rows[map] }) then
+        maps[#maps + 1], risks[#risks + 1] = map, ('remove %s.%s with %s'):format(built.mount, map, cli.count(one.rows[map], 'row'))
+      end
+    end
+  end
+  return risks, maps
+end
+
+function guard:publish()
+  local texts = {}
+  for i, word in ipairs(sorted(self.open)) do texts[i] = self.open[word].text end
+  self.id = texts[1] and sys.secret()
+  self.audience.files['/question.json'] = { status = 200, type = 'application/json',
+    body = self.id and json.encode { id = self.id, text = table.concat(texts, '\n') } or '{}' }
+end
+
+--- Confirms all open questions.
+function guard:confirm()
+  for word, question in pairs(self.open) do self.agreed[word] = question.key end
+  self.open = {}
+  self:publish()
+end
+
+--- Ends the question about a file, because the file or the cluster has changed.
+---@param word string
+function guard:withdraw(word)
+  if not self.open[word] then return end
+  self.open[word] = nil
+  self:publish()
+  self.cli.say('the question about ', word, ' is withdrawn')
+end
+
+--- Decides whether a service may be deployed now, and asks if not.
+---@param one { word: string, mount: string }
+---@param before table the deployed code, as deploy.look returns it
+---@param built table
+---@param deployed table[] as deploy.list returns it
+---@param agreed string? the key that the user has confirmed
+---@return table? options for deploy.send. With keep_rows, the cluster also protects rows that were written after the count.
+function guard:admit(one, before, built, deployed, agreed)
+  local risks, maps = risks_of(one.mount, before, built, deployed, self.cli)
+  local key = before.hash .. built.hash .. table.concat(maps, ' ')
+  if not risks[1] or key == agreed then return { any_version = true, keep_rows = not maps[1] } end
+  local text = ('%s is not deployed, and the old code keeps serving. The deploy would:\n  - %s'):format(one.word, table.concat(risks, '\n  - '))
+  self.open[one.word] = { text = text, key = key }
+  self:publish()
+  while sys.isatty(0) and sys.entered() do end -- what was typed earlier is no answer
+  self.cli.say(self.cli.lines(text))
+  self.cli.say('To deploy it, ', sys.isatty(0) and 'type y and Enter, or ' or '', 'confirm at ', self.audience.url,
+    '. To keep things as they are, change the file back.')
+end
+
+--- Reads an answer from the terminal.
+function guard:poll()
+  if not (self.id and sys.isatty(0)) then return end
+  local entered, first = sys.entered()
+  if entered and first:lower() == 'y' then self:confirm() elseif entered then self.cli.say 'nothing was changed; y and Enter deploys it' end
+end
+
+---@param audience table of cli/audience.lua, with its `files`
+---@param cli table
+---@return cli.dev_guard
+function guard.new(audience, cli)
+  local self = setmetatable({ audience = audience, cli = cli, open = {}, agreed = {} }, guard)
+  function audience.confirm(id)
+    if not self.id or id ~= self.id then return 'this question is no longer open' end
+    self:confirm()
+  end
+  return self
+end
+
+return guard
