@@ -119,6 +119,8 @@ describe('the rule of a function', function()
     assert.matches('remove allow or internal', refusal("internal = true, allow = 'users'", 3))
     assert.matches("there is no field 'allow'", refusal("allow = 'users'", 2))
     assert.matches("there is no field 'internal'", refusal('internal = true', 2))
+    assert.matches("there is no field 'webhook'; .* allow internal$", refusal("webhook = {}, args = 'body'", 4))
+    assert.is_nil(refusal("webhook = {}, args = 'body'", 5))
   end)
 
   it('goes with errors that show end users neither code nor rows', function()

@@ -1,5 +1,5 @@
 /* machine/catalog.c - see machine/catalog.h. Packed: the number of bundles that came at formation, 1 if any mount has
- * variables, a list of name, kind, places of maps, optional arguments, allow, role, name, ... with "mount.*" for one that
+ * variables, a list of name, kind, places of maps, optional arguments, allow, role, webhook, name, ... with "mount.*" for one that
  * dispatches itself, and a list of refused mounts: mount, why, mount, why, ... */
 #include "machine/catalog.h"
 
@@ -18,6 +18,7 @@ struct name {
     enum catalog_kind kind;
     uint64_t map_places;
     struct slice optional; /* in `bytes` */
+    struct slice webhook;  /* in `bytes` */
     struct user_rule rule;
 };
 
@@ -72,7 +73,9 @@ struct catalog *catalog_new(struct slice packed)
         CHECK(pack_read_text(&reader, &role) == STATUS_OK && role.size <= USER_ROLE_MAX);
         name.rule.allow = (enum user_allow)allow;
         memcpy(name.rule.role, role.data, role.size);
-        catalog->has_rule[allow] = true;
+        CHECK(pack_read_text(&reader, &name.webhook) == STATUS_OK);
+        if (allow != ALLOW_GUESTS || name.webhook.size == 0) /* a webhook alone must not open tidelock.guest */
+            catalog->has_rule[allow] = true;
         if (role.size > 0 && !catalog_names_role(catalog, role))
             pack_text(&catalog->roles, role);
         name.kind = (enum catalog_kind)kind;
@@ -132,6 +135,11 @@ struct slice catalog_optional(const struct catalog *catalog, struct slice name)
 const struct user_rule *catalog_rule(const struct catalog *catalog, struct slice name)
 {
     return &find(catalog, name)->rule;
+}
+
+struct slice catalog_webhook(const struct catalog *catalog, struct slice name)
+{
+    return find(catalog, name)->webhook;
 }
 
 bool catalog_has_rule(const struct catalog *catalog, enum user_allow allow)

@@ -37,7 +37,10 @@ struct slice catalog_optional(const struct catalog *catalog, struct slice name);
 /* Returns who may call "mount.name". A name that no module declares admits no end user. */
 const struct user_rule *catalog_rule(const struct catalog *catalog, struct slice name);
 
-/* Whether any function has this kind of rule. */
+/* Returns the packed list of the headers that a webhook takes; empty: "mount.name" is no webhook. */
+struct slice catalog_webhook(const struct catalog *catalog, struct slice name);
+
+/* Whether any function has this kind of rule. Webhooks do not count for ALLOW_GUESTS. */
 bool catalog_has_rule(const struct catalog *catalog, enum user_allow allow);
 
 /* Whether the rule of any function names this role. */

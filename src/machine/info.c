@@ -101,6 +101,7 @@ static void list_name(void *context, const char *name, enum vm_kind kind)
     const struct user_rule *rule = vm_rule(listing->vm, slice_text(name));
     pack_u64(&listing->items, rule->allow);
     pack_text(&listing->items, slice_text(rule->role));
+    pack_text(&listing->items, vm_webhook(listing->vm, slice_text(name)));
     listing->count++;
 }
 

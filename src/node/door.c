@@ -231,6 +231,12 @@ static bool is_query(void *context, struct slice name, struct slice *optional)
     return node->replica != NULL && replica_has_query(node->replica, name, optional);
 }
 
+static bool find_webhook(void *context, struct slice name, struct slice *headers)
+{
+    const struct node *node = context;
+    return node->replica != NULL && replica_find_webhook(node->replica, name, headers);
+}
+
 static enum client_token knows_token(void *context, const uint8_t hash[CLIENT_TOKEN_BYTES])
 {
     const struct node *node = context;
@@ -285,6 +291,7 @@ void door_take_clients(struct node *node)
                                         .refused_token = count_refused_token,
                                         .trust = trust,
                                         .is_query = is_query,
+                                        .find_webhook = find_webhook,
                                         .needs_credential = needs_credential,
                                         .context = node,
                                         .settings = {.resp_mount = node->options->resp_mount,

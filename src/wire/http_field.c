@@ -2,6 +2,7 @@
 #include "wire/http_field.h"
 
 #include <string.h>
+#include <strings.h>
 
 enum { WEIGHT_MAX = 1000 }; /* q=1, in thousandths */
 
@@ -162,4 +163,20 @@ struct slice http_cookie(struct slice cookies, const char *name)
         return quoted ? slice_make(value.data + 1, value.size - 2) : value;
     }
     return (struct slice){0};
+}
+
+size_t http_find_field(struct slice head, struct slice name, struct slice *value)
+{
+    size_t count = 0;
+    (void)take_until(&head, '\n');
+    while (head.size > 0 && !is_one_of(head.data[0], "\r\n")) {
+        struct slice line = take_until(&head, '\n');
+        const struct slice given = take_until(&line, ':');
+        if (given.size == name.size &&
+            strncasecmp((const char *)given.data, (const char *)name.data, name.size) == 0) {
+            *value = take_until(&line, '\r');
+            count++;
+        }
+    }
+    return count;
 }

@@ -26,6 +26,9 @@ bool http_prefers_html(struct slice accept);
 /* Validates HOST[:PORT]. `name` gets the host without the port, and without the brackets of an IPv6 address. */
 bool http_host_name(struct slice authority, struct slice *name);
 
+/* Counts the fields with this name in a valid head, which may begin inside its first line. `value` gets that of the last. */
+size_t http_find_field(struct slice head, struct slice name, struct slice *value);
+
 /* Returns the token of an Authorization value; empty if the scheme is not Bearer. */
 struct slice http_bearer_token(struct slice authorization);
 

@@ -365,6 +365,7 @@ void http_read_request(const struct http_reader *reader, struct slice bytes, str
     request->keep_alive = !request->version_1_0 && !http_list_has(request->fields[FIELD_CONNECTION], "close");
     (void)http_host_name(request->fields[FIELD_HOST], &request->host); /* on_headers_complete has checked both */
     (void)split_target(slice_make(bytes.data + reader->target.at, reader->target.size), request);
+    request->from_target = slice_make(bytes.data + reader->target.at, bytes.size - reader->target.at);
     request->body = reader->chunks.size > 0 ? buffer_slice(&reader->chunks)
                                             : slice_make(bytes.data + reader->body.at, reader->body.size);
 }

@@ -81,6 +81,7 @@ struct http_request {
     struct slice query;               /* "key=a" */
     struct slice host;                /* the name in FIELD_HOST, without the port */
     struct slice fields[HTTP_FIELDS]; /* the authority of an absolute target replaces FIELD_HOST */
+    struct slice from_target;         /* the bytes from the target on, for http_find_field */
     struct slice body;
     bool keep_alive; /* the client may send more on this connection */
     bool version_1_0;

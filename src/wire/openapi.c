@@ -362,10 +362,10 @@ static void begin_operation(struct writer *writer, const char *method, struct sl
     buffer_close(&id);
 }
 
-static void begin_path(const struct writer *writer, struct slice name)
+static void begin_path(const struct writer *writer, const char *prefix, struct slice name)
 {
     struct buffer path = {0};
-    text(&path, "/v1/");
+    text(&path, prefix);
     buffer_append(&path, writer->mount.data, writer->mount.size);
     text(&path, writer->mount.size > 0 ? "/" : "");
     buffer_append(&path, name.data, name.size);
@@ -405,6 +405,32 @@ static void end_operation(const struct writer *writer, struct slice function)
     }
 }
 
+/* The second address of a command, where its arguments are the body and headers. */
+static void webhook(struct writer *writer, struct slice name, struct slice what)
+{
+    struct pack_reader headers = pack_reader_make(pack_field_of(what, "webhook"));
+    struct pack_reader args = pack_reader_make(pack_field_of(what, "args"));
+    struct slice header, arg;
+    uint32_t count = 0;
+    CHECK(pack_read_array(&headers, &count) == STATUS_OK && pack_read_array(&args, &count) == STATUS_OK);
+    CHECK(pack_skip(&args, PACK_DEPTH_MAX, &arg) == STATUS_OK); /* the body */
+    text(writer->out, ",");
+    begin_path(writer, "/v1/webhooks/", name);
+    begin_operation(writer, "post", name, "_webhook");
+    text(writer->out, ",\"parameters\":[");
+    for (uint32_t i = 1; i < count; i++) {
+        CHECK(pack_read_text(&headers, &header) == STATUS_OK &&
+              pack_skip(&args, PACK_DEPTH_MAX, &arg) == STATUS_OK);
+        text(writer->out, i > 1 ? ",{\"in\":\"header\",\"name\":" : "{\"in\":\"header\",\"name\":");
+        quoted(writer->out, header);
+        text(writer->out, is_required(arg) ? ",\"required\":true" : "");
+        text(writer->out, ",\"schema\":{\"type\":\"string\"}}");
+    }
+    text(writer->out, "],\"requestBody\":{\"content\":{\"*/*\":{\"schema\":{\"type\":\"string\"}}}}");
+    end_operation(writer, what);
+    text(writer->out, "}");
+}
+
 /* A query also takes POST, where arguments keep their JSON types and need no encoding that a generator may lack. */
 static void function(void *context, struct slice name, struct slice what)
 {
@@ -413,7 +439,7 @@ static void function(void *context, struct slice name, struct slice what)
     if (has(what, "internal"))
         return;
     text(writer->out, ",");
-    begin_path(writer, name);
+    begin_path(writer, "/v1/", name);
     if (writer->queries) {
         begin_operation(writer, "get", name, "");
         arguments_in_address(writer->out, args);
@@ -427,6 +453,8 @@ static void function(void *context, struct slice name, struct slice what)
                                              : COMMAND_HEADERS(""));
     end_operation(writer, what);
     text(writer->out, "}");
+    if (has(what, "webhook"))
+        webhook(writer, name, what);
 }
 
 /* A service that takes any name. */
@@ -434,7 +462,7 @@ static void any_function(struct writer *writer)
 {
     const struct slice none = {0};
     text(writer->out, ",");
-    begin_path(writer, slice_text("{name}"));
+    begin_path(writer, "/v1/", slice_text("{name}"));
     begin_operation(writer, "post", none, "");
     arguments_in_body(
         writer->out, none,
@@ -547,7 +575,7 @@ static void admin_path(struct writer *writer, const struct admin_row *row)
         quoted(writer->out, slice_text(row->path));
         text(writer->out, ":{");
     } else {
-        begin_path(writer, name);
+        begin_path(writer, "/v1/", name);
     }
     begin_operation(writer, row->path == NULL || row->post ? "post" : "get", name, "");
     text(writer->out, ",\"summary\":");

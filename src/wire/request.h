@@ -65,6 +65,7 @@ struct request {
     bool by_name;         /* the last argument is a map of arguments by name */
     bool proven;          /* the client holds the cluster's key */
     bool proxied;         /* it came by HTTP, with a field that proxies add */
+    bool webhook;         /* it came to the address of a webhook (net/http/route.h) */
     bool encrypted;       /* it came by TLS */
     const uint8_t *token; /* borrowed: the SHA-256 of the token that the client has shown; NULL: none */
     struct slice user; /* borrowed: the name of the client's token, or of an end user (wire/user.h); empty: none */

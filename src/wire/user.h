@@ -12,6 +12,7 @@
 #include "base/slice.h"
 
 #define USER_GUEST_PREFIX   "guest|"
+#define USER_WEBHOOK        USER_GUEST_PREFIX "webhook" /* calls a webhook without a credential */
 #define USER_HIDDEN_MESSAGE "the service could not complete this call; only its operators can see why"
 
 enum {

@@ -13,8 +13,10 @@ function public.lines(is)
       local allow = type(offers[short]) == 'table' and offers[short].allow
       if allow then
         local called = table.concat(sorted(callees.of_name(is, short)), ', '):gsub('^%?', 'a computed name')
-        lines[#lines + 1] = escape.line(('public: %s %s.%s for %s%s'):format(offers == is.commands and 'command' or 'query', is.mount, short,
-          type(allow) == 'table' and 'the role ' .. allow.role or allow, called ~= '' and '; it calls ' .. called or ''))
+        lines[#lines + 1] = escape.line(('public: %s %s.%s for %s%s%s'):format(offers == is.commands and 'command' or 'query', is.mount, short,
+          type(allow) == 'table' and 'the role ' .. allow.role or allow,
+          allow == 'guests' and offers[short].webhook and ', and for anybody as a webhook' or '',
+          called ~= '' and '; it calls ' .. called or ''))
       end
     end
   end

@@ -689,6 +689,12 @@ bool client_node_is_starting(const struct client *client)
     return owner->is_starting(owner->context);
 }
 
+bool client_find_webhook(const struct client *client, struct slice name, struct slice *headers)
+{
+    const struct clients_owner *owner = &client->clients->owner;
+    return owner->find_webhook(owner->context, name, headers);
+}
+
 bool client_is_query(const struct client *client, struct slice name, struct slice *optional)
 {
     const struct clients_owner *owner = &client->clients->owner;
@@ -819,6 +825,10 @@ static void name_caller(struct client *client, struct request *request)
     request->token = client->has_token && !is_user ? client->token : NULL;
     request->user = is_user ? buffer_slice(&client->login.user) : (struct slice){0};
     request->claims = is_user ? buffer_slice(&client->login.claims) : (struct slice){0};
+    if (request->webhook && !client->has_token) { /* so `allow` and the limits of guests apply */
+        request->proven = false;
+        request->user = slice_text(USER_WEBHOOK);
+    }
 }
 
 void client_request(struct client *client, const struct client_call *own, struct request *request)
@@ -894,7 +904,7 @@ const char *client_authenticate(struct client *client, struct slice token)
     uint8_t hash[CLIENT_TOKEN_BYTES];
     struct login login = {0};
     if (token.size == 0) {
-        if (client->has_token)
+        if (client->has_token || client->fair.is_user) /* a webhook's caller is a user without a token */
             change_caller(client, NULL, &login);
         return NULL;
     }

@@ -148,6 +148,8 @@ struct clients_owner {
      * `optional` gets the names of the arguments that the command or query can do without, for protocols that have words
      * alone: "2 nx! ttl" says that the third is nx, a flag, and the fourth ttl. It is valid until the next turn. */
     bool (*is_query)(void *context, struct slice name, struct slice *optional);
+    /* `headers` gets a packed list of names, valid until the next turn; empty: this is no webhook. False: the node cannot tell yet. */
+    bool (*find_webhook)(void *context, struct slice name, struct slice *headers);
     /* A client that clients_listen returned may be told nothing more: its connection ends, or it shows another token.
      * Returns whether it still followed something. */
     bool (*gone)(void *context, struct client *client);
@@ -297,6 +299,9 @@ bool client_is_refused(const struct client *client);
 
 /* See is_starting of struct clients_owner. */
 bool client_node_is_starting(const struct client *client);
+
+/* See find_webhook of struct clients_owner. */
+bool client_find_webhook(const struct client *client, struct slice name, struct slice *headers);
 
 /* See is_query of struct clients_owner. */
 bool client_is_query(const struct client *client, struct slice name, struct slice *optional);

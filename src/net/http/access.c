@@ -70,9 +70,9 @@ static bool is_same_origin(struct client *client, const struct http_request *htt
            slice_equal(http->fields[FIELD_ORIGIN], slice_text(origin));
 }
 
-/* Browsers apply no CORS to WebSockets, so the node refuses other origins itself. As in CORS, "*" does not let every site use
+/* Browsers apply no CORS to WebSockets or to the forms that a webhook would accept, so the node refuses other origins itself. As in CORS, "*" does not let every site use
  * its visitor's client certificate. */
-static void check_socket_origin(struct client *client, const struct http_request *http, struct http_route *route)
+static void require_allowed_origin(struct client *client, const struct http_request *http, struct http_route *route)
 {
     if (route->status != 0 || is_same_origin(client, http))
         return;
@@ -93,8 +93,8 @@ enum http_sharing http_check_origin(struct client *client, const struct http_req
     const bool stream = http_route_is_stream(route);
     if (origin.data == NULL)
         return SHARING_NONE;
-    if (route->kind == KIND_SOCKET)
-        check_socket_origin(client, http, route);
+    if (route->kind == KIND_SOCKET || route->request.webhook)
+        require_allowed_origin(client, http, route);
     if (client_allows_origin(client, slice_text("*")))
         return SHARING_WITHOUT_COOKIES; /* otherwise every site could read with its visitor's token */
     if (client_allows_origin(client, origin))
@@ -113,7 +113,8 @@ bool http_check_token(struct client *client, const struct http_request *http, st
     struct slice token = http_bearer_token(http->fields[FIELD_AUTHORIZATION]); /* other schemes are for a proxy */
     if (token.size == 0 && http_route_is_stream(route) && http_find_pair(http->query, HTTP_TOKEN_NAME, &in_query))
         token = http_decode(in_query, true, &decoded) ? buffer_slice(&decoded) : in_query;
-    if (token.size == 0 && route->kind != KIND_SOCKET) /* a browser adds cookies to the socket of any site */
+    /* A browser adds cookies to the sockets and forms of any site. */
+    if (token.size == 0 && route->kind != KIND_SOCKET && !route->request.webhook)
         token = http_cookie(http->fields[FIELD_COOKIE], HTTP_TOKEN_NAME);
     const char *why = client_authenticate(client, token);
     if (why != NULL && route->status == 0)

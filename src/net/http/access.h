@@ -16,7 +16,7 @@ enum http_sharing {
 void http_check_host(struct client *client, const struct http_request *http, struct http_route *route);
 
 /* Returns what the request's origin may do. Refuses the route for now if a starting node cannot tell yet, and
- * refuses a WebSocket from an origin that is not allowed. */
+ * refuses a WebSocket or a webhook from an origin that is not allowed. */
 enum http_sharing http_check_origin(struct client *client, const struct http_request *http,
                                     struct http_route *route);
 

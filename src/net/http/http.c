@@ -506,7 +506,18 @@ static void read_args(struct client *client, const struct http_request *http, st
                       struct buffer *options)
 {
     enum error_code code = ERROR_DENIED;
-    const char *why = http->body.size > CLIENT_UNVERIFIED_BYTES ? client_check_large(client, &code) : NULL;
+    const char *why = NULL;
+    if (route->request.webhook && !client_find_webhook(client, route->request.name, &route->headers)) {
+        code = ERROR_NO_LEADER;
+        why = "this node has not caught up with a leader: try again, or ask another";
+    } else if (route->request.webhook && route->headers.size == 0) {
+        http_route_refuse(route, 404, ERROR_UNKNOWN_COMMAND, NULL,
+                          "there is no such webhook: declare `webhook` in the command (tidelock help http)");
+        return;
+    } else if (!route->request.webhook &&
+               http->body.size > CLIENT_UNVERIFIED_BYTES) { /* a webhook's body is not parsed */
+        why = client_check_large(client, &code);
+    }
     if (why != NULL) {
         http_route_refuse(route, code == ERROR_DENIED ? 403 : 503, code, NULL, why);
         return;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "net/websocket/websocket.h"
 #include "wire/pack.h"
 
@@ -93,14 +94,14 @@ static void take_socket(const struct http_request *http, struct http_route *rout
         refuse(route, 400, ERROR_BAD_REQUEST, "Sec-WebSocket-Key must be 16 bytes in base64");
 }
 
-/* /v1/MOUNT/NAME becomes "MOUNT.NAME". */
-static bool take_name(struct slice path, struct http_route *route)
+/* MOUNT/NAME after the prefix becomes "MOUNT.NAME". */
+static bool take_name(struct slice path, const char *prefix, struct http_route *route)
 {
-    static const char version[] = "/v1/";
+    const size_t skipped = strlen(prefix);
     struct buffer decoded = {0};
-    if (path.size <= sizeof version - 1 || memcmp(path.data, version, sizeof version - 1) != 0)
+    if (path.size <= skipped || memcmp(path.data, prefix, skipped) != 0)
         return false;
-    path = slice_make(path.data + sizeof version - 1, path.size - (sizeof version - 1));
+    path = slice_make(path.data + skipped, path.size - skipped);
     const uint8_t *slash = memchr(path.data, '/', path.size);
     const size_t mount = slash != NULL ? (size_t)(slash - path.data) : 0;
     bool good = mount > 0 && mount + 1 < path.size && memchr(slash + 1, '/', path.size - mount - 1) == NULL;
@@ -154,7 +155,13 @@ static void find_place(const struct http_request *http, const struct operator_fi
         take_socket(http, route);
         return;
     }
-    if (!take_name(path, route)) {
+    if (take_name(path, "/v1/webhooks/", route)) {
+        route->request.webhook = true;
+        if (http->method != METHOD_POST)
+            refuse_method(route, HTTP_ALLOW_POST, "this address takes POST");
+        return;
+    }
+    if (!take_name(path, "/v1/", route)) {
         refuse(route, 404, ERROR_UNKNOWN_COMMAND,
                "there is nothing at this address; use POST /v1/MOUNT/COMMAND, or GET /v1/MOUNT/QUERY?name=value");
         return;
@@ -188,8 +195,9 @@ void http_route_find(const struct http_request *http, const struct operator_file
         route->kind = KIND_LIVE;
     if (route->status != 0 || http->method != METHOD_POST)
         return;
-    /* A page of another site can send a form, but not this type without asking the node first. */
-    if (!http_is_media_type(http->fields[FIELD_CONTENT_TYPE], "application/json"))
+    /* A page of another site can send a form, but not this type without asking the node first. For webhooks, http_check_origin
+     * stops it instead. */
+    if (!route->request.webhook && !http_is_media_type(http->fields[FIELD_CONTENT_TYPE], "application/json"))
         http_route_refuse(route, 415, ERROR_BAD_REQUEST, "Accept: application/json",
                           "send Content-Type: application/json, as curl --json '[\"a\",1]' does");
     else if (is_encoded(http->fields[FIELD_CONTENT_ENCODING]))
@@ -318,6 +326,30 @@ static void read_flags(struct slice query, struct buffer *args)
         pack_text(args, query);
 }
 
+/* The body, then the value of each header. Joining or choosing among repeated ones could change what a signature covers. */
+static void read_webhook(const struct http_request *http, struct http_route *route, struct buffer *args)
+{
+    struct pack_reader reader = pack_reader_make(route->headers);
+    struct slice name;
+    uint32_t count = 0;
+    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
+    pack_array(args, count + 1);
+    pack_text(args, http->body);
+    while (pack_read_text(&reader, &name) == STATUS_OK) {
+        struct slice value = {0};
+        const size_t lines = http_find_field(http->from_target, name, &value);
+        if (lines > 1) {
+            snprintf(route->why, sizeof route->why, "the header %.*s is given twice: send it once", (int)name.size,
+                     (const char *)name.data);
+            refuse(route, 400, ERROR_BAD_REQUEST, route->why);
+        } else if (lines == 1) {
+            pack_text(args, value);
+        } else {
+            pack_nil(args);
+        }
+    }
+}
+
 void http_route_args(const struct http_request *http, struct http_route *route, struct buffer *args,
                      struct buffer *options)
 {
@@ -331,6 +363,8 @@ void http_route_args(const struct http_request *http, struct http_route *route, 
     if (http->method == METHOD_POST && query.size > 0)
         refuse(route, 400, ERROR_BAD_ARGS,
                "give the arguments in the body, and options as fields like Tidelock-Read");
+    else if (route->request.webhook)
+        read_webhook(http, route, args);
     else if (route->kind == KIND_EVENTS)
         read_watch(http, query, route, args);
     else if (route->kind == KIND_TEXT)

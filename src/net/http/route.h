@@ -33,6 +33,7 @@ struct http_route {
     const char *field; /* a header line that the status requires, such as Allow; NULL: none */
     char why[HTTP_WHY_BYTES];
     struct request request; /* borrows from `http_request`, and from the two buffers below */
+    struct slice headers;   /* of a webhook: see client_find_webhook. Set it before http_route_args. */
     char name[REQUEST_NAME_MAX];
 };
 

@@ -269,6 +269,12 @@ bool replica_allows_guests(const struct replica *replica)
     return catalog_has_rule(replica->applier.catalog, ALLOW_GUESTS);
 }
 
+bool replica_find_webhook(const struct replica *replica, struct slice name, struct slice *headers)
+{
+    *headers = catalog_webhook(replica->applier.catalog, name);
+    return replica_knows_access(replica) && replica->notes.last_code <= replica->applier.applied;
+}
+
 /* --- tokens ----------------------------------------------------------------------------------------------------------- */
 
 static uint64_t present(const struct replica *replica)

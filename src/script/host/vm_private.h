@@ -25,6 +25,7 @@ struct vm_function {
     struct args *args;             /* NULL: not declared */
     struct result_schema *returns; /* NULL: not declared */
     struct buffer help;
+    struct buffer webhook; /* see webhook_read; empty: it is none */
     struct user_rule rule;
     bool demands_session;
     bool internal; /* of tasks and flows: only clients can call it, and no interface lists it */
