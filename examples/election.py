@@ -5,16 +5,15 @@ import time
 import tidelock
 
 name = sys.argv[1]
+
+
+def lead(held: tidelock.Held) -> None:
+    while not held.lost.wait(0.1):
+        now = time.time()
+        if held.alive:
+            print(name, 'leads with the token', held.token, 'at', now, flush=True)  # the job
+
+
 with tidelock.connect(session_ttl=3, on_session_lost=lambda: print(name, 'has lost its session', flush=True)) as db:
-    while True:
-        try:
-            session = db.current_session()
-            token = db.election.enter('scheduler', name)
-            with db.election.leader.live('scheduler') as leader:
-                while not session.lost.wait(0.1):
-                    now = time.time()
-                    if leader.value == {'name': name, 'token': token} and session.alive:
-                        print(name, 'leads with the token', token, 'at', now, flush=True)  # the job
-        except tidelock.Error as error:
-            if error.code not in ('NO_LEADER', 'BUSY', 'TIMEOUT', 'LOST', 'SESSION_EXPIRED'):
-                raise
+    db.while_holding(lead, acquire=lambda: db.election.enter('scheduler', name), holder=('election.leader', ['scheduler']),
+                     release=lambda _: db.election.resign('scheduler'), repeat=True)

@@ -2,7 +2,7 @@
 local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
 
-local MACHINES = '--machine spec/live/sessions/journal.lua --machine DIR/election.lua --machine DIR/presence.lua'
+local MACHINES = '--machine spec/live/sessions/journal.lua --machine DIR/lock.lua --machine DIR/election.lua --machine DIR/presence.lua'
 local PROGRAMS = { JavaScript = 'node spec/live/sessions/cases.mjs',
   Python = 'env PYTHONPATH=src/package/python /usr/bin/python3 -B -W error spec/live/sessions/cases.py' }
 PROGRAMS['JavaScript and Python'] = PROGRAMS.JavaScript -- it starts a candidate of each
@@ -42,6 +42,10 @@ describe('a client of three nodes', function()
   end
 end)
 
+describe('the holder of a lock', function()
+  cluster { 'this', 'this', 'this' }('outlasts a killed leader, and is followed when it is killed or ends', 'JavaScript and Python', 'lock')
+end)
+
 local function small_sessions(p) p:says('call tidelock.limits session_bytes 65536 --timeout 60000', 0) end
 
 describe('a client of one node', function()
@@ -51,6 +55,7 @@ describe('a client of one node', function()
     case('gives up a session by its own clock', language, 'notice')
     case('does not take the answer to a query for a renewal', language, 'query')
   end
+  case('holds in turns, releases after an error, and learns of a lost lease', 'JavaScript', 'hold')
   case('stays present when its session is replaced', 'JavaScript', 'presence')
   case('never leads together with another when links are cut', 'JavaScript and Python', 'election')
 end)

@@ -40,7 +40,56 @@ async function cuttableLink() {
   return Object.assign(link, { address: `http://127.0.0.1:${server.address().port}/link/` })
 }
 
+const door = (db, owner, ttl) => ({ acquire: () => db.lock.acquire('door', owner, ttl, true), holder: ['lock.holder', ['door']],
+  renew: token => db.lock.renew('door', token), release: token => db.lock.release('door', token) })
+
 const cases = {
+  async hold() {
+    const db = open(), claim = { acquire: () => db.election.enter('turns', 'a'), holder: ['election.leader', ['turns']] }
+    const leader = async ({ token }) => (await db.election.leader('turns')).token === token && token
+    const [first, second] = await Promise.all([db.whileHolding(claim, leader), db.whileHolding(claim, leader)])
+    assert(first && second > first)
+    await assert.rejects(db.whileHolding(claim, () => { throw new RangeError() }), RangeError)
+    assert.equal(await db.election.leader('turns'), null)
+    await db.whileHolding(door(db, 'a', 60_000), async held => {
+      await open().lock.release('door', held.token)
+      await until(() => held.signal.aborted)
+    })
+    await db.whileHolding(door(db, 'a', 10_000), held => {
+      const realNow = Date.now
+      Date.now = () => realNow() + 8000
+      assert.deepEqual([held.alive, held.signal.aborted], [false, true])
+      Date.now = realNow
+    })
+    assert.equal(await db.lock.holder('door'), null)
+  },
+
+  async lock() {
+    const db = open(), tokens = []
+    const python = mode => {
+      const child = spawn('/usr/bin/python3', ['-B', 'spec/live/sessions/holder.py', mode, addresses],
+        { env: { ...process.env, PYTHONPATH: 'src/package/python' }, stdio: ['pipe', 'pipe', 'inherit'] })
+      process.on('exit', () => child.kill('SIGKILL'))
+      return Object.assign(child, { holds: once(child.stdout, 'data').then(([text]) => tokens.push(Number(text))) })
+    }
+    const first = python('blocking')
+    await first.holds
+    const second = python('asyncio')
+    await until(async () => await db.lock.waiting('door') === 1)
+    const last = db.whileHolding(door(db, 'js', 60_000), ({ token }) => tokens.push(token))
+    await until(async () => await db.lock.waiting('door') === 2)
+    first.kill('SIGKILL')
+    await second.holds
+    process.kill(Number(pids[(await db.call('tidelock.ping')).leader - 1]), 'SIGKILL')
+    await db.journal.add('lock', 1)
+    assert.equal(tokens.length, 2)
+    second.stdin.end()
+    assert.deepEqual(await once(second, 'exit'), [0, null])
+    await last
+    assert(tokens[0] < tokens[1] && tokens[1] < tokens[2])
+    assert.equal(await db.lock.holder('door'), null)
+  },
+
   async order() {
     const db = open(), add = (first, last) => range(first, last).map(n => db.journal.add('js', n))
     await Promise.all([...add(1, 10), db.batch([['journal.add', ['js', 11]]]), ...add(12, 20)])

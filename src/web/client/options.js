@@ -16,6 +16,8 @@ export const OPTIONS = {
   call: { timeout: 'ms', read: 'read', traceparent: 'string' },
   watch: { from: 'string', prefix: 'string|bytes', onStart: 'function', onError: 'function' },
   work: { concurrency: 'number', onError: 'function' },
+  whileHolding: { acquire: 'function', holder: 'list', field: 'string', renew: 'function', release: 'function',
+    repeat: 'boolean' },
   TaskError: { definite: 'boolean', retry: 'boolean', data: 'any' },
 }
 

@@ -13,9 +13,11 @@ from time import monotonic
 from typing import Any, Awaitable, Callable, Iterable, Sequence, TypeVar, cast
 
 from . import aio
+from ._hold import Held, Holder, Tenure
 from ._link import Authority, State
 from ._options import ABSENT, visitor_token
 from ._streams import Event
+from ._values import Error
 from ._worker import OnError, Task
 
 T = TypeVar('T')
@@ -160,6 +162,26 @@ class Client:
 
     def current_session(self) -> aio.Session:
         return self._loop.run(self._client.current_session)
+
+    def while_holding(self, action: Callable[[Held], T], *, acquire: Callable[[], object], holder: Holder, field: str = 'token',
+                      renew: Callable[[Any], object] | None = None, release: Callable[[Any], object] | None = None,
+                      repeat: bool = False) -> T | None:
+        """Runs `action(held)` on the calling thread, and the other functions on threads of their own."""
+        def threaded(step: Any) -> Any:
+            return step and (lambda *args: _in_thread(lambda: step(*args)))
+
+        while not repeat or self.state != 'closed':
+            tenure = Tenure(self._client, threaded(acquire), holder, field, threaded(renew), threaded(release))
+            try:
+                result = action(self._loop.run(tenure.enter))
+                if not repeat:
+                    return result
+            except Error as error:
+                if not repeat or not tenure.is_interruption(error):
+                    raise
+            finally:
+                self._loop.run(tenure.leave)
+        return None
 
     def live(self, name: str, *args: Any) -> Stream[Any]:
         return Stream(self, self._loop.run(lambda: self._client.live(name, *args)))

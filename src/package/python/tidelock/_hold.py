@@ -1,0 +1,168 @@
+"""Holds a lock or the lead for a function. `tidelock help sessions` describes what a service must offer for it."""
+import asyncio
+import contextlib
+import math
+from time import monotonic
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Sequence
+
+from ._connection import Signal
+from ._session import Moment, Session, moment
+from ._values import TEMPORARY, Error, encode
+
+if TYPE_CHECKING:
+    from .aio import Client
+
+Holder = tuple[str, Sequence[Any]]
+Step = Callable[..., Awaitable[Any]]
+TRANSIENT = TEMPORARY | {'SESSION_EXPIRED'}
+GONE = ('NOT_FOUND', 'CONFLICT')  # a service says that the lease is no longer the caller's
+
+
+def _token_in(value: Any, field: str) -> Any:
+    return value.get(field) if isinstance(value, dict) else value
+
+
+class Held(Session):
+    """What the function of `while_holding` gets. `lost` is set once another client may become the holder."""
+
+    def __init__(self, token: Any, session: Session, ttl: float, sent_at: Moment):
+        super().__init__(session.id, ttl, sent_at)
+        self.token, self._session = token, session
+
+    @property
+    def alive(self) -> bool:
+        if not self._session.alive:
+            self.lost.set()
+        return super().alive
+
+    def _end(self) -> None:
+        self.lost.set()
+        self._changed.notify()
+
+
+class Tenure:
+    """One turn as the holder. `leave` must follow `enter`, even if that has failed."""
+
+    def __init__(self, db: 'Client', acquire: Step, holder: Holder, field: str, renew: Step | None, release: Step | None):
+        self._db, self._acquire, self._query, self._field, self._renew, self._release = db, acquire, holder, field, renew, release
+        # A service gives all claims of one session the same token, so those of one client take turns.
+        self._turn, self._has_turn = db._turns.setdefault(encode(holder), asyncio.Lock()), False
+        self._changed = Signal()
+        self._tasks: list[asyncio.Task[None]] = []
+        self._token: Any = None
+        self._holder: Any = None  # the token that the service shows as the holder's
+        self._changes, self._unanswered = 0, False
+        self._error: Error | None = None  # has ended the query of the holder
+        self._session: Session | None = None
+        self._held: Held | None = None
+
+    async def enter(self) -> Held:
+        self._has_turn = await self._turn.acquire()
+        self._tasks.append(asyncio.create_task(self._follow()))
+        while not self._held:
+            try:
+                await self._attempt()
+            except Error as error:
+                if error.code not in TRANSIENT:
+                    raise
+                await asyncio.sleep(0.1)
+        self._tasks.append(asyncio.create_task(self._keep(self._held)))
+        return self._held
+
+    def is_interruption(self, error: Error) -> bool:
+        return error.code in TRANSIENT or self._db.state == 'closed' or bool(self._held and not self._held.alive)
+
+    async def leave(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+        if self._held:
+            self._held._end()
+        session, remains = self._session, self._token is not None or self._unanswered
+        try:
+            if session and self._token is not None and self._release and (session.alive or self._renew):
+                await self._release(self._token)
+                remains = False
+        except Error as error:
+            remains = error.code not in GONE
+            if remains and error.code not in TRANSIENT and self._db.state != 'closed':
+                raise
+        finally:
+            abandons = remains and session and session.alive
+            if session and abandons:  # otherwise the claim would last as long as the client
+                self._db._sequencer._lose(session)
+            if self._has_turn:
+                self._turn.release()
+            if session and abandons:
+                with contextlib.suppress(Error):  # the session then expires by itself
+                    await self._db._sequencer._ask('end', [session.id], monotonic() + 1)
+
+    async def _attempt(self) -> None:
+        """Sets `_held`, or returns when another attempt makes sense."""
+        session = self._session = await self._db.current_session()
+        changes, self._unanswered = self._changes, True
+        try:
+            grant = await self._acquire()
+        except Error as error:
+            self._unanswered = not error.definite
+            raise
+        self._token, self._unanswered, sent_at = _token_in(grant, 'token'), False, moment()
+        if self._error:
+            raise self._error
+        if self._token is None or self._token != self._holder:
+            while session.alive and not await self._changed.until(lambda: self._changes != changes, monotonic() + 0.25):
+                pass
+            return
+        if self._renew:
+            if not isinstance(grant, dict) or not grant.get('ttl'):
+                raise TypeError('with renew, acquire must return a dict with token and ttl')
+            try:
+                await self._renew(self._token)  # the lease may have been granted long before
+            except Error as error:
+                if error.code in GONE:
+                    return
+                raise
+        held = Held(self._token, session, grant['ttl'] / 1000 if self._renew else math.inf, sent_at)
+        if held.alive and self._token == self._holder:
+            self._held = held
+
+    async def _follow(self) -> None:
+        stream = self._db.live(self._query[0], *self._query[1])
+        try:
+            while not self._error:
+                try:
+                    self._see(_token_in(await stream.next(), self._field))
+                except EOFError:
+                    self._see(None, Error('CLOSED', 'the client is closed'))
+                except Error as error:
+                    if error.code not in TRANSIENT:
+                        self._see(None, None if error.code == 'NOT_FOUND' else error)
+                    elif stream.closed:
+                        await asyncio.sleep(0.25)
+                        stream = self._db.live(self._query[0], *self._query[1])
+        finally:
+            stream.close()
+
+    def _see(self, holder: Any, error: Error | None = None) -> None:
+        if holder != self._holder or error:
+            self._holder, self._error, self._changes = holder, error, self._changes + 1
+            self._changed.notify()
+            if self._held:
+                self._held._end()
+
+    async def _keep(self, held: Held) -> None:
+        async def renew(step: Step) -> None:
+            while True:
+                await asyncio.sleep(max(0.01, held._ttl / 4 - held._age()))
+                sent_at = moment()
+                try:
+                    await step(held.token)
+                    held._renewed_at = sent_at
+                except Error as error:
+                    if error.code not in TRANSIENT:
+                        return held._end()
+
+        if self._renew:
+            self._tasks.append(asyncio.create_task(renew(self._renew)))
+        while held.alive:
+            await held._session._changed.until(held._session.lost.is_set, monotonic() + min(0.25, held._ttl / 20))
+        held._end()
