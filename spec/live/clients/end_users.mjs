@@ -100,7 +100,8 @@ const cases = {
 
   async denied() {
     const mint = newKey(), db = open({ guest: true }), plain = open({ token: mint({ sub: 'ida' }, 2) })
-    let shown, other, stopped = 0
+    let shown, other, stopped = 0, sameFor
+    db.seats.plan.live([], () => { sameFor = db.currentUser })
     const stop = db.tally.secret.live([], () => stopped++, () => {})
     const error = await new Promise(resolve => db.tally.secret.live([], value => { shown = value }, error => resolve(shown = error)))
     assert.deepEqual([error.code, error.ended], ['DENIED', true], 'a program that waits for the end does not hang')
@@ -108,7 +109,7 @@ const cases = {
     plain.tally.secret.live([], value => { other = value }, error => { other = error.code })
     for (const sub of ['gus', 'hal']) {
       await db.logIn(mint({ sub }))
-      assert.equal(shown, `${ISSUER}|${sub}`)
+      assert.deepEqual([shown, sameFor], [`${ISSUER}|${sub}`, shown], 'even an equal result is delivered for the new user')
       await db.logIn(null)
       assert.equal(shown.code, 'DENIED')
     }

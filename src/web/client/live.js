@@ -8,7 +8,7 @@ import { Stream } from './stream.js'
 
 /** @typedef {{ index: number, json: string, error?: any }} LiveResult `json` is the value as the node wrote it; patches refer to it */
 /** @typedef {{ onValue: Function, onError: OnError, onOutage?: OnError, seen?: LiveResult, stopped?: boolean }} Subscriber */
-/** @typedef {{ stream: Stream, subscribers: Set<Subscriber>, latest?: LiveResult, shown?: LiveResult }} LiveQuery */
+/** @typedef {{ stream: Stream, subscribers: Set<Subscriber>, latest?: LiveResult, shown?: LiveResult, user?: string }} LiveQuery */
 
 /** @type {(json: string, patch: (number | string | Uint8Array)[]) => string} */
 export function applyPatch(json, patch) {
@@ -162,7 +162,11 @@ export class LiveQueries {
         : message.slice(message.indexOf('"value":') + '"value":'.length, message.lastIndexOf('}'))
       query.latest = { index, json, error }
       this.held.add(query)
+    } else if (query.latest && query.user !== this.engine.user) { // a page that also shows `currentUser` must render again
+      query.latest = { ...query.latest, index }
+      this.held.add(query)
     }
+    query.user = this.engine.user
     this.agreedOn = undefined
     if (connection.liveOptions) connection.onStep = () => this.step(connection)
     else this.step(connection) // 0.3.0 sends no steps

@@ -168,7 +168,7 @@ class Client:
                       repeat: bool = False) -> T | None:
         """Runs `action(held)` on the calling thread, and the other functions on threads of their own."""
         def threaded(step: Any) -> Any:
-            return step and (lambda *args: _in_thread(lambda: step(*args)))
+            return step and (lambda *args: _in_thread(functools.partial(step, *args)))
 
         while not repeat or self.state != 'closed':
             tenure = Tenure(self._client, threaded(acquire), holder, field, threaded(renew), threaded(release))
