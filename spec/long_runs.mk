@@ -1,7 +1,7 @@
 # The tests that take too long for `make test`.
 ## Long runs
 
-.PHONY: sim soak orders damage overload storm shadow-changes test-page exhaustive
+.PHONY: sim soak orders damage overload storm shadow-changes test-page test-shipping exhaustive
 
 sim: test-deps all ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(RUN_SPEC) spec/sim
@@ -32,6 +32,10 @@ build/.page-deps:
 # The rest of `make test` holds what can be held without a browser, which is a large download.
 test-page: test-deps all build/.page-deps ## a node's pages, the lab, examples/guests.html and an EventSource, in a headless Chromium (SHOTS=FOLDER: with a picture of each step)
 	@$(RUN_SPEC) spec/live/page/in_browser.lua
+
+test-shipping: test-deps build/.page-deps ## as root, follow lua/help/shipping.md from the npm packages of `make dist`, in Chromium (SHOTS=FOLDER)
+	@$(MAKE) --no-print-directory dist
+	@sh spec/live/page/shipping.sh $(DIST)/*.tgz
 
 exhaustive: test-deps all ## sim --exhaustive 4: 20 services with a mistake, their twins, the examples (ONLY="bugs seeds examples")
 	@luajit spec/bench/exhaustive.lua $(BUILD)/tidelock $(ONLY)

@@ -8,6 +8,7 @@ local manual = {}
 -- The parts of the manual. A topic is the name of a page, followed by its summary.
 local START = { title = 'Start',
   'tutorial    write, test, run and deploy a service in 15 minutes',
+  'shipping    from a prototype with a page to three nodes behind a proxy',
   'concepts    replicated state machines, kinds of module, a glossary',
   'installing  from source, or as a package' }
 local WRITE = { title = 'Write services',

@@ -10,6 +10,7 @@ storms storm
 fuzzers fuzz
 mutants bugs
 packages test-dist
+shipping test-shipping
 mixed-debians test-debian
 full test FULL=1
 debian12 test-fresh SUITE=bookworm FRESH_ROOT=${DEBIAN12_ROOT:-}

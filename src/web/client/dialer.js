@@ -20,10 +20,10 @@ function socketUrl(address, tls) {
 }
 
 /** @param {Options} options */
-async function socketClass({ WebSocket, ca }) {
+async function socketClass({ WebSocket, ca }, name = 'ws') {
   if (WebSocket) return WebSocket
   if (host.WebSocket && (!ca || !host.process?.versions?.node)) return host.WebSocket
-  const name = 'ws' // not a literal, so that bundlers leave it out
+  // The name is a parameter, because a bundler that folds a constant then demands the package.
   return (await import(/* webpackIgnore: true */ /* @vite-ignore */ name)).default
 }
 
