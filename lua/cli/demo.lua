@@ -37,19 +37,7 @@ function demo.about(name) return pages.file(FOLDER .. name .. '.lua'):match '^[^
 local function extract(script, dir)
   local paths = { script }
   for path in pages.file(script):gmatch "(examples/[%w_/]+%.%l+)'" do paths[#paths + 1] = path end
-  for _, path in ipairs(paths) do
-    local file = io.open(dir .. '/' .. path, 'rb')
-    local differs = file and file:read '*a' ~= pages.file(path)
-    if file then file:close() end
-    if differs then return nil, ('%s/%s exists with other contents; name another directory'):format(dir, path) end
-  end
-  for _, path in ipairs(paths) do
-    local target = dir .. '/' .. path
-    for slash in target:gmatch '.()/' do sys.mkdir(target:sub(1, slash - 1)) end
-    local done, why = require 'tools.cluster.live'.write_file(target, pages.file(path))
-    if not done then return nil, why end
-  end
-  return true
+  return require 'cli.example_files'.write(paths, dir)
 end
 
 -- Runs tidelock in `dir`, on this terminal. It needs its own process because a signal ends a script on virtual time at once, and the

@@ -175,6 +175,7 @@ local command = {
       cluster's log]] },
   },
   examples = {
+    { 'tidelock new --from kv_v2', 'copy the examples used below' },
     { 'tidelock log replay data1 --with kv=examples/kv_v2.lua', 'compare a new version with the deployed one' },
     { 'tidelock log replay --without 4711', 'show what entry 4711 has caused' },
   },

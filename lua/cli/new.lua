@@ -244,19 +244,39 @@ local function write_all(files, name, is_service)
   return made
 end
 
+-- Copies examples as they are, or lists them.
+local function copy_examples(options, cli)
+  local example_files = require 'cli.example_files'
+  if options.web or options.policy or options.format then cli.stop(2, 'new: --web, --policy and --format need a NAME, and no --from') end
+  if options.from == 'list' then return io.stdout:write(table.concat(example_files.names(), '\n'), '\n') and 0 end
+  local names = {}
+  for name in options.from:gmatch '[^,]+' do names[#names + 1] = name end
+  local paths, unknown = example_files.find(names)
+  if not paths or not paths[1] then cli.stop(2, "new: there is no example '", unknown or '', "'; see tidelock new --from list") end
+  local done, why, is_there = example_files.write(paths, options.dir or '.')
+  if not done then cli.stop(is_there and 6 or 1, why) end
+  for _, path in ipairs(paths) do io.stdout:write(options.dir and options.dir .. '/' or '', path, '\n') end
+  return 0
+end
+
 return {
   summary = 'create a service with a spec, a scenario and types', part = 'Start', pages = 'tutorial services testing',
-  forms = { { 'tidelock new NAME [--from SERVICE | --web | --policy | --format] [--dir DIR]' } },
+  forms = { { 'tidelock new NAME [--from SERVICE | --web | --policy | --format] [--dir DIR]' },
+    { 'tidelock new --from EXAMPLE,...|list [--dir DIR]' } },
   examples = {
     { 'tidelock new stock', 'create a service, test it, simulate it, and run it' },
     { 'tidelock test stock_spec.lua' },
     { 'tidelock sim stock_scenario.lua' },
     { 'tidelock dev stock.lua' },
     { 'tidelock new jobs --from queue', 'begin with a copy of the service queue' },
+    { 'tidelock new --from seats,proxies', 'copy these examples and their files to examples/' },
   },
   paragraphs = { [[Writes NAME.lua, a module with a workload and an invariant for the simulator, NAME_spec.lua, NAME_scenario.lua, a script that
     drives a cluster of it, and NAME_types.lua, types for your editor (tidelock help types). Exit 6 if one of them exists. It adds
-    tidelock_types.lua and .luarc.json for lua-language-server, unless they exist.]] },
+    tidelock_types.lua and .luarc.json for lua-language-server, unless they exist.]],
+    [[Without NAME, --from copies examples unchanged to examples/, where the manual expects them, with their specs and the files they name.
+    `--from list` lists them; a folder, such as formats, demos, containers, proxies or embed, means all in it. Exit 6 if a file exists with other
+    contents.]] },
   options = {
     { '--from SERVICE', 'begin with a service that comes with tidelock, and with its spec: ' .. table.concat(from.names, ' ') },
     { '--web', 'also write NAME.html, a live page. tidelock dev NAME.lua serves it, and it reloads when you save it' },
@@ -266,6 +286,7 @@ return {
   },
   run = function(options, words, cli)
     local name = words[1]
+    if options.from and not name then return copy_examples(options, cli) end
     if #words ~= 1 or not name:match('^[a-z][a-z0-9_]*$') or #name > 48 then
       cli.stop(2, 'new: wants a name like stock: a to z, digits and _, at most 48')
     end
@@ -281,7 +302,8 @@ return {
     if options.from then
       module, spec, acts = from.texts(options.from)
       if not module then
-        cli.stop(2, "new: --from: there is no service '", options.from, "'; there are ", table.concat(from.names, ' '))
+        cli.stop(2, "new: --from: there is no service '", options.from, "'; there are ", table.concat(from.names, ' '),
+          '. To copy any other example, omit the name: tidelock new --from list')
       end
     end
     local scenario = SCENARIO:gsub('%u+', { BEFORE = acts[1], MEANWHILE = acts[2], AFTER = acts[3] })

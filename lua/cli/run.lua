@@ -6,6 +6,7 @@ local run = {
   summary = 'run a Lua script that uses the modules tidelock.*', part = 'Tools', pages = 'scripts demos', raw = true,
   forms = { { 'tidelock run [OPTION...] FILE [--show[=PORT]] ARG...' }, { 'tidelock run [OPTION...] -e CODE' } },
   examples = {
+    { 'tidelock new --from demos/failover', 'copy the examples used below' },
     { 'tidelock run examples/demos/failover.lua', 'three real processes' },
     { 'tidelock run --mode sim examples/demos/failover.lua', 'the same script on virtual time: one seed fixes everything' },
     { 'tidelock run examples/demos/failover.lua --show', 'follow it in a browser' },

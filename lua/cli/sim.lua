@@ -304,6 +304,7 @@ return {
     { 'tidelock sim SCENARIO.txt' },
   },
   examples = {
+    { 'tidelock new --from bank,demos/partition', 'copy the examples used below' },
     { 'tidelock sim examples/bank.lua', '100 seeds of a service' },
     { 'tidelock sim my.lua --seeds 1..1000 --shrink', 'more seeds; writes a short script of the one that fails' },
     { 'tidelock sim my.lua --seed 17 --trace', 'what happened, one JSON object a line' },

@@ -31,7 +31,7 @@ for _, suite in ipairs { 'bookworm', 'trixie' } do
     setup(function()
       local home = root .. HOME
       must('rm -rf %s && mkdir -p %s && cp -r build/dist %s && cp -r build/dist-npm %s/tools', home, home, home, home)
-      must('cp build/npm-package/*.tgz build/wheel/*.whl %s/dist && cp %s %s/unpackaged && chown -R nobody %s', home, P.BIN, home, home)
+      must('cp %s %s/unpackaged && chown -R nobody %s', P.BIN, home, home)
     end)
 
     it("has no compiler, and lacks tidelock's libraries", function()

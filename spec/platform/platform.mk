@@ -66,7 +66,7 @@ build/dist-npm:
 
 test-dist: test-deps all build/.debian-deps build/dist-npm ## as root, try the packages of `make dist` on minimal Debian 12 and 13 (DIST_ROOTS=FOLDER)
 	@test $(OTHER_DEBIAN) = trixie || { echo "a release built here needs a newer glibc than Debian 12 has: run this on Debian 12"; exit 2; }
-	@$(MAKE) --no-print-directory dist npm wheel
+	@$(MAKE) --no-print-directory dist
 	@for suite in bookworm trixie; do sh spec/platform/bootstrap.sh $(DIST_ROOTS)/$$suite $$suite python3-venv,nodejs || exit; done
 	@DIST_ROOTS=$(abspath $(DIST_ROOTS)) $(RUN_SPEC) spec/platform/dist.lua
 

@@ -19,7 +19,8 @@ manual: $(MANUAL)/tidelock.1 ## make the manual pages, build/release/man
 
 install: all manual ## install the binary, manual pages, completion, the examples, types for editors: PREFIX=/usr/local DESTDIR=
 	@install -D -m 755 $(BUILD)/tidelock $(DESTDIR)$(PREFIX)/bin/tidelock
-	@for f in $$(find examples -type f) $(addprefix lua/tidelock/,$(TYPES:=.lua)); do install -D -m 644 $$f $(DESTDIR)$(PREFIX)/share/tidelock/$$f; done
+	@for f in $$(find examples -type f) $(addprefix lua/tidelock/,$(TYPES:=.lua)); do \
+	  install -D -m $$(test -x $$f && echo 755 || echo 644) $$f $(DESTDIR)$(PREFIX)/share/tidelock/$$f; done
 	@for f in $(MANUAL)/*; do install -D -m 644 $$f $(SHARE)/man/man$${f##*.}/$${f##*/}; done
 	@install -D -m 644 src/package/tidelock.bash $(SHARE)/bash-completion/completions/tidelock
 	@install -D -m 644 src/package/tidelock.zsh $(SHARE)/$(ZSH_FUNCTIONS)/_tidelock

@@ -35,9 +35,10 @@ COMPILED_IN = $(LUAJIT_LIBDIR)/libluajit-5.1.a /usr/include/msgpack.h /usr/inclu
 build/.dist-deps: | deps
 	$(call need,patchelf:patchelf strip:binutils npm:npm $(call debian_python,wheel) $(UNICODE)/UnicodeData.txt:unicode-data)
 
-dist: build/.dist-deps ## make the portable release for Linux, with the lab: an archive, an npm package and a wheel in build/dist
+dist: build/.dist-deps npm wheel rock ## make the portable release for Linux, with the lab, and the clients' packages, in build/dist
 	@rm -rf $(DIST)
 	@$(MAKE) -s --no-print-directory $(PACKAGED) install LAB=yes PREFIX= DESTDIR=$(DIST)/tree
+	@cp build/npm-package/tidelock-$(VERSION).tgz $(WHEEL)/tidelock-*.whl build/rock/tidelock-client-$(VERSION)-*.rock $(DIST)
 	@CC='$(CC)' sh src/package/dist.sh $(DIST) $(VERSION) $(COMPILED_IN)
 
 # The maintainer of a package that is given to others: DEB_MAINTAINER='Name <address>'.
