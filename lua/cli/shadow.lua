@@ -210,7 +210,8 @@ end
 function shadow.run(options, seconds, built, cli)
   local patience = (options.timeout or SILENT_S * 1000) / 1000
   local client = call.client(options, cli, patience * 1000)
-  local before, err = deploy.before(client, built)
+  local before, err = deploy.before(client, built, options['local-tzdata'])
+  if built.kept_rules then cli.say('note: ', built.kept_rules) end
   if not before then return call.refused(options, err, cli, true) end
   if before.hash == '' then cli.stop(5, 'there is no mount ', built.mount, ' to run beside; name one, like kv=', built.path) end
   if before.shape and before.shape.name == built.shape.name and before.shape.version >= built.shape.version and before.hash ~= built.hash then

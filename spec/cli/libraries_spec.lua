@@ -37,6 +37,19 @@ describe('a bundle', function()
     assert.equal('s a b.init lib/e lua_modules/d.init lua_modules/x.c -> 1234', try())
   end)
 
+  it('takes lua_modules from a directory above, but only if the service does not load without it', function()
+    local function files(top)
+      write { ['app/src/s.lua'] = service(top) }
+      return script(("local built = require 'internal.deploy'.build(%q, 'machine', true) io.write(built and #built.files or 'none')")
+        :format(p:path 'app/src/s.lua'))
+    end
+    write { [ROCKS .. 'a.lua'] = "return require 'b'", [ROCKS .. 'b/init.lua'] = 'return 1' }
+    assert.equal('3', files "require 'a'")
+    assert.equal('1', files "pcall(require, 'a')")
+    write { ['app/.git'] = '' }
+    assert.equal('none', files "require 'a'")
+  end)
+
   it('follows pcall(require, name), and needs no file for a name that is never loaded', function()
     write { ['s.lua'] = service("local has = pcall(require, 'lpeg')", "return select(2, pcall(require, 'a')).n .. tostring(has)"),
       ['a.lua'] = "return { n = 1, f = function(x) return require 'absent', require 'broken', require('p.' .. x) end }",

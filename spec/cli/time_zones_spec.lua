@@ -31,13 +31,51 @@ describe('a service with time zones', function()
     p:says('deploy ' .. file, 1, 'install the package tzdata')
 
     P.sh(('install -D /usr/share/zoneinfo/Asia/Tokyo %s'):format(p:path 'tzdata/Europe/Berlin'))
-    p:says('deploy --dry-run ' .. file, 0, '~ source tidelock.time_zones')
-    p:says('deploy ' .. file, 0)
+    p:says('deploy --dry-run ' .. file, 0, "keeps the cluster's rules of Europe/Berlin")
+    p:says('deploy --dry-run --local-tzdata ' .. file, 0, '~ source tidelock.time_zones')
+    p:says('deploy --local-tzdata ' .. file, 0)
     p:says('query office.hour', 0, '09:00 JST')
 
     p.binary = binary
     local saved = 'saved/office/office.lua'
-    p:says('deploy ' .. p:write(saved, (p:read(saved):gsub('version = 1', 'version = 3'))), 0)
+    p:says('deploy --local-tzdata ' .. p:write(saved, (p:read(saved):gsub('version = 1', 'version = 3'))), 0)
+    p:says('query office.hour', 0, '01:00 CET')
+  end)
+
+  -- From now on, commands run on a machine whose tzdata has this release, and gives Berlin the rules of `zone`.
+  local function move_to(release, zone)
+    P.sh(('install -D /usr/share/zoneinfo/%s %s'):format(zone, p:path(release .. '/Europe/Berlin')))
+    p:write(release .. '/tzdata.zi', '# version ' .. release .. '\n')
+    p.binary = ('env TZDIR=%s %s'):format(p:path(release), P.BIN)
+  end
+
+  it('takes newer rules with a new version, and older ones only when asked', function()
+    local function deploy(version, option, says, hour)
+      p:says(('deploy %s %s'):format(option, p:write('office.lua', SERVICE:format(version, 'Europe/Berlin'))), 0, says)
+      p:says('query office.hour', 0, hour)
+    end
+    move_to('2026b', 'Europe/Berlin')
+    p:start(1, 'n', ('--cluster %s --machine %s'):format(p.line, p:write('office.lua', SERVICE:format(1, 'Europe/Berlin'))))
+    p:ready()
+    move_to('2025c', 'Asia/Tokyo')
+    deploy(1, '', 'this very code is in force', 'CET')
+    deploy(2, '', "keeps the cluster's rules of Europe/Berlin (tzdata 2026b); this machine has other rules (tzdata 2025c)", 'CET')
+    move_to('2026c', 'Asia/Kolkata')
+    deploy(2, '', 'raise the version', 'CET')
+    deploy(3, '', '~ source tidelock.time_zones', 'IST')
+    move_to('2025c', 'Asia/Tokyo')
+    deploy(4, '--local-tzdata', 'is version 4', 'JST')
+  end)
+
+  it('forms a cluster from different releases of tzdata that have the same rules', function()
+    p:close()
+    p = P.new(2)
+    local words = ('--cluster %s --machine %s'):format(p.line, p:write('office.lua', SERVICE:format(1, 'Europe/Berlin')))
+    for id, release in ipairs { '2025c', '2026b' } do
+      move_to(release, 'Europe/Berlin')
+      p:start(id, 'n' .. id, words)
+    end
+    p:ready()
     p:says('query office.hour', 0, '01:00 CET')
   end)
 

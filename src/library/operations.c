@@ -11,7 +11,9 @@
 #include "library/settings.h"
 #include "node/thread.h"
 #include "replica/restore/restore.h"
+#include "script/extension/tzdata.h"
 #include "script/host/vm.h"
+#include "script/module/time_zones.h"
 #include "wire/json_write.h"
 #include "wire/request.h"
 
@@ -30,6 +32,7 @@ struct operation {
 
     const struct tidelock_service *service; /* deploy */
     struct buffer outcome;                  /* of a deploy that has succeeded; no later error replaces it */
+    struct buffer kept_rules;               /* the note of tzdata_settle */
     const char *const *finding;             /* the one of FINDINGS that was asked for */
 
     struct tidelock_disk table; /* backup */
@@ -65,6 +68,7 @@ static void operation_free(struct operation **self)
 {
     buffer_close(&(*self)->value);
     buffer_close(&(*self)->outcome);
+    buffer_close(&(*self)->kept_rules);
     buffer_close(&(*self)->why);
     buffer_close(&(*self)->bytes);
     mem_free(*self);
@@ -145,21 +149,25 @@ static void on_deployed(void *context, const struct tidelock_answer *answer)
     const struct slice value = slice_make(answer->value, answer->size);
     struct buffer args = {0}, longer = {0};
     struct slice mount;
-    /* During a migration, the findings are still those of the previous deploy. */
-    if (answer->code != NULL || (self->finding == NULL && slice_is(pack_own_field(value, "migrating"), "\xc3"))) {
+    if (answer->code != NULL) {
         finish(self, *answer);
         return;
     }
     if (self->finding == NULL) {
-        buffer_append(&self->outcome, value.data, value.size);
+        if (self->kept_rules.size > 0)
+            pack_put_text(pack_fields_from(&self->outcome, value), "kept_rules", buffer_slice(&self->kept_rules));
+        else
+            buffer_append(&self->outcome, value.data, value.size);
         self->index = answer->index;
     } else if (!slice_is(value, "\xc0")) {
         pack_put_packed(pack_fields_from(&longer, buffer_slice(&self->outcome)), *self->finding, value);
         buffer_close(&self->outcome);
         self->outcome = longer;
     }
+    /* During a migration, the findings are still those of the previous deploy. */
+    const bool migrates = self->finding == NULL && slice_is(pack_own_field(value, "migrating"), "\xc3");
     self->finding = self->finding == NULL ? FINDINGS : self->finding + 1;
-    if (*self->finding == NULL) {
+    if (migrates || *self->finding == NULL) {
         finish(self, *answer);
         return;
     }
@@ -168,6 +176,38 @@ static void on_deployed(void *context, const struct tidelock_answer *answer)
     pack_text(&args, mount);
     pack_text(&args, slice_text(*self->finding));
     (void)send_next(self, "tidelock.code", &args, on_deployed);
+}
+
+static void send_deploy(struct operation *self, struct slice expect)
+{
+    const struct slice bundle = buffer_slice(&self->bytes);
+    struct buffer args = {0};
+    struct slice mount;
+    enum bundle_kind kind;
+    CHECK(bundle_kind(bundle, &kind) == STATUS_OK && bundle_mount(bundle, &mount) == STATUS_OK);
+    pack_array(&args, 2);
+    const struct pack_fields map = pack_fields(&args);
+    pack_put_text(map, "expect", expect);
+    pack_put_string(map, "kind", bundle_kind_name(kind));
+    pack_put_text(map, "mount", mount);
+    pack_text(&args, bundle);
+    (void)send_next(self, "tidelock.deploy", &args, kind == BUNDLE_MACHINE ? on_deployed : on_done);
+}
+
+/* Takes the deployed bundle, whose rules of time zones may stay. */
+static void on_bundle(void *context, const struct tidelock_answer *answer)
+{
+    struct operation *self = context;
+    struct buffer settled = {0};
+    char expect[HASH128_TEXT_BYTES];
+    if (!continues(self, answer))
+        return;
+    const struct slice deployed = pack_text_of(slice_make(answer->value, answer->size));
+    tzdata_settle(deployed, buffer_slice(&self->bytes), &settled, &self->kept_rules);
+    buffer_close(&self->bytes);
+    self->bytes = settled;
+    hash128_text(bundle_hash(deployed), expect);
+    send_deploy(self, slice_text(expect));
 }
 
 static void on_code(void *context, const struct tidelock_answer *answer)
@@ -189,13 +229,13 @@ static void on_code(void *context, const struct tidelock_answer *answer)
             slice_equal(pack_field_text(code, "mount"), mount))
             expect = pack_field_text(code, "hash");
     }
-    pack_array(&args, 2);
-    const struct pack_fields map = pack_fields(&args);
-    pack_put_text(map, "expect", expect);
-    pack_put_string(map, "kind", bundle_kind_name(kind));
-    pack_put_text(map, "mount", mount);
-    pack_text(&args, bundle);
-    (void)send_next(self, "tidelock.deploy", &args, kind == BUNDLE_MACHINE ? on_deployed : on_done);
+    if (expect.size == 0 || !bundle_source(bundle, TIME_ZONES_SOURCE ".lua", &(struct slice){0})) {
+        send_deploy(self, expect);
+        return;
+    }
+    pack_array(&args, 1);
+    pack_text(&args, mount);
+    (void)send_next(self, "tidelock.code", &args, on_bundle);
 }
 
 /* Runs on a thread of its own, like the services of tidelock_open. */

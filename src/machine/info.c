@@ -18,8 +18,8 @@ struct listing {
 };
 
 /* Appends {hash, module or name, version}. */
-static void pack_code(struct buffer *out, const char *name_field, const char *name, double version,
-                      struct hash128 hash)
+static struct pack_fields pack_code(struct buffer *out, const char *name_field, const char *name, double version,
+                                    struct hash128 hash)
 {
     char text[HASH128_TEXT_BYTES];
     hash128_text(hash, text);
@@ -27,13 +27,19 @@ static void pack_code(struct buffer *out, const char *name_field, const char *na
     pack_put_string(fields, "hash", text);
     pack_put_string(fields, name_field, name);
     pack_number(pack_put(fields, "version"), version);
+    return fields;
 }
 
 static void list_mount(void *context, const char *mount, const char *module, double version, struct hash128 hash)
 {
     struct listing *listing = context;
     pack_text(&listing->items, slice_text(mount));
-    pack_code(&listing->items, "module", module, version, hash);
+    const struct pack_fields fields = pack_code(&listing->items, "module", module, version, hash);
+    char text[HASH128_TEXT_BYTES];
+    if (vm_code_hash(listing->vm, mount, &hash)) {
+        hash128_text(hash, text);
+        pack_put_string(fields, "without_tzdata", text);
+    }
     listing->count++;
 }
 
@@ -57,7 +63,7 @@ static void pack_policy(const struct machine *machine, struct buffer *out)
 
 void machine_pack_info(const struct machine *machine, struct buffer *out)
 {
-    struct listing listing = {0};
+    struct listing listing = {.vm = machine->vm};
     const struct machine_format *format = &machine->format;
     vm_mounts(machine->vm, list_mount, &listing);
     const struct pack_fields fields = pack_fields(out);

@@ -250,6 +250,21 @@ static bool deploy(const char *source)
         tidelock_deploy(members[1].node, &(struct tidelock_service){.source = source}, NULL, note, &latest));
 }
 
+/* The program moves to a machine with other rules of time zones. */
+static void other_rules(void)
+{
+    service.source = "return { name = 's', version = 4, time_zones = { 'Asia/Tokyo' },\n"
+                     "  queries = { hour = function() return os.date('*t', 0, 'Asia/Tokyo').hour end } }";
+    EXPECT(deploy(service.source));
+    stop(1);
+    EXPECT(system("install -D /usr/share/zoneinfo/UTC rules/Asia/Tokyo") == 0 && setenv("TZDIR", "rules", 1) == 0);
+    members[1].state.service_differs = false;
+    EXPECT(start(1) && call(1, "s.hour", NULL) == 9 && deploy(service.source));
+    HAS(latest.text, "\"unchanged\":true");
+    HAS(latest.text, "keeps the cluster's rules of Asia/Tokyo");
+    EXPECT(call(1, "s.hour", NULL) == 9 && !members[1].state.service_differs);
+}
+
 static void code(void)
 {
     const char *second =
@@ -278,6 +293,7 @@ static void code(void)
     EXPECT(deploy(service.source));
     while (members[1].state.service_differs)
         EXPECT(tidelock_poll(members[1].node, -1) > 0);
+    other_rules();
     tidelock_stop(members[1].node);
     EXPECT(tidelock_deploy(members[1].node, &service, NULL, note, &latest) == 0);
 }
@@ -319,7 +335,10 @@ static void backup(void)
     EXPECT(!tidelock_restore(&target, store, "bad", &error) && error.code == TIDELOCK_FAILED);
     EXPECT(tidelock_restore(&target, store, "good", &error));
     EXPECT(!tidelock_restore(&target, store, "good", &error) && error.code == TIDELOCK_CONFIG);
+    service.source = "return { name = 's', version = 2 }";
     EXPECT(start(2) && call(2, "s.add", NULL) == 2);
+    while (!members[2].state.service_differs)
+        EXPECT(tidelock_poll(members[2].node, -1) > 0);
 }
 
 static void catch_up(void)

@@ -9,6 +9,7 @@
 #include "base/checksum.h"
 #include "base/prng.h"
 #include "replica/replica.h"
+#include "script/module/time_zones.h"
 #include "wire/message.h"
 #include "wire/pack.h"
 
@@ -206,7 +207,7 @@ enum status formation_check(struct identity *identity, node_id id, const char *l
 enum status formation_take_files(struct disk *disk, struct identity *identity, struct slice packed)
 {
     /* Once the code is agreed, only the same code may replace a damaged file. */
-    const bool repairs = packed.size > 0 && hash64(packed.data, packed.size) == identity->code_hash &&
+    const bool repairs = packed.size > 0 && formation_code_hash(packed) == identity->code_hash &&
                          storage_file_is_damaged(disk, REPLICA_BUNDLES_FILE);
     if ((identity->formation != FORMATION_NEW && !repairs) || identity->restored != 0)
         return STATUS_OK;
@@ -218,9 +219,27 @@ enum status formation_take_files(struct disk *disk, struct identity *identity, s
         status = storage_put_file(disk, REPLICA_BUNDLES_FILE, packed);
     }
     if (status == STATUS_OK)
-        identity->code_hash = hash64(kept.data, kept.size);
+        identity->code_hash = formation_code_hash(buffer_slice(&kept));
     buffer_close(&kept);
     return status;
+}
+
+uint64_t formation_code_hash(struct slice packed)
+{
+    struct pack_reader reader = pack_reader_make(packed);
+    struct buffer list = {0}, one = {0};
+    struct slice bundle;
+    uint32_t count = 0;
+    if (pack_read_array(&reader, &count) != STATUS_OK)
+        return hash64(packed.data, packed.size);
+    for (pack_array(&list, count); pack_read_text(&reader, &bundle) == STATUS_OK; buffer_clear(&one)) {
+        time_zones_strip_releases(bundle, &one);
+        pack_text(&list, buffer_slice(&one));
+    }
+    const uint64_t hash = hash64(list.data, list.size);
+    buffer_close(&one);
+    buffer_close(&list);
+    return hash;
 }
 
 uint64_t formation_restored(struct hash128 file)

@@ -47,6 +47,9 @@ enum status formation_check(struct identity *identity, node_id id, const char *l
  * disk, and the identity names them. A crash before that is saved does no harm. Later they replace only a damaged file. */
 enum status formation_take_files(struct disk *disk, struct identity *identity, struct slice packed) MUST_USE;
 
+/* Returns the code_hash of a list of bundles. Founders need the same rules of time zones, but not the same release of tzdata. */
+uint64_t formation_code_hash(struct slice packed);
+
 enum { FORMATION_WHY_BYTES = 600 };
 
 /* Says why a node whose identity has displaced_by does not run. */

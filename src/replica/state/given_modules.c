@@ -14,6 +14,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "script/module/bundle.h"
+#include "script/module/time_zones.h"
 #include "wire/pack.h"
 
 /* Whether the code of this kind, for a service that of this mount, has the hash. */
@@ -27,14 +28,15 @@ static bool is_in_force(const struct replica *replica, enum bundle_kind kind, st
     if (kind == BUNDLE_MACHINE)
         code = pack_find(code, mount);
     hash128_text(hash, wanted);
-    return slice_equal(pack_field_text(code, "hash"), slice_text(wanted));
+    return slice_equal(pack_field_text(code, "hash"), slice_text(wanted)) ||
+           slice_equal(pack_field_text(code, "without_tzdata"), slice_text(wanted));
 }
 
 /* Whether these files are in force, however they were saved when version 0.1.0 took them. */
 static bool are_in_force(const struct replica *replica, enum bundle_kind kind, struct slice mount,
                          struct slice bundle)
 {
-    bool found = false;
+    bool found = is_in_force(replica, kind, mount, time_zones_code_hash(bundle));
     for (unsigned way = 0; way < BUNDLE_WAYS && !found; way++) {
         struct buffer saved = {0};
         bundle_saved(bundle, way, &saved);

@@ -124,6 +124,7 @@ struct build {
     void *context;
     const char *path;           /* of the main file, as it was named */
     char directory[PATH_BYTES]; /* with its slash */
+    const char *to_root;        /* leads from there to the directory with lua_modules: "", "../", ... */
     struct file *files;
     size_t count;
     size_t scanned;           /* files whose literal requires have been followed */
@@ -163,7 +164,8 @@ static void make_plain(struct build *build, const char *path, struct buffer *sou
 static void path_of(const struct build *build, const char *name, char *path, size_t capacity)
 {
     const bool is_rock = strncmp(name, REQUIRE_ROCKS, strlen(REQUIRE_ROCKS)) == 0;
-    const int start = snprintf(path, capacity, "%s%s", build->directory, is_rock ? REQUIRE_ROCKS_TREE "/" : "");
+    const int start = snprintf(path, capacity, "%s%s%s", build->directory, is_rock ? build->to_root : "",
+                               is_rock ? REQUIRE_ROCKS_TREE "/" : "");
     const int end = start + snprintf(path + start, capacity - (size_t)start, "%s.lua",
                                      name + (is_rock ? strlen(REQUIRE_ROCKS) : 0));
     for (int i = start; i < end - 4; i++)
@@ -318,8 +320,10 @@ static void add_time_zones(struct build *build)
         if (build->failed)
             say(build->why, "%s: time_zones: %s", build->path, why);
     }
-    if (!build->failed && build->time_zones.size > 0)
+    if (!build->failed && build->time_zones.size > 0) {
+        tzdata_append_release(build->read, build->context, &build->time_zones);
         (void)add_file(build, TIME_ZONES_SOURCE);
+    }
 }
 
 /* Adds all that the main file requires, and resolves BUNDLE_ANY. Each round but the last adds a file, so
@@ -401,10 +405,10 @@ static void name_as_given(const struct build *build, const char *file, struct bu
     why->size -= 4;
 }
 
-enum status bundle_build(enum bundle_kind kind, const char *mount, const char *path, bundle_read read,
-                         void *context, struct buffer *bundle, struct buffer *why)
+static enum status build_with(const char *to_root, enum bundle_kind kind, const char *mount, const char *path,
+                              bundle_read read, void *context, struct buffer *bundle, struct buffer *why)
 {
-    struct build build = {.read = read, .context = context, .why = why, .path = path};
+    struct build build = {.read = read, .context = context, .why = why, .path = path, .to_root = to_root};
     const char *slash = strrchr(path, '/');
     const char *file = slash != NULL ? slash + 1 : path;
     size_t size = strlen(file);
@@ -439,4 +443,36 @@ enum status bundle_build(enum bundle_kind kind, const char *mount, const char *p
     if (build.failed)
         name_as_given(&build, file, why);
     return build.failed ? STATUS_INVALID : STATUS_OK;
+}
+
+/* Whether the directory `to_root` above the file `path` has this file or directory. */
+static bool has_entry(const char *path, const char *to_root, const char *name, bundle_read read, void *context)
+{
+    char entry[PATH_BYTES + 64];
+    struct buffer ignored = {0};
+    const char *const slash = strrchr(path, '/');
+    snprintf(entry, sizeof entry, "%.*s%s%s", slash != NULL ? (int)(slash + 1 - path) : 0, path, to_root, name);
+    const bool found = read(context, entry, &ignored) != STATUS_NOT_FOUND;
+    buffer_close(&ignored);
+    return found;
+}
+
+enum status bundle_build(enum bundle_kind kind, const char *mount, const char *path, bundle_read read,
+                         void *context, struct buffer *bundle, struct buffer *why)
+{
+    static const char up[] = "../../../../../../../../";
+    const size_t bundle_size = bundle->size, why_size = why->size;
+    const char *to_root = up + strlen(up);
+    /* A service that loads without the project's libraries gets none of them: it may test for an optional one, and must
+     * keep the files that earlier versions gave it. */
+    if (build_with("", kind, mount, path, read, context, bundle, why) == STATUS_OK)
+        return STATUS_OK;
+    for (; !has_entry(path, to_root, "lua_modules", read, context); to_root -= strlen("../"))
+        if (to_root == up || has_entry(path, to_root, ".git", read, context))
+            return STATUS_INVALID;
+    if (to_root[0] == 0)
+        return STATUS_INVALID;
+    bundle->size = bundle_size;
+    why->size = why_size;
+    return build_with(to_root, kind, mount, path, read, context, bundle, why);
 }

@@ -98,6 +98,7 @@ struct vm_mount {
     struct vm_migration *migrations; /* by ascending version */
     size_t migrations_count;
     struct time_zones time_zones;
+    struct hash128 code_hash; /* time_zones_code_hash, if it has time zones */
     struct vm_timer *timers;
     size_t timers_count;
     struct vm_map *maps;

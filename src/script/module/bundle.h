@@ -69,6 +69,9 @@ void bundle_saved(struct slice bundle, unsigned way, struct buffer *out);
  * False: there is none. */
 bool bundle_source(struct slice bundle, const char *shown, struct slice *source);
 
+/* Appends the bundle with another text for the source of this name. Copies bytes that have no such source as they are. */
+void bundle_replace(struct slice bundle, const char *shown, struct slice text, struct buffer *out);
+
 /* The hash that names it. */
 struct hash128 bundle_hash(struct slice bundle);
 

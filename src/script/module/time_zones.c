@@ -75,3 +75,22 @@ void time_zones_close(struct time_zones *zones)
         buffer_close(&zones->list[i].file);
     mem_free(zones->list);
 }
+
+void time_zones_strip_releases(struct slice bundle, struct buffer *out)
+{
+    struct slice source = slice_text("");
+    const uint8_t *const first = bundle_source(bundle, TIME_ZONES_SOURCE ".lua", &source)
+                                     ? platform_memmem(source.data, source.size, "--@", 3)
+                                     : NULL;
+    source.size = first != NULL ? (size_t)(first - source.data) : source.size;
+    bundle_replace(bundle, TIME_ZONES_SOURCE ".lua", source, out);
+}
+
+struct hash128 time_zones_code_hash(struct slice bundle)
+{
+    struct buffer code = {0};
+    bundle_replace(bundle, TIME_ZONES_SOURCE ".lua", slice_text(""), &code);
+    const struct hash128 hash = bundle_hash(buffer_slice(&code));
+    buffer_close(&code);
+    return hash;
+}

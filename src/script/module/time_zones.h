@@ -2,11 +2,13 @@
  *
  * Their rules travel in the bundle, as the generated source TIME_ZONES_SOURCE (script/extension/tzdata.h), so a node
  * never reads tzdata to run a service. After a heading, that source has a line for each zone, in the order of the
- * declaration: "-- NAME BASE64", with the zone's TZif file.
+ * declaration: "-- NAME BASE64", with the zone's TZif file. Then follows a line "--@NAME RELEASE" for each zone whose
+ * release of tzdata is known. Version 0.4.0 writes none, and skips them.
  */
 #ifndef SCRIPT_MODULE_TIME_ZONES_H
 #define SCRIPT_MODULE_TIME_ZONES_H
 
+#include "base/checksum.h"
 #include "script/language/time_zone.h"
 
 struct lua_State;
@@ -33,6 +35,12 @@ bool time_zones_declared(struct lua_State *L, int module, struct time_zones *zon
 
 /* Reads the rules of the declared zones from a bundle. Returns NULL, or the name of a zone without valid rules. */
 const char *time_zones_read_rules(struct time_zones *zones, struct slice bundle);
+
+/* Appends the bundle without the releases of its rules, as version 0.4.0 builds it. */
+void time_zones_strip_releases(struct slice bundle, struct buffer *out);
+
+/* Returns a hash of the bundle that does not depend on the tzdata of the machine that built it. */
+struct hash128 time_zones_code_hash(struct slice bundle);
 
 /* Returns NULL if the zone is not declared. */
 const struct time_zone *time_zones_find(const struct time_zones *zones, struct slice name);
