@@ -275,8 +275,8 @@ return {
     drives a cluster of it, and NAME_types.lua, types for your editor (tidelock help types). Exit 6 if one of them exists. It adds
     tidelock_types.lua and .luarc.json for lua-language-server, unless they exist.]],
     [[Without NAME, --from copies examples unchanged to examples/, where the manual expects them, with their specs and the files they name.
-    `--from list` lists them; a folder, such as formats, demos, containers, proxies or embed, means all in it. Exit 6 if a file exists with other
-    contents.]] },
+    `--from list` lists them; a folder, such as formats, demos, containers, proxies or embed, means all of it. Exit 6 if a file exists with
+    other contents.]] },
   options = {
     { '--from SERVICE', 'begin with a service that comes with tidelock, and with its spec: ' .. table.concat(from.names, ' ') },
     { '--web', 'also write NAME.html, a live page. tidelock dev NAME.lua serves it, and it reloads when you save it' },
