@@ -210,6 +210,7 @@ static void join(void)
     HAS(latest.text, "moved:1");
     stop(1);
     stop(2);
+    stop(3); /* with a key, its greeting would stop the second cluster */
     memory_disk_free(&members[1].disk);
     memory_disk_init(&members[1].disk);
     members[2].join =
