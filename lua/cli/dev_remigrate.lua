@@ -36,6 +36,13 @@ function remigrate:back_up(name)
   return ok
 end
 
+---@param purpose string the beginning of the sentence
+local function offer_return(self, purpose)
+  local last = self.project.state.before
+  self.cli.say(('%s from before version %.0f again, and discard all writes to all services since %s:'):format(purpose, last.version, last.time))
+  self.cli.say_verbatim('  touch ', quote(self.project.dir .. '/remigrate'))
+end
+
 --- Takes a backup if the deploy of `built` will change a version, and warns if that skips defaults.
 ---@param before table the deployed code, as deploy.look returns it
 ---@param built table
@@ -52,6 +59,7 @@ function remigrate:prepare(before, built)
     project.state.before = saved and { mount = built.mount, version = built.shape.version, time = time, plain = not before.shape.upgrade_row }
       or nil
     project:save()
+    if saved and built.shape.migrate then offer_return(self, 'If migrate has harmed the rows, correct it. Then, to migrate the rows') end
   end
 end
 
@@ -61,9 +69,7 @@ end
 function remigrate:offer(before, built)
   local last = self.project.state.before
   if not (last and last.mount == built.mount and last.version == built.shape.version and deploy.edits_migration(before, built)) then return end
-  self.cli.say(('To migrate the rows from before version %.0f again, and discard all writes to all services since %s:'):format(last.version,
-    last.time))
-  self.cli.say_verbatim('  touch ', quote(self.project.dir .. '/remigrate'))
+  offer_return(self, 'To migrate the rows')
 end
 
 --- Says what to do if a file was not deployed, and lacks the upgrade_row of the deployed code.
@@ -74,9 +80,7 @@ function remigrate:offer_undo(before, built)
   local last = self.project.state.before
   self.cli.say('Rows of several versions may be stored, so the file needs an upgrade_row, if only one that returns the row unchanged.')
   if not (last and last.mount == built.mount and last.plain) then return end
-  self.cli.say(('To return to the rows from before version %.0f instead, and discard all writes to all services since %s:'):format(last.version,
-    last.time))
-  self.cli.say_verbatim('  touch ', quote(self.project.dir .. '/remigrate'))
+  offer_return(self, 'To use the rows')
 end
 
 --- Restores the backup if the user has asked for it.
