@@ -110,8 +110,10 @@ const cases = {
     for (const sub of ['gus', 'hal']) {
       await db.logIn(mint({ sub }))
       assert.deepEqual([shown, sameFor], [`${ISSUER}|${sub}`, shown], 'even an equal result is delivered for the new user')
-      await db.logIn(null)
-      assert.equal(shown.code, 'DENIED')
+      const late = [], logout = db.logIn(null)
+      db.tally.secret.live([], value => late.push(value), () => {})
+      await logout
+      assert.deepEqual([shown.code, late], ['DENIED', []], 'a new subscriber gets no result of the previous user')
     }
     await until(() => other === 'DENIED')
     await plain.logIn(mint({ sub: 'ida' }))

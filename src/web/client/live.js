@@ -8,7 +8,7 @@ import { Stream } from './stream.js'
 
 /** @typedef {{ index: number, json: string, error?: any }} LiveResult `json` is the value as the node wrote it; patches refer to it */
 /** @typedef {{ onValue: Function, onError: OnError, onOutage?: OnError, seen?: LiveResult, stopped?: boolean }} Subscriber */
-/** @typedef {{ stream: Stream, subscribers: Set<Subscriber>, latest?: LiveResult, shown?: LiveResult, user?: string }} LiveQuery */
+/** @typedef {{ stream: Stream, subscribers: Set<Subscriber>, latest?: LiveResult, shown?: LiveResult }} LiveQuery */
 
 /** @type {(json: string, patch: (number | string | Uint8Array)[]) => string} */
 export function applyPatch(json, patch) {
@@ -74,6 +74,12 @@ export class LiveQueries {
     const query = this.queries.get(key) ?? this.open(key)
     query.subscribers.add(subscriber)
     queueMicrotask(() => this.engine.streams.has(query.stream) && showResult(query, subscriber))
+  }
+
+  // The user has changed. `latest` stays as the base of patches, and is shown only when the node has confirmed it.
+  forgetShown() {
+    this.held.clear()
+    for (const query of this.queries.values()) if (!this.overLimit.has(query)) query.shown = undefined
   }
 
   // The credential has changed, so the queries that the previous one was denied get another try.
@@ -161,12 +167,11 @@ export class LiveQueries {
       const json = error ? '' : patch ? applyPatch(query.latest?.json ?? '', patch)
         : message.slice(message.indexOf('"value":') + '"value":'.length, message.lastIndexOf('}'))
       query.latest = { index, json, error }
-      this.held.add(query)
-    } else if (query.latest && query.user !== this.engine.user) { // a page that also shows `currentUser` must render again
+    } else if (query.latest && !query.shown) { // the new user has the same result as the previous one
       query.latest = { ...query.latest, index }
-      this.held.add(query)
     }
-    query.user = this.engine.user
+    // During a login, the previous user's connection may still deliver results.
+    if (query.latest !== query.shown && this.engine.identity !== undefined) this.held.add(query)
     this.agreedOn = undefined
     if (connection.liveOptions) connection.onStep = () => this.step(connection)
     else this.step(connection) // 0.3.0 sends no steps
