@@ -56,6 +56,7 @@ describe('a client of one node', function()
     case('does not take the answer to a query for a renewal', language, 'query')
   end
   case('holds in turns, releases after an error, and learns of a lost lease', 'JavaScript', 'hold')
+  case('holds until it is closed, and refuses a wrong holder or field', 'Python', 'hold')
   case('stays present when its session is replaced', 'JavaScript', 'presence')
   case('never leads together with another when links are cut', 'JavaScript and Python', 'election')
 end)

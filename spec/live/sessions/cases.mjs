@@ -51,6 +51,11 @@ const cases = {
     assert(first && second > first)
     await assert.rejects(db.whileHolding(claim, () => { throw new RangeError() }), RangeError)
     assert.equal(await db.election.leader('turns'), null)
+    await assert.rejects(db.whileHolding({ ...claim, holder: ['election.leader', { group: 'turns' }] }, leader), /list of arguments/)
+    await assert.rejects(db.whileHolding({ ...claim, field: 'tokn' }, leader), /no field 'tokn'/)
+    const acquire = () => claim.acquire().then(() => { throw new RangeError() })
+    await assert.rejects(db.whileHolding({ ...claim, acquire }, leader), RangeError)
+    assert.equal(await db.election.leader('turns'), null)
     await db.whileHolding(door(db, 'a', 60_000), async held => {
       await open().lock.release('door', held.token)
       await until(() => held.signal.aborted)

@@ -78,6 +78,24 @@ async def notice():
     assert second.lost.is_set() and losses.empty()
 
 
+async def hold():
+    db, leads = tidelock.aio.connect(addresses, timeout=60), asyncio.Event()
+    claim = dict(acquire=lambda: db.election.enter('py', 'a'), holder=('election.leader', ['py']), release=lambda _: db.election.resign('py'))
+
+    async def lead(held):
+        leads.set()
+        await held.wait_lost()
+
+    for mistake, text in ({'holder': ('election.leader', {'group': 'py'})}, 'list of arguments'), ({'field': 'tokn'}, "no field 'tokn'"):
+        with unittest.TestCase().assertRaisesRegex(TypeError, text):
+            await db.while_holding(lead, **claim | mistake)
+    assert await db.election.leader('py') is None
+    holding = asyncio.create_task(db.while_holding(lead, **claim, repeat=True))
+    await leads.wait()
+    await db.close()
+    assert await holding is None
+
+
 async def query():
     """A node answers a query without renewing the session that it names."""
     async def deployed_ask(self, name, args, *rest):  # as if the command had become a query

@@ -18,12 +18,13 @@ class Tenure {
   token
   /** @type {any} the token that the service shows as the holder's */
   holder
-  /** @type {TidelockError | undefined} has ended the query of the holder */
+  /** @type {Error | undefined} has ended the query of the holder */
   error
   /** @type {HeldSession | undefined} */
   session
   /** @type {Session | undefined} its clock runs out only if there is a lease */
   lease
+  unanswered = false // `acquire` has failed, but may have made a claim
   changed = () => {}
 
   /** @param {Client} db @param {Engine} engine @param {Claim} claim */
@@ -33,7 +34,7 @@ class Tenure {
     this.claim = claim
   }
 
-  /** @type {(holder: unknown, error?: TidelockError) => void} */
+  /** @type {(holder: unknown, error?: Error) => void} */
   see(holder, error) {
     if (holder === this.holder && !error) return
     this.holder = holder
@@ -45,7 +46,9 @@ class Tenure {
   /** @param {(held: Held) => unknown} action */
   async run(action) {
     const { holder: [name, args = []], field = 'token', repeat } = this.claim
-    const stop = this.db.live(name, args, value => this.see(tokenIn(value, field)),
+    const stop = this.db.live(name, args, value => value && typeof value === 'object' && !(field in value)
+      ? this.see(undefined, new TypeError(`the result of ${name} has no field '${field}'; set field to the one with the token`))
+      : this.see(tokenIn(value, field)),
       error => isTransient(error) || this.see(undefined, error.code === 'NOT_FOUND' ? undefined : error))
     try {
       while (!this.lease) await this.acquire().catch(error => {
@@ -67,7 +70,15 @@ class Tenure {
   async acquire() {
     const { acquire, renew } = this.claim, session = this.session = await this.db.currentSession()
     const changed = new Promise(resolve => { this.changed = () => resolve(undefined) })
-    const grant = await acquire(), token = this.token = tokenIn(grant, 'token'), sentAt = moment()
+    let grant
+    try {
+      grant = await acquire()
+      this.unanswered = false
+    } catch (error) {
+      this.unanswered ||= !(error instanceof TidelockError && error.definite)
+      throw error
+    }
+    const token = this.token = tokenIn(grant, 'token'), sentAt = moment()
     if (this.error) throw this.error
     if (token === undefined || token !== this.holder) {
       session.signal.addEventListener('abort', this.changed)
@@ -110,9 +121,9 @@ class Tenure {
   async release() {
     const { token, session, claim: { release, renew } } = this
     this.lease?.lost.abort(failure('CLOSED', 'the function has ended'))
-    if (token === undefined || this.db.state === 'closed' || !session?.alive && !renew) return
+    if (token === undefined && !this.unanswered || this.db.state === 'closed' || !session?.alive && !renew) return
     try {
-      if (release) return void await release(token)
+      if (release && token !== undefined) return void await release(token)
     } catch (error) {
       if (isGone(error) || this.engine.dialer.state === 'closed') return
       if (session?.alive) await this.engine.sequencer.end() // otherwise the claim would last as long as the client
@@ -124,9 +135,10 @@ class Tenure {
 
 /** @type {(db: Client, engine: Engine, claim: Claim, action: (held: Held) => unknown) => Promise<any>} */
 export async function hold(db, engine, claim, action) {
-  if (typeof claim?.acquire !== 'function' || !Array.isArray(claim.holder) || typeof action !== 'function')
-    throw new TypeError('whileHolding needs { acquire: a function, holder: [name, args] }, and a function to run')
-  const key = encode(claim.holder), { tenures } = engine
+  if (typeof claim?.acquire !== 'function' || !Array.isArray(claim.holder) || !Array.isArray(claim.holder[1] ?? [])
+    || typeof action !== 'function')
+    throw new TypeError('whileHolding needs { acquire: a function, holder: [name, a list of arguments] }, and a function to run')
+  const key = encode([claim.holder[0], claim.holder[1] ?? []]), { tenures } = engine
   do {
     // A service gives all claims of one session the same token, so those of one client take turns.
     const result = Promise.resolve(tenures.get(key))

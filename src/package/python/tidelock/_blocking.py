@@ -170,7 +170,7 @@ class Client:
         def threaded(step: Any) -> Any:
             return step and (lambda *args: _in_thread(functools.partial(step, *args)))
 
-        while not repeat or self.state != 'closed':
+        while not (repeat and self._client._is_closed()):
             tenure = Tenure(self._client, threaded(acquire), holder, field, threaded(renew), threaded(release))
             try:
                 result = action(self._loop.run(tenure.enter))

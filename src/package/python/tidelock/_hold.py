@@ -12,7 +12,7 @@ from ._values import TEMPORARY, Error, encode
 if TYPE_CHECKING:
     from .aio import Client
 
-Holder = tuple[str, Sequence[Any]]
+Holder = tuple[str] | tuple[str, Sequence[Any]]
 Step = Callable[..., Awaitable[Any]]
 TRANSIENT = TEMPORARY | {'SESSION_EXPIRED'}
 GONE = ('NOT_FOUND', 'CONFLICT')  # a service says that the lease is no longer the caller's
@@ -44,15 +44,19 @@ class Tenure:
     """One turn as the holder. `leave` must follow `enter`, even if that has failed."""
 
     def __init__(self, db: 'Client', acquire: Step, holder: Holder, field: str, renew: Step | None, release: Step | None):
-        self._db, self._acquire, self._query, self._field, self._renew, self._release = db, acquire, holder, field, renew, release
+        args = holder[-1] if len(holder) > 1 else []
+        if not isinstance(args, (list, tuple)):
+            raise TypeError('holder must be (name, a list of arguments)')
+        self._query = holder[0], args
+        self._db, self._acquire, self._field, self._renew, self._release = db, acquire, field, renew, release
         # A service gives all claims of one session the same token, so those of one client take turns.
-        self._turn, self._has_turn = db._turns.setdefault(encode(holder), asyncio.Lock()), False
+        self._turn, self._has_turn = db._turns.setdefault(encode(self._query), asyncio.Lock()), False
         self._changed = Signal()
         self._tasks: list[asyncio.Task[None]] = []
         self._token: Any = None
         self._holder: Any = None  # the token that the service shows as the holder's
         self._changes, self._unanswered = 0, False
-        self._error: Error | None = None  # has ended the query of the holder
+        self._error: Exception | None = None  # has ended the query of the holder
         self._session: Session | None = None
         self._held: Held | None = None
 
@@ -70,7 +74,7 @@ class Tenure:
         return self._held
 
     def is_interruption(self, error: Error) -> bool:
-        return error.code in TRANSIENT or self._db.state == 'closed' or bool(self._held and not self._held.alive)
+        return error.code in TRANSIENT or self._db._is_closed() or bool(self._held and not self._held.alive)
 
     async def leave(self) -> None:
         for task in self._tasks:
@@ -84,7 +88,7 @@ class Tenure:
                 remains = False
         except Error as error:
             remains = error.code not in GONE
-            if remains and error.code not in TRANSIENT and self._db.state != 'closed':
+            if remains and error.code not in TRANSIENT and not self._db._is_closed():
                 raise
         finally:
             abandons = remains and session and session.alive
@@ -130,7 +134,11 @@ class Tenure:
         try:
             while not self._error:
                 try:
-                    self._see(_token_in(await stream.next(), self._field))
+                    value = await stream.next()
+                    if isinstance(value, dict) and self._field not in value:
+                        return self._see(None, TypeError(
+                            f'the result of {self._query[0]} has no field {self._field!r}; set field to the one with the token'))
+                    self._see(_token_in(value, self._field))
                 except EOFError:
                     self._see(None, Error('CLOSED', 'the client is closed'))
                 except Error as error:
@@ -142,7 +150,7 @@ class Tenure:
         finally:
             stream.close()
 
-    def _see(self, holder: Any, error: Error | None = None) -> None:
+    def _see(self, holder: Any, error: Exception | None = None) -> None:
         if holder != self._holder or error:
             self._holder, self._error, self._changes = holder, error, self._changes + 1
             self._changed.notify()
