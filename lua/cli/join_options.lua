@@ -19,6 +19,7 @@ return function(metrics, listen, options)
   local has_key = (files.key or '') ~= '' or metrics:find('\ntidelock_cluster_key{', 1, true) ~= nil
     or metrics == '' and (files.ca or '') ~= '' -- never suggest --insecure for a cluster that is reached by TLS
   local is_proven, allows_plain = has_key or is_set 'tidelock_members_proven', is_set 'tidelock_plain_allowed'
+  if client.cluster_id then words[#words + 1] = '--cluster-id ' .. client.cluster_id end
   if has_key then
     words[#words + 1] = '--key ' .. file(files.key, 'CLUSTER_KEY_FILE')
     notes[#notes + 1] = "--key names a copy of the cluster's key file on that machine"

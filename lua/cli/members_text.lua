@@ -180,7 +180,7 @@ end
 -- Returns the command that starts the new node, and the address at which it must be reachable. The command names up to three healthy members,
 -- never the one that is replaced; if there are none, `otherwise`.
 function text.join_line(changes, id, all, otherwise)
-  local mine, pin = nil, require 'tidelock.client'.cluster_id
+  local mine
   for _, change in ipairs(changes) do
     if (change.with or change.id) == id then mine = change end
   end
@@ -189,8 +189,8 @@ function text.join_line(changes, id, all, otherwise)
     local leaves = mine.with and m.id == mine.id
     if #list < 3 and not leaves and not m.old and not m.parked and m.silent_ms == 0 then list[#list + 1] = m.address end
   end
-  return ('tidelock start --id %.0f --data DIR --listen %s --join %s%s'):format(id, quote(mine.address),
-    quote(#list > 0 and table.concat(list, ',') or otherwise), pin and ' --cluster-id ' .. pin or ''), mine.address
+  return ('tidelock start --id %.0f --data DIR --listen %s --join %s'):format(id, quote(mine.address),
+    quote(#list > 0 and table.concat(list, ',') or otherwise)), mine.address
 end
 
 -- Returns advice if an address that commands ask by default is no member's after the changes; nil: all still are. was, all: the results of
