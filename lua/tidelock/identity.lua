@@ -47,7 +47,8 @@ function identity.refusal(seen, own, is_pinned)
   local strays = identity.strays(seen, own)
   if not own then return ('the addresses are of different clusters: %s; correct them, or pin a cluster id'):format(strays) end
   return ('no node of cluster %s answers, and %s; %s'):format(own, strays,
-    is_pinned and 'start its nodes, or correct the addresses or the pinned id' or 'if the cluster was replaced on purpose, connect again with a new client')
+    is_pinned and 'start its nodes, or correct the addresses or the pinned id'
+      or 'if the cluster was replaced on purpose, connect again with a new client')
 end
 
 return identity

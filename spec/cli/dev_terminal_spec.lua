@@ -107,21 +107,6 @@ describe("dev's terminal", function()
     end
   end)
 
-  it('warns once of each variable that grows large', function()
-    p:write('new', SERVICE:format(1, [[m.vars = { first = '', second = '' }
-      function m.commands.t_grow(ctx, name) ctx.state[name] = ctx.state[name] .. ('x'):rep(40000) end]]))
-    os.rename(p:path 'new', p:path 'app.lua')
-    await '%+ variable second'
-    for _ = 1, 2 do run 'call app.t_grow first' end
-    await 'warning: the variable first of app has grown to 800%d%d bytes; [^\n]*keep what grows in a map'
-    for _, name in ipairs { 'first', 'second', 'second' } do run('call app.t_grow ' .. name) end
-    await 'warning: the variable second of app'
-    assert.equal(1, count 'the variable first')
-    p:write('new', SERVICE:format(1, ''))
-    os.rename(p:path 'new', p:path 'app.lua')
-    await '%- variable second'
-  end)
-
   it('warns of the defaults that skipped versions would have stored', function()
     p:write('new', (SERVICE:format(5, "function m.migrate() error('no') end"):gsub('title owner', '%0 votes:int=0')))
     os.rename(p:path 'new', p:path 'app.lua')
@@ -144,5 +129,17 @@ describe("dev's terminal", function()
     for _ = 1, 20 do run 'call app.t_say later' end
     p:write('data/remigrate', '')
     p:wait('the second migration', function() return count 'moving' == 2 end)
+  end)
+
+  it('warns once of each variable that grows large', function()
+    p:write('new', SERVICE:format(2, [[m.vars = { first = '', second = '' }
+      function m.commands.t_grow(ctx, name) ctx.state[name] = ctx.state[name] .. ('x'):rep(40000) end]]))
+    os.rename(p:path 'new', p:path 'app.lua')
+    await '%+ variable second'
+    for _ = 1, 2 do run 'call app.t_grow first' end
+    await 'warning: the variable first of app has grown to 800%d%d bytes; [^\n]*keep what grows in a map'
+    for _, name in ipairs { 'first', 'second', 'second' } do run('call app.t_grow ' .. name) end
+    await 'warning: the variable second of app'
+    assert.equal(1, count 'the variable first')
   end)
 end)

@@ -15,6 +15,7 @@ local REASONS = {
   ['^[jp]%l+ connect ca %S+ empty$'] = 'like an empty environment variable, it names no certificates',
   ['^[jp]%l+ call traceparent %S+ empty$'] = 'W3C Trace Context asks that an invalid value is ignored',
   ['^js watch from %S+ empty$'] = 'the node refuses it later, to onError',
+  ['^js whileHolding field %S+ empty$'] = 'it is refused later, when the result has no such field',
   ['^python watch after %S+ empty$'] = 'the node refuses it later, when the stream is read',
   [' timeout %S+ unit$'] = 'both 5 ms and 5,000 s are valid timeouts',
   ['^js connect ttl ms unit$'] = 'the node refuses it with the first command',
