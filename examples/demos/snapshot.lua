@@ -16,6 +16,7 @@ local behind, had = c:node(c:leader().id % 3 + 1), 0
 local function write_without_it()
   had = c:wait_commit()
   behind:kill()
+  c:wait_leader() -- the presenter may have made that node the leader
   for n = 1, ROWS do
     assert(c:call('kv.set', 'key-' .. n, n))
     c:sleep(5)

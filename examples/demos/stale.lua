@@ -4,11 +4,17 @@
 local c = require 'tidelock.cluster' { title = 'Stale or linearizable', nodes = 3, machine = 'examples/kv.lua' }
 c:guard()
 c:show('kv.get', 'score')
-local leader = c:leader()
-local far = c:node(leader.id == 3 and 1 or 3)
-local referee, ann = c:with { name = 'Referee', node = leader }, c:with { name = 'Ann', node = leader }
-local bob = c:with { name = 'Bob', node = far, read = 'stale' }
-local cat = c:with { name = 'Cat', node = far, timeout = 2000 }
+
+-- Connects the referee and Ann to the leader, and Bob and Cat to a follower.
+local far, referee, ann, bob, cat
+local function take_seats()
+  c:wait_equal()
+  local leader = c:leader()
+  far = c:node(leader.id == 3 and 1 or 3)
+  referee, ann = c:with { name = 'Referee', node = leader }, c:with { name = 'Ann', node = leader }
+  bob, cat = c:with { name = 'Bob', node = far, read = 'stale' }, c:with { name = 'Cat', node = far, timeout = 2000 }
+end
+take_seats()
 
 c:step('The match begins, and every reader sees the same score', function()
   assert(referee:call('kv.set', 'score', '0:0'))
@@ -17,6 +23,7 @@ c:step('The match begins, and every reader sees the same score', function()
 end)
 
 c:prompt('Next, we cut off the node of Bob and Cat, and a goal is scored')
+take_seats() -- the presenter may have caused an election
 c:step(('Node %d is cut off, and misses the goal'):format(far.id), function()
   c:partition({ far }, 'rest')
   assert(referee:call('kv.set', 'score', '1:0'))

@@ -173,6 +173,7 @@ end
 
 -- Returns a client that no other task uses: of one node, or of all. Users share the clients, because a node limits their connections.
 local function take(self, one, token)
+  tasks.note_wait 'call'
   local place = one and one.id or 0
   self.free[place] = self.free[place] or {}
   local found = table.remove(self.free[place])
@@ -363,10 +364,13 @@ end
 
 -- --- time and recorded events ---
 
-function cluster.sleep(_, ms) tasks.sleep(guard.stretch(ms)) end
+function cluster.sleep(_, ms)
+  tasks.note_wait 'time'
+  tasks.sleep(guard.stretch(ms))
+end
 
 -- Runs f at the same time as the following code. -> a task; its wait() returns the results of f
-function cluster.go(_, f, ...) return tasks.go(f, ...) end
+function cluster.go(_, f, ...) return tasks.background(f, ...) end
 
 -- Returns ms since the cluster was opened.
 function cluster:time() return self.back.now() - self.started end
@@ -410,6 +414,7 @@ end
 cluster.guard = guard.enable
 
 function cluster:prompt(text, options)
+  tasks.note_wait 'time'
   guard.settle()
   for _, one in ipairs(running) do if one.back.catch_up then one.back:catch_up() end end
   return presenter.prompt(self, text, options, running)
@@ -429,6 +434,7 @@ function cluster:wait(what, within, f)
   repeat
     local value = f()
     if value then return value end
+    tasks.note_wait 'time'
     tasks.sleep(POLL_MS)
   until self.back.now() > deadline
   error(('waited %d ms for %s'):format(within or LEADER_MS, type(what) == 'function' and what() or what), 0)

@@ -13,7 +13,24 @@ describe('a guarded demo', function()
       local source, found = select(2, P.sh(('cat examples/demos/%s.lua'):format(name))):gsub('c:guard%(%)', 'c:guard { rehearse = 40000 }')
       assert.equal(1, found)
       local said = p:says('run --mode sim ' .. p:write('demo.lua', source), 0)
-      assert.is_true(tonumber(said:match '([%d.]+) s  Verdict') > 80, said)
+      if source:find('c:go(', 1, true) then assert.is_true(tonumber(said:match '([%d.]+) s  Verdict') > 40, said)
+      else assert.equal(p:says(('run --mode sim examples/demos/%s.lua'):format(name), 0), said) end
+    end)
+  end
+
+  for what, case in pairs {
+    ['stands without tasks'] = { '', 0 },
+    ['stands with a session and a worker'] = { "assert(c:session { ttl = 3000 }) c:work('kv.none', function() end)", 0 },
+    ['stands while a task waits for its first call'] = { "c:partition({ 1 }, { 2 }) c:go(c.call, c, 'kv.set', 'a', 1)", 0 },
+    ['runs with a loop of calls'] = { "c:go(function() while true do c:call('kv.set', 'a', 1) end end)", 3000 },
+    ['runs until a task has ended'] = { "c:go(function() c:call('kv.set', 'a', 1) c:sleep(1500) end)", 2000 },
+  } do
+    it('has a clock that at a prompt ' .. what, function()
+      p:says('run --mode sim ' .. p:write('clock.lua', OPEN .. 'c:guard { rehearse = 3000 } c:wait_equal() ' .. case[1] .. [[
+
+        local before = c:time()
+        c:prompt('wait')
+        print(('passed %d ms'):format(c:time() - before - 250))]]), 0, ('passed %d ms'):format(case[2]))
     end)
   end
 

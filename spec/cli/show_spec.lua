@@ -141,6 +141,52 @@ describe('a shown script', function()
     assert.equal(p:says('run --mode sim ' .. file, 0), p:read 'show.said':match '^[^\n]*\n(.*)The final picture')
   end)
 
+  describe('at a prompt on virtual time', function()
+    local PARKED = OPEN .. [[
+      assert(c:session { ttl = 3000 })
+      local old = c:leader()
+      c:partition({ old }, 'rest')
+      local call = c:go(function() return c:with { node = old }:call('counter.add', 'votes') end)
+      c:sleep(50)
+      c:prompt('Cut off')
+      c:note('%s', old:status().role)
+      c:note('%s', select(2, call:wait()).code)
+      c:heal()
+      c:wait_equal()
+      c.recording:follow(function(line)
+        if line.kind ~= 'message' and line.kind ~= 'logs' then print(line.at, line.kind, line.node, line.term) end -- only for viewers
+      end)]]
+
+    for _, polls in ipairs { 0, 20 } do
+      it(('gives the events of an unwatched run, after a pause of %d requests'):format(polls), function()
+        local file = p:write('parked.lua', PARKED)
+        start('run --mode sim --show=PORT ' .. file)
+        control '{"do":"speed","speed":100}'
+        await('events', '"paused":true')
+        for _ = 1, polls do control('{"do":"resume","node":1}', 'not paused') end
+        control '{"do":"continue"}'
+        await('show.said', 'The final picture')
+        assert.equal(p:says('run --mode sim ' .. file, 0), (p:read 'show.said':match '^[^\n]*\n(.*)The final picture':gsub('  %[Enter%]', '')))
+      end)
+    end
+
+    it('steps, runs after a fault by hand, and stands again at the next prompt', function()
+      start('run --mode sim --show=PORT ' .. p:write('hand.lua', OPEN .. [[
+        c:prompt('Kill node ' .. c:leader().id) c:sleep(10) c:prompt('Again') c:sleep(10)]]))
+      await('events', '"paused":true')
+      local seen = #p:read 'events'
+      control(('{"do":"kill","node":%s}'):format(p:read 'events':match 'Kill node (%d)'))
+      await('events', '"role":"leader"', seen)
+      for _, verb in ipairs { 'continue', 'step' } do
+        seen = #p:read 'events'
+        control(('{"do":"%s"}'):format(verb))
+        await('events', '"paused":true', seen)
+      end
+      control '{"do":"continue"}'
+      await('show.said', 'The final picture')
+    end)
+  end)
+
   it('summarizes calls that are too many to read, and keeps their total', function()
     start('run --mode sim --show=PORT ' .. p:write('load.lua', OPEN .. [[
       local loads = {}

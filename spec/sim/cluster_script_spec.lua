@@ -121,6 +121,14 @@ describe('a script on virtual time', function()
     assert.truthy(said:find('let no virtual time pass', 1, true), said)
   end)
 
+  it('is not ended in a sleep that takes longer than that', function()
+    local code = "local c = require [[tidelock.cluster]] { machine = [[examples/kv.lua]] } c:show [[kv.count]] c:sleep(3600000) print [[awake]]"
+    local status, said = tidelock(([[run -e 'print(require("tidelock.sim_script").play { source = "%s", name = "sleep", args = {},
+      seconds = 1 })']]):format(code))
+    assert.equal(0, status, said)
+    assert.matches('awake', said)
+  end)
+
   it('gives its exit status, its arguments and its lines', function()
     local file = write('exit.lua', "print(arg[1], ...) io.write('a', 1, '\\n') return 7")
     assert.same({ 7, 'x\tx\ty\na1\n' }, { tidelock(('run --mode sim %s x y'):format(file)) })

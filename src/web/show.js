@@ -82,7 +82,7 @@ function showTime() {
   const now = scene.at + (performance.now() - heardAt) * speed
   const end = scene.verdict ? Math.max(1, now) : (Math.floor(now / SPAN_MS) + 1) * SPAN_MS
   const begin = scene.verdict || past ? 0 : Math.max(0, end - WINDOW_MS)
-  setText(byId('clock'), secondsOf(past?.scene.at ?? now, scene.pace?.paused ? 3 : 1))
+  setText(byId('clock'), scene.pace?.paused && !past ? `${secondsOf(now, 3)} · held` : secondsOf(past?.scene.at ?? now, 1))
   drawTimeline(byId('timeline'), scene.active, { begin, now, end })(past?.scene.at ?? now)
   showStatus()
 }

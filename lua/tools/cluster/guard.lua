@@ -73,8 +73,11 @@ function guard.prompt(clusters, wait, victim, continued)
   for i, c in ipairs(guard.on and clusters or {}) do repairs[i] = checkpoint(c, victim) end
   quiet_since = guard.on and tasks.now() or nil
   if wait then wait() end
-  -- One long sleep would look to the simulator's watchdog like a script that hangs.
-  for left = wait and 0 or rehearsal_ms, 1, -SLEEP_MS do tasks.sleep(math.min(left, SLEEP_MS)) end
+  local since, is_virtual = tasks.now(), clusters[1] and clusters[1].mode == 'sim'
+  for left = wait and 0 or rehearsal_ms, 1, -SLEEP_MS do
+    if is_virtual and not tasks.is_busy(since) then break end -- the clock would stand still before an audience, too
+    tasks.sleep(math.min(left, SLEEP_MS))
+  end
   quiet_since = nil
   continued()
   for _, repair in ipairs(repairs) do repair() end

@@ -17,8 +17,23 @@ local function set(self, speed, paused)
   self.changed(speed, paused)
 end
 
-function controls.hold(self) set(self, self.speed, true) end
+local function hold(self, by_prompt)
+  self.by_prompt = by_prompt
+  set(self, self.speed, true)
+end
+
+function controls.hold(self) hold(self, false) end
 function controls.play(self) set(self, self.speed, false) end
+
+-- Holds the clock for a prompt, unless the presenter holds it already.
+function pace:stand()
+  if not self.paused then hold(self, true) end
+end
+
+-- Ends the hold of a prompt, but not one that the presenter has asked for.
+function pace:release()
+  if self.paused and self.by_prompt then controls.play(self) end
+end
 
 function controls.step(self)
   if not self.paused then controls.hold(self) end
@@ -51,7 +66,7 @@ end
 ---@return number?
 function pace:delay(now, wall)
   self.due, self.now = self.due + (now - self.now) / self.speed, now
-  if self.step_end and now >= self.step_end then controls.hold(self) end
+  if self.step_end and now >= self.step_end then hold(self, self.by_prompt) end
   if self.step_end then return nil end
   if self.paused then return WAIT_MS end
   if self.due < wall - LAG_MS then self.due = wall end -- time that was lost is not made up in a burst

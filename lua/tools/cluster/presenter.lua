@@ -96,10 +96,12 @@ local function apply(self, control)
     end
     c.by_hand = true
     controls[verb](c, control)
+    if self.prompts[1] then self.prompts[1].may_stand = false end -- the audience wants to see the effect
     if setting.on_control then setting.on_control(control) end
   else
     error('there is no such control', 0)
   end
+  if self.pace and not pace.controls[verb] then self.pace:release() end
 end
 
 -- Serves the audience for at most `ms`, and applies a control. Returns true if that control may concern the script's tasks.
@@ -137,7 +139,17 @@ local function keep_pace(self)
   return false
 end
 
+-- Holds virtual time, once in each prompt, as soon as no background task runs. Returns true if it does so now.
+local function stand(self)
+  local prompt = self.prompts[1]
+  if not (self.pace and prompt and prompt.may_stand) or tasks.is_busy(prompt.since) then return false end
+  prompt.may_stand = false
+  self.pace:stand()
+  return true
+end
+
 local function idle(driver, at, waiting)
+  if stage then stand(stage) end
   if stage and not stage.pace and (stage.shown or stage.prompts[1]) then return idle_live(stage, driver, at, waiting) end
   if not (stage and stage.pace and keep_pace(stage)) then driver.idle(at, waiting) end
 end
@@ -170,7 +182,7 @@ function presenter.detach(c)
   stage = stages[1]
 end
 
--- c:prompt(text): waits for Enter or the page while other tasks go on. Without an audience it returns at once.
+-- c:prompt(text): waits for Enter or the page while background tasks go on. Without an audience it returns at once.
 ---@param c table
 ---@param text string
 ---@param options? { kill: table|integer } the node that the script kills next
@@ -185,9 +197,10 @@ function presenter.prompt(c, text, options, clusters)
   c.back.say(('%6.2f s  %s%s\n'):format(c:time() / 1000, text, self and '  [Enter]' or ''))
   local killed = guard.prompt(clusters, self and function()
     if self.pace and not self.shown then self.pace:restart(self.c:time()) end
-    local ticket = {}
+    local ticket = { since = tasks.now(), may_stand = true }
     self.prompts[#self.prompts + 1] = ticket
-    repeat until tasks.wait(tasks.now() + PROMPT_MS, function() return ticket.done end)
+    if stand(self) then keep_pace(self) end -- tasks.wait would give the tasks a turn that they do not get without an audience
+    while not ticket.done do tasks.wait(tasks.now() + PROMPT_MS, function() return ticket.done end) end
   end, victim, function() c.recording:add('continued', {}) end)
   return killed
 end

@@ -32,6 +32,7 @@ local function run_world(self, at, between)
     local slice = self.slow_motion and 1 or SLICE_MS
     local left = math.max(1, math.ceil(at - time_of(self)))
     local broken = self.world:run(sliced and math.min(left, slice - self.world:now() % slice) or left)
+    setting.rest() -- virtual time has passed, so the script does not hang
     cluster.recording:poll()
     if broken then error(('the simulator found a broken promise: %s (seed %.0f)'):format(broken, self.seed), 0) end
     local failure = not self.options.may_fail and self.world:policy_error()

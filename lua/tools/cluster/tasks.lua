@@ -92,6 +92,31 @@ function tasks.go(f, ...)
   return self
 end
 
+-- Like tasks.go, for a task of the script's own. Those of the library, such as the keeper of a session, never make the script busy.
+function tasks.background(f, ...)
+  local self = tasks.go(f, ...)
+  self.background_since = driver.now()
+  return self
+end
+
+-- Notes what the current task is about to wait for. It is parked while it has done nothing but make one call.
+---@param what 'call'|'time'
+function tasks.note_wait(what)
+  if current then current.parked = what == 'call' and current.parked == nil end
+end
+
+-- Returns true if a background task runs. One that was parked before `since` does not: it only awaits the outcome of what the script has
+-- staged. A younger one may be a loop in its first round.
+---@param since number ms
+---@return boolean
+function tasks.is_busy(since)
+  for _, waiter in ipairs(waiting) do
+    local began = waiter.task and waiter.task.background_since
+    if began and (began >= since or not waiter.task.parked) then return true end
+  end
+  return current ~= nil
+end
+
 -- Waits until the task has ended. -> the results of its function; raises its error if it failed
 function task:wait()
   if not self.done then tasks.wait(math.huge, function() return self.done end) end

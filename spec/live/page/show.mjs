@@ -121,6 +121,7 @@ await step('shows entries that are overwritten', async () => {
 await step('shows messages in slow motion', async () => {
   const choose = speed => run(`${find('#speed')}.value = '${speed}'; ${find('#speed')}.dispatchEvent(new Event('change'))`)
   await choose(0.02)
+  await click('#hold') // the prompt holds the clock
   await until(find('#picture .message'))
   if (folder) await page.shoot(`${folder}/show-message.png`)
   await choose(1)
@@ -150,8 +151,8 @@ await step('follows the next run and holds virtual time', async () => {
   started = await start('run', '--mode', 'sim', `${directory}/talk.lua`, `--show=${port}`)
   await says('#status.prompt', /^<i>Go on$/)
   await until(`${find('#node-5.learner')} && ${find('.node.removed')}`)
-  await click('#hold')
   await says('#hold', /Play/)
+  await says('#clock', /held/)
   const held = await until(`/\\.\\d{3} s/.test(${find('#clock')}.textContent) && ${find('#clock')}.textContent`)
   await click('#step')
   await until(`parseFloat(${find('#clock')}.textContent) > ${parseFloat(held)}`)
