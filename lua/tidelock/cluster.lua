@@ -52,6 +52,8 @@ local function check(options)
   if options.seed ~= nil and not is_whole(options.seed, 0, 2^53 - 1) then wrong('seed must be a whole number below 2^53') end
   if options.timeout ~= nil and not is_whole(options.timeout, 1, 3600000) then wrong('timeout must be a whole number of ms') end
   if options.title ~= nil and type(options.title) ~= 'string' then wrong('title must be a string') end
+  if options.prevote ~= nil and type(options.prevote) ~= 'boolean' then wrong('prevote must be true or false') end
+  if options.prevote == false and mode ~= 'sim' then wrong('prevote = false needs virtual time: run the script with --mode sim') end
   if options.machines ~= nil and type(options.machines) ~= 'table' then wrong("machines must be a table: { kv = 'kv.lua' }") end
   if not options.machine and not next(options.machines or {}) then wrong("no machine; give machine = 'kv.lua'") end
   if options.machine and options.machines then wrong("give either machine or machines, like machines = { 'kv.lua', 'lock.lua' }") end
@@ -192,11 +194,17 @@ local function ask(self, options, verb, name, ...)
   local c, free = take(self, options.node, options.token)
   c.timeout, c.read = options.timeout or self.timeout, options.read
   local stale = verb == 'query' and options.read == 'stale'
-  local call = (stale and self.calls.describe or self.calls.began)(self.calls, c.name, name, ...)
+  local call = ((stale or options.ticket) and self.calls.describe or self.calls.began)(self.calls, c.name, name, ...)
   local request = call_lines.began(self, call, options, verb == 'query')
   local value, err, index
-  if options.session and verb == 'call' then value, err, index = options.session:call_by(c, name, ...)
-  else value, err, index = c[verb](c, name, ...) end
+  if options.session and verb == 'call' then
+    value, err, index = options.session:call_by(c, name, ...)
+    options.sent = { ticket = c.last_ticket, call = call }
+  else
+    c.ticket = options.ticket
+    value, err, index = c[verb](c, name, ...)
+    c.ticket = nil
+  end
   self.calls:ended(call, value, err)
   call_lines.ended(self, call, request, c, index)
   free[#free + 1] = c
@@ -302,6 +310,13 @@ end
 
 function handle:call(name, ...) return ask(self.cluster, self.options, 'call', name, ...) end
 function handle:query(name, ...) return ask(self.cluster, self.options, 'query', name, ...) end
+
+--- Sends the command that ended last again, with the same number in its session. The history counts it once.
+function handle:resend()
+  local sent = self.options.sent or error('resend: this object has sent no command in a session; use c:with { session = ... }:call first', 2)
+  local again = setmetatable({ session = false, ticket = sent.ticket }, { __index = self.options })
+  return ask(self.cluster, again, 'call', sent.call.name, unpack(sent.call.args, 1, sent.call.args.n))
+end
 
 -- Makes a client for one purpose. It is closed with the cluster.
 local function own_client(self, one, timeout, token)
@@ -681,6 +696,7 @@ function cluster.close_all(failure)
   while running[1] do running[#running]:close(failure) end
 end
 
+require 'tools.cluster.steering'.extend(cluster)
 known.enforce(cluster)
 known.enforce(handle)
 

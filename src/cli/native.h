@@ -23,6 +23,7 @@
 #include "tools/test/line_counts.h"
 #include "tools/test/machine_tools.h"
 #include "tools/sim/cluster/followers.h"
+#include "tools/sim/cluster/holding.h"
 #include "tools/sim/cluster/watchers.h"
 #include "tools/sim/cluster/steering.h"
 #include "tools/sim/cores/stepper.h"

@@ -1,5 +1,5 @@
 /* replica/steer.h - lets the simulator decide when a replica does what it would do by itself, so that a recorded
- * incident repeats. Raft allows all of it: a time-out is late, a message is lost, a leader gives up, or waits before it
+ * incident repeats, or a script stages a moment. Raft allows all of it: a time-out is late, a message is lost, a leader gives up, or waits before it
  * proposes. A real node calls none of these functions. Call replica_turn after each.
  */
 #ifndef REPLICA_STEER_H
@@ -10,8 +10,12 @@
 /* Makes each election time-out of this replica `ms` longer. */
 void replica_delay_timeouts(struct replica *replica, uint32_t ms);
 
-/* Fires the election time-out now, unless the replica leads or hears a leader. `lost`: no request for a vote leaves. */
-void replica_time_out(struct replica *replica, bool lost, struct replica_time now);
+/* Delays election time-outs for weeks, or ends that. Unlike replica_delay_timeouts, it also moves the one that is running. */
+void replica_hold_timeouts(struct replica *replica, bool held);
+
+/* Fires the election time-out now, unless the replica leads or hears a leader. `lost`: no request for a vote leaves.
+ * Returns whether an election has begun. */
+bool replica_time_out(struct replica *replica, bool lost, struct replica_time now);
 
 /* Has the replica give up what it leads. */
 void replica_step_down(struct replica *replica, struct replica_time now);

@@ -14,6 +14,7 @@ local KEYS = {
   corrupt = { [2] = 'at:any bytes:number file:any' },
   cut = { [3] = 'one_way:boolean' },
   deploy = { [2] = 'any_version:boolean budget:number keep_rows:boolean kind:text strict:boolean' },
+  hold_entries = { [2] = 'from:any' },
   lose = { 'doubled:number lost:number overtaken:number' },
   prompt = { [2] = 'kill:any' },
   report = { 'html:any svg:any title:string trace:any' },
@@ -29,7 +30,7 @@ local KEYS = {
 }
 
 local CLUSTER_KEYS = 'direct:boolean flags:any format:text founders:any latency:any machine:any machines:any may_fail:boolean mode:any '
-  .. 'nodes:any policy:text ports:any priorities:any seed:any snapshots:any tags:any timeout:any title:any zones:any'
+  .. 'nodes:any policy:text ports:any prevote:any priorities:any seed:any snapshots:any tags:any timeout:any title:any zones:any'
 local IGNORED = {
   live = { where = "in mode 'live'", 'seed' },
   sim = { where = "in mode 'sim'", 'direct', 'flags', 'ports' },

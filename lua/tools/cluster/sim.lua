@@ -398,7 +398,7 @@ function virtual.open(cluster, options)
     founders = options.founders or options.nodes, delay_ms = LINKS_MS,
     write_ms = WRITE_MS, apply_ms = APPLY_MS, election_ms = ELECTION_MS, heartbeat_ms = HEARTBEAT_MS, snapshot_ms = SNAPSHOT_MS,
     snapshot_bytes = snapshots.bytes or SNAPSHOT_BYTES, snapshot_entries = snapshots.entries or 0, snapshot_every = snapshots.every or 0,
-    snapshot_keep = snapshots.keep or SNAPSHOT_KEEP, trace = setting.trace, record = true }
+    snapshot_keep = snapshots.keep or SNAPSHOT_KEEP, trace = setting.trace, record = true, no_pre_vote = options.prevote == false }
   self.options = options
   for name, value in pairs(options.world or {}) do self.begins[name] = value end
   self.world = begin_world(self)

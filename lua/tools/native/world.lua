@@ -3,7 +3,7 @@
 --   world.new(options) -> w        options: seed, nodes, founders, bundles (a list of texts), delay_ms, write_ms, apply_ms, election_ms,
 --                                  heartbeat_ms, snapshot_ms, snapshot_bytes, snapshot_entries, snapshot_every, snapshot_keep,
 --                                  trace (a transcript to standard output), sweep_rows (0: as a real node; else by the seed), keep_log,
---                                  invariants, record
+--                                  invariants, record, no_pre_vote
 --   w:METHOD(...)                  nodes are named by their ids, from 1; times are virtual ms
 local native = require 'tools.native'
 local ffi, C, whole = native.ffi, native.C, native.whole
@@ -30,7 +30,7 @@ function world.new(options)
   local nodes, seed = whole('nodes', options.nodes, 1, C.REPLICA_WORLD_NODES_MAX), whole('seed', options.seed, 0, 2 ^ 64 - 2048)
   local how = ffi.new('struct replica_world_options', { seed = seed, nodes = nodes, lua_bytes_max = LUA_BYTES_MAX,
     sweep_rows = options.sweep_rows or seed % 3 == 0 and 0 or seed % 40 + 1, keep_log = options.keep_log == true,
-    invariants = options.invariants == true, record = options.record == true,
+    invariants = options.invariants == true, record = options.record == true, no_pre_vote = options.no_pre_vote == true,
     delay_ms_max = whole('delay_ms', options.delay_ms, 1, SLOW_MS_MAX) })
   for _, name in ipairs { 'write_ms', 'apply_ms', 'snapshot_ms' } do how[name .. '_max'] = slow_ms(name, options[name]) end
   for _, name in ipairs { 'election_ms', 'heartbeat_ms' } do how[name] = slow_ms(name, options[name]) end
@@ -243,6 +243,19 @@ function methods:follower(number)
 end
 
 function methods:unfollow(number) C.replica_world_follower_leaves(self.w, number) end
+
+-- --- the lab's controls (tools/sim/cluster/holding.h) ---
+
+function methods:campaign(id) return C.replica_world_time_out(self.w, node_of(self, id), false) end
+function methods:hold(from, to, held) return C.replica_world_hold(self.w, node_of(self, from), node_of(self, to), held) end
+function methods:hold_entries(id, first) return C.replica_world_hold_entries(self.w, node_of(self, id), first) end
+function methods:hold_timeouts(held) return C.replica_world_hold_timeouts(self.w, held) end
+
+---@return number? at when the message arrives or was dropped; nil: none is held
+function methods:take_held(from, to, kind, deliver)
+  local at = C.replica_world_take_held(self.w, node_of(self, from), node_of(self, to), kind, deliver)
+  return at ~= 0 and tonumber(at) or nil
+end
 
 -- --- faults of links, disks, clocks and threads ---
 

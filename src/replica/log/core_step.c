@@ -104,6 +104,7 @@ void core_init(struct replica *replica, const struct replica_options *options, v
                               .message_bytes_max = MESSAGE_BYTES,
                               .uncommitted_entries_max = UNCOMMITTED_MAX - 1,
                               .follow_priority = true,
+                              .no_pre_vote = options->no_pre_vote,
                               .start_wait_ms = (uint32_t)options->identity.lease_ms, /* reads/lease.c */
                               .trace = options->trace};
 }

@@ -11,14 +11,27 @@ void replica_delay_timeouts(struct replica *replica, uint32_t ms)
     replica->steering.timeouts_late_ms = ms;
 }
 
-void replica_time_out(struct replica *replica, bool lost, struct replica_time now)
+void replica_hold_timeouts(struct replica *replica, bool held)
+{
+    struct raft_effects *effects = &replica->core.effects;
+    const uint32_t late_ms = held ? UINT32_MAX : 0;
+    if (replica->core.raft != NULL && effects->role != RAFT_LEADER && !effects->wakes_to_count &&
+        effects->wake_at != UINT64_MAX)
+        effects->wake_at = effects->wake_at - replica->steering.timeouts_late_ms + late_ms;
+    replica_delay_timeouts(replica, late_ms);
+}
+
+bool replica_time_out(struct replica *replica, bool lost, struct replica_time now)
 {
     const size_t before = replica->core.outbox.count;
+    const enum raft_role role = replica->core.effects.role;
     struct raft_event event = {.type = RAFT_EVENT_CAMPAIGN};
     clock_advance(replica, now);
     replica_step(replica, &event);
+    const bool began = replica->core.outbox.count > before || replica->core.effects.role != role;
     if (lost)
         replica->core.outbox.count = before;
+    return began;
 }
 
 void replica_step_down(struct replica *replica, struct replica_time now)

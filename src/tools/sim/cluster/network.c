@@ -47,7 +47,7 @@ static struct world_wire *new_wire(struct replica_world *world, uint32_t from, u
 }
 
 /* Bytes on their way to `end`. */
-static void put(struct world_end *end, const struct slice *parts, size_t count)
+void world_wires_put(struct world_end *end, const struct slice *parts, size_t count)
 {
     size_t bytes = 0;
     for (size_t i = 0; i < count && !end->gap; i++) {
@@ -116,14 +116,14 @@ static bool lose(struct world_end *end, const struct slice *parts, size_t count)
             buffer_append(&end->held, parts[i].data, parts[i].size);
         return true;
     }
-    put(end, parts, count);
+    world_wires_put(end, parts, count);
     if (prng_chance(&world->prng, loss->doubled)) {
         world_trace_frames(from, "double", end->node, parts[0]);
-        put(end, parts, count);
+        world_wires_put(end, parts, count);
     }
     if (end->held.size > 0) {
         struct slice held = buffer_slice(&end->held);
-        put(end, &held, 1);
+        world_wires_put(end, &held, 1);
         buffer_clear(&end->held);
     }
     return true;
@@ -147,7 +147,7 @@ static bool babble(const struct world_node *node, struct world_end *other, const
     const bool absurd = absurd_frame(&node->world->prng, honest, &said);
     const struct slice bytes = buffer_slice(&said);
     if (absurd)
-        put(other, &bytes, 1);
+        world_wires_put(other, &bytes, 1);
     buffer_close(&said);
     buffer_close(&frame);
     return absurd;
@@ -199,8 +199,10 @@ bool world_env_send(void *context, struct link *link, const struct slice *parts,
     world_trace_frames(context, "send", other->node, parts[0]);
     if (raft)
         show_witness(context, parts, parts_count);
+    if (raft && world_holds(other, parts, parts_count))
+        return true;
     if (!babble(context, other, parts, parts_count) && (!raft || !lose(other, parts, parts_count)))
-        put(other, parts, parts_count);
+        world_wires_put(other, parts, parts_count);
     return true;
 }
 
@@ -273,6 +275,7 @@ static void free_wire(struct world_wire *wire)
         buffer_close(&wire->ends[side].stream);
         buffer_close(&wire->ends[side].input);
         buffer_close(&wire->ends[side].held);
+        buffer_close(&wire->ends[side].waiting);
     }
     mem_free(wire);
 }
@@ -361,7 +364,7 @@ static void accept_end(struct world_end *end)
         struct buffer answer = {0};
         link_starting_bytes(&answer, node->start_hung_at != 0 ? node->world->now - node->start_hung_at : 0);
         const struct slice bytes = buffer_slice(&answer);
-        put(&end->wire->ends[0], &bytes, 1);
+        world_wires_put(&end->wire->ends[0], &bytes, 1);
         buffer_close(&answer);
     }
     if (node->replica == NULL || end->wire->ends[0].closed) {
@@ -510,7 +513,7 @@ uint32_t replica_world_say(struct replica_world *world, uint32_t node, struct sl
 {
     struct world_wire *wire = new_wire(world, REPLICA_WORLD_NOBODY, node);
     add(&wire->ends[1], WORLD_ACCEPT, world->now, 0);
-    put(&wire->ends[1], &bytes, 1);
+    world_wires_put(&wire->ends[1], &bytes, 1);
     return wire->number;
 }
 

@@ -20,13 +20,14 @@ void replica_world_delay_timeouts(struct replica_world *world, uint32_t number, 
         replica_delay_timeouts(world->nodes[number].replica, ms);
 }
 
-void replica_world_time_out(struct replica_world *world, uint32_t number, bool lost)
+bool replica_world_time_out(struct replica_world *world, uint32_t number, bool lost)
 {
     struct world_node *node = &world->nodes[number];
     if (!runs(node))
-        return;
-    replica_time_out(node->replica, lost, world_time(node));
+        return false;
+    const bool began = replica_time_out(node->replica, lost, world_time(node));
     world_after(node);
+    return began;
 }
 
 void replica_world_step_down(struct replica_world *world, uint32_t number)

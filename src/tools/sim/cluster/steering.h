@@ -8,8 +8,8 @@
 
 /* Holds until the node ends. */
 void replica_world_delay_timeouts(struct replica_world *world, uint32_t node, uint32_t ms);
-/* These two do nothing for a paused node. */
-void replica_world_time_out(struct replica_world *world, uint32_t node, bool lost);
+/* These two do nothing for a paused node. True: the node has begun an election. */
+bool replica_world_time_out(struct replica_world *world, uint32_t node, bool lost);
 void replica_world_step_down(struct replica_world *world, uint32_t node);
 /* Holds until the node ends. */
 void replica_world_pace_migration(struct replica_world *world, uint32_t node, bool paced, uint64_t steps);

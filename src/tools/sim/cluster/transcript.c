@@ -90,7 +90,7 @@ void transcript_print(void *context, const char *line)
 
 /* --- messages ---------------------------------------------------------------------------------------------------------------- */
 
-static void add_raft(struct transcript *t, const struct raft_message *message)
+const char *transcript_raft_type(const struct raft_message *message)
 {
     static const char *const names[][2] = {[RAFT_REQUEST_VOTE] = {"RequestVote", "PreVote"},
                                            [RAFT_VOTE_RESPONSE] = {"VoteReply", "PreVoteReply"},
@@ -100,7 +100,12 @@ static void add_raft(struct transcript *t, const struct raft_message *message)
                                            [RAFT_TIMEOUT_NOW] = {"TimeoutNow", "TimeoutNow"}};
     bool pre_vote = (message->type == RAFT_REQUEST_VOTE && message->request_vote.pre_vote) ||
                     (message->type == RAFT_VOTE_RESPONSE && message->vote_response.pre_vote);
-    transcript_text(t, "message", names[message->type][pre_vote]);
+    return names[message->type][pre_vote];
+}
+
+static void add_raft(struct transcript *t, const struct raft_message *message)
+{
+    transcript_text(t, "message", transcript_raft_type(message));
     transcript_number(t, "term", message->term);
     switch (message->type) {
     case RAFT_REQUEST_VOTE:

@@ -28,6 +28,8 @@ void transcript_text(struct transcript *transcript, const char *name, const char
 void transcript_packed(struct transcript *transcript, const char *name, struct slice packed);
 /* The fields of a message between nodes, with the words of the paper's Figure 2. */
 void transcript_message(struct transcript *transcript, const struct message *message);
+/* Returns the name of the message's type in scenarios: "PreVote". */
+const char *transcript_raft_type(const struct raft_message *message);
 /* Gives the line to the sink. */
 void transcript_end(struct transcript *transcript);
 

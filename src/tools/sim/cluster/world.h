@@ -38,6 +38,7 @@ struct replica_world_options {
     struct replica_snapshots snapshots;
     /* Of the modules: each machine holds its state against them after each entry, and parks never */
     bool invariants;
+    bool no_pre_vote;
     bool keep_log;      /* for replica_world_log */
     bool record;        /* for replica_world_take_events */
     bool offers_writes; /* the log thread begins the next write by itself, as on a real node */

@@ -54,10 +54,11 @@ struct world_wire {
         struct link *link; /* NULL: this side has closed, or is not there yet */
         bool closed;
         bool close_asked;
-        bool gap;             /* bytes on their way here were lost, so no later ones arrive */
-        struct buffer stream; /* on the way to this side */
-        struct buffer input;  /* arrived, not used yet */
-        struct buffer held;   /* a frame that the next one overtakes */
+        bool gap;              /* bytes on their way here were lost, so no later ones arrive */
+        struct buffer stream;  /* on the way to this side */
+        struct buffer input;   /* arrived, not used yet */
+        struct buffer held;    /* a frame that the next one overtakes */
+        struct buffer waiting; /* frames that a script holds back (holding.c) */
         uint64_t last_at;
     } ends[2];
     struct world_wire *next;
@@ -179,6 +180,11 @@ struct replica_world {
     struct world_link {
         uint32_t latency_ms, delay_ms_max; /* see replica_world_link */
     } links[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
+    struct world_holds {
+        bool links[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
+        raft_index entries[REPLICA_WORLD_NODES_MAX];
+        bool timeouts;
+    } holds;      /* see holding.h */
     bool rejects; /* cuts refuse connections */
     bool stalled[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
     uint32_t room[REPLICA_WORLD_NODES_MAX]
@@ -264,7 +270,11 @@ void world_replies_told(struct world_node *node, const struct world_request *ask
 void world_replies_applied(struct replica_world *world, const struct machine_job *job);
 void world_replies_free(struct replica_world *world);
 
+/* holding.c: true if this Raft message must wait; it is kept then. */
+bool world_holds(struct world_end *end, const struct slice *parts, size_t count);
+
 /* network.c */
+void world_wires_put(struct world_end *end, const struct slice *parts, size_t count);
 bool world_env_send(void *context, struct link *link, const struct slice *parts, size_t parts_count);
 void world_env_close(void *context, struct link *link);
 bool world_env_is_unanswered(void *context, struct link *link, uint32_t ms, uint32_t *round_trip_ms);
