@@ -8,7 +8,7 @@ local demo = {
   paragraphs = { 'A demo exits with 0 if its checks hold. It runs in a temporary directory, and leaves no files.' },
   options = {
     { '--show[=PORT]', 'serve a page that follows the demo, as tidelock run does' },
-    { '--mode live|sim', 'start real processes (the default), or simulate the nodes on virtual time' },
+    { '--mode live|sim', 'start real processes, or simulate the nodes on virtual time; by default, as the demo says' },
     { '--seed N', 'the seed of the simulation' },
     { '--source', "print the demo's script" },
     { '--copy DIR', 'write the script and the services that it uses into DIR; existing files are never replaced' },
@@ -98,7 +98,7 @@ function demo.run(given, cli)
     cli.say('Copied. Run it with: cd ', shell.quote(options.copy), ' && tidelock run ', script)
     return 0
   end
-  local line = { 'run', '--mode=' .. (options.mode or 'live') }
+  local line = { 'run', options.mode and '--mode=' .. options.mode }
   line[#line + 1] = options.seed and '--seed=' .. options.seed
   line[#line + 1] = show or options.show and '--show'
   line[#line + 1] = script

@@ -6,6 +6,7 @@ local VERDICTS = { checkout = 'and charged each card once', deploy = 'are in the
   failover = 'found on every node (all)', grow = '0 missing',
   lock = "Bob's write is intact", partition = 'are linearizable', region = 'followed the policy',
   snapshot = 'restored all 200 rows', overwrite = '2 nodes dropped entries', stale = 'the history is linearizable' }
+local STAGED = { split = 'had no leader', figure8 = 'x is red', joint = 'needed both majorities', retry = 'Ann paid 20, and Bob paid 10' }
 
 local p
 before_each(function()
@@ -21,20 +22,20 @@ local function files() return (select(2, P.sh(('cd %s && find here tmp -mindepth
 local function passes(name, options)
   local status, said = tidelock(('demo %s %s'):format(name, options))
   assert.equal(0, status, said)
-  assert.truthy(said:match 'Verdict: [^\n]*\n$':find(VERDICTS[name], 1, true), said)
+  assert.truthy(said:match 'Verdict: [^\n]*\n$':find(VERDICTS[name] or STAGED[name], 1, true), said)
   assert.falsy(said:find '\27', said)
   assert.equal('', files())
 end
 
 describe('tidelock demo', function()
   it('lists, completes and prints demos of under 60 lines', function()
-    local names = 'checkout deploy failover grow lock overwrite partition region snapshot stale '
+    local names = 'checkout deploy failover figure8 grow joint lock overwrite partition region retry snapshot split stale '
     assert.equal(names, (select(2, P.sh(BIN .. ' demo 2> /dev/null')):gsub(' [^\n]*\n', ' ')))
     assert.equal(names, (select(2, tidelock '--complete demo ""'):gsub('\t[^\n]*\n', ' ')))
     for name in names:gmatch '%S+' do
       local _, source = tidelock(('demo %s --source'):format(name))
       assert.equal(select(2, P.sh(('cat examples/demos/%s.lua'):format(name))), source)
-      assert.is_true(select(2, source:gsub('\n', '')) < 60, name)
+      assert.is_true(select(2, source:gsub('\n', '')) < (STAGED[name] and 40 or 60), name)
     end
   end)
 
@@ -61,6 +62,21 @@ describe('tidelock demo', function()
     it(('runs %s on virtual time, in an empty directory'):format(name), function() passes(name, '--mode sim') end)
     it(('runs %s on real processes%s'):format(name, name == 'lock' and '' or ' #long'), function() passes(name, '') end)
   end
+
+  for name in pairs(STAGED) do
+    it(('runs %s with any seed, and only on virtual time'):format(name), function()
+      for seed = 1, 4 do passes(name, '--seed ' .. seed) end
+      local status, said = tidelock(('demo %s --mode live'):format(name))
+      assert.equal(1, status, said)
+      assert.truthy(said:find('--mode sim', 1, true), said)
+    end)
+  end
+
+  it('has the other ending of Figure 8', function()
+    local status, said = P.sh(BIN .. ' run examples/demos/figure8.lua e < /dev/null 2>&1')
+    assert.equal(0, status, said)
+    assert.truthy(said:find('Verdict: x is blue', 1, true), said)
+  end)
 end)
 
 describe('a demo fails', function()
