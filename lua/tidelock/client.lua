@@ -622,7 +622,7 @@ function client:raw(name, args, options, is_query)
   local deadline, tried = self.now() + self.timeout, 0
   local last, unsure = failure('NO_LEADER', 'no server answered', true), false
   local refused, stray -- by a server: these say more than that another one cannot be reached
-  self.looked_up = 0
+  self.looked_up, self.sent, self.unknown = 0, options, 0 -- a script's recording reads the last two
   if self.seeds == self.list then self:connect(math.min(1000, self.timeout / 2) / 1000) end -- `manner` needs the number of addresses
   while self.now() < deadline + self.looked_up do
     self:remind()
@@ -646,6 +646,7 @@ function client:raw(name, args, options, is_query)
       if how ~= 'unsent' and not again then return nil, last end
     end
     unsure = unsure or not is_query and how ~= 'unsent' and last.definite == false
+    if how ~= 'unsent' and how ~= 'unreached' and last.definite == false then self.unknown = self.unknown + 1 end
     self.at, tried = self.at % #self.list + 1, tried + 1
     -- The first pauses are short, because the followers of a killed leader elect another within milliseconds.
     if how == 'answered' or how == 'unreached' then self.sleep(math.min(20, tried)) end

@@ -66,6 +66,40 @@ describe('the recording', function()
       print(members[1].id, members[2].id, members[#members].id)]])
   end)
 
+  it('has a joint configuration as such, and no voters of a change that is undone', function()
+    assert.equal('123/, 123/4\n123+14, ended\n', play [[
+      assert(c:change_members { add = 4 })
+      c:start(4)
+      assert(c:leader().id == 1)
+      c:wait_equal()
+      c:partition({ 1, 2 }, 'rest')
+      assert(not c:change_members({ promote = { 4 }, demote = { 2, 3 } }, { force = true }))
+      c:sleep(1000)
+      list('members', function(line) return table.concat(line.voters) .. '/' .. table.concat(line.learners) end)
+      list('joint', function(line)
+        return line.node == 1 and (line.old and table.concat(line.old) .. '+' .. table.concat(line.voters) or 'ended')
+      end)]])
+  end)
+
+  it('has votes, and election timers only while no leader resets them', function()
+    assert.equal('0\ntrue\t2\n', play [[
+      local old, timers, due, votes, fired = c:leader(), 0, {}, {}, nil
+      c:sleep(1000)
+      c.recording:follow(function(line)
+        if line.kind == 'timer' then timers, due[line.node] = timers + 1, line.left and line.at + line.left end
+        if line.role == 'pre-candidate' and fired == false then fired = math.abs(line.at - due[line.node]) <= 2 end
+        if line.kind == 'vote' then votes[line.term .. ' ' .. line.voted] = (votes[line.term .. ' ' .. line.voted] or 0) + 1 end
+      end)
+      timers = 0
+      c:sleep(3000)
+      c:report { trace = '/dev/null' } -- makes the nodes report at once
+      print(timers)
+      fired = false
+      old:pause()
+      local new = c:wait_leader { not_node = old }
+      print(fired, votes[new:status().term .. ' ' .. new.id])]])
+  end)
+
   it('changes nothing in a run by followers and pinned queries', function()
     local code = [[
       local task = c:go(function() for i = 1, 50 do c:call('kv.set', 'a', i) end end)

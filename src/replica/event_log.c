@@ -5,12 +5,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/checksum.h"
 #include "base/escape.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/shared.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
+#include "wire/request.h"
 
 /* After a quiet time, BURST changes are reported at once, so that each stage of a single command is visible. */
 enum { PROGRESS_MS = 50, BURST = 10, RUNS_MAX = 4, WORD_BYTES = 32, IDS_BYTES = RAFT_MEMBERS_MAX * 21 + 1 };
@@ -30,6 +32,40 @@ static bool add_word(struct buffer *text, struct pack_reader *reader)
     return true;
 }
 
+static void list_ids(const struct members *members, enum member_role role, const char *between, char ids[IDS_BYTES])
+{
+    size_t used = 0;
+    ids[0] = 0;
+    for (size_t i = 0; i < members->count; i++)
+        if ((members->list[i].roles & role) != 0)
+            used += (size_t)snprintf(ids + used, IDS_BYTES - used, "%s%" PRIu64, used > 0 ? between : "",
+                                     members->list[i].id);
+}
+
+/* Names the voters of a configuration, or the session and seq that all attempts of a command share. A session's id
+ * gives access to it, so only its hash appears. */
+static void detail_entry(struct event_label *label, const struct entry *entry)
+{
+    struct pack_reader reader = pack_reader_make(entry->payload);
+    struct request request = {0};
+    struct members members;
+    struct slice skipped;
+    char old[IDS_BYTES], voters[IDS_BYTES];
+    label->detail[0] = 0;
+    if (entry->kind == ENTRY_CONFIGURATION && members_unpack(entry->payload, &members) == STATUS_OK) {
+        list_ids(&members, MEMBER_OLD_VOTER, " ", old);
+        list_ids(&members, MEMBER_VOTER, " ", voters);
+        snprintf(label->detail, sizeof label->detail, "%.30s%s%.30s", old[0] ? old : "voters", old[0] ? " + " : " ",
+                 voters);
+    } else if ((entry->kind == ENTRY_BATCH ||
+                (entry->kind == ENTRY_COMMAND && pack_skip(&reader, PACK_SKIP_DEPTH, &skipped) == STATUS_OK)) &&
+               pack_skip(&reader, PACK_SKIP_DEPTH, &skipped) == STATUS_OK &&
+               request_read_ticket(pack_rest(&reader), &request) && request.session.size > 0) {
+        snprintf(label->detail, sizeof label->detail, "session %08" PRIx32 " seq %" PRIu64,
+                 (uint32_t)hash64(request.session.data, request.session.size), request.seq);
+    }
+}
+
 /* Describes a command by its name and the arguments that fit, and any other entry by its kind. */
 static void label_entry(struct event_label *label, const struct entry *entry)
 {
@@ -37,6 +73,7 @@ static void label_entry(struct event_label *label, const struct entry *entry)
     struct buffer text = {0};
     uint32_t left = 0;
     label->index = entry->index;
+    detail_entry(label, entry);
     snprintf(label->text, sizeof label->text, "(%s)", entry_kind_name(entry->kind));
     bool fits = entry->kind == ENTRY_COMMAND && add_word(&text, &reader) &&
                 pack_read_any_array(&reader, &left) == STATUS_OK;
@@ -112,6 +149,15 @@ static void log_progress(struct replica *replica)
         buffer_append(&line, text, escape_json(text, sizeof text, label, strlen(label)));
         buffer_append_text(&line, index < told->last ? "\"," : "\"");
     }
+    buffer_append_text(&line, "],\"details\":[");
+    for (raft_index index = first; index <= told->last; index++) {
+        const char *detail = told->labels[index % EVENT_LABELS].detail;
+        if (detail[0] == 0)
+            continue;
+        snprintf(text, sizeof text, "%s[%" PRIu64 ",\"%s\"]", line.data[line.size - 1] == '[' ? "" : ",", index,
+                 detail);
+        buffer_append_text(&line, text);
+    }
     buffer_append(&line, "]}", sizeof "]}");
     told->sink.line(told->sink.context, (const char *)line.data);
     buffer_close(&line);
@@ -125,12 +171,19 @@ static void log_state(struct replica *replica)
     const char *role = replica->repair.log != NULL  ? "mending"
                        : replica->core.raft == NULL ? "forming"
                                                     : raft_role_name(replica->core.effects.role);
-    if (role == told->role && term == told->term)
-        return;
+    struct raft_digest digest = {0};
+    if (replica->core.raft != NULL)
+        raft_get_digest(replica->core.raft, &digest);
+    const node_id voted = digest.voted_for;
+    if (role != told->role || term != told->term) {
+        TRACE(&told->sink, "{\"kind\":\"state\",\"role\":\"%s\",\"term\":%" PRIu64 "}", role, term);
+        log_progress(replica);
+    }
+    if (voted != 0 && (voted != told->voted || term != told->term))
+        TRACE(&told->sink, "{\"kind\":\"vote\",\"term\":%" PRIu64 ",\"voted\":%" PRIu64 "}", term, voted);
     told->role = role;
     told->term = term;
-    TRACE(&told->sink, "{\"kind\":\"state\",\"role\":\"%s\",\"term\":%" PRIu64 "}", role, term);
-    log_progress(replica);
+    told->voted = voted;
 }
 
 void event_log_step(struct replica *replica)
@@ -153,33 +206,62 @@ void event_log_step(struct replica *replica)
         log_progress(replica);
 }
 
-static void list_ids(const struct members *members, enum member_role role, char ids[IDS_BYTES])
-{
-    size_t used = 0;
-    ids[0] = 0;
-    for (size_t i = 0; i < members->count; i++)
-        if ((members->list[i].roles & role) != 0)
-            used += (size_t)snprintf(ids + used, IDS_BYTES - used, "%s%" PRIu64, used > 0 ? "," : "",
-                                     members->list[i].id);
-}
-
-/* Reports only committed configurations, because a later leader can discard the others. A joint one counts as
- * the configuration that it leads to. */
+/* Reports a configuration only when it is committed, because a later leader can discard it. A joint one has its own
+ * event, from its arrival until its successor is committed: it can be undone, so it says nothing about the next voters. */
 static void log_members(struct replica *replica)
 {
     struct event_log *told = &replica->event_log;
-    const struct members *members = NULL;
-    char voters[IDS_BYTES], learners[IDS_BYTES];
-    for (size_t i = 0; i < replica->configurations.count; i++)
-        if (replica->configurations.list[i]->id <= replica->core.effects.commit_index)
-            members = replica->configurations.list[i];
-    if (members == NULL || members->id == told->members)
-        return;
-    told->members = members->id;
-    list_ids(members, MEMBER_VOTER, voters);
-    list_ids(members, MEMBER_LEARNER, learners);
-    TRACE(&told->sink, "{\"kind\":\"members\",\"index\":%" PRIu64 ",\"voters\":[%s],\"learners\":[%s]}",
-          members->id, voters, learners);
+    const struct members *members = NULL, *joint = NULL;
+    char voters[IDS_BYTES], others[IDS_BYTES];
+    for (size_t i = 0; i < replica->configurations.count; i++) {
+        const struct members *one = replica->configurations.list[i];
+        list_ids(one, MEMBER_OLD_VOTER, ",", others);
+        if (others[0] != 0) {
+            joint = one;
+        } else if (one->id <= replica->core.effects.commit_index) {
+            members = one;
+            joint = NULL;
+        }
+    }
+    if (members != NULL && members->id != told->members) {
+        told->members = members->id;
+        list_ids(members, MEMBER_VOTER, ",", voters);
+        list_ids(members, MEMBER_LEARNER, ",", others);
+        TRACE(&told->sink, "{\"kind\":\"members\",\"index\":%" PRIu64 ",\"voters\":[%s],\"learners\":[%s]}",
+              members->id, voters, others);
+    }
+    if (joint != NULL && joint->id != told->joint) {
+        list_ids(joint, MEMBER_VOTER, ",", voters);
+        list_ids(joint, MEMBER_OLD_VOTER, ",", others);
+        TRACE(&told->sink, "{\"kind\":\"joint\",\"old\":[%s],\"voters\":[%s]}", others, voters);
+    } else if (joint == NULL && told->joint != 0) {
+        told->sink.line(told->sink.context, "{\"kind\":\"joint\"}");
+    }
+    told->joint = joint != NULL ? joint->id : 0;
+}
+
+/* Each heartbeat resets the election timer. So that a healthy cluster reports nothing, a follower's timer counts as
+ * running only after half an election timeout of silence. Returns when that will be. */
+static uint64_t log_timer(struct replica *replica, uint64_t now_ms)
+{
+    struct event_timer *timer = &replica->event_log.timer;
+    const struct raft_effects *effects = &replica->core.effects;
+    const bool has_timer =
+        replica->core.raft != NULL && effects->role != RAFT_LEADER && effects->wake_at != UINT64_MAX;
+    const raft_time deadline = has_timer ? effects->wake_at : 0, now = replica->now.boot_ms;
+    const uint32_t timeout = replica->core.options.election_timeout_ms;
+    if (deadline != timer->deadline)
+        *timer =
+            (struct event_timer){deadline, now_ms, now_ms + (deadline > now ? deadline - now : 0), timer->told};
+    const uint64_t runs_at = effects->leader == 0 ? 0 : timer->set + timeout / 2;
+    const uint64_t state = !has_timer ? 0 : now_ms < runs_at ? UINT64_MAX : timer->due;
+    if (state != timer->told && (state == 0 || state == UINT64_MAX))
+        TRACE(&replica->event_log.sink, "{\"kind\":\"timer\"%s}", state == 0 ? "" : ",\"reset\":true");
+    else if (state != timer->told)
+        TRACE(&replica->event_log.sink, "{\"kind\":\"timer\",\"left\":%" PRIu64 ",\"timeout\":%" PRIu32 "}",
+              timer->due > now_ms ? timer->due - now_ms : 0, timeout);
+    timer->told = state;
+    return state == UINT64_MAX ? runs_at : UINT64_MAX;
 }
 
 /* Reports the field `service` of the status. The recording finds the deploys by comparing it with the previous one. */
@@ -225,16 +307,17 @@ uint64_t replica_log_events(struct replica *replica, uint64_t now_ms)
     log_members(replica);
     log_snapshot(replica);
     log_service(replica);
+    const uint64_t timer_due = now_ms == UINT64_MAX ? UINT64_MAX : log_timer(replica, now_ms);
     const raft_index last = replica->log.last_index, commit = replica->core.effects.commit_index;
     if (last == told->last && commit == told->commit && replica->applier.applied == told->applied)
-        return UINT64_MAX;
+        return timer_due;
     if (now_ms < told->progress_due)
-        return told->progress_due;
+        return told->progress_due < timer_due ? told->progress_due : timer_due;
     if (now_ms != UINT64_MAX) { /* a report on demand does not postpone the next one */
         if (told->progress_due + BURST * PROGRESS_MS < now_ms)
             told->progress_due = now_ms - BURST * PROGRESS_MS;
         told->progress_due += PROGRESS_MS;
     }
     log_progress(replica);
-    return UINT64_MAX;
+    return timer_due;
 }

@@ -8,7 +8,7 @@
 
 #include "replica/replica.h"
 
-/* Reports a new role or term, and overwritten entries. Call it after each step of the core, because one turn can both
+/* Reports a new role, term or vote, and overwritten entries. Call it after each step of the core, because one turn can both
  * win and lose a term. */
 void event_log_step(struct replica *replica);
 

@@ -85,8 +85,14 @@ struct event_log {
     struct trace_sink sink; /* Without a function, nothing is reported. */
     const char *role;
     raft_term term;
-    raft_index members; /* The id of the configuration. */
-    uint64_t service;   /* Changes whenever the machine's info does. */
+    node_id voted;
+    raft_index members, joint; /* The ids of the configurations. */
+    struct event_timer {
+        raft_time deadline; /* On the core's clock; 0: there is no timer. */
+        uint64_t set, due;  /* When it was set and when it fires, on the recording's clock. */
+        uint64_t told;      /* What was reported: `due`, 0 for no timer, or UINT64_MAX while a leader resets it. */
+    } timer;
+    uint64_t service; /* Changes whenever the machine's info does. */
     uint64_t taken, installed;
     raft_index last, commit, applied;
     uint64_t progress_due; /* The time before which these three are not reported again. */
@@ -94,7 +100,8 @@ struct event_log {
     struct event_label {
         raft_index index;
         char text[EVENT_LABEL_BYTES];
-    } labels[EVENT_LABELS]; /* The last entries, each at its index modulo EVENT_LABELS. */
+        char detail[EVENT_LABEL_BYTES]; /* The voters of a configuration, or the session and seq of a command. */
+    } labels[EVENT_LABELS];             /* The last entries, each at its index modulo EVENT_LABELS. */
 };
 
 struct replica {

@@ -44,7 +44,7 @@ export class Callers {
   /** Folds only neighbours, so the list stays in order of time. @param {Call} call */
   list(call) {
     const [first, second] = this.calls.slice(-2).filter(old => call.at - old.at < REPEAT_MS
-      && ['client', 'name', 'read', 'outcome'].every(field => old[field] === call[field]))
+      && ['client', 'name', 'read', 'outcome', 'retries'].every(field => old[field] === call[field]))
     if (second) second.count += this.calls.splice(this.calls.indexOf(first), 1)[0].count
     if (this.calls.push(call) > CALLS_MAX) this.calls.shift()
   }

@@ -1,6 +1,6 @@
 // Shows calls: as a list, and in the picture as a card for each client and worker, with an arrow to the node that it called last.
 import { draw, make } from './dom.js'
-import { along, RING } from './picture.js'
+import { along, arrowHead, pointText, RING } from './picture.js'
 import { textOf } from './scene.js'
 
 const LISTED = 8, TEXT_MAX = 300 // rows; characters
@@ -32,7 +32,8 @@ const resultText = ({ outcome, value = null }) => shorten(outcome === 'waiting' 
 const durationText = ms => ms < 1000 ? `${ms < 10 ? ms : Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
 
 /** @param {Call} call */
-const howText = ({ read, to, ms }) => [read, to && `node ${to}`, ms !== undefined && durationText(ms)].filter(Boolean).join(' · ')
+const howText = ({ seq, retries, read, to, ms }) => [seq && (retries ? `↻ seq ${seq}, retried ${retries}×` : `seq ${seq}`), read,
+  to && `node ${to}`, ms !== undefined && durationText(ms)].filter(Boolean).join(' · ')
 
 /** @param {HTMLElement} list @param {Scene} scene */
 export function listCalls(list, { open, callers }) {
@@ -43,7 +44,8 @@ export function listCalls(list, { open, callers }) {
     const text = (call.client === undefined ? '' : `${shorten(textOf(call.client))}: `)
       + (many ? `${call.count.toLocaleString('en')} calls of ${callText({ ...call, args: [] })}` : callText(call))
     return make('li', { class: call.outcome, title: `${text}\n${how}` }, make('b', {}, SIGNS[call.outcome]),
-      make('span', {}, text, ' ', make('small', {}, how)), make('em', {}, many && call.outcome === 'ok' ? 'ok' : resultText(call)))
+      make('span', {}, text, ' ', make('small', { class: call.retries > 0 && 'retry' }, how)),
+      make('em', {}, many && call.outcome === 'ok' ? 'ok' : resultText(call)))
   }))
 }
 
@@ -58,7 +60,7 @@ function drawCard({ name, call, task, state }, x, y) {
     draw('rect', { width: WIDTH, height: HEIGHT, rx: task ? 1 : 10 }), text('who', 8, 19, title),
     text('result', WIDTH - 8, 19, fits ? result : shown ? SIGNS[shown.outcome] : result),
     text('what', 8, 36, shown && !task ? callText(shown) : shown?.name ?? task, 24),
-    fits || !shown ? text('how', 8, 51, shown && howText(shown), 32) : text('long', 8, 51, result, 25))
+    fits || !shown ? text('how', 8, 51, shown && howText(shown.seq ? { ...shown, ms: undefined } : shown), 32) : text('long', 8, 51, result, 25))
 }
 
 /** Finds the control point of the flattest curve around nodes and labels. @param {Point} from @param {Point} to @param {Point[]} places */
@@ -76,9 +78,8 @@ function bendOf(from, to, places) {
 /** @param {Point} from @param {Point} node @param {Call} call @param {Point[]} places of all nodes */
 function drawArrow(from, node, call, places) {
   const bend = bendOf(from, node, places)
-  const point = (/** @type {number} */ back, aside = 0) => Object.values(along(node, bend, RING + back, aside)).join(' ')
   return draw('path', { class: `call ${call.outcome}`,
-    d: `M${from.x} ${from.y}Q${bend.x} ${bend.y} ${point(0)}M${point(9, 4)}L${point(0)}L${point(9, -4)}` })
+    d: `M${pointText(from)}Q${pointText(bend)} ${pointText(along(node, bend, RING))}${arrowHead(node, bend, RING)}` })
 }
 
 /**

@@ -1,4 +1,4 @@
-// The picture of the lab: the shared picture of a cluster, with election timers and the messages in flight.
+// The picture of the lab: the shared picture of a cluster, with the messages in flight.
 import { draw } from './dom.js'
 import { roleOf, sayMessage, termClass } from './lab_words.js'
 import { along, button, NODE, Picture, RING } from './picture.js'
@@ -38,8 +38,6 @@ export class LabPicture extends Picture {
     super(figure, count, CIRCLE, frame, on)
     this.messages = new Map()
     this.flying = this.svg.appendChild(draw('g'))
-    this.rings = this.nodes.map(node =>
-      node.element.appendChild(draw('circle', { class: 'timer', r: RING, pathLength: 100, transform: 'rotate(-90)' })))
   }
 
   drawMessage(message) {
@@ -54,7 +52,10 @@ export class LabPicture extends Picture {
   // Shows the view of a play. chosen: { node } or { message }, an id. hinted: the id of the element that the tour asks for.
   show(play, chosen, hinted) {
     const { view } = play
-    for (const node of view.nodes) this.showNode(node.id, roleOf(node), node.term).element.setAttribute('aria-pressed', chosen.node === node.id)
+    const joint = view.nodes.find(node => node.oldVoters?.length > 0)
+    this.showNodes(view.nodes.map(node => ({ ...node, role: roleOf(node) })))
+    this.showJoint(joint && [joint.oldVoters, joint.voters])
+    this.nodes.forEach(({ element }, i) => element.setAttribute('aria-pressed', chosen.node === i + 1))
     this.showLinks((from, to) => view.nodes[from - 1].cut.includes(to))
     for (const { element } of [...this.nodes, ...this.links]) element.classList.toggle('hinted', element.id === hinted)
     this.showMessages(play, chosen)
@@ -90,7 +91,7 @@ export class LabPicture extends Picture {
     const election = play.core.options.election_timeout_ms
     for (const node of play.view.nodes) {
       const left = node.role === 'leader' || node.wakeIn === undefined ? 0 : node.wakeIn - (now - play.core.now)
-      this.rings[node.id - 1].setAttribute('stroke-dasharray', `${Math.min(100, Math.max(0, 50 * left / election)).toFixed(1)} 100`)
+      this.showTimer(node.id, left / election)
     }
     for (const message of this.shown) {
       const from = this.places[message.from - 1], to = this.places[message.to - 1]

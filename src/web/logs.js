@@ -2,9 +2,14 @@
 import { make } from './dom.js'
 import { columnsOf, entryOf, indexesOf, termAt } from './lab_logs.js'
 
-const SINGLE = 8 // the last indexes have a column each, if there is room
-const BRIEF = 64, WIDE = 104, TERM = 44 // pixels of a column: without a text; with one; on a small screen, which shows only terms
-const OTHER_SHARE = 0.15 // of the table's width, for a column that is no part of the logs; on a small screen they take more
+const SINGLE = 12, SINGLE_MAX = 32 // the last entries have a column each, if there is room: without and with routine entries
+const PIXELS = { // of a column
+  oneLine: { thin: 7, brief: 64, full: 104 }, twoLines: { thin: 7, brief: 64, full: 68 }, small: { thin: 5, brief: 36, full: 52 },
+}
+const WHO_SHARE = 0.21, PIN_SHARE = 0.11 // of the table's width; on a small screen the logs have lines of their own
+const BRIEF_MAX = 5 // characters
+const ROUTINE = /^\((?!(batch|configuration|deploy|import)\))/ // the cluster's own entries
+const BEFORE_MAX = 50 // entries that are searched for a retry's first attempt
 const COMMANDS_MAX = 2000
 
 /** @typedef {import('./scene.js').Line} Line */
@@ -12,16 +17,27 @@ const COMMANDS_MAX = 2000
 
 /** The commands of recent entries. An index and a term identify an entry on all nodes. */
 export class Commands {
-  /** @type {Map<string, string>} */ texts = new Map()
+  /** @type {Map<string, { index: number, text: string, detail?: string }>} */ texts = new Map()
 
   /** @param {Line} line of kind `progress` */
-  add({ last, runs, commands }) {
+  add({ last, runs, commands, details }) {
     if (!Array.isArray(runs) || !Array.isArray(commands)) return
     commands.forEach((text, i) => {
       const index = last - commands.length + 1 + i
-      this.texts.set(`${index} ${termAt({ last, runs }, index)}`, String(text))
+      const detail = Array.from(details ?? []).find(one => one[0] === index)?.[1]
+      this.texts.set(`${index} ${termAt({ last, runs }, index)}`, { index, text: String(text), detail })
     })
     for (const key of this.texts.keys()) if (this.texts.size > COMMANDS_MAX) this.texts.delete(key); else break
+  }
+
+  /** @param {Log} log @param {number} index */
+  at(log, index) {
+    return this.texts.get(`${index} ${termAt(log, index)}`)
+  }
+
+  /** Returns the known entries shortly before an index, oldest first. @param {Log} log @param {number} index */
+  before(log, index) {
+    return Array.from({ length: BEFORE_MAX }, (_, i) => this.at(log, index - BEFORE_MAX + i) ?? []).flat()
   }
 }
 
@@ -31,16 +47,35 @@ function logOf({ last = 0, commit = 0, snapshot = 0, progress }) {
   return { last: Math.max(last, commit), commit, base: Math.min(snapshot, commit), runs: [[1, ''], ...Array.isArray(runs) ? runs : []] }
 }
 
-/** @param {Log} log @param {number[]} column @param {Commands} commands */
-function cellOf(log, [first, last], commands) {
-  const term = termAt(log, first)
-  if (term === undefined) return make('td', { class: 'log' })
+/** Returns what an entry's cell says, or undefined if the entry is routine. @param {Log} log @param {number} index @param {Commands} commands */
+function wordsOf(log, index, commands) {
+  const { text = '', detail } = commands.at(log, index) ?? {}
+  if (index === 1) return 'conf' // the founding members, which no node reports
+  if (text === '(noop)') return termAt(log, index - 1) === termAt(log, index) ? undefined : 'no-op' // later ones are seals
+  if (ROUTINE.test(text)) return undefined
+  const earlier = detail ? commands.before(log, index) : []
+  if (text === '(configuration)' && detail?.includes('+')) return 'joint'
+  if (text === '(configuration)') return detail !== earlier.findLast(one => one.text === text)?.detail ? detail : 'conf' // the same voters
+  const first = earlier.find(one => one.detail === detail) // with the same session and seq; only that one runs
+  return first ? `retry of #${first.index}` : text.replace(/^[^ .(]+\./, '') // the service's name is the same in most cells
+}
+
+/** @param {Log[]} logs @param {number} index @param {Commands} commands */
+function sizeAt(logs, index, commands) {
+  const words = logs.filter(log => index <= log.last).map(log => wordsOf(log, index, commands))
+  return words.length > 0 && words.every(one => one === undefined) ? 'thin' : words.some(one => one?.length > BRIEF_MAX) ? 'full' : 'brief'
+}
+
+/** @param {Log} log @param {number[]} column @param {string} size @param {Commands} commands */
+function cellOf(log, [first, last], size, commands) {
+  const term = termAt(log, first), cell = make('td', { class: `log ${size}` })
+  if (term === undefined) return cell
   const state = first <= log.base ? 'snapshot' : first <= log.commit ? 'committed' : 'open'
-  const text = first < last ? `× ${(last - first + 1).toLocaleString('en')}` : commands.texts.get(`${first} ${term}`) ?? ''
-  if (state === 'snapshot') return make('td', { class: 'log' }, entryOf(indexesOf(first, last), '', state, [text], [], make('span', {}, state)))
-  // The service's name is the same in most cells, so only the title has it.
-  return make('td', { class: 'log' }, entryOf(indexesOf(first, last), term, state, [text], [],
-    make('span', {}, text.replace(/^[^ .(]+\./, ''))))
+  const { text, detail } = first < last ? { text: `× ${(last - first + 1).toLocaleString('en')}` } : commands.at(log, first) ?? {}
+  const words = state === 'snapshot' ? state : first < last ? text : wordsOf(log, first, commands) ?? text
+  cell.append(entryOf(indexesOf(first, last), state === 'snapshot' ? '' : term, state, [text, detail],
+    [words.startsWith('retry of #') && 'retry'], make('span', {}, words)))
+  return cell
 }
 
 /**
@@ -50,21 +85,26 @@ function cellOf(log, [first, last], commands) {
 export function drawLogs({ nodes, commands, pins }, table) {
   for (const { progress } of nodes) if (progress) commands.add(progress) // the last entries of a node that stands still may be forgotten
   const logs = nodes.map(logOf), ends = logs.map(log => log.last), small = matchMedia('(max-width: 56rem)').matches
-  const width = table * Math.max(0.2, 1 - OTHER_SHARE * (small ? 2.4 + 1.2 * pins.size : 1 + pins.size))
+  const width = small ? table : table * Math.max(0.2, 1 - WHO_SHARE - PIN_SHARE * pins.size)
   const agreed = Math.min(...logs.filter(log => log.last > 0).map(log => log.commit))
-  const isBrief = (/** @type {number[]} */ [first, last]) =>
-    first < last || !logs.some(log => !['(noop)', undefined].includes(commands.texts.get(`${first} ${termAt(log, first)}`)))
-  const fit = (/** @type {number[][]} */ some) => some.reduce((sum, one) => sum + (small ? TERM : isBrief(one) ? BRIEF : WIDE), 0) <= width
+  /** @type {Map<number, string>} */ const known = new Map()
+  const sizeOf = (/** @type {number[]} */ [first, last]) =>
+    first < last ? 'brief' : known.get(first) ?? known.set(first, sizeAt(logs, first, commands)).get(first)
+  const pixels = small ? PIXELS.small : nodes.length > 3 ? PIXELS.oneLine : PIXELS.twoLines
+  const fit = (/** @type {number[][]} */ some) => some.reduce((sum, one) => sum + pixels[sizeOf(one)], 0) <= width
+  let most = 0
+  for (let cells = 0; cells < SINGLE && most < SINGLE_MAX; most++) if (sizeOf(Array(2).fill(Math.max(...ends) - most)) !== 'thin') cells++
   // What all nodes have committed gives way first, then the single entries, so that the place where logs differ stays in sight.
   /** @type {number[][]} */ let columns = []
-  for (let single = SINGLE; single > 0 && !(columns.length > 0 && fit(columns)); single--) {
+  for (let single = most; single > 0 && !(columns.length > 0 && fit(columns)); single--) {
     columns = columnsOf(logs, single, ends)
     while (columns[1]?.[1] <= agreed && !fit(columns)) columns.shift()
   }
   while (columns.length > 1 && !fit(columns)) columns.shift()
+  const sizes = columns.map(sizeOf)
   return {
-    heads: columns.map(([first, last]) => make('th', { scope: 'col', class: isBrief([first, last]) ? 'log brief' : 'log',
-      title: indexesOf(first, last) }, first === last ? `#${first}` : `…${last}`)),
-    rows: logs.map(log => columns.map(column => cellOf(log, column, commands))),
+    heads: columns.map(([first, last], i) => make('th', { scope: 'col', class: `log ${sizes[i]}`, title: indexesOf(first, last) },
+      sizes[i] === 'thin' ? '' : first === last ? `#${first}` : `…${last}`)),
+    rows: logs.map(log => columns.map((column, i) => cellOf(log, column, sizes[i], commands))),
   }
 }

@@ -4,6 +4,7 @@ import { draw, setText } from './dom.js'
 export const NODE = 27, RING = NODE + 5 // radii
 
 /** @typedef {{ x: number, y: number }} Point */
+/** @typedef {{ id: number, role: string, term?: number, voted?: number }} Shown a node; `voted` is its vote in that term */
 /** @typedef {{ node: (id: number, byKey: boolean, cluster?: number) => void,
  *   link: (a: number, b: number, cluster?: number) => void }} Handlers */
 
@@ -35,6 +36,13 @@ export function along(a, b, distance, aside = 0) {
   return { x: a.x + dx * distance - dy * aside, y: a.y + dy * distance + dx * aside }
 }
 
+/** @param {Point} point */
+export const pointText = ({ x, y }) => `${x} ${y}`
+
+/** Returns the path of an arrow's head that ends `distance` before `to`. @param {Point} to @param {Point} from @param {number} distance */
+export const arrowHead = (to, from, distance) =>
+  `M${[[9, 4], [0, 0], [9, -4]].map(([back, aside]) => pointText(along(to, from, distance + back, aside))).join('L')}`
+
 export class Picture {
   /**
    * @param {HTMLElement} figure
@@ -52,8 +60,10 @@ export class Picture {
     this.places = angles.map(angle => ({ x: radius * Math.sin(angle), y: radius * ((1 - lowest) / 2 - Math.cos(angle)) }))
     this.nodes = this.places.map((place, i) => this.drawNode(i + 1, place))
     this.links = this.places.flatMap((_, a) => this.places.slice(a + 1).map((__, i) => this.drawLink(a + 1, a + i + 2)))
+    this.sets = draw('g', { class: 'sets' })
+    this.votes = draw('g', { class: 'votes' })
     this.svg = draw('svg', { viewBox: frame(this.places).join(' '), role: 'group', 'aria-label': 'The cluster' },
-      ...this.links.map(one => one.element), ...this.nodes.map(one => one.element))
+      this.sets, ...this.links.map(one => one.element), this.votes, ...this.nodes.map(one => one.element))
     figure.replaceChildren(this.svg)
   }
 
@@ -67,10 +77,11 @@ export class Picture {
     const above = y < -1 // labels point away from the links
     const term = draw('text', { class: 'term', y: 15 }), role = draw('text', { class: 'role', y: above ? -RING - 8 : RING + 17 })
     const answer = draw('text', { class: 'answer', y: above ? -RING - 26 : RING + 38 })
+    const timer = draw('circle', { class: 'timer', r: RING, pathLength: 100, transform: 'rotate(-90)', 'stroke-dasharray': '0 100' })
     const element = this.group({ class: 'node', id: `${this.prefix}node-${id}`, transform: `translate(${x} ${y})` },
       byKey => this.on?.node(id, byKey), draw('circle', { class: 'halo', r: RING + 4 }), draw('circle', { class: 'body', r: NODE }),
-      draw('text', { class: 'id', y: 1 }, String(id)), term, role, answer)
-    return { element, term, role, answer }
+      timer, draw('text', { class: 'id', y: 1 }, String(id)), term, role, answer)
+    return { element, term, role, answer, timer }
   }
 
   /** @param {number} a @param {number} b */
@@ -85,14 +96,43 @@ export class Picture {
     return { a, b, element, sign, title }
   }
 
-  /** @param {number} id @param {string} role @param {number} [term] */
-  showNode(id, role, term) {
+  /** Shows roles and terms, and the votes for each candidate: as arrows, and as a tally. @param {Shown[]} nodes */
+  showNodes(nodes) {
+    const votesFor = (/** @type {Shown} */ { id, role, term }) =>
+      nodes.filter(one => role === 'candidate' && one.voted === id && one.term === term)
+    for (const node of nodes) this.showNode(node, votesFor(node).length)
+    this.votes.replaceChildren(...nodes.flatMap(node => votesFor(node).filter(voter => voter !== node).map(voter => {
+      const from = this.places[voter.id - 1], to = this.places[node.id - 1]
+      const inwards = from.x * to.y > from.y * to.x ? 17 : -17 // the labels of the nodes are outside
+      return draw('g', { 'aria-label': `Node ${voter.id} has voted for node ${node.id}` },
+        draw('path', { d: `M${pointText(along(from, to, RING + 3))}L${pointText(along(to, from, RING + 3))}${arrowHead(to, from, RING + 3)}` }),
+        draw('text', along(from, to, Math.hypot(to.x - from.x, to.y - from.y) / 2, inwards), 'vote'))
+    })))
+  }
+
+  /** The longest timer, of twice the election timeout, fills the ring. @param {number} id @param {number} left in election timeouts */
+  showTimer(id, left) {
+    this.nodes[id - 1].timer.setAttribute('stroke-dasharray', `${Math.min(100, Math.max(0, 50 * left)).toFixed(1)} 100`)
+  }
+
+  /** Encloses each set of voters of a joint configuration. @param {number[][]} [sets] the old and the new ids */
+  showJoint(sets = []) {
+    const [left, top, width] = this.svg.getAttribute('viewBox').split(' ').map(Number)
+    this.sets.replaceChildren(...sets.map((ids, i) => {
+      const around = ids.flatMap(id => this.places[id - 1] ?? []).sort((a, b) => Math.atan2(a.y, a.x) - Math.atan2(b.y, b.x))
+      return draw('g', { class: i ? 'new' : 'old' }, draw('path', { d: around.length > 0 && `M${around.map(pointText).join('L')}Z` }),
+        draw('text', { x: left + width - 2, y: top + 15 + 16 * i }, `${i ? 'new' : 'old'} voters ${ids.join(' ')}`))
+    }))
+  }
+
+  /** @param {Shown} node @param {number} votes */
+  showNode({ id, role, term }, votes) {
     const node = this.nodes[id - 1], inTerm = term === undefined ? '' : `term ${term}`
+    const tally = votes > 0 ? `${votes} vote${votes > 1 ? 's' : ''}` : ''
     node.element.setAttribute('class', `node ${role.replaceAll(' ', '-')}`)
-    node.element.setAttribute('aria-label', [`Node ${id}`, role, inTerm].filter(Boolean).join(', '))
+    node.element.setAttribute('aria-label', [`Node ${id}`, role, inTerm, tally].filter(Boolean).join(', '))
     setText(node.term, inTerm)
-    setText(node.role, role === 'leader' ? '★ leader' : role)
-    return node
+    setText(node.role, role === 'leader' ? '★ leader' : tally || role)
   }
 
   /** @param {(from: number, to: number) => boolean} isCut */

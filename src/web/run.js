@@ -15,7 +15,7 @@ const FRAME_MS = 40
 // Kinds of lines that one can leave out; the others are few.
 const GROUPS = {
   requests: ['request', 'reply', 'begin', 'end'],
-  messages: ['message', 'send', 'receive', 'lose', 'hold', 'double'],
+  messages: ['message', 'timer', 'send', 'receive', 'lose', 'hold', 'double'],
   log: ['write', 'synced', 'read', 'marked', 'compacted', 'commit', 'apply', 'applied', 'taken', 'installed', 'check', 'progress', 'shown'],
 }
 
@@ -62,6 +62,7 @@ function seek(at, most = Infinity) {
   while (moment.count < most && run.lines[moment.count]?.at <= moment.at) moment.scene.add(run.lines[moment.count++])
   viewer.show(moment.scene)
   viewer.showMessages(moment.scene, !timer || byId('speed').value <= SLOW ? moment.at : undefined)
+  viewer.showTimers(moment.scene, moment.at)
   const { prompt } = moment.scene
   say(byId('headline'), ...prompt ? ['prompt', textOf(prompt.text ?? '')] : run.summary)
   byId('back').disabled = moment.at <= run.begin && !(moment.count > run.stops[0])

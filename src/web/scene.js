@@ -4,6 +4,7 @@ import { entries } from './lab_words.js'
 import { Commands } from './logs.js'
 
 const NODES_MAX = 32, CLUSTERS_MAX = 32, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
+const REPAIRS = ['start', 'join', 'resume', 'heal', 'reconnect', 'deliver', 'release', 'release_entries', 'release_timeouts']
 const NOTES_MAX = 200, MESSAGES_MAX = 500
 
 /** @typedef {{ at: number, kind: string, [field: string]: any }} Line */
@@ -21,6 +22,9 @@ const NOTES_MAX = 200, MESSAGES_MAX = 500
  * @property {number} [commit]
  * @property {number} [snapshot]
  * @property {Line} [progress] the latest, with the terms and commands at the end of the log
+ * @property {Line} [vote] in its term
+ * @property {Line} [timer] the latest report of its election timer
+ * @property {Line} [joint] the joint configuration that it has
  * @property {Map<number, Line>} answers by pin
  * @property {Span[]} spans
  */
@@ -68,11 +72,18 @@ export class Scene {
 
   /** Returns the word that describes a node: its role in Raft, unless something else matters more. @param {Node} node */
   roleOf({ id, running, paused, wasMember, role = 'follower' }) {
-    const learns = this.members?.learners.includes(id), outside = this.members && !learns && !this.members.voters.includes(id)
+    const votes = this.joint?.flat().includes(id) || this.members?.voters.includes(id)
+    const learns = !votes && this.members?.learners.includes(id), outside = this.members && !learns && !votes
     if (outside && wasMember && !(running && role === 'leader')) return 'removed'
     if (!running) return running === undefined ? 'not started' : 'down'
     if (paused) return 'paused'
     return role !== 'follower' ? role : learns ? 'learner' : outside ? 'joining' : role
+  }
+
+  /** The old and the new voters, while a running node has a joint configuration. @returns {number[][] | undefined} */
+  get joint() {
+    const line = this.nodes.find(node => node.joint)?.joint
+    return line && [line.old, line.voters]
   }
 
   /** @param {number} from @param {number} to */
@@ -130,10 +141,15 @@ export class Scene {
     switch (line.kind) {
       case 'start': Object.assign(node, { running: true, role: 'follower' }); break
       case 'state':
-        if (line.role === 'leader' && node.role !== 'leader') this.mark(line, 'change', `node ${node.id} becomes leader in term ${line.term}`)
+        if (line.role !== node.role || line.term !== node.term) this.markElection(line)
+        if (node.vote?.term !== line.term) node.vote = undefined
         Object.assign(node, { running: true, role: textOf(line.role), term: line.term })
         break
-      case 'stopped': case 'crash': case 'fatal': case 'refuse': Object.assign(node, { running: false, paused: false }); break
+      case 'vote': case 'timer': node[line.kind] = line; return
+      case 'joint': return this.addJoint(node, line)
+      case 'stopped': case 'crash': case 'fatal': case 'refuse':
+        Object.assign(node, { running: false, paused: false, timer: undefined, joint: undefined })
+        break
       case 'script': if (line.what === 'pause' || line.what === 'resume') node.paused = line.what === 'pause'; break
       case 'progress': Object.assign(node, { last: line.last, commit: line.commit, progress: line }); return this.commands.add(line)
       case 'overwritten': return this.mark(line, 'overwrite', `node ${node.id} overwrites ${entries(line.first, line.last)}`)
@@ -150,6 +166,15 @@ export class Scene {
     this.addSpan(node, line.at)
   }
 
+  /** A victory takes the place of its campaign, so only open and lost elections stay listed. @param {Line} line of kind `state` */
+  markElection(line) {
+    const campaign = `node ${line.node} campaigns in term ${line.term}`
+    if (line.role === 'candidate') this.mark(line, 'change', campaign)
+    if (line.role !== 'leader') return
+    this.marks = this.marks.filter(mark => mark.text !== campaign)
+    this.mark(line, 'change', `node ${line.node} becomes leader in term ${line.term}`)
+  }
+
   /** @param {Node} node @param {number} at */
   addSpan(node, at) {
     const role = this.roleOf(node), last = node.spans.at(-1)
@@ -158,11 +183,21 @@ export class Scene {
     keep(node.spans, { from: at, role, term: node.term }, HISTORY_MAX)
   }
 
+  /** @param {Node} node @param {Line} line */
+  addJoint(node, line) {
+    const before = this.joint
+    node.joint = Array.isArray(line.old) && Array.isArray(line.voters) ? line : undefined
+    if (!before && this.joint) this.mark(line, 'change', `joint configuration: voters ${this.joint.map(ids => ids.join(' ')).join(' and ')}`)
+    if (before && !this.joint) this.mark(line, 'change', `joint configuration ends: voters ${this.members?.voters.join(' ')}`)
+    for (const one of this.nodes) this.addSpan(one, line.at)
+  }
+
   /** @param {Line} line */
   addMembers(line) {
     const voters = Array.from(line.voters ?? []), learners = Array.from(line.learners ?? []) // an empty Lua table may arrive as {}
     if (this.members) this.mark(line, 'change', `voters ${voters.join(' ')}${learners.length > 0 ? `, learners ${learners.join(' ')}` : ''}`)
     this.members = { ...line, voters, learners }
+    for (const node of this.nodes) node.joint = undefined // a removed node may never hear that it is over
     for (const node of this.nodes) {
       node.wasMember ||= voters.includes(node.id) || learners.includes(node.id) && node.running !== undefined
       this.addSpan(node, line.at)
@@ -177,7 +212,8 @@ export class Scene {
       const earlier = this.prompted ? [] : [...this.earlier, this.step, ...this.notes].filter(Boolean).slice(-NOTES_MAX)
       Object.assign(this, { step: text, notes: [], earlier, prompted: false })
     }
-    const repairs = ['start', 'join', 'resume', 'heal', 'reconnect'].includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
+    if (line.what === 'campaign') return // the node's new role has a mark
+    const repairs = REPAIRS.includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
     this.mark(line, line.what === 'step' ? 'step' : repairs ? 'change' : 'fault', line.by_hand ? `${text} (by hand)` : text)
   }
 

@@ -77,9 +77,13 @@ function showStatus() {
 }
 
 // An idle cluster sends no lines, so the page advances the clock in between.
-function showTime() {
+function timeNow() {
   const speed = !connected || scene.verdict || scene.pace?.paused ? 0 : scene.pace?.speed ?? 1
-  const now = scene.at + (performance.now() - heardAt) * speed
+  return scene.at + (performance.now() - heardAt) * speed
+}
+
+function showTime() {
+  const now = timeNow()
   const end = scene.verdict ? Math.max(1, now) : (Math.floor(now / SPAN_MS) + 1) * SPAN_MS
   const begin = scene.verdict || past ? 0 : Math.max(0, end - WINDOW_MS)
   setText(byId('clock'), scene.pace?.paused && !past ? `${secondsOf(now, 3)} · held` : secondsOf(past?.scene.at ?? now, 1))
@@ -90,7 +94,8 @@ function showTime() {
 function showMessages() {
   const speed = scene.pace?.speed ?? 1, paused = scene.pace?.paused
   const moves = connected && !scene.verdict && !past && (paused || speed <= SLOW)
-  viewer.showMessages(scene, moves ? scene.at + (paused ? 0 : (performance.now() - heardAt) * speed) : undefined)
+  viewer.showMessages(scene, moves ? timeNow() : undefined)
+  viewer.showTimers(past?.scene ?? scene, past?.scene.at ?? timeNow())
 }
 
 function show() {

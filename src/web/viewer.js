@@ -50,7 +50,7 @@ function rowOf(scene, node, cells) {
   const answers = [...scene.pins.keys()].map(pin => answerOf(scene, node, pin))
   return make('tr', { id: `row-${node.id}`, class: role.replaceAll(' ', '-') },
     make('th', { scope: 'row' }, make('b', {}, String(node.id)), ' ', make('span', {}, role)),
-    ...cells,
+    make('td', { class: 'vote' }, node.vote ? String(node.vote.voted) : '–'), ...cells,
     ...answers.map(({ text, looks }) => make('td', { class: looks, title: shorten(text) }, shorten(text))))
 }
 
@@ -59,7 +59,8 @@ function showTable(scene) {
   const { heads, rows } = drawLogs(scene, byId('nodes').clientWidth)
   const head = (/** @type {string} */ name, /** @type {string} */ text) => make('th', { scope: 'col', class: name, title: text }, text)
   byId('nodes').replaceChildren(
-    make('thead', {}, make('tr', {}, head('who', 'node'), ...heads, ...[...scene.pins.values()].map(label => head('answer', shorten(label))))),
+    make('thead', {}, make('tr', {}, head('who', 'node'), head('vote', 'vote'), ...heads,
+      ...[...scene.pins.values()].map(label => head('answer', shorten(label))))),
     make('tbody', {}, ...scene.nodes.map((node, i) => rowOf(scene, node, rows[i]))))
 }
 
@@ -103,6 +104,15 @@ export class Viewer {
     this.clusters.views.forEach(({ picture }, i) => picture && clusters[i] && showMessages(clusters[i], picture, now))
   }
 
+  /** A timer that a leader keeps resetting is a thin, full ring. @param {Scene} scene @param {number} now */
+  showTimers({ clusters }, now) {
+    this.clusters.views.forEach(({ picture }, i) => picture?.nodes.forEach((drawn, place) => {
+      const node = clusters[i]?.nodes[place], timer = node?.paused ? undefined : node?.timer, reset = timer?.reset === true
+      drawn.timer.classList.toggle('reset', reset)
+      picture.showTimer(place + 1, reset ? 2 : timer?.timeout ? (timer.at + timer.left - now) / timer.timeout : 0)
+    }))
+  }
+
   /** @param {Scene} scene of one cluster @param {import('./clusters.js').View} view */
   showPicture(scene, view) {
     const count = scene.nodes.length, radius = Math.max(92, 21 * count), [pin] = scene.pins.keys()
@@ -116,12 +126,14 @@ export class Viewer {
       view.picture = new Picture(view.figure, count, radius, frame, view.on, { prefix: view.prefix, order: orderOf(zones) })
       if (zones.some(Boolean)) drawRegions(view.picture, zones, radius)
     }
+    view.picture.showNodes(scene.nodes.map(node => ({ id: node.id, role: scene.roleOf(node), term: node.term, voted: node.vote?.voted })))
     for (const node of scene.nodes) {
-      const { answer } = view.picture.showNode(node.id, scene.roleOf(node), node.term), { text, looks } = answerOf(scene, node, pin)
+      const { answer } = view.picture.nodes[node.id - 1], { text, looks } = answerOf(scene, node, pin)
       answer.setAttribute('class', looks)
       setText(answer, shorten(text, ANSWER_MAX))
     }
     drawCallers(view.picture, scene)
+    view.picture.showJoint(scene.joint)
     view.picture.showLinks((from, to) => scene.isCut(from, to))
     const absent = scene.nodes.map(node => ['removed', 'not started'].includes(scene.roleOf(node)))
     for (const { a, b, element } of view.picture.links) element.classList.toggle('unused', absent[a - 1] || absent[b - 1])

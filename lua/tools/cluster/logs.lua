@@ -13,6 +13,7 @@ logs.__index = logs
 ---@field last integer
 ---@field runs? integer[][] the first index and the term of the last runs of entries; nodes of version 0.3.0 report none
 ---@field commands? string[] of the last entries
+---@field details? { [1]: integer, [2]: string }[] index and text, for some of those entries
 
 function logs.new() return setmetatable({ nodes = {}, ids = {}, committed = 0 }, logs) end
 
@@ -33,7 +34,8 @@ local function extend(node, log, last)
   if not node.log or node.log.last >= last then return end
   local runs = {}
   for _, run in ipairs(log.runs) do runs[#runs + 1] = run[1] <= last and run or nil end
-  node.log = { last = last, runs = runs, commands = { unpack(log.commands, 1, math.max(0, #log.commands - (log.last - last))) } }
+  node.log = { last = last, runs = runs, details = log.details,
+    commands = { unpack(log.commands, 1, math.max(0, #log.commands - (log.last - last))) } }
 end
 
 ---@param id integer
@@ -74,7 +76,8 @@ function logs:progress(event)
     local commit = log and math.min(node.commit, self.committed, log.last)
     if log and (log ~= node.shown_log or commit ~= shown.commit) then
       node.shown_log, node.shown = log, { kind = 'progress', node = id, last = log.last, commit = commit,
-        applied = math.min(node.applied, commit), runs = log.runs, commands = log.commands }
+        applied = math.min(node.applied, commit), runs = log.runs, commands = log.commands,
+        details = log.details and log.details[1] and log.details }
       if lines[1] then lines[#lines].partial = true end
       lines[#lines + 1] = node.shown
     end

@@ -81,7 +81,7 @@ function methods:events()
 end
 
 -- Makes the nodes report the progress that they have held back.
-function methods:flush_events() C.replica_world_log_events(self.w, -1) end
+function methods:flush_events() C.replica_world_log_events(self.w, -1ULL) end
 
 -- Adds a line of the script to the transcript, if there is one.
 function methods:tell(what, text, id)

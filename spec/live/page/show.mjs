@@ -231,6 +231,54 @@ await step('plays a report from a file', async () => {
   assert.deepEqual(browser.said, [])
 })
 
+await step('draws votes, timers, a joint configuration and a retry', async () => {
+  writeFileSync(`${directory}/moments.lua`, `
+    local c = require 'tidelock.cluster' { nodes = 4, founders = 3, machines = { kv = 'examples/kv.lua' },
+      latency = { { 1, 2, 100 }, { 1, 3, 100 }, { 2, 3, 100 } } }
+    local bob, old = c:with { name = 'Bob', timeout = 20000, session = assert(c:session { ttl = 3600000 }) }, c:leader()
+    assert(bob:query('kv.get', 'a') or true)
+    local call = c:go(function() return bob:call('kv.set', 'a', 1) end)
+    c:sleep(150)
+    old:kill()
+    local votes = 0
+    c.recording:follow(function(line) if line.kind == 'vote' and line.term > 2 then votes = votes + 1 end end)
+    c:wait('a vote', 20000, function() return votes >= 2 end)
+    c:prompt('election')
+    assert(call:wait())
+    old:start()
+    c:wait_equal()
+    c:prompt('retry')
+    assert(c:change_members { add = 4 })
+    c:start(4)
+    c:wait_equal()
+    c:partition({ 4 }, 'rest')
+    c:change_members({ promote = { 4 }, demote = { old.id, c:leader().id == old.id % 3 + 1 and (old.id + 1) % 3 + 1 or old.id % 3 + 1 } },
+      { force = true, timeout = 700 })
+    c:prompt('joint')
+    c:report { html = '${directory}/moments.html' }`)
+  const made = spawnSync(binary, ['run', '--mode', 'sim', `${directory}/moments.lua`], { encoding: 'utf8' })
+  assert.equal(made.status, 0, made.stdout + made.stderr)
+  await send('Emulation.setEmulatedMedia', { features: [{ name: 'prefers-reduced-motion', value: 'reduce' }] })
+  await page.go(pathToFileURL(`${directory}/moments.html`).href)
+  const next = async prompt => { await click('#continue'); assert.equal(await text('#headline'), prompt) }
+  const rings = selector => run(`[...document.querySelectorAll('${selector}')].map(one => parseFloat(one.getAttribute('stroke-dasharray')))`)
+  await next('election')
+  assert.deepEqual(await texts('.node.candidate .role'), ['2 votes'])
+  assert.deepEqual(await texts('.votes text'), ['vote'])
+  assert.ok((await rings('.candidate .timer'))[0] > 0)
+  await next('retry')
+  assert.deepEqual(await rings('.timer.reset'), [100, 100])
+  assert.match((await texts('#row-1 td:not(.thin) .entry span')).join(), /set a 1,no-op(,retry of #\d+)+$/)
+  assert.match(await text('#calls .retry'), /seq 1, retried \d/)
+  assert.ok(await run(`${find('#row-1 .thin .entry')}.offsetWidth`) < 10)
+  await resize(390, 844)
+  assert.ok(await run(`${find('#row-1 .retry span')}.offsetWidth`) > 20)
+  await resize(1280, 720)
+  await next('joint')
+  assert.match((await texts('.sets text')).join(), /^old voters 1 2 3,new voters \d 4$/)
+  assert.deepEqual(browser.said, [])
+})
+
 await step('animates the SVG', async () => {
   await page.go(pathToFileURL(`${directory}/talk.svg`).href)
   const captionAt = part => run(`{ const svg = document.documentElement
