@@ -27,6 +27,7 @@ end)
 c:prompt('"blue" is on 3 of 5 nodes. Is it safe if node 1 crashes now?')
 c:step(safe and '(e) Node 5 gets no majority' or '(d) Node 5 wins, because its last term is newer, and overwrites "blue"', function()
   c:kill(1) c:heal() c:start(5)
+  if not safe then c:release_entries(1) end
   assert((elect(5) or elect(5)) ~= safe, 'the wrong log has won')
   assert(not safe or elect(2))
 end)

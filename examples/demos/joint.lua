@@ -12,14 +12,14 @@ local change = { promote = { 4, 5 }, demote = { 1, 2 } }
 c:prompt('Nodes 1, 2 and 3 vote. Next, 4 and 5 replace 1 and 2, but are slow to hear of it')
 if c:node(3):status().role ~= 'leader' then c:campaign(3) c:wait_equal() end -- after a fault by mouse
 c:step('All old voters have the joint configuration, but it is not committed', function()
-  c:release_timeouts() c:hold('*->4') c:hold('*->5')
+  c:release_timeouts() c:hold('3->4') c:hold('3->5')
   assert(not c:change_members(change, { timeout = 100, force = true }), 'the old voters decided alone')
   assert(c:node(1):status().last > c:node(3):status().commit, 'the change has not begun')
 end)
 
 c:prompt('That is 3 of 3 old voters, but only 1 of 3 new ones. Next, the messages reach node 4')
 c:step('With both majorities it commits, and the new configuration follows', function()
-  c:release('*->4')
+  c:release('3->4')
   c:sleep(1000)
   -- If the clock ran at the prompt, the leader heard no new majority and has undone the change. Otherwise it refuses to repeat it.
   local done, err = c:change_members(change, { force = true })
@@ -28,7 +28,7 @@ end)
 
 c:prompt('Nodes 3, 4 and 5 vote. Next, we stop nodes 1 and 2')
 c:step('The new voters decide alone', function()
-  c:release('*->5') c:kill(1) c:kill(2)
+  c:release('3->5') c:kill(1) c:kill(2)
   assert(c:call('kv.set', 'x', 'new'))
   c:wait_commit()
 end)

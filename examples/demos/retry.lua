@@ -21,11 +21,12 @@ c:prompt('Ann cannot know that, so she tries again')
 c:step('The retry is a new command, and Ann has paid 20', function() c:wait_equal() assert(ann:call('wallet.pay', 'ann', 10)) end)
 
 c:prompt('Next, the same happens to Bob, who has a session')
-local bob = c:with { name = 'Bob', timeout = 300, session = assert(c:session { ttl = 3600000, keep = false }) }
+local bob = c:with { name = 'Bob', node = c:leader(), timeout = 300, session = assert(c:session { ttl = 3600000, keep = false }) }
 c:step('Bob pays 10. His call times out, but the payment commits', function() pay_slowly(bob, 'bob') end)
 c:prompt('Bob sends the command again, with the same number')
 c:step('The cluster knows that number, and returns the first result', function() c:wait_equal() assert(bob:resend() == 10) end)
 
-local paid = { ann = c:query('wallet.paid', 'ann'), bob = c:query('wallet.paid', 'bob') }
+local reader = c:leader():client() -- not drawn, unlike c:query
+local paid = { ann = reader:query('wallet.paid', 'ann'), bob = reader:query('wallet.paid', 'bob') }
 assert(paid.ann == 20 and paid.bob == 10, 'only the retry without a session may pay twice')
 c:note('Verdict: Ann paid %d, and Bob paid %d', paid.ann, paid.bob)

@@ -15,7 +15,7 @@ local recording, pins, presenter = require 'tools.cluster.recording', require 't
 local node_facts, known = require 'tools.cluster.node_facts', require 'tools.cluster.options'
 local link_delays, users = require 'tools.cluster.links', require 'tools.cluster.users'
 local call_lines = require 'tools.cluster.call_lines'
-local guard = require 'tools.cluster.guard'
+local guard, steering = require 'tools.cluster.guard', require 'tools.cluster.steering'
 
 local cluster, handle = {}, {}
 cluster.__index, handle.__index = cluster, handle
@@ -287,6 +287,7 @@ function cluster:restore(which)
   local done, why = self.back:restore(one)
   if not done then return nil, { code = 'IO', message = why, definite = false } end
   self.links:apply(self.back)
+  steering.record(self) -- the new cluster holds nothing
   self:happened('restore', one.id, ('a new cluster begins with the snapshot of node %d'):format(one.id))
   return snapshot
 end
@@ -696,7 +697,7 @@ function cluster.close_all(failure)
   while running[1] do running[#running]:close(failure) end
 end
 
-require 'tools.cluster.steering'.extend(cluster)
+steering.extend(cluster)
 known.enforce(cluster)
 known.enforce(handle)
 

@@ -97,6 +97,20 @@ describe('a script on virtual time', function()
       refused('no message is held', 'deliver', '1->3')]])
   end)
 
+  it('records held links, and no timer that is held', function()
+    passes('', [[
+      local held, longest = nil, 0
+      c.recording:follow(function(line)
+        if line.kind == 'held' then held = line.links elseif line.kind == 'timer' then longest = math.max(longest, line.left or 0) end
+      end)
+      ]] .. LED .. [[
+      c:hold('2->3') c:hold_entries(1) c:sleep(10)
+      assert(#held == 3 and held[3][1] == 2 and held[3][2] == 3)
+      assert(c:restore(1))
+      c:wait_equal()
+      assert(#held == 0 and longest < 10000, longest)]])
+  end)
+
   it('gives the talk on pre-vote, with and without', function()
     for prevote, outcome in pairs { ['true'] = '==', ['false'] = '>' } do
       passes('prevote = ' .. prevote, LED .. ([[

@@ -246,8 +246,8 @@ static uint64_t log_timer(struct replica *replica, uint64_t now_ms)
 {
     struct event_timer *timer = &replica->event_log.timer;
     const struct raft_effects *effects = &replica->core.effects;
-    const bool has_timer =
-        replica->core.raft != NULL && effects->role != RAFT_LEADER && effects->wake_at != UINT64_MAX;
+    const bool has_timer = replica->core.raft != NULL && effects->role != RAFT_LEADER &&
+                           effects->wake_at != UINT64_MAX && replica->steering.timeouts_late_ms != TIMEOUTS_HELD;
     const raft_time deadline = has_timer ? effects->wake_at : 0, now = replica->now.boot_ms;
     const uint32_t timeout = replica->core.options.election_timeout_ms;
     if (deadline != timer->deadline)

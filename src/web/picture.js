@@ -135,12 +135,14 @@ export class Picture {
     setText(node.role, role === 'leader' ? '★ leader' : tally || role)
   }
 
-  /** @param {(from: number, to: number) => boolean} isCut */
-  showLinks(isCut) {
+  /** @param {(from: number, to: number) => boolean} isCut @param {number[][]} [held] links as [from, to] */
+  showLinks(isCut, held = []) {
     for (const { a, b, element, sign, title } of this.links) {
       const forth = isCut(a, b), back = isCut(b, a)
+      const waits = !forth && !back && held.some(link => link.includes(a) && link.includes(b))
       element.classList.toggle('cut', forth || back)
-      setText(sign, forth && back ? '✕' : forth ? `${a}→${b} ✕` : back ? `${b}→${a} ✕` : '')
+      element.classList.toggle('held', waits)
+      setText(sign, forth && back ? '✕' : forth ? `${a}→${b} ✕` : back ? `${b}→${a} ✕` : waits ? 'held' : '')
       setText(title, `${!this.on ? 'The' : forth || back ? 'Reconnect the' : 'Cut the'} link between ${a} and ${b}`)
     }
   }

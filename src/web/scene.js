@@ -44,6 +44,7 @@ export class Scene {
   /** @type {Line | undefined} */ prompt
   /** @type {Node[]} */ nodes = []
   /** @type {number[][]} */ cut = []
+  /** @type {number[][]} */ held = []
   /** @type {Map<number, string>} labels by pin */ pins = new Map()
   /** @type {string[]} since the last step */ notes = []
   /** @type {string[]} the steps and notes since the last prompt, before the current step */ earlier = []
@@ -117,6 +118,7 @@ export class Scene {
         this.mark(line, 'change', textOf(line.mount) + (line.version === undefined ? ' removed' : ` version ${textOf(line.version)} deployed`))
         break
       case 'links': this.cut = Array.from(line.cut ?? []); break
+      case 'held': this.held = Array.from(line.links ?? []); break
       case 'script': this.addScript(line); break
       case 'strike': this.mark(line, 'fault', textOf(line.fault) + (node ? `, node ${node.id}` : '')); break
       case 'request': if (this.open.size < OPEN_MAX) this.open.set(line.request, line); break

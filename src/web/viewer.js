@@ -134,7 +134,7 @@ export class Viewer {
     }
     drawCallers(view.picture, scene)
     view.picture.showJoint(scene.joint)
-    view.picture.showLinks((from, to) => scene.isCut(from, to))
+    view.picture.showLinks((from, to) => scene.isCut(from, to), scene.held)
     const absent = scene.nodes.map(node => ['removed', 'not started'].includes(scene.roleOf(node)))
     for (const { a, b, element } of view.picture.links) element.classList.toggle('unused', absent[a - 1] || absent[b - 1])
   }

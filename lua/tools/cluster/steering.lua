@@ -38,7 +38,7 @@ function verbs.campaign(c, verb, which)
   for _ = 1, CAMPAIGN_MS do
     check_runs(node, verb)
     if select(3, node.world:look(node.id)) == 'leader' then wrong('campaign: node %d leads already', node.id) end
-    if not is_forming(c) and node.world:campaign(node.id) then return ('node %d campaigns'):format(node.id), ANSWER_MS end
+    if not is_forming(c) and node.world:campaign(node.id) then return ('fire the election timeout of node %d'):format(node.id), ANSWER_MS end
     tasks.sleep(1)
   end
   if is_forming(c) then wrong('campaign: the cluster has not formed; its founders must reach each other first') end
@@ -88,6 +88,15 @@ verbs.release, verbs.drop, verbs.release_entries, verbs.release_timeouts = verbs
 local ARGUMENTS = { campaign = 1, hold = 1, release = 1, deliver = 2, drop = 2, hold_entries = 2, release_entries = 1, hold_timeouts = 0,
   release_timeouts = 0 }
 
+--- Records the links that are held, for the picture.
+---@param c table
+function steering.record(c)
+  local links, ways = {}, words.ways('*->*', #c.list)
+  for _, way in ipairs(c.mode == 'sim' and ways or {}) do links[#links + 1] = c.back.world:is_held(way[1], way[2]) and way or nil end
+  if links[1] or c.has_held then c.recording:add('held', { links = links }) end
+  c.has_held = links[1] ~= nil
+end
+
 --- Adds the controls to the methods of a cluster.
 ---@param class table
 function steering.extend(class)
@@ -98,6 +107,7 @@ function steering.extend(class)
       local ok, text, ms = pcall(verbs[verb], c, verb, ...)
       if not ok and type(text) == 'table' and text.wrong then error(text.wrong, 2) elseif not ok then error(text, 0) end
       c:happened(verb, nil, text)
+      steering.record(c)
       if ms then tasks.sleep(ms) end
     end
   end

@@ -249,6 +249,7 @@ function methods:unfollow(number) C.replica_world_follower_leaves(self.w, number
 function methods:campaign(id) return C.replica_world_time_out(self.w, node_of(self, id), false) end
 function methods:hold(from, to, held) return C.replica_world_hold(self.w, node_of(self, from), node_of(self, to), held) end
 function methods:hold_entries(id, first) return C.replica_world_hold_entries(self.w, node_of(self, id), first) end
+function methods:is_held(from, to) return C.replica_world_is_held(self.w, node_of(self, from), node_of(self, to)) end
 function methods:hold_timeouts(held) return C.replica_world_hold_timeouts(self.w, held) end
 
 ---@return number? at when the message arrives or was dropped; nil: none is held

@@ -165,6 +165,8 @@ struct peer_replication {
     struct raft_message blocked_append;
 };
 
+enum { TIMEOUTS_HELD = INT32_MAX }; /* timeouts_late_ms while a script holds the timeouts */
+
 /* The simulator's control over timeouts and migrations (replica/steer.h). All fields are 0 on a real node. */
 struct steering {
     uint32_t timeouts_late_ms; /* This delay is added to each election timeout. */

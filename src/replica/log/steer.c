@@ -14,7 +14,7 @@ void replica_delay_timeouts(struct replica *replica, uint32_t ms)
 void replica_hold_timeouts(struct replica *replica, bool held)
 {
     struct raft_effects *effects = &replica->core.effects;
-    const uint32_t late_ms = held ? UINT32_MAX : 0;
+    const uint32_t late_ms = held ? TIMEOUTS_HELD : 0;
     if (replica->core.raft != NULL && effects->role != RAFT_LEADER && !effects->wakes_to_count &&
         effects->wake_at != UINT64_MAX)
         effects->wake_at = effects->wake_at - replica->steering.timeouts_late_ms + late_ms;

@@ -33,11 +33,16 @@ static void send_before(struct world_end *end, struct message message, raft_inde
     buffer_close(&head);
 }
 
+bool replica_world_is_held(const struct replica_world *world, uint32_t from, uint32_t to)
+{
+    return world->holds.links[from][to] || world->holds.entries[from] != 0;
+}
+
 bool world_holds(struct world_end *end, const struct slice *parts, size_t count)
 {
     const struct world_holds *holds = &end->wire->world->holds;
     const uint32_t from = end->wire->ends[1 - end->side].node;
-    if (end->node == REPLICA_WORLD_NOBODY || (!holds->links[from][end->node] && holds->entries[from] == 0))
+    if (end->node == REPLICA_WORLD_NOBODY || !replica_world_is_held(end->wire->world, from, end->node))
         return false;
     const size_t before = end->waiting.size;
     for (size_t i = 0; i < count; i++)

@@ -11,6 +11,8 @@ bool replica_world_hold(struct replica_world *world, uint32_t from, uint32_t to,
 /* Holds the node's messages with entries from `first` on; 0: none. The entries before `first` leave without them. */
 bool replica_world_hold_entries(struct replica_world *world, uint32_t node, uint64_t first);
 bool replica_world_hold_timeouts(struct replica_world *world, bool held);
+/* Whether the messages of this link are held, or its entries. */
+bool replica_world_is_held(const struct replica_world *world, uint32_t from, uint32_t to);
 
 /* Delivers or drops the oldest held message of a link that has this type ("PreVote"; NULL: any). Returns the time at
  * which it arrives or was dropped; 0: there is none. */
