@@ -596,6 +596,7 @@ local function of_all(err, ticket)
   return failure('LOST', ('an attempt was lost, and the next one ended %s (%s): the outcome is unknown'):format(err.code,
     err.message or ''), false)
 end
+client.of_all = of_all
 
 -- Chooses how to make an attempt, after `tried` others. In the first round, the client leaves a server that is down or knows no leader, because
 -- another may serve. It leaves a long query or deploy to a server that is alive, but not a command of a session: the server may have

@@ -190,24 +190,37 @@ local function take(self, one, token)
   return found, self.free[place]
 end
 
+local function give_back(c, free)
+  free[#free + 1] = c
+  tasks.note_wait 'time' -- whatever the task does next is no longer its first call
+end
+
+-- `options.again` is a command of a session that is sent again. If it may have run already, the history has it.
 local function ask(self, options, verb, name, ...)
   local c, free = take(self, options.node, options.token)
-  c.timeout, c.read = options.timeout or self.timeout, options.read
-  local stale = verb == 'query' and options.read == 'stale'
-  local call = ((stale or options.ticket) and self.calls.describe or self.calls.began)(self.calls, c.name, name, ...)
+  c.timeout, c.read, c.sent = options.timeout or self.timeout, options.read, nil
+  local command = options.again
+  local unchecked = verb == 'query' and options.read == 'stale' or command and command.may_have_run
+  local call = (unchecked and self.calls.describe or self.calls.began)(self.calls, c.name, name, ...)
   local request = call_lines.began(self, call, options, verb == 'query')
   local value, err, index
   if options.session and verb == 'call' then
     value, err, index = options.session:call_by(c, name, ...)
-    options.sent = { ticket = c.last_ticket, call = call }
+    command = c.sent and c.sent.session and { ticket = c.sent, call = call, attempts = 0 }
+    options.sent = command
   else
-    c.ticket = options.ticket
+    c.ticket = command and command.ticket
     value, err, index = c[verb](c, name, ...)
     c.ticket = nil
   end
+  if command then
+    if err and command.may_have_run then err = require 'tidelock.client'.of_all(err, true) end
+    command.may_have_run = command.may_have_run or not (err and err.definite)
+    command.attempts = command.attempts + c.unknown + (err and 0 or 1) -- refused attempts have not reached a log
+  end
   self.calls:ended(call, value, err)
-  call_lines.ended(self, call, request, c, index)
-  free[#free + 1] = c
+  call_lines.ended(self, call, request, c, index, command)
+  give_back(c, free)
   if err then return nil, err end -- no third value, because assert would raise it
   if verb == 'call' and value == nil then value = true end -- so that assert(c:call(...)) raises only for real errors
   return value, nil, index
@@ -232,7 +245,7 @@ function cluster:deploy(word, options)
   local c, free = take(self)
   c.timeout, c.read = self.timeout, nil
   local answer, err = deploy.change(c, built, options)
-  free[#free + 1] = c
+  give_back(c, free)
   return answer, err
 end
 
@@ -246,7 +259,7 @@ function cluster:undeploy(mount, options)
   c.timeout, c.read = self.timeout, nil
   local done, err, index = deploy.look(c, place), nil, nil
   if done then done, err, index = (options and options.abort and deploy.abort or deploy.remove)(c, place, done.hash) end
-  free[#free + 1] = c
+  give_back(c, free)
   if err then return nil, err end
   return done, nil, index
 end
@@ -271,7 +284,7 @@ function cluster:change_members(what, options)
   local changes, how = read_changes(self, what), options or none
   local c, free = take(self)
   local answer, err, index = require 'internal.members'.change(c, changes, how, how.timeout or self.timeout)
-  free[#free + 1] = c
+  give_back(c, free)
   if err then return nil, err end
   return answer, nil, index
 end
@@ -315,7 +328,7 @@ function handle:query(name, ...) return ask(self.cluster, self.options, 'query',
 --- Sends the command that ended last again, with the same number in its session. The history counts it once.
 function handle:resend()
   local sent = self.options.sent or error('resend: this object has sent no command in a session; use c:with { session = ... }:call first', 2)
-  local again = setmetatable({ session = false, ticket = sent.ticket }, { __index = self.options })
+  local again = setmetatable({ session = false, again = sent }, { __index = self.options })
   return ask(self.cluster, again, 'call', sent.call.name, unpack(sent.call.args, 1, sent.call.args.n))
 end
 

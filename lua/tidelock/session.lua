@@ -83,7 +83,6 @@ local function call_once(self, client, name, ...)
   local ticket = self:ticket()
   local value, err, index = use(self, client, ticket, name, ...)
   self:done(ticket)
-  client.last_ticket = ticket -- for resend in tidelock/cluster.lua
   return value, err, index
 end
 

@@ -23,6 +23,8 @@ describe('a guarded demo', function()
     ['stands with a session and a worker'] = { "assert(c:session { ttl = 3000 }) c:work('kv.none', function() end)", 0 },
     ['stands while a task waits for its first call'] = { "c:partition({ 1 }, { 2 }) c:go(c.call, c, 'kv.set', 'a', 1)", 0 },
     ['runs with a loop of calls'] = { "c:go(function() while true do c:call('kv.set', 'a', 1) end end)", 3000 },
+    ['runs with a loop on a client of its own'] = {
+      "c:go(function() c:call('kv.set', 'a', 1) local own = c:node(1):client() while true do own:call('kv.set', 'a', 1) end end)", 3000 },
     ['runs until a task has ended'] = { "c:go(function() c:call('kv.set', 'a', 1) c:sleep(1500) end)", 2000 },
   } do
     it('has a clock that at a prompt ' .. what, function()

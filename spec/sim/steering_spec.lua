@@ -75,6 +75,15 @@ describe('a script on virtual time', function()
       assert(c:with { node = 1, read = 'stale' }:query('kv.get', 'x') == 'c' and status(3).last < status(2).last)]])
   end)
 
+  it('holds a snapshot as it holds the entries in it', function()
+    passes('snapshots = { entries = 20, keep = 0 }', LED .. [[
+      c:kill(3)
+      for i = 1, 200 do assert(c:call('kv.set', 'x', i)) end
+      c:sleep(2000) c:hold_entries(1) c:start(3) c:sleep(3000)
+      assert(status(3).last < 20)
+      c:release_entries(1) c:wait_equal()]])
+  end)
+
   it('gets an error for a control that can have no effect', function()
     passes('', LED .. [[
       refused('leads already', 'campaign', 1)
@@ -150,6 +159,17 @@ describe('resend', function()
         assert(bob:call('kv.cas', 'x', 'a', 'c') and c:query('kv.get', 'x') == 'c')]])), 0)
     end)
   end
+
+  it('enters the history if it is the first attempt to run, and never denies an attempt that may have run', function()
+    passes('', LED .. [[
+      local bob = c:with { node = 2, timeout = 300, session = assert(c:session { ttl = 3600000, keep = false }) }
+      c:kill(2)
+      assert(select(2, bob:call('kv.set', 'x', 'a')).definite)
+      c:start(2) c:sleep(2000)
+      assert(bob:resend() and c:query('kv.get', 'x') == 'a' and c:check_history() == 'linearizable')
+      c:kill(2)
+      assert(select(2, bob:resend()).definite == false)]])
+  end)
 end)
 
 describe('a script on real processes', function()

@@ -32,32 +32,15 @@ function call_lines.began(cluster, call, options, is_query)
   return request
 end
 
-local sent = setmetatable({}, { __mode = 'k' }) ---@type table<table, table<string, integer>> by cluster, then by session and seq
-
---- Returns the seq of the command that a client has just sent in a session, and how often that was sent again, by this call or others.
----@param cluster table
----@param c table
----@param ok boolean
----@return integer? seq
----@return integer? retries nil instead of 0
-local function ticket_of(cluster, c, ok)
-  local options = c.sent
-  c.sent = nil
-  if not (options and options.session) then return nil end
-  sent[cluster] = sent[cluster] or {}
-  local counts, key = sent[cluster], options.session .. ' ' .. options.seq
-  counts[key] = (counts[key] or -1) + math.max(1, c.unknown + (ok and 1 or 0)) -- refused attempts have not reached a log
-  return options.seq, counts[key] > 0 and counts[key] or nil
-end
-
 --- Records the end of a call.
 ---@param cluster table
 ---@param call table
 ---@param request table from `began`
 ---@param c table the client that made the call
 ---@param index? integer of the command's entry, or of the state that a query has read
-function call_lines.ended(cluster, call, request, c, index)
-  local err, seq, retries = call.err, ticket_of(cluster, c, not call.err)
+---@param command? { ticket: table, attempts: integer } if the call is a command of a session
+function call_lines.ended(cluster, call, request, c, index, command)
+  local err, seq, retries = call.err, command and command.ticket.seq, command and command.attempts > 1 and command.attempts - 1 or nil
   cluster.recording:add_call { at = call.ended, kind = 'reply', request = request.request, ok = not err,
     definite = not err or err.definite == true, index = not err and index or nil,
     value = err and { code = err.code, message = err.message, data = err.data } or call.value,

@@ -51,6 +51,9 @@ bool world_holds(struct world_end *end, const struct slice *parts, size_t count)
         return true;
     struct message message;
     (void)frame_at(&end->waiting, before, &message);
+    if (message.raft.type == RAFT_INSTALL_SNAPSHOT &&
+        message.raft.install_snapshot.last_included_index >= holds->entries[from])
+        return true;
     if (message.records.size == 0 || message.raft.append_entries.last_index < holds->entries[from]) {
         end->waiting.size = before;
         return false;
