@@ -300,7 +300,8 @@ function cluster:restore(which)
   local done, why = self.back:restore(one)
   if not done then return nil, { code = 'IO', message = why, definite = false } end
   self.links:apply(self.back)
-  steering.record(self) -- the new cluster holds nothing
+  self.holds_timeouts = false -- the new cluster holds nothing
+  steering.record(self)
   self:happened('restore', one.id, ('a new cluster begins with the snapshot of node %d'):format(one.id))
   return snapshot
 end
@@ -326,7 +327,8 @@ function handle:call(name, ...) return ask(self.cluster, self.options, 'call', n
 function handle:query(name, ...) return ask(self.cluster, self.options, 'query', name, ...) end
 
 --- Sends the command that ended last again, with the same number in its session. The history counts it once.
-function handle:resend()
+function handle:resend(...)
+  if select('#', ...) > 0 then error('resend takes no arguments: it repeats the last command of this object', 2) end
   local sent = self.options.sent or error('resend: this object has sent no command in a session; use c:with { session = ... }:call first', 2)
   local again = setmetatable({ session = false, again = sent }, { __index = self.options })
   return ask(self.cluster, again, 'call', sent.call.name, unpack(sent.call.args, 1, sent.call.args.n))
@@ -466,7 +468,7 @@ function cluster:wait(what, within, f)
     tasks.note_wait 'time'
     tasks.sleep(POLL_MS)
   until self.back.now() > deadline
-  error(('waited %d ms for %s'):format(within or LEADER_MS, type(what) == 'function' and what() or what), 0)
+  error(('waited %d ms for %s%s'):format(within or LEADER_MS, type(what) == 'function' and what() or what, steering.reminder(self)), 0)
 end
 
 function cluster:leader()

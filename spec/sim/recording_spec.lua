@@ -81,6 +81,15 @@ describe('the recording', function()
       end)]])
   end)
 
+  it('has no joint configuration of a node that catches up after the change has ended', function()
+    assert.equal('\n', play [[
+      assert(c:change_members { add = 4 })
+      c:start(4) c:wait_equal() c:hold('*->3')
+      assert(c:change_members({ promote = { 4 }, demote = { 2 } }, { force = true }))
+      c:sleep(100) c:release('*->3') c:wait_equal()
+      list('joint', function(line) return line.node == 3 and line.old and 'late' end)]])
+  end)
+
   it('has votes, and election timers only while no leader resets them', function()
     assert.equal('0\ntrue\t2\n', play [[
       local old, timers, due, votes, fired = c:leader(), 0, {}, {}, nil

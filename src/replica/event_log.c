@@ -233,7 +233,8 @@ static void log_members(struct replica *replica)
     if (joint != NULL && joint->id != told->joint) {
         list_ids(joint, MEMBER_VOTER, ",", voters);
         list_ids(joint, MEMBER_OLD_VOTER, ",", others);
-        TRACE(&told->sink, "{\"kind\":\"joint\",\"old\":[%s],\"voters\":[%s]}", others, voters);
+        TRACE(&told->sink, "{\"kind\":\"joint\",\"index\":%" PRIu64 ",\"old\":[%s],\"voters\":[%s]}", joint->id,
+              others, voters);
     } else if (joint == NULL && told->joint != 0) {
         told->sink.line(told->sink.context, "{\"kind\":\"joint\"}");
     }

@@ -143,6 +143,7 @@ export class Scene {
     switch (line.kind) {
       case 'start': Object.assign(node, { running: true, role: 'follower' }); break
       case 'state':
+        if (node.running && node.role === 'leader' && line.role !== 'leader') this.mark(line, 'change', `node ${node.id} steps down`)
         if (line.role !== node.role || line.term !== node.term) this.markElection(line)
         if (node.vote?.term !== line.term) node.vote = undefined
         Object.assign(node, { running: true, role: textOf(line.role), term: line.term })
@@ -214,8 +215,7 @@ export class Scene {
       const earlier = this.prompted ? [] : [...this.earlier, this.step, ...this.notes].filter(Boolean).slice(-NOTES_MAX)
       Object.assign(this, { step: text, notes: [], earlier, prompted: false })
     }
-    if (line.what === 'campaign') return // the node's new role has a mark
-    const repairs = REPAIRS.includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
+    const repairs = line.what === 'campaign' || REPAIRS.includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
     this.mark(line, line.what === 'step' ? 'step' : repairs ? 'change' : 'fault', line.by_hand ? `${text} (by hand)` : text)
   }
 

@@ -79,6 +79,11 @@ function merge.members(self, event, at)
   append(self, { kind = 'members', voters = event.voters, learners = event.learners }, at)
 end
 
+-- A node that catches up passes through changes that have ended.
+function merge.joint(self, event, at)
+  if not event.index or event.index > self.members_index then append(self, event, at) end
+end
+
 function merge.service(self, event, at)
   if event.index <= self.service_index then return end
   local initial, before, code, mounts = self.service_index < 0, self.code, event.service.mounts, {}

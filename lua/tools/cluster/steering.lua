@@ -59,13 +59,17 @@ function verbs.deliver(c, verb, way, which)
   elseif which ~= nil then count = words.number(tostring(which), verb, 1) end
   for _, link in ipairs(words.ways(word_of(way), #c.list, verb)) do
     if verb == 'deliver' and c.list[link[2]].paused then check_runs(c.list[link[2]], verb) end
-    for _ = 1, count do
+    for taken = 0, count - 1 do
       local at = world:take_held(link[1], link[2], kind, verb == 'deliver')
+      if not at and taken > 0 and which ~= 'all' then wrong('%s: %d->%d held only %d messages; use \'all\'', verb, link[1], link[2], taken) end
       if not at then break end
       last = math.max(last or at, at)
     end
   end
-  if not last then wrong('%s: no %s is held on %s; call c:hold before it is sent, and keep both nodes up', verb, kind or 'message', way) end
+  if not last then
+    wrong('%s: no %s is held on %s; call c:hold first, keep both nodes up, and let time pass until it is sent%s', verb, kind or 'message', way,
+      kind == 'RequestVote' and '. With pre-vote, a campaign begins with PreVote' or '')
+  end
   return ('%s %s %s'):format(verb, way, which or 1), verb == 'deliver' and last - world:now() + ANSWER_MS
 end
 
@@ -80,6 +84,7 @@ end
 function verbs.hold_timeouts(c, verb)
   local held = verb == 'hold_timeouts'
   check_changed(c.back.world:hold_timeouts(held), verb, 'election timeouts', held)
+  c.holds_timeouts = held
   return (held and 'hold' or 'release') .. ' election timeouts'
 end
 
@@ -95,6 +100,14 @@ function steering.record(c)
   for _, way in ipairs(c.mode == 'sim' and ways or {}) do links[#links + 1] = c.back.world:is_held(way[1], way[2]) and way or nil end
   if links[1] or c.has_held then c.recording:add('held', { links = links }) end
   c.has_held = links[1] ~= nil
+end
+
+--- Names what the script still holds, for the error of a wait.
+---@param c table
+---@return string
+function steering.reminder(c)
+  return (c.has_held and '; messages are held until c:release or c:release_entries' or '')
+    .. (c.holds_timeouts and '; election timeouts are held until c:release_timeouts' or '')
 end
 
 --- Adds the controls to the methods of a cluster.
