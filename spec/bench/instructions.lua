@@ -37,20 +37,24 @@ end
 ---@field service string
 ---@field fill? fun(port: integer, c: tidelock.client) makes the rows; by default a first `run`, which is not counted
 ---@field run fun(port: integer, c: tidelock.client)
+---@field shows_apply? boolean adds a row with the instructions in which one node applies the command
+
+-- The baseline cannot load today's examples.
+local KV, POLL = 'spec/fixtures/0.4.0/examples/kv.lua', 'spec/bench/poll_service.lua'
 
 ---@type bench.case[]
-local KV = 'spec/fixtures/0.4.0/examples/kv.lua' -- the baseline cannot load today's example
-
 local CASES = {
   { name = 'write', service = KV, run = load '-p rpc' },
   { name = 'read', service = KV, fill = load '-p rpc', run = load '-p rpc -a kv.get -v 0' },
+  { name = 'poll.vote', service = POLL, run = load '-p rpc -a poll.vote -v 0', shows_apply = true },
   { name = 'write with a schema and two indexes', service = 'spec/bench/instructions_service.lua', run = load '-p rpc -a items.put' },
   { name = 'write in a session over WebSocket', service = KV, run = load '-p websocket -S' },
   { name = 'task', service = 'spec/bench/tasks_service.lua', run = tasks },
 }
 
---- Starts three nodes under callgrind, which does not count yet. Two jobs depend on the elapsed time: the scrub is off, and
---- machine_pack_work, which refreshes the counts of tasks every 100 ms, is left out.
+--- Starts three nodes under callgrind, which does not count yet. Work that follows the elapsed time is left out, because
+--- callgrind multiplies it: the scrub, the counts of tasks (machine_pack_work), the search for late requests (requests_scan), and the
+--- list of slow ones (notable_add).
 ---@param binary string
 ---@param service string
 ---@param dir string
@@ -63,7 +67,8 @@ local function start(binary, service, dir)
   end
   for id, node in ipairs(nodes) do
     node.pid = assert(sys.spawn({ '/usr/bin/env', NO_REP, 'valgrind', '--tool=callgrind', '--instr-atstart=no',
-      '--callgrind-out-file=' .. node.profile, '--toggle-collect=machine_pack_work', '--collect-atstart=yes',
+      '--callgrind-out-file=' .. node.profile, '--compress-strings=no', '--toggle-collect=machine_pack_work',
+      '--toggle-collect=requests_scan', '--toggle-collect=notable_add', '--collect-atstart=yes',
       binary, 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '127.0.0.1:' .. node.port,
       '--cluster', table.concat(members, ','), '--machine', service, '--heartbeat', '500', '--election', id == 1 and '4000' or '30000',
       '--scrub-rate', 'off' }, dir .. '/log' .. id))
@@ -71,10 +76,21 @@ local function start(binary, service, dir)
   return nodes
 end
 
---- Counts the instructions of all nodes for one request.
+--- Sums the calls that apply entries, on the Lua thread and on the loop, with all that they call.
+---@param profile string the text of a profile
+---@return number
+local function applying(profile)
+  local sum = 0
+  for _, name in ipairs { 'machine_apply', 'machine_apply_briefly' } do
+    for cost in profile:gmatch('\ncfn=' .. name .. '\ncalls=[^\n]*\n%S+ (%d+)') do sum = sum + tonumber(cost) end
+  end
+  return sum
+end
+
+--- Counts the instructions for one request: those of all nodes, and those in which one node applies it.
 ---@param nodes table[]
 ---@param case bench.case
----@return number
+---@return { all: number, apply: number }
 local function count(nodes, case)
   local clients, pids = {}, {}
   for id, node in ipairs(nodes) do
@@ -97,15 +113,19 @@ local function count(nodes, case)
   case.run(nodes[1].port, clients[1])
   settle()
   measure.output(('callgrind_control -d %s 2>&1'):format(table.concat(pids, ' ')))
-  local sum = 0
-  for _, node in ipairs(nodes) do sum = sum + tonumber(measure.output(("sed -n 's/^totals: //p' %s.1"):format(node.profile))) end
-  return sum / REQUESTS
+  local all, apply = 0, 0
+  for _, node in ipairs(nodes) do
+    local profile = measure.output(('cat %s.1'):format(node.profile))
+    all, apply = all + tonumber(profile:match '\ntotals: (%d+)'), apply + applying(profile)
+  end
+  assert(apply > 0 or not case.shows_apply, 'the profiles have no call of machine_apply; use a binary with symbols')
+  return { all = all / REQUESTS, apply = apply / #nodes / REQUESTS }
 end
 
 ---@param binary string
 ---@param case bench.case
 ---@param keep_as? string the path of the profiles, without the node's id
----@return number? instructions nil: this version does not load the service
+---@return { all: number, apply: number }? instructions nil: this version does not load the service
 local function run(binary, case, keep_as)
   if os.execute(('%s check %s > /dev/null 2>&1'):format(binary, case.service)) ~= 0 then return nil end
   local dir = assert(sys.tmpdir())
@@ -127,13 +147,19 @@ report.head(heads)
 for number, case in ipairs(CASES) do
   if case.name:find(os.getenv 'ONLY' or '') then
     local own = assert(run(sys.exe(), case, KEEP and ('%s/case%d.node'):format(KEEP, number)))
-    local cells = { case.name, report.thousands(own) }
+    local others = {}
     for i, binary in ipairs(baselines) do
-      local other = run(binary, case, KEEP and ('%s/baseline%d.case%d.node'):format(KEEP, i, number))
-      cells[#cells + 1] = other and ('%s (**%.2f**)'):format(report.thousands(other), own / other) or '-'
-      if i == 1 and other and own > LIMIT * other then slower[#slower + 1] = case.name end
+      others[i] = run(binary, case, KEEP and ('%s/baseline%d.case%d.node'):format(KEEP, i, number)) or {}
     end
-    report.row(cells)
+    for _, part in ipairs { 'all', case.shows_apply and 'apply' or nil } do
+      local cells = { part == 'all' and case.name or case.name .. ': one node applies it', report.thousands(own[part]) }
+      for i, counts in ipairs(others) do
+        local other = counts[part]
+        cells[#cells + 1] = other and ('%s (**%.2f**)'):format(report.thousands(other), own[part] / other) or '-'
+        if i == 1 and other and own[part] > LIMIT * other then slower[#slower + 1] = cells[1] end
+      end
+      report.row(cells)
+    end
     io.stdout:flush()
   end
 end
