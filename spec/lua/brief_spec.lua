@@ -246,4 +246,26 @@ describe('a query that the loop begins', function()
     end
     assert.same({ ['m.get'] = true, ['m.sum'] = false, ['tidelock.code'] = false, ['m.fill'] = false, ['m.none'] = false }, ended)
   end)
+
+  it('may be live, and then is hit by writes only if it has ended there', function()
+    local m = machine.new { m = SERVICE }
+    m:call('m.fill', 300)
+    local function run(number, name, ...)
+      local job = ffi.gc(ffi.cast('struct machine_job *', C.mem_zalloc(1, ffi.sizeof 'struct machine_job')), C.machine_job_free)
+      local bytes = name .. machine.pack { ... }
+      C.buffer_append(job.bytes, bytes, #bytes)
+      job.type, job.queries, job.queries_count = C.MACHINE_JOB_QUERY, C.mem_zalloc(1, ffi.sizeof 'struct machine_query_item'), 1
+      job.queries[0] = { name_size = #name, args_offset = #name, args_size = #bytes - #name, live = true, live_number = number }
+      return C.machine_job_run_briefly(job, m.m, 1000), tonumber(job.results.count)
+    end
+    assert.same({ true, 1 }, { run(1, 'm.get', 'k1') })
+    assert.same({ true, 1 }, { run(2, 'm.get', 'k2') })
+    local spent, hits = m:status().spent, core.buffer()
+    assert.same({ false, 0 }, { run(3, 'm.sum') })
+    assert.equal(spent, m:status().spent)
+    m:query('m.get', 'k1') -- it must not count as a read of a live query
+    m:call('m.fill', 1)
+    C.machine_live_hits(m.m, hits)
+    assert.same({ 4, 1 }, { tonumber(hits.size), ffi.cast('uint32_t *', hits.data)[0] })
+  end)
 end)

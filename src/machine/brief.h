@@ -36,4 +36,8 @@ void machine_apply_briefly(struct machine *machine, struct slice *records, uint6
 bool machine_query_at_once(struct machine *machine, struct slice name, struct slice args, uint64_t now_ms,
                            uint64_t units, uint64_t *used, struct machine_results *results);
 
+/* The same for a run of a live query. False: its reads were not noted either, and it is for machine_query_live. */
+bool machine_live_at_once(struct machine *machine, uint32_t live, struct slice name, struct slice args,
+                          uint64_t units, uint64_t *used, struct machine_results *results);
+
 #endif
