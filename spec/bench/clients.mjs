@@ -13,23 +13,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 const [binary, seconds, rate] = process.argv.slice(2), ROOMS = 100, SEATS = 10, TEXT = 'x'.repeat(32), US_PER_TICK = 10000
 const WebSocket = createRequire(`${process.cwd()}/build/npm/`)('ws'), folder = mkdtempSync(`${tmpdir()}/clients-`)
-writeFileSync(`${folder}/rooms.lua`, `return { name = 'rooms', version = 1, state = { seats = 'map' },
-  commands = { say = { args = 'id:int text', run = function(ctx, id, text)
-    local seat = ctx.state.seats[id] or { id = id, count = 0 }
-    ctx.state.seats[id] = { id = id, count = seat.count + 1, text = text }
-  end } },
-  queries = { room = { args = 'room:int', run = function(ctx, room)
-    local seats = {}
-    for _, seat in ctx.db.seats:range(room * ${SEATS}, (room + 1) * ${SEATS}) do seats[#seats + 1] = seat end
-    return seats
-  end } } }`)
 
 const spares = [1, 2, 3].map(() => net.createServer().listen(0, '127.0.0.1'))
 await Promise.all(spares.map(spare => once(spare, 'listening')))
 const addresses = spares.map(spare => `127.0.0.1:${spare.address().port}`), members = addresses.map((one, i) => `${i + 1}=${one}`).join()
 await Promise.all(spares.map(spare => once(spare.close(), 'close')))
 const nodes = addresses.map((address, i) => spawn(binary, ['start', '--id', `${i + 1}`, '--data', `${folder}/n${i}`, '--listen', address,
-  '--cluster', members, '--machine', `${folder}/rooms.lua`], { stdio: 'ignore' }))
+  '--cluster', members, '--machine', 'spec/bench/rooms.lua'], { stdio: 'ignore' }))
 process.on('SIGINT', () => process.exit(130)).on('SIGTERM', () => process.exit(143)).on('exit', () => {
   for (const node of nodes) node.kill('SIGKILL')
   rmSync(folder, { recursive: true, maxRetries: 5 })

@@ -35,6 +35,7 @@ end
 ---@class bench.case
 ---@field name string
 ---@field service string
+---@field requests? integer how many `run` makes, if not REQUESTS
 ---@field fill? fun(port: integer, c: tidelock.client) makes the rows; by default a first `run`, which is not counted
 ---@field run fun(port: integer, c: tidelock.client)
 ---@field shows_apply? boolean adds a row with the instructions in which one node applies the command
@@ -50,6 +51,7 @@ local CASES = {
   { name = 'write with a schema and two indexes', service = 'spec/bench/instructions_service.lua', run = load '-p rpc -a items.put' },
   { name = 'write in a session over WebSocket', service = KV, run = load '-p websocket -S' },
   { name = 'task', service = 'spec/bench/tasks_service.lua', run = tasks },
+  (require 'rooms_load'),
 }
 
 --- Starts three nodes under callgrind, which does not count yet. Work that follows the elapsed time is left out, because
@@ -119,7 +121,7 @@ local function count(nodes, case)
     all, apply = all + tonumber(profile:match '\ntotals: (%d+)'), apply + applying(profile)
   end
   assert(apply > 0 or not case.shows_apply, 'the profiles have no call of machine_apply; use a binary with symbols')
-  return { all = all / REQUESTS, apply = apply / #nodes / REQUESTS }
+  return { all = all / (case.requests or REQUESTS), apply = apply / #nodes / REQUESTS }
 end
 
 ---@param binary string
