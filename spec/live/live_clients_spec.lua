@@ -10,6 +10,8 @@ local JAVASCRIPT = {
   { 'loaded', 'says that a call has timed out behind a large answer' },
   { 'patches', 'gets about the change when rows change and move' },
   { 'skipped', 'has the right value after the node has skipped results' },
+  { 'held', 'sees its command without a second request' },
+  { 'asks', 'sends tidelock.live_sync to see its command', released = 'only' },
   { 'token', 'shows one state under constant writes, also with a long query' },
   { 'guest', 'shows one state with more queries than a node runs at once for guests' },
   { 'large', 'shows one state if a result fills the connection' },
@@ -19,10 +21,11 @@ local JAVASCRIPT = {
 local PYTHON = {
   { 'sharing', "shares identical queries, and reports an end user's 65th", released = true },
   { 'room', 'reports a query that has lost its place, and resumes it when there is room', released = true },
+  { 'held', 'sees its command without a second request' },
   { 'together', 'shows one state under constant writes, and after reconnecting' },
 }
 
-for _, release in ipairs { false, '0.3.0' } do
+for _, release in ipairs { false, '0.3.0', '0.4.0' } do
   describe(('with the live queries of %s,'):format(release or 'this version'), function()
     local p
 
@@ -37,7 +40,7 @@ for _, release in ipairs { false, '0.3.0' } do
 
     local function run(client, cases, command)
       for _, case in ipairs(cases) do
-        if case.released or not release then
+        if release and case.released or not release and case.released ~= 'only' then
           it(('the %s client %s'):format(client, case[2]), function()
             local status, said = P.sh(('timeout 100 %s 127.0.0.1:%d 2>&1'):format(command:format(case[1], p.dir), p.ports[1]))
             assert.equal(0, status, said)

@@ -181,6 +181,46 @@ async def live_sync(port, writer_port):
     same('BAD_ARGS', await c.call('tidelock.live_sync', 'now'))
 
 
+async def held_answers(port):
+    c = await Client.open(port)
+    await c.call('kv.set', 'held', 0, live_sync=True)
+    live = (await c.call('tidelock.live', 'kv.get', ['held']))['live']
+    value = synced = 0
+    while synced < 5:  # a node that stalls answers without the notification
+        c.notices, value = [], value + 1
+        same(None, await c.call('kv.set', 'held', value, live_sync=True))
+        if ['tidelock.synced', [c.index]] in c.notices:
+            same((value, 'tidelock.synced'), (c.results()[live]['value'], c.notices[-1][0]))
+            synced += 1
+    c.notices = []
+    await c.call('kv.set', 'held', 'not asked for')
+    same('BAD_ARGS', await c.call('kv.set', live_sync=True))
+    same('BAD_REQUEST', await c.call('kv.set', 'held', 1, live_sync=1))
+    assert 'tidelock.synced' not in dict(c.notices)
+
+
+async def held_for_slow_reader(port):
+    """The live queries cannot show the command while their client reads nothing, so only the time limit ends the wait."""
+    c, writer = await Client.open(port), await Client.open(port)
+
+    async def answered():
+        return sum(int(line.split()[-1]) for line in (await writer.call('tidelock.metrics')).splitlines()
+                   if line.startswith('tidelock_requests_total') and '"kv.set"' in line)
+
+    for _ in range(40):
+        await c.call('tidelock.live', 'kv.get', ['unread'])
+    c.socket.transport.pause_reading()
+    for letter in 'abcdefghijklmnopqrstuvwxyz':
+        await writer.call('kv.set', 'unread', letter * 900000)
+    before = await answered()
+    request = await c.post('kv.set', 'unread', 'last', live_sync=True)
+    while await answered() == before:
+        await asyncio.sleep(0.02)
+    c.socket.transport.resume_reading()
+    same(None, (await c.response(request))[0])
+    assert 'tidelock.synced' not in dict(c.notices)
+
+
 async def slow_reader(port):
     c, writer = await Client.open(port, max_queue=1), await Client.open(port)
     lives = [(await c.call('tidelock.live', 'kv.get', ['big']))['live'] for _ in range(20)]

@@ -178,6 +178,7 @@ static void take_ping(struct node *node, uint64_t call, const struct request *re
     pack_put_string(ping, "down_for", replica != NULL ? replica_down_for(replica) : "");
     pack_put_u64(ping, "leader", replica != NULL ? replica_leader(replica) : 0);
     pack_put_boolean(ping, "live_options", true);
+    pack_put_boolean(ping, "live_sync", true);
     pack_put_u64(ping, "node", replica != NULL ? replica_identity(replica)->id : node->reading.id);
     reply(node, call, &value);
 }
@@ -301,7 +302,10 @@ static void take(struct node *node, uint64_t call, struct request *request)
     const struct admin_row *row = admin_find(request->name);
     if (!admin_is_reserved(request->name) ||
         (row != NULL && (row->server != SERVED_BY_NODE || row->id == ADMIN_batch))) {
-        replica_request(node->replica, call, request, arrival_time(node));
+        const struct replica_time now = arrival_time(node);
+        if (request->live_sync)
+            clients_allow_hold(node->clients, call, now.boot_ms + request->timeout_ms);
+        replica_request(node->replica, call, request, now);
         return;
     }
     node->arrival = 0; /* the handlers read the clocks themselves, and the replica's time must not go back */

@@ -4,14 +4,30 @@
 #include "base/memory.h"
 #include "node/node_private.h"
 
-enum { LIVE_SYNCS_MAX = 10000 };
+enum {
+    LIVE_SYNCS_MAX = 10000,
+    HOLDS_MAX = LIVE_SYNCS_MAX / 4, /* the rest is for tidelock.live_sync, which is refused when there is no room */
+    HOLD_MS = 100                   /* covers the pause of a query and its next run */
+};
 
 struct live_sync {
     uint64_t call;
     uint64_t sender;
     uint64_t index;
-    uint64_t deadline; /* boot_ms */
+    uint64_t deadline;  /* boot_ms */
+    struct buffer held; /* the value of a held answer; empty for tidelock.live_sync */
+    uint32_t cost;      /* of that answer */
 };
+
+static void add(struct live_syncs *syncs, struct live_sync sync)
+{
+    MEM_RESERVE(syncs->list, syncs->capacity, syncs->count + 1);
+    size_t at = syncs->count++;
+    for (; at > 0 && syncs->list[at - 1].sender > sync.sender; at--)
+        syncs->list[at] = syncs->list[at - 1];
+    syncs->list[at] = sync;
+    syncs->wake_at = 0;
+}
 
 void live_sync_begin(struct node *node, uint64_t call, const struct request *request)
 {
@@ -30,12 +46,37 @@ void live_sync_begin(struct node *node, uint64_t call, const struct request *req
                      "too many tidelock.live_sync requests wait at this node; try again");
         return;
     }
-    MEM_RESERVE(syncs->list, syncs->capacity, syncs->count + 1);
-    size_t at = syncs->count++;
-    for (; at > 0 && syncs->list[at - 1].sender > sync.sender; at--)
-        syncs->list[at] = syncs->list[at - 1];
-    syncs->list[at] = sync;
-    syncs->wake_at = 0;
+    add(syncs, sync);
+}
+
+bool live_sync_hold(struct node *node, uint64_t call, const struct client_answer *answer)
+{
+    struct live_sync sync = {.call = call, .index = answer->index, .cost = answer->cost};
+    const uint64_t until = clients_hold_until(node->clients, call, &sync.sender);
+    /* A larger answer needs output memory, which it has now but may lack later. */
+    if (until == 0 || !answer->ok || answer->value.size == 0 || answer->value.size > NET_SMALL_BYTES ||
+        node->live_syncs.count >= HOLDS_MAX)
+        return false;
+    const uint64_t latest = node_time().boot_ms + HOLD_MS;
+    sync.deadline = until < latest ? until : latest;
+    buffer_append(&sync.held, answer->value.data, answer->value.size);
+    add(&node->live_syncs, sync);
+    return true;
+}
+
+/* Sends a held answer. `synced`: its client, if the live queries show the command; otherwise NULL. */
+static void release(struct node *node, struct live_sync sync, struct client *synced)
+{
+    uint8_t bytes[16];
+    struct buffer params = {.data = bytes, .capacity = sizeof bytes}; /* never grows */
+    pack_array(&params, 1);
+    pack_u64(&params, sync.index);
+    if (synced != NULL)
+        client_tell(synced, &(struct client_notice){.method = "tidelock.synced", .params = buffer_slice(&params)});
+    clients_reply(node->clients, sync.call,
+                  &(struct client_answer){
+                      .ok = true, .index = sync.index, .value = buffer_slice(&sync.held), .cost = sync.cost});
+    buffer_close(&sync.held);
 }
 
 /* Returns the index that all live queries of the client have reached. */
@@ -56,11 +97,18 @@ void live_sync_turn(struct node *node)
     syncs->wake_at = UINT64_MAX;
     for (size_t i = 0; i < syncs->count; i++) {
         const struct live_sync sync = syncs->list[i];
-        struct client *client = clients_listen(node->clients, sync.call, &id);
-        if (client != NULL && sync.sender != sender)
+        const bool is_held = sync.held.size > 0;
+        struct client *client =
+            is_held ? clients_connected(node->clients, sync.call) : clients_listen(node->clients, sync.call, &id);
+        if (client != NULL && sync.sender != sender) {
             reached = reached_by(node, client, sync.index);
-        sender = sync.sender;
-        if (client == NULL || clients_has_left(node->clients, sync.call)) {
+            sender = sync.sender;
+        }
+        const bool has_left = client == NULL || clients_has_left(node->clients, sync.call);
+        if (is_held &&
+            (has_left || sync.index <= reached || now_ms >= sync.deadline || !replica_is_current(node->replica))) {
+            release(node, sync, !has_left && sync.index <= reached ? client : NULL);
+        } else if (has_left) {
             clients_fail(node->clients, sync.call, ERROR_NO_LEADER,
                          "this connection is closing; resume on another");
         } else if (sync.index <= reached) {
@@ -85,5 +133,7 @@ void live_sync_turn(struct node *node)
 
 void live_sync_free(struct live_syncs *syncs)
 {
+    for (size_t i = 0; i < syncs->count; i++)
+        buffer_close(&syncs->list[i].held);
     mem_free(syncs->list);
 }

@@ -72,6 +72,9 @@ static const char *read_option(struct pack_reader *reader, struct request *reque
         return pack_read_boolean(reader, &request->dry_run) == STATUS_OK ? NULL : "dry_run must be true or false";
     if (slice_is(key, "by_name"))
         return pack_read_boolean(reader, &request->by_name) == STATUS_OK ? NULL : "by_name must be true or false";
+    if (slice_is(key, "live_sync"))
+        return pack_read_boolean(reader, &request->live_sync) == STATUS_OK ? NULL
+                                                                           : "live_sync must be true or false";
     if (slice_is(key, "session"))
         return read_session(reader, request);
     if (slice_is(key, "seq"))
@@ -84,7 +87,7 @@ static const char *read_option(struct pack_reader *reader, struct request *reque
     if (slice_is(key, "traceparent"))
         return read_traceparent(reader, request);
     return "an option is not known; there are timeout_ms, read, forward, query, dry_run, session, seq, done_below, "
-           "traceparent, by_name";
+           "traceparent, by_name, live_sync";
 }
 
 const char *request_read_options(struct slice bytes, struct request *request)

@@ -63,6 +63,7 @@ struct request {
     bool query_only;
     bool dry_run;
     bool by_name;         /* the last argument is a map of arguments by name */
+    bool live_sync;       /* the answer waits for the client's live queries (node/live_sync.h) */
     bool proven;          /* the client holds the cluster's key */
     bool proxied;         /* it came by HTTP, with a field that proxies add */
     bool webhook;         /* it came to the address of a webhook (net/http/route.h) */

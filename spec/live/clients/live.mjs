@@ -7,7 +7,7 @@ const { connect } = await import(`${folder}/client.mjs`), Socket = createRequire
 
 // Returns a client, and what its sockets have done.
 function open(options) {
-  const wire = { bytes: 0, subscriptions: 0, asked: [], sockets: [] }
+  const wire = { bytes: 0, subscriptions: 0, syncs: 0, asked: [], sockets: [] }
   class WebSocket extends Socket {
     constructor(url) {
       super(url)
@@ -16,6 +16,7 @@ function open(options) {
     }
     send(text) {
       wire.subscriptions += text.includes('"tidelock.live"') - text.includes('"tidelock.unwatch"')
+      wire.syncs += text.includes('"tidelock.live_sync",')
       if (text.includes('"tidelock.live"')) wire.asked.push(JSON.parse(text)[3][1][0])
       super.send(text)
     }
@@ -161,6 +162,22 @@ const cases = {
       assert.deepEqual(shown, await writer.board.cards())
       skipped = results - before < votes
     }
+  },
+
+  // A node that stalls answers before the query shows the command, so this repeats until one command needs no second request.
+  async held() {
+    const [db, wire] = open()
+    let shown, commands = 0
+    db.board.count.live(['held'], value => { shown = value })
+    while (wire.syncs === commands++) assert.equal(await db.board.add('held'), shown)
+  },
+
+  async asks() {
+    const [db, wire] = open()
+    let shown
+    db.board.count.live(['asks'], value => { shown = value })
+    await until(() => shown !== undefined)
+    assert.deepEqual([await db.board.add('asks'), 1], [shown, wire.syncs])
   },
 
   token: () => together(['count', 'slow', 'count']),

@@ -58,6 +58,18 @@ async def room():
         assert await live.next(60) == count
 
 
+async def held():
+    """A node that stalls answers before the query shows the command, so this repeats until one command needs no second request."""
+    async with tidelock.aio.connect(address, timeout=60) as db:
+        live, commands = await db.live('board.count', 'held in Python'), 0
+        connection, names = await db._link.connected(float('inf')), []
+        send = connection.send
+        connection.send = lambda name, *rest: (names.append(name), send(name, *rest))[1]
+        while names.count('tidelock.live_sync') == commands:
+            assert await db.board.add('held in Python') == live.value
+            commands += 1
+
+
 async def together():
     async def write():
         while writing:

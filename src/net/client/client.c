@@ -80,6 +80,7 @@ struct call {
     uint32_t older, newer; /* slots of the client's other calls, or NO_CALL */
     uint32_t charge;       /* its part of client->charged */
     uint32_t reserved;     /* its part of clients->reserved */
+    uint64_t hold_until;   /* see clients_allow_hold; 0: the answer must not wait */
     bool starts_live;
     struct fair_call fair;
 };
@@ -843,6 +844,7 @@ void client_request(struct client *client, const struct client_call *own, struct
     call->own = *own;
     call->generation++;
     call->changes = client->changes;
+    call->hold_until = 0;
     client->calls++;
     const uint64_t number = (uint64_t)call->generation << 32 | slot;
     clients->owner.begins(clients->owner.context, request, &call->mark);
@@ -1069,6 +1071,24 @@ void clients_mark_live(struct clients *clients, uint64_t number)
     struct call *call = clients_find_call(clients, number);
     call->starts_live = true;
     call->client->live_calls++;
+}
+
+void clients_allow_hold(struct clients *clients, uint64_t number, uint64_t until)
+{
+    clients_find_call(clients, number)->hold_until = until;
+}
+
+uint64_t clients_hold_until(struct clients *clients, uint64_t number, uint64_t *sender)
+{
+    const struct call *call = clients_find_call(clients, number);
+    *sender = call->client->number;
+    return call->hold_until;
+}
+
+struct client *clients_connected(struct clients *clients, uint64_t number)
+{
+    struct client *client = clients_find_call(clients, number)->client;
+    return client->connection != NULL && !client->stopped ? client : NULL;
 }
 
 bool client_awaits_live(const struct client *client)

@@ -185,6 +185,15 @@ struct fair *clients_fair(const struct clients *clients);
 /* Ends a call. If the client is gone, the answer is dropped. */
 void clients_reply(struct clients *clients, uint64_t call, const struct client_answer *answer);
 
+/* Notes until when, by the owner's clock, the owner may hold the call's answer back. */
+void clients_allow_hold(struct clients *clients, uint64_t call, uint64_t until);
+
+/* Returns that time, or 0. `sender` gets that of the call's request. */
+uint64_t clients_hold_until(struct clients *clients, uint64_t call, uint64_t *sender);
+
+/* Returns the call's client, or NULL if its connection has closed or is closing. */
+struct client *clients_connected(struct clients *clients, uint64_t call);
+
 /* True if the call's client has room for an answer of `bytes` now; 0: the size is not known yet. Also true if it has gone. */
 bool clients_has_room(struct clients *clients, uint64_t call, size_t bytes);
 

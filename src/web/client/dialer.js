@@ -120,6 +120,7 @@ export class Dialer {
     this.denials = 0
     connection.services = services
     connection.liveOptions = Boolean(pong.live_options)
+    connection.holdsAnswers = Boolean(pong.live_sync)
     connection.ready = true
     connection.onError = error => {
       if (!this.credentials.hasExpired(error)) return false
