@@ -3,6 +3,7 @@
 --   make bench-growth          (or: tidelock run spec/bench/growth.lua LOADGEN)
 --
 -- By environment: SECS=1 a run, REPS=3 runs a row; and the lists ROWS, VALUES, NODES, CLIENTS and READS below. An empty list is left out.
+-- One row alone: make bench-growth ROWS= NODES= CLIENTS= READS= VALUES=65536
 -- The nodes take no snapshots: a run of seconds would have all of one or nothing. snapshot.lua measures those.
 local kv_nodes, measure, report = require 'kv_nodes', require 'measure', require 'report'
 

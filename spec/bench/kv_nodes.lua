@@ -1,4 +1,4 @@
--- kv_nodes.lua: real nodes with examples/kv.lua under the load generator, for growth.lua.
+-- kv_nodes.lua: real nodes with the example kv.lua under the load generator, for growth.lua.
 --
 --   kv_nodes.with(LOADGEN, { nodes = 3 }, function(kv)      the options of tidelock.cluster; the nodes end with the function
 --     kv:fill(0, 1000)                                      rows 0 to 999
@@ -10,9 +10,10 @@ local kv_nodes = { others = {} } -- for each run, the cores that other processes
 kv_nodes.__index = kv_nodes
 
 local WARM_S = 0.2
+local KV = 'spec/fixtures/0.4.0/examples/kv.lua' -- a release that is given as PROGRAM cannot load today's example
 
 function kv_nodes.with(program, options, work)
-  options.machines, options.mode, options.direct = { kv = 'examples/kv.lua' }, 'live', true
+  options.machines, options.mode, options.direct = { kv = KV }, 'live', true
   local c = require 'tidelock.cluster'(options)
   local ok, why = pcall(function()
     local self = setmetatable({ c = c, program = program, leader = c:wait_leader {} }, kv_nodes)

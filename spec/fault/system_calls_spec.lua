@@ -6,6 +6,7 @@ local function check(what) return function() assert.equal('', run('spec/support/
 
 describe('where system calls fail', function()
   it('a log keeps what it acknowledged, and what a start found in it; the file that failed is named', check 'log')
+  it('so does a log whose segments are allocated, also where the file system cannot do that', check 'large')
   it('a segment is packed or stays, also where names cannot be exchanged, and no write fails for that', check 'packing')
   it('a snapshot that counts is whole', check 'snapshot')
   it('a snapshot that came in pieces is whole, also after a failure in between', check 'transfer')

@@ -7,7 +7,7 @@ local C = core.load('base/trace.h', 'storage/storage.h', 'storage/log/packing.h'
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 
-local OK, EIO, EINVAL, ENOSPC, ENOLCK = 0, 5, 22, 28, 37
+local OK, EIO, EINVAL, ENOSPC, ENOLCK, ENOSYS, EOPNOTSUPP = 0, 5, 22, 28, 37, 38, 95
 local shm = io.open('/dev/shm/.') and '/dev/shm' or '/tmp'
 local wrong = 0
 
@@ -59,14 +59,14 @@ local function life(storage, model)
 end
 
 -- All that the process finds at its next start is still there when the power has failed.
-local function log_breaks(direct, where, break_it)
+local function log_breaks(direct, where, break_it, live)
   return within(function(disk)
     local model = log.model()
     calls.calls_direct(direct)
     calls.calls_begin(true)
     break_it()
     local storage, _, why = log.open(disk)
-    local whole = storage and life(storage, model)
+    local whole = storage and (live or life)(storage, model)
     local count = calls.calls_count()
     if storage then
       local failed, said = ffi.string(calls.calls_failed()), ffi.string(C.storage_why(storage))
@@ -93,6 +93,28 @@ local function log_breaks(direct, where, break_it)
     end
     return count
   end)
+end
+
+-- Each of these appends needs a new segment, which is allocated.
+local function large_life(storage, model)
+  for term = 1, 3 do if not log.write(storage, model, { count = 1, term = term, bytes = 140000 }) then return false end end
+  return true
+end
+
+function checks.large()
+  for number = 1, log_breaks(4096, 'large', function() end, large_life) do
+    log_breaks(4096, 'large, the process ends at call ' .. number, function() calls.calls_stop(number) end, large_life)
+    for _, error in ipairs { EIO, ENOSPC } do
+      log_breaks(4096, ('large, call %d fails'):format(number), function() calls.calls_fail(number, error) end, large_life)
+    end
+  end
+  for _, error in ipairs { ENOSYS, EOPNOTSUPP } do
+    log_breaks(4096, 'no fallocate', function() calls.calls_fail_next('allocate', error) end, function(storage, model)
+      if not large_life(storage, model) then say('without fallocate: %s', ffi.string(C.storage_why(storage))) end
+      if not ffi.string(calls.calls_failed()):find '^allocate' then say('fallocate was not called') end
+      return true
+    end)
+  end
 end
 
 function checks.log()

@@ -326,6 +326,10 @@ int ftruncate(int fd, off_t size)
 {
     return fails_at("resize", fd) ? -1 : REAL(ftruncate)(fd, size);
 }
+int fallocate(int fd, int mode, off_t offset, off_t size)
+{
+    return fails_at("allocate", fd) ? -1 : REAL(fallocate)(fd, mode, offset, size);
+}
 int flock(int fd, int what)
 {
     return fails_at("flock", fd) ? -1 : REAL(flock)(fd, what);

@@ -36,6 +36,7 @@ static int unsupported(void)
 /* What POSIX does not offer. The callers work without it. */
 /* clang-format off */
 int platform_open_unnamed(int directory, mode_t mode) { return unsupported(); }
+int platform_allocate(int fd, uint64_t bytes) { return unsupported(); }
 int platform_exchange(int directory, const char *one, const char *other) { return unsupported(); }
 bool platform_is_only_opener(int fd) { return false; }
 bool platform_copies_on_write(int fd) { return false; }

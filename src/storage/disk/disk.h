@@ -46,6 +46,9 @@ struct disk {
     enum status (*sync)(struct disk *disk, struct disk_file *file);
     enum status (*size)(struct disk *disk, struct disk_file *file, uint64_t *bytes);
     enum status (*resize)(struct disk *disk, struct disk_file *file, uint64_t bytes);
+    /* Extends a file to `bytes` with zeros, and reserves their space without writing them. That is durable after a sync.
+     * Returns OK, NO_SPACE or IO; UNSUPPORTED: the file system cannot do that. NULL on a disk that never can. */
+    enum status (*allocate)(struct disk *disk, struct disk_file *file, uint64_t bytes);
     enum status (*rename)(struct disk *disk, const char *from, const char *to);
     /* Gives each of two closed files the other's name, atomically. UNSUPPORTED: the file system cannot do that. */
     enum status (*exchange)(struct disk *disk, const char *one, const char *other);

@@ -492,6 +492,19 @@ static enum status posix_resize(struct disk *disk, struct disk_file *file, uint6
     return ftruncate(file->fd, (off_t)bytes) == 0 ? STATUS_OK : fail_file(disk, file, "resize");
 }
 
+static bool is_unsupported(int error)
+{
+    return error == EINVAL || error == ENOSYS || error == EOPNOTSUPP;
+}
+
+static enum status posix_allocate(struct disk *disk, struct disk_file *file, uint64_t bytes)
+{
+    while (platform_allocate(file->fd, bytes) != 0)
+        if (errno != EINTR)
+            return is_unsupported(errno) ? STATUS_UNSUPPORTED : fail_file(disk, file, "allocate");
+    return STATUS_OK;
+}
+
 static enum status posix_rename(struct disk *disk, const char *from, const char *to)
 {
     int directory = posix(disk)->directory;
@@ -510,8 +523,7 @@ static enum status posix_exchange(struct disk *disk, const char *one, const char
 {
     if (platform_exchange(posix(disk)->directory, one, other) == 0)
         return STATUS_OK;
-    return errno == EINVAL || errno == ENOSYS || errno == EOPNOTSUPP ? STATUS_UNSUPPORTED
-                                                                     : fail(disk, one, "rename");
+    return is_unsupported(errno) ? STATUS_UNSUPPORTED : fail(disk, one, "rename");
 }
 
 static enum status posix_remove(struct disk *disk, const char *name)
@@ -739,6 +751,7 @@ enum status disk_posix_open(const char *path, bool create, bool lock, struct dis
                                .sync = posix_sync,
                                .size = posix_size,
                                .resize = posix_resize,
+                               .allocate = posix_allocate,
                                .rename = posix_rename,
                                .exchange = posix_exchange,
                                .remove = posix_remove,

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "storage/disk/ballast.h"
 
-enum { PREPARE_BYTES = 1024 * 1024, FIRST_SEGMENT_BYTES = 2 * PREPARE_BYTES };
+enum { PREPARE_BYTES = 1024 * 1024, FIRST_SEGMENT_BYTES = 2 * PREPARE_BYTES, LARGE_FRAME_BYTES = 128 * 1024 };
 
 static const char spare_name[] = "log-spare";
 static const char free_prefix[] = "log-free-";
@@ -105,6 +105,28 @@ enum status tail_zero(struct disk *disk, struct disk_file *file, uint64_t offset
     return status;
 }
 
+/* Zeros spare each append an update of the file's extents. For large frames, that update costs less than writing every
+ * byte twice. A volume that copies on write reserves nothing by allocating. */
+static bool prefers_allocating(const struct tail *tail)
+{
+    const uint64_t frames = tail->number - tail->segment.before;
+    return tail->disk->allocate != NULL && !tail->disk->copies_on_write && tail->file != NULL && frames > 0 &&
+           tail->offset / frames >= LARGE_FRAME_BYTES;
+}
+
+static enum status allocate_spare(struct tail *tail, uint64_t bytes)
+{
+    struct disk *disk = tail->disk;
+    enum status status = disk->resize(disk, tail->spare, tail->spare_bytes); /* drops what a crash has left */
+    if (status == STATUS_OK)
+        status = disk->allocate(disk, tail->spare, bytes);
+    if (status == STATUS_OK)
+        status = disk->sync(disk, tail->spare);
+    if (status == STATUS_OK)
+        tail->spare_bytes = bytes;
+    return status;
+}
+
 enum status tail_prepare(struct tail *tail, uint64_t bytes, bool *more)
 {
     struct disk *disk = tail->disk;
@@ -123,10 +145,13 @@ enum status tail_prepare(struct tail *tail, uint64_t bytes, bool *more)
     }
     if (tail->spare_bytes >= bytes)
         return STATUS_OK;
+    enum status status = prefers_allocating(tail) ? allocate_spare(tail, bytes) : STATUS_UNSUPPORTED;
+    if (status != STATUS_UNSUPPORTED)
+        return status == STATUS_OK ? status : give_spare_up(tail, status);
     size_t size = PREPARE_BYTES;
     if (bytes - tail->spare_bytes < size)
         size = (size_t)(bytes - tail->spare_bytes);
-    enum status status = disk->write_at(disk, tail->spare, tail->spare_bytes, zeros(), size);
+    status = disk->write_at(disk, tail->spare, tail->spare_bytes, zeros(), size);
     if (status != STATUS_OK)
         return give_spare_up(tail, status);
     tail->spare_bytes += size;

@@ -1,5 +1,5 @@
 /* storage/log/tail.h - the end of the log: the segment that is written to, and the spare for the next one. The spare is a
- * new file filled with zeros, or a file that compaction or packing freed.
+ * new file of zeros, written or only allocated, or a file that compaction or packing freed.
  *
  * Private to storage/. storage/log/log.h describes how segments are made, and what a crash can leave.
  */
@@ -35,8 +35,8 @@ struct tail {
 /* Writes zeros to a range of a direct file. */
 enum status tail_zero(struct disk *disk, struct disk_file *file, uint64_t offset, uint64_t bytes) MUST_USE;
 
-/* Extends the spare to `bytes`, by at most 1 MiB a call. *more: call again. After a failure, the spare is removed,
- * which frees its disk space. */
+/* Extends the spare to `bytes`, and writes at most 1 MiB a call. *more: call again. After a failure, the spare is
+ * removed, which frees its disk space. */
 enum status tail_prepare(struct tail *tail, uint64_t bytes, bool *more) MUST_USE;
 
 /* Removes the spare, and sets spare_failed. There must be one. */

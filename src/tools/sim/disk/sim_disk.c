@@ -494,6 +494,7 @@ struct disk *sim_disk_new(uint64_t seed)
                                .sync = sim_sync,
                                .size = sim_size,
                                .resize = sim_resize,
+                               .allocate = sim_resize, /* no file has holes */
                                .rename = sim_rename,
                                .exchange = sim_exchange,
                                .remove = sim_remove,
