@@ -27,6 +27,7 @@ local input_of = require 'internal.records.input'
 ---@field bytes_read integer
 ---@field size? integer nil for a pipe
 ---@field next fun(): any, integer? returns a record and its line, or nil at the end
+---@field next_packed? fun(layout: string): string?, integer? CSV: likewise, but packed (src/wire/csv_pack.h); nil: the record needs `next`
 
 local records = {}
 

@@ -142,4 +142,8 @@ describe('cells', function()
   it('are converted by the schema, and never guessed', function()
     p:says('run spec/cli/data/cells.lua', 0, 'all cases pass')
   end)
+
+  it('are the same whether C or Lua packs them', function()
+    p:says('run spec/cli/data/packed_lines.lua ' .. seeds.some(5000), 0, 'all are the same')
+  end)
 end)

@@ -6,7 +6,7 @@ local seeds = require 'spec.support.seeds'
 -- How many inputs: a target reads so many in a second at most, on a slow machine and under a sanitizer.
 local INPUTS = { request = 3000, frame = 3000, records = 600, node_files = 1000, snapshot = 300, entries = 300, json = 3000, csv = 1000,
   history = 1500, bundle = 150, text = 20000, http = 3000, characters = 20000, resp = 5000, past = 1500, rows = 10000, websocket = 2000,
-  login = 3000, time_zone = 5000 }
+  login = 3000, time_zone = 5000, csv_pack = 20000 }
 
 describe('what comes from outside', function()
   local binary = core.build .. '/readers'

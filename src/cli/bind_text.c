@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "cli/bind.h"
+#include "wire/csv_pack.h"
 #include "wire/json_read.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
@@ -209,6 +210,23 @@ static int text_csv_row(lua_State *L)
     return 2;
 }
 
+/* csv_pack(text, at, separator, width, layout) -> the packed line and the position after it, or nothing (wire/csv_pack.h) */
+static int text_csv_pack(lua_State *L)
+{
+    static struct buffer out; /* static, because Lua may raise an error */
+    const char *text, *end, *at = check_place(L, &text, &end);
+    struct slice layout;
+    layout.data = (const uint8_t *)luaL_checklstring(L, 5, &layout.size);
+    buffer_clear(&out);
+    const size_t size = csv_pack_line(slice_make(at, (size_t)(end - at)), (uint8_t)*luaL_checkstring(L, 3),
+                                      (size_t)luaL_checkinteger(L, 4), layout, &out);
+    if (size == 0)
+        return 0;
+    lua_pushlstring(L, (const char *)out.data, out.size);
+    lua_pushinteger(L, at + size - text + 1);
+    return 2;
+}
+
 /* json_end(text, at) -> the position after the value at `at`, or nil if the text ends first. It checks no syntax. */
 static int text_json_end(lua_State *L)
 {
@@ -322,10 +340,11 @@ static int text_csv_lines(lua_State *L)
 
 int bind_text(struct lua_State *L)
 {
-    static const luaL_Reg functions[] = {
-        {"read", text_read},         {"source", text_source},       {"script", text_script},
-        {"load", text_load},         {"json", text_json},           {"csv_row", text_csv_row},
-        {"json_end", text_json_end}, {"csv_lines", text_csv_lines}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"read", text_read},         {"source", text_source},
+                                         {"script", text_script},     {"load", text_load},
+                                         {"json", text_json},         {"csv_row", text_csv_row},
+                                         {"json_end", text_json_end}, {"csv_lines", text_csv_lines},
+                                         {"csv_pack", text_csv_pack}, {NULL, NULL}};
     lua_newtable(L);
     luaL_register(L, NULL, functions);
     return 1;

@@ -100,35 +100,6 @@ static uint64_t last_number(struct machine *machine, uint32_t map)
     return found ? (uint64_t)element.number : 0;
 }
 
-/* All rows share one budget, so a batch delays other writes no longer than one command can. */
-static enum vm_outcome apply_rows(struct machine *machine, const struct batch *batch, uint32_t map,
-                                  struct buffer *result)
-{
-    struct pack_reader reader = pack_reader_make(batch->rows);
-    const struct vm_mark mark = vm_savepoint(machine->vm);
-    struct buffer answer = {0};
-    struct slice row;
-    enum vm_outcome outcome = VM_OK;
-    uint32_t count = 0, done = 0;
-    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
-    for (; outcome == VM_OK && pack_skip(&reader, PACK_SKIP_DEPTH, &row) == STATUS_OK; done++) {
-        buffer_clear(&answer);
-        if (batch->only_new && is_taken(machine, map, row))
-            outcome = machine_refuse(&answer, ERROR_EXISTS, "the map already has a row with this key");
-        else
-            outcome = batch->calls ? machine_call(machine, batch->target, row, &answer)
-                                   : vm_put(machine->vm, batch->target, row, &answer);
-    }
-    if (outcome == VM_REFUSED) {
-        machine_name_command(&answer, done);
-        buffer_append(result, answer.data, answer.size);
-    }
-    if (outcome != VM_OK)
-        vm_rollback(machine->vm, mark);
-    buffer_close(&answer);
-    return outcome;
-}
-
 /* Returns the result of ctx.id that an element of a key could be, as a number or in decimal; 0: none. */
 static uint64_t as_id(const struct key_element *element)
 {
@@ -146,37 +117,62 @@ static uint64_t as_id(const struct key_element *element)
     return id;
 }
 
-/* Returns the greatest id in the keys of rows that were applied; 0: none. */
-static uint64_t greatest_id(struct slice rows)
+static void note_ids(struct slice key, uint64_t *greatest)
 {
-    struct pack_reader reader = pack_reader_make(rows);
-    struct buffer key = {0};
-    struct key_reader elements = {0};
+    struct key_reader elements = {.rest = key};
     struct key_element element;
-    struct slice row;
-    uint64_t greatest = 0;
-    uint32_t count = 0;
-    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
-    while (pack_skip(&reader, PACK_SKIP_DEPTH, &row) == STATUS_OK) {
-        struct pack_reader fields = pack_reader_make(row);
-        buffer_clear(&key);
-        if (pack_read_array(&fields, &count) != STATUS_OK || !row_key_unpack(&fields, false, &key))
-            continue;
-        for (elements.rest = buffer_slice(&key); key_read(&elements, &element) == STATUS_OK;) {
-            const uint64_t id = as_id(&element);
-            greatest = id > greatest ? id : greatest;
-        }
+    while (key_read(&elements, &element) == STATUS_OK) {
+        const uint64_t id = as_id(&element);
+        *greatest = id > *greatest ? id : *greatest;
     }
-    buffer_close(&key);
     buffer_close(&elements.scratch);
-    return greatest;
 }
 
-/* Makes the mount's ctx.id continue after the ids of a batch. Returns the counter if it has moved, or 0. */
-static uint64_t reserve_ids(struct machine *machine, const struct batch *batch)
+/* All rows share one budget, so a batch delays other writes no longer than one command can. *greatest is raised to
+ * the ids in their keys. */
+static enum vm_outcome apply_rows(struct machine *machine, const struct batch *batch, uint32_t map,
+                                  uint64_t *greatest, struct buffer *result)
+{
+    struct pack_reader reader = pack_reader_make(batch->rows);
+    const struct vm_mark mark = vm_savepoint(machine->vm);
+    struct buffer answer = {0}, key = {0};
+    struct slice row;
+    enum vm_outcome outcome = VM_OK;
+    uint32_t count = 0, done = 0;
+    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
+    for (; outcome == VM_OK && done < count; done++) {
+        if (!batch->calls && !batch->only_new && vm_put_flat(machine->vm, map, &reader)) {
+            note_ids(row_key(vm_last_key(machine->vm)), greatest);
+            continue;
+        }
+        CHECK(pack_skip(&reader, PACK_SKIP_DEPTH, &row) == STATUS_OK);
+        struct pack_reader fields = pack_reader_make(row);
+        uint32_t parts = 0;
+        buffer_clear(&key);
+        if (!batch->calls && pack_read_array(&fields, &parts) == STATUS_OK && row_key_unpack(&fields, false, &key))
+            note_ids(buffer_slice(&key), greatest);
+        buffer_clear(&answer);
+        if (batch->only_new && is_taken(machine, map, row))
+            outcome = machine_refuse(&answer, ERROR_EXISTS, "the map already has a row with this key");
+        else
+            outcome = batch->calls ? machine_call(machine, batch->target, row, &answer)
+                                   : vm_put(machine->vm, batch->target, row, &answer);
+    }
+    if (outcome == VM_REFUSED) {
+        machine_name_command(&answer, done);
+        buffer_append(result, answer.data, answer.size);
+    }
+    if (outcome != VM_OK)
+        vm_rollback(machine->vm, mark);
+    buffer_close(&answer);
+    buffer_close(&key);
+    return outcome;
+}
+
+/* Makes the mount's ctx.id continue after `id`. Returns the counter if it has moved, or 0. */
+static uint64_t reserve_ids(struct machine *machine, const struct batch *batch, uint64_t id)
 {
     const struct slice mount = roles_mount_of(batch->target);
-    const uint64_t id = greatest_id(batch->rows);
     struct slice stored;
     struct buffer value = {0};
     uint64_t last = 0;
@@ -223,12 +219,12 @@ enum vm_outcome import_apply(struct machine *machine, struct slice payload, cons
     const struct slice position = find_position(machine, buffer_slice(&key), map);
     const bool tracked = batch.after.size > 0;
     enum vm_outcome outcome = VM_OK;
-    uint64_t last_id = 0;
+    uint64_t greatest = 0, last_id = 0;
     if (!tracked || slice_equal(position, batch.before)) {
         machine_begin(machine, machine->entry, 0, from != NULL ? from : &ticket);
-        outcome = apply_rows(machine, &batch, map, result);
+        outcome = apply_rows(machine, &batch, map, &greatest, result);
         if (outcome == VM_OK && !batch.calls && machine->limits.runtime >= 4)
-            last_id = reserve_ids(machine, &batch);
+            last_id = reserve_ids(machine, &batch, greatest);
         vm_end(machine->vm);
     } else if (!slice_equal(position, batch.after)) {
         outcome = machine_refuse(result, ERROR_CONFLICT,

@@ -87,6 +87,14 @@ static __attribute__((noinline)) void check_level(lua_State *L, struct vm *vm, e
             (double)footprint, (double)((int64_t)(limit - footprint) - room), (double)limit);
 }
 
+bool state_limit_is_kept(const struct vm *vm)
+{
+    const uint64_t limit = vm->limits.state_bytes;
+    const uint64_t written = tree_written(vm->tree);
+    return state_limit_room(vm, STATE_ROWS) >= 0 && (limit == 0 || written <= limit / 2) &&
+           tree_footprint(vm->tree) + written <= memory_ceiling();
+}
+
 void state_limit_check(lua_State *L, struct vm *vm, enum state_use use)
 {
     const uint64_t limit = vm->limits.state_bytes;

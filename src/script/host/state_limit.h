@@ -26,4 +26,7 @@ int64_t state_limit_room(const struct vm *vm, enum state_use use);
  * before its memory runs out. */
 void state_limit_check(lua_State *L, struct vm *vm, enum state_use use);
 
+/* If true, state_limit_check would raise nothing for STATE_ROWS. */
+bool state_limit_is_kept(const struct vm *vm);
+
 #endif
