@@ -525,6 +525,24 @@ describe('tidelock.json and tidelock.csv', function()
     assert.same({ ['$map'] = { { 'x', 1 } } }, m:query('t.both', { ['$map'] = { { 'x', 1 } } }))
   end)
 
+  it('escape a special byte at any place of a text or a key', function()
+    for byte, escaped in pairs { ['"'] = '\\"', ['\\'] = '\\\\', ['\0'] = '\\u0000', ['\31'] = '\\u001f', ['\127'] = '\\u007f', ['é'] = 'é' } do
+      for size = 0, 18 do
+        for at = 0, size do
+          local before, after = ('a'):rep(at), ('Z'):rep(size - at)
+          local text, json = before .. byte .. after, '"' .. before .. escaped .. after .. '"'
+          assert.equal(('{%s:%s}'):format(json, json), m:query('t.json', { [text] = text }))
+        end
+      end
+    end
+  end)
+
+  it('write each value once, also if only a later key shows that its map is no object', function()
+    local value, json = 1, '1'
+    for _ = 1, 29 do value, json = { a = value, ['\255'] = 2 }, ('{"$map":[["a",%s],[{"$base64":"/w=="},2]]}'):format(json) end
+    assert.equal(json, m:query('t.json', value))
+  end)
+
   -- These are lines that Excel and LibreOffice make of a file when they open and save it.
   it('read what spreadsheets save, and write what they leave alone', function()
     local function row(text) return { m:query('t.row', text) } end

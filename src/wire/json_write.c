@@ -19,7 +19,7 @@ struct progress {
     uint64_t slow_ns; /* see json_write_timed */
 };
 
-static bool write_value(struct buffer *out, struct progress *progress, struct pack_reader *reader);
+static bool write_item(struct buffer *out, struct progress *progress, struct pack_reader *reader);
 
 static void text(struct buffer *out, const char *word)
 {
@@ -45,7 +45,13 @@ static void write_decimal(struct buffer *out, bool negative, uint64_t digits, in
 
 void json_write_u64(struct buffer *out, uint64_t number)
 {
-    write_decimal(out, false, number, 0);
+    size_t size = 1;
+    for (uint64_t rest = number; rest >= 10; rest /= 10)
+        size++;
+    uint8_t *at = buffer_reserve(out, size);
+    out->size += size;
+    for (; size > 0; number /= 10)
+        at[--size] = (uint8_t)('0' + number % 10);
 }
 
 /* Does what write_number does, for a magnitude from 1e-4 to below 1e15. There %g writes no exponent, and 128 bits hold
@@ -97,6 +103,59 @@ static void write_number(struct buffer *out, struct progress *progress, double n
 static bool is_plain(uint8_t byte)
 {
     return byte >= 0x20 && byte != 0x7F && byte != '"' && byte != '\\';
+}
+
+/* Returns 0 if all eight bytes are plain, and ASCII. Each term sets the high bit of one kind of byte that is not. */
+static inline uint64_t special_bytes(uint64_t word)
+{
+    const uint64_t ones = UINT64_MAX / 0xFF;
+    return (word | (word + ones) | (word - ones * 0x20) | ((word ^ ones * '"') - ones) |
+            ((word ^ ones * '\\') - ones)) &
+           ones * 0x80;
+}
+
+/* Writes a text whose bytes are all plain ASCII, as most are. Returns false, and writes nothing, for any other. */
+__attribute__((always_inline)) static inline bool write_plain(struct buffer *out, struct slice bytes)
+{
+    uint64_t word = 0;
+    uint8_t *to = buffer_reserve(out, bytes.size + 2) + 1;
+    if (bytes.size < sizeof word) {
+        for (size_t i = 0; i < bytes.size; i++) {
+            const uint8_t byte = bytes.data[i];
+            if ((byte < 'a' || byte > 'z') && (byte >= 0x80 || !is_plain(byte)))
+                return false;
+            to[i] = byte;
+        }
+    } else {
+        const size_t last = bytes.size - sizeof word;
+        for (size_t at = 0;; at = at + sizeof word < last ? at + sizeof word : last) {
+            memcpy(&word, bytes.data + at, sizeof word);
+            if (special_bytes(word) != 0)
+                return false;
+            memcpy(to + at, &word, sizeof word);
+            if (at == last)
+                break;
+        }
+    }
+    to[-1] = to[bytes.size] = '"';
+    out->size += bytes.size + 2;
+    return true;
+}
+
+/* Handles short plain texts and small numbers in place, because a call costs more than they do. */
+__attribute__((always_inline)) static inline bool write_value(struct buffer *out, struct progress *progress,
+                                                              struct pack_reader *reader)
+{
+    struct pack_reader after = *reader;
+    struct slice bytes;
+    if (out->size > progress->end || reader->at == reader->end)
+        return false;
+    if (*reader->at < 0x80)
+        json_write_u64(out, *after.at++);
+    else if (!pack_take_short_text(&after, &bytes) || !write_plain(out, bytes))
+        return write_item(out, progress, reader);
+    reader->at = after.at;
+    return true;
 }
 
 static void write_text(struct buffer *out, size_t end, struct slice bytes)
@@ -187,10 +246,20 @@ static bool write_pairs(struct buffer *out, struct progress *progress, struct pa
     return true;
 }
 
+/* True if a list, a map or a fraction comes next. They may take long to write. */
+static bool is_slow_next(const struct pack_reader *reader)
+{
+    const uint8_t type = reader->at < reader->end ? *reader->at : 0;
+    return (type & 0xE0) == 0x80 || (type & 0xFE) == 0xCA || (type & 0xFC) == 0xDC;
+}
+
+/* Begins the map as an object, and reads its keys in advance only when one is unusual, or before a slow value that other keys follow.
+ * So a plain row is read once, and no slow value is written twice. */
 static bool write_map(struct buffer *out, struct progress *progress, struct pack_reader *reader, uint32_t count)
 {
-    if (needs_pairs(*reader, count))
-        return write_pairs(out, progress, reader, count);
+    const struct pack_reader first = *reader;
+    const size_t start = out->size;
+    bool is_object = false;
     buffer_append_byte(out, '{');
     for (uint32_t i = 0; i < count; i++) {
         struct slice key;
@@ -198,7 +267,17 @@ static bool write_map(struct buffer *out, struct progress *progress, struct pack
             return false;
         if (i > 0)
             buffer_append_byte(out, ',');
-        write_text(out, progress->end, key);
+        const bool is_usual = key.size > 0 && key.data[0] != '$' && write_plain(out, key);
+        if (!is_object && (!is_usual || (i + 1 < count && is_slow_next(reader)))) {
+            if (needs_pairs(first, count)) {
+                *reader = first;
+                out->size = start;
+                return write_pairs(out, progress, reader, count);
+            }
+            is_object = true;
+        }
+        if (!is_usual)
+            write_text(out, progress->end, key);
         buffer_append_byte(out, ':');
         if (!write_value(out, progress, reader))
             return false;
@@ -207,10 +286,10 @@ static bool write_map(struct buffer *out, struct progress *progress, struct pack
     return true;
 }
 
-static bool write_value(struct buffer *out, struct progress *progress, struct pack_reader *reader)
+static bool write_item(struct buffer *out, struct progress *progress, struct pack_reader *reader)
 {
     struct pack_item item;
-    if (out->size > progress->end || pack_read(reader, &item) != STATUS_OK)
+    if (pack_read(reader, &item) != STATUS_OK)
         return false;
     switch (item.type) {
     case PACK_NIL:
@@ -220,11 +299,12 @@ static bool write_value(struct buffer *out, struct progress *progress, struct pa
         text(out, item.boolean ? "true" : "false");
         return true;
     case PACK_INT:
-        write_decimal(out, item.integer < 0, item.integer < 0 ? -(uint64_t)item.integer : (uint64_t)item.integer,
-                      0);
+        if (item.integer < 0)
+            buffer_append_byte(out, '-');
+        json_write_u64(out, item.integer < 0 ? -(uint64_t)item.integer : (uint64_t)item.integer);
         return true;
     case PACK_UINT:
-        write_decimal(out, false, item.natural, 0);
+        json_write_u64(out, item.natural);
         return true;
     case PACK_FLOAT:
         write_number(out, progress, item.number);
