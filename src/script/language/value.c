@@ -177,15 +177,55 @@ static bool pack_pairs(struct packer *packer, int at, int depth, struct field *f
     return good;
 }
 
+struct keys {
+    uint32_t count;
+    uint32_t texts;
+    uint32_t places; /* whole numbers from 1 */
+    double highest;  /* of those */
+};
+
+/* Counts all keys, because their order differs between replicas. `few` gets the first MAP_KEYS_INLINE fields whose keys are texts.
+ * It reads the slots itself, since lua_next would look up each key again. */
+static inline struct keys survey_keys(lua_State *L, const struct stack_table *table, struct field *few)
+{
+    struct keys keys = {0};
+    for (uint32_t i = 0; i < table->list_size; i++) {
+        if (stack_tag(table->list[i]) == STACK_NIL)
+            continue;
+        keys.count++;
+        keys.places += i > 0;
+        keys.highest = i;
+    }
+    for (uint32_t i = 0; i <= table->pairs_mask; i++) {
+        const struct stack_pair *pair = &table->pairs[i];
+        if (stack_tag(pair->value) == STACK_NIL)
+            continue;
+        keys.count++;
+        if (stack_tag(pair->key) == STACK_TEXT) {
+            const struct stack_text *text = stack_object(pair->key);
+            if (keys.texts < MAP_KEYS_INLINE)
+                few[keys.texts] = (struct field){.key = slice_make(text->bytes, text->size), .value = pair->value};
+            keys.texts++;
+        } else if (stack_tag(pair->key) >= STACK_NUMBER) {
+            stack_push_value(L, pair->key);
+            const double key = lua_tonumber(L, -1);
+            lua_pop(L, 1);
+            keys.places += key >= 1 && key == floor(key);
+            keys.highest = key > keys.highest ? key : keys.highest;
+        }
+    }
+    return keys;
+}
+
 static bool pack_table(struct packer *packer, int at, int depth)
 {
     lua_State *L = packer->L;
+    const struct stack_table *table = lua_topointer(L, at);
     if (depth >= VALUE_DEPTH_MAX)
         return refuse(packer, packer->most == SIZE_MAX || runtime_version(L) < 3
                                   ? "nested too deep, or a cycle"
                                   : "nested too deep, or a cycle; at most 31 levels");
-    if (lua_getmetatable(L, at)) {
-        lua_pop(L, 1);
+    if (table->metatable != 0) {
         if (!value_has_class(L, at) && !value_is_map(L, at) && !value_is_frozen(L, at) && !value_is_error(L, at)) {
             /* Without __index, the fields are all that the table has. */
             const bool has_index = luaL_getmetafield(L, at, "__index") != 0;
@@ -198,35 +238,19 @@ static bool pack_table(struct packer *packer, int at, int depth)
     }
     if (packer->most < SIZE_MAX)
         slots_fit(L, at);
-    uint32_t count = 0;
-    uint32_t texts = 0;
     struct field few[MAP_KEYS_INLINE];
-    double highest = 0;
-    bool numbers = true;
-    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
-        count++;
-        if (lua_type(L, -2) == LUA_TSTRING) {
-            if (texts < MAP_KEYS_INLINE)
-                take_field(L, &few[texts]);
-            texts++;
-        } else if (lua_type(L, -2) == LUA_TNUMBER) {
-            double key = lua_tonumber(L, -2);
-            numbers = numbers && key >= 1 && key == floor(key);
-            highest = key > highest ? key : highest;
-        } else {
-            numbers = false; /* the rest is counted too, because the order of the keys differs between replicas */
-        }
-    }
+    const struct keys keys = survey_keys(L, table, few);
+    const uint32_t count = keys.count;
     packer->keys += count;
     if (count == 0 && !value_is_map(L, at)) {
         pack_array(packer->out, 0);
         return keep(packer);
     }
-    if (texts == count)
+    if (keys.texts == count)
         return pack_pairs(packer, at, depth, few, count);
-    if (texts > 0 || !numbers)
+    if (keys.places < count)
         return refuse(packer, "keys must be 1..n, or all text");
-    if (highest != (double)count)
+    if (keys.highest != (double)count)
         return refuse(packer, packer->most == SIZE_MAX || runtime_version(L) < 2
                                   ? "a list with holes"
                                   : "a list with holes; if its keys are ids, make them text: t[tostring(id)]");
