@@ -238,15 +238,15 @@ void replication_advance_commit(struct raft *raft)
     if (index <= raft->commit_index || !commits_by_counting(raft, index))
         return;
     raft_set_commit(raft, index);
-    if (raft->commit_deadline == UINT64_MAX) {
-        uint32_t soon = raft->options.heartbeat_ms / 10;
-        raft->commit_deadline = raft->now + (soon > 0 ? soon : 1);
-    }
     read_commit_moved(raft);
     /* The others wait for the deadline, because the next entries usually tell them without a message of its own. */
-    for (size_t i = 0; i < raft->peers_count; i++)
+    for (size_t i = 0; i < raft->peers_count; i++) {
+        const uint32_t soon = raft->options.heartbeat_ms / 10;
         if (raft->peers[i].wants_commits && raft->peers[i].commit_sent < index)
             replication_heartbeat(raft, &raft->peers[i]);
+        if (raft->peers[i].commit_sent < index && raft->commit_deadline == UINT64_MAX)
+            raft->commit_deadline = raft->now + (soon > 0 ? soon : 1);
+    }
     membership_committed(raft);
 }
 

@@ -46,6 +46,7 @@ enum {
     SAMPLED_QUERIES = 64,        /* for the visitor that holds most */
     FOLLOWER_BYTES = 512,        /* a node takes one follower for so many bytes of MEMORY_STREAMS */
     LIVE_PAUSE_MS = 20,          /* after a run, before the next one of the same query */
+    PAUSES_EXAMINED = 32,        /* in each turn, for one that is worth waking up for */
     LIVE_ASK_MS = 50,            /* between two looks at followers that are behind */
     STEP_WAIT_MS = 40,           /* before the first attempt at a step (struct live_step); it doubles with each */
     STEP_ATTEMPTS_MAX = 6,       /* then the client gets its step anyway, because a frozen view would be worse */
@@ -861,8 +862,14 @@ uint64_t live_wake_at(const struct replica *replica)
         at = lane_due_at(replica, kind) < at ? lane_due_at(replica, kind) : at;
     if (live->behind > 0 && live->ask_at < at)
         at = live->ask_at;
-    if (live->pausing.first != 0 && query_of(replica, live->pausing.first)->pause_until < at)
-        at = query_of(replica, live->pausing.first)->pause_until;
+    /* A pause that delays nothing ends in whichever turn comes next. */
+    uint32_t number = live->pausing.first;
+    for (int i = 0; i < PAUSES_EXAMINED && number != 0 && !query_of(replica, number)->hit &&
+                    query_of(replica, number)->followers != NULL;
+         i++)
+        number = query_of(replica, number)->next;
+    if (number != 0 && query_of(replica, number)->pause_until < at)
+        at = query_of(replica, number)->pause_until;
     return at;
 }
 
