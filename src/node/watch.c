@@ -68,7 +68,7 @@ static bool takes(void *context, void *client, const struct replica_live *answer
 static void tell_live(void *context, void *client, const struct replica_live *answer)
 {
     (void)context;
-    struct buffer params = {0};
+    STACK_BUFFER(params);
     struct replica_live head = *answer;
     const struct slice tail = answer->ok ? answer->value : (struct slice){0};
     head.value.size -= tail.size;
