@@ -251,9 +251,12 @@ async def goodbye(port, pid):
     c = await Client.open(port)
     await c.call('tidelock.live', 'kv.get', ['a'])
     waiting = await c.post('tidelock.live_sync', 10 ** 9)
+    await c.call('tidelock.live', 'kv.slow', ['a'])
+    held = [await c.post('kv.set', 'a', value, live_sync=True) for value in range(20)]
     await c.call('tidelock.ping')
     os.kill(int(pid), signal.SIGTERM)
     same(1001, await c.close_code())
+    same([None] * 20, [c.responses[id][0] for id in held])
     same(('NO_LEADER', ['tidelock.goodbye', []]), (c.responses[waiting][0]['code'], c.notices[-1]))
 
 

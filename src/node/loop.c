@@ -21,6 +21,7 @@ static void end_if_drained(struct node *node)
     if (!node->draining || node->ending || !replica_stopped(node->replica))
         return;
     node->ending = true;
+    live_sync_turn(node); /* the last turn may have held an answer */
     replica_end(node->replica, node_time());
     clients_close_all(node->clients);
 }
