@@ -105,8 +105,8 @@ void live_sync_turn(struct node *node)
             sender = sync.sender;
         }
         const bool has_left = client == NULL || clients_has_left(node->clients, sync.call);
-        if (is_held &&
-            (has_left || sync.index <= reached || now_ms >= sync.deadline || !replica_is_current(node->replica))) {
+        if (is_held && (has_left || sync.index <= reached || now_ms >= sync.deadline || node->draining ||
+                        !replica_is_current(node->replica))) {
             release(node, sync, !has_left && sync.index <= reached ? client : NULL);
         } else if (has_left) {
             clients_fail(node->clients, sync.call, ERROR_NO_LEADER,
