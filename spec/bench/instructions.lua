@@ -139,6 +139,7 @@ local function run(binary, case, keep_as)
     node.held:close()
     if ok and keep_as then os.execute(('cp %s.1 "%s%d"'):format(node.profile, keep_as, id)) end
   end
+  if not ok then result = ('%s\n%s'):format(result, measure.output(('tail -n 8 "%s"/log?'):format(dir))) end
   os.execute('rm -rf "' .. dir .. '"')
   return ok and result or error(result, 0)
 end
