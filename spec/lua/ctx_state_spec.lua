@@ -54,6 +54,22 @@ describe('ctx.state', function()
     assert.same({ 3, 4, { 'ann', 'bob' } }, { get(m, 'players', 'ann').score, get(m, 'players', 'bob').score, get(m, 'vars', 'line') })
   end)
 
+  it('reads back numbers of every packed size, and one-byte values', function()
+    local m = start 's.turn = a return s.turn'
+    for _, value in ipairs { 0, 127, 128, 255, 256, 65535, 65536, 2 ^ 32 - 1, 2 ^ 32, -1, -128, -32768, 0.5, '', 'a', true } do
+      assert.equal(value, (m:call('t.run', value)))
+    end
+  end)
+
+  it('counts the escapes of a key against key_bytes', function()
+    local m = start 's.players[a] = 1 return true'
+    m:limit('key_bytes', 16)
+    for key, fits in pairs { [('\0'):rep(7)] = true, [('\0'):rep(8)] = false, [('k'):rep(14)] = true, [('k'):rep(15)] = false } do
+      local ok, err = m:call('t.run', key)
+      assert.equal(fits or 'TOO_LARGE', ok or err.code)
+    end
+  end)
+
   it('writes no row that is as it was', function()
     local m = start 'local p = s.players.ann p.score = a p.extra = 1 p.extra = nil'
     assert.is_true(m:cost('t.run', 1) + 35 < m:cost('t.run', 2))

@@ -15,14 +15,19 @@ void rows_note_range(const struct rows *rows, struct slice lo, struct slice hi)
         (void)read_note_range(rows->notes, lo, hi);
 }
 
-bool rows_get(struct rows *rows, struct slice key, struct slice *value, uint64_t *deadline_ms)
+static __attribute__((noinline)) bool get_noting(struct rows *rows, struct slice key, struct slice *value)
 {
     if (rows->notes != NULL)
         read_note_key(rows->notes, key);
-    bool found = rows->view != NULL ? view_get(rows->view, key, value) : tree_get(rows->tree, key, value);
-    if (!found)
+    return rows->view != NULL ? view_get(rows->view, key, value) : tree_get(rows->tree, key, value);
+}
+
+bool rows_get(struct rows *rows, struct slice key, struct slice *value, uint64_t *deadline_ms)
+{
+    if (!(rows->notes == NULL && rows->view == NULL ? tree_get(rows->tree, key, value)
+                                                    : get_noting(rows, key, value)))
         return false;
-    *deadline_ms = deadline_split(value);
+    *deadline_ms = value->size > DEADLINE_PREFIX_BYTES ? deadline_split(value) : DEADLINE_NEVER;
     return is_there(rows, *deadline_ms);
 }
 

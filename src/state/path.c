@@ -114,13 +114,6 @@ struct slice tree_key_from(const struct tree *tree, struct slice lo)
     return path.depth > 0 ? row_key(path_row(&path)) : (struct slice){0};
 }
 
-struct slice tree_key_below(const struct tree *tree, struct slice hi)
-{
-    struct path path;
-    path_seek_back(&path, tree->root, hi);
-    return path.depth > 0 ? row_key(path_row(&path)) : (struct slice){0};
-}
-
 uint64_t node_rank(const struct node *node, struct slice key)
 {
     uint64_t rank = 0;

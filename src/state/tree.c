@@ -215,10 +215,11 @@ static struct row_place find_in(const struct node *leaf, struct slice key, struc
     return (struct row_place){equal ? leaf : NULL, way->at[0]};
 }
 
-/* The last byte of the map's number and the size of the key mostly tell counters and queues apart. */
+/* The last byte of the map's number and the size of the key mostly tell counters and queues apart. The maps of a service have
+ * consecutive numbers, so the step between them exceeds the size of most keys. */
 static inline struct finger *finger_of(const struct tree *tree, struct slice key)
 {
-    return &tree->recent->fingers[(key.size + (key.size > 3 ? 11u * key.data[3] : 0)) % FINGERS];
+    return &tree->recent->fingers[(key.size + (key.size > 3 ? 37u * key.data[3] : 0)) % FINGERS];
 }
 
 static inline bool is_below(struct slice key, const struct row *bound)
@@ -286,18 +287,22 @@ static inline struct row_place find_recent(const struct tree *tree, struct slice
     return has_key(recent->before, key) ? recent->before : (struct row_place){0};
 }
 
-/* Returns the row with this key, or NULL. */
-static struct row *find(const struct tree *tree, struct slice key)
+/* Searches the row with this key, and notes its place. Returns NULL if there is none. */
+static __attribute__((noinline, flatten)) struct row *search_row(const struct tree *tree, struct slice key)
 {
-    struct row_place place = find_recent(tree, key);
-    if (place.leaf == NULL) {
-        struct way way;
-        place = find_way(tree, key, &way);
-        if (place.leaf == NULL)
-            return NULL;
-        tree_note_place(tree, place);
-    }
+    struct way way;
+    const struct row_place place = find_way(tree, key, &way);
+    if (place.leaf == NULL)
+        return NULL;
+    tree_note_place(tree, place);
     return place.leaf->rows[place.at];
+}
+
+/* Returns the row with this key, or NULL. */
+static inline __attribute__((always_inline)) struct row *find(const struct tree *tree, struct slice key)
+{
+    const struct row_place place = find_recent(tree, key);
+    return place.leaf != NULL ? place.leaf->rows[place.at] : search_row(tree, key);
 }
 
 bool tree_get(const struct tree *tree, struct slice key, struct slice *value)
@@ -307,6 +312,24 @@ bool tree_get(const struct tree *tree, struct slice key, struct slice *value)
         return false;
     *value = row_value(row);
     return true;
+}
+
+struct slice tree_key_below(const struct tree *tree, struct slice hi)
+{
+    struct way way;
+    const size_t at = hi.size > 0 ? find_way(tree, hi, &way).at : 0;
+    if (at == 0) {
+        struct path path;
+        path_seek_back(&path, tree->root, hi);
+        return path.depth > 0 ? row_key(path_row(&path)) : (struct slice){0};
+    }
+    const struct node *node = tree->root;
+    for (unsigned height = tree->height; height > 0; height--)
+        node = node->children[way.at[height]];
+    struct finger *finger = finger_of(tree, hi); /* a caller that asks for the end of a queue appends to it next */
+    finger->at[0] = (uint8_t)(at - 1);
+    finger->is_repeated = true;
+    return row_key(node->rows[at - 1]);
 }
 
 bool tree_rot(struct tree *tree, struct slice key, uint8_t bit)
@@ -604,12 +627,13 @@ static struct row *replace_row(struct tree *tree, struct row *row)
 
 /* --- changing: put, delete, undo --------------------------------------------------------------------------------------- */
 
-static inline void remember(struct tree *tree, struct row *before, struct row *after)
+/* `footprint` is row_footprint(after). */
+static inline void remember(struct tree *tree, struct row *before, struct row *after, uint64_t footprint)
 {
     MEM_RESERVE(tree->changes, tree->changes_capacity, tree->changes_count + 1);
     tree->changes[tree->changes_count++] =
         (struct change){.before = before, .after = after, .serial = ++tree->serial};
-    tree->written += row_footprint(after);
+    tree->written += footprint;
 }
 
 /* Gives the previous value. The undo list keeps it alive. */
@@ -667,11 +691,18 @@ bool tree_replace(struct tree *tree, struct slice key, struct slice value, struc
     } else {
         row = put_row(tree, key, value, &before);
     }
-    if (before != NULL)
-        tree_account(tree, before, false);
-    tree_account(tree, row, true);
-    remember(tree, before, row);
-    return give_old(before, old);
+    const bool had = give_old(before, old);
+    if (had) { /* the rows have the same key, so the counts change only by the sizes of their values */
+        const uint64_t growth = value.size - old->size;
+        tree_add_hash(tree, before, false);
+        tree_add_hash(tree, row, true);
+        tree->bytes += growth;
+        tree->user_bytes += tree_is_user_key(tree, key) ? growth : 0;
+    } else {
+        tree_account(tree, row, true);
+    }
+    remember(tree, before, row, key.size + value.size + ROW_OVERHEAD_BYTES);
+    return had;
 }
 
 bool tree_put(struct tree *tree, struct slice key, struct slice value)
@@ -687,7 +718,7 @@ bool tree_remove(struct tree *tree, struct slice key, struct slice *old)
         return false;
     tree->version++;
     tree_account(tree, before, false);
-    remember(tree, before, NULL);
+    remember(tree, before, NULL, 0);
     return give_old(before, old);
 }
 

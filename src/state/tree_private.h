@@ -36,7 +36,7 @@ struct row_place {
     size_t at;
 };
 
-enum { PATH_MAX_DEPTH = 24, FINGERS = 64 };
+enum { PATH_MAX_DEPTH = 24, FINGERS = 256 };
 
 /* The way of the last search for a similar key. It is only a guess, so a change of the tree need not update it. */
 struct finger {
@@ -83,14 +83,12 @@ struct tree {
     struct pool pool; /* rows and nodes */
 };
 
-/* True if the tree counts this row separately (tree_set_first_user_map). */
-static inline bool tree_is_user_row(const struct tree *tree, const struct row *row)
+/* True if the tree counts the row with this key separately (tree_set_first_user_map). */
+static inline bool tree_is_user_key(const struct tree *tree, struct slice key)
 {
-    const uint8_t *key = row_key(row).data;
-    if (row_key(row).size < 4)
-        return false;
-    return ((uint32_t)key[0] << 24 | (uint32_t)key[1] << 16 | (uint32_t)key[2] << 8 | key[3]) >=
-           tree->first_user_map;
+    const uint8_t *at = key.data;
+    return key.size >= 4 &&
+           ((uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3]) >= tree->first_user_map;
 }
 
 /* Returns what a row counts for in tree_written; NULL counts for nothing. */
@@ -99,17 +97,24 @@ static inline uint64_t row_footprint(const struct row *row)
     return row != NULL ? row_key(row).size + row_value(row).size + ROW_OVERHEAD_BYTES : 0;
 }
 
-/* Adds a row to the digest and the counts, or takes it out of them. */
-__attribute__((always_inline)) static inline void tree_account(struct tree *tree, const struct row *row, bool in)
+/* Adds a row to the digest, or takes it out. */
+__attribute__((always_inline)) static inline void tree_add_hash(struct tree *tree, const struct row *row, bool in)
 {
-    uint64_t bytes = row_key(row).size + row_value(row).size;
     unsigned __int128 sum = (unsigned __int128)tree->digest.hi << 64 | tree->digest.lo;
     unsigned __int128 hash = (unsigned __int128)row->hash.hi << 64 | row->hash.lo;
     sum = in ? sum + hash : sum - hash;
     tree->digest = (struct hash128){.lo = (uint64_t)sum, .hi = (uint64_t)(sum >> 64)};
+}
+
+/* Adds a row to the digest and the counts, or takes it out of them. */
+__attribute__((always_inline)) static inline void tree_account(struct tree *tree, const struct row *row, bool in)
+{
+    const uint64_t bytes = row_key(row).size + row_value(row).size;
+    const bool is_user_row = tree_is_user_key(tree, row_key(row));
+    tree_add_hash(tree, row, in);
     tree->rows += in ? 1 : (uint64_t)-1;
     tree->bytes += in ? bytes : (uint64_t)0 - bytes;
-    if (tree_is_user_row(tree, row)) {
+    if (is_user_row) {
         tree->user_rows += in ? 1 : (uint64_t)-1;
         tree->user_bytes += in ? bytes : (uint64_t)0 - bytes;
     }

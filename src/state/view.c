@@ -131,7 +131,7 @@ static void add_row(struct sums *sums, const struct row *row)
     sums->digest += (unsigned __int128)hash.hi << 64 | hash.lo;
     sums->rows++;
     sums->bytes += row_key(row).size + row_value(row).size;
-    if (sums->tree != NULL && tree_is_user_row(sums->tree, row)) {
+    if (sums->tree != NULL && tree_is_user_key(sums->tree, row_key(row))) {
         sums->user_rows++;
         sums->user_bytes += row_key(row).size + row_value(row).size;
     }

@@ -4,6 +4,7 @@
  */
 #include "script/host/ctx_state.h"
 
+#include "base/check.h"
 #include "script/host/constants.h"
 #include "script/host/ctx.h"
 #include "script/host/map_loop.h"
@@ -22,21 +23,25 @@ enum { CHARGE_MEMBER = 4, VARIABLES_MAX = 200, VARIABLE_NAME_BYTES = 48, PACKED_
 /* What the environment of a member keeps alive. */
 enum { KEPT_PATH = 1, KEPT_INITIAL, KEPT_CLASS };
 
-static struct use begin_use(lua_State *L, const struct state_member *member, bool writes)
+__attribute__((always_inline)) static inline struct use begin_use(lua_State *L, const struct state_member *member,
+                                                                  bool writes)
 {
     struct use use = state_member_use(vm_of(L), member);
     use.method = writes ? "put" : "get";
-    map_check_access(L, &use, writes);
+    if (map_is_plainly_allowed(use.vm, use.map, writes))
+        use.vm->rows_of = use.vm->frame.mount;
+    else
+        map_check_access(L, &use, writes);
     vm_charge(L, use.vm, MAP_CHARGE_USE);
     return use;
 }
 
 /* --- maps --- */
 
-static int read_row(lua_State *L, const struct state_member *member)
+__attribute__((always_inline)) static inline int read_row(lua_State *L, const struct state_member *member)
 {
     const struct use use = begin_use(L, member, false);
-    if (lua_isnil(L, 2))
+    if (stack_tag(stack_value(L, 2)) == STACK_NIL)
         return 0;
     (void)map_key(L, &use, "the key", 2);
     open_rows_read(L, member);
@@ -45,12 +50,13 @@ static int read_row(lua_State *L, const struct state_member *member)
 
 static int member_index(lua_State *L)
 {
-    return read_row(L, lua_touserdata(L, 1));
+    return read_row(L, (const void *)stack_owner(L)->bytes);
 }
 
 static int member_new_index(lua_State *L)
 {
-    open_rows_assign(L, begin_use(L, lua_touserdata(L, 1), true).member, 2, 3);
+    const struct use use = begin_use(L, (const void *)stack_owner(L)->bytes, true);
+    open_rows_assign(L, use.member, 2, 3);
     return 0;
 }
 
@@ -125,25 +131,33 @@ static int member_pairs(lua_State *L)
 
 /* --- ctx.state --- */
 
-/* Pushes the member with the name at 2, and returns it. */
-static const struct state_member *push_member(lua_State *L)
+__attribute__((cold, noreturn)) static void refuse_name(lua_State *L)
 {
-    vm_charge(L, vm_of(L), CHARGE_MEMBER);
-    lua_getfenv(L, 1);
-    lua_pushvalue(L, 2);
-    lua_rawget(L, -2);
     if (lua_type(L, 2) != LUA_TSTRING)
         luaL_error(L, "ctx.state has variables and maps by name, got a %s as the name", luaL_typename(L, 2));
-    if (lua_isnil(L, -1) && vm_has_rule(vm_of(L), RULE_ANY_DATA))
+    if (vm_has_rule(vm_of(L), RULE_ANY_DATA))
         luaL_error(
             L,
             "ctx.state has no '%s'; declare a map in the module's state, or a variable in its vars: one that "
             "begins as nil is listed, as in vars = { '%s' }",
             lua_tostring(L, 2), lua_tostring(L, 2));
-    if (lua_isnil(L, -1))
-        luaL_error(L, "ctx.state has no '%s'; declare a variable in the module's vars, or a map in its state",
-                   lua_tostring(L, 2));
-    return lua_touserdata(L, -1);
+    luaL_error(L, "ctx.state has no '%s'; declare a variable in the module's vars, or a map in its state",
+               lua_tostring(L, 2));
+    UNREACHABLE();
+}
+
+/* Pushes the environment of ctx.state and the member with the name at 2, and returns that. */
+__attribute__((always_inline)) static inline const struct state_member *push_member(lua_State *L)
+{
+    vm_charge(L, vm_of(L), CHARGE_MEMBER);
+    const struct stack_table *members = stack_owner(L)->environment;
+    const uint64_t name = stack_value(L, 2);
+    const uint64_t member = stack_tag(name) == STACK_TEXT ? stack_field(members, name) : UINT64_MAX;
+    if (stack_tag(member) != STACK_USERDATA)
+        refuse_name(L);
+    stack_push_value(L, stack_table_value((uintptr_t)members));
+    stack_push_value(L, member);
+    return (const void *)((const struct stack_userdata *)stack_object(member))->bytes;
 }
 
 static int state_index(lua_State *L)
@@ -215,7 +229,9 @@ int ctx_copy(lua_State *L)
 /* `advice`: what script/language/value.c says if such an object is used as a value. */
 static void make_type(lua_State *L, const char *type, const luaL_Reg *functions, const char *advice)
 {
-    luaL_newmetatable(L, type);
+    lua_createtable(L, 0, 8); /* it never grows, so __index, which is set first, is found at the first try */
+    lua_pushvalue(L, -1);
+    lua_setfield(L, LUA_REGISTRYINDEX, type);
     luaL_setfuncs(L, functions, 0);
     lua_pushstring(L, advice);
     lua_setfield(L, -2, "__advice");

@@ -65,15 +65,20 @@ void map_check_access(lua_State *L, const struct use *use, bool writes);
 /* The part of map_use for any call: raises, or sets vm.rows_of and stores what ctx.state has changed in the map. */
 void map_check_use(lua_State *L, const char *method, bool writes, int arguments_max);
 
-/* Begins a method: the map at 1, `method` for errors; raises if it may not run now, or has too many arguments. Most calls are
- * of a map of the mount that runs, and plainly allowed. */
+/* Whether the map is of the mount that runs, and no scope can forbid its use. Most uses are so, and need no map_check_access. */
+static inline bool map_is_plainly_allowed(const struct vm *vm, const struct map *map, bool writes)
+{
+    return vm->frame.depth > 0 && vm->frame.mount != NULL && vm->frame.mount->number == map->mount &&
+           vm->entry.client == 0 && !(writes && vm->frame.scopes != 0);
+}
+
+/* Begins a method: the map at 1, `method` for errors; raises if it may not run now, or has too many arguments. */
 __attribute__((always_inline)) static inline struct use map_use(lua_State *L, const char *method, bool writes,
                                                                 int arguments_max)
 {
     struct vm *vm = vm_of(L);
     const struct map *map = stack_self(L);
-    if (map != NULL && vm->frame.depth > 0 && vm->frame.mount != NULL && vm->frame.mount->number == map->mount &&
-        vm->entry.client == 0 && vm->open_count == 0 && !(writes && vm->frame.scopes != 0) &&
+    if (map != NULL && map_is_plainly_allowed(vm, map, writes) && vm->open_count == 0 &&
         lua_gettop(L) - 1 <= arguments_max)
         vm->rows_of = vm->frame.mount;
     else

@@ -91,7 +91,8 @@ int map_append_key(lua_State *L, const struct use *use, const char *what, int at
     return 1;
 }
 
-__attribute__((flatten)) struct slice map_key(lua_State *L, const struct use *use, const char *what, int at)
+static __attribute__((flatten, noinline)) struct slice any_key(lua_State *L, const struct use *use,
+                                                               const char *what, int at)
 {
     struct vm *vm = use->vm;
     begin_key(&vm->key, use->map);
@@ -99,6 +100,19 @@ __attribute__((flatten)) struct slice map_key(lua_State *L, const struct use *us
     if (vm->key.size - use->map->head_size > vm->limits.key_bytes && use->map->name[0] != INTERNAL_MARK)
         fail(L, "TOO_LARGE", "%s:%s: %s of more than %d bytes%s", use->map->name, use->method, what,
              (int)vm->limits.key_bytes, fail_limit(L, "key_bytes", 0));
+    return buffer_slice(&vm->key);
+}
+
+/* Most keys are texts that are within the limit even if each of their bytes needs an escape. */
+__attribute__((flatten)) struct slice map_key(lua_State *L, const struct use *use, const char *what, int at)
+{
+    struct vm *vm = use->vm;
+    const uint64_t value = stack_value(L, at);
+    const struct stack_text *text = stack_object(value);
+    if (stack_tag(value) != STACK_TEXT || text->size > KEY_BYTES_MAX || 2 * text->size + 2 > vm->limits.key_bytes)
+        return any_key(L, use, what, at);
+    begin_key(&vm->key, use->map);
+    key_append_text(&vm->key, slice_make(text->bytes, text->size));
     return buffer_slice(&vm->key);
 }
 

@@ -95,6 +95,24 @@ static bool are_objects_known(lua_State *L)
            identity_of(lua_topointer(L, -2)) + 1 == identity_of(lua_topointer(L, -1));
 }
 
+/* Whether the userdata at 1 has its environment where it is expected, and the fields of that are found [-0, +0]. */
+static bool are_fields_known(lua_State *L)
+{
+    lua_newtable(L);
+    for (int i = 0; i < 16; i++) {
+        (void)lua_pushfstring(L, "%d", i);
+        lua_pushvalue(L, -1);
+        lua_rawset(L, -3);
+    }
+    lua_pushvalue(L, -1);
+    lua_setfenv(L, 1);
+    bool known = stack_owner(L)->environment == lua_topointer(L, -1);
+    for (lua_pushnil(L); lua_next(L, -2) != 0; lua_pop(L, 1))
+        known = known && stack_field(stack_owner(L)->environment, stack_value(L, -2)) == stack_value(L, -1);
+    lua_pop(L, 1);
+    return known;
+}
+
 /* Whether the interpreter notes a write to a black table as stack_note_write does, although the value is a number
  * [-0, +1]. */
 static bool is_collector_known(lua_State *L)
@@ -160,8 +178,9 @@ static int compare(lua_State *L)
     for (int at = -top; same && at <= top + 1; at++)
         same = at == 0 || (stack_type(L, at) == (lua_type)(L, at) &&
                            (stack_tag(stack_value(L, at)) > STACK_FALSE) == lua_toboolean(L, at));
-    lua_pushboolean(L, same && stack_self(L) == lua_touserdata(L, 1) && are_values_known(L) &&
-                           are_objects_known(L) && are_frames_known(L) && is_collector_known(L));
+    lua_pushboolean(L, same && stack_self(L) == lua_touserdata(L, 1) && are_fields_known(L) &&
+                           are_values_known(L) && are_objects_known(L) && are_frames_known(L) &&
+                           is_collector_known(L));
     return 1;
 }
 

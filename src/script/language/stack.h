@@ -86,7 +86,9 @@ enum { STACK_PAUSED = 0, STACK_MARKING = 1 }; /* the first phases of a cycle */
 enum { STACK_WHITES = 3, STACK_BLACK = 4 };   /* bits of a color; gray has none */
 
 struct stack_userdata {
-    uint64_t other[4];
+    uint64_t other[2];
+    const struct stack_table *environment;
+    uint64_t size;
     const void *metatable;
     uint64_t more;
     uint8_t bytes[];
@@ -240,6 +242,22 @@ static inline void *stack_self(lua_State *L)
     struct stack_userdata *self = stack_object(stack->base[0]);
     const struct stack_closure *function = stack_object(stack->base[-2]);
     return self->metatable == stack_object(function->upvalues[0]) ? self->bytes : NULL;
+}
+
+/* Returns the userdata at 1, for a metamethod that nothing else can have. */
+static inline struct stack_userdata *stack_owner(lua_State *L)
+{
+    return stack_object(stack_of(L)->base[0]);
+}
+
+/* Works like lua_rawget for a key that is a text, and returns the value. */
+static inline uint64_t stack_field(const struct stack_table *table, uint64_t text)
+{
+    const uint32_t hash = ((const struct stack_text *)stack_object(text))->other[3];
+    const struct stack_pair *pair = &table->pairs[hash & table->pairs_mask];
+    while (pair != NULL && pair->key != text)
+        pair = (const struct stack_pair *)(uintptr_t)pair->next;
+    return pair != NULL ? pair->value : UINT64_MAX;
 }
 
 /* Pushes a value that stack_value has returned, and that something has kept alive since. */

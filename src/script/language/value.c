@@ -502,11 +502,27 @@ bool value_push_whole(lua_State *L, struct slice value, const char **why)
     return good;
 }
 
-void value_push_row(lua_State *L, struct slice value)
+static __attribute__((noinline)) void push_any_row(lua_State *L, struct slice value)
 {
     struct pushing pushing = {.reader = pack_reader_make(value)};
     CHECK(push_next(L, &pushing));
     heavy_note(L, pushing.longest);
     if (pushing.items >= ITEMS_PUSHED)
         budget_charge_more(L, pushing.items / ITEMS_PUSHED);
+}
+
+void value_push_row(lua_State *L, struct slice value)
+{
+    /* Counters are the most frequent rows: a fixint, or an unsigned integer of 1 to 4 bytes. */
+    const bool is_count = value.size == 1 ? value.data[0] < 0x80
+                                          : value.size > 1 && value.data[0] >= 0xCC && value.data[0] <= 0xCE &&
+                                                value.size == 1 + (1u << (value.data[0] - 0xCC));
+    if (!is_count || !stack_has_room(L, 4) || lua_gettop(L) + 4 > LUAI_MAXCSTACK) {
+        push_any_row(L, value);
+        return;
+    }
+    uint32_t count = 0;
+    for (size_t i = value.size > 1; i < value.size; i++)
+        count = count << 8 | value.data[i];
+    lua_pushnumber(L, count);
 }
