@@ -2,7 +2,8 @@
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local ffi = core.ffi
-local C = core.load('raft/types.h', 'wire/pack.h', 'wire/entry.h', 'wire/message.h', 'wire/error.h', 'wire/request.h')
+local C = core.load('raft/types.h', 'wire/pack.h', 'wire/entry.h', 'wire/message.h', 'wire/error.h', 'wire/request.h',
+  'wire/json_read.h')
 
 local OK, INCOMPLETE, INVALID, TOO_LARGE, TOO_DEEP, CORRUPT, UNSUPPORTED = 0, 1, 2, 3, 4, 5, 14
 
@@ -73,6 +74,24 @@ describe('packing', function()
     for size = 1, 75 do
       assert.is_true(C.pack_is_utf8(core.slice(('x'):rep(size))))
       for at = 1, size do assert.is_false(C.pack_is_utf8(core.slice(('x'):rep(at - 1) .. '\128' .. ('x'):rep(size - at)))) end
+    end
+  end)
+
+  it('finds the end, an escape and a control character wherever they stand in a text of JSON', function()
+    local function read(text)
+      local out = ffi.new('struct buffer')
+      local why = C.json_to_pack(core.slice(text), C.JSON_NULL_ANYWHERE, C.NUMBER_LONG, out)
+      local got = why == nil and ffi.string(out.data, out.size)
+      C.buffer_close(out)
+      return got
+    end
+    for before = 0, 34 do
+      for _, after in ipairs { 0, 7, 20 } do
+        local a, b = ('a'):rep(before), ('\195\169'):rep(after)
+        assert.equal(machine.pack { a, b }, read(('["%s","%s"]'):format(a, b)))
+        assert.equal(machine.pack(a .. '"' .. b), read(('"%s\\"%s"'):format(a, b)))
+        assert.is_false(read('"' .. a .. '\31' .. b .. '"'))
+      end
     end
   end)
 
@@ -352,6 +371,12 @@ describe('a request', function()
     assert.equal(#bytes, tonumber(used[0]))
     assert.same({ 0, 0, 0, false },
       { tonumber(request[0].session.size), tonumber(request[0].seq), tonumber(request[0].done_below), request[0].dry_run })
+  end)
+
+  it('has options that are nested no deeper than a value', function()
+    local head = '\149\0\7' .. machine.pack 'kv.set' .. '\144\129' .. machine.pack 'traceparent'
+    assert.equal(OK, (decode(head .. ('\145'):rep(C.PACK_DEPTH_MAX - 1) .. '\1')))
+    assert.equal(INVALID, (decode(head .. ('\145'):rep(C.PACK_DEPTH_MAX) .. '\1')))
   end)
 
   it('may be of a session, a dry run, and read on a lease', function()

@@ -48,7 +48,7 @@ static const char *const sentences[] = {
     [JSON_ENCODING] = "must be JSON in UTF-8",
 };
 
-static bool parse_value(struct json *json, struct buffer *out, int depth);
+static inline __attribute__((always_inline)) bool parse_value(struct json *json, struct buffer *out, int depth);
 
 static bool wrong_at(struct json *json, const uint8_t *at, enum json_fault fault)
 {
@@ -62,15 +62,15 @@ static bool wrong(struct json *json, enum json_fault fault)
     return wrong_at(json, json->at, fault);
 }
 
-static void skip_blank(struct json *json)
+static inline void skip_blank(struct json *json)
 {
-    while (json->at < json->end &&
+    while (json->at < json->end && *json->at <= ' ' &&
            (*json->at == ' ' || *json->at == '\t' || *json->at == '\n' || *json->at == '\r'))
         json->at++;
 }
 
 /* Skips `c` if it comes next. */
-static bool take(struct json *json, char c)
+static inline __attribute__((always_inline)) bool take(struct json *json, char c)
 {
     skip_blank(json);
     if (json->at >= json->end || *json->at != (uint8_t)c)
@@ -163,27 +163,27 @@ static bool parse_text(struct json *json, struct buffer *text)
     return true;
 }
 
-/* Returns 0 unless one of eight bytes is a control character, a quote or a backslash; the lowest set bit lies in the first of them.
- * Subtracting sets the top bit of a byte that is smaller than what is subtracted; ~word ignores bytes that had it before. */
-static uint64_t special_bytes(const uint8_t *at)
+/* Returns how many of 16 bytes come before the first control character, quote or backslash. */
+static inline size_t plain_bytes(const uint8_t *at)
 {
-    const uint64_t ones = UINT64_C(0x0101010101010101);
-    uint64_t word;
-    memcpy(&word, at, sizeof word);
-    const uint64_t smaller = (word - ones * 0x20) | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones);
-    return smaller & ~word & ones * 0x80;
+    uint8_t __attribute__((vector_size(16))) bytes;
+    uint64_t special[2];
+    memcpy(&bytes, at, sizeof bytes);
+    const __typeof__(bytes == 0) found = (bytes < 0x20) | (bytes == '"') | (bytes == '\\');
+    memcpy(special, &found, sizeof special); /* wire/entry.c asserts a little-endian machine */
+    if (special[0] != 0)
+        return (size_t)__builtin_ctzll(special[0]) / 8;
+    return special[1] != 0 ? 8 + (size_t)__builtin_ctzll(special[1]) / 8 : 16;
 }
 
 /* Takes a text without escapes, and the quote behind it. False: nothing was taken. */
-static bool take_plain(struct json *json, struct slice *text)
+static inline __attribute__((always_inline)) bool take_plain(struct json *json, struct slice *text)
 {
     const uint8_t *at = json->at;
-    uint64_t special = 0;
-    while (json->end - at >= 8 && (special = special_bytes(at)) == 0)
-        at += 8;
-    if (special != 0)
-        at += __builtin_ctzll(special) / 8; /* wire/entry.c asserts a little-endian machine */
-    while (at < json->end && *at >= 0x20 && *at != '"' && *at != '\\')
+    size_t plain = 16;
+    for (; plain == 16 && json->end - at >= 16; at += plain)
+        plain = plain_bytes(at);
+    while (plain == 16 && at < json->end && *at >= 0x20 && *at != '"' && *at != '\\')
         at++;
     if (at == json->end || *at != '"')
         return false;
@@ -207,7 +207,8 @@ static void note_size(struct buffer *elements, size_t size)
 }
 
 /* Lists and objects are packed in place, behind one byte for their header. `elements` may be NULL. */
-static bool parse_list(struct json *json, struct buffer *out, int depth, struct buffer *elements)
+static __attribute__((noinline)) bool parse_list(struct json *json, struct buffer *out, int depth,
+                                                 struct buffer *elements)
 {
     const size_t start = out->size;
     buffer_append_byte(out, 0);
@@ -310,7 +311,7 @@ static bool finish_object(struct json *json, struct buffer *out, size_t start, s
     return finish_map(json, out, start, members);
 }
 
-static bool parse_object(struct json *json, struct buffer *out, int depth)
+static __attribute__((noinline)) bool parse_object(struct json *json, struct buffer *out, int depth)
 {
     const size_t start = out->size;
     buffer_append_byte(out, 0);
@@ -335,11 +336,11 @@ static bool parse_object(struct json *json, struct buffer *out, int depth)
             good = json->null != JSON_NULL_REFUSED || wrong_at(json, json->at - 4, JSON_NULL_IN_OBJECT);
             if (good && json->null != JSON_NULL_ABSENT && json->null != JSON_NULL_FOREIGN &&
                 !is_argument(json, depth)) {
-                pack_text(out, plain);
+                pack_utf8(out, plain);
                 pack_nil(out);
             }
         } else if (good) {
-            pack_text(out, plain);
+            pack_utf8(out, plain);
             if (json->null != JSON_NULL_FOREIGN && slice_equal(plain, slice_text("$map")) &&
                 depth <= TEXT_DEPTH_MAX && take(json, '['))
                 good = parse_list(json, out, depth + 1, &pairs);
@@ -393,13 +394,13 @@ static bool parse_number(struct json *json, struct buffer *out)
     }
     json->at = at;
     double number = 0;
-    struct pack_item item = {.type = PACK_STR, .bytes = slice_make(from, (size_t)(at - from))};
     if (!good)
         return wrong_at(json, from, JSON_NO_VALUE);
     if (at == whole_end) {
         pack_u64(out, whole);
         return true;
     }
+    struct pack_item item = {.type = PACK_STR, .bytes = slice_make(from, (size_t)(at - from))};
     if (json->longest == NUMBER_LONG && item.bytes.size > NUMBER_LONG)
         return wrong_at(json, from, JSON_LONG_NUMBER);
     if (convert_number(&item, json->longest, &number) == NULL)
@@ -411,16 +412,24 @@ static bool parse_number(struct json *json, struct buffer *out)
     return true;
 }
 
-static bool parse_value(struct json *json, struct buffer *out, int depth)
+static __attribute__((noinline)) bool parse_escaped(struct json *json, struct buffer *out)
 {
+    struct buffer text = {0};
+    const bool good = parse_text(json, &text);
+    if (good)
+        pack_text(out, buffer_slice(&text));
+    buffer_close(&text);
+    return good;
+}
+
+static inline bool parse_value(struct json *json, struct buffer *out, int depth)
+{
+    struct slice plain;
     skip_blank(json);
     if (json->at >= json->end)
         return wrong(json, JSON_ENDS);
     if (depth > TEXT_DEPTH_MAX)
         return wrong(json, JSON_DEEP);
-    struct buffer text = {0};
-    struct slice plain;
-    bool good = true;
     switch (*json->at) {
     case '{':
         json->at++;
@@ -430,25 +439,23 @@ static bool parse_value(struct json *json, struct buffer *out, int depth)
         return parse_list(json, out, depth + 1, NULL);
     case '"':
         json->at++;
-        if (take_plain(json, &plain)) {
-            pack_text(out, plain);
-            return true;
-        }
-        good = parse_text(json, &text);
-        if (good)
-            pack_text(out, buffer_slice(&text));
-        buffer_close(&text);
-        return good;
+        if (!take_plain(json, &plain))
+            return parse_escaped(json, out);
+        pack_utf8(out, plain); /* json_parse has checked the whole text */
+        return true;
+    case 't':
+    case 'f':
+        if (take_word(json, "true"))
+            pack_boolean(out, true);
+        else if (take_word(json, "false"))
+            pack_boolean(out, false);
+        else
+            break;
+        return true;
     default:
         break;
     }
-    if (take_word(json, "true"))
-        pack_boolean(out, true);
-    else if (take_word(json, "false"))
-        pack_boolean(out, false);
-    else
-        return parse_number(json, out);
-    return true;
+    return parse_number(json, out);
 }
 
 enum json_fault json_parse(struct slice text, enum json_null null, enum number_length longest, struct buffer *out,

@@ -53,6 +53,13 @@ void pack_u64(struct buffer *out, uint64_t value)
     raw_pack_uint64(out, value);
 }
 
+__attribute__((flatten)) void pack_u64_list(struct buffer *out, const uint64_t *values, uint32_t count)
+{
+    raw_pack_array(out, count);
+    for (uint32_t i = 0; i < count; i++)
+        raw_pack_uint64(out, values[i]);
+}
+
 void pack_number(struct buffer *out, double value)
 {
     CHECK(isfinite(value));
@@ -139,6 +146,12 @@ __attribute__((flatten)) void pack_text(struct buffer *out, struct slice text)
     buffer_append(out, text.data, text.size);
 }
 
+__attribute__((flatten)) void pack_utf8(struct buffer *out, struct slice text)
+{
+    pack_text_head(out, text.size, true);
+    buffer_append(out, text.data, text.size);
+}
+
 void pack_name(struct buffer *out, const char *name)
 {
     pack_text(out, slice_text(name));
@@ -164,6 +177,10 @@ void pack_map(struct buffer *out, uint32_t count)
 void pack_set_head(struct buffer *out, size_t start, size_t size, void (*pack)(struct buffer *, uint32_t),
                    uint32_t count)
 {
+    if (size == 1 && count < 16 && (pack == pack_array || pack == pack_map)) {
+        out->data[start] = (uint8_t)((pack == pack_array ? 0x90 : 0x80) | count);
+        return;
+    }
     uint8_t bytes[8];
     struct buffer head = {.data = bytes, .capacity = sizeof bytes}; /* never grows: a header has at most 5 bytes */
     pack(&head, count);
@@ -571,17 +588,22 @@ enum status pack_read_map(struct pack_reader *reader, uint32_t *count)
 /* The short way for the forms that our own packer writes: the messages of members are little else. */
 static inline bool read_unsigned(struct pack_reader *reader, uint64_t *value)
 {
-    uint64_t word;
-    if (reader->at < reader->end && *reader->at < 0x80) {
+    const uint8_t *at = reader->at;
+    if (at < reader->end && *at < 0x80) {
         *value = *reader->at++;
         return true;
     }
-    if (reader->end - reader->at <= (ptrdiff_t)sizeof word || *reader->at < 0xCC || *reader->at > 0xCF)
+    if (at >= reader->end || *at < 0xCC || *at > 0xCF)
         return false;
-    const unsigned size = 1U << (*reader->at - 0xCC);
-    memcpy(&word, reader->at + 1, sizeof word);
-    *value = __builtin_bswap64(word) >> (64 - 8 * size); /* wire/entry.c asserts a little-endian machine */
-    reader->at += 1 + size;
+    const unsigned size = 1U << (*at++ - 0xCC);
+    if (reader->end - at >= 8)
+        *value =
+            __builtin_bswap64(load_word(at)) >> (64 - 8 * size); /* wire/entry.c asserts a little-endian machine */
+    else if (reader->end - at >= (ptrdiff_t)size)
+        *value = big_endian(at, size);
+    else
+        return false;
+    reader->at = at + size;
     return true;
 }
 
@@ -635,10 +657,8 @@ struct slice pack_own_field(struct slice map, const char *name)
     return find_field(map, slice_text(name), PACK_SKIP_DEPTH);
 }
 
-enum status pack_read_u64(struct pack_reader *reader, uint64_t *value)
+static __attribute__((noinline)) enum status read_any_u64(struct pack_reader *reader, uint64_t *value)
 {
-    if (read_unsigned(reader, value))
-        return STATUS_OK;
     struct pack_item item;
     const uint8_t *const before = reader->at;
     enum status status = read_typed(reader, PACK_INT, PACK_UINT, &item);
@@ -650,6 +670,28 @@ enum status pack_read_u64(struct pack_reader *reader, uint64_t *value)
     }
     *value = item.type == PACK_INT ? (uint64_t)item.integer : item.natural;
     return STATUS_OK;
+}
+
+__attribute__((flatten)) enum status pack_read_u64(struct pack_reader *reader, uint64_t *value)
+{
+    return read_unsigned(reader, value) ? STATUS_OK : read_any_u64(reader, value);
+}
+
+__attribute__((flatten)) enum status pack_read_u64_list(struct pack_reader *reader, uint64_t *values,
+                                                        uint32_t count)
+{
+    uint32_t found = 0;
+    const enum status status = pack_read_array(reader, &found);
+    if (status != STATUS_OK || found != count)
+        return status != STATUS_OK ? status : STATUS_INVALID;
+    struct pack_reader rest = *reader; /* stays in registers */
+    uint32_t i = 0;
+    while (i < count && read_unsigned(&rest, &values[i]))
+        i++;
+    *reader = rest;
+    while (i < count && read_any_u64(reader, &values[i]) == STATUS_OK)
+        i++;
+    return i == count ? STATUS_OK : STATUS_INVALID;
 }
 
 enum status pack_read_boolean(struct pack_reader *reader, bool *value)

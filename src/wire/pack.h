@@ -122,6 +122,8 @@ struct slice pack_own_field(struct slice map, const char *name);
 /* Typed reads. INVALID if the next item has another type. pack_read_u64 accepts any whole number >= 0. */
 enum status pack_read_map(struct pack_reader *reader, uint32_t *count) MUST_USE;
 enum status pack_read_u64(struct pack_reader *reader, uint64_t *value) MUST_USE;
+enum status pack_read_u64_list(struct pack_reader *reader, uint64_t *values,
+                               uint32_t count) MUST_USE; /* of exactly `count` */
 enum status pack_read_boolean(struct pack_reader *reader, bool *value) MUST_USE;
 
 MUST_USE inline enum status pack_read_array(struct pack_reader *reader, uint32_t *count)
@@ -145,9 +147,11 @@ void pack_nil(struct buffer *out);
 void pack_boolean(struct buffer *out, bool value);
 void pack_i64(struct buffer *out, int64_t value);
 void pack_u64(struct buffer *out, uint64_t value);
+void pack_u64_list(struct buffer *out, const uint64_t *values, uint32_t count);
 void pack_number(struct buffer *out,
                  double value); /* finite; the caller must refuse NaN and infinities (checked) */
 void pack_text(struct buffer *out, struct slice text); /* str, or bin if it is not UTF-8 */
+void pack_utf8(struct buffer *out, struct slice text); /* for a text that is known to be UTF-8 */
 void pack_bin(struct buffer *out, struct slice bytes); /* always bin; not for values, which must be canonical */
 void pack_text_head(struct buffer *out, size_t size, bool is_utf8); /* what comes before the bytes of such a text */
 void pack_array(struct buffer *out, uint32_t count);

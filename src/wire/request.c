@@ -46,7 +46,7 @@ static const char *read_traceparent(struct pack_reader *reader, struct request *
     struct slice text;
     if (pack_read_text(&value, &text) == STATUS_OK)
         request->trace = traceparent_read(text);
-    return pack_skip(reader, PACK_DEPTH_MAX, NULL) == STATUS_OK ? NULL : "traceparent must be a string";
+    return pack_skip(reader, PACK_DEPTH_MAX - 1, NULL) == STATUS_OK ? NULL : "traceparent must be a string";
 }
 
 /* Reads one pair of the options. Returns NULL, or why it is refused. */
@@ -90,15 +90,14 @@ static const char *read_option(struct pack_reader *reader, struct request *reque
            "traceparent, by_name, live_sync";
 }
 
-const char *request_read_options(struct slice bytes, struct request *request)
+static const char *read_options(struct pack_reader *reader, struct request *request)
 {
-    struct pack_reader reader = pack_reader_make(bytes);
     uint32_t pairs = 0;
-    if (pack_read_map(&reader, &pairs) != STATUS_OK)
+    if (pack_read_map(reader, &pairs) != STATUS_OK)
         return "the fifth element must be a map of options";
     request->has_options = true;
     for (uint32_t i = 0; i < pairs; i++) {
-        const char *why = read_option(&reader, request);
+        const char *why = read_option(reader, request);
         if (why != NULL)
             return why;
     }
@@ -107,6 +106,12 @@ const char *request_read_options(struct slice bytes, struct request *request)
     if (request->done_below > request->seq)
         return "done_below must be at most seq";
     return NULL;
+}
+
+const char *request_read_options(struct slice bytes, struct request *request)
+{
+    struct pack_reader reader = pack_reader_make(bytes);
+    return read_options(&reader, request);
 }
 
 /* An invalid id that is a number or a text is repeated in the answer, so that the client can match the refusal. */
@@ -215,8 +220,10 @@ static size_t read_whole(struct slice bytes, struct request *request)
     uint32_t count = 0;
     const char *why = NULL;
     *request = standard;
-    const bool good =
-        read_head(&reader, request, &count) == NULL && read_rest(&reader, count, request, &why) == STATUS_OK;
+    /* Options are read without being skipped first. A faulty request takes the long way, which says why. */
+    const bool good = read_head(&reader, request, &count) == NULL &&
+                      read_rest(&reader, count < 5 ? count : 4, request, &why) == STATUS_OK &&
+                      (count < 5 || read_options(&reader, request) == NULL);
     return good ? (size_t)(reader.at - bytes.data) : 0;
 }
 

@@ -26,7 +26,9 @@
 
 enum { SESSION_TTL_MIN_MS = 100, SESSION_TTL_MAX_MS = 7 * 24 * 3600 * 1000 };
 
-/* The facts of a session, as its row holds them. */
+enum { SESSION_KEY_MAX = 6 + 2 * SESSION_TEXT_MAX }; /* the kind of the row, and an id with each byte escaped */
+
+/* The facts of a session, in the order of its row. */
 struct session_facts {
     uint64_t ttl_ms;
     uint64_t seen_ms; /* stamp of its last entry */
@@ -45,7 +47,10 @@ struct session_ticket {
     struct slice traceparent; /* borrowed; empty: the request is not sampled */
     uint64_t seq;
     uint64_t done_below;
-    struct session_facts facts; /* of session_enter, for session_keep_answer */
+    /* Of session_enter, for session_keep_answer: the session's row. */
+    struct session_facts facts;
+    size_t key_size;
+    uint8_t key[SESSION_KEY_MAX];
 };
 
 /* Reads the rest of an entry after its command: nothing, or a ticket. False: it is invalid. */

@@ -13,6 +13,7 @@ enum { RANDOM_DIGITS = 2 * SESSION_RANDOM_BYTES, OWNER_DIGITS = SESSION_SUFFIX_D
 static void write_owner(uint64_t credential, char owner[OWNER_DIGITS + 1])
 {
     uint64_t hash = hash64(&credential, sizeof credential);
+#pragma GCC unroll 16
     for (size_t i = OWNER_DIGITS; i > 0; i--, hash >>= 4)
         owner[i - 1] = "0123456789abcdef"[hash & 15];
     owner[OWNER_DIGITS] = 0;
