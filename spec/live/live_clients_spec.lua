@@ -11,6 +11,7 @@ local JAVASCRIPT = {
   { 'patches', 'gets about the change when rows change and move' },
   { 'skipped', 'has the right value after the node has skipped results' },
   { 'held', 'sees its command without a second request' },
+  { 'behind', "is heard while the node holds as many answers as a guest may have calls in progress" },
   { 'asks', 'sends tidelock.live_sync to see its command', released = 'only' },
   { 'token', 'shows one state under constant writes, also with a long query' },
   { 'guest', 'shows one state with more queries than a node runs at once for guests' },

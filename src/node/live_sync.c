@@ -16,7 +16,6 @@ struct live_sync {
     uint64_t index;
     uint64_t deadline;  /* boot_ms */
     struct buffer held; /* the value of a held answer; empty for tidelock.live_sync */
-    uint32_t cost;      /* of that answer */
 };
 
 static void add(struct live_syncs *syncs, struct live_sync sync)
@@ -51,7 +50,7 @@ void live_sync_begin(struct node *node, uint64_t call, const struct request *req
 
 bool live_sync_hold(struct node *node, uint64_t call, const struct client_answer *answer)
 {
-    struct live_sync sync = {.call = call, .index = answer->index, .cost = answer->cost};
+    struct live_sync sync = {.call = call, .index = answer->index};
     const uint64_t until = clients_hold_until(node->clients, call, &sync.sender);
     /* A larger answer needs output memory, which it has now but may lack later. */
     if (until == 0 || !answer->ok || answer->value.size == 0 || answer->value.size > NET_SMALL_BYTES ||
@@ -61,6 +60,7 @@ bool live_sync_hold(struct node *node, uint64_t call, const struct client_answer
     sync.deadline = until < latest ? until : latest;
     buffer_append(&sync.held, answer->value.data, answer->value.size);
     add(&node->live_syncs, sync);
+    clients_settle(node->clients, call, answer);
     return true;
 }
 
@@ -74,8 +74,7 @@ static void release(struct node *node, struct live_sync sync, struct client *syn
     if (synced != NULL)
         client_tell(synced, &(struct client_notice){.method = "tidelock.synced", .params = buffer_slice(&params)});
     clients_reply(node->clients, sync.call,
-                  &(struct client_answer){
-                      .ok = true, .index = sync.index, .value = buffer_slice(&sync.held), .cost = sync.cost});
+                  &(struct client_answer){.ok = true, .index = sync.index, .value = buffer_slice(&sync.held)});
     buffer_close(&sync.held);
 }
 

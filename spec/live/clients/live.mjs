@@ -172,6 +172,25 @@ const cases = {
     while (wire.syncs === commands++) assert.equal(await db.board.add('held'), shown)
   },
 
+  // The node may have no reason to hold an answer, so this repeats until a ping overtakes all four.
+  async behind() {
+    const [db, wire] = open({ guest: true }), first = 1e6
+    await new Promise(resolve => db.board.count.live(['behind'], resolve))
+    const [socket] = wire.sockets
+    let answers = []
+    socket.on('message', data => {
+      const [type, id, error] = JSON.parse(data)
+      if (type === 1 && id >= first) answers.push(error ?? id)
+    })
+    for (let round = 0; answers[0] !== first + 4; round++) {
+      assert.ok(round < 100, 'the ping always waits for a held answer')
+      answers = []
+      for (let i = 0; i < 4; i++) socket.send(JSON.stringify([0, first + i, 'board.add', ['behind'], { live_sync: true }]))
+      socket.send(JSON.stringify([0, first + 4, 'tidelock.ping', []]))
+      await until(() => answers.length === 5)
+    }
+  },
+
   async asks() {
     const [db, wire] = open()
     let shown

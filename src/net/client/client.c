@@ -1009,6 +1009,15 @@ void client_charge_malformed(struct client *client, struct slice bytes)
         fair_pause(clients->fair, &client->fair, bytes.size);
 }
 
+void clients_settle(struct clients *clients, uint64_t number, const struct client_answer *answer)
+{
+    struct call *call = clients_find_call(clients, number);
+    /* A success without cost has run no function: a session has repeated an answer, for example. */
+    if (call->fair.account != NULL)
+        fair_end(clients->fair, call->fair, answer->cost + answer->value.size, !answer->ok || answer->cost == 0);
+    call->fair.account = NULL;
+}
+
 void clients_reply(struct clients *clients, uint64_t number, const struct client_answer *answer)
 {
     struct call *call = clients_find_call(clients, number);
@@ -1016,9 +1025,8 @@ void clients_reply(struct clients *clients, uint64_t number, const struct client
     const struct client_call own = call->own;
     clients->owner.ends(clients->owner.context, &call->mark, answer, address_of(client));
     flow_end(client, call, answer);
-    /* A success without cost has run no function: a session has repeated an answer, for example. */
     if (call->fair.account != NULL)
-        fair_end(clients->fair, call->fair, answer->cost + answer->value.size, !answer->ok || answer->cost == 0);
+        clients_settle(clients, number, answer);
     else if (!answer->ok && is_stranger(client) && clients->owner.needs_credential(clients->owner.context))
         fair_pause(clients->fair, &client->fair, call->fair.args_bytes);
     call->client = NULL;

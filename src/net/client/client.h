@@ -185,6 +185,9 @@ struct fair *clients_fair(const struct clients *clients);
 /* Ends a call. If the client is gone, the answer is dropped. */
 void clients_reply(struct clients *clients, uint64_t call, const struct client_answer *answer);
 
+/* Charges an end user for an answer that is sent later. The call then no longer counts among the user's few in progress. */
+void clients_settle(struct clients *clients, uint64_t call, const struct client_answer *answer);
+
 /* Notes until when, by the owner's clock, the owner may hold the call's answer back. */
 void clients_allow_hold(struct clients *clients, uint64_t call, uint64_t until);
 
