@@ -60,7 +60,8 @@ function drawCard({ name, call, task, state }, x, y) {
     draw('rect', { width: WIDTH, height: HEIGHT, rx: task ? 1 : 10 }), text('who', 8, 19, title),
     text('result', WIDTH - 8, 19, fits ? result : shown ? SIGNS[shown.outcome] : result),
     text('what', 8, 36, shown && !task ? callText(shown) : shown?.name ?? task, 24),
-    fits || !shown ? text('how', 8, 51, shown && howText(shown.seq ? { ...shown, ms: undefined } : shown), 32) : text('long', 8, 51, result, 25))
+    fits || !shown ? text('how', 8, 51, shown && howText(shown.seq ? { ...shown, ms: undefined } : shown), 32)
+      : text('long', 8, 51, result, 25))
 }
 
 /** Finds the control point of the flattest curve around nodes and labels. @param {Point} from @param {Point} to @param {Point[]} places */

@@ -61,6 +61,54 @@ void world_wires_put(struct world_end *end, const struct slice *parts, size_t co
         world_record_message(end, slice_make(end->stream.data + end->stream.size - bytes, bytes));
 }
 
+struct slice world_frame_at(const struct buffer *frames, size_t at, struct message *message)
+{
+    size_t size = 0;
+    CHECK(message_decode(slice_make(frames->data + at, frames->size - at), message, &size) == STATUS_OK);
+    return slice_make(frames->data + at, size);
+}
+
+/* Sends only the entries before `first`, as a leader with smaller messages would. Without any, that is a heartbeat. */
+static void send_before(struct world_end *end, struct message message, raft_index first)
+{
+    size_t bytes = 0;
+    struct raft_append_entries *append = &message.raft.append_entries;
+    for (append->last_index = append->prev_log_index; append->last_index + 1 < first; append->last_index++) {
+        struct entry entry;
+        CHECK(entry_decode(slice_make(message.records.data + bytes, message.records.size - bytes), &entry) ==
+              STATUS_OK);
+        bytes += entry.size;
+    }
+    struct buffer head = {0};
+    message_encode(&head, &message, bytes);
+    world_wires_put(end, (struct slice[]){buffer_slice(&head), slice_make(message.records.data, bytes)}, 2);
+    buffer_close(&head);
+}
+
+bool world_holds(struct world_end *end, const struct slice *parts, size_t count)
+{
+    const struct world_holds *holds = &end->wire->world->holds;
+    const uint32_t from = end->wire->ends[1 - end->side].node;
+    if (end->node == REPLICA_WORLD_NOBODY || !(holds->links[from][end->node] || holds->entries[from] != 0))
+        return false;
+    const size_t before = end->waiting.size;
+    for (size_t i = 0; i < count; i++)
+        buffer_append(&end->waiting, parts[i].data, parts[i].size);
+    if (holds->links[from][end->node])
+        return true;
+    struct message message;
+    (void)world_frame_at(&end->waiting, before, &message);
+    if (message.raft.type == RAFT_INSTALL_SNAPSHOT &&
+        message.raft.install_snapshot.last_included_index >= holds->entries[from])
+        return true;
+    if (message.records.size == 0 || message.raft.append_entries.last_index < holds->entries[from]) {
+        end->waiting.size = before;
+        return false;
+    }
+    send_before(end, message, holds->entries[from]);
+    return true;
+}
+
 /* This side is closed now, and the other does not know. */
 static void drop_end(struct world_end *end)
 {

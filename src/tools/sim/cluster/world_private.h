@@ -270,8 +270,11 @@ void world_replies_told(struct world_node *node, const struct world_request *ask
 void world_replies_applied(struct replica_world *world, const struct machine_job *job);
 void world_replies_free(struct replica_world *world);
 
-/* holding.c: true if this Raft message must wait; it is kept then. */
+/* network.c: true if this Raft message must wait; it is kept then. */
 bool world_holds(struct world_end *end, const struct slice *parts, size_t count);
+
+/* network.c: decodes the frame that begins at `at`, and returns it. */
+struct slice world_frame_at(const struct buffer *frames, size_t at, struct message *message);
 
 /* network.c */
 void world_wires_put(struct world_end *end, const struct slice *parts, size_t count);
