@@ -25,7 +25,7 @@ local function check(top, body)
   return { p:run('check ' .. p:path 's.lua') }
 end
 
-describe('a field that is nil in a table constructor', function() -- src/script/language/parse.h
+describe('a field that is nil in a table constructor', function() -- src/script/module/parse.h
   it('does not crash check', function()
     write { ['s.lua'] = require 'spec.support.nil_fields' 's' }
     p:says('check ' .. p:path 's.lua', 0)

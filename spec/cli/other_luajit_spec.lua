@@ -58,7 +58,7 @@ int main(void) {
 -- Builds and runs the check, or `main`, with a sed script applied to the header. -> the exit status, what was said
 local function check_with(script, main)
   local p = P.new(0)
-  p:write('main.c', main or MAIN)
+  p:write('main.c', (main or MAIN) .. 'void ties_avoid_at(lua_State *L, int at) {}') -- rounding is not part of the layout
   local status, said = P.sh((([[(mkdir -p DIR/script/language && sed '%s' src/script/language/stack.h > DIR/script/language/stack.h &&
     cc -IDIR -Isrc -ffunction-sections -Wl,--gc-sections $(cat build/.luajit) -o DIR/check DIR/main.c src/script/language/stack.c \
       $(pkg-config --cflags --libs luajit) &&

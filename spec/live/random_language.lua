@@ -55,9 +55,60 @@ local function upvalues()
     pick { 'return %s', 'return function() return { %s } end', 'u1 = function() return ctx end return %s' }:format(names), pick { '', '', '+' })
 end
 
+-- A number whose last digit is a 5, and mostly the 15th. Returns it as a literal, and its numbers of digits in all and behind the point.
+local function tie()
+  local places = pick { 0, 0, 1, 1, 2, 3, draw(20), draw(60) }
+  local digits = math.max(1, pick { 15, 15, draw(16) } - places)
+  local whole = tonumber(draw(9) .. several(digits - 1, function() return draw(10) - 1 end, ''))
+  local number = places == 0 and (whole - whole % 10 + 5) * pick { 1, 1, 1000 } or pick { whole, whole, 0 }
+    + (2 * draw(2 ^ places) - 1) / 2 ^ places
+  if draw(8) == 1 then number = number * 2 ^ (draw(2000) - 1050) end
+  return ('%a'):format(pick { number, -number }), #('%.99e'):format(number):match '%.(%d-)0*e' + 1, places
+end
+
+local CONVERSIONS = { 'tostring(n)', "n .. ''", "'<' .. n .. n .. '>'", 'table.concat({ n, n }, n)', "('%s %q'):format(n, n)",
+  'string.rep(n, 2)',
+  "string.match(n, '.+')", "(('a'):gsub('a', n))", "(('a'):gsub('a', { a = n }))", 'tonumber(n, 36) or 0', 'string.format(n)',
+  'select(2, pcall(error, n)).message', "n .. setmetatable({}, { __concat = function(a) return a end })",
+  "setmetatable({}, { __concat = function(_, b) return b end }) .. n .. 'x'", "select(2, pcall(table.concat, {}, '', n, n)).message" }
+
+local function ties()
+  return 'local n, out = 0, {} ' .. several(30, function(at)
+    local number, digits, places = tie()
+    local letter = pick { 'f', 'e', 'E', 'g', 'G' }
+    local precision = (letter == 'f' and places - 1 or digits - (letter:lower() == 'e' and 2 or 1)) + pick { 0, 0, 0, 0, 1, -1 }
+    local directive = ('%%%s%s.%d%s'):format(pick { '', '-', '+', '#', '0', ' ' }, pick { '', 8, 40 },
+      math.min(99, math.max(0, precision)), letter)
+    return ("n = %s out[%d] = { ('2e%%%% %s|%%s|%s'):format(n, 2, %s), %s }"):format(number, at, directive, directive,
+      pick { 'n', "'" .. number .. "'" }, pick(CONVERSIONS))
+  end, '\n') .. ' return out'
+end
+
+local function steps()
+  return "local step, t = ipairs {}, { [0] = 'z', 'a', 'b', [-1] = 'm', [-2147483648] = 'least' } return { " .. several(8, function()
+    return ('{ pcall(step, %s, %s) }'):format(pick { 't', 't', 't', '1' },
+      pick { 0, 1, 2, 0.5, -0.5, -1.5, -2, "'0.5'", '1 - 1e-16', 2147483647, -2147483649, '1e300', 'nil', 't' })
+  end, ', ') .. ' }'
+end
+
+local STATEMENTS = { 'a = a ~= 1', 'a = a + 1', 'a = t . b . c . d', 'a = { t . x . y , 1 }', 'a = 1 < 2', 'const = 1', 'continue = 2',
+  'a = a .. 1', 'a = - a',
+  'for i = 1 , 2 do goto continue :: continue :: end', 'function t . x . y : m ( ) end', 'a = goto goto = 1', 'a = t . b : m ( ) . x' }
+local EXTENSIONS = { '+=', '..=', '~=', '!=', '!', '~', '&', '&&', '|', '||', '<<', '>>', '~>>', '?', '?.', '??', '->', '1_0', '0x_f', '1e_+1',
+  'const', 'continue', 'goto', '@', '? 1 : 2', '| a | -> a', 'const b = 1', 'continue end', 'goto goto :: goto ::', "'near \\'!=\\''" }
+
+-- Statements that are spread over lines, some with the syntax that LuaJIT gained in 2026.
+local function statements()
+  local extended = draw(3) > 1
+  return 'local a, t, const, continue, goto = 1, { b = {} } ' .. several(draw(3), function() return pick(STATEMENTS) end, ' '):gsub('(%S+) ?',
+    function(token) return (extended and draw(8) == 1 and pick(EXTENSIONS) or token) .. pick { ' ', ' ', '\n' } end) .. ' return a'
+end
+
+local PROGRAMS = { [0] = upvalues, numbers, ties, ties, steps, statements, statements, statements }
+
 for seed = tonumber(arg[1]), tonumber(arg[2]) do
   state = seed * 2654435761 % 2147483647 + 1
-  local body = (seed % 10 == 0 and upvalues or seed % 10 == 1 and numbers or tables)()
+  local body = (PROGRAMS[seed % 14] or tables)()
   local source = ("return { name = 'm', version = 1, state = {}, commands = { run = function(ctx) %s end } }"):format(body)
   local h = test.host_of({}, { runtime = tonumber(arg[3]) })
   local function apply(kind, payload) return h.machine:apply(h.machine:status().applied + 1, 1, kind, 1700000000000, payload) end

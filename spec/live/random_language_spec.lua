@@ -36,6 +36,12 @@ describe('a generated program', function()
     end)
   end
 
+  for _, runtime in ipairs(other ~= P.BIN and { 1, 2, 4 } or {}) do
+    it('gives the same in the other build under runtime ' .. runtime, function()
+      compare(run(P.BIN, runtime, 'debian12'), run(other, runtime, 'debian12'))
+    end)
+  end
+
   it('gives under runtimes 2 and 3 what 0.3.0 gives', function()
     for runtime = 2, 3 do compare(run(P.released '0.3.0', runtime, debian, 'stable'), run(P.BIN, runtime, debian, 'stable')) end
   end)

@@ -84,6 +84,23 @@ for _, dialect in ipairs { 'debian12', 'debian13' } do
       end
     end)
 
+    it('runtime 5 names no function for too many upvalues', function()
+      assert.equal('t.lua:3: a function has more than 60 upvalues; put some of the outer locals that it uses into a table',
+        select(3, deploy(5, UPVALUES)).message)
+    end)
+
+    it('a tie that __concat returns is rounded away from zero, or runtime 1 parks', function()
+      for runtime = 1, 5 do
+        local m = deploy(runtime, "return 'n' .. '' .. setmetatable({}, { __concat = function() return 100000000000005 end })")
+        if runtime == 1 and tostring(100000000000005) == '1e+14' then
+          assert.is_nil((m:entry(4, machine.pack 't.run' .. machine.pack {})))
+          assert.matches('__concat in a chain', ffi.string(m:status().parked_why))
+        else
+          assert.equal('n1.0000000000001e+14', m:call 't.run')
+        end
+      end
+    end)
+
     it('runtime 3 treats 61 upvalues as 0.3.0 did, or parks', function()
       local m, ok, err = deploy(3, UPVALUES)
       if not is_13 then

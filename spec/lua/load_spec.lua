@@ -80,7 +80,7 @@ describe('a module that was accepted', function()
     end
   end)
 
-  it('keeps its constant fields beside fields that are nil, in every runtime', function() -- src/script/language/parse.h
+  it('keeps its constant fields beside fields that are nil, in every runtime', function() -- src/script/module/parse.h
     for runtime = 1, C.RUNTIME_NEWEST do
       local m = machine.new { runtime = runtime }
       assert.same({ true }, { (deploy(m, 'machine', nil_fields 'm')) })

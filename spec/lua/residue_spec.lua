@@ -35,6 +35,7 @@ end
 
 local function is_harmless(place)
   if place:find(CACHES[1]) or place:find(CACHES[2]) then return true end
+  if place:find '^registry%.tidelock%.latest_keys' then return true end -- it only keeps strings alive (script/module/parse.h)
   local field = place:gsub('^mount%b()', 'mount'):gsub('%[%d+%]', '')
   return harmless_fields[field] or harmless_fields[field:match '^[^.]+%.[^.]+']
 end

@@ -1,11 +1,12 @@
 -- `make test-debian`: builds on Debian 12 and 13 read each other's logs, and replace each other in a running cluster.
+-- `make test-luajit` puts the build that TIDELOCK_OTHER names in the place of the other Debian's.
 local P = require 'spec.support.processes'
 local here = require 'spec.support.debian'
 
 local FIXTURES = 'spec/fixtures/0.3.0/'
 local OTHER = { debian12 = 'debian13', debian13 = 'debian12' }
-local THIS = { [here] = P.BIN, [OTHER[here]] = 'build/debian/tidelock' }
-local RELEASED = { [here] = P.released '0.3.0', [OTHER[here]] = 'build/debian/released' }
+local THIS = { [here] = P.BIN, [OTHER[here]] = os.getenv 'TIDELOCK_OTHER' or 'build/debian/tidelock' }
+local RELEASED = { [here] = P.released '0.3.0', [OTHER[here]] = not os.getenv 'TIDELOCK_OTHER' and 'build/debian/released' }
 
 local p
 after_each(function() p:close() end)
@@ -105,7 +106,8 @@ describe('three nodes under load, with a deploy in steps in their log,', functio
     { '0.3.0 on debian13 to this version on debian12', from = RELEASED.debian13, to = THIS.debian12 },
     { 'debian12 to debian13 within this version', from = THIS.debian12, to = THIS.debian13 },
   } do
-    it('lose nothing in a rolling upgrade from ' .. case[1], function()
+    local test = case.from and it or pending
+    test('lose nothing in a rolling upgrade from ' .. case[1], function()
       form(case.from, case.from, case.from)
       p:transfer(3)
       for id = 1, 3 do

@@ -1,7 +1,7 @@
 # Builds for other platforms, and their specs. They compile everything again, so `make test` leaves them out.
 ## Other platforms, and releases
 
-.PHONY: test-posix test-portable portable-objects arm64 test-arm64 debian test-debian test-dist test-fresh release-check
+.PHONY: test-posix test-portable portable-objects arm64 test-arm64 debian test-debian test-luajit test-dist test-fresh release-check
 
 POSIX_SPECS := spec/unit/storage_spec.lua spec/unit/snapshot_file_spec.lua spec/unit/memory_spec.lua spec/fault
 
@@ -57,6 +57,16 @@ debian: build/.debian-deps ## as root, build build/debian/tidelock on the other 
 
 test-debian: test-deps all build/released/$(RELEASE_0_3)/tidelock debian ## Debian 12 and 13: replays, a mixed cluster, rolling upgrades
 	@$(RUN_SPEC) spec/platform/debian.lua
+
+OTHER_LUAJIT := $(CURDIR)/build/other-luajit
+
+test-luajit: test-deps all released ## build with another LuaJIT (LUAJIT_SOURCE=FOLDER): replays, generated programs, a mixed cluster
+	@sh spec/platform/luajit.sh '$(LUAJIT_SOURCE)' $(OTHER_LUAJIT)
+	@LUA_PATH=";;$$(luajit -e 'print(package.path)')" LUA_CPATH="$$(luajit -e 'print(package.cpath)')" \
+	  PATH=$(OTHER_LUAJIT)/bin:$$PATH LD_LIBRARY_PATH=$(OTHER_LUAJIT)/lib PKG_CONFIG_PATH=$(OTHER_LUAJIT)/lib/pkgconfig \
+	  $(MAKE) --no-print-directory -C $(OTHER_LUAJIT)/tree -o released LAB=no spec \
+	  SPEC='spec/live/released_data_spec.lua spec/lua/dialect_spec.lua'
+	@TIDELOCK_OTHER=$(OTHER_LUAJIT)/tree/build/release/tidelock $(RUN_SPEC) spec/live/random_language_spec.lua spec/platform/debian.lua
 
 DIST_ROOTS ?= build/dist-roots
 

@@ -19,7 +19,7 @@ int main(int count, char **words)
     lua_State *L = luaL_newstate();
     if (count != 2 || L == NULL)
         return 2;
-    lua_gc(L, LUA_GCSTOP, 0); /* script/language/parse.h says why */
+    lua_gc(L, LUA_GCSTOP, 0); /* script/module/parse.h says why */
     if (luaL_loadfile(L, words[1]) != 0) {
         fprintf(stderr, "%s\n", lua_tostring(L, -1));
         return 1;

@@ -3,6 +3,11 @@
 
 .PHONY: manual install uninstall
 
+# The binary refuses a LuaJIT that computes differently, and names those that work. Cross builds do not ask for `all`.
+all: $(BUILD)/.luajit-accepted
+$(BUILD)/.luajit-accepted: $(BUILD)/tidelock
+	@$< run -e '' < /dev/null && touch $@
+
 # Files that only editors read.
 TYPES := types base64 csv hash json
 SHARE  = $(DESTDIR)$(PREFIX)/share

@@ -204,7 +204,7 @@ local function keep_keys(f)
   end
 end
 
---- Compiles source text, like load, to a function that bytecode.read may be given. src/script/language/parse.h says why it takes more.
+--- Compiles source text, like load, to a function that bytecode.read may be given. src/script/module/parse.h says why it takes more.
 ---@param source string|function
 ---@param name? string
 ---@return function? chunk

@@ -166,7 +166,7 @@ static const char *behaviour_error(void)
     buffer_append_byte(&subjects, 0);
     snprintf(sentence, sizeof sentence,
              "services would compute differently with this LuaJIT (%s); build tidelock with "
-             "the LuaJIT of Debian 12 or 13 (tidelock help installing)",
+             "the LuaJIT of Debian 12 or 13, or LuaJIT's commit 1ee778a4 (tidelock help installing)",
              (const char *)subjects.data);
     buffer_close(&subjects);
     return sentence;

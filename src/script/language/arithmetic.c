@@ -2,18 +2,68 @@
 #include "script/language/arithmetic.h"
 
 #include <math.h>
+#include <stdio.h>
 
 #include <lauxlib.h>
 
 #include "base/platform.h"
 #include "script/language/dump.h"
-#include "script/language/stack.h"
+#include "script/language/libraries.h"
+#include "script/language/lua_state.h"
+#include "script/language/traits.h"
+
+enum { SEARCHED_WORDS = 1024, HANDLER_BYTES_MAX = 1024 };
+
+/* Link-time optimization would rename a static symbol. */
+#define FOR_ASSEMBLY __attribute__((used, visibility("hidden")))
+
+static _Atomic uintptr_t handlers[OP_FORI + 1]; /* LuaJIT's own */
+
+FOR_ASSEMBLY uintptr_t arithmetic_prepare_concat(lua_State *L, const uint8_t *next, uint64_t *base);
+
+/* Whether a value has a __concat that can return a number. It uses no function of LuaJIT, because the interpreter is running. */
+static bool has_own_concat(uint64_t value)
+{
+    const struct stack_table *table = stack_tag(value) == STACK_TABLE ? stack_object(value) : NULL;
+    const struct stack_table *events = table != NULL ? stack_object(table->metatable) : NULL;
+    for (uint32_t i = 0; events != NULL && i <= events->pairs_mask; i++) {
+        const struct stack_pair *pair = &events->pairs[i];
+        const struct stack_text *key = stack_object(pair->key);
+        const struct stack_closure *function = stack_object(pair->value);
+        if (stack_tag(pair->value) != STACK_NIL && stack_tag(pair->key) == STACK_TEXT &&
+            slice_equal(slice_make(key->bytes, key->size), slice_text("__concat")))
+            return stack_tag(pair->value) != STACK_FUNCTION ||
+                   function->other[5] != (uintptr_t)library_concat_caught;
+    }
+    return false;
+}
+
+/* Precedes the instruction CAT, which only runtime 1 leaves in the code. After a metamethod, LuaJIT joins the remaining operands
+ * without another dispatch, so a tie among them cannot be seen. */
+uintptr_t arithmetic_prepare_concat(lua_State *L, const uint8_t *next, uint64_t *base)
+{
+    uint64_t *first = base + next[-1];
+    const int count = next[-2] - next[-1] + 1;
+    struct vm *vm = vm_of(L);
+    int own = count - 1; /* the last operand that has its own __concat */
+    while (own >= 0 && !has_own_concat(first[own]))
+        own--;
+    if (own < 0 || (own == 0 && count > 2)) {
+        ties_avoid_in(first, count);
+    } else if (count > 2 && vm->running && vm->budget.fault == BUDGET_OK) {
+        snprintf(vm->why, sizeof vm->why,
+                 "code of 0.1.0 uses __concat in a chain of `..`, which this LuaJIT may compute differently; "
+                 "run a build for Debian 12 or 13, deploy the code again, and take a snapshot");
+        vm->starved = false;
+        vm->budget.fault = BUDGET_MEMORY;
+        lua_sethook(L, lua_gethook(L), LUA_MASKCOUNT, 1); /* it raises the fault */
+    }
+    return handlers[OP_CAT];
+}
 
 #if defined(__aarch64__)
 /* Five operators follow OP_ADDVN three times: for register and constant, constant and register, and two registers. */
-enum { OPERATORS = 5, MULTIPLY = 2, MODULO = 4, SEARCHED_WORDS = 1024, HANDLER_BYTES_MAX = 1024 };
-
-static _Atomic uintptr_t handlers[OP_FORI + 1]; /* LuaJIT's own */
+enum { OPERATORS = 5, MULTIPLY = 2, MODULO = 4 };
 
 /* Converts a number or a numeric string. The interpreter keeps its stack in registers, so L's is free to borrow. */
 static bool read_number(lua_State *L, uint64_t value, double *number)
@@ -73,6 +123,8 @@ __attribute__((used)) static struct continuation run_instruction(lua_State *L, c
     const int form = (code[0] - OP_ADDVN) / OPERATORS;
     double x = 0;
     double y = 0;
+    if (code[0] == OP_CAT)
+        return (struct continuation){arithmetic_prepare_concat(L, next, base), own.d};
     if (code[0] == OP_FORI) {
         prepare_loop(L, base + code[1]);
         return own;
@@ -102,46 +154,15 @@ PLATFORM_ASSEMBLY(arithmetic_handler,
     "    br x0\n");
 /* clang-format on */
 
-/* LuaJIT's handlers lie in the order of their instructions. */
-static bool is_dispatch_table(const uintptr_t *words)
+static void replace_handlers(uintptr_t *table, bool has_functions)
 {
-    for (int op = 0; op < OP_POW; op++)
-        if (words[op + 1] <= words[op] || words[op + 1] - words[op] > HANDLER_BYTES_MAX)
-            return false;
-    return true;
-}
-
-/* Two equal tables follow the global state. While there is a hook, LuaJIT overwrites the first and uses the second. */
-void arithmetic_setup(lua_State *L)
-{
-    uintptr_t *words = (uintptr_t *)(uintptr_t)stack_of(L)->global;
-    uintptr_t first = 0;
-    for (int at = 0, found = 0; at < SEARCHED_WORDS && found < 2; at++) {
-        if (found == 0 ? !is_dispatch_table(words + at) : words[at] != first)
-            continue;
-        first = words[at];
-        found++;
-        for (int op = OP_MOV; op <= OP_FORI; op++) {
-            const int operator_index = op >= OP_ADDVN && op < OP_POW ? (op - OP_ADDVN) % OPERATORS : -1;
-            handlers[op] = words[at + op];
-            if (op == OP_UNM || op == OP_FORI || operator_index == MULTIPLY || operator_index == MODULO)
-                words[at + op] = (uintptr_t)arithmetic_handler;
-        }
+    (void)has_functions;
+    for (int op = OP_MOV; op <= OP_FORI; op++) {
+        const int operator_index = op >= OP_ADDVN && op < OP_POW ? (op - OP_ADDVN) % OPERATORS : -1;
+        if (op == OP_UNM || op == OP_FORI || operator_index == MULTIPLY || operator_index == MODULO ||
+            (op == OP_CAT && traits_of_luajit()->rounds_to_even))
+            table[op] = (uintptr_t)arithmetic_handler;
     }
-}
-
-/* A fallback puts its results two slots below its arguments, and returns their number plus one. */
-int arithmetic_step_ipairs(lua_State *L)
-{
-    if (!lua_istable(L, 1) || !lua_isnumber(L, 2))
-        return 0;
-    const double next = lua_tonumber(L, 2) + 1;
-    lua_rawgeti(L, 1, fabs(next) < 0x1p31 ? (int)next : INT32_MIN);
-    if (lua_isnil(L, -1))
-        return 1;
-    write_number(stack_of(L)->base - 2, next);
-    stack_of(L)->base[-1] = stack_value(L, -1);
-    return 3;
 }
 
 void arithmetic_keep_sign(lua_State *L)
@@ -176,20 +197,90 @@ double lj_vm_foldarith(double x, double y, int operation)
     }
     /* clang-format on */
 }
-#else
-void arithmetic_setup(lua_State *L)
+#elif defined(__x86_64__)
+static void write_number(uint64_t *slot, double number)
 {
-    (void)L;
-}
-
-int arithmetic_step_ipairs(lua_State *L)
-{
-    (void)L;
-    return 0;
+    memcpy(slot, &number, sizeof number);
 }
 
 void arithmetic_keep_sign(lua_State *L)
 {
     (void)L;
 }
+
+FOR_ASSEMBLY _Atomic uintptr_t arithmetic_own_step, arithmetic_own_abs;
+
+/* The registers are those of LuaJIT's vm_x64.dasc: rax and rcx operands, rdx base, rbx next instruction; r10 and xmm0 are free.
+ * The state is 16 bytes up the stack. An index that is no small integer goes to the handler of math.abs, which calls the fallback
+ * of the running function when it sees the table (tag -12). */
+void arithmetic_concat_handler(void);
+void arithmetic_ipairs_handler(void);
+/* clang-format off */
+PLATFORM_ASSEMBLY(arithmetic_concat_handler,
+    "    endbr64\n    mov 16(%rsp), %rdi\n    mov %rbx, %rsi\n"
+    "    push %rax\n    push %rcx\n    push %rdx\n    push %rdx\n"
+    "    call " PLATFORM_SYMBOL(arithmetic_prepare_concat) "\n    mov %rax, %r10\n"
+    "    pop %rdx\n    pop %rdx\n    pop %rcx\n    pop %rax\n"
+    "    jmp *%r10\n");
+PLATFORM_ASSEMBLY(arithmetic_ipairs_handler,
+    "    endbr64\n    cvttsd2si 8(%rdx), %r10d\n    xorps %xmm0, %xmm0\n    cvtsi2sd %r10d, %xmm0\n"
+    "    inc %r10d\n    jo 2f\n    movq %xmm0, %r10\n    cmp 8(%rdx), %r10\n    jne 2f\n"
+    "1:  jmp *" PLATFORM_SYMBOL(arithmetic_own_step) "(%rip)\n"
+    "2:  mov (%rdx), %r10\n    sar $47, %r10\n    cmp $-12, %r10\n    jne 1b\n"
+    "    jmp *" PLATFORM_SYMBOL(arithmetic_own_abs) "(%rip)\n");
+/* clang-format on */
+
+static void replace_handlers(uintptr_t *table, bool has_functions)
+{
+    const struct traits *traits = traits_of_luajit();
+    if (traits->rounds_to_even)
+        table[OP_CAT] = (uintptr_t)arithmetic_concat_handler;
+    if (traits->truncates_index && has_functions) {
+        arithmetic_own_abs = table[traits->op_abs];
+        arithmetic_own_step = table[traits->op_ipairs_step];
+        table[traits->op_ipairs_step] = (uintptr_t)arithmetic_ipairs_handler;
+    }
+}
+#else
+#error "tidelock needs x86-64 or arm64"
 #endif
+
+/* LuaJIT's handlers lie in the order of their instructions. */
+static bool is_dispatch_table(const uintptr_t *words)
+{
+    for (int op = 0; op < OP_POW; op++)
+        if (words[op + 1] <= words[op] || words[op + 1] - words[op] > HANDLER_BYTES_MAX)
+            return false;
+    return true;
+}
+
+/* Two tables follow the global state. While there is a hook, LuaJIT overwrites the first one's instructions and uses the second.
+ * Only the first has the built-in functions. */
+void arithmetic_setup(lua_State *L)
+{
+    uintptr_t *words = (uintptr_t *)(uintptr_t)stack_of(L)->global;
+    uintptr_t first = 0;
+    for (int at = 0, found = 0; at < SEARCHED_WORDS && found < 2; at++) {
+        if (found == 0 ? !is_dispatch_table(words + at) : words[at] != first)
+            continue;
+        first = words[at];
+        for (int op = OP_MOV; op <= OP_FORI; op++)
+            handlers[op] = words[at + op];
+        replace_handlers(words + at, found++ == 0);
+    }
+}
+
+/* A fallback puts its results two slots below its arguments, and returns their number plus one. */
+int arithmetic_step_ipairs(lua_State *L)
+{
+    int is_number = 0;
+    const double next = lua_istable(L, 1) ? lua_tonumberx(L, 2, &is_number) + 1 : 0;
+    if (!is_number)
+        return 0;
+    lua_rawgeti(L, 1, fabs(next) < 0x1p31 ? (int)next : INT32_MIN);
+    if (lua_isnil(L, -1))
+        return 1;
+    write_number(stack_of(L)->base - 2, next);
+    stack_of(L)->base[-1] = stack_value(L, -1);
+    return 3;
+}

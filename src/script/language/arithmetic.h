@@ -1,15 +1,18 @@
-/* script/language/arithmetic.h - makes LuaJIT on arm64 compute as it does on x86-64. Private to script/.
+/* script/language/arithmetic.h - makes the interpreter compute as Debian 12's does on x86-64. Private to script/.
  *
  * On arm64, LuaJIT keeps small whole numbers as integers, which have no negative zero: `0 * -1`, `-0` and a loop that starts
  * at a negative zero lose the sign. Versions before 2023 also round `a % b` once instead of twice. Other bytecode would change
  * the budgets, so these instructions get new handlers in the state's dispatch table instead.
+ *
+ * So do CAT and the iterator of ipairs, if the LuaJIT is one that rounds ties to even or truncates that iterator's index
+ * (script/language/traits.h).
  */
 #ifndef SCRIPT_LANGUAGE_ARITHMETIC_H
 #define SCRIPT_LANGUAGE_ARITHMETIC_H
 
 struct lua_State;
 
-/* Call this on a new state, before it has a hook. It does nothing on other processors. */
+/* Call this on a new state, before it has a hook. */
 void arithmetic_setup(struct lua_State *L);
 
 /* For the fallback of ipairs' iterator: takes a step from an index that is no integer, and returns what the fallback must

@@ -41,7 +41,7 @@ static int caught_tostring(lua_State *L)
     return 1;
 }
 
-static int caught_concat(lua_State *L)
+int library_concat_caught(lua_State *L)
 {
     to_string(L, 1);
     to_string(L, 2);
@@ -94,8 +94,10 @@ static int caught_index(lua_State *L)
 
 void library_setup_caught(lua_State *L)
 {
-    static const luaL_Reg events[] = {
-        {"__tostring", caught_tostring}, {"__concat", caught_concat}, {"__index", caught_index}, {NULL, NULL}};
+    static const luaL_Reg events[] = {{"__tostring", caught_tostring},
+                                      {"__concat", library_concat_caught},
+                                      {"__index", caught_index},
+                                      {NULL, NULL}};
     lua_newtable(L);
     luaL_register(L, NULL, events);
     value_set_caught_metatable(L);

@@ -24,6 +24,7 @@
 #include "script/language/errors.h"
 #include "script/language/lib_string.h"
 #include "script/language/scratch.h"
+#include "script/language/stack.h"
 
 enum { CHARGE_SHA256 = 10, CHARGE_HMAC = 40, SHA256_BYTES_A_UNIT = 16, CHARGE_XXH3 = 3, BASE64_BYTES_A_UNIT = 16 };
 

@@ -72,7 +72,7 @@ static int length(lua_State *L, const char *name)
     if (behind > 0) {
         budget_charge_slow(L, keys * KEY_NS);
         luaL_error(L, "%s: a list with holes: there is nothing at %d, and something at %s", name, count + 1,
-                   lua_pushfstring(L, "%f", behind));
+                   lua_pushfstring(L, "%f", ties_avoid(behind)));
     }
     budget_charge(L, keys / 2 + 1);
     budget_charge_more(L, keys / 2);
@@ -197,8 +197,8 @@ static int list_concat(lua_State *L)
             lua_rawget(L, 1);
         }
         if (!lua_isstring(L, -1))
-            return luaL_error(L, "table.concat: the element at %f must be text or a number, is %s", (double)i,
-                              luaL_typename(L, -1));
+            return luaL_error(L, "table.concat: the element at %f must be text or a number, is %s",
+                              ties_avoid((double)i), luaL_typename(L, -1));
         if (lua_type(L, -1) == LUA_TNUMBER) {
             numbers++;
             text_charge_conversion(L, -1);

@@ -76,6 +76,9 @@ void library_add(lua_State *L, const char *library, const luaL_Reg *functions);
 /* Adds the fixed answers of script/language/lib_probes.c to the globals at the top [-0, +0]. */
 void library_open_probes(lua_State *L);
 
+/* The __concat of caught errors. */
+int library_concat_caught(struct lua_State *L);
+
 /* Creates the metatable of caught errors [-0, +0]. */
 void library_setup_caught(struct lua_State *L);
 

@@ -25,6 +25,7 @@
 #include "script/language/slots.h"
 #include "script/language/lib_string.h"
 #include "script/language/lua_state.h"
+#include "script/language/traits.h"
 #include "script/language/value.h"
 
 enum { RESULT_BYTES_MAX = 1024 * 1024, LEVEL_MAX = 250, CHARGE_FLOAT = 20, FORMAT_BYTES = 16, LONG_FORMAT = 4096 };
@@ -134,6 +135,8 @@ static int sandbox_tonumber(lua_State *L)
         text_charge_conversion(L, 2);
         if (lua_type(L, 1) == LUA_TNUMBER)
             text_charge_conversion(L, 1);
+        if (floor(lua_tonumber(L, 2)) != 10) /* LuaJIT reads the number's string in that base */
+            ties_avoid_at(L, 1);
     }
     const int count = lua_gettop(L);
     lua_pushvalue(L, lua_upvalueindex(1));
@@ -304,6 +307,33 @@ static bool find_directive(const char *format, size_t size, size_t *at)
     return true;
 }
 
+/* Prepares the format at 1 and its arguments for a LuaJIT that rounds ties to even. */
+static void avoid_ties(lua_State *L)
+{
+    if (!traits_of_luajit()->rounds_to_even)
+        return;
+    size_t size = 0;
+    const char *format = lua_tolstring(L, 1, &size);
+    const int top = lua_gettop(L);
+    char *changed = NULL;
+    int arg = 1;
+    for (size_t i = 0; find_directive(format, size, &i) && ++arg <= top; i++) {
+        size_t start = i - 1;
+        while (format[start] != '%')
+            start--;
+        if (!ties_avoid_in_format(L, arg, format + start, i + 1 - start))
+            continue;
+        changed = changed != NULL ? changed : memcpy(lua_newuserdata(L, size), format, size);
+        memset(changed + start + 1, '-', i - start - 1); /* a flag may be repeated */
+        changed[i] = 's';
+    }
+    if (changed == NULL)
+        return;
+    lua_pushlstring(L, changed, size);
+    lua_replace(L, 1);
+    lua_settop(L, top);
+}
+
 /* Machines differ in how they convert a number beyond the range of an integer, so the nearest integer replaces it. */
 static void make_loggable_number(lua_State *L, int at, char directive)
 {
@@ -337,6 +367,7 @@ void sandbox_check_log_arguments(lua_State *L)
         if (lua_type(L, arg) == LUA_TNUMBER)
             budget_charge_slow(L, 2 * number_cost_write(lua_tonumber(L, arg)));
     }
+    avoid_ties(L);
 }
 
 /* string.format without addresses and without surprises of size. */
@@ -386,6 +417,7 @@ static int sandbox_format(lua_State *L)
         return fail(L, "TOO_LARGE", "string.format: more than 1 MiB");
     budget_charge(L, total / 16 + 1);
     budget_charge_more(L, floats * CHARGE_FLOAT + (quoted / FORMAT_BYTES));
+    avoid_ties(L);
     lua_pushvalue(L, lua_upvalueindex(1));
     lua_insert(L, 1);
     lua_call(L, top, 1);

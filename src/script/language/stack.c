@@ -21,6 +21,30 @@ void stack_push_number_slowly(lua_State *L, double number)
     memcpy(stack_of(L)->top - 1, &number, sizeof number);
 }
 
+const char *stack_to_text_slowly(lua_State *L, int at, size_t *size)
+{
+    ties_avoid_at(L, at);
+    return (lua_tolstring)(L, at, size);
+}
+
+const char *stack_check_text(lua_State *L, int at, size_t *size)
+{
+    const char *text = stack_to_text(L, at, size);
+    return text != NULL ? text : (luaL_checklstring)(L, at, size);
+}
+
+const char *stack_optional_text(lua_State *L, int at, const char *standard, size_t *size)
+{
+    ties_avoid_at(L, at);
+    return (luaL_optlstring)(L, at, standard, size);
+}
+
+void stack_concat(lua_State *L, int count)
+{
+    ties_avoid_in(stack_of(L)->top - count, count);
+    (lua_concat)(L, count);
+}
+
 void stack_note_write(lua_State *L, struct stack_table *table)
 {
     if ((table->color & STACK_BLACK) == 0)

@@ -12,7 +12,10 @@
 #include <stdint.h>
 #include <string.h>
 
+#include <lauxlib.h>
 #include <lua.h>
+
+#include "script/language/ties.h"
 
 /* The beginnings of LuaJIT's objects, as lj_obj.h has them where references have 64 bits. LuaJIT kept its texts in another
  * way until June 2020, as in 2.1.0-beta3. Its headers do not tell, so the Makefile tries it. */
@@ -105,6 +108,7 @@ enum {
     STACK_NIL = 0,
     STACK_FALSE = 1,
     STACK_TEXT = 4,
+    STACK_FUNCTION = 8,
     STACK_TABLE = 11,
     STACK_USERDATA = 12,
     STACK_NUMBER = 13 /* and all above */
@@ -165,11 +169,18 @@ static inline uint64_t stack_value(lua_State *L, int at)
     return at > LUA_REGISTRYINDEX ? stack->top[at] : UINT64_MAX;
 }
 
+/* These work like lua_tolstring, luaL_checklstring, luaL_optlstring and lua_concat, and round as script/language/ties.h says.
+ * The operands of stack_concat must be strings or numbers. */
+const char *stack_to_text_slowly(lua_State *L, int at, size_t *size);
+const char *stack_check_text(lua_State *L, int at, size_t *size);
+const char *stack_optional_text(lua_State *L, int at, const char *standard, size_t *size);
+void stack_concat(lua_State *L, int count);
+
 static inline const char *stack_to_text(lua_State *L, int at, size_t *size)
 {
     const uint64_t value = stack_value(L, at);
     if (stack_tag(value) != STACK_TEXT)
-        return lua_tolstring(L, at, size);
+        return stack_to_text_slowly(L, at, size);
     const struct stack_text *text = stack_object(value);
     if (size != NULL)
         *size = text->size;
@@ -362,16 +373,20 @@ extern const char stack_layout_unknown[];
 /* For tools: exits with that sentence and code 78 if the layout is unknown. A node asks vm_layout_error before it gets here. */
 void stack_check_layout(lua_State *L);
 
-#define lua_gettop(L)              stack_get_top(L)
-#define lua_settop(L, at)          stack_set_top(L, at)
-#define lua_type(L, at)            stack_type(L, at)
-#define lua_tolstring(L, at, size) stack_to_text(L, at, size)
-#define lua_tonumber(L, at)        stack_to_number(L, at)
-#define lua_rawgeti(L, at, index)  stack_get_element(L, at, index)
-#define lua_rawseti(L, at, index)  stack_set_element(L, at, index)
-#define lua_setmetatable(L, at)    stack_set_metatable(L, at)
-#define lua_pushvalue(L, at)       stack_push_copy(L, at)
-#define lua_pushnil(L)             stack_push_nil(L)
-#define lua_pushnumber(L, number)  stack_push_number(L, number)
+#define lua_gettop(L)                          stack_get_top(L)
+#define lua_settop(L, at)                      stack_set_top(L, at)
+#define lua_type(L, at)                        stack_type(L, at)
+#define lua_tolstring(L, at, size)             stack_to_text(L, at, size)
+#define lua_tonumber(L, at)                    stack_to_number(L, at)
+#define lua_rawgeti(L, at, index)              stack_get_element(L, at, index)
+#define lua_rawseti(L, at, index)              stack_set_element(L, at, index)
+#define lua_setmetatable(L, at)                stack_set_metatable(L, at)
+#define lua_pushvalue(L, at)                   stack_push_copy(L, at)
+#define lua_pushnil(L)                         stack_push_nil(L)
+#define lua_pushnumber(L, number)              stack_push_number(L, number)
+#define lua_concat(L, count)                   stack_concat(L, count)
+
+#define luaL_checklstring(L, at, size)         stack_check_text(L, at, size)
+#define luaL_optlstring(L, at, standard, size) stack_optional_text(L, at, standard, size)
 
 #endif

@@ -17,7 +17,8 @@
 #include "script/module/old_prices.h"
 #include "script/language/length.h"
 #include "script/language/lua_state.h"
-#include "script/language/parse.h"
+#include "script/module/parse.h"
+#include "script/module/plain_syntax.h"
 #include "script/language/power.h"
 #include "script/language/rewrite.h"
 #include "script/language/runtime.h"
@@ -193,23 +194,30 @@ static int parse_padded(lua_State *L, struct slice source, const char *name)
     return status;
 }
 
+/* Adds to the error at the top why this build cannot tell the outcome, which parks the node. */
+static int give_up(lua_State *L, const char *advice)
+{
+    struct vm *vm = vm_of(L);
+    snprintf(vm->why, sizeof vm->why, "%.90s, %s", lua_tostring(L, -1), advice);
+    vm->starved = false;
+    lua_pushstring(L, vm->why);
+    lua_replace(L, -2);
+    return LUA_ERRMEM;
+}
+
 /* Like compile_parse, with the limit on upvalues that the rules define. LUA_ERRMEM: this node cannot tell the outcome. */
 static int parse_limited(lua_State *L, struct slice source, const char *name)
 {
-    struct vm *vm = vm_of(L);
     const int status = compile_parse(L, source, name);
     const bool allows_120 = runtime_dialect(L) == DIALECT_DEBIAN_13;
-    if (allows_120 && status == LUA_ERRSYNTAX && error_ends_with(L, over_60)) {
-        snprintf(
-            vm->why, sizeof vm->why,
-            "%.90s, which only Debian 13's LuaJIT compiles; run a build for Debian 13, deploy the code with fewer, "
-            "and take a snapshot",
-            lua_tostring(L, -1));
-        vm->starved = false;
-        lua_pushstring(L, vm->why);
-        lua_replace(L, -2);
-        return LUA_ERRMEM;
-    }
+    const bool is_over_60 = status == LUA_ERRSYNTAX && error_ends_with(L, over_60);
+    if (is_over_60 && allows_120)
+        return give_up(
+            L, "which only Debian 13's LuaJIT compiles; run a build for Debian 13, deploy the code with fewer, "
+               "and take a snapshot");
+    if (is_over_60 && !vm_has_rule(vm_of(L), RULE_UPVALUES_BY_LINE) && !plain_syntax_blame_outermost(L, source))
+        return give_up(
+            L, "and older LuaJITs may name another function; run a build for Debian 12 or 13, and take a snapshot");
     if (allows_120 || status == LUA_ERRMEM || (status == 0 && !has_many_upvalues(L)))
         return status;
     const int padded = parse_padded(L, source, name);
@@ -238,6 +246,12 @@ enum status compile_source(lua_State *L, struct slice source, const char *name, 
         size_t size = 0;
         const char *text = lua_tolstring(L, -1, &size);
         buffer_append(why, text, size);
+        if (vm_has_rule(vm_of(L), RULE_UPVALUES_BY_LINE) && error_ends_with(L, over_60)) {
+            while (why->data[why->size - 1] != ':') /* back to "NAME:LINE:" */
+                why->size--;
+            buffer_append_text(why, " a function");
+            buffer_append_text(why, over_60);
+        }
         if (runtime_dialect(L) == DIALECT_NONE && error_ends_with(L, over_60))
             buffer_append_text(why, "; put some of the outer locals that it uses into a table");
         else if (vm_of(L)->why[0] == 0 || loaded != LUA_ERRMEM)

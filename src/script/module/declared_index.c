@@ -8,6 +8,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "script/language/stack.h"
 #include "state/key.h"
 
 struct reading {

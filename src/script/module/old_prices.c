@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "script/language/dump.h"
-#include "script/language/parse.h"
+#include "script/module/parse.h"
 #include "script/language/stack.h"
 #include "script/module/lexer.h"
 

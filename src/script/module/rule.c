@@ -3,6 +3,8 @@
 
 #include <lua.h>
 
+#include "script/language/stack.h"
+
 /* Returns an empty slice for other types. */
 static struct slice string_at(lua_State *L, int at)
 {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "script/language/stack.h"
 #include "wire/scalar.h"
 
 static const char *const missed_names[MISSED_KINDS] = {"once", "skip", "all"};

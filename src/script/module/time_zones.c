@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "base/memory.h"
 #include "base/platform.h"
+#include "script/language/stack.h"
 #include "script/module/bundle.h"
 
 /* A name is also a path, so it has no dots. */

@@ -4,6 +4,7 @@
 #include <lua.h>
 #include <string.h>
 
+#include "script/language/stack.h"
 #include "script/module/args_private.h"
 #include "wire/pack.h"
 

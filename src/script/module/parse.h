@@ -1,10 +1,10 @@
-/* script/language/parse.h - compiles source text to a function that lua_dump may be given. Private to script/.
+/* script/module/parse.h - compiles source text to a function that lua_dump may be given. Private to script/.
  *
  * The constant table of `{ next = nil }` has a slot for the key, but LuaJIT's collector ignores keys whose value is nil, and
  * frees the string. Debian 13's LuaJIT writes those keys to a dump all the same, and then reads freed memory.
  */
-#ifndef SCRIPT_LANGUAGE_PARSE_H
-#define SCRIPT_LANGUAGE_PARSE_H
+#ifndef SCRIPT_MODULE_PARSE_H
+#define SCRIPT_MODULE_PARSE_H
 
 #include "base/slice.h"
 

@@ -1,5 +1,5 @@
-/* script/language/parse.c - see script/language/parse.h. */
-#include "script/language/parse.h"
+/* script/module/parse.c - see script/module/parse.h. */
+#include "script/module/parse.h"
 
 #include <lauxlib.h>
 
@@ -7,6 +7,7 @@
 #include "base/platform.h"
 #include "script/language/dump.h"
 #include "script/language/stack.h"
+#include "script/module/plain_syntax.h"
 
 struct keeping {
     struct dump dump;
@@ -62,11 +63,11 @@ int parse_source(lua_State *L, struct slice source, const char *name, enum parse
 {
     /* The instructions name every other key as a constant, which keeps it alive. */
     if (source.size == 0 || platform_memmem(source.data, source.size, "nil", 3) == NULL)
-        return luaL_loadbufferx(L, (const char *)source.data, source.size, name, "t");
+        return plain_syntax_load(L, source, name);
     struct stack_collector *collector = stack_collector(L);
     const uint64_t threshold = collector->threshold;
     collector->threshold = UINT64_MAX;
-    int status = luaL_loadbufferx(L, (const char *)source.data, source.size, name, "t");
+    int status = plain_syntax_load(L, source, name);
     if (status == 0)
         status = keep_function_keys(L, lifetime);
     collector->threshold = threshold;

@@ -1,0 +1,19 @@
+/* script/language/traits.h - where the linked LuaJIT differs from Debian 12's, whose behaviour the runtimes define. */
+#ifndef SCRIPT_LANGUAGE_TRAITS_H
+#define SCRIPT_LANGUAGE_TRAITS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct traits {
+    bool rounds_to_even;    /* script/language/ties.h */
+    bool extends_syntax;    /* script/module/plain_syntax.h */
+    bool truncates_index;   /* in the iterator of ipairs: script/language/arithmetic.h */
+    uint8_t op_ipairs_step; /* the opcodes by which the interpreter dispatches that iterator, and math.abs */
+    uint8_t op_abs;
+};
+
+/* The first call tests LuaJIT. */
+const struct traits *traits_of_luajit(void);
+
+#endif
