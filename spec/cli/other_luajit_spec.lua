@@ -80,7 +80,7 @@ describe('the layout of LuaJIT', function()
     text = [[/^struct stack_text {/,/}/s/uint32_t size;/uint32_t before, size;/]],
     ['LuaJIT\'s age'] = 's/^#ifdef LUAJIT_OLD_TEXTS/#ifndef LUAJIT_OLD_TEXTS/',
     table = [[/^struct stack_table {/,/}/s/uint64_t metatable;/uint64_t before, metatable;/]],
-    userdata = [[/^struct stack_userdata {/,/}/s/other\[4/other[2/]],
+    userdata = [[/^struct stack_userdata {/,/}/s/other\[2/other[1/]],
     closure = [[/^struct stack_closure {/,/}/s/other\[6/other[5/]],
     tag = 's/STACK_TEXT = 4/STACK_TEXT = 6/',
   } do

@@ -202,8 +202,8 @@ static int compare(lua_State *L)
     for (int at = -top; same && at <= top + 1; at++)
         same = at == 0 || (stack_type(L, at) == (lua_type)(L, at) &&
                            (stack_tag(stack_value(L, at)) > STACK_FALSE) == lua_toboolean(L, at));
-    lua_pushboolean(L, same && stack_self(L) == lua_touserdata(L, 1) && are_fields_known(L) &&
-                           are_values_known(L) && are_objects_known(L) && are_frames_known(L) &&
+    lua_pushboolean(L, same && stack_self(L) == lua_touserdata(L, 1) && are_values_known(L) &&
+                           are_objects_known(L) && are_fields_known(L) && are_frames_known(L) &&
                            is_collector_known(L));
     return 1;
 }
