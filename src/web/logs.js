@@ -55,15 +55,15 @@ function wordsOf(log, index, commands) {
   if (ROUTINE.test(text)) return undefined
   const earlier = detail ? commands.before(log, index) : []
   if (text === '(configuration)' && detail?.includes('+')) return 'joint'
-  if (text === '(configuration)') return detail !== earlier.findLast(one => one.text === text)?.detail ? detail : 'conf' // the same voters
+  if (text === '(configuration)') return detail !== earlier.filter(one => one.text === text).at(-1)?.detail ? detail : 'conf' // the same voters
   const first = earlier.find(one => one.detail === detail) // with the same session and seq; only that one runs
   return first ? `retry of #${first.index}` : text.replace(/^[^ .(]+\./, '') // the service's name is the same in most cells
 }
 
-/** @param {Log[]} logs @param {number} index @param {Commands} commands */
+/** @param {Log[]} logs @param {number} index @param {Commands} commands @returns {'thin' | 'brief' | 'full'} */
 function sizeAt(logs, index, commands) {
   const words = logs.filter(log => index <= log.last).map(log => wordsOf(log, index, commands))
-  return words.length > 0 && words.every(one => one === undefined) ? 'thin' : words.some(one => one?.length > BRIEF_MAX) ? 'full' : 'brief'
+  return words.length > 0 && words.every(one => one === undefined) ? 'thin' : words.some((one = '') => one.length > BRIEF_MAX) ? 'full' : 'brief'
 }
 
 /** @param {Log} log @param {number[]} column @param {string} size @param {Commands} commands */
@@ -72,7 +72,7 @@ function cellOf(log, [first, last], size, commands) {
   if (term === undefined) return cell
   const state = first <= log.base ? 'snapshot' : first <= log.commit ? 'committed' : 'open'
   const { text, detail } = first < last ? { text: `× ${(last - first + 1).toLocaleString('en')}` } : commands.at(log, first) ?? {}
-  const words = state === 'snapshot' ? state : first < last ? text : wordsOf(log, first, commands) ?? text
+  const words = (state === 'snapshot' ? state : first < last ? text : wordsOf(log, first, commands) ?? text) ?? ''
   cell.append(entryOf(indexesOf(first, last), state === 'snapshot' ? '' : term, state, [text, detail],
     [words.startsWith('retry of #') && 'retry'], make('span', {}, words)))
   return cell
@@ -87,9 +87,13 @@ export function drawLogs({ nodes, commands, pins }, table) {
   const logs = nodes.map(logOf), ends = logs.map(log => log.last), small = matchMedia('(max-width: 56rem)').matches
   const width = small ? table : table * Math.max(0.2, 1 - WHO_SHARE - PIN_SHARE * pins.size)
   const agreed = Math.min(...logs.filter(log => log.last > 0).map(log => log.commit))
-  /** @type {Map<number, string>} */ const known = new Map()
-  const sizeOf = (/** @type {number[]} */ [first, last]) =>
-    first < last ? 'brief' : known.get(first) ?? known.set(first, sizeAt(logs, first, commands)).get(first)
+  /** @type {Map<number, 'thin' | 'brief' | 'full'>} */ const known = new Map()
+  const sizeOf = (/** @type {number[]} */ [first, last]) => {
+    if (first < last) return 'brief'
+    const size = known.get(first) ?? sizeAt(logs, first, commands)
+    known.set(first, size)
+    return size
+  }
   const pixels = small ? PIXELS.small : nodes.length > 3 ? PIXELS.oneLine : PIXELS.twoLines
   const fit = (/** @type {number[][]} */ some) => some.reduce((sum, one) => sum + pixels[sizeOf(one)], 0) <= width
   let most = 0

@@ -190,8 +190,9 @@ export class Scene {
   addJoint(node, line) {
     const before = this.joint
     node.joint = Array.isArray(line.old) && Array.isArray(line.voters) ? line : undefined
-    if (!before && this.joint) this.mark(line, 'change', `joint configuration: voters ${this.joint.map(ids => ids.join(' ')).join(' and ')}`)
-    if (before && !this.joint) this.mark(line, 'change', `joint configuration ends: voters ${this.members?.voters.join(' ')}`)
+    const after = this.joint
+    if (!before && after) this.mark(line, 'change', `joint configuration: voters ${after.map(ids => ids.join(' ')).join(' and ')}`)
+    if (before && !after) this.mark(line, 'change', `joint configuration ends: voters ${this.members?.voters.join(' ')}`)
     for (const one of this.nodes) this.addSpan(one, line.at)
   }
 
