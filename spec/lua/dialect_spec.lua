@@ -26,7 +26,8 @@ local function written_on(dialect) ffi.C.setenv('TIDELOCK_WRITTEN_ON', dialect, 
 -- Deploys a service whose command t.run has this body. Returns the machine, and the outcome of the deploy.
 local function deploy(runtime, body, top)
   local m = machine.new { runtime = runtime }
-  local source = ("%s return { name = 't', version = 1, state = {}, commands = { run = function() %s end } }"):format(top or '', body)
+  local source = ("%s return { name = 't', version = 1, state = { n = 'map' }, commands = { run = function(ctx) %s end } }")
+    :format(top or '', body)
   return m, m:entry(8, machine.pack { kind = 'machine', mount = 't', expect = '' }
     .. machine.pack { 1, 'machine', 't', 't', { { 't', source } } })
 end
@@ -98,6 +99,19 @@ for _, dialect in ipairs { 'debian12', 'debian13' } do
         else
           assert.equal('n1.0000000000001e+14', m:call 't.run')
         end
+      end
+    end)
+
+    it('the error for a sum beyond 2^53 rounds a tie away from zero', function()
+      for runtime = 3, 5 do
+        local m = deploy(runtime, "ctx.db.n:put('a', 2^53 - 10) return ctx.db.n:add('a', 100000000000005)")
+        assert.matches('1.0000000000001e+14 cannot be added', select(2, m:call 't.run').message, 1, true)
+      end
+    end)
+
+    it('line breaks of two kinds count separately around a dot', function()
+      for _, dot in ipairs { '\r.\n', '\n.\r' } do
+        assert.matches('^t.lua:3:', select(2, deploy(4, 'return ({})' .. dot .. 'none.x'):call 't.run').message)
       end
     end)
 

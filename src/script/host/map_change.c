@@ -135,7 +135,8 @@ void map_check_sum(lua_State *L, const struct use *use, double was, double n)
     const bool exact = sum - was == n && sum - n == was;
     if (fabs(sum) < whole_max || (fabs(sum) == whole_max && exact) || !isfinite(sum) || runtime_version(L) < 2)
         return;
-    map_refuse(L, use, "%f cannot be added: the sum is beyond 2^53, where not every number can be told", n);
+    map_refuse(L, use, "%f cannot be added: the sum is beyond 2^53, where not every number can be told",
+               ties_avoid(n));
 }
 
 /* Adds n to the number at the top, which may be nil [-1, +1]. `what` is its name in errors. */

@@ -127,7 +127,10 @@ static const char *read_piece(lua_State *L, void *context, size_t *size)
     buffer_clear(&reader->piece);
     buffer_append(&reader->piece, blank.data, moves ? 0 : blank.size);
     append_token(&reader->piece, token);
-    buffer_append(&reader->piece, blank.data, moves ? blank.size : 0);
+    if (moves) {
+        buffer_append(&reader->piece, blank.data, blank.size);
+        buffer_append_byte(&reader->piece, ' '); /* or a CR before the dot and a LF after it count as one break */
+    }
     note_token(reader, token);
     reader->read = reader->rest.data;
     reader->dot = is_dot ? token : reader->dot;
