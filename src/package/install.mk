@@ -3,10 +3,10 @@
 
 .PHONY: manual install uninstall
 
-# The binary refuses a LuaJIT that computes differently, and names those that work. Cross builds do not ask for `all`.
+# The binary refuses a LuaJIT that computes differently, and names those that work. The shell's 126 means a cross build.
 all: $(BUILD)/.luajit-accepted
 $(BUILD)/.luajit-accepted: $(BUILD)/tidelock
-	@$< run -e '' < /dev/null && touch $@
+	@{ $< run -e '' < /dev/null || [ $$? = 126 ]; } && touch $@
 
 # Files that only editors read.
 TYPES := types base64 csv hash json

@@ -47,7 +47,10 @@ function logOf({ last = 0, commit = 0, snapshot = 0, progress }) {
   return { last: Math.max(last, commit), commit, base: Math.min(snapshot, commit), runs: [[1, ''], ...Array.isArray(runs) ? runs : []] }
 }
 
-/** Returns what an entry's cell says, or undefined if the entry is routine. @param {Log} log @param {number} index @param {Commands} commands */
+/**
+ * Returns what an entry's cell says, or undefined if the entry is routine.
+ * @param {Log} log @param {number} index @param {Commands} commands
+ */
 function wordsOf(log, index, commands) {
   const { text = '', detail } = commands.at(log, index) ?? {}
   if (index === 1) return 'conf' // the founding members, which no node reports
@@ -63,7 +66,8 @@ function wordsOf(log, index, commands) {
 /** @param {Log[]} logs @param {number} index @param {Commands} commands @returns {'thin' | 'brief' | 'full'} */
 function sizeAt(logs, index, commands) {
   const words = logs.filter(log => index <= log.last).map(log => wordsOf(log, index, commands))
-  return words.length > 0 && words.every(one => one === undefined) ? 'thin' : words.some((one = '') => one.length > BRIEF_MAX) ? 'full' : 'brief'
+  if (words.length > 0 && words.every(one => one === undefined)) return 'thin'
+  return words.some((one = '') => one.length > BRIEF_MAX) ? 'full' : 'brief'
 }
 
 /** @param {Log} log @param {number[]} column @param {string} size @param {Commands} commands */

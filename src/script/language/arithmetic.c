@@ -197,7 +197,7 @@ double lj_vm_foldarith(double x, double y, int operation)
     }
     /* clang-format on */
 }
-#elif defined(__x86_64__)
+#else
 static void write_number(uint64_t *slot, double number)
 {
     memcpy(slot, &number, sizeof number);
@@ -208,6 +208,7 @@ void arithmetic_keep_sign(lua_State *L)
     (void)L;
 }
 
+#if defined(__x86_64__)
 FOR_ASSEMBLY _Atomic uintptr_t arithmetic_own_step, arithmetic_own_abs;
 
 /* The registers are those of LuaJIT's vm_x64.dasc: rax and rcx operands, rdx base, rbx next instruction; r10 and xmm0 are free.
@@ -242,7 +243,13 @@ static void replace_handlers(uintptr_t *table, bool has_functions)
     }
 }
 #else
-#error "tidelock needs x86-64 or arm64"
+/* Other processors keep LuaJIT's handlers, and script/host/behaviour.c refuses a LuaJIT that would need ours. */
+static void replace_handlers(uintptr_t *table, bool has_functions)
+{
+    (void)table;
+    (void)has_functions;
+}
+#endif
 #endif
 
 /* LuaJIT's handlers lie in the order of their instructions. */
