@@ -160,7 +160,7 @@ static void replace_handlers(uintptr_t *table, bool has_functions)
     for (int op = OP_MOV; op <= OP_FORI; op++) {
         const int operator_index = op >= OP_ADDVN && op < OP_POW ? (op - OP_ADDVN) % OPERATORS : -1;
         if (op == OP_UNM || op == OP_FORI || operator_index == MULTIPLY || operator_index == MODULO ||
-            (op == OP_CAT && traits_of_luajit()->rounds_to_even))
+            (op == OP_CAT && traits_of_luajit().rounds_to_even))
             table[op] = (uintptr_t)arithmetic_handler;
     }
 }
@@ -233,13 +233,13 @@ PLATFORM_ASSEMBLY(arithmetic_ipairs_handler,
 
 static void replace_handlers(uintptr_t *table, bool has_functions)
 {
-    const struct traits *traits = traits_of_luajit();
-    if (traits->rounds_to_even)
+    const struct traits traits = traits_of_luajit();
+    if (traits.rounds_to_even)
         table[OP_CAT] = (uintptr_t)arithmetic_concat_handler;
-    if (traits->truncates_index && has_functions) {
-        arithmetic_own_abs = table[traits->op_abs];
-        arithmetic_own_step = table[traits->op_ipairs_step];
-        table[traits->op_ipairs_step] = (uintptr_t)arithmetic_ipairs_handler;
+    if (traits.truncates_index && has_functions) {
+        arithmetic_own_abs = table[traits.op_abs];
+        arithmetic_own_step = table[traits.op_ipairs_step];
+        table[traits.op_ipairs_step] = (uintptr_t)arithmetic_ipairs_handler;
     }
 }
 #else

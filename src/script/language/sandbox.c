@@ -310,7 +310,7 @@ static bool find_directive(const char *format, size_t size, size_t *at)
 /* Prepares the format at 1 and its arguments for a LuaJIT that rounds ties to even. */
 static void avoid_ties(lua_State *L)
 {
-    if (!traits_of_luajit()->rounds_to_even)
+    if (!traits_of_luajit().rounds_to_even)
         return;
     size_t size = 0;
     const char *format = lua_tolstring(L, 1, &size);

@@ -43,7 +43,7 @@ static double next_away_from_zero(double number)
 double ties_avoid(double number)
 {
     const bool is_tie =
-        traits_of_luajit()->rounds_to_even && is_first_dropped(number, place_of_last_five(number), TOSTRING_DIGITS);
+        traits_of_luajit().rounds_to_even && is_first_dropped(number, place_of_last_five(number), TOSTRING_DIGITS);
     return is_tie ? next_away_from_zero(number) : number;
 }
 

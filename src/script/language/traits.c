@@ -1,14 +1,10 @@
 /* script/language/traits.c - see script/language/traits.h. */
 #include "script/language/traits.h"
 
-#include <pthread.h>
-
 #include <lualib.h>
 
 #include "base/check.h"
 #include "script/language/stack.h"
-
-static struct traits traits;
 
 static uint8_t first_opcode(lua_State *L, int at)
 {
@@ -16,24 +12,28 @@ static uint8_t first_opcode(lua_State *L, int at)
     return *(const uint8_t *)(uintptr_t)function->other[4];
 }
 
-static void test_luajit(void)
+static struct traits test_luajit(void)
 {
     static const char probe[] = "local step = ipairs {} return 100000000000005 .. '' == '1e+14', "
                                 "loadstring 'return 1 != 2', step({1}, 0.5) == 1, step, math.abs";
     lua_State *L = luaL_newstate();
     CHECK(L != NULL && lua_cpcall(L, luaopen_base, NULL) == 0 && lua_cpcall(L, luaopen_math, NULL) == 0);
     CHECK(luaL_dostring(L, probe) == 0);
-    traits = (struct traits){.rounds_to_even = lua_toboolean(L, 1),
-                             .extends_syntax = lua_toboolean(L, 2),
-                             .truncates_index = lua_toboolean(L, 3),
-                             .op_ipairs_step = first_opcode(L, 4),
-                             .op_abs = first_opcode(L, 5)};
+    const struct traits traits = {.tested = true,
+                                  .rounds_to_even = lua_toboolean(L, 1),
+                                  .extends_syntax = lua_toboolean(L, 2),
+                                  .truncates_index = lua_toboolean(L, 3),
+                                  .op_ipairs_step = first_opcode(L, 4),
+                                  .op_abs = first_opcode(L, 5)};
     lua_close(L);
+    return traits;
 }
 
-const struct traits *traits_of_luajit(void)
+struct traits traits_of_luajit(void)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, test_luajit);
-    return &traits;
+    static _Atomic struct traits known; /* threads that race store the same value */
+    struct traits traits = known;
+    if (!traits.tested)
+        known = traits = test_luajit();
+    return traits;
 }

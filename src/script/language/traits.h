@@ -6,14 +6,15 @@
 #include <stdint.h>
 
 struct traits {
-    bool rounds_to_even;    /* script/language/ties.h */
-    bool extends_syntax;    /* script/module/plain_syntax.h */
-    bool truncates_index;   /* in the iterator of ipairs: script/language/arithmetic.h */
-    uint8_t op_ipairs_step; /* the opcodes by which the interpreter dispatches that iterator, and math.abs */
+    _Alignas(8) bool tested; /* the alignment makes the struct one word, which is atomic without a lock */
+    bool rounds_to_even;     /* script/language/ties.h */
+    bool extends_syntax;     /* script/module/plain_syntax.h */
+    bool truncates_index;    /* in the iterator of ipairs: script/language/arithmetic.h */
+    uint8_t op_ipairs_step;  /* the opcodes by which the interpreter dispatches that iterator, and math.abs */
     uint8_t op_abs;
 };
 
 /* The first call tests LuaJIT. */
-const struct traits *traits_of_luajit(void);
+struct traits traits_of_luajit(void);
 
 #endif

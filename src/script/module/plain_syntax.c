@@ -225,7 +225,7 @@ static int explain(lua_State *L, struct slice source, const char *name, struct s
 int plain_syntax_load(lua_State *L, struct slice source, const char *name)
 {
     struct reader reader;
-    if (!traits_of_luajit()->extends_syntax || source.size == 0)
+    if (!traits_of_luajit().extends_syntax || source.size == 0)
         return luaL_loadbufferx(L, (const char *)source.data, source.size, name, "t");
     const int status = parse(L, source, name, true, &reader);
     if (status != LUA_ERRSYNTAX)
@@ -257,7 +257,7 @@ static void try_function(lua_State *L, struct slice source, const uint8_t *body,
 bool plain_syntax_blame_outermost(lua_State *L, struct slice source)
 {
     struct reader reader;
-    if (!traits_of_luajit()->extends_syntax)
+    if (!traits_of_luajit().extends_syntax)
         return true;
     const int status = parse(L, source, "", false, &reader);
     lua_pop(L, 1);
