@@ -18,7 +18,7 @@ static void sign(struct slice text, struct buffer *credential)
 
 static bool verify(struct slice credential, struct slice issuers)
 {
-    const struct login_trust trust = {issuers, 5000};
+    const struct login_trust trust = {.issuers = issuers, .now_ms = 5000};
     struct login login = {0};
     const char *why = NULL;
     const bool valid = credential.size > 0 && login_verify(credential, trust, &login, &why) == LOGIN_VALID;

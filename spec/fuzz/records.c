@@ -161,11 +161,13 @@ static void read_log(struct slice input)
         node_id voted_for = 0;
         storage_vote(storage, &term, &voted_for);
         const raft_term next = storage_last_term(storage) > term ? storage_last_term(storage) : term;
-        append(storage, 2, next);
+        const uint32_t added = last + 2 <= RAFT_NUMBER_MAX ? 2 : 0; /* no index follows the largest one */
+        if (added > 0)
+            append(storage, added, next);
         storage_close(storage);
         storage = open_log(disk);
         CHECK(storage != NULL);
-        CHECK_EQ(storage_last_index(storage), last + 2);
+        CHECK_EQ(storage_last_index(storage), last + added);
         storage_close(storage);
         buffer_close(&records);
     }
