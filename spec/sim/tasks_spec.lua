@@ -145,10 +145,10 @@ describe('tasks and flows in the simulator', function()
   teardown(function() C.log_set_level(level) end)
 
   it('keep their promises under faults, snapshots and deploys', function()
-    local first, last = seeds.range(SEEDS)
+    local first, last, is_enough = seeds.covering(SEEDS)
     local seen = {}
     for seed = first, last do run(seed, seen) end
-    if last - first + 1 < SEEDS / 2 then return pending(seeds.TOO_FEW) end
+    if not is_enough then return pending(seeds.TOO_FEW) end
     for name in ([[paid declined unclear flow_paid flow_declined flow_unclear cancelled deployed refused installed travelled compensated
       restarted unhandled late unknown full derived]]):gmatch '%S+' do
       assert(seen[name], 'no seed has shown: ' .. name)
