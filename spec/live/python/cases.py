@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 import unittest
 import unittest.mock
 
@@ -187,6 +188,31 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
         consumer = asyncio.create_task(consume(self.db.live('kv.get', 'own')))
         for _ in range(5):
             self.assertEqual(await self.db.kv.incr('own'), seen[-1])
+        await self.db.close()
+        await consumer
+
+    async def test_a_consumer_runs_first_when_its_result_has_arrived_behind_the_answer(self):
+        seen = []
+
+        async def consume(live):
+            async for value in live:
+                seen.append(value)
+
+        await self.db.kv.set('behind', 0)
+        consumer = asyncio.create_task(consume(await self.db.live('kv.get', 'behind')))
+        connection = await self.db._link.connected(float('inf'))
+        connection.on_step, step = lambda _: None, connection.on_step
+        run = self.db._sequencer.run
+
+        async def answered_with_the_step(*args):
+            result, index = await run(*args)
+            await connection.ask('tidelock.live_sync', f'[{index}]', {}, time.monotonic() + 60)
+            connection.synced = index
+            step(connection)
+            return result, index
+
+        with unittest.mock.patch.object(self.db._sequencer, 'run', answered_with_the_step):
+            self.assertEqual(await self.db.kv.incr('behind'), seen[-1])
         await self.db.close()
         await consumer
 

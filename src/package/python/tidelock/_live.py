@@ -99,6 +99,7 @@ class LiveQueries:
         """Waits until the consumers have the results that have arrived. Newer ones may be held again before the caller wakes."""
         advances = self._advances
         await self._advanced.until(lambda: not self.held or self._advances > advances, deadline)
+        await asyncio.sleep(0)  # a result that arrived just behind the command's answer woke its consumer later than the caller
 
     def _leave(self, query: _Shared, view: _View) -> None:
         query.views.discard(view)
