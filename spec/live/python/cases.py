@@ -149,6 +149,11 @@ class Blocking(unittest.TestCase):
         self.assertEqual(('1\n', ''), child.communicate(timeout=90))
 
 
+async def collect(live, seen):
+    async for value in live:
+        seen.append(value)
+
+
 class Asyncio(unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self):
         asyncio.get_running_loop().set_debug(False)
@@ -179,13 +184,8 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
 
     async def test_a_consumer_sees_a_write_before_its_caller_continues(self):
         seen = []
-
-        async def consume(live):
-            async for value in live:
-                seen.append(value)
-
         await self.db.kv.set('own', 0)
-        consumer = asyncio.create_task(consume(self.db.live('kv.get', 'own')))
+        consumer = asyncio.create_task(collect(self.db.live('kv.get', 'own'), seen))
         for _ in range(5):
             self.assertEqual(await self.db.kv.incr('own'), seen[-1])
         await self.db.close()
@@ -193,13 +193,8 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
 
     async def test_a_consumer_runs_first_when_its_result_has_arrived_behind_the_answer(self):
         seen = []
-
-        async def consume(live):
-            async for value in live:
-                seen.append(value)
-
         await self.db.kv.set('behind', 0)
-        consumer = asyncio.create_task(consume(await self.db.live('kv.get', 'behind')))
+        consumer = asyncio.create_task(collect(await self.db.live('kv.get', 'behind'), seen))
         connection = await self.db._link.connected(float('inf'))
         connection.on_step, step = lambda _: None, connection.on_step
         run = self.db._sequencer.run

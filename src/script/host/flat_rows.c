@@ -89,7 +89,7 @@ __attribute__((flatten)) bool vm_put_flat(struct vm *vm, uint32_t number, struct
     struct row_fault fault;
     uint32_t parts = 0;
     uint64_t steps = 0;
-    bool mended = false;
+    bool retyped = false;
     if (map == NULL || vm->test_hooks != NULL || pack_read_array(&reader, &parts) != STATUS_OK || parts != 2)
         return false;
     struct pack_reader ahead = reader;
@@ -100,7 +100,7 @@ __attribute__((flatten)) bool vm_put_flat(struct vm *vm, uint32_t number, struct
     const uint64_t fields = copy_row(&reader, &vm->value);
     if (fields == 0 || vm->value.size > vm->limits.row_bytes ||
         (size_t)(reader.at - rows->at) > vm->limits.args_bytes ||
-        (map->row != NULL && !row_schema_fits(map->row, &vm->value, 0, &fault, &mended, &steps)))
+        (map->row != NULL && !row_schema_fits(map->row, &vm->value, 0, &fault, &retyped, &steps)))
         return false;
     /* The charges of map_put, of value_pack_charged and of the answer nil. */
     const uint64_t items = 3 + 2 * fields;
