@@ -105,11 +105,23 @@ function tries.lost_names()
   assert(not err, err and err.message)
   local socket, why = sys.connect('node-1', ports[1], 5, assert(sys.tls { ca = dir .. '/crt' }))
   assert(socket, why) -- the certificate is for the name in --cluster
+  -- A node that was still starting may have refused a link: that one does not count as lost, and must have been dialled again.
+  local function lost_links(id) return select(2, read(dir .. '/log' .. id):gsub('net: link to ', '')) end
+  local before = { lost_links(1), lost_links(2), lost_links(3) }
+  wait('each node has dialled both others', function()
+    local pipe = assert(io.popen(("ss -Htnp state established '( dport = :%d or dport = :%d or dport = :%d )'"):format(unpack(ports))))
+    local connections = pipe:read '*a'
+    pipe:close()
+    for _, pid in ipairs(nodes) do
+      if select(2, connections:gsub('pid=' .. pid .. ',', '')) < 2 then return false end
+    end
+    return true
+  end)
   write('hosts', '127.0.0.1 localhost\n')
   sh 'ip link set lo down'
   wait('all links are given up', function()
     for id = 1, 3 do
-      if select(2, read(dir .. '/log' .. id):gsub('net: link to ', '')) < 2 then return false end
+      if lost_links(id) < before[id] + 2 then return false end
     end
     return true
   end)
