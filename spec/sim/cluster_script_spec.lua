@@ -121,6 +121,13 @@ describe('a script on virtual time', function()
     assert.truthy(said:find('let no virtual time pass', 1, true), said)
   end)
 
+  it('is not ended while it waits for the reader of its output', function()
+    local code = 'print(string.rep([[x]], 500000)) for _ = 1, 500000 do end print [[awake]]'
+    local _, said = tidelock(([[run -e 'print(require("tidelock.sim_script").play { source = "%s", name = "pager", args = {},
+      seconds = 0.5 })' 2>&1 | { head -c 1; sleep 0.6; tail -c 200; }]]):format(code))
+    assert.matches('awake', said)
+  end)
+
   it('is not ended in a sleep that takes longer than that', function()
     local code = "local c = require [[tidelock.cluster]] { machine = [[examples/kv.lua]] } c:show [[kv.count]] c:sleep(3600000) print [[awake]]"
     local status, said = tidelock(([[run -e 'print(require("tidelock.sim_script").play { source = "%s", name = "sleep", args = {},

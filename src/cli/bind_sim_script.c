@@ -28,7 +28,7 @@ static const char play_key; /* only its address is used, as a key */
 
 struct play {
     lua_State *options; /* index 1 of its stack holds the options */
-    double seconds;     /* longest time that the script may run without returning to the world */
+    double seconds;     /* CPU time that the script may use without returning to the world */
     double until;
     bool quiet;
     bool attended; /* options.audience is given */
@@ -36,10 +36,21 @@ struct play {
     char over[160];
 };
 
+/* A script on virtual time can hang only by computing. Elapsed time would also count a pager or a busy machine. */
+static double cpu_seconds(void)
+{
+    return (double)clock() / CLOCKS_PER_SEC;
+}
+
+static void restart_watch(struct play *play)
+{
+    play->until = cpu_seconds() + play->seconds;
+}
+
 static const char *is_over(void *context)
 {
     struct play *play = context;
-    if (bind_seconds() < play->until)
+    if (cpu_seconds() < play->until)
         return NULL;
     snprintf(play->over, sizeof play->over,
              "the script ran for %.0f s and let no virtual time pass: in a loop that waits, call c:sleep(ms)",
@@ -126,17 +137,15 @@ static int host_embedded(lua_State *S)
 /* clock(ms since the Unix epoch): sets the script's clock to virtual time */
 static int host_clock(lua_State *S)
 {
-    struct play *play = play_of(S);
     sim_script_set_now(lua_touserdata(S, lua_upvalueindex(1)), (uint64_t)luaL_checknumber(S, 1));
-    play->until = bind_seconds() + play->seconds;
+    restart_watch(play_of(S));
     return 0;
 }
 
 /* rest(): the time so far does not count as a script that hangs */
 static int host_rest(lua_State *S)
 {
-    struct play *play = play_of(S);
-    play->until = bind_seconds() + play->seconds;
+    restart_watch(play_of(S));
     return 0;
 }
 
@@ -165,7 +174,7 @@ static int host_audience(lua_State *S)
     else
         lua_pushnil(S);
     lua_settop(L, 1);
-    play->until = bind_seconds() + play->seconds;
+    restart_watch(play);
     return failed ? lua_error(S) : 1;
 }
 
@@ -290,7 +299,7 @@ static int play(lua_State *L)
     lua_getfield(L, 1, "seconds");
     play.seconds = luaL_optnumber(L, -1, 10);
     lua_getfield(L, 1, "seed");
-    play.until = bind_seconds() + play.seconds;
+    restart_watch(&play);
     const struct sim_script_options options = {
         .seed = (uint64_t)lua_tonumber(L, -1), .lua_bytes_max = lua_bytes_max, .over = is_over, .context = &play};
     lua_settop(L, 1);
