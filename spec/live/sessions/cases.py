@@ -89,7 +89,16 @@ async def hold():
     for mistake, text in ({'holder': ('election.leader', {'group': 'py'})}, 'list of arguments'), ({'field': 'tokn'}, "no field 'tokn'"):
         with unittest.TestCase().assertRaisesRegex(TypeError, text):
             await db.while_holding(lead, **claim | mistake)
+    with unittest.TestCase().assertRaisesRegex(RuntimeError, 'would wait for itself'):
+        await db.while_holding(lambda _: db.while_holding(lead, **claim), **claim)
+    first, second = await asyncio.gather(*(db.while_holding(lambda held: asyncio.sleep(0, held.token), **claim) for _ in range(2)))
+    assert second > first
     assert await db.election.leader('py') is None
+    with tidelock.connect(addresses, timeout=60) as blocking:
+        other = dict(acquire=lambda: blocking.election.enter('nested', 'a'), holder=('election.leader', ['nested']))
+        with unittest.TestCase().assertRaisesRegex(RuntimeError, 'would wait for itself'):
+            blocking.while_holding(lambda _: blocking.while_holding(print, **other), **other)
+        assert blocking.while_holding(lambda held: held.alive, **other)
     holding = asyncio.create_task(db.while_holding(lead, **claim, repeat=True))
     await leads.wait()
     await db.close()

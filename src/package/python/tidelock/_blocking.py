@@ -171,7 +171,8 @@ class Client:
             return step and (lambda *args: _in_thread(functools.partial(step, *args)))
 
         while not (repeat and self._client._is_closed()):
-            tenure = Tenure(self._client, threaded(acquire), holder, field, threaded(renew), threaded(release))
+            tenure = Tenure(self._client, threading.current_thread(), threaded(acquire), holder, field, threaded(renew),
+                            threaded(release))
             try:
                 result = action(self._loop.run(tenure.enter))
                 if not repeat:

@@ -40,17 +40,23 @@ class Held(Session):
         self._changed.notify()
 
 
+class Turn(asyncio.Lock):
+    """A service gives all claims of one session the same token, so those of one client take turns."""
+
+    caller: object = None  # the task or thread whose turn it is
+
+
 class Tenure:
     """One turn as the holder. `leave` must follow `enter`, even if that has failed."""
 
-    def __init__(self, db: 'Client', acquire: Step, holder: Holder, field: str, renew: Step | None, release: Step | None):
+    def __init__(self, db: 'Client', caller: object, acquire: Step, holder: Holder, field: str, renew: Step | None,
+                 release: Step | None):
         args = holder[-1] if len(holder) > 1 else []
         if not isinstance(args, (list, tuple)):
             raise TypeError('holder must be (name, a list of arguments)')
         self._query = holder[0], args
         self._db, self._acquire, self._field, self._renew, self._release = db, acquire, field, renew, release
-        # A service gives all claims of one session the same token, so those of one client take turns.
-        self._turn, self._has_turn = db._turns.setdefault(encode(self._query), asyncio.Lock()), False
+        self._turn, self._has_turn, self._caller = db._turns.setdefault(encode(self._query), Turn()), False, caller
         self._changed = Signal()
         self._tasks: list[asyncio.Task[None]] = []
         self._token: Any = None
@@ -61,7 +67,10 @@ class Tenure:
         self._held: Held | None = None
 
     async def enter(self) -> Held:
-        self._has_turn = await self._turn.acquire()
+        if self._turn.locked() and self._turn.caller is self._caller:
+            raise RuntimeError(f'while_holding is nested with the same holder, {self._query[0]}, and would wait for itself: '
+                               'pass `held` to the inner code instead')
+        self._has_turn, self._turn.caller = await self._turn.acquire(), self._caller
         self._tasks.append(asyncio.create_task(self._follow()))
         while not self._held:
             try:
