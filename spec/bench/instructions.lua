@@ -107,7 +107,11 @@ local function count(nodes, case)
       return math.min(applied(2), applied(3)) >= applied(1)
     end)
   end
-  measure.wait('node 1 leads', 120, function() return status(1).leader == 1 and status(2).leader == 1 and status(3).leader == 1 end)
+  measure.wait('node 1 leads', 120, function()
+    local leader = status(1).leader
+    if leader == 2 or leader == 3 then clients[leader]:call('tidelock.transfer', 1) end -- any node may win the first election
+    return leader == 1 and status(2).leader == 1 and status(3).leader == 1
+  end)
   local fill = case.fill or case.run
   fill(nodes[1].port, clients[1])
   settle()
