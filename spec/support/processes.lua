@@ -86,8 +86,14 @@ end
 
 function P:path(name) return self.dir .. '/' .. name end
 
+-- Writing the same bytes again does not truncate the file, because a node that is starting may be reading it.
 function P:write(name, bytes)
-  local file = assert(io.open(self:path(name), 'wb'))
+  self.written = self.written or {}
+  local old = self.written[name] == bytes and io.open(self:path(name), 'rb')
+  local same = old and old:read '*a' == bytes
+  if old then old:close() end
+  self.written[name] = bytes
+  local file = assert(io.open(self:path(name), same and 'r+b' or 'wb'))
   file:write(bytes)
   file:close()
   return self:path(name)
