@@ -51,7 +51,7 @@ end
 
 function P.release(fd) ffi.C.close(fd) end
 
-local RELEASES = { ['0.1.0'] = '02f887f', ['0.2.0'] = '21ac385f', ['0.3.0'] = '3f818255', ['0.4.0'] = '9aa50b23' }
+local RELEASES = { ['0.1.0'] = '02f887f', ['0.2.0'] = '21ac385f', ['0.3.0'] = '3f818255', ['0.4.0'] = '9aa50b23', ['0.5.0'] = '65fc317e' }
 
 -- Returns the binary of a released version, which `make released` builds.
 function P.released(version)
