@@ -27,15 +27,19 @@ describe('runtime 3', function()
   end)
 end)
 
-describe('runtime 4', function()
-  it('gives the results and costs of 0.4.0', function()
-    local lines, count = dofile 'spec/fixtures/0.4.0/programs.lua'(), 0
-    local differences = {}
-    for recorded in io.lines 'spec/fixtures/0.4.0/programs.txt' do
-      count = count + 1
-      if lines[count] ~= recorded then differences[#differences + 1] = ('0.4.0: %s\n  now: %s'):format(recorded, lines[count]) end
-    end
-    assert.equal(count, #lines)
-    assert(#differences == 0, ('%d programs differ:\n%s'):format(#differences, table.concat(differences, '\n', 1, math.min(#differences, 20))))
+for runtime, version in pairs { [4] = '0.4.0', [5] = '0.5.0' } do
+  describe('runtime ' .. runtime, function()
+    it('gives the results and costs of ' .. version, function()
+      local programs_path = 'spec/fixtures/' .. version .. '/programs'
+      local lines, count = dofile(programs_path .. '.lua')(runtime), 0
+      local differences = {}
+      for recorded in io.lines(programs_path .. '.txt') do
+        count = count + 1
+        if lines[count] ~= recorded then differences[#differences + 1] = ('%s: %s\n  now: %s'):format(version, recorded, lines[count]) end
+      end
+      assert.equal(count, #lines)
+      local first = table.concat(differences, '\n', 1, math.min(#differences, 20))
+      assert(#differences == 0, ('%d programs differ:\n%s'):format(#differences, first))
+    end)
   end)
-end)
+end

@@ -46,19 +46,19 @@ for _, writer in ipairs { 'debian12', 'debian13' } do
   end)
 end
 
-describe('a log of 0.4.0 on debian12, replayed on debian13,', function()
+for _, version in ipairs { '0.4.0', '0.5.0' } do describe('a log of ' .. version .. ' on debian12, replayed on debian13,', function()
   before_each(function() p = P.new(1) end)
 
-  for name, fact in pairs(dofile 'spec/fixtures/0.4.0/facts.lua') do
+  for name, fact in pairs(dofile('spec/fixtures/' .. version .. '/facts.lua')) do
     if type(fact) == 'table' and fact.digest then
       it('has the recorded digest: ' .. name, function()
-        assert.equal(0, (P.sh(('tar -C %s -xzf spec/fixtures/0.4.0/%s.tar.gz'):format(p.dir, name))))
+        assert.equal(0, (P.sh(('tar -C %s -xzf spec/fixtures/%s/%s.tar.gz'):format(p.dir, version, name))))
         p.binary = THIS.debian13
         p:says('recover --force-new-cluster --yes --json --data ' .. p:path(name), 0, fact.digest)
       end)
     end
   end
-end)
+end) end
 
 describe('three nodes under load, with a deploy in steps in their log,', function()
   before_each(function() p = P.new(3) end)
