@@ -36,6 +36,7 @@ end
 local function is_harmless(place)
   if place:find(CACHES[1]) or place:find(CACHES[2]) then return true end
   if place:find '^registry%.tidelock%.latest_keys' then return true end -- it only keeps strings alive (script/module/parse.h)
+  if place:find '^mount%(waiting%).*%.unchecked$' then return false end -- each write that it follows reads it
   local field = place:gsub('^mount%b()', 'mount'):gsub('%[%d+%]', '')
   return harmless_fields[field] or harmless_fields[field:match '^[^.]+%.[^.]+']
 end
@@ -81,7 +82,7 @@ describe('the Lua host', function()
       for _, entry in ipairs(random_log.make(seed, 50)) do
         if random_log.attempt(m, entry) == nil then random_log.apply(m, entry) end
         if math.random(2) == 1 then random_log.do_chore(m) end
-        if entry.index % 8 == 0 then
+        if entry.index % 8 == 0 or m:status().waiting then
           local fresh = random_log.reloaded(m)
           assert_no_residue(describe_host(fresh), m, ('seed %d, after entry %d'):format(seed, entry.index))
           fresh.own:close()

@@ -1,6 +1,7 @@
 -- spec/support/random_log.lua: a random log for the services of random_services.lua, and the work that a node does beside a log.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local reached = require 'spec.support.reached'
 local services = require 'spec.support.random_services'
 local ffi, pack = core.ffi, machine.pack
 local C = core.load('machine/brief.h', 'machine/reader.h', 'machine/work_counts.h', 'machine/machine_private.h')
@@ -25,6 +26,9 @@ local function write(writer, kind, payload, skipped_part)
   local ok, bytes = random_log.apply(writer, entry)
   assert(ok ~= nil or not bytes, bytes) -- it has parked
   local answer = bytes and machine.unpack(bytes)
+  local before = writer.look
+  writer.look = reached.look(writer)
+  entry.reached = reached.states(before, writer.look, entry, ok == false and answer or nil)
   return ok and answer, answer
 end
 
@@ -33,7 +37,7 @@ local function command(writer, full_name, args, ticket)
 end
 
 local function set_runtime(writer, state_bytes)
-  write(writer, C.ENTRY_RUNTIME, pack(C.RUNTIME_NEWEST) .. pack(state_bytes) .. pack(CALL_BYTES))
+  write(writer, C.ENTRY_RUNTIME, pack(writer.runtime) .. pack(state_bytes) .. pack(CALL_BYTES))
 end
 
 -- Without sources, it removes the service.
@@ -41,6 +45,17 @@ local function deploy(writer, mount, sources)
   local order = { kind = 'machine', mount = mount, expect = '', undeploy = not sources or nil }
   for _, module in ipairs(writer:query 'tidelock.code') do order.expect = module.mount == mount and module.hash or order.expect end
   return write(writer, C.ENTRY_DEPLOY, pack(order) .. (sources and pack { 1, 'machine', mount, 'module', sources } or ''))
+end
+
+local function deploy_next(writer, mount, ending) return deploy(writer, mount, services.make(writer.index, writer.style, ending)) end
+
+-- A few services exceed a limit while they load, or in init.
+local function deploy_until_accepted(writer, mount, ending)
+  for try = 1, 20 do
+    local ok, err = deploy_next(writer, mount, ending)
+    if ok then return end
+    assert(try < 20, err.message)
+  end
 end
 
 -- Each step has a weight, and writes one entry or a few.
@@ -51,12 +66,12 @@ local STEPS = {
     writer.now = writer.now + any { 0, 0, 1000 }
     write(writer, C.ENTRY_DUE, '', math.random(8) == 1 and math.random(0, 2) or nil)
   end },
-  { 3, function(writer) deploy(writer, any(services.MOUNTS), services.make(writer.index)) end },
-  { 1, function(writer) deploy(writer, any(services.MOUNTS), services.make(writer.index, true)) end },
+  { 3, function(writer) deploy_next(writer, any(services.MOUNTS)) end },
+  { 1, function(writer) deploy_next(writer, any(services.MOUNTS), '$failure') end },
   { 1, function(writer)
     local mount = any(services.MOUNTS)
     deploy(writer, mount, nil)
-    deploy(writer, mount, services.make(writer.index))
+    deploy_next(writer, mount)
   end },
   { 1, function(writer) command(writer, 'relay.' .. any(services.MOUNTS), { 0 }) end },
   { 2, function(writer)
@@ -88,27 +103,30 @@ end
 -- Returns a machine at the start of such a log. It has the first runtime, as a new cluster does.
 function random_log.new_machine(instruments) return machine.new { runtime = C.RUNTIME_FIRST, instruments = instruments } end
 
--- Returns a list of at least `length` entries { index, term, now, kind, payload, skipped_part? }. It sets machine_sweep_rows for that log.
-function random_log.make(seed, length)
+-- Returns a list of at least `length` entries { index, term, now, kind, payload, skipped_part?, reached }. It sets machine_sweep_rows for
+-- that log. options: { runtime?, without_messages? }, or nil.
+function random_log.make(seed, length, options)
+  options = options or {}
   math.randomseed(seed)
-  C.machine_sweep_rows = seed % 2 == 0 and 2 or C.MACHINE_SWEEP_ROWS -- with 2, deploys wait for their indexes and take many entries
+  C.machine_sweep_rows = seed % 2 == 1 and 2 or C.MACHINE_SWEEP_ROWS -- with 2, deploys wait for their indexes and take many entries
   local writer = random_log.new_machine()
-  writer.log, writer.term = {}, 1
+  writer.log, writer.term, writer.runtime = {}, 1, options.runtime or C.RUNTIME_NEWEST
+  writer.look = reached.look(writer)
+  -- A whole log is without constants, because a deploy that drops them is mostly refused.
+  writer.style = { without_constants = seed % 4 == 1, without_messages = options.without_messages }
   assert(deploy(writer, 'relay', { { 'module', services.RELAY } }))
   set_runtime(writer, 0)
   write(writer, C.ENTRY_LIMIT, pack { 'budget', 100000 })
   write(writer, C.ENTRY_LIMIT, pack { 'migrate_budget', 100000 })
-  for i = #services.MOUNTS, 1, -1 do -- a snapshot has them in the opposite order
-    for try = 1, 10 do -- a few services exceed a limit while they load, or in init
-      local ok, err = deploy(writer, services.MOUNTS[i], services.make(1))
-      if ok then break end
-      assert(try < 10, err.message)
-    end
-  end
+  for i = #services.MOUNTS, 1, -1 do deploy_until_accepted(writer, services.MOUNTS[i]) end -- a snapshot has them in the opposite order
+  -- Such a log begins with a version that waits. The first seed has one, so the smallest share of seeds does not depend on luck.
+  if writer.style.without_constants and length > 0 then deploy_until_accepted(writer, any(services.MOUNTS), 'm.migrate = nil') end
   while #writer.log < length do
     local migrating = writer.own:status().migrating
     if migrating and math.random(4) > 1 then
       write(writer, C.ENTRY_MIGRATE, migrating == '' and '' or pack(migrating))
+      local waiting = writer.look.waiting
+      if waiting and math.random(2) == 1 then command(writer, waiting.mount .. '.store', { 2 }) end -- a row that its indexes hold
     else
       any(weighted_steps)(writer)
     end

@@ -1,0 +1,102 @@
+-- spec/support/reached.lua: the states that a generated log must reach often, or the specs that use it prove little.
+local core = require 'spec.support.core'
+local C = require 'spec.support.vm_internals'
+core.load('rows/host_rows.h', 'wire/entry.h')
+
+local reached = {}
+
+local key, value = core.ffi.new 'struct slice', core.ffi.new 'struct slice'
+
+-- Returns all rows of a machine, the host's too, as { [key] = bytes }.
+function reached.rows(m)
+  local rows, cursor = {}, C.tree_cursor_open(m.m.tree, core.slice '', core.slice '', false)
+  while C.tree_cursor_next(cursor, key, value) do rows[core.text(key)] = core.text(value) end
+  C.tree_cursor_close(cursor)
+  return rows
+end
+
+-- Returns what the states below need to know of a machine between two entries.
+function reached.look(m)
+  local status, waiting = m:status(), m.m.waiting
+  local look = { rows = reached.rows(m), migrates = status.migrating, timers_failed = status.timers_failed, catalog = m.m.catalog_version }
+  if status.waiting then
+    local mount = C.vm_waiting_mount(m.m.vm)
+    look.waiting = { mount = core.ffi.string(waiting.mount), position = core.buffer_text(waiting.position), maps = {} }
+    look.waiting.has_constants = mount.names_hash ~= 0
+    for i = 0, tonumber(mount.maps_count) - 1 do look.waiting.maps[mount.maps[i].number] = mount.maps[i].indexes_count > 0 end
+  end
+  return look
+end
+
+local function is_converted(bytes) return bytes:find '\x93\xA2\1v[\x90-\x9F]' ~= nil end -- script/host/graph.h
+
+-- Whether a row is in the indexes that a waiting version has built so far.
+local function is_indexed(waiting, row_key)
+  local map = row_key:byte(3) * 256 + row_key:byte(4)
+  return waiting.maps[map] and row_key <= waiting.position
+end
+
+local function has_row(look, test)
+  for row_key, bytes in next, look.rows do
+    if test(row_key, bytes) then return true end
+  end
+  return false
+end
+
+-- Each test gets the looks before and after an entry, the entry, and its error or nil.
+local STATES = {
+  ['a waiting version with constants'] = function(_, after) return after.waiting and after.waiting.has_constants end,
+  ['a waiting version without constants'] = function(_, after) return after.waiting and not after.waiting.has_constants end,
+  -- history_spec.lua restarts a machine before each entry.
+  ['a restart between two steps of a build'] = function(before, after)
+    return before.waiting and after.waiting and before.waiting.position ~= '' and before.waiting.position ~= after.waiting.position
+  end,
+  ['a restart after a waiting version without constants has read a converted row'] = function(before, after, entry)
+    local waiting = before.waiting
+    if not waiting or waiting.has_constants or not after.waiting or entry.kind ~= C.ENTRY_MIGRATE then return false end
+    return has_row(before, function(row_key, bytes) return is_indexed(waiting, row_key) and is_converted(bytes) end)
+  end,
+  ['a write that a waiting version follows'] = function(before, after)
+    return before.waiting
+      and has_row(after, function(row_key, bytes) return is_indexed(before.waiting, row_key) and bytes ~= before.rows[row_key] end)
+  end,
+  ['a switch to a version that has waited'] = function(before, after) return before.waiting and after.catalog ~= before.catalog end,
+  ['a migration in steps'] = function(before, _, entry) return before.migrates and entry.kind == C.ENTRY_MIGRATE end,
+  ['a command that stores a converted row'] = function(before, after, entry)
+    return entry.kind == C.ENTRY_COMMAND
+      and has_row(after, function(row_key, bytes) return bytes ~= before.rows[row_key] and is_converted(bytes) end)
+  end,
+  ['a refused deploy'] = function(_, _, entry, err) return entry.kind == C.ENTRY_DEPLOY and err end,
+  ['a failed timer'] = function(before, after) return after.timers_failed > before.timers_failed end,
+  ['a call that exceeds its budget'] = function(_, _, _, err) return err and err.code == 'BUDGET' end,
+}
+
+reached.NAMES = {}
+for name in pairs(STATES) do table.insert(reached.NAMES, name) end
+
+-- Returns the set of the states that an entry has reached.
+function reached.states(before, after, entry, err)
+  local states = {}
+  for name, test in pairs(STATES) do states[name] = test(before, after, entry, err) and true or nil end
+  return states
+end
+
+-- Adds a set of states to their counts.
+function reached.count(counts, states)
+  for name in pairs(states) do counts[name] = (counts[name] or 0) + 1 end
+end
+
+-- Fails unless each of the names has at least this count. With SEEDS, it prints all counts.
+function reached.assert_often(counts, names, least)
+  local rare, all = {}, {}
+  for _, name in ipairs(names) do
+    if (counts[name] or 0) < least then table.insert(rare, name) end
+  end
+  for name, count in pairs(counts) do table.insert(all, ('%6d  %s'):format(count, name)) end
+  table.sort(all)
+  local summary = '\n' .. table.concat(all, '\n')
+  if os.getenv 'SEEDS' then print(summary) end
+  assert(#rare == 0, ('reached fewer than %d times: %s; the counts are%s'):format(least, table.concat(rare, '; '), summary))
+end
+
+return reached
