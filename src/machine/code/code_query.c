@@ -8,6 +8,7 @@
 #include "machine/membership/membership_private.h"
 #include "rows/host_rows.h"
 #include "rows/roles.h"
+#include "script/host/stored_names.h"
 #include "wire/error.h"
 #include "wire/openapi.h"
 #include "wire/pack.h"
@@ -79,9 +80,10 @@ enum vm_outcome deploy_tell_code(const struct machine *machine, struct slice arg
         (count > 0 && pack_read_text(&reader, &mount) != STATUS_OK) ||
         (count > 1 && (pack_read_text(&reader, &what) != STATUS_OK ||
                        !(slice_equal(what, slice_text("interface")) || slice_equal(what, slice_text("removed")) ||
-                         slice_equal(what, slice_text("misfits")))))) {
-        error_pack(result, ERROR_BAD_ARGS,
-                   "tidelock.code takes nothing, or a mount, or a mount and 'interface', 'removed' or 'misfits'");
+                         slice_equal(what, slice_text("misfits")) || slice_equal(what, slice_text("names")))))) {
+        error_pack(
+            result, ERROR_BAD_ARGS,
+            "tidelock.code takes nothing, or a mount, or a mount and 'interface', 'removed', 'misfits' or 'names'");
         return VM_REFUSED;
     }
     if (slice_equal(what, slice_text("removed"))) {
@@ -90,6 +92,10 @@ enum vm_outcome deploy_tell_code(const struct machine *machine, struct slice arg
     }
     if (slice_equal(what, slice_text("misfits"))) {
         fitting_pack(machine, mount, result);
+        return VM_OK;
+    }
+    if (slice_equal(what, slice_text("names"))) {
+        vm_list_stored_names(machine->vm, mount, result);
         return VM_OK;
     }
     if (count == 2 && !vm_interface(machine->vm, mount, result)) {

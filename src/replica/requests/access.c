@@ -87,14 +87,16 @@ static struct slice deployed_mount(struct slice args)
     return mount.size > 0 ? mount : slice_text("*");
 }
 
-/* Whether these arguments of tidelock.code ask for the misfits. Their example has the key of a row, which may be a secret. */
-static bool asks_for_misfits(struct slice args)
+/* Whether these arguments of tidelock.code ask about rows. The example of the misfits has the key of one, which may be a secret, and
+ * listing the stored names reads them all. */
+static bool asks_about_rows(struct slice args)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct slice text;
     uint32_t count = 0;
     return pack_read_array(&reader, &count) == STATUS_OK && pack_read_text(&reader, &text) == STATUS_OK &&
-           pack_read_text(&reader, &text) == STATUS_OK && slice_equal(text, slice_text("misfits"));
+           pack_read_text(&reader, &text) == STATUS_OK &&
+           (slice_equal(text, slice_text("misfits")) || slice_equal(text, slice_text("names")));
 }
 
 static struct need of_host(const struct request *request)
@@ -108,7 +110,7 @@ static struct need of_host(const struct request *request)
         (row->scope == SCOPE_NO_ARGUMENTS && !slice_equal(request->args, slice_make(&no_arguments, 1))))
         return admin;
     struct need need = {roles[row->id], {0}};
-    if (row->id == ADMIN_code && asks_for_misfits(request->args))
+    if (row->id == ADMIN_code && asks_about_rows(request->args))
         need.role = ACCESS_DEPLOY;
     if (row->scope == SCOPE_ALL_MOUNTS)
         need.mount = admin.mount;

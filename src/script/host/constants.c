@@ -1,11 +1,14 @@
 /* script/host/constants.c - see script/host/constants.h. */
 #include "script/host/constants.h"
 
+#include "script/host/module_variables.h"
 #include "script/language/identity.h"
 #include "script/language/key_order.h"
 #include "script/language/paths.h"
+#include "script/language/slots.h"
 #include "script/language/value.h"
 #include "script/module/pristine.h"
+#include "wire/pack.h"
 
 enum { IN_SEVERAL = 0 }; /* the names have under this key the set of tables that two declared ones contain */
 
@@ -74,12 +77,69 @@ void constants_resolve(lua_State *L, const struct vm_mount *mount)
     lua_settop(L, name);
 }
 
+int constants_push_names(lua_State *L, const struct vm_mount *mount, struct slice listed)
+{
+    const int list = lua_gettop(L) + 1, names = list + 1, key = list + 2;
+    int count = 0;
+    lua_newtable(L);
+    vm_push_ref(L, vm_of(L), mount->names_ref);
+    for (lua_pushnil(L); listed.size == 0 && lua_next(L, names) != 0; lua_settop(L, key))
+        if (lua_type(L, key) == LUA_TSTRING) {
+            lua_pushvalue(L, key);
+            lua_rawseti(L, list, ++count);
+        }
+    struct pack_reader reader = pack_reader_make(listed.size > 0 ? listed : slice_text(""));
+    struct slice name;
+    uint32_t size = 0;
+    if (pack_read_array(&reader, &size) == STATUS_OK)
+        while (pack_read_text(&reader, &name) == STATUS_OK) {
+            lua_pushlstring(L, (const char *)name.data, name.size);
+            lua_rawseti(L, list, ++count);
+        }
+    lua_settop(L, list);
+    order_keys(L, list, count);
+    return count;
+}
+
+bool constants_is_stated(lua_State *L, const struct vm_mount *mount, const char *name)
+{
+    bool is_stated = false;
+    module_push_field(L, mount, "was");
+    for (size_t end = 0; lua_istable(L, -1) && !is_stated && name[end] != 0; lua_pop(L, 1)) {
+        end += 1 + measure_root(name + end + 1);
+        lua_pushlstring(L, name, end);
+        lua_rawget(L, -2);
+        is_stated = !lua_isnil(L, -1);
+    }
+    lua_pop(L, 1);
+    return is_stated;
+}
+
 /* --- declaring --- */
 
 struct naming {
     struct vm_mount *mount;
     int names, variables; /* stack positions */
+    int was;              /* the position of the module's `was`; 0: it has none */
+    int displaced; /* then that of a table with the values whose paths `was` has taken, by the names that they get instead */
+    bool walks_was;
 };
+
+/* Whether `was` gives the path at `path` another meaning than the value above it. Rows then store that value under another path, or
+ * else under this one with an apostrophe. */
+static bool is_displaced(lua_State *L, const struct naming *naming, int path)
+{
+    lua_pushvalue(L, path);
+    lua_rawget(L, naming->was);
+    if (lua_isnil(L, -1) || lua_rawequal(L, -1, path + 1))
+        return false;
+    lua_pushvalue(L, path);
+    lua_pushliteral(L, "'");
+    lua_concat(L, 2);
+    lua_pushvalue(L, path + 1);
+    lua_rawset(L, naming->displaced);
+    return true;
+}
 
 static bool give_name(lua_State *L, void *context, bool is_exact)
 {
@@ -88,6 +148,8 @@ static bool give_name(lua_State *L, void *context, bool is_exact)
     /* The initial values of variables are data, even if the service's own table is declared. */
     if (!is_exact || !(is_module_table(L, value) || lua_isfunction(L, value)) ||
         lua_rawequal(L, value, naming->variables))
+        return false;
+    if (naming->was != 0 && is_displaced(L, naming, name))
         return false;
     lua_pushvalue(L, name);
     lua_rawget(L, naming->names);
@@ -100,7 +162,9 @@ static bool give_name(lua_State *L, void *context, bool is_exact)
     naming->mount->names_hash =
         hash64_of_two(naming->mount->names_hash, hash64(lua_tostring(L, name), lua_objlen(L, name))) | 1;
     const char *first = constants_name_of(L, naming->mount, value);
-    if (first != NULL && strncmp(first, lua_tostring(L, name), measure_root(first) + 1) != 0) {
+    if (first != NULL && naming->walks_was) { /* what the name leads to decides which longer names exist */
+        naming->mount->names_hash = hash64_of_two(naming->mount->names_hash, hash64(first, strlen(first))) | 1;
+    } else if (first != NULL && strncmp(first, lua_tostring(L, name), measure_root(first) + 1) != 0) {
         lua_rawgeti(L, naming->names, IN_SEVERAL);
         lua_pushvalue(L, value);
         lua_pushboolean(L, 1);
@@ -116,17 +180,65 @@ static bool give_name(lua_State *L, void *context, bool is_exact)
     return true;
 }
 
+/* Checks the module's `was`, if it has one, and pushes what `naming` needs for it. */
+static void push_was(lua_State *L, struct naming *naming)
+{
+    static const char wrong[] =
+        "%s: was must give the module's tables and functions to names that rows have stored, as in "
+        "was = { Cell = Formula, ['DEFAULTS.role'] = Role.guest }";
+    const int was = lua_gettop(L) + 1;
+    module_push_field(L, naming->mount, "was");
+    if (lua_isnil(L, was))
+        return;
+    if (!lua_istable(L, was))
+        luaL_error(L, wrong, naming->mount->module);
+    for (lua_pushnil(L); lua_next(L, was) != 0; lua_pop(L, 1))
+        if (lua_type(L, -2) != LUA_TSTRING || lua_objlen(L, -2) == 0 || lua_objlen(L, -2) >= PATHS_BYTES_MAX ||
+            !(is_module_table(L, -1) || lua_isfunction(L, -1)))
+            luaL_error(L, wrong, naming->mount->module);
+    lua_newtable(L);
+    naming->was = was;
+    naming->displaced = was + 1;
+}
+
+/* The names of `was` come after those of `constants`, so a value that has both is written with the latter. */
+static void take_was(lua_State *L, struct naming *naming)
+{
+    naming->walks_was = true;
+    paths_walk(L, naming->was, "", give_name, naming);
+    naming->walks_was = false;
+    while (slots_any(L, naming->displaced)) { /* `was` may have taken a name with an apostrophe, too */
+        lua_pushvalue(L, naming->displaced);
+        lua_newtable(L);
+        lua_replace(L, naming->displaced);
+        paths_walk(L, lua_gettop(L), "", give_name, naming);
+        lua_pop(L, 1);
+    }
+    lua_pushvalue(L, naming->was);
+    luaL_unref(L, LUA_REGISTRYINDEX, pristine_ref(L));
+}
+
 void constants_take(lua_State *L, struct vm_mount *mount, int module)
 {
-    const int top = lua_gettop(L), declared = top + 3, keys = top + 4;
-    struct naming naming = {mount, top + 1, top + 2};
+    const int top = lua_gettop(L);
+    struct naming naming = {.mount = mount, .names = top + 1, .variables = top + 2};
     lua_newtable(L);
     lua_pushvalue(L, naming.names);
     mount->names_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_pushliteral(L, "vars");
     lua_rawget(L, module);
+    if (vm_has_rule(vm_of(L), RULE_NAMES_KEPT)) {
+        module_keep(L, mount, module);
+        push_was(L, &naming);
+    }
+    const int declared = lua_gettop(L) + 1, keys = declared + 1;
     lua_pushliteral(L, "constants");
     lua_rawget(L, module);
+    if (lua_isnil(L, declared) && naming.was != 0)
+        luaL_error(L,
+                   "%s: was renames constants, but the service has none; declare them, or, to rename a map, write "
+                   "was in its state",
+                   mount->module);
     if (lua_isnil(L, declared)) {
         lua_settop(L, top);
         return;
@@ -146,6 +258,8 @@ void constants_take(lua_State *L, struct vm_mount *mount, int module)
     lua_newtable(L);
     lua_rawseti(L, naming.names, IN_SEVERAL);
     paths_walk(L, declared, "", give_name, &naming);
+    if (naming.was != 0)
+        take_was(L, &naming);
     mount->converts = mount->names_hash != 0;
     lua_pushvalue(L, declared);
     luaL_unref(L, LUA_REGISTRYINDEX, pristine_ref(L)); /* calls reach them through rows */
@@ -162,6 +276,7 @@ void constants_drop(lua_State *L, const struct vm_mount *mount)
             value_set_class(L, lua_gettop(L), VALUE_NO_CLASS);
     lua_pop(L, 1);
     luaL_unref(L, LUA_REGISTRYINDEX, mount->names_ref);
+    luaL_unref(L, LUA_REGISTRYINDEX, mount->module_ref);
 }
 
 /* --- changes --- */
@@ -176,6 +291,34 @@ static void note_changed(lua_State *L, void *context)
         lua_replace(L, names + 1);
 }
 
+static bool has_methods(lua_State *L, int table)
+{
+    bool found = false;
+    for (lua_pushnil(L); lua_next(L, table) != 0; lua_pop(L, 1))
+        found |= lua_isfunction(L, -1);
+    return found;
+}
+
+/* Raises if the changed constant `name` lies in a table with methods that is a variable's initial value. `ctx.copy` alone would not do
+ * there, because the copy would lack the methods of later versions. */
+static void refuse_singleton(lua_State *L, const struct vm_mount *mount, const char *name)
+{
+    const int top = lua_gettop(L), singleton = top + 2, variables = top + 3;
+    lua_pushlstring(L, name, measure_root(name));
+    const char *root = lua_tostring(L, -1);
+    lua_pushvalue(L, -1);
+    constants_resolve(L, mount);
+    module_push_field(L, mount, "vars");
+    if (lua_istable(L, singleton) && lua_istable(L, variables) && has_methods(L, singleton) &&
+        module_push_key_of(L, variables, singleton))
+        luaL_error(L,
+                   "the call has changed the constant %s, and that change would be lost; let the variable begin as "
+                   "a copy: "
+                   "init = function(ctx) ctx.state.%s = setmetatable(ctx.copy(%s), { __index = %s }) end",
+                   name, lua_tostring(L, -1), root, root);
+    lua_settop(L, top);
+}
+
 void constants_check(lua_State *L)
 {
     for (const struct vm_mount *mount = vm_of(L)->entered; mount != NULL; mount = mount->next_entered) {
@@ -186,6 +329,8 @@ void constants_check(lua_State *L)
         vm_push_ref(L, vm_of(L), mount->names_ref);
         lua_pushnil(L);
         pristine_each_changed(L, mount->pristine, note_changed, &names);
+        if (!lua_isnil(L, -1) && mount->module_ref != LUA_NOREF)
+            refuse_singleton(L, mount, lua_tostring(L, -1));
         if (!lua_isnil(L, -1))
             luaL_error(
                 L,
@@ -198,22 +343,6 @@ void constants_check(lua_State *L)
 }
 
 /* --- advice --- */
-
-struct search {
-    int wanted, found; /* stack positions */
-};
-
-static bool look_for(lua_State *L, void *context, bool is_exact)
-{
-    const struct search *search = context;
-    if (!is_exact || !lua_isnil(L, search->found))
-        return false;
-    if (lua_rawequal(L, -1, search->wanted)) {
-        lua_pushlstring(L, lua_tostring(L, -2), measure_root(lua_tostring(L, -2)));
-        lua_replace(L, search->found);
-    }
-    return is_module_table(L, -1);
-}
 
 /* Adds the value at the top to the table at `variables`. Of two with one name, it keeps the wanted one, or else the older [-1, +0]. */
 static void add_variable(lua_State *L, int variables, const char *name, int wanted)
@@ -246,8 +375,43 @@ const char *constants_push_variable(lua_State *L, const struct vm_mount *mount, 
             count += lua_isfunction(L, reached + 1) || lua_istable(L, reached + 1);
         }
         budget_charge_more(L, 4 * count);
-        paths_walk(L, variables, "", look_for, &(struct search){at, found});
+        paths_push_root(L, variables, at, true);
+        lua_replace(L, found);
     }
     lua_settop(L, found);
     return lua_isnil(L, found) ? NULL : lua_tostring(L, found);
+}
+
+/* Pushes the declared name of a constant that contains the value at `at` by a path which gives no name, or nil [-0, +1]. */
+static void push_container(lua_State *L, const struct vm_mount *mount, int at)
+{
+    module_push_field(L, mount, "constants");
+    if (lua_istable(L, -1))
+        paths_push_root(L, lua_gettop(L), at, false);
+    else
+        lua_pushnil(L);
+    lua_remove(L, -2);
+}
+
+const char *constants_push_advice(lua_State *L, const struct vm_mount *mount, int at, bool is_metatable)
+{
+    const int advice = lua_gettop(L) + 1;
+    const char *name = module_push_variable_of(L, mount, at, is_metatable);
+    if (name == NULL)
+        push_container(L, mount, at);
+    if (name != NULL)
+        lua_pushfstring(L, "add constants = { %s = %s } to the service", name, name);
+    else if (lua_isnil(L, -1))
+        lua_pushliteral(L, "keep it in a variable at the top of the file, and add that to `constants`");
+    else
+        lua_pushfstring(L,
+                        "the constant %s names only what it has under string and whole-number keys, by paths of up "
+                        "to %d bytes, so add "
+                        "this value itself to `constants`",
+                        lua_tostring(L, -1), PATHS_BYTES_MAX);
+    lua_pushliteral(L, " (tidelock check prints the whole line)");
+    lua_concat(L, 2);
+    lua_replace(L, advice);
+    lua_settop(L, advice);
+    return lua_tostring(L, advice);
 }

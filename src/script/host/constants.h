@@ -1,6 +1,7 @@
 /* script/host/constants.h - the tables and functions of a module that rows may refer to: `constants = { ITEMS = ITEMS }`.
  *
  * Each has a name, and those inside a table are named by their path, as `ITEMS.sword`. A row stores the name (script/host/graph.h).
+ * From runtime 6 on, `was = { Cell = Formula }` gives stored names a meaning, which prevails over that of the same path.
  * The host undoes writes to a module, so a call that changes a constant fails. Private to script/.
  */
 #ifndef SCRIPT_HOST_CONSTANTS_H
@@ -29,10 +30,20 @@ bool constants_is_part(lua_State *L, const struct vm_mount *mount, int at, const
 /* Replaces the name at the top with its value, or nil [-1, +1]. */
 void constants_resolve(lua_State *L, const struct vm_mount *mount);
 
+/* Pushes a sorted list of the names in the MessagePack list `listed`, or of all names of the mount if that has no bytes. Returns their
+ * number [-0, +1]. */
+int constants_push_names(lua_State *L, const struct vm_mount *mount, struct slice listed);
+
+/* Whether the module's `was` has the name, or a path with which it begins. The mount must have module_ref. */
+bool constants_is_stated(lua_State *L, const struct vm_mount *mount, const char *name);
+
 /* Raises if the call has changed a constant of a mount that it has entered. */
 void constants_check(lua_State *L);
 
-/* Returns the module's variable through which the value at `at` is reached, for advice, or NULL [-0, +1]. */
+/* Says how to declare the value at `at`. The mount must have module_ref [-0, +1]. */
+const char *constants_push_advice(lua_State *L, const struct vm_mount *mount, int at, bool is_metatable);
+
+/* For the advice of runtime 5: returns a variable through which the value at `at` is reached, or NULL [-0, +1]. */
 const char *constants_push_variable(lua_State *L, const struct vm_mount *mount, int at);
 
 #endif

@@ -435,6 +435,12 @@ static bool check_initial(lua_State *L, void *context, bool is_exact)
                    "of one variable",
                    mount->module, first, path);
     if (mount->edition >= EDITION_2 && is_reached && path[root] != 0) {
+        if (mount->module_ref != LUA_NOREF)
+            luaL_error(L,
+                       "%s: vars.%s is a table that the code uses too, and calls would find a different one; %s, "
+                       "or create a new table "
+                       "for the variable",
+                       mount->module, path, constants_push_advice(L, mount, table, false));
         const char *name = constants_push_variable(L, mount, table);
         luaL_error(L,
                    "%s: vars.%s is a table that the code uses too, and calls would find a different one; add "

@@ -80,6 +80,16 @@ static enum fate push_metatable(lua_State *L, const struct packing *packing, int
 
 /* --- the fault --- */
 
+static const char *push_advice(lua_State *L, const struct vm_mount *mount, int at, bool is_metatable)
+{
+    if (mount->module_ref != LUA_NOREF)
+        return constants_push_advice(L, mount, at, is_metatable);
+    const char *name = constants_push_variable(L, mount, at);
+    if (name == NULL)
+        return lua_pushfstring(L, "add its variable as in constants = { Name = Name } to the service");
+    return lua_pushfstring(L, "add constants = { %s = %s } to the service", name, name);
+}
+
 /* Pushes why the value at `at`, which is a metatable if `is_metatable`, cannot be stored. */
 static void push_reason(lua_State *L, const struct graph *graph, int at, bool is_metatable)
 {
@@ -91,19 +101,20 @@ static void push_reason(lua_State *L, const struct graph *graph, int at, bool is
         lua_pushfstring(
             L,
             "%s was created in this call, and cannot outlive it; create it once at the top of the file, "
-            "and add it to the service's constants, as in constants = { Name = Name }",
-            is_metatable ? "its metatable" : "this function");
+            "and add it to the service's constants%s",
+            is_metatable ? "its metatable" : "this function",
+            graph->mount->module_ref == LUA_NOREF ? ", as in constants = { Name = Name }" : "");
     } else {
-        const char *name = constants_push_variable(L, graph->mount, at);
+        const char *advice = push_advice(L, graph->mount, at, is_metatable);
         lua_pushfstring(
-            L, "%s is not declared, so the next call %s; add %sconstants = { %s = %s } to the service%s",
+            L, "%s is not declared, so the next call %s; %s%s",
             is_metatable         ? "its metatable"
             : lua_istable(L, at) ? "this table of the module"
                                  : "this function",
             is_metatable         ? "would find a plain table"
             : lua_istable(L, at) ? "would find a different table"
                                  : "could not find it",
-            name != NULL ? "" : "its variable as in ", name != NULL ? name : "Name", name != NULL ? name : "Name",
+            advice,
             lua_istable(L, at) && !is_metatable ? ", or store ctx.copy(table) if it is only a starting value" : "");
     }
 }

@@ -45,7 +45,7 @@ static bool take_tag(lua_State *L, int table, const char *tag, int *tags)
 }
 
 /* Replaces the name at the top with its constant, or with false. */
-static void resolve_name(lua_State *L, struct revival *revival)
+static void resolve_name(lua_State *L, struct revival *revival, bool is_class)
 {
     const int name = lua_gettop(L);
     const bool is_name = lua_type(L, name) == LUA_TSTRING;
@@ -53,7 +53,8 @@ static void resolve_name(lua_State *L, struct revival *revival)
     lua_pushvalue(L, name);
     if (is_name)
         constants_resolve(L, revival->mount);
-    if (!is_name || lua_isnil(L, -1)) {
+    const bool is_former_class = is_class && lua_isfunction(L, -1) && revival->mount->module_ref != LUA_NOREF;
+    if (!is_name || lua_isnil(L, -1) || is_former_class) {
         if (is_name && (lua_isnil(L, revival->missing) || order_compare(L, name, revival->missing) < 0)) {
             lua_pushvalue(L, name);
             lua_replace(L, revival->missing);
@@ -68,7 +69,7 @@ static void resolve_name(lua_State *L, struct revival *revival)
 static bool resolve(lua_State *L, struct revival *revival, int form, int *tags)
 {
     if (take_tag(L, form, "%const", tags)) {
-        resolve_name(L, revival);
+        resolve_name(L, revival, false);
     } else if (take_tag(L, form, "%ref", tags)) {
         lua_rawget(L, revival->shared);
         revival->is_invalid |= !lua_istable(L, -1);
@@ -86,7 +87,7 @@ static bool resolve(lua_State *L, struct revival *revival, int form, int *tags)
 static void set_class(lua_State *L, struct revival *revival, int form)
 {
     const int class = lua_gettop(L);
-    resolve_name(L, revival);
+    resolve_name(L, revival, true);
     if (!lua_istable(L, class)) {
         revival->is_invalid |= lua_toboolean(L, class);
         return;
@@ -171,6 +172,24 @@ static bool revive(lua_State *L, struct revival *revival)
     return false;
 }
 
+static void refuse_missing(lua_State *L, const struct vm_mount *mount, int at)
+{
+    const char *name = lua_tostring(L, at);
+    if (mount->module_ref == LUA_NOREF)
+        fail(L, "CONFLICT",
+             "a row uses the constant %.200s, which this version does not declare; keep that name in `constants` "
+             "until no row uses it",
+             name);
+    lua_pushvalue(L, at);
+    constants_resolve(L, mount);
+    fail(L, "CONFLICT",
+         "a row uses the constant %.200s%s; keep it in `constants`, or give that name its present value in `was` "
+         "(tidelock help state)",
+         name,
+         lua_isnil(L, -1) ? ", which this version does not declare"
+                          : " as its class, but in this version that is a function");
+}
+
 void graph_revive(lua_State *L, struct vm_mount *mount)
 {
     struct vm *vm = vm_of(L);
@@ -196,10 +215,7 @@ void graph_revive(lua_State *L, struct vm_mount *mount)
              "a row has the mark '\\1v', but is not in the stored form; import it as it was exported");
     budget_charge_more(L, revival.units);
     if (!lua_isnil(L, revival.missing))
-        fail(L, "CONFLICT",
-             "a row uses the constant %.200s, which this version does not declare; keep that name in `constants` "
-             "until no row uses it",
-             lua_tostring(L, revival.missing));
+        refuse_missing(L, mount, revival.missing);
     lua_replace(L, marked);
     lua_settop(L, marked);
 }

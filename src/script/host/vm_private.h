@@ -89,6 +89,7 @@ struct vm_mount {
     int state_ref;       /* ctx.state; LUA_NOREF before runtime 4 */
     int variables_ref;   /* stores the variables that have no row; LUA_NOREF: it declares none */
     int names_ref;       /* script/host/constants.h; LUA_NOREF before runtime 5 */
+    int module_ref;      /* script/host/module_variables.h; LUA_NOREF before runtime 6 */
     uint64_t names_hash; /* of the names of its constants; 0: it has none */
     bool converts;       /* ctx.db stores any Lua data: it has constants, or see graph_note_met */
     /* The version of rows without a mark (script/host/row_upgrade.h); 0: all rows are of this mount's version. */
@@ -153,7 +154,8 @@ void vm_mount_free(struct vm_mount *mount);
 /* mount.c: from runtime 3 on, copies the module that bundle_load has loaded, once its functions have pristine_ref. */
 void vm_take_pristine(lua_State *L, struct vm_mount *mount);
 
-/* replace_module.c: the version that waits. */
+/* replace_module.c: a version that is set aside, and the one that waits. */
+const struct vm_mount *vm_aside_mount(const struct vm_aside *aside);
 struct vm_mount *vm_waiting_mount(const struct vm *vm);
 
 /* A mount by its name; "": the version that waits. */

@@ -3,7 +3,9 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "script/language/identity.h"
 #include "script/language/key_order.h"
 #include "script/language/lua_state.h"
 #include "script/language/slots.h"
@@ -104,4 +106,40 @@ void paths_walk(lua_State *L, int table, const char *root, paths_visit visit, vo
             meet(L, &walk, path, 0, key);
     }
     lua_settop(L, top);
+}
+
+struct search {
+    int wanted, found; /* stack positions */
+    bool must_be_exact;
+};
+
+static bool look_for(lua_State *L, void *context, bool is_exact)
+{
+    const struct search *search = context;
+    if ((search->must_be_exact && !is_exact) || !lua_isnil(L, search->found))
+        return false;
+    if (lua_rawequal(L, -1, search->wanted)) {
+        lua_pushlstring(L, lua_tostring(L, -2), strcspn(lua_tostring(L, -2), ".["));
+        lua_replace(L, search->found);
+    }
+    return lua_istable(L, -1) && identity_is_of_module(lua_topointer(L, -1));
+}
+
+void paths_push_root(lua_State *L, int table, int wanted, bool must_be_exact)
+{
+    lua_pushnil(L);
+    paths_walk(L, table, "", look_for, &(struct search){wanted, lua_gettop(L), must_be_exact});
+}
+
+bool paths_is_identifier(lua_State *L, int at)
+{
+    static const char *const keywords[] = {"and",      "break",  "do",   "else", "elseif", "end",  "false", "for",
+                                           "function", "goto",   "if",   "in",   "local",  "nil",  "not",   "or",
+                                           "repeat",   "return", "then", "true", "until",  "while"};
+    size_t size = 0;
+    const char *text = lua_tolstring(L, at, &size);
+    for (size_t i = 0; i < sizeof keywords / sizeof keywords[0]; i++)
+        if (strcmp(text, keywords[i]) == 0)
+            return false;
+    return size > 0 && strspn(text, PATHS_IDENTIFIER_BYTES) == size && (text[0] < '0' || text[0] > '9');
 }

@@ -32,7 +32,7 @@
     HOOK(invariant, 1, 4, invariant, "fun(ctx: tidelock.ctx): boolean?, string?", "Checks the state in simulations and tests.") \
     FIELD(time_zones, 4) FIELD(vars, 4) FIELD(classes, 4) \
     HOOK(on_login, 4, 7, command, "fun(ctx: tidelock.ctx, guest: string)", "Gives the guest's rows to ctx.user, who has logged in.") \
-    FIELD(retry_on_deploy, 5) FIELD(edition, 5) FIELD(constants, 5)
+    FIELD(retry_on_deploy, 5) FIELD(edition, 5) FIELD(constants, 5) FIELD(was, 6)
 
 #define FIELD_OMITTED(...)
 #define MODULE_HOOKS(X) MODULE_FIELDS(FIELD_OMITTED, X)

@@ -1,0 +1,349 @@
+/* script/host/moved_names.c - finds the stored names that a new version moves. See script/host/stored_names.h.
+ *
+ * It follows each path in both versions at once. What the paths to an old value lead to in the new version are the *heirs* of that value.
+ * The result is part of a deploy's answer, so nothing here may depend on the order of lua_next.
+ */
+#include <math.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "script/host/constants.h"
+#include "script/host/module_variables.h"
+#include "script/host/stored_names.h"
+#include "script/language/identity.h"
+#include "script/language/key_order.h"
+#include "script/language/paths.h"
+#include "wire/pack.h"
+
+/* Two cycles of different lengths would make each table an heir of each other one. */
+enum { HEIRS_MAX = 8 };
+enum { NAMES_PRINTED = 100 };
+
+/* Stack positions, for the whole comparison. */
+enum {
+    HEIRS =
+        2, /* old value -> a list with each heir and its path, as Lua source; the heir is false if the path leads nowhere */
+    SOURCES, /* heir -> of how many old values it is one */
+    QUEUE,   /* the path, old table and heir of each pair whose fields are to be followed */
+    TOP = QUEUE
+};
+
+struct comparison {
+    const struct vm_mount *old, *new;
+    struct slice names;
+    struct buffer *text;
+    int queued, followed; /* elements of QUEUE */
+};
+
+/* --- paths as Lua source --- */
+
+/* Pushes the key at `key` as in a constructor: Cell, [2] or ['DEFAULTS.role'] [-0, +1]. */
+static void push_key_source(lua_State *L, int key)
+{
+    char piece[32];
+    if (lua_type(L, key) == LUA_TNUMBER) {
+        snprintf(piece, sizeof piece, "[%.0f]", lua_tonumber(L, key) + 0.0);
+        lua_pushstring(L, piece);
+        return;
+    }
+    if (paths_is_identifier(L, key)) {
+        lua_pushvalue(L, key);
+        return;
+    }
+    const struct slice text = slice_make(lua_tostring(L, key), lua_objlen(L, key));
+    const bool is_utf8 = pack_is_utf8(text);
+    const char *quote = memchr(text.data, '\'', text.size) != NULL ? "\"" : "'";
+    lua_pushfstring(L, "[%s", quote);
+    for (size_t i = 0; i < text.size; i++) {
+        const uint8_t byte = text.data[i];
+        const bool is_escaped = byte < ' ' || byte == '\\' || byte == (uint8_t)quote[0] || (byte > '~' && !is_utf8);
+        snprintf(piece, sizeof piece, is_escaped ? "\\%03d" : "%c", byte);
+        lua_pushstring(L, piece);
+        lua_concat(L, 2);
+    }
+    lua_pushfstring(L, "%s]", quote);
+    lua_concat(L, 2);
+}
+
+/* Pushes the sorted list of those keys of a table that can be steps of a name, and returns their number [-0, +1]. */
+static int push_steps(lua_State *L, int table)
+{
+    const int steps = lua_gettop(L) + 1, key = steps + 1;
+    int count = 0;
+    lua_newtable(L);
+    for (lua_pushnil(L); lua_next(L, table) != 0; lua_settop(L, key)) {
+        const double number = lua_type(L, key) == LUA_TNUMBER ? lua_tonumber(L, key) : 0.5;
+        const bool is_whole = number == floor(number) && fabs(number) < 1e15;
+        const bool is_short = lua_type(L, key) == LUA_TSTRING && lua_objlen(L, key) <= PATHS_BYTES_MAX;
+        if ((is_whole || is_short) && (lua_istable(L, -1) || lua_isfunction(L, -1))) {
+            lua_pushvalue(L, key);
+            lua_rawseti(L, steps, ++count);
+        }
+    }
+    order_keys(L, steps, count);
+    return count;
+}
+
+/* --- the heirs --- */
+
+static void push_entry(lua_State *L, int table, int key)
+{
+    lua_pushvalue(L, key);
+    lua_rawget(L, table);
+}
+
+static int count_sources(lua_State *L, int heir)
+{
+    push_entry(L, SOURCES, heir);
+    const int count = (int)lua_tointeger(L, -1);
+    lua_pop(L, 1);
+    return count;
+}
+
+/* Adds the heir at `heir` and the path at `path` to the list of the value at `old`. Returns false if that is not news. */
+static bool add_heir(lua_State *L, int path, int old, int heir)
+{
+    const int list = lua_gettop(L) + 1;
+    push_entry(L, HEIRS, old);
+    if (lua_isnil(L, list)) {
+        lua_newtable(L);
+        lua_replace(L, list);
+        lua_pushvalue(L, old);
+        lua_pushvalue(L, list);
+        lua_rawset(L, HEIRS);
+    }
+    const int size = (int)lua_objlen(L, list);
+    for (int i = 1; i < size; i += 2, lua_settop(L, list)) {
+        lua_rawgeti(L, list, i);
+        if (lua_rawequal(L, -1, heir) || size >= 2 * HEIRS_MAX)
+            return false;
+    }
+    lua_pushvalue(L, heir);
+    lua_rawseti(L, list, size + 1);
+    lua_pushvalue(L, path);
+    lua_rawseti(L, list, size + 2);
+    lua_pushvalue(L, heir);
+    lua_pushinteger(L, count_sources(L, heir) + 1);
+    lua_rawset(L, SOURCES);
+    return true;
+}
+
+/* Takes a path, what it led to, and what it leads to now [-3, +0]. */
+static void note_path(lua_State *L, struct comparison *comparison)
+{
+    const int heir = lua_gettop(L), old = heir - 1, path = heir - 2;
+    if (!lua_istable(L, heir) && !lua_isfunction(L, heir)) {
+        lua_pushboolean(L, 0);
+        lua_replace(L, heir);
+    }
+    const bool is_table = lua_istable(L, old) && identity_is_of_module(lua_topointer(L, old));
+    if ((is_table || lua_isfunction(L, old)) && add_heir(L, path, old, heir) && is_table)
+        for (int at = path; at <= heir; at++) {
+            lua_pushvalue(L, at);
+            lua_rawseti(L, QUEUE, ++comparison->queued);
+        }
+    lua_settop(L, path - 1);
+}
+
+/* Whether the value at the top is the old module's `constants` or `was`. A variable that holds the module leads to them, but a line
+ * that is pasted into the module's constructor could not use that path. */
+static bool is_declaration(lua_State *L, const struct comparison *comparison)
+{
+    module_push_field(L, comparison->old, "constants");
+    module_push_field(L, comparison->old, "was");
+    const bool is_one = lua_rawequal(L, -3, -2) || lua_rawequal(L, -3, -1);
+    lua_pop(L, 2);
+    return is_one;
+}
+
+/* Goes breadth first, so that each heir is listed with its shortest path. */
+static void follow_queued(lua_State *L, struct comparison *comparison)
+{
+    const int path = lua_gettop(L) + 1, old = path + 1, heir = path + 2, steps = path + 3, step = path + 4;
+    for (; comparison->followed < comparison->queued; lua_settop(L, path - 1)) {
+        for (int at = path; at <= heir; at++)
+            lua_rawgeti(L, QUEUE, ++comparison->followed);
+        const int count = lua_objlen(L, path) <= 2 * PATHS_BYTES_MAX ? push_steps(L, old) : 0;
+        for (int i = 1; i <= count; i++, lua_settop(L, steps)) {
+            lua_rawgeti(L, steps, i);
+            push_key_source(L, step);
+            const char *source = lua_tostring(L, -1);
+            lua_pushfstring(L, source[0] == '[' ? "%s%s" : "%s.%s", lua_tostring(L, path), source);
+            push_entry(L, old, step);
+            const bool is_loop = lua_rawequal(L, -1, old); /* as in Cell.__index, which no row can mean */
+            if (is_loop || is_declaration(L, comparison))
+                continue;
+            if (lua_istable(L, heir))
+                push_entry(L, heir, step);
+            else
+                lua_pushnil(L);
+            note_path(L, comparison);
+        }
+    }
+}
+
+/* A variable that only one version has is no path, because variables may be renamed freely. */
+static void follow_variables(lua_State *L, struct comparison *comparison, enum module_files files)
+{
+    const int old = TOP + 1, new = TOP + 2, names = TOP + 3, name = TOP + 4;
+    module_push_variables(L, comparison->old, files);
+    module_push_variables(L, comparison->new, files);
+    for (int i = 1, count = push_steps(L, old); i <= count; i++, lua_settop(L, names)) {
+        lua_rawgeti(L, names, i);
+        push_entry(L, old, name);
+        push_entry(L, new, name);
+        if (lua_istable(L, -2) && lua_istable(L, -1))
+            note_path(L, comparison);
+    }
+    lua_settop(L, TOP);
+    follow_queued(L, comparison);
+}
+
+static void follow_constants(lua_State *L, struct comparison *comparison)
+{
+    const int old = TOP + 1, new = TOP + 2, names = TOP + 3, name = TOP + 4;
+    module_push_field(L, comparison->old, "constants");
+    module_push_field(L, comparison->new, "constants");
+    const int count = lua_istable(L, old) && lua_istable(L, new) ? push_steps(L, old) : 0;
+    for (int i = 1; i <= count; i++, lua_settop(L, names)) {
+        lua_rawgeti(L, names, i);
+        push_entry(L, old, name);
+        push_entry(L, new, name);
+        if (lua_isnil(L, -1)) { /* `was` may have renamed it */
+            lua_copy(L, name, -1);
+            constants_resolve(L, comparison->new);
+        }
+        note_path(L, comparison);
+    }
+    lua_settop(L, TOP);
+    follow_queued(L, comparison);
+}
+
+/* --- the verdict --- */
+
+static bool has_scalars_of(lua_State *L, int table, int other)
+{
+    bool has_all = true;
+    for (lua_pushnil(L); lua_next(L, other) != 0; lua_pop(L, 2)) {
+        const bool is_scalar = lua_isstring(L, -1) || lua_isboolean(L, -1);
+        push_entry(L, table, -2);
+        has_all &= !is_scalar || lua_rawequal(L, -1, -2);
+    }
+    return has_all;
+}
+
+/* Whether two tables have the same numbers, strings and booleans under the same keys. Two functions count as alike. */
+static bool are_alike(lua_State *L, int a, int b)
+{
+    if (lua_istable(L, a) && lua_istable(L, b))
+        return has_scalars_of(L, a, b) && has_scalars_of(L, b, a);
+    return lua_type(L, a) == lua_type(L, b);
+}
+
+/* Stack positions while one name is judged. */
+enum { NAMES = TOP + 1, LINE, NAME, OLD, NEW, LIST };
+
+/* Returns the place in LIST of an heir other than NEW that the rows may mean, or 0. If a path has ended, NEW is in doubt when it also
+ * stands for another old value. */
+static int find_rival(lua_State *L)
+{
+    const int heir = LIST + 1;
+    const bool is_kept = are_alike(L, OLD, NEW);
+    for (int i = 1; i < (int)lua_objlen(L, LIST); i += 2) {
+        lua_rawgeti(L, LIST, i);
+        const bool is_plausible = lua_toboolean(L, heir) ? are_alike(L, OLD, heir) : count_sources(L, NEW) > 1;
+        const bool is_rival = !lua_rawequal(L, heir, NEW) && (is_plausible || !is_kept);
+        lua_settop(L, LIST);
+        if (is_rival)
+            return i;
+    }
+    return 0;
+}
+
+/* Pushes the path of the heir to propose: one that is like OLD, and among those one that stands for nothing else [-0, +1]. */
+static void push_likeliest_path(lua_State *L)
+{
+    const int path = LIST + 1, heir = LIST + 2;
+    int best = -1;
+    lua_pushvalue(L, NAME);
+    for (int i = 1; i < (int)lua_objlen(L, LIST); i += 2, lua_settop(L, path)) {
+        lua_rawgeti(L, LIST, i);
+        const int score = 2 * are_alike(L, OLD, heir) + (count_sources(L, heir) == 1);
+        if (lua_toboolean(L, heir) && score > best) {
+            best = score;
+            lua_rawgeti(L, LIST, i + 1);
+            lua_replace(L, path);
+        }
+    }
+}
+
+/* If NAME has moved, adds its entry to LINE, and returns true. The first one is explained in the text. */
+static bool judge_name(lua_State *L, const struct comparison *comparison, int moved)
+{
+    lua_pushvalue(L, NAME);
+    constants_resolve(L, comparison->old);
+    lua_pushvalue(L, NAME);
+    constants_resolve(L, comparison->new);
+    push_entry(L, HEIRS, OLD);
+    const bool is_dropped = lua_isnil(L, NEW); /* the walk through the rows refuses that */
+    const int rival = is_dropped || lua_isnil(L, LIST) ? 0 : find_rival(L);
+    if (rival == 0 || moved >= NAMES_PRINTED)
+        return rival != 0;
+    push_likeliest_path(L);
+    push_key_source(L, NAME);
+    lua_pushfstring(L, "%s%s%s = %s", lua_tostring(L, LINE), moved > 0 ? ", " : "", lua_tostring(L, -1),
+                    lua_tostring(L, -2));
+    lua_replace(L, LINE);
+    lua_rawgeti(L, LIST, rival + 1);
+    if (moved == 0)
+        buffer_append_text(comparison->text,
+                           lua_pushfstring(L, "rows store %s, which was the same as %s, and no longer is",
+                                           lua_tostring(L, NAME), lua_tostring(L, -1)));
+    return true;
+}
+
+static int compare(lua_State *L)
+{
+    struct comparison *comparison = lua_touserdata(L, 1);
+    int moved = 0;
+    luaL_checkstack(L, 32, "too deep");
+    for (int at = HEIRS; at <= TOP; at++)
+        lua_newtable(L);
+    /* An heir keeps its first path, and those from the main file's variables are sure to load there. */
+    follow_variables(L, comparison, MAIN_FILE);
+    follow_constants(L, comparison);
+    follow_variables(L, comparison, ALL_FILES);
+    const int count = constants_push_names(L, comparison->old, comparison->names);
+    lua_pushliteral(L, "");
+    for (int i = 1; i <= count; i++, lua_settop(L, LINE)) {
+        lua_rawgeti(L, NAMES, i);
+        if (comparison->names.size == 0 || !constants_is_stated(L, comparison->new, lua_tostring(L, NAME)))
+            moved += judge_name(L, comparison, moved);
+    }
+    if (moved == 0)
+        return 0;
+    if (moved > 1)
+        buffer_append_text(comparison->text, lua_pushfstring(L, " (%d stored names have moved)", moved));
+    module_push_field(L, comparison->new, "was");
+    const char *advice = lua_isnil(L, -1) ? "; say what they mean from now on, for example: was = { %s }"
+                                          : "; say in `was` what they mean from now on, for example: %s";
+    buffer_append_text(comparison->text, lua_pushfstring(L, advice, lua_tostring(L, LINE)));
+    return 0;
+}
+
+enum vm_outcome vm_find_moved_names(struct vm *vm, const struct vm_aside *old, struct slice names,
+                                    struct buffer *text)
+{
+    struct comparison comparison = {.old = vm_aside_mount(old), .names = names, .text = text};
+    comparison.new = vm_mount_find(vm, slice_text(comparison.old->name));
+    CHECK(!vm->running && comparison.new != NULL);
+    if (comparison.old->names_hash == 0 || comparison.old->module_ref == LUA_NOREF ||
+        comparison.new->names_hash == 0)
+        return VM_OK;
+    const int status = lua_cpcall(vm->L, compare, &comparison);
+    lua_settop(vm->L, 0);
+    if (status == 0)
+        return VM_OK;
+    vm_starve(vm);
+    return VM_PARK;
+}
