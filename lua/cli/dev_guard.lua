@@ -1,4 +1,5 @@
--- cli/dev_guard.lua: holds back the deploys of `tidelock dev --data` that endanger the kept rows, until the user confirms them.
+-- cli/dev_guard.lua: holds back the deploys of `tidelock dev` that endanger rows, until the user confirms them. Without --data, rows
+-- may be lost, so it asks only if they would silently change their meaning.
 --
 -- dev's page polls /question.json, and answers with the control `confirm`. Each set of questions has a new id, so that a page cannot
 -- confirm a save that it has not shown.
@@ -7,6 +8,7 @@ local sys, json, deploy, sorted = require 'tidelock.sys', require 'tidelock.json
 ---@class cli.dev_guard
 ---@field audience table of cli/audience.lua
 ---@field cli table
+---@field keeps_rows boolean dev has --data
 ---@field open table<string, { text: string, key: string }> the questions, by [NAME=]FILE
 ---@field agreed table<string, string> the keys of the confirmed questions whose deploys are due, by [NAME=]FILE
 ---@field id? string
@@ -68,13 +70,15 @@ end
 ---@param one { word: string, mount: string }
 ---@param before table the deployed code, as deploy.look returns it
 ---@param built table
----@param deployed table[] as deploy.list returns it
+---@param found { deployed: table[], doubt: string? } what deploy.list returns, and a warning of internal/stored_names.lua to ask about
 ---@param agreed string? the key that the user has confirmed
 ---@return table? options for deploy.send. With keep_rows, the cluster also protects rows that were written after the count.
-function guard:admit(one, before, built, deployed, agreed)
-  local risks, maps = risks_of(one.mount, before, built, deployed, self.cli)
+function guard:admit(one, before, built, found, agreed)
+  local risks, maps = {}, {}
+  if self.keeps_rows then risks, maps = risks_of(one.mount, before, built, found.deployed, self.cli) end
+  if found.doubt then risks[#risks + 1] = 'change stored rows: ' .. found.doubt end
   local key = before.hash .. built.hash .. table.concat(maps, ' ')
-  if not risks[1] or key == agreed then return { any_version = true, keep_rows = not maps[1] } end
+  if not risks[1] or key == agreed then return { any_version = true, keep_rows = self.keeps_rows and not maps[1] } end
   local text = ('%s is not deployed, and the old code keeps serving. The deploy would:\n  - %s'):format(one.word, table.concat(risks, '\n  - '))
   self.open[one.word] = { text = text, key = key }
   self:publish()
@@ -92,10 +96,11 @@ function guard:poll()
 end
 
 ---@param audience table of cli/audience.lua, with its `files`
+---@param keeps_rows boolean
 ---@param cli table
 ---@return cli.dev_guard
-function guard.new(audience, cli)
-  local self = setmetatable({ audience = audience, cli = cli, open = {}, agreed = {} }, guard)
+function guard.new(audience, keeps_rows, cli)
+  local self = setmetatable({ audience = audience, keeps_rows = keeps_rows, cli = cli, open = {}, agreed = {} }, guard)
   function audience.confirm(id)
     if not self.id or id ~= self.id then return 'this question is no longer open' end
     self:confirm()

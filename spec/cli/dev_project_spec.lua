@@ -132,6 +132,51 @@ describe('dev', function()
     assert.equal('421', status("-H 'Host: rebound.example' -H 'Origin: http://localhost:5173'", 'status'))
   end)
 
+  describe('with constants in rows, and without --data,', function()
+    local CARDS = [[local CARDS = { %s } m.constants = { CARDS = CARDS }
+      function m.commands.give(ctx) ctx.state.rows.ann = { card = CARDS[#CARDS] } end
+      function m.queries.card(ctx) return ctx.state.rows.ann.card.id end ]]
+    local FIRST = CARDS:format "{ id = 'goblin' }, { id = 'dragon' }"
+    local SHIFTED = CARDS:format "{ id = 'rat' }, { id = 'goblin' }, { id = 'dragon' }"
+    local page
+
+    before_each(function()
+      write(1, FIRST)
+      page = start('--nodes 1 ' .. P.dev_port()):match 'In a browser, (%S+)'
+      run 'call app.give'
+    end)
+
+    it('asks before a list shifts, as deploy warns', function()
+      local said = after('To deploy it', write, 1, SHIFTED)
+      assert.matches('rows store CARDS[2], which had { id = "dragon" }; that is now CARDS[3]', said, 1, true)
+      assert.matches('dragon', run 'query app.card')
+      local next_version = p:write('next.lua', SERVICE:format(2, SHIFTED))
+      assert.matches('warning: rows store CARDS[2]', run('deploy --dry-run ' .. next_version), 1, true)
+      local id = select(2, sh(('curl -fsS %squestion.json'):format(page))):match '"id":"(.-)"'
+      after('deployed again', sh, ("curl -s -d '{\"do\":\"confirm\",\"id\":\"%s\"}' %scontrol"):format(id, page))
+      assert.matches('goblin', run 'query app.card')
+    end)
+
+    it('prints lines that keep the rows when a list shifts and a constant is renamed', function()
+      local was = after('To deploy it', write, 1, SHIFTED):match 'was = {.-}'
+      assert.not_matches('rows store', after('deployed again', write, 1, SHIFTED .. 'm.' .. was))
+      assert.matches('dragon', run 'query app.card')
+      run 'call app.give'
+      local renamed = SHIFTED:gsub('CARDS', 'DECK')
+      was = after('was not deployed', write, 1, renamed):match 'was = {.-}'
+      after('deployed again', write, 1, renamed .. 'm.' .. was)
+      assert.matches('dragon', run 'query app.card')
+    end)
+
+    it('only warns if a migrate runs, and is silent about elements that no row has', function()
+      local swapped = CARDS:format "{ id = 'rat' }, { id = 'dragon' }, { id = 'goblin' }"
+      assert.not_matches('rows store', after('deployed again', write, 1, swapped))
+      local migrate = 'function m.migrate(ctx) ctx.state.rows.ann.card = CARDS[3] end'
+      assert.matches('warning: rows store CARDS[2]', after('deployed again', write, 2, SHIFTED .. migrate), 1, true)
+      assert.matches('dragon', run 'query app.card')
+    end)
+  end)
+
   describe('with kept rows', function()
     local options, page
 

@@ -37,4 +37,9 @@ enum status bundle_describe(struct slice bundle, struct buffer *out, struct buff
 /* Appends vm_interface (script/host/vm.h) of a service, which it mounts in a sandbox of its own. OK; INVALID with `why`. */
 enum status bundle_interface(struct slice bundle, struct buffer *out, struct buffer *why) MUST_USE;
 
+/* Mounts two versions of a service in a sandbox of their own, and appends a map with what script/host/stored_names.h finds for `names`:
+ * `moved`, the descriptions `old` and `new`, and `declared`, which describes all names of the new version. OK; INVALID. */
+enum status bundle_compare_constants(struct slice old, struct slice new, struct slice names,
+                                     struct buffer *out) MUST_USE;
+
 #endif
