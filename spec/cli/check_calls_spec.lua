@@ -93,6 +93,12 @@ describe('tidelock check', function()
     assert.same({ 0, '' }, { check(write('m.lua', (change(head, 'row.n + 1', 'row.n + 1 -- check: as it is')) .. 'end }\nreturn m\n')) })
   end)
 
+  it('notes a change to a table that ctx.db has replaced, and passes', function()
+    says("function m.commands.add(ctx) ctx.state.rows.a = { items = {} } local items = ctx.state.rows.a.items\n"
+      .. "ctx.db.rows:put('a', { items = { 'bag' } })\nitems[1] = 'tea' end", 0,
+      'note: m.lua:5: this changes a table that ctx.db.rows has replaced at m.lua:4, so the change is lost', '--strict ')
+  end)
+
   local scheduled = "local m = { name = 'm', version = 1, state = { rows = 'map', rates = 'map' }, commands = {}, timers = {} }\n"
     .. "m.commands.add = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, { n = 1 }) end }\n"
     .. "m.commands.rate = { args = 'n:int', run = function(ctx, n) ctx.db.rates:put('rate', n) end }\nm.timers.fine = { every = '%s', run = "

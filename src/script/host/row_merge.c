@@ -3,11 +3,16 @@
 
 #include "script/host/constants.h"
 #include "script/language/identity.h"
+#include "script/language/key_order.h"
 #include "script/language/least_key.h"
 #include "script/language/paths.h"
+#include "script/language/slots.h"
 #include "script/language/value.h"
 
 enum { CHARGE_TABLE = 12, CHARGE_FIELD = 4 };
+
+/* A tree needs one pass to find the tables that differ, and one to confirm them. */
+enum { TREE_PASSES = 2 };
 
 /* Two values that are walked side by side. */
 struct pairing {
@@ -16,6 +21,7 @@ struct pairing {
      * list. */
     int partners, taken, queue;
     int queued;
+    bool is_cheap; /* RULE_CHEAP_MERGE */
 };
 
 static bool is_data(lua_State *L, const struct pairing *pairing, int at)
@@ -48,6 +54,30 @@ static void meet(lua_State *L, struct pairing *pairing, int first, int second)
     lua_settop(L, top);
 }
 
+/* Pushes a sorted list of the keys of the table at `at` that are tables or, if `with_values`, have one as their value; nil if there is
+ * none. Returns their number. Runtime 5 lists and charges all keys, although the others pair nothing [-0, +1]. */
+static int push_keys(lua_State *L, const struct pairing *pairing, int at, bool with_values)
+{
+    if (!pairing->is_cheap)
+        return paths_push_keys(L, at);
+    int count = 0;
+    slots_fit(L, at);
+    lua_pushnil(L);
+    const int keys = lua_gettop(L);
+    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
+        if (!lua_istable(L, -2) && !(with_values && lua_istable(L, -1)))
+            continue;
+        if (count == 0) { /* most tables have none, so they allocate nothing */
+            lua_newtable(L);
+            lua_replace(L, keys);
+        }
+        lua_pushvalue(L, -2);
+        lua_rawseti(L, keys, ++count);
+    }
+    order_keys_free(L, keys, count);
+    return count;
+}
+
 /* Pairs the contents of the table at the top with those of its partner. Tables that are keys keep their order when they are stored, so
  * they are paired by it. */
 static void meet_fields(lua_State *L, struct pairing *pairing)
@@ -55,13 +85,14 @@ static void meet_fields(lua_State *L, struct pairing *pairing)
     const int first = lua_gettop(L), second = first + 1, keys = first + 2, others = first + 3, key = first + 4;
     int other = 0;
     (void)push_field(L, pairing->partners, first);
-    const int count = paths_push_keys(L, first);
-    const int others_count = lua_istable(L, second) ? paths_push_keys(L, second) : (lua_newtable(L), 0);
+    const int count = push_keys(L, pairing, first, true);
+    const int others_count = lua_istable(L, second) ? push_keys(L, pairing, second, false) : (lua_newtable(L), 0);
     for (int i = 1; i <= count; i++, lua_settop(L, others)) {
         lua_rawgeti(L, keys, i);
         lua_pushvalue(L, key);
         for (bool seeks = lua_istable(L, key); seeks; seeks = other <= others_count && !lua_istable(L, key + 1)) {
-            lua_rawgeti(L, others, ++other);
+            other++;
+            other <= others_count ? lua_rawgeti(L, others, other) : lua_pushnil(L);
             lua_replace(L, key + 1);
         }
         meet(L, pairing, key, key + 1);
@@ -75,14 +106,15 @@ static void meet_fields(lua_State *L, struct pairing *pairing)
             lua_pushnil(L);
         meet(L, pairing, key, lua_gettop(L));
     }
-    budget_charge_more(L, CHARGE_TABLE + CHARGE_FIELD * (uint64_t)count);
+    if (!pairing->is_cheap)
+        budget_charge_more(L, CHARGE_TABLE + CHARGE_FIELD * (uint64_t)count);
 }
 
 /* [-0, +3] */
 static struct pairing pair(lua_State *L, const struct vm_mount *mount, int first, int second)
 {
     const int top = lua_gettop(L);
-    struct pairing pairing = {mount, top + 1, top + 2, top + 3, 0};
+    struct pairing pairing = {mount, top + 1, top + 2, top + 3, 0, vm_has_rule(vm_of(L), RULE_CHEAP_MERGE)};
     luaL_checkstack(L, 32, "too deep");
     for (int i = 0; i < 3; i++)
         lua_newtable(L);
@@ -154,9 +186,9 @@ static void move_all(lua_State *L, const struct pairing *pairing, int row)
 }
 
 /* Whether the table at the top has a partner that move_fields would change. */
-static bool differs(lua_State *L, int partners)
+static bool differs(lua_State *L, const struct pairing *pairing)
 {
-    const int table = lua_gettop(L), partner = table + 1;
+    const int partners = pairing->partners, table = lua_gettop(L), partner = table + 1;
     uint64_t count = 0, others = 0;
     if (!push_field(L, partners, table) || !lua_istable(L, partner))
         return false;
@@ -172,7 +204,7 @@ static bool differs(lua_State *L, int partners)
     }
     for (lua_pushnil(L); lua_next(L, partner) != 0; lua_pop(L, 1))
         others++;
-    budget_charge_more(L, count + others + 1);
+    budget_charge_more(L, count + others + (pairing->is_cheap ? 0 : 1));
     return !same || count != others;
 }
 
@@ -180,18 +212,21 @@ void row_merge_by_place(lua_State *L, const struct vm_mount *mount, int row, boo
 {
     const struct pairing pairing = pair(L, mount, row + 1, row);
     /* A table differs if one inside it does. Passes alternate in direction, because links may lead up or down. */
-    for (bool again = replaces, backward = true; again; backward = !backward) {
+    bool again = replaces;
+    for (int pass = 1; again; pass++) {
+        const bool backward = pass % 2 == 1;
         again = false;
         for (int i = 2; i <= pairing.queued; i++, lua_settop(L, pairing.queue)) {
             lua_rawgeti(L, pairing.queue, backward ? pairing.queued + 2 - i : i);
-            if (!differs(L, pairing.partners))
+            if (!differs(L, &pairing))
                 continue;
             lua_settop(L, pairing.queue + 1);
             lua_pushnil(L);
             lua_rawset(L, pairing.partners);
             again = true;
         }
-        budget_charge_more(L, (uint64_t)pairing.queued);
+        if (!pairing.is_cheap || pass > TREE_PASSES)
+            budget_charge_more(L, (uint64_t)pairing.queued);
     }
     move_all(L, &pairing, row);
 }

@@ -1,7 +1,10 @@
 /* script/host/row_merge.h - gives an open row of ctx.state a new value, and keeps the tables that were not replaced. From runtime 5 on.
  *
  * ctx.db writes a copy of the row, while locals may hold the tables inside it. Each of those either stays in the row and gets its new
- * contents, or leaves the row and keeps the old ones. Private to script/.
+ * contents, or leaves the row and keeps the old ones.
+ *
+ * From runtime 6 on, only work that may exceed the size of the new row is charged here. The rest is covered by the charges for packing,
+ * reading and copying that row, which grow with its tables and fields. Private to script/.
  */
 #ifndef SCRIPT_HOST_ROW_MERGE_H
 #define SCRIPT_HOST_ROW_MERGE_H

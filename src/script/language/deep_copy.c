@@ -323,7 +323,7 @@ bool deep_copy_compare(lua_State *L, struct deep_copy copy, bool restores)
     return changed;
 }
 
-uint32_t deep_copy_claim(lua_State *L, struct deep_copy copy, uint32_t owner)
+uint32_t deep_copy_claim_free(lua_State *L, struct deep_copy copy, uint32_t owner)
 {
     const uint64_t *words = vm_of(L)->copies.words;
     uint32_t least = 0;
@@ -337,6 +337,12 @@ uint32_t deep_copy_claim(lua_State *L, struct deep_copy copy, uint32_t owner)
         lua_rawset(L, -4);
         lua_pop(L, 1);
     }
+    return least;
+}
+
+uint32_t deep_copy_claim(lua_State *L, struct deep_copy copy, uint32_t owner)
+{
+    const uint32_t least = deep_copy_claim_free(L, copy, owner);
     vm_charge(L, vm_of(L), (uint64_t)CHARGE_NESTED * copy.tables);
     return least;
 }

@@ -45,6 +45,9 @@ bool deep_copy_compare(struct lua_State *L, struct deep_copy copy, bool restores
  * one of them had before, or 0 [-0, +0]. */
 uint32_t deep_copy_claim(struct lua_State *L, struct deep_copy copy, uint32_t owner);
 
+/* Like deep_copy_claim, but charges nothing. */
+uint32_t deep_copy_claim_free(struct lua_State *L, struct deep_copy copy, uint32_t owner);
+
 /* Discards all copies. Raises nothing. */
 void deep_copies_clear(struct vm *vm);
 

@@ -54,7 +54,7 @@ int order_compare(lua_State *L, int a, int b)
     return compare(&keys[0], &keys[1]);
 }
 
-void order_keys(lua_State *L, int at, int count)
+static void sort_keys(lua_State *L, int at, int count, bool charges)
 {
     if (count < 2)
         return;
@@ -72,9 +72,9 @@ void order_keys(lua_State *L, int at, int count)
         lua_pop(L, 1); /* it stays in the list */
         ordered = ordered && (i == 0 || compare(&keys[i - 1], &keys[i]) < 0);
     }
-    for (int halves = count; halves > 1 && bytes > 0; halves /= 2)
+    for (int halves = count; charges && halves > 1 && bytes > 0; halves /= 2)
         budget_charge_more(L, bytes / BYTES_A_UNIT);
-    for (uint64_t left = texts / QUICK_TEXTS; left > 0; left /= 2)
+    for (uint64_t left = texts / QUICK_TEXTS; charges && left > 0; left /= 2)
         budget_charge_more(L, texts);
     if (!ordered) {
         qsort(keys, (size_t)count, sizeof *keys, compare);
@@ -86,4 +86,14 @@ void order_keys(lua_State *L, int at, int count)
         lua_replace(L, at);
     }
     lua_pop(L, 1);
+}
+
+void order_keys(lua_State *L, int at, int count)
+{
+    sort_keys(L, at, count, true);
+}
+
+void order_keys_free(lua_State *L, int at, int count)
+{
+    sort_keys(L, at, count, false);
 }

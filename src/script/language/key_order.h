@@ -11,4 +11,7 @@ int order_compare(struct lua_State *L, int a, int b);
 /* Replaces the list of `count` keys at `at` with a sorted one [-0, +0]. Charges for long strings. */
 void order_keys(struct lua_State *L, int at, int count);
 
+/* Like order_keys, but charges nothing: for keys whose order the caller has already paid for. */
+void order_keys_free(struct lua_State *L, int at, int count);
+
 #endif

@@ -33,6 +33,10 @@ struct test_hooks {
     /* A step or a flow has ended, so a change to such a copy can no longer be used. */
     void (*report_carried)(struct lua_State *L);
 
+    /* ctx.db has written an open row. The table at the top has the row's former tables as keys: with 1 if the write has replaced
+     * them, and otherwise with 0 [-0, +0]. */
+    void (*note_replaced)(struct lua_State *L, const char *map);
+
     /* A row is written or removed. */
     void (*note_write)(struct vm *vm, struct slice key);
 

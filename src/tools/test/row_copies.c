@@ -33,8 +33,15 @@ enum {
     FIELDS_MAX = 64 /* of a line; more are not looked at */
 };
 
-/* A copy that a command was given. */
+enum copy_kind {
+    COPY_GIVEN,   /* ctx.db has returned it */
+    COPY_CARRIED, /* a step of a flow has returned it: `map` names that step, and there is no key */
+    COPY_REPLACED /* tables that were in an open row until ctx.db wrote it; there is no key */
+};
+
+/* Tables whose changes reach no row by themselves. */
 struct copy {
+    enum copy_kind kind;
     size_t first, count;       /* its parts */
     struct buffer key;         /* of its row */
     char map[104];             /* as script/host/map.h names maps */
@@ -44,7 +51,6 @@ struct copy {
     uint64_t change;           /* change_of, at the last look */
     uint64_t changed_at;       /* row_copies.clock */
     bool written;
-    bool carried; /* a step of a flow has returned it: `map` names that step, and there is no key */
 };
 
 struct row_copies {
@@ -194,14 +200,15 @@ static void visit(lua_State *L, struct walk *walk, size_t number)
     lua_settop(L, at);
 }
 
-static void watch(lua_State *L, struct slice key, const char *map, bool carried)
+/* Adds a copy without parts, and pushes row_copies.tables. Returns NULL and pushes nothing if no further copy is watched. */
+static struct copy *add_copy(lua_State *L, struct slice key, const char *map, enum copy_kind kind)
 {
     struct row_copies *row_copies = vm_of(L)->row_copies;
     if (row_copies == NULL || !row_copies->watching || row_copies->count == COPIES_MAX || !lua_checkstack(L, 16))
-        return;
+        return NULL;
     struct copy *copy = &row_copies->copies[row_copies->count++];
     memset(copy, 0, sizeof *copy);
-    copy->carried = carried;
+    copy->kind = kind;
     buffer_append(&copy->key, key.data, key.size);
     snprintf(copy->map, sizeof copy->map, "%s", map);
     snprintf(copy->got, sizeof copy->got, "%s", row_copies->line);
@@ -211,6 +218,15 @@ static void watch(lua_State *L, struct slice key, const char *map, bool carried)
         row_copies->tables = luaL_ref(L, LUA_REGISTRYINDEX);
     }
     lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
+    return copy;
+}
+
+static void watch(lua_State *L, struct slice key, const char *map, enum copy_kind kind)
+{
+    struct row_copies *row_copies = vm_of(L)->row_copies;
+    struct copy *copy = add_copy(L, key, map, kind);
+    if (copy == NULL)
+        return;
     struct walk walk = {
         .found = lua_gettop(L), .first = copy->first, .last = copy->first - 1, .most = PARTS_MAX, .only_new = true};
     lua_pushvalue(L, -2);
@@ -225,14 +241,39 @@ static void watch(lua_State *L, struct slice key, const char *map, bool carried)
 void row_copies_watch(lua_State *L, struct slice key, const char *map)
 {
     if (map[0] != INTERNAL_MARK)
-        watch(L, key, map, false);
+        watch(L, key, map, COPY_GIVEN);
 }
 
 void row_copies_note_carried(lua_State *L, int at, const char *step)
 {
     lua_pushvalue(L, at);
-    watch(L, slice_text(""), step, true);
+    watch(L, slice_text(""), step, COPY_CARRIED);
     lua_pop(L, 1);
+}
+
+/* This is no walk, because a table inside a replaced one may still be in the row. A part of another copy stays with that one. */
+void row_copies_note_replaced(lua_State *L, const char *map)
+{
+    struct row_copies *row_copies = vm_of(L)->row_copies;
+    const int former = lua_gettop(L), tables = former + 1, table = former + 2;
+    struct copy *copy = add_copy(L, slice_text(""), map, COPY_REPLACED);
+    if (copy == NULL)
+        return;
+    struct walk walk = {.found = tables, .first = 1, .last = copy->first - 1, .most = PARTS_MAX, .only_new = true};
+    for (lua_pushnil(L); lua_next(L, former) != 0;) {
+        const bool is_replaced = lua_tointeger(L, -1) == 1;
+        lua_pop(L, 1);
+        if (!is_replaced)
+            continue;
+        lua_pushvalue(L, table);
+        reach(L, &walk);
+        if (row_copies->parts_count < walk.last)
+            take_part(L, row_copies, tables, ++row_copies->parts_count);
+    }
+    lua_settop(L, former);
+    copy->count = row_copies->parts_count + 1 - copy->first;
+    if (copy->count == 0) /* most writes replace nothing, and must not use up COPIES_MAX */
+        buffer_close(&row_copies->copies[--row_copies->count].key);
 }
 
 /* 0 if all parts of the copy are as they were; else a hash of what they are. `tables` is a stack index. */
@@ -497,10 +538,15 @@ static bool gives_something(lua_State *L, int function)
     return gives;
 }
 
+static bool may_remark(const struct row_copies *row_copies)
+{
+    return row_copies->remark[0] == 0 || strncmp(row_copies->remark, "note: ", 6) == 0;
+}
+
 void row_copies_note_nothing(lua_State *L, int function, struct slice key, const char *map)
 {
     struct row_copies *row_copies = vm_of(L)->row_copies;
-    if (row_copies == NULL || !row_copies->watching || row_copies->remark[0] != 0 || !lua_checkstack(L, 8))
+    if (row_copies == NULL || !row_copies->watching || !may_remark(row_copies) || !lua_checkstack(L, 8))
         return;
     look(L, row_copies, 0);
     const struct copy *copy = NULL;
@@ -557,11 +603,6 @@ static void forget(struct vm *vm)
     row_copies->tables = LUA_NOREF;
 }
 
-static bool may_remark(const struct row_copies *row_copies)
-{
-    return row_copies->remark[0] == 0 || strncmp(row_copies->remark, "note: ", 6) == 0;
-}
-
 /* The end of a call says nothing about these copies: the next replay repeats the change, and may use it. */
 void row_copies_report_carried(lua_State *L)
 {
@@ -571,12 +612,13 @@ void row_copies_report_carried(lua_State *L)
     look(L, row_copies, 0);
     for (size_t i = 0; i < row_copies->count && may_remark(row_copies); i++) {
         const struct copy *copy = &row_copies->copies[i];
-        if (copy->carried && is_lost(copy))
+        if (copy->kind == COPY_CARRIED && is_lost(copy))
             snprintf(row_copies->remark, sizeof row_copies->remark,
                      "%s: this changes a copy of a row, which the step '%s' has returned, and the change is lost; "
                      "return the key, and read the row again in the step that changes it",
                      copy->changed, copy->map);
-        row_copies->remarked |= copy->carried && is_lost(copy); /* edition 2 is about to fail the call */
+        row_copies->remarked |=
+            copy->kind == COPY_CARRIED && is_lost(copy); /* edition 2 is about to fail the call */
     }
 }
 
@@ -594,10 +636,15 @@ void row_copies_end(struct vm *vm, bool refused)
     }
     for (size_t i = 0; i < row_copies->count && may_remark(row_copies) && !refused; i++) {
         const struct copy *copy = &row_copies->copies[i];
-        if (!copy->carried && is_lost(copy))
+        if (copy->kind == COPY_GIVEN && is_lost(copy))
             snprintf(row_copies->remark, sizeof row_copies->remark,
                      "%s: this writes to the copy of a row that %s gave at %s, and the row is never put: what was "
                      "written is lost; put it back, or write to a table of your own",
+                     copy->changed, copy->map, copy->got);
+        if (copy->kind == COPY_REPLACED && is_lost(copy) && row_copies->remark[0] == 0)
+            snprintf(row_copies->remark, sizeof row_copies->remark,
+                     "note: %s: this changes a table that ctx.db.%s has replaced at %s, so the change is lost; "
+                     "read the table from ctx.state again after that write",
                      copy->changed, copy->map, copy->got);
     }
     forget(vm);

@@ -23,6 +23,7 @@ uint64_t row_copies_mark(const struct vm *vm);
 void row_copies_undo(struct vm *vm, uint64_t mark);
 void row_copies_note_carried(struct lua_State *L, int at, const char *step);
 void row_copies_report_carried(struct lua_State *L);
+void row_copies_note_replaced(struct lua_State *L, const char *map);
 void row_copies_note_write(struct vm *vm, struct slice key);
 void row_copies_note_use(struct lua_State *L, int at);
 void row_copies_note_nothing(struct lua_State *L, int function, struct slice key, const char *map);
