@@ -12,8 +12,10 @@
 #include "script/language/errors.h"
 #include "script/language/runtime.h"
 #include "script/host/index.h"
+#include "script/host/open_rows.h"
 #include "script/host/row_check.h"
 #include "script/host/row_upgrade.h"
+#include "script/host/variable_sizes.h"
 #include "script/language/value_simple.h"
 #include "state/key.h"
 #include "wire/pack.h"
@@ -80,9 +82,12 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     if (row_is_marked(slice_make(vm->value.data + start, vm->value.size - start)) && vm->format == NULL &&
         !converts)
         map_refuse(L, use, "a list that begins with the text '\\1v' is the host's own mark");
+    const bool is_variable = use->member != NULL && use->member->initial.size > 0;
+    if (is_variable)
+        variable_note_size(vm, use->member, size);
     if (size > row_bytes)
-        fail(L, "TOO_LARGE", "%s:%s: a row of %zu bytes%s", use->map->name, use->method, size,
-             fail_limit(L, "row_bytes", row_bytes));
+        fail(L, "TOO_LARGE", "%s:%s: a row of %zu bytes%s%s", use->map->name, use->method, size,
+             fail_limit(L, "row_bytes", row_bytes), is_variable ? vm->budget.advice : "");
     map_charge(L, vm, vm->key.size + vm->value.size);
 }
 

@@ -1,12 +1,36 @@
-/* script/host/variable_sizes.c - finds the variables that have grown large, for status. See script/host/vm.h. */
+/* script/host/variable_sizes.c - finds the variables that have grown large, for status (script/host/vm.h) and for errors. */
+#include "script/host/variable_sizes.h"
+
+#include <stdio.h>
 #include <string.h>
 
 #include "script/host/open_rows.h"
 #include "state/key.h"
 #include "wire/pack.h"
+#include "wire/problems.h"
 
-/* A command needs about 5 ms to read and rewrite a list of records of this size. */
+/* A command needs about 5 ms to read and rewrite a list of records of this size. Errors of runtime 6 depend on it. */
 enum { LARGE_BYTES = 64 * 1024 };
+
+static uint64_t least_large(uint64_t row_bytes)
+{
+    return row_bytes / 2 < LARGE_BYTES ? row_bytes / 2 : LARGE_BYTES;
+}
+
+static const char *name_of(const struct state_member *variable)
+{
+    return variable->path + strlen("ctx.state.");
+}
+
+void variable_note_size(struct vm *vm, const struct state_member *variable, size_t bytes)
+{
+    if (bytes < least_large(vm->limits.row_bytes) || !vm_has_rule(vm, RULE_LARGE_VARIABLE_NAMED))
+        return;
+    const char *name = name_of(variable), *mount = variable->mount->name;
+    snprintf(vm->budget.advice, sizeof vm->budget.advice,
+             "; " PROBLEM_VARIABLE_LARGE "; " PROBLEM_VARIABLE_LARGE_ADVICE, (int)strlen(name), name,
+             (int)strlen(mount), mount, (double)bytes, (double)vm->limits.row_bytes);
+}
 
 bool vm_has_variables(const struct vm *vm)
 {
@@ -29,7 +53,7 @@ static uint32_t pack_of_mount(const struct vm *vm, const struct vm_mount *mount,
     for (int i = 1; i <= (int)lua_objlen(L, members); i++, lua_settop(L, members)) {
         lua_rawgeti(L, members, i);
         const struct state_member *member = lua_touserdata(L, -1);
-        const struct slice name = slice_text(member->path + strlen("ctx.state."));
+        const struct slice name = slice_text(name_of(member));
         struct slice row;
         buffer_clear(&key);
         buffer_append(&key, member->map.head, member->map.head_size);
@@ -47,7 +71,7 @@ static uint32_t pack_of_mount(const struct vm *vm, const struct vm_mount *mount,
 
 void vm_pack_large_variables(const struct vm *vm, uint64_t row_bytes, struct buffer *out)
 {
-    const uint64_t least = row_bytes / 2 < LARGE_BYTES ? row_bytes / 2 : LARGE_BYTES;
+    const uint64_t least = least_large(row_bytes);
     const struct pack_fields mounts = pack_fields(out);
     struct buffer pairs = {0};
     for (const struct vm_mount *mount = vm->mounts; mount != NULL; mount = mount->next, buffer_clear(&pairs)) {
