@@ -111,7 +111,8 @@ local function failure(code, message, definite)
 end
 
 -- Makes a client with this token alone. It shares `link` with its subscriptions: cluster (the id that it keeps), pin, seen (the ids that
--- addresses last gave), follows (it accepts any cluster), tells_nobody (nodes give their id only for a credential).
+-- addresses last gave), follows (it accepts any cluster), tells_nobody (nodes give their id only for a credential), successor (the cluster
+-- that had replaced it at the last WRONG_CLUSTER).
 local function make(addresses, options, token, is_visitor)
   local list, why = read_addresses(addresses or client.default_addresses())
   if not list then return nil, why end
@@ -175,6 +176,19 @@ function client:slowness() return 2 ^ math.min(3, math.floor((self.link and self
 --- be a proxy or a tunnel, which the token must not bypass.
 function client:prefer_discovery()
   if self.seeds == nil and self.dial then self.seeds, self.list.may_be_proxy = self.list, true end -- a simulated client does not dial
+end
+
+--- For a worker, after WRONG_CLUSTER: moves a client without a pin to the cluster that has replaced its own at all given addresses.
+---@return boolean moved
+function client:follow_successor()
+  local link = self.link
+  if not link or link.pin or not link.successor then return false end
+  slips.warn(('cluster %s has replaced %s at all addresses, and the worker uses it; a pinned cluster id prevents that'):format(
+    link.successor, link.cluster))
+  link.cluster, link.successor, link.is_lost = link.successor, nil, nil
+  self.list, self.at = self.seeds or self.list, 1 -- without the members of the old cluster
+  self:close()
+  return true
 end
 
 function client:close()
@@ -323,10 +337,11 @@ local function admit(self, seconds, began)
     -- The right nodes may only be restarting, so they get the time of a request.
     local is_final = link.is_lost or not link.cluster or self.now() >= link.strayed_at + self.timeout
     if not is_final then return nil, why end
+    link.successor = identity.successor(link.seen, self.seeds or self.list, link.cluster)
     link.seen, link.strayed_at = {}, nil -- the next request tries all addresses again
     return nil, why, wire.pack { code = 'WRONG_CLUSTER', message = why, definite = true }
   end
-  if id then link.strayed_at, link.is_lost, link.refusing = nil, nil, nil end
+  if id then link.strayed_at, link.is_lost, link.successor, link.refusing = nil, nil, nil, nil end
   self.unidentified = not link.cluster
   if id or self.is_inspecting or not link.cluster and (id == false or err) then return true end
   if not err then return nil, name .. (id == false and ' has no cluster yet' or ' does not answer') end

@@ -27,6 +27,18 @@ function identity.most(seen)
   return best, most
 end
 
+--- Finds the cluster that has replaced `own`: all given addresses answer with its id, and no other address with the old one.
+---@param seen table<string, string>
+---@param given { name: string }[]
+---@param own? string
+---@return string? id
+function identity.successor(seen, given, own)
+  local id = own and seen[given[1].name]
+  for _, address in ipairs(given) do if seen[address.name] ~= id then return nil end end
+  for _, other in pairs(seen) do if other == own then return nil end end
+  return id
+end
+
 --- Names the addresses that are not of the cluster `own`.
 ---@param seen table<string, string>
 ---@param own? string

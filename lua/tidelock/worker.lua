@@ -86,6 +86,8 @@ end
 -- Handles a failed request. An outage is reported once, and not at each repetition.
 ---@param err table
 local function request_failed(self, err)
+  -- Attempts need no care: a report counts only for the task with its key, and a lease is renewed only where it was granted.
+  if err.code == 'WRONG_CLUSTER' and self.client:follow_successor() then return self:unfollow() end
   local kind = OUTAGE[err.code] and 'outage' or err.code
   local repeated = self.said[kind]
   self.pause_ms = repeated and math.min(2 * self.pause_ms, TURN_MS) or RETRY_MS
@@ -390,7 +392,7 @@ function worker:step(ms)
 end
 
 --- Works until the worker is stopped. It outlasts outages, and waits for a service that is not deployed yet.
----@return tidelock.error? failure WRONG_CLUSTER, if it has ended because its addresses lead to another cluster
+---@return tidelock.error? failure WRONG_CLUSTER, if it has ended because its addresses lead to other clusters, which it may not follow
 function worker:run()
   repeat until not self:step(TURN_MS)
   return self.failure

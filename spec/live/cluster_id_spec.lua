@@ -109,4 +109,46 @@ describe('addresses of two clusters', function()
     stray:wait('its end', function() return io.open(stray:path 'kept.status') end)
     assert.equal(2, select(2, stray:read 'kept.said':gsub('WRONG_CLUSTER[^\n]*connect again', '')), stray:read 'kept.said')
   end)
+
+  it('moves only a worker without a pin to a new cluster, where its old result counts for no other task', function()
+    local p = P.new(2)
+    finally(function() p:close() end)
+    local service = p:write('mail.lua', [[
+      return { name = 'mail', version = 1, vars = { sent = '' }, commands = { order = function(ctx, to) ctx.task('send', to) end },
+        tasks = { send = { lease = '1h', timeout = '1h', done = function(ctx, to, result) ctx.state.sent = to .. '=' .. result end },
+          idle = {} },
+        queries = { sent = function(ctx) return ctx.state.sent end } }]])
+    local function start(name)
+      for node in ipairs(p.ports) do p:start(node, name .. node, ('--machine %s --cluster %s'):format(service, p.line)) end
+      p:ready()
+    end
+    local function exists(name) return function() return io.open(p:path(name)) end end
+    start 'old'
+    p:background('work mail.idle -- cat', 'pinned', 'TIDELOCK_CLUSTER_ID=' .. id_of(p) .. ' ')
+    p:background('work mail.send -- sh ' .. p:write('send.sh', ([[
+      read to
+      : > %s
+      until [ -e %s ] || [ ! -d %s ]; do sleep 0.05; done
+      echo "$to"]]):format(p:path 'taken', p:path 'go', p.dir)), 'free')
+    p:says('call mail.order ann', 0)
+    p:wait('the first task', exists 'taken')
+    for node in ipairs(p.ports) do p:stop(node) end
+    start 'new'
+    p:says('call mail.order bob', 0) -- it has the id of the first task
+    p:write('go', '')
+    p:wait('the second task', function() return p:says('query mail.sent', 0):find '=' end)
+    p:says('query mail.sent', 0, 'bob=bob')
+    assert.matches('has replaced %x+ at all addresses.*NOT_COUNTED', p:read 'free.said')
+    p:wait('the end of the pinned worker', exists 'pinned.status')
+    assert.matches('WRONG_CLUSTER', p:read 'pinned.said')
+  end)
+
+  it('takes a cluster for the successor only if all given addresses have it, and no member has the old one', function()
+    local successor = dofile 'lua/tidelock/identity.lua'.successor
+    local given = { { name = 'a' }, { name = 'b' } }
+    assert.equal('new', successor({ a = 'new', b = 'new' }, given, 'old'))
+    for _, seen in ipairs { {}, { a = 'new' }, { b = 'new' }, { a = 'new', b = 'third' }, { a = 'new', b = 'new', member = 'old' } } do
+      assert.is_nil(successor(seen, given, 'old'))
+    end
+  end)
 end)
