@@ -35,10 +35,7 @@ local function replay(is, bundles, run, count)
     local ok, answer = h:step(step.err and at ~= count and setmetatable({ name = is.mount .. '._' }, { __index = step }) or step)
     if at == count and ok == false then add(select(2, wire.unpack(answer))) end
   end
-  for _, failure in ipairs(not count and select(2, wire.unpack(h.machine:info())).failures or {}) do add(failure) end
-  for _, flows in ipairs(not count and (next(is.tasks) or next(is.flows)) and { false, true } or {}) do
-    for _, row in ipairs(h:query(is.mount .. '.tasks.list', flows, 'failed').rows) do add(row.error) end
-  end
+  for _, err in ipairs(not count and trial.background_errors(is, h) or {}) do add(err) end
   h:close()
   return errors
 end

@@ -1,0 +1,227 @@
+-- tools/check/constants.lua: finds the declaration of `constants` that a service lacks, and a call whose answer depends on it.
+--
+-- The rules are in the host alone. The text to print is pasted into a copy of the module, and revised until the host has no objection
+-- that it can meet. Storing a copy of a table is often intended, so a service that starts is only reported if an answer differs.
+local declarable, module, service = require 'tools.check.declarable', require 'tools.check.module', require 'tools.check.service'
+local machine, test, wire = require 'tools.native.machine', require 'tidelock.test', require 'tidelock.wire'
+local clients, generated = require 'tools.native.random_calls', require 'tools.test.random_calls'
+local escape, sorted, trial = require 'internal.escape', require 'internal.names'.sorted, require 'tools.check.trial'
+local forgotten, literal, node = require 'tools.check.forgotten', require 'tidelock.determinism'.literal, require 'tidelock.node'
+
+local constants = {}
+
+local RUNS, STEPS, SPENT_MAX = 3, 120, 5e6
+local OF_SIZE = { BUDGET = true, DEPTH = true, TOO_LARGE = true } -- a declaration changes what a call costs
+local OF_HOST = { SCRIPT_ERROR = true, BAD_ARGS = true }
+
+---@class lint.plan what to paste into a module
+---@field is lint.module
+---@field ending lint.ending
+---@field holder string? the variable that the file returns
+---@field variables table<string, lint.declarable> by name
+---@field declared table<string, string> the code of each constant that the module has
+---@field added table<string, boolean> by name; false: the host has objected
+---@field singletons table<string, lint.declarable> by the variable of ctx.state that begins as a copy of it
+---@field inherits boolean such a copy also gets the methods of later versions
+
+---@param plan lint.plan
+---@return string[] statements that precede the file's `return`
+local function lines_of(plan)
+  local holder, codes, fields, copies = plan.holder or 'service', {}, {}, {}
+  for name, code in pairs(plan.declared) do codes[name] = code end
+  for name, is_added in pairs(plan.added) do codes[name] = is_added and plan.variables[name].code or codes[name] end
+  for i, name in ipairs(sorted(codes)) do
+    fields[i] = ('%s = %s'):format(name:find '^[%a_][%w_]*$' and name or '[' .. literal(name) .. ']', codes[name])
+  end
+  local lines = { ('%s.constants = { %s }'):format(holder, table.concat(fields, ', ')) }
+  for i, name in ipairs(sorted(plan.singletons)) do
+    local singleton = plan.singletons[name]
+    local form = plan.inherits and not getmetatable(singleton.value) and 'setmetatable(ctx.copy(%s), { __index = %s })' or 'ctx.copy(%s)'
+    copies[i] = ('ctx.state.%s = ' .. form):format(name, singleton.code, singleton.code)
+  end
+  if copies[1] and plan.is.table.init then
+    lines[#lines + 1] = ('local own_init = %s.init'):format(holder)
+    copies[#copies + 1] = 'return own_init(ctx)'
+  end
+  if copies[1] then lines[#lines + 1] = ('%s.init = function(ctx) %s end'):format(holder, table.concat(copies, '; ')) end
+  return lines
+end
+
+-- Returns the bundles of the service, with statements pasted in, and of those that it calls.
+local function pasted(plan, lines)
+  local bundles, holder = trial.bundles_of(plan.is, {}), plan.holder or 'service'
+  local opening = plan.holder and '' or ('local service = %s\n'):format(plan.ending.result)
+  local text = ('%s%s\nreturn %s'):format(opening, table.concat(lines, '\n'), holder)
+  bundles[plan.is.mount] = declarable.with_ending(plan.is.bundle, plan.ending, text)
+  return bundles
+end
+
+-- Returns why a service does not load or start; nil: it does.
+local function start_error(bundles, mount)
+  local refusal = node.refusal(bundles[mount])
+  if refusal then return refusal end
+  local ok, h = pcall(test.host_of, bundles, {})
+  if not ok then return tostring(h) end
+  h:close()
+end
+
+local function is_objection(message) return message:find 'changed the constant' or message:find('constants = {', 1, true) end
+
+-- Makes generated calls. Returns their runs, or nil if the service does not start; and the errors that concern its constants.
+---@return { seed: integer, steps: table[] }[]? runs, string[] objections
+local function try(is, bundles)
+  local why, runs, objections = start_error(bundles, is.mount), {}, {}
+  if why then return nil, { why } end
+  local function note(err) objections[#objections + 1] = err and is_objection(err.message) and err.message or nil end
+  for seed = 1, clients.service(bundles[is.mount]) and RUNS or 0 do
+    runs[seed] = { seed = seed, steps = generated.steps(bundles, seed, STEPS, { most = SPENT_MAX }) }
+    local h = test.host_of(bundles, { seed = seed })
+    for _, step in ipairs(runs[seed].steps) do
+      h.clock = step.at
+      h:step(step)
+      note(step.err)
+    end
+    for _, err in ipairs(trial.background_errors(is, h)) do note(err) end
+    h:close()
+  end
+  return runs, objections
+end
+
+-- Changes the plan to meet an objection. Returns false if it cannot. A name that was taken out is never added again, so the search ends.
+---@param plan lint.plan
+---@param objection string
+---@param initials table the `vars` that belong to plan.variables
+local function revise(plan, objection, initials)
+  local unwanted = objection:match 'changed the constant ([%w_]+)' or objection:match 'constants%.([%w_]+): only'
+  local name = unwanted or objection:match 'constants = { ([%w_]+)'
+  local variable = plan.variables[name]
+  if not variable then return false end
+  if not unwanted then
+    if plan.added[name] ~= nil or plan.declared[name] then return false end
+    plan.added[name] = true
+    return true
+  end
+  for key, initial in next, variable.owns['function'] and initials or {} do
+    if rawequal(initial, variable.value) and not plan.singletons[key] then
+      plan.singletons[key] = variable
+      return true
+    end
+  end
+  if not plan.added[name] then return false end
+  plan.added[name] = false
+  return true
+end
+
+-- Applies a step to each host.
+---@return boolean is_witness the first host's answer differs from all others, and is the service's own
+---@return boolean diverges the states may differ from here on
+local function compare(hosts, step)
+  local first, differences, is_comparable, is_applied = nil, 0, step.name ~= nil, false
+  for i, h in ipairs(hosts) do
+    h.clock = step.at
+    local ok, answer = h:step(step)
+    local code = ok == false and select(2, wire.unpack(answer)).code
+    if i == 1 then first = answer end
+    if answer ~= first then differences = differences + 1 end
+    if OF_SIZE[code] or i == 1 and OF_HOST[code] then is_comparable = false end
+    if ok and step.op ~= 'query' then is_applied = true end
+  end
+  return is_comparable and differences == #hosts - 1, is_applied and differences > 0
+end
+
+-- Returns the first call that has another answer with `bundles` than with each of `others`.
+local function witness(runs, bundles, others)
+  for _, run in ipairs(runs) do
+    local hosts, found = { test.host_of(bundles, { seed = run.seed }) }, nil
+    for i, other in ipairs(others) do hosts[i + 1] = test.host_of(other, { seed = run.seed }) end
+    for _, step in ipairs(run.steps) do
+      local is_witness, diverges = compare(hosts, step)
+      if is_witness then found = step end
+      if is_witness or diverges then break end
+    end
+    for _, h in ipairs(hosts) do h:close() end
+    if found then return found end
+  end
+end
+
+-- Returns the first plan, and the module's `vars`; nil: there is nothing to declare.
+---@return lint.plan? plan, table? initials
+local function first_plan(bundle, is, ending)
+  local list, loaded = declarable.list(bundle, ending)
+  local plan = { is = is, ending = ending, variables = {}, declared = {}, added = {}, singletons = {}, inherits = true,
+    holder = ending.result:gsub('%-%-[^\n]*', ''):match '^%s*([%a_][%w_]*)[%s;]*$' }
+  local is_declared = {}
+  for _, variable in ipairs(list) do plan.variables[variable.name] = variable end
+  for name, value in next, loaded.constants or {} do
+    local variable = plan.variables[name]
+    local has_variable = variable and rawequal(variable.value, value)
+    plan.declared[name] = has_variable and variable.code or ('%s.constants[%s]'):format(plan.holder or 'service', literal(name))
+    plan.variables[name] = has_variable and variable or nil
+    is_declared[value] = true
+  end
+  for name, variable in pairs(plan.variables) do plan.added[name] = variable.is_likely and not is_declared[variable.value] or nil end
+  if not next(plan.added) and not next(plan.declared) then return nil end
+  return plan, loaded.vars or {}
+end
+
+-- Returns what would still be wrong after the paste; nil: nothing that generated calls show.
+local function remaining(plan, runs, bundles, objections)
+  local why = objections[1]
+  for _, run in ipairs(runs) do
+    forgotten(bundles, run, function(step) return clients.is_plain(step.args) end, function(step)
+      why = why or trial.about(plan.is, step, 'changes a variable of a closure or of the file, which no row stores; keep it in a field').text
+    end)
+  end
+  return why
+end
+
+local function text_of(plan, finding, runs, bundles, objections)
+  local lines, why = lines_of(plan), remaining(plan, runs, bundles, objections)
+  local place = plan.holder and ('put this before `return %s`:'):format(plan.holder)
+    or 'replace the `return` of the file with `local service =`, and end the file with:'
+  if not plan.holder then lines[#lines + 1] = 'return service' end
+  for i, line in ipairs(lines) do lines[i] = '    ' .. escape.line(line) end
+  table.insert(lines, 1, ('%s; %s'):format(service.text(finding), place))
+  if why then lines[#lines + 1] = escape.line('  This remains to be corrected: ' .. why) end
+  return table.concat(lines, '\n')
+end
+
+local function advice(bundle, is)
+  local ending = declarable.ending_of(bundle)
+  if not ending then return nil end
+  is = is or module.load(bundle)
+  local plan, initials = first_plan(bundle, is, ending)
+  if not plan then return nil end
+  local bundles, runs, objections
+  repeat
+    bundles = pasted(plan, lines_of(plan))
+    runs, objections = try(is, bundles)
+    local is_revised = false
+    for _, objection in ipairs(objections) do is_revised = is_revised or revise(plan, objection, initials) end
+  until not is_revised
+  local is_changed = next(plan.singletons) ~= nil
+  for _, is_added in pairs(plan.added) do is_changed = is_changed or is_added end
+  if not (runs and is_changed) then return nil end
+  if next(plan.singletons) then -- a copy that inherits finds the initial value of a field that was set to nil
+    plan.inherits = false
+    plan.inherits = not witness(runs, pasted(plan, lines_of(plan)), { bundles })
+  end
+  local original = trial.bundles_of(is, {})
+  local finding = { file = is.main, line = select(2, ending.head:gsub('\n', '')) + 1, text = 'the service starts only with declarations' }
+  if not start_error(original, is.mount) then
+    -- Any constant changes how ctx.db stores rows, so the answer must also differ from that of a module with an unused one.
+    local control = is.table.constants and original or pasted(plan, { (plan.holder or 'service') .. '.constants = { unused = {} }' })
+    local step = witness(runs, bundles, { original, control })
+    if not step then return nil end
+    finding = trial.about(is, step, "has another outcome if rows keep the module's tables and functions, as in plain Lua")
+  end
+  return not service.is_excused(is, finding) and text_of(plan, finding, runs, bundles, objections) or nil
+end
+
+--- Returns a finding with the lines to paste; nil: nothing is known to depend on them.
+---@param bundle string
+---@param is lint.module? with the services that it calls; nil: tidelock has refused the bundle
+---@return string? lines
+function constants.advice(bundle, is) return machine.silently(advice, bundle, is) end
+
+return constants

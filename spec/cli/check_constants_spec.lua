@@ -1,0 +1,142 @@
+-- `tidelock check` on services that lack a declaration of `constants`.
+local checker = require 'spec.support.checker'
+
+teardown(checker.close)
+
+-- Returns a service with a command `set` and a query `get`.
+local function service(top, set, get)
+  return ([[
+local M = { name = 'm', version = 1, edition = 2, state = { rows = 'map' }, commands = {}, queries = {} }
+%s
+function M.commands.set(ctx) %s end
+function M.queries.get(ctx) %s end
+return M
+]]):format(top, set, get or '')
+end
+
+local function check(options, source) return checker.check(options .. ' ' .. checker.write('m.lua', source)) end
+
+local function lines_to_paste(said)
+  local lines = {}
+  for line in said:gmatch '\n    ([^\n]*)' do lines[#lines + 1] = line end
+  return table.concat(lines, '\n')
+end
+
+-- Follows the advice for a service, after which `check` must have none. Returns the pasted lines, and the answer of `get` after two calls.
+local function paste(source)
+  local status, said = check('--strict', source)
+  assert.equal(1, status, said)
+  local lines = lines_to_paste(said)
+  local advised = source:gsub('\nreturn M\n', function(last) return '\n' .. lines .. last end)
+  if said:find('`local service =`', 1, true) then advised = source:gsub('\nreturn {', '\nlocal service = {') .. '\n' .. lines end
+  assert.same({ 0, '' }, { check('--strict', advised) })
+  local script = checker.write('m_spec.lua', ([[it('runs', function()
+    local h = require('tidelock.test').host '%s/m.lua'
+    h:call 'set' h:call 'set' print('answer: ' .. tostring((h:query 'get')))
+  end)]]):format(checker.dir))
+  return lines, select(2, checker.sh(('%s test %s 2>&1'):format(checker.BIN, script))):match 'answer: ([^\n]*)'
+end
+
+local PHASES = [[
+local Phase = { lobby = { name = 'lobby' }, play = { name = 'play' } }
+local DEFAULTS, ORDER, NAMES = { phase = Phase.lobby, score = 0 }, { Phase.lobby, Phase.play }, { 'a', 'b' }
+local lobby = Phase.lobby
+function M.queries.names() return table.concat(NAMES) .. #NAMES .. ORDER[2].name .. lobby.name end
+]]
+local LOBBY = [[
+local Lobby = { players = {}, host = 'nobody' }
+function Lobby:join() table.insert(self.players, 'ann') %s end
+M.vars = { lobby = Lobby }
+]]
+
+describe('check finds a copy that is compared by identity', function()
+  for way, source in pairs {
+    vars = service(PHASES .. 'M.vars = { phase = Phase.lobby }', '', 'return ctx.state.phase == Phase.lobby'),
+    put = service(PHASES, 'ctx.db.rows:put(1, DEFAULTS)', 'return (ctx.state.rows[1] or {}).phase == Phase.lobby'),
+    copy = service(PHASES, 'ctx.state.rows[1] = ctx.copy(DEFAULTS)', 'return (ctx.state.rows[1] or {}).phase == Phase.lobby'),
+  } do
+    it('in ' .. way .. ', and declares no alias, list or defaults', function()
+      local status, said = check('', source)
+      assert.equal(0, status)
+      assert.matches('^note: m.lua:%d+: m.get%(%) has another outcome', said)
+      assert.same({ 'M.constants = { Phase = Phase }', 'true' }, { paste(source) })
+    end)
+  end
+
+  it('unless the line is excused', function()
+    local source = service(PHASES .. 'M.vars = { phase = Phase.lobby }', '', 'return ctx.state.phase == Phase.lobby -- check: as it is\n')
+    assert.same({ 0, '' }, { check('--strict', source) })
+  end)
+end)
+
+describe('check accepts a template', function()
+  local put, get = 'ctx.db.rows:put(1, ctx.db.rows:get(1) or START) ', 'return ctx.state.rows[1]'
+  for way, source in pairs {
+    ['in vars'] = service('local START = { n = 0 } M.vars = { v = START }', 'ctx.state.v.n = ctx.state.v.n + 1', 'return ctx.state.v.n'),
+    ['that is copied'] = service('local START = { list = {} }', 'ctx.state.rows[1] = ctx.copy(START) ctx.state.rows[1].list[1] = 1', get),
+    ['that is patched'] = service('local START = { n = 0, list = {} }', put .. 'ctx.db.rows:patch(1, { n = 1 })', get),
+    ['that is updated'] = service('local START = { n = 0 }',
+      put .. 'ctx.db.rows:update(1, function(row) row.n = row.n + 1 return row end)', get),
+    ['that a timer changes'] = service('local START = { n = 0 } M.timers = { t = function(ctx) ctx.state.rows[1].n = 1 end }',
+      put .. "ctx.after(5, 't')", get),
+    ['beside a repeated table'] = service('local START = { n = 0 }',
+      put .. 'local t = {} ctx.db.rows:put(2, { t, t }) ctx.state.rows[2][1].n = 1', 'return ctx.state.rows[2]'),
+  } do
+    it(way, function() assert.same({ 0, '' }, { check('--strict', source) }) end)
+  end
+end)
+
+describe('one paste', function()
+  it('declares what no generated call reaches, each under its own variable', function()
+    local source = service([[
+local Money, Rare = {}, {}
+Money.__index, Rare.__index = Money, Rare
+local ZERO = setmetatable({ class = Money, cents = 0 }, Money)
+local function less(a, b) return a < b end
+local function helper() return 1 end
+local util = { twice = function(n) return 2 * n end }
+M.vars = { purse = { ZERO } }]], 'if ctx.now == 5 then ctx.state.rows[util.twice(helper())] = setmetatable({ less }, Rare) end',
+      'return ctx.state.purse[1] == ZERO')
+    assert.same({ 'M.constants = { Money = Money, Rare = Rare, ZERO = ZERO, less = less }', 'true' }, { paste(source) })
+  end)
+
+  it('has the init of a singleton, also beside an init and constants that exist', function()
+    local set, get = 'ctx.state.lobby:join()', 'return #ctx.state.lobby.players'
+    assert.same({ 'M.constants = { Lobby = Lobby }\n'
+      .. 'M.init = function(ctx) ctx.state.lobby = setmetatable(ctx.copy(Lobby), { __index = Lobby }) end', '2' },
+      { paste(service(LOBBY:format '', set, get)) })
+    local own = 'M.constants = { Lobby = Lobby, Other = {} } function M.init(ctx) ctx.state.rows[1] = 40 end'
+    assert.equal('42', select(2, paste(service(LOBBY:format '' .. own, set, get .. ' + ctx.state.rows[1]'))))
+  end)
+
+  it("keeps a singleton's field nil", function()
+    assert.equal('nil', select(2, paste(service(LOBBY:format 'self.host = nil', 'ctx.state.lobby:join()', 'return ctx.state.lobby.host'))))
+  end)
+
+  it('reaches required files, and a service without a variable', function()
+    checker.write('item.lua', 'local Item = {} Item.__index = Item function Item:weight() return 3 end return Item')
+    checker.write('bag.lua', "local Item = require 'item' return { fill = function(bag) bag[#bag + 1] = setmetatable({}, Item) end }")
+    assert.same({ "service.constants = { item = require 'item' }\nreturn service", '3' }, { paste [[
+local bag = require 'bag'
+return { name = 'm', version = 1, edition = 2, vars = { bag = {} }, commands = { set = function(ctx) bag.fill(ctx.state.bag) end },
+  queries = { get = function(ctx) return ctx.state.bag[2] and ctx.state.bag[2]:weight() end } } -- return it]] })
+  end)
+end)
+
+describe('a closure that forgets', function()
+  local account = 'local function Account() local n = 0 return { add = function() n = n + 1 return n end } end\n'
+    .. 'local account = Account() M.vars = { account = account } '
+
+  it('is a note, and fails --strict', function()
+    local source = service(account .. 'M.constants = { account = account }', 'return ctx.state.account.add()')
+    local status, said = check('', source)
+    assert.equal(0, status)
+    assert.matches('^note: m.lua:4: m.set%(%) writes to the module.* closure', said)
+    assert.equal(1, (check('--strict', source)))
+  end)
+
+  it('is named with the declaration that would hide it', function()
+    local _, said = check('', service(account, 'return ctx.state.account.add()'))
+    assert.matches('This remains to be corrected: m.set() changes a variable of a closure', said, 1, true)
+  end)
+end)
