@@ -36,7 +36,7 @@ describe('a generated program', function()
     end)
   end
 
-  for _, runtime in ipairs(other ~= P.BIN and { 1, 2, 4 } or {}) do
+  for _, runtime in ipairs(other ~= P.BIN and { 1, 2, 4, 5 } or {}) do
     it('gives the same in the other build under runtime ' .. runtime, function()
       compare(run(P.BIN, runtime, 'debian12'), run(other, runtime, 'debian12'))
     end)
@@ -46,5 +46,6 @@ describe('a generated program', function()
     for runtime = 2, 3 do compare(run(P.released '0.3.0', runtime, debian, 'stable'), run(P.BIN, runtime, debian, 'stable')) end
   end)
 
-  it('gives under runtime 4 what 0.4.0 gives', function() compare(run(P.released '0.4.0', 4, debian), run(P.BIN, 4, debian)) end)
+  it('gives under runtime 4 what 0.4.0 gives #long', function() compare(run(P.released '0.4.0', 4, debian), run(P.BIN, 4, debian)) end)
+  it('gives under runtime 5 what 0.5.0 gives', function() compare(run(P.released '0.5.0', 5, debian), run(P.BIN, 5, debian)) end)
 end)

@@ -36,9 +36,9 @@ end
 describe('a service made at random', function()
   it('gives the same in every process', function() assert.same({}, (differing(run(P.BIN, NEWEST, 2)))) end)
 
-  for _, runtime in ipairs { 2, 4 } do
+  for _, runtime in ipairs { 2, 4, 5 } do
     local version = ('0.%d.0'):format(runtime)
-    it(('gives under runtime %d what version %s gives'):format(runtime, version), function()
+    it(('gives under runtime %d what version %s gives%s'):format(runtime, version, runtime == 4 and ' #long' or ''), function()
       assert.same(run_once(P.released(version), runtime, 1, SERVICES), run_once(P.BIN, runtime, 1, SERVICES))
     end)
   end

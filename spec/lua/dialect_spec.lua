@@ -91,7 +91,7 @@ for _, dialect in ipairs { 'debian12', 'debian13' } do
     end)
 
     it('a tie that __concat returns is rounded away from zero, or runtime 1 parks', function()
-      for runtime = 1, 5 do
+      for runtime = 1, machine.C.RUNTIME_NEWEST do
         local m = deploy(runtime, "return 'n' .. '' .. setmetatable({}, { __concat = function() return 100000000000005 end })")
         if runtime == 1 and tostring(100000000000005) == '1e+14' then
           assert.is_nil((m:entry(4, machine.pack 't.run' .. machine.pack {})))
@@ -103,7 +103,7 @@ for _, dialect in ipairs { 'debian12', 'debian13' } do
     end)
 
     it('the error for a sum beyond 2^53 rounds a tie away from zero', function()
-      for runtime = 3, 5 do
+      for runtime = 3, machine.C.RUNTIME_NEWEST do
         local m = deploy(runtime, "ctx.db.n:put('a', 2^53 - 10) return ctx.db.n:add('a', 100000000000005)")
         assert.matches('1.0000000000001e+14 cannot be added', select(2, m:call 't.run').message, 1, true)
       end
