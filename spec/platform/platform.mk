@@ -1,7 +1,8 @@
 # Builds for other platforms, and their specs. They compile everything again, so `make test` leaves them out.
 ## Other platforms, and releases
 
-.PHONY: test-posix test-portable portable-objects arm64 test-arm64 debian test-debian test-luajit test-dist test-fresh release-check
+.PHONY: test-posix test-portable portable-objects arm64 test-arm64 debian test-debian test-luajit test-dist test-fresh test-last-release \
+        release-check
 
 POSIX_SPECS := spec/unit/storage_spec.lua spec/unit/snapshot_file_spec.lua spec/unit/memory_spec.lua spec/fault
 
@@ -84,6 +85,10 @@ SUITE ?= trixie
 
 test-fresh: build/.debian-deps ## as root, `make demo` and `make test` in a clone on a minimal Debian (SUITE=bookworm|trixie, FRESH_ROOT=an existing root)
 	@sh spec/platform/fresh.sh $(SUITE) '$(FRESH_ROOT)'
+
+test-last-release: test-deps released ## the last release's own specs of the public interface, against HEAD (FILES="SPEC ...": only those)
+	@sh spec/support/npm/install.sh > /dev/null
+	@bash spec/platform/last_release.sh $(lastword $(RELEASED)) $(FILES)
 
 release-check: ## the long tests of a release, in stages that resume (STAGES="NAME ...": only those; STAGES=list)
 	@sh spec/support/release_check.sh $(STAGES)

@@ -12,6 +12,7 @@ mutants bugs
 packages test-dist
 shipping test-shipping
 mixed-debians test-debian
+last-release test-last-release
 full test FULL=1
 debian12 test-fresh SUITE=bookworm FRESH_ROOT=${DEBIAN12_ROOT:-}
 debian13 test-fresh SUITE=trixie FRESH_ROOT=${DEBIAN13_ROOT:-}"

@@ -1,0 +1,45 @@
+-- The verdict of `make test-last-release`, in a repository of its own whose product is the file `answer`.
+local P = require 'spec.support.processes'
+
+local COMMIT = 'git add -A && git -c user.name=spec -c user.email=spec@example.invalid commit -q -m change'
+local CHANGED = 'spec/cli/answer_spec.lua: the answer is old'
+
+describe("the last release's specs", function()
+  local p
+  local function inside(command) return P.sh(('cd %s && (%s) 2>&1'):format(p:path 'tree', command)) end
+
+  local function expect(status, text, list, files)
+    p:write('tree/spec/platform/differences.txt', list)
+    local got, said = inside('MAKE=true bash ../last_release.sh $(git rev-parse HEAD~) ' .. (files or ''):gsub('%S+', 'spec/%0_spec.lua'))
+    assert.same({ status, true }, { got, said:find(text, 1, true) ~= nil }, said)
+  end
+
+  lazy_setup(function()
+    p = P.new(0)
+    assert.equal(0, (P.sh(('cp spec/platform/last_release.sh %s && git init -q %s'):format(p.dir, p:path 'tree'))))
+    inside 'mkdir -p spec/cli spec/live spec/support spec/platform && touch spec/support/helper.lua && echo build > .gitignore'
+    local spec = "it('the answer is %s', function() assert.equal('%s', io.open 'answer':read()) end)"
+    p:write('tree/spec/live/same_spec.lua', "it('passes', function() end)")
+    p:write('tree/spec/live/internal_spec.lua', "require 'spec.support.core'")
+    for _, answer in ipairs { 'old', 'new' } do
+      p:write('tree/answer', answer)
+      p:write('tree/spec/cli/answer_spec.lua', spec:format(answer, answer))
+      assert.same({ 0, '' }, { inside(COMMIT) })
+    end
+  end)
+  lazy_teardown(function() p:close() end)
+
+  it('fail on a difference until it has a reason', function()
+    expect(1, 'fails without a reason: ' .. CHANGED, '')
+    expect(2, 'gives no reason for ' .. CHANGED, CHANGED .. '\n')
+    expect(0, '1 cases passed, 1 failed', CHANGED .. '\n  It was wrong.\n')
+  end)
+
+  it('fail on a reason that is not needed, among the files that ran', function()
+    local list = CHANGED .. '\n  It was wrong.\nspec/live/same_spec.lua: passes\n  It failed once.\n'
+    expect(1, 'no longer fails: spec/live/same_spec.lua: passes', list)
+    expect(0, '0 cases passed, 1 failed', list, 'cli/answer')
+  end)
+
+  it('fail on a file that does not run', function() expect(1, 'fails without a reason: spec/cli/absent_spec.lua', '', 'cli/absent') end)
+end)
