@@ -43,15 +43,13 @@ local function offer_return(self, purpose)
   self.cli.say_verbatim('  touch ', quote(self.project.dir .. '/remigrate'))
 end
 
---- Takes a backup if the deploy of `built` will change a version, and warns if that skips defaults.
+--- Takes a backup if the deploy of `built` will change a version.
 ---@param before table the deployed code, as deploy.look returns it
 ---@param built table
 ---@return fun(deployed: any) finish to call after the deploy; a refused one leaves the previous backup in place
 function remigrate:prepare(before, built)
   local project, time = self.project, os.date '%Y-%m-%d %H:%M:%S' --[[@as string]]
   if not before.shape or before.shape.version == built.shape.version then return function() end end
-  local skipped = deploy.skips_defaults(before, built)
-  if skipped then self.cli.say('warning: ', skipped) end
   local saved = self:back_up 'next.snapshot'
   return function(deployed)
     if not deployed then return project:remove 'next.snapshot' end

@@ -124,6 +124,20 @@ function stored_names.warnings(client, before, built)
   return possible
 end
 
+--- Returns a name that the old version could store, and that the new one lacks.
+---@param before table the deployed code, as deploy.look returns it
+---@param built table
+---@return string?
+function stored_names.first_dropped(before, built)
+  if not (before.shape and built.shape and next(before.shape.constants)) then return nil end
+  local packed = node.compare_constants(before.bundle, built.bundle)
+  if not packed then return nil end
+  local compared = select(2, wire.unpack(packed)) --[[@as internal.compared_constants]]
+  for _, stored in ipairs(sorted(compared.old)) do
+    if not (compared.new[stored] or compared.declared[stored]) then return stored end
+  end
+end
+
 --- Tells whether the cluster refuses a deploy that moves a stored name.
 ---@param client table
 ---@return boolean

@@ -107,10 +107,10 @@ describe("dev's terminal", function()
     end
   end)
 
-  it('warns of the defaults that skipped versions would have stored', function()
+  it('warns of skipped versions', function()
     p:write('new', (SERVICE:format(5, "function m.migrate() error('no') end"):gsub('title owner', '%0 votes:int=0')))
     os.rename(p:path 'new', p:path 'app.lua')
-    await 'warning: [^\n]*without the defaults cards.votes=0.*was not deployed'
+    await 'warning: this deploy skips [^\n]*new defaults are cards.votes=0.*was not deployed'
   end)
 
   it('does not show them again when the nodes replay their logs', function()
@@ -141,5 +141,19 @@ describe("dev's terminal", function()
     for _, name in ipairs { 'first', 'second', 'second' } do run('call app.t_grow ' .. name) end
     await 'warning: the variable second of app'
     assert.equal(1, count 'the variable first')
+  end)
+
+  it('warns of failed timers whose arguments migrate does not convert', function()
+    local code = [[m.vars = { first = '', second = '' }
+      function m.timers.pay() error('no') end
+      function m.commands.t_pay(ctx) ctx.after(0, 'pay', 3) end ]]
+    p:write('new', SERVICE:format(3, code))
+    os.rename(p:path 'new', p:path 'app.lua')
+    await '%+ timer pay'
+    run 'call app.t_pay'
+    await 'app.pay FAILED'
+    p:write('new', SERVICE:format(4, code .. 'function m.migrate() end'))
+    os.rename(p:path 'new', p:path 'app.lua')
+    await 'warning: failed calls of pay %(1 kept%)'
   end)
 end)
