@@ -58,7 +58,7 @@ describe('the history of a machine', function()
     for seed = first, last do
       for _, entry in ipairs(random_log.make(seed, ENTRIES)) do reached.count(counts, entry.reached) end
     end
-    reached.assert_often(counts, reached.NAMES, (last - first + 1) / 6)
+    reached.assert_often(counts, reached.names(C.RUNTIME_NEWEST), (last - first + 1) / 6)
   end)
 
   it('is tested with a waiting version that has read a converted row, at any share of seeds', function()

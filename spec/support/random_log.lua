@@ -68,6 +68,7 @@ local STEPS = {
   end },
   { 3, function(writer) deploy_next(writer, any(services.MOUNTS)) end },
   { 1, function(writer) deploy_next(writer, any(services.MOUNTS), '$failure') end },
+  { 2, function(writer) deploy_next(writer, any(services.MOUNTS), services.MOVES_AN_ALIAS) end },
   { 1, function(writer)
     local mount = any(services.MOUNTS)
     deploy(writer, mount, nil)

@@ -15,6 +15,9 @@ function reached.rows(m)
   return rows
 end
 
+-- Returns the number of a row's map, or its kind if it is a row of the host.
+function reached.map_of(row_key) return C.row_number(core.slice(row_key)) end
+
 -- Returns what the states below need to know of a machine between two entries.
 function reached.look(m)
   local status, waiting = m:status(), m.m.waiting
@@ -31,10 +34,7 @@ end
 local function is_converted(bytes) return bytes:find '\x93\xA2\1v[\x90-\x9F]' ~= nil end -- script/host/graph.h
 
 -- Whether a row is in the indexes that a waiting version has built so far.
-local function is_indexed(waiting, row_key)
-  local map = row_key:byte(3) * 256 + row_key:byte(4)
-  return waiting.maps[map] and row_key <= waiting.position
-end
+local function is_indexed(waiting, row_key) return waiting.maps[reached.map_of(row_key)] and row_key <= waiting.position end
 
 local function has_row(look, test)
   for row_key, bytes in next, look.rows do
@@ -66,18 +66,40 @@ local STATES = {
     return entry.kind == C.ENTRY_COMMAND
       and has_row(after, function(row_key, bytes) return bytes ~= before.rows[row_key] and is_converted(bytes) end)
   end,
+  ['a row that stores an alias'] = function(before, after)
+    local function stores_alias(row_key, bytes) return bytes ~= before.rows[row_key] and bytes:find '%%const.DEFAULTS%.kind' end
+    return has_row(after, stores_alias)
+  end,
   ['a refused deploy'] = function(_, _, entry, err) return entry.kind == C.ENTRY_DEPLOY and err end,
   ['a failed timer'] = function(before, after) return after.timers_failed > before.timers_failed end,
   ['a call that exceeds its budget'] = function(_, _, _, err) return err and err.code == 'BUDGET' end,
 }
 
-reached.NAMES = {}
-for name in pairs(STATES) do table.insert(reached.NAMES, name) end
+-- Whether an error is the refusal of a deploy that would change what a stored name means.
+function reached.is_about_moved_name(err) return err.code == 'CONFLICT' and err.message:find 'what they mean from now on' ~= nil end
+
+local STATES_OF_RUNTIME_6 = {
+  ['a deploy that is refused for a moved name'] = function(_, _, _, err) return err and reached.is_about_moved_name(err) end,
+  ['an accepted deploy with `was`'] = function(_, _, entry, err)
+    return entry.kind == C.ENTRY_DEPLOY and not err and entry.payload:find 'm%.was = {' and not entry.payload:find 'm%.was = nil, nil'
+  end,
+}
+
+-- Returns the names of the states that a log of this runtime can reach.
+function reached.names(runtime)
+  local names = {}
+  for _, states in ipairs { STATES, runtime >= 6 and STATES_OF_RUNTIME_6 or nil } do
+    for name in pairs(states) do table.insert(names, name) end
+  end
+  return names
+end
 
 -- Returns the set of the states that an entry has reached.
 function reached.states(before, after, entry, err)
   local states = {}
-  for name, test in pairs(STATES) do states[name] = test(before, after, entry, err) and true or nil end
+  for _, tests in ipairs { STATES, STATES_OF_RUNTIME_6 } do
+    for name, test in pairs(tests) do states[name] = test(before, after, entry, err) and true or nil end
+  end
   return states
 end
 

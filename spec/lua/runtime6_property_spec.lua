@@ -1,0 +1,174 @@
+-- Runtime 6 changes no result that was right. A generated log runs under runtime 5, and on a copy of that machine which was raised to
+-- runtime 6. The copy is made again whenever their rows differ, so that an allowed difference hides no later one.
+local core = require 'spec.support.core'
+local machine = require 'spec.support.machine'
+local random_log = require 'spec.support.random_log'
+local reached = require 'spec.support.reached'
+local seeds = require 'spec.support.seeds'
+local services = require 'spec.support.random_services'
+local C = require 'spec.support.vm_internals'
+core.load 'machine/code/deploy_private.h'
+
+local LOGS, ENTRIES = 30, 50
+local OLD, NEW = 5, 6
+
+-- Returns a copy of a machine under the new runtime. An entry RUNTIME would take the index of the entry that is to be compared.
+local function raised(m)
+  local copy = random_log.reloaded(m)
+  assert(C.machine_raise_runtime(copy.m, core.slice(machine.pack(NEW))) == C.VM_OK)
+  C.tree_commit(copy.m.tree)
+  return copy
+end
+
+-- Errors may be reworded. This removes the message of each error in a value.
+local function drop_messages(value)
+  if type(value) ~= 'table' then return value end
+  if value.code then value.message = nil end
+  for _, field in pairs(value) do drop_messages(field) end
+  return value
+end
+
+local function decode(bytes) return drop_messages((machine.unpack_all(bytes))) end
+
+-- Applies an entry, and returns what it has answered, emitted, changed and cost.
+local function observe(m, entry)
+  local before, spent = reached.rows(m), m.own:spent()
+  local ok, answer, events = random_log.apply(m, entry)
+  local changes = {}
+  for key, bytes in next, reached.rows(m) do
+    if bytes ~= before[key] then changes[key] = bytes end
+    before[key] = nil
+  end
+  for key in pairs(before) do changes[key] = 'deleted' end
+  return { ok = ok, answer = answer or '', events = events, changes = changes, cost = m.own:spent() - spent }
+end
+
+local function is_equal(a, b)
+  if type(a) ~= 'table' or type(b) ~= 'table' then return a == b end
+  for key, field in next, a do
+    if not is_equal(field, b[key]) then return false end
+  end
+  for key in next, b do
+    if a[key] == nil then return false end
+  end
+  return true
+end
+
+local function is_same_value(old, new) return old == new or old and new and is_equal(decode(old), decode(new)) end
+
+-- Returns what differs between two outcomes, or nil.
+local function difference(old, new)
+  if old.ok ~= new.ok or not is_same_value(old.answer, new.answer) then return ('the answer %q became %q'):format(old.answer, new.answer) end
+  if old.events ~= new.events then return 'the events differ' end
+  for _, changes in ipairs { old.changes, new.changes } do
+    for key in pairs(changes) do
+      if not is_same_value(old.changes[key], new.changes[key]) then
+        return ('the row %q is %q, not %q'):format(key, tostring(new.changes[key]), tostring(old.changes[key]))
+      end
+    end
+  end
+  if new.cost > old.cost then return ('the cost rose from %d to %d'):format(old.cost, new.cost) end
+end
+
+-- Counts the errors BUDGET that an entry has answered or stored, as it does for a timer or a flow.
+local function count_exhausted(outcome)
+  local count = select(2, outcome.answer:gsub('BUDGET', ''))
+  for _, bytes in pairs(outcome.changes) do count = count + select(2, bytes:gsub('BUDGET', '')) end
+  return count
+end
+
+-- For an entry that begins or continues a deploy, returns the bundle in force and the payload of that deploy.
+local function find_versions(m, entry)
+  local found, payload = core.ffi.new 'struct slice', nil
+  if entry.kind == C.ENTRY_DEPLOY then payload = entry.payload end
+  if entry.kind == C.ENTRY_MIGRATE and C.migration_get(m.m, 'deploy', found) then payload = core.text(found) end
+  if not payload then return end
+  local is_replaced = C.machine_find_bundle(m.m, core.slice(machine.unpack(payload).mount), found)
+  return { in_force = is_replaced and core.text(found) or '', deployed = payload }
+end
+
+local function error_of(outcome) return outcome.ok == false and machine.unpack(outcome.answer) or { message = '' } end
+
+local MOVED, WAS = 'a deploy that runtime 6 refuses for a moved name', 'a deploy with `was`, which runtime 5 does not know'
+
+-- The differences that are allowed. Each test gets both outcomes, and the result of find_versions.
+local EXCEPTIONS = {
+  ['a call that exceeds its budget only under runtime 5'] = function(old, new) return count_exhausted(new) < count_exhausted(old) end,
+  [MOVED] = function(_, new, versions)
+    if not versions or not reached.is_about_moved_name(error_of(new)) then return false end
+    return services.edits_of_constants(versions.in_force) ~= services.edits_of_constants(versions.deployed)
+  end,
+  [WAS] = function(old, _, versions)
+    return versions and versions.deployed:find 'm%.was = {' and error_of(old).message:find "there is no field 'was'"
+  end,
+}
+
+local RESTART_MATTERS = 'an entry whose outcome under runtime 5 depends on a restart'
+
+-- Applies an entry under the old runtime. While a version waits, that runtime has two outcomes, and the one after a restart is right.
+local function observe_old(m, entry, counts)
+  if not m:status().waiting then return observe(m, entry) end
+  local restarted = random_log.reloaded(m)
+  local outcome = observe(restarted, entry)
+  restarted.own:close()
+  reached.count(counts, { [RESTART_MATTERS] = not is_equal(outcome, observe(m, entry)) or nil })
+  return outcome
+end
+
+-- Returns the name under which the comparison of two outcomes is counted. Raises if they differ without a reason.
+local function judge(old, new, versions, where)
+  local why = difference(old, new)
+  if not why then return new.cost < old.cost and 'the same outcome for less' or 'the same outcome' end
+  for name, applies in pairs(EXCEPTIONS) do
+    if applies(old, new, versions) then return name end
+  end
+  error(where .. why)
+end
+
+-- The runtime is one of the limits, so those always differ.
+local function rows_without_limits(m)
+  local rows = reached.rows(m)
+  for key in next, rows do
+    if reached.map_of(key) == C.HOST_LIMITS then rows[key] = nil end
+  end
+  return rows
+end
+
+local function compare_log(seed, counts)
+  local m, copy = random_log.new_machine(), nil
+  for _, entry in ipairs(random_log.make(seed, ENTRIES, { runtime = OLD, without_messages = true })) do
+    if m.m.limits.runtime < OLD then
+      random_log.apply(m, entry)
+    else
+      copy = copy or raised(m)
+      local versions = find_versions(m, entry)
+      local old, new = observe_old(m, entry, counts), observe(copy, entry)
+      local verdict = judge(old, new, versions, ('seed %d, entry %d of kind %d: '):format(seed, entry.index, entry.kind))
+      reached.count(counts, { [verdict] = true })
+      reached.count(counts, entry.reached)
+      if not is_equal(rows_without_limits(m), rows_without_limits(copy)) then
+        copy.own:close()
+        copy = nil
+      end
+    end
+  end
+  for _, one in ipairs { m, copy } do one.own:close() end
+end
+
+describe('runtime 6', function()
+  after_each(function() C.machine_sweep_rows = C.MACHINE_SWEEP_ROWS end)
+
+  local first, last, is_enough = seeds.covering(LOGS)
+  local counts = {}
+
+  it('gives the answers, error codes, events and rows of runtime 5, at no higher cost', function()
+    for seed = first, last do compare_log(seed, counts) end
+  end)
+
+  it('was compared in every state often, and seldom excused', function()
+    if not is_enough then return pending(seeds.TOO_FEW) end
+    local logs = last - first + 1
+    reached.assert_often(counts, { RESTART_MATTERS, MOVED, WAS, unpack(reached.names(OLD)) }, logs / 6)
+    for name in pairs(EXCEPTIONS) do assert.is_true((counts[name] or 0) < logs * ENTRIES / 20, name) end
+  end)
+end)
