@@ -58,6 +58,14 @@ static bool is_listed(const struct self_calls *calls, raft_index index)
     return false;
 }
 
+bool self_calls_need_mark(uint64_t runtime, uint8_t kind)
+{
+    const bool runs_services = kind == ENTRY_COMMAND || kind == ENTRY_BATCH || kind == ENTRY_SESSION ||
+                               kind == ENTRY_DUE || kind == ENTRY_MIGRATE || kind == ENTRY_IMPORT;
+    const bool has_authors = runtime >= 3;
+    return runs_services && has_authors && !runtime_has(runtime, RULE_LASTING_CTX);
+}
+
 enum ctx_reading self_calls_reading(const struct machine *machine, const struct entry *entry)
 {
     const struct self_calls *calls = &machine->self_calls;
@@ -67,6 +75,8 @@ enum ctx_reading self_calls_reading(const struct machine *machine, const struct 
         return CTX_LASTS;
     if (is_listed(calls, entry->index))
         return CTX_ENDS;
+    if (slice_equal(entry->author, slice_text(SELF_CALLS_MARK)))
+        return CTX_LASTS;
     if (entry->index <= calls->sealed_to)
         return calls->sealed;
     if (calls->trial != NULL)

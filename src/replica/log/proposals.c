@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "machine/apply/self_calls.h"
 #include "replica/replica_private.h"
 #include "replica/shared/log_cache.h"
 #include "replica/shared/request_table.h"
@@ -89,9 +90,10 @@ void requests_encode_batch(struct replica *replica, const struct raft_write *wri
 {
     CHECK_EQ(write->last - write->first + 1, replica->proposals.count);
     uint64_t stamp = clock_stamp(replica);
-    struct chunk *chunk =
-        cache_begin(&replica->log.cache, write->first, write->last,
-                    replica->proposals.bytes.size + replica->proposals.count * (ENTRY_HEADER_BYTES + 7));
+    const bool is_live = replica->runtime.live_term != 0;
+    const size_t overhead = ENTRY_HEADER_BYTES + 7 + (is_live ? sizeof SELF_CALLS_MARK : 0);
+    struct chunk *chunk = cache_begin(&replica->log.cache, write->first, write->last,
+                                      replica->proposals.bytes.size + replica->proposals.count * overhead);
     for (size_t i = 0; i < replica->proposals.count; i++) {
         const struct proposal *proposal = &replica->proposals.list[i];
         if (proposal->kind == ENTRY_TIME)
@@ -104,6 +106,8 @@ void requests_encode_batch(struct replica *replica, const struct raft_write *wri
                               .kind = proposal->kind,
                               .payload = slice_make(payload, size),
                               .author = slice_make(payload + size, proposal->author_size)};
+        if (is_live && self_calls_need_mark(replica->machine.runtime, entry.kind))
+            entry.author = slice_text(SELF_CALLS_MARK);
         entry_encode(&chunk->bytes, &entry, replica->log.last_chain);
         replica->log.last_chain = entry.chain;
         replica->proposals.last[proposal->kind].index = entry.index;
