@@ -61,6 +61,7 @@ struct node_options {
     struct replica_snapshots snapshots;
     enum dialect written_on;     /* see machine_options */
     const char *refused_entries; /* likewise */
+    uint64_t runtime_hold;       /* see replica_options */
     uint64_t scrub_rate;         /* bytes of the state checked per second; 0: off */
     const char *resp_mount; /* the service that GET and SET of Redis clients mean; NULL: such clients are refused */
     bool joins;             /* set by join_ask: it has just told the cluster its address */

@@ -89,7 +89,7 @@ static uint32_t load32(const uint8_t *at)
 
 static void encode_hello(struct buffer *out, const struct message_hello *hello)
 {
-    pack_array(out, hello->has_labels ? 35 : 34);
+    pack_array(out, 36);
     pack_u64(out, hello->protocol_min);
     pack_u64(out, hello->protocol_max);
     pack_u64(out, hello->cluster_id);
@@ -124,8 +124,8 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_u64(out, 0); /* two unused fields: version 0.3.0 reads them as an entry to skip, and its part */
     pack_u64(out, 0);
     pack_boolean(out, hello->repairs);
-    if (hello->has_labels)
-        pack_boolean(out, true);
+    pack_boolean(out, hello->has_labels);
+    pack_u64(out, hello->runtime_hold);
 }
 
 static void encode_forward(struct buffer *out, const struct message_forward *forward)
@@ -431,6 +431,7 @@ static void decode_hello(struct fields *fields, struct message_hello *hello)
         (void)field_number(fields);
     hello->repairs = fields->left > 0 && field_boolean(fields);
     hello->has_labels = fields->left > 0 && field_boolean(fields);
+    hello->runtime_hold = fields->left > 0 ? field_number(fields) : 0;
     if (hello->from == 0 || hello->to == 0 || hello->protocol_min > hello->protocol_max)
         fields->bad = true;
 }

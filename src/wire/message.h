@@ -92,10 +92,11 @@ struct message_hello {
     bool mends; /* the sender knows FETCH */
     /* The term of the entry `last_index`, by which version 0.2.0 decides who campaigns first. 0: do not wait for the sender. */
     raft_term last_term;
-    uint64_t lua_bytes;   /* as in the sender's identity (storage/identity.h); 0: an older version */
-    uint64_t state_bytes; /* the sender's memory for the state; 0: no limit, or an older version */
-    bool repairs;         /* the sender is repairing its log and makes progress, so elections wait for it */
-    bool has_labels;      /* the sender was started with a zone or tags */
+    uint64_t lua_bytes;    /* as in the sender's identity (storage/identity.h); 0: an older version */
+    uint64_t state_bytes;  /* the sender's memory for the state; 0: no limit, or an older version */
+    bool repairs;          /* the sender is repairing its log and makes progress, so elections wait for it */
+    bool has_labels;       /* the sender was started with a zone or tags */
+    uint64_t runtime_hold; /* the sender's option --runtime; 0: none, or an older version */
 };
 
 /* State digests to compare, sent with AppendEntries and its answer (replica/state/digest_agreement.c). If all fields

@@ -3,6 +3,7 @@
 -- The host plays the leader (src/machine/membership/README.md): it proposes observations and requests, and carries out decisions.
 -- The machine builds ctx and the view, calls the policy, and validates its operations.
 local machine, packed, wire = require 'tools.native.machine', require 'tools.packed', require 'tidelock.wire'
+local runtime_hold = require 'internal.runtime_hold'
 
 local NOOP, CONFIGURATION, BUNDLE, LIMIT, MEMBERSHIP, OBSERVATION = 1, 2, 3, 10, 12, 13
 local START, VOTER, LEARNER = 1700000000000, 1, 4
@@ -151,8 +152,8 @@ local function node_of(self, id) return self.nodes[id] or error(('node %s was ne
 ---@return tidelock.test.policy_host
 local function new(bundle, options)
   check_fields('the table of options', options, 'nodes now may_fail')
-  local self = setmetatable({ machine = machine.new {}, index = 0, term = 1, clock = options.now or START, may_fail = options.may_fail,
-    nodes = {}, decided = {}, review_ms = REVIEW_MS, observed_at = 0 }, host)
+  local self = setmetatable({ machine = machine.new { runtime = runtime_hold.get() }, index = 0, term = 1, clock = options.now or START,
+    may_fail = options.may_fail, nodes = {}, decided = {}, review_ms = REVIEW_MS, observed_at = 0 }, host)
   -- The machine logs every decision, which would bury the output of specs. Show the log only for a policy that writes to it.
   self.run = bundle:find 'ctx%.log' and function(f, ...) return f(...) end or machine.silently
   local nodes, members = options.nodes or 3, {}

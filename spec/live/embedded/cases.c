@@ -220,6 +220,19 @@ static void refusals(void)
     EXPECT(stops == 1);
 }
 
+static void held_runtime(void)
+{
+    REFUSES(TIDELOCK_USAGE, "--runtime 3: ", .data = "data", .settings = (const char *[]){"runtime=3", NULL});
+    const struct tidelock_service probe = {.source = "return { name = 'probe', version = 1, state = { rows = 'map' }, "
+                                                     "queries = { kind = function(ctx) return type(ctx.db.rows) end } }"};
+    options.services = &probe;
+    options.services_count = 1;
+    options.settings = (const char *[]){"runtime=4", NULL};
+    open_node();
+    SAME(call("probe.kind", NULL, PATIENT), "\"userdata\""); /* a table from runtime 5 on */
+    tidelock_close(node);
+}
+
 static void streams(void)
 {
     struct seen live = {0}, watch = {0}, early = {0}, unanswered = {0}, resumed = {0}, unknown = {0};
@@ -602,7 +615,7 @@ int main(int argc, char **argv)
     static const struct {
         const char *name;
         void (*run)(void);
-    } cases[] = {CASE(answers),         CASE(services),          CASE(refusals),
+    } cases[] = {CASE(answers),         CASE(services),          CASE(refusals), CASE(held_runtime),
                  CASE(streams),         CASE(descriptor),        CASE(many_threads),
                  CASE(race_with_close), CASE(race_with_failure), CASE(close_in_callback),
                  CASE(unformed),        CASE(unpolled),          CASE(joined),

@@ -296,6 +296,20 @@ static void agree_on_files(struct replica *replica, const struct message_hello *
     }
 }
 
+static void note_abilities(struct peer *peer, const struct message_hello *hello)
+{
+    peer->hello.fingerprint = fingerprint_of(hello);
+    peer->hello.dialect = dialect_of_fingerprint(hello->build);
+    peer->hello.runtime = hello->runtime;
+    peer->hello.runtime_newest = hello->runtime_newest;
+    peer->hello.runtime_hold = hello->runtime_hold;
+    peer->hello.ending = hello->ending;
+    peer->hello.can_fetch = hello->mends;
+    peer->hello.has_labels = hello->has_labels;
+    peer->hello.lua_bytes = hello->lua_bytes;
+    peer->hello.state_bytes = hello->state_bytes;
+}
+
 bool link_take_hello(struct replica *replica, struct link *link, const struct message_hello *hello)
 {
     agree_on_files(replica, hello);
@@ -346,15 +360,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     peer->contact.refused = false;
     peer->contact.heard_at = replica->now.boot_ms;
     clock_heard(replica, hello->from, hello->wall_ms);
-    peer->hello.fingerprint = fingerprint_of(hello);
-    peer->hello.dialect = dialect_of_fingerprint(hello->build);
-    peer->hello.runtime = hello->runtime;
-    peer->hello.runtime_newest = hello->runtime_newest;
-    peer->hello.ending = hello->ending;
-    peer->hello.can_fetch = hello->mends;
-    peer->hello.has_labels = hello->has_labels;
-    peer->hello.lua_bytes = hello->lua_bytes;
-    peer->hello.state_bytes = hello->state_bytes;
+    note_abilities(peer, hello);
     if (link->outgoing)
         peer->contact.complaint[0] = 0; /* both agree: the next complaint is new */
     if (hello->formation >= peer->hello.formation) {

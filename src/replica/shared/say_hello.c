@@ -89,6 +89,7 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .build = build_told(replica),
                                .runtime = replica->machine.runtime,
                                .runtime_newest = replica->runtime.newest,
+                               .runtime_hold = replica->runtime.hold,
                                .has_labels = has_labels,
                                .ending = replica->shutdown.stopping,
                                .ended = answers_all_sent(replica, link),

@@ -433,3 +433,8 @@ void replica_world_rules(struct replica_world *world, uint32_t number, uint64_t 
 {
     world->nodes[number].rules = newest;
 }
+
+void replica_world_hold_runtime(struct replica_world *world, uint32_t node, uint64_t runtime)
+{
+    world->nodes[node].runtime_hold = runtime;
+}

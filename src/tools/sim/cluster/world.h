@@ -115,6 +115,8 @@ void replica_world_runtime(struct replica_world *world, uint32_t node, uint64_t 
 /* From its next start on the node knows no newer rules than these (script/language/runtime.h); 0: the newest. 1 plays
  * version 0.1.0. */
 void replica_world_rules(struct replica_world *world, uint32_t node, uint64_t newest);
+/* From its next start on the node holds the cluster at this runtime, as with `start --runtime`; 0: it does not. */
+void replica_world_hold_runtime(struct replica_world *world, uint32_t node, uint64_t runtime);
 /* From its next start on the node says that it has this priority, 0 to 100: as `start --priority`. */
 void replica_world_priority(struct replica_world *world, uint32_t node, uint8_t priority);
 /* Returns the zone, tags and priority of the node's next start. The caller may change them. */

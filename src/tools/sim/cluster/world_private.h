@@ -89,6 +89,7 @@ struct world_node {
     node_id id;
     uint64_t runtime; /* 0 unless replica_world_runtime says another */
     uint64_t rules;   /* replica_world_rules */
+    uint64_t runtime_hold;
     struct replica_self self;
     char line[512];
     struct buffer bundles;

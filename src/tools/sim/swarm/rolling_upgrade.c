@@ -1,13 +1,15 @@
 /* tools/sim/swarm/rolling_upgrade.c - a rolling upgrade under faults: some nodes begin as a released version, which knows
  * only an earlier runtime (script/language/runtime.h). A node that starts again runs the newest version, or now and then
- * the old one once more. After the faults all nodes run the newest, and the cluster must move to its runtime.
+ * the old one once more. The newest version is sometimes held at the old runtime.
+ * After the faults all nodes run the newest without a hold, and the cluster must move to its runtime.
  * See tools/sim/swarm/swarm.h. */
 #include <string.h>
 
 #include "script/language/runtime.h"
 #include "tools/sim/swarm/swarm_private.h"
 
-enum { SEEDS = 5, OLD_AGAIN = 3 };
+enum { SEEDS = 5 };
+enum { START_OLD, START_HELD, START_NEW, STARTS };
 
 /* The seeds that upgrade take turns among the earlier runtimes. */
 static uint64_t old_runtime(const struct swarm *swarm)
@@ -26,15 +28,19 @@ void swarm_upgrade_begin(struct swarm *swarm)
 
 void swarm_upgrade_start(struct swarm *swarm, uint32_t node)
 {
-    if (swarm->upgrades)
-        replica_world_rules(swarm->world, node,
-                            prng_below(&swarm->own_prng, OLD_AGAIN) == 0 ? old_runtime(swarm) : RUNTIME_NEWEST);
+    if (!swarm->upgrades)
+        return;
+    const uint64_t old = old_runtime(swarm);
+    const uint64_t start = prng_below(&swarm->own_prng, STARTS);
+    replica_world_rules(swarm->world, node, start == START_OLD ? old : RUNTIME_NEWEST);
+    replica_world_hold_runtime(swarm->world, node, start == START_HELD && old >= RUNTIME_SEALED ? old : 0);
 }
 
 void swarm_upgrade_all(struct swarm *swarm)
 {
     for (uint32_t i = 0; i < swarm->field.nodes && swarm->upgrades; i++) {
         replica_world_rules(swarm->world, i, RUNTIME_NEWEST);
+        replica_world_hold_runtime(swarm->world, i, 0);
         (void)replica_world_ended(swarm->world, i); /* as an older version perhaps */
         if (swarm_is_up(swarm, i))
             replica_world_crash(swarm->world, i);
