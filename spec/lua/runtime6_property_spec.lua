@@ -20,22 +20,36 @@ local function raised(m)
   return copy
 end
 
--- Errors may be reworded. This removes the message of each error in a value.
+-- Errors may be reworded. This removes the message of each error in a value, and what runtime 6 adds to one that a service has copied.
 local function drop_messages(value)
+  if type(value) == 'string' then return (value:gsub(', because each deploy of a service with constants.- instead', '')) end
   if type(value) ~= 'table' then return value end
   if value.code then value.message = nil end
-  for _, field in pairs(value) do drop_messages(field) end
+  for key, field in pairs(value) do value[key] = drop_messages(field) end
   return value
 end
 
 local function decode(bytes) return drop_messages((machine.unpack_all(bytes))) end
 
+-- Returns the rows without those that record a runtime: one of the limits, that of a deploy, and the journal of a migration, which has
+-- lines for the latter. What a journal restores is still compared.
+local function comparable_rows(m)
+  local rows = reached.rows(m)
+  for key in next, rows do
+    local map = reached.map_of(key)
+    local is_of_deploy = (map == C.HOST_MEMBERSHIP or map == C.HOST_MIGRATION) and key:find('\4runtime\0', 5, true) == 5
+    local is_of_journal = map == C.HOST_JOURNAL or map == C.HOST_MIGRATION and key:find('\4facts\0', 5, true) == 5
+    if map == C.HOST_LIMITS or is_of_deploy or is_of_journal then rows[key] = nil end
+  end
+  return rows
+end
+
 -- Applies an entry, and returns what it has answered, emitted, changed and cost.
 local function observe(m, entry)
-  local before, spent = reached.rows(m), m.own:spent()
+  local before, spent = comparable_rows(m), m.own:spent()
   local ok, answer, events = random_log.apply(m, entry)
   local changes = {}
-  for key, bytes in next, reached.rows(m) do
+  for key, bytes in next, comparable_rows(m) do
     if bytes ~= before[key] then changes[key] = bytes end
     before[key] = nil
   end
@@ -70,10 +84,10 @@ local function difference(old, new)
   if new.cost > old.cost then return ('the cost rose from %d to %d'):format(old.cost, new.cost) end
 end
 
--- Counts the errors BUDGET that an entry has answered or stored, as it does for a timer or a flow.
-local function count_exhausted(outcome)
-  local count = select(2, outcome.answer:gsub('BUDGET', ''))
-  for _, bytes in pairs(outcome.changes) do count = count + select(2, bytes:gsub('BUDGET', '')) end
+-- Counts the errors with a code that an entry has answered or stored, as it does for a timer or a flow.
+local function count_errors(outcome, code)
+  local count = select(2, outcome.answer:gsub(code, ''))
+  for _, bytes in pairs(outcome.changes) do count = count + select(2, bytes:gsub(code, '')) end
   return count
 end
 
@@ -89,14 +103,30 @@ end
 
 local function error_of(outcome) return outcome.ok == false and machine.unpack(outcome.answer) or { message = '' } end
 
+local function edits_constants(versions)
+  return versions and services.edits_of_constants(versions.in_force) ~= services.edits_of_constants(versions.deployed)
+end
+
+-- Whether an entry has marked the rows of a map as still to be checked (src/machine/code/fitting.c).
+local function leaves_unchecked(outcome)
+  for key, bytes in pairs(outcome.changes) do
+    if reached.map_of(key) == C.HOST_MAPS and bytes:sub(-2) == machine.pack '+' then return true end
+  end
+end
+
 local MOVED, WAS = 'a deploy that runtime 6 refuses for a moved name', 'a deploy with `was`, which runtime 5 does not know'
 
 -- The differences that are allowed. Each test gets both outcomes, and the result of find_versions.
 local EXCEPTIONS = {
-  ['a call that exceeds its budget only under runtime 5'] = function(old, new) return count_exhausted(new) < count_exhausted(old) end,
-  [MOVED] = function(_, new, versions)
-    if not versions or not reached.is_about_moved_name(error_of(new)) then return false end
-    return services.edits_of_constants(versions.in_force) ~= services.edits_of_constants(versions.deployed)
+  ['a call that exceeds its budget only under runtime 5'] = function(old, new) return count_errors(new, 'BUDGET') < count_errors(old, 'BUDGET') end,
+  -- Runtime 5 takes any converted row for a list when it decides whether the stored row has the fault of a write.
+  ['a write over a converted row whose fault runtime 5 blames on the wrong side'] = function(old, new)
+    local blamed_on_caller = count_errors(new, 'BAD_ARGS') - count_errors(old, 'BAD_ARGS')
+    return blamed_on_caller * (count_errors(new, 'SCRIPT_ERROR') - count_errors(old, 'SCRIPT_ERROR')) < 0
+  end,
+  [MOVED] = function(_, new, versions) return edits_constants(versions) and reached.is_about_moved_name(error_of(new)) end,
+  ['a deploy that checks rows again, because constants have changed'] = function(old, new, versions)
+    return edits_constants(versions) and (new.cost > old.cost or leaves_unchecked(new))
   end,
   [WAS] = function(old, _, versions)
     return versions and versions.deployed:find 'm%.was = {' and error_of(old).message:find "there is no field 'was'"
@@ -125,7 +155,7 @@ local function judge(old, new, versions, where)
   error(where .. why)
 end
 
--- The runtime is one of the limits, so those always differ.
+-- The runtime is one of the limits, so those always differ. Any other row takes space, and so decides when the state is full.
 local function rows_without_limits(m)
   local rows = reached.rows(m)
   for key in next, rows do

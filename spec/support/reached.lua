@@ -23,7 +23,7 @@ function reached.look(m)
   local status, waiting = m:status(), m.m.waiting
   local look = { rows = reached.rows(m), migrates = status.migrating, timers_failed = status.timers_failed, catalog = m.m.catalog_version }
   if status.waiting then
-    local mount = C.vm_waiting_mount(m.m.vm)
+    local mount = m.m.vm.waiting ~= nil and m.m.vm.waiting.mount or nil
     look.waiting = { mount = core.ffi.string(waiting.mount), position = core.buffer_text(waiting.position), maps = {} }
     look.waiting.has_constants = mount.names_hash ~= 0
     for i = 0, tonumber(mount.maps_count) - 1 do look.waiting.maps[mount.maps[i].number] = mount.maps[i].indexes_count > 0 end

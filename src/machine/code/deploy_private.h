@@ -18,6 +18,7 @@ struct deploy {
     bool keep_rows;      /* it fails if it would remove a map that has rows */
     bool strict;         /* it fails if stored rows do not fit the schemas */
     bool waited;         /* not in the payload: its rows were walked while the old version served */
+    uint64_t runtime;    /* not in the payload: under which it began (machine/code/deployed_runtime.h) */
     struct slice reach;  /* the roles that limit ctx.call of this code (rows/roles.h); empty: no limit */
     struct slice bundle;
 };

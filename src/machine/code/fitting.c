@@ -120,6 +120,14 @@ void fitting_distrust(struct machine *machine, struct slice mount)
     fitting_save(machine, &fitting);
 }
 
+void fitting_distrust_schemas(struct machine *machine, struct slice mount)
+{
+    struct vm_schema_facts schema;
+    for (size_t at = 0; vm_get_schema(machine->vm, mount, at, &schema); at++)
+        if (schema.hash[0] != 0 && schema.hash[0] != '+')
+            list(machine, mount, &schema, false);
+}
+
 /* --- the end --- */
 
 enum vm_outcome fitting_judge(const struct machine *machine, const struct fitting *fitting, struct buffer *result)

@@ -44,6 +44,9 @@ uint64_t fitting_count_rows(const struct machine *machine, struct slice mount);
 /* A step of migrate has written a row that did not fit: all rows must be checked when it ends. */
 void fitting_distrust(struct machine *machine, struct slice mount);
 
+/* The new version changes the contents of constants, which a schema may look into: the rows of all maps that have one must be checked. */
+void fitting_distrust_schemas(struct machine *machine, struct slice mount);
+
 /* The walk has ended. VM_REFUSED, with the error in `result`: the deploy must fail. */
 enum vm_outcome fitting_judge(const struct machine *machine, const struct fitting *fitting, struct buffer *result);
 

@@ -9,6 +9,7 @@
 #include "machine/apply/refused.h"
 #include "machine/apply/run_entry.h"
 #include "machine/code/deploy_private.h"
+#include "machine/code/deployed_runtime.h"
 #include "machine/code/fitting.h"
 #include "machine/code/indexes.h"
 #include "rows/host_rows.h"
@@ -92,6 +93,7 @@ static enum vm_outcome mount_bundle(struct machine *machine, const struct entry 
     if (status != STATUS_OK)
         return status == STATUS_INVALID ? VM_REFUSED : VM_PARK;
     machine_put_bundle(machine, mount, entry->payload);
+    deployed_runtime_put(machine, mount, machine->limits.runtime);
     indexes_begin(machine, mount, false);
     bool more = false;
     enum vm_outcome outcome = indexes_build(machine, entry, mount, &more, result);

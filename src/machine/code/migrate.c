@@ -14,6 +14,7 @@
 #include "machine/apply/defaults.h"
 #include "machine/apply/run_entry.h"
 #include "machine/code/deploy_private.h"
+#include "machine/code/deployed_runtime.h"
 #include "machine/code/fitting.h"
 #include "machine/code/indexes.h"
 #include "machine/code/open_work.h"
@@ -168,6 +169,7 @@ bool migration_load_upgrade(struct machine *machine, struct slice mount)
     if (base > 0 && !vm_has_hook(machine->vm, mount, HOOK_upgrade_row))
         return false;
     vm_set_upgrade(machine->vm, mount, base);
+    deployed_runtime_load(machine, mount);
     defaults_load(machine);
     indexes_load(machine, mount);
     return true;

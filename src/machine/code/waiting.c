@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "machine/apply/run_entry.h"
+#include "machine/code/deployed_runtime.h"
 #include "machine/code/fitting.h"
 #include "machine/code/indexes.h"
 #include "rows/host_rows.h"
@@ -130,6 +131,8 @@ static enum vm_outcome load_module(struct machine *machine, bool begins, struct 
         const uint64_t base = find_upgrade_base(machine, mount);
         const bool fits = base == 0 || vm_has_hook(machine->vm, mount, HOOK_upgrade_row);
         vm_set_upgrade(machine->vm, mount, fits ? base : 0);
+        if (vm_has_constants(machine->vm, mount))
+            vm_set_deployed_in(machine->vm, mount, deployed_runtime_of_waiting(machine));
         if (fits && indexes_load_waiting(machine, mount, begins)) {
             vm_wait(machine->vm, mount);
         } else { /* only a snapshot that somebody has made can be so */
@@ -163,6 +166,7 @@ enum vm_outcome waiting_begin(struct machine *machine, const struct entry *entry
     waiting->from_version = from_version;
     waiting->steps = 0;
     save(machine);
+    deployed_runtime_put_waiting(machine);
     fitting_begin(machine, deploy->strict);
     migration_del(machine, "failed");
     journal_begin(machine, entry->index);
@@ -181,6 +185,7 @@ void waiting_forget(struct machine *machine)
     migration_del(machine, "waits");
     migration_del(machine, "deploy");
     migration_del(machine, "indexed");
+    migration_del(machine, "runtime");
     waiting_load(machine);
     machine->info_version++;
 }

@@ -66,6 +66,7 @@ static const struct form forms[] = {
     {HOST_MIGRATION, "fitting", "t", "bbbuut"},
     {HOST_MIGRATION, "indexed", "t", "t"},
     {HOST_MIGRATION, "reached", "t", "u"},
+    {HOST_MIGRATION, "runtime", "t", "u"},
     {HOST_MIGRATION, "swept", "t", "u"},
     {HOST_MIGRATION, "waits", "t", "3UUU"},
     {HOST_JOURNAL, "row", "tn", "*"}, /* is_journal */
@@ -92,6 +93,7 @@ static const struct form forms[] = {
     {HOST_MEMBERSHIP, "policy_facts", "t", "3pnU"},
     {HOST_MEMBERSHIP, "reach", "tt", "r"},
     {HOST_MEMBERSHIP, "removed", "tt", "v"},
+    {HOST_MEMBERSHIP, "runtime", "tt", "u"},
     {HOST_MEMBERSHIP, "steady", "t", "U"},
     {HOST_MEMBERSHIP, "token", "tt", "3trU"},
     {HOST_MEMBERSHIP, "transferred", "t", "U"},

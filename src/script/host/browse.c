@@ -13,7 +13,7 @@ enum { PAGE_DEPTH = 3 }; /* lists and maps around a value in the answer */
 
 struct page {
     struct vm *vm;
-    const struct vm_mount *mount;
+    struct vm_mount *mount;
     const struct vm_map *map;
     const struct vm_index *index; /* not NULL: the page walks its entries, not the map's rows */
     struct buffer lo, hi;         /* lo <= key < hi */
@@ -176,8 +176,10 @@ static void pack_row(const struct page *page, struct slice by, struct slice key,
     const bool expires = deadline_ms != DEADLINE_NEVER;
     const bool older = upgrade_take_mark(page->mount, &value);
     uint64_t steps = 0;
-    if (page->mount->filling && !older)
-        value = upgrade_add_defaults(page->vm, page->map, value, &steps);
+    if (page->mount->filling && !older) {
+        value = upgrade_add_defaults(page->vm, page->mount, page->map, value, &steps);
+        vm_end_call(page->vm);
+    }
     const struct pack_fields fields = pack_fields(out);
     if (by.size > 0)
         row_key_pack(pack_put(fields, "by"), by);

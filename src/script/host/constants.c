@@ -1,6 +1,8 @@
 /* script/host/constants.c - see script/host/constants.h. */
 #include "script/host/constants.h"
 
+#include <math.h>
+
 #include "script/host/module_variables.h"
 #include "script/language/identity.h"
 #include "script/language/key_order.h"
@@ -218,6 +220,35 @@ static void take_was(lua_State *L, struct naming *naming)
     luaL_unref(L, LUA_REGISTRYINDEX, pristine_ref(L));
 }
 
+/* Returns a hash of a scalar, or else of a value's name or type. */
+static uint64_t hash_value(lua_State *L, const struct vm_mount *mount, int at)
+{
+    const int type = lua_type(L, at);
+    const double number = type == LUA_TNUMBER ? lua_tonumber(L, at) : lua_toboolean(L, at);
+    const char *name = type == LUA_TTABLE ? constants_name_of(L, mount, at) : NULL;
+    uint64_t hash = isnan(number) ? 0 : hash64(&number, sizeof number);
+    if (type == LUA_TSTRING)
+        hash = hash64(lua_tostring(L, at), lua_objlen(L, at));
+    else if (name != NULL)
+        hash = hash64(name, strlen(name));
+    return hash64_of_two((uint64_t)type, hash);
+}
+
+/* A sum does not depend on the order of lua_next. */
+static uint64_t hash_contents(lua_State *L, const struct vm_mount *mount, int names)
+{
+    const int table = lua_gettop(L) + 1, key = table + 2;
+    uint64_t sum = 0;
+    for (lua_pushnil(L); lua_next(L, names) != 0; lua_settop(L, table)) {
+        if (!lua_istable(L, table))
+            continue;
+        const uint64_t name = hash_value(L, mount, table);
+        for (lua_pushnil(L); lua_next(L, table) != 0; lua_settop(L, key))
+            sum += hash64_of_two(hash64_of_two(name, hash_value(L, mount, key)), hash_value(L, mount, key + 1));
+    }
+    return sum;
+}
+
 void constants_take(lua_State *L, struct vm_mount *mount, int module)
 {
     const int top = lua_gettop(L);
@@ -260,6 +291,8 @@ void constants_take(lua_State *L, struct vm_mount *mount, int module)
     paths_walk(L, declared, "", give_name, &naming);
     if (naming.was != 0)
         take_was(L, &naming);
+    if (vm_has_rule(vm_of(L), RULE_CONVERTED_LIKE_PLAIN))
+        mount->contents_hash = hash_contents(L, mount, naming.names);
     mount->converts = mount->names_hash != 0;
     lua_pushvalue(L, declared);
     luaL_unref(L, LUA_REGISTRYINDEX, pristine_ref(L)); /* calls reach them through rows */

@@ -51,6 +51,7 @@ struct graph {
     const char *detached; /* the name of a constant that is copied, with its parts; NULL: none */
     bool
         is_tree; /* the caller knows that the value has no repeated table, metatable or table of the module to keep */
+    bool stays_converted; /* it was so, and its indexes have noted its keys */
 };
 
 /* Like value_pack_within, but converts the value if it is not plain. The mount must have names_ref. */

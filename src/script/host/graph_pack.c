@@ -398,7 +398,7 @@ const char *graph_pack(lua_State *L, const struct graph *graph, int at, struct b
     if (packing.has_fault)
         return push_fault(L, &packing);
     const char *why = NULL;
-    if (is_tree || packing.has_identity || !pack_plain(L, at, out, most, size)) {
+    if (is_tree || packing.has_identity || graph->stays_converted || !pack_plain(L, at, out, most, size)) {
         if (packing.has_foreign)
             return push_fault(L, &packing);
         graph_note_met(vm_of(L), graph->mount);

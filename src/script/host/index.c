@@ -9,6 +9,7 @@
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "rows/row_text.h"
+#include "script/host/map_class.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/errors.h"
 #include "script/language/place.h"
@@ -179,7 +180,7 @@ bool index_stored_keys(struct vm *vm, const struct vm_mount *mount, const struct
     const bool noted = upgrade_take_mark(mount, &value) || graph_is_converted(value) || index->ref != LUA_NOREF;
     if (!noted) {
         if (index->uses_defaults && (mount->filling || (index->map->unchecked && !index->ready)))
-            value = upgrade_add_defaults(vm, index->map, value,
+            value = upgrade_add_defaults(vm, NULL, index->map, value,
                                          &vm->work.steps); /* as it was when the index was built */
         if (!index_keys_read(keys, &index->declared, row_key(key), value, &unsaid))
             index_keys_clear(keys); /* such a row was never put */
@@ -268,6 +269,7 @@ static void call_function(lua_State *L, const struct use *use, const struct vm_i
     lua_rawgeti(L, LUA_REGISTRYINDEX, index->ref);
     map_push_key(L, buffer_slice(&vm->index_work->key), 0);
     graph_push_row(L, vm->rows_of, buffer_slice(&vm->index_work->row));
+    (void)map_class_give(L, vm->rows_of, use->map->name);
     budget_charge_call(L, top + 1);
     vm->frame.depth = 0;
     vm->frame.scopes |= IN_INDEX;
@@ -502,7 +504,8 @@ void index_add(lua_State *L, const struct use *use, struct slice key, struct sli
     value = row;
     const bool older = upgrade_take_mark(vm->rows_of, &row);
     set(&work->key, row_key(key));
-    set(&work->row, map->unchecked && !older ? upgrade_add_defaults(vm, map, row, &vm->work.steps) : row);
+    set(&work->row,
+        map->unchecked && !older ? upgrade_add_defaults(vm, vm->rows_of, map, row, &vm->work.steps) : row);
     if (older) {
         size_t size = 0;
         upgrade_push_value(L, key, value);

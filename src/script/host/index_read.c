@@ -21,6 +21,12 @@ const struct vm_index *map_find_index(lua_State *L, const struct use *use, int a
     for (size_t i = 0; i < map->indexes_count; i++) {
         if (strcmp(map->indexes[i].declared.name, name) != 0)
             continue;
+        if (!map->indexes[i].ready && runtime_has(use->vm->rows_of->deployed_in, RULE_CLASSES_EVERYWHERE))
+            map_refuse(L, use,
+                       "the index %s is built when migrate has ended, because each deploy of a service with "
+                       "constants builds all of "
+                       "its indexes again; loop over the map with pairs instead",
+                       name);
         if (!map->indexes[i].ready)
             map_refuse(L, use, "the index %s is built when migrate has ended", name);
         return &map->indexes[i];

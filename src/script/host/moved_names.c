@@ -334,7 +334,7 @@ static int compare(lua_State *L)
 enum vm_outcome vm_find_moved_names(struct vm *vm, const struct vm_aside *old, struct slice names,
                                     struct buffer *text)
 {
-    struct comparison comparison = {.old = vm_aside_mount(old), .names = names, .text = text};
+    struct comparison comparison = {.old = old->mount, .names = names, .text = text};
     comparison.new = vm_mount_find(vm, slice_text(comparison.old->name));
     CHECK(!vm->running && comparison.new != NULL);
     if (comparison.old->names_hash == 0 || comparison.old->module_ref == LUA_NOREF ||

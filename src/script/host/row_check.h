@@ -15,9 +15,6 @@ void row_check(lua_State *L, const struct use *use, int at);
  * key. A fault is not the caller's, so it raises SCRIPT_ERROR [-0, +0]. */
 void row_check_upgraded(lua_State *L, const struct vm_map *map);
 
-/* Whether the revived row at the top fits. Charges for the work [-0, +0]. */
-bool row_check_revived(lua_State *L, const struct row_schema *schema, struct row_fault *fault);
-
 /* Like args_push, for a call to `receiver`: a null field of an argument is absent if one of the receiver's schemas
  * declares an optional field of that name. Many JSON encoders send a missing field as null. */
 int row_check_push_args(lua_State *L, const struct vm_mount *receiver, const struct args *args, struct slice list,

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "rows/row_text.h"
+#include "script/host/converted_schema.h"
 #include "script/host/index.h"
-#include "script/host/row_check.h"
 #include "script/host/row_upgrade.h"
 #include "script/module/row_schema.h"
 
@@ -20,11 +20,12 @@ static struct slice current_row(const struct vm_mount *mount, struct slice store
 
 bool vm_fill_row(struct vm *vm, struct slice mount_name, struct slice key, struct slice stored, struct buffer *out)
 {
-    const struct vm_mount *mount = vm_mount_find(vm, mount_name);
+    struct vm_mount *mount = vm_mount_find(vm, mount_name);
     const struct vm_map *map = mount != NULL ? vm_map_of_row(mount, key) : NULL;
     const struct slice row = map != NULL ? current_row(mount, stored) : (struct slice){0};
     uint64_t steps = 0;
-    const struct slice filled = row.size > 0 ? upgrade_add_defaults(vm, map, row, &steps) : row;
+    const struct slice filled = row.size > 0 ? upgrade_add_defaults(vm, mount, map, row, &steps) : row;
+    vm_end_call(vm);
     if (filled.size == row.size)
         return false;
     buffer_clear(out);
@@ -70,14 +71,14 @@ static size_t push_fault(lua_State *L, const struct vm_map *map, struct slice ro
     struct row_fault fault;
     uint64_t steps = 0;
     bool mended = false;
-    const struct slice filled = upgrade_add_defaults(vm, map, row, &steps);
+    const struct slice filled = upgrade_add_defaults(vm, vm->rows_of, map, row, &steps);
     buffer_clear(&vm->value);
     buffer_append(&vm->value, filled.data, filled.size);
     const size_t added = filled.size - row.size;
     bool fits = false;
     if (graph_is_converted(row)) {
         graph_push_row(L, vm->rows_of, buffer_slice(&vm->value));
-        fits = row_check_revived(L, map->row, &fault);
+        fits = converted_fits_revived(L, map->row, &fault);
         lua_pop(L, 1);
     }
     if (graph_is_converted(row) ? fits : row_schema_fits(map->row, &vm->value, 0, &fault, &mended, &steps))

@@ -2,6 +2,7 @@
 #include "script/host/row_upgrade.h"
 
 #include "base/check.h"
+#include "script/host/converted_schema.h"
 #include "script/host/map.h"
 #include "script/host/row_check.h"
 #include "script/language/value.h"
@@ -53,16 +54,20 @@ static const char *map_name(const struct vm *vm, struct slice key, const struct 
     return "?";
 }
 
-struct slice upgrade_add_defaults(struct vm *vm, const struct vm_map *map, struct slice row, uint64_t *steps)
+struct slice upgrade_add_defaults(struct vm *vm, struct vm_mount *mount, const struct vm_map *map, struct slice row,
+                                  uint64_t *steps)
 {
     if (map == NULL || map->row == NULL || !row_schema_has_default(map->row, NULL))
         return row;
     buffer_clear(&vm->filled);
     buffer_append(&vm->filled, row.data, row.size);
-    const bool added =
-        graph_is_converted(row)
-            ? row_schema_add_converted_defaults(map->row, &vm->filled, ROW_MARK_BYTES, ROW_BYTES_MAX, steps)
-            : row_schema_add_defaults(map->row, &vm->filled, 0, ROW_BYTES_MAX, steps);
+    bool added = false;
+    if (!graph_is_converted(row))
+        added = row_schema_add_defaults(map->row, &vm->filled, 0, ROW_BYTES_MAX, steps);
+    else if (vm_has_rule(vm, RULE_CONVERTED_LIKE_PLAIN))
+        added = converted_complete(vm, mount, map->row, COMPLETES_READ, &vm->filled, 0);
+    else
+        added = row_schema_add_converted_defaults(map->row, &vm->filled, ROW_MARK_BYTES, ROW_BYTES_MAX, steps);
     return added && vm->filled.size <= ROW_BYTES_MAX ? buffer_slice(&vm->filled) : row;
 }
 
@@ -83,7 +88,8 @@ void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct s
     if (version >= (uint64_t)mount->version || (declared != NULL && declared->name[0] == INTERNAL_MARK)) {
         uint64_t steps = 0;
         graph_push_row(L, mount,
-                       mount->filling ? upgrade_add_defaults(vm, vm_map_of_row(mount, key), value, &steps) : value);
+                       mount->filling ? upgrade_add_defaults(vm, mount, vm_map_of_row(mount, key), value, &steps)
+                                      : value);
         if (steps > 0)
             vm_charge(L, vm, steps);
         return;

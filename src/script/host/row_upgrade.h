@@ -37,8 +37,9 @@ static inline void upgrade_push_value(lua_State *L, struct slice key, struct sli
 }
 
 /* Returns a row, which has no deadline and no mark, with the defaults of its map. If it lacks any, the result is in the vm's scratch
- * `filled`. *steps grows by the work. */
-struct slice upgrade_add_defaults(struct vm *vm, const struct vm_map *map, struct slice row, uint64_t *steps);
+ * `filled`. *steps grows by the work. Only a converted row needs `mount`; outside a call, vm_end_call must then follow. */
+struct slice upgrade_add_defaults(struct vm *vm, struct vm_mount *mount, const struct vm_map *map, struct slice row,
+                                  uint64_t *steps);
 
 /* Appends the mark for what is written now. Call it if upgrade_is_on. */
 void upgrade_append_mark(const struct vm *vm, struct buffer *value);

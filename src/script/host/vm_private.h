@@ -83,15 +83,17 @@ struct vm_mount {
     struct vm_mount *next_entered;
     bool entered;   /* it is in the list vm.entered */
     bool by_layout; /* it was loaded by the first rules: `#` is LuaJIT's own in it (script/language/length.h) */
-    size_t longest_text; /* bytes of the longest that it may keep */
-    int hooks[HOOKS];    /* references; LUA_NOREF: the module lacks the hook */
-    int hold_ref;        /* what calls the invariant in tools/test/sim_hooks.c; LUA_NOREF until it is needed */
-    int state_ref;       /* ctx.state; LUA_NOREF before runtime 4 */
-    int variables_ref;   /* stores the variables that have no row; LUA_NOREF: it declares none */
-    int names_ref;       /* script/host/constants.h; LUA_NOREF before runtime 5 */
-    int module_ref;      /* script/host/module_variables.h; LUA_NOREF before runtime 6 */
-    uint64_t names_hash; /* of the names of its constants; 0: it has none */
-    bool converts;       /* ctx.db stores any Lua data: it has constants, or see graph_note_met */
+    size_t longest_text;    /* bytes of the longest that it may keep */
+    int hooks[HOOKS];       /* references; LUA_NOREF: the module lacks the hook */
+    int hold_ref;           /* what calls the invariant in tools/test/sim_hooks.c; LUA_NOREF until it is needed */
+    int state_ref;          /* ctx.state; LUA_NOREF before runtime 4 */
+    int variables_ref;      /* stores the variables that have no row; LUA_NOREF: it declares none */
+    int names_ref;          /* script/host/constants.h; LUA_NOREF before runtime 5 */
+    int module_ref;         /* script/host/module_variables.h; LUA_NOREF before runtime 6 */
+    uint64_t names_hash;    /* of the names of its constants; 0: it has none */
+    uint64_t contents_hash; /* of the fields of its constants; 0 before runtime 6 */
+    uint64_t deployed_in;   /* vm_set_deployed_in */
+    bool converts;          /* ctx.db stores any Lua data: it has constants, or see graph_note_met */
     /* The version of rows without a mark (script/host/row_upgrade.h); 0: all rows are of this mount's version. */
     uint64_t upgrade_base;
     bool filling;                    /* vm_set_filling */
@@ -154,9 +156,17 @@ void vm_mount_free(struct vm_mount *mount);
 /* mount.c: from runtime 3 on, copies the module that bundle_load has loaded, once its functions have pristine_ref. */
 void vm_take_pristine(lua_State *L, struct vm_mount *mount);
 
-/* replace_module.c: a version that is set aside, and the one that waits. */
-const struct vm_mount *vm_aside_mount(const struct vm_aside *aside);
-struct vm_mount *vm_waiting_mount(const struct vm *vm);
+/* A version that is not mounted: one that is being replaced, or that waits. */
+struct vm_aside {
+    struct vm_mount *mount;
+    struct vm_function **functions;
+    size_t count;
+};
+
+static inline struct vm_mount *vm_waiting_mount(const struct vm *vm)
+{
+    return vm->waiting != NULL ? vm->waiting->mount : NULL;
+}
 
 /* A mount by its name; "": the version that waits. */
 struct vm_mount *vm_mount_or_waiting(const struct vm *vm, struct slice name);

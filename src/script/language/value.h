@@ -38,6 +38,9 @@ void value_push_row(struct lua_State *L, struct slice value);
 /* Pushes an empty map value [-0, +1]. */
 void value_push_map(struct lua_State *L);
 
+/* Replaces the metatable of the table at `at` with the mark of a map, or with none [-0, +0]. */
+void value_mark_map(struct lua_State *L, int at, bool is_map);
+
 /* Whether the table at `at` was made by value_push_map, or pushed as an empty map. */
 bool value_is_map(struct lua_State *L, int at);
 

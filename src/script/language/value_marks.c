@@ -48,6 +48,17 @@ void value_freeze(lua_State *L, int at)
     lua_setmetatable(L, at);
 }
 
+void value_mark_map(lua_State *L, int at, bool is_map)
+{
+    lua_pushnil(L);
+    if (is_map) {
+        lua_pushlightuserdata(L, (void *)(uintptr_t)&map_mark);
+        lua_rawget(L, LUA_REGISTRYINDEX);
+        lua_replace(L, -2);
+    }
+    lua_setmetatable(L, at);
+}
+
 void value_push_map(lua_State *L)
 {
     lua_newtable(L);

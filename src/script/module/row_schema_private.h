@@ -1,4 +1,5 @@
-/* script/module/row_schema_private.h - what a schema has become: row_schema.c, result_schema.c, tools/test/random_args.c. Private to script/. */
+/* script/module/row_schema_private.h - what a schema has become: row_schema.c, result_schema.c, script/host/converted_schema.c,
+ * tools/test/random_args.c. Private to script/. */
 #ifndef SCRIPT_MODULE_ROW_SCHEMA_PRIVATE_H
 #define SCRIPT_MODULE_ROW_SCHEMA_PRIVATE_H
 

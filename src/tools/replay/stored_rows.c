@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "rows/deadlines.h"
+#include "script/host/converted_schema.h"
 #include "script/host/index.h"
-#include "script/host/row_check.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/value.h"
 #include "script/module/row_schema.h"
@@ -60,7 +60,7 @@ enum vm_outcome vm_read_row(struct vm *vm, struct slice key, struct slice stored
     struct stored_row row = find_row(vm, key, stored);
     if (!upgrade_take_mark(row.mount, &stored) && !graph_is_converted(stored)) {
         uint64_t steps = 0;
-        stored = row.mount->filling ? upgrade_add_defaults(vm, row.map, stored, &steps) : stored;
+        stored = row.mount->filling ? upgrade_add_defaults(vm, row.mount, row.map, stored, &steps) : stored;
         buffer_append(result, stored.data, stored.size);
         return VM_OK;
     }
@@ -77,7 +77,7 @@ static void check_converted(lua_State *L, void *context)
 {
     struct stored_row *row = context;
     graph_push_row(L, row->mount, row->value);
-    row->fits = row_check_revived(L, row->map->row, &row->fault);
+    row->fits = converted_fits_revived(L, row->map->row, &row->fault);
 }
 
 enum vm_outcome vm_check_row(struct vm *vm, struct slice key, struct slice stored, struct buffer *result)

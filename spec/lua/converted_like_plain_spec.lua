@@ -1,0 +1,258 @@
+-- Schemas, defaults, indexes and classes treat a converted row as they treat a plain one.
+local machine, seeds = require 'spec.support.machine', require 'spec.support.seeds'
+local C, random = machine.C, math.random
+
+local function pick(list) return list[random(#list)] end
+
+-- Returns the error of a deploy, or nil. It applies at most `steps` of the entries that continue it.
+local function deploy(m, text, facts, steps)
+  facts = facts or {}
+  facts.kind, facts.mount, facts.expect = 'machine', 't', m:code_hash 't'
+  local ok, err = m:entry(C.ENTRY_DEPLOY, machine.pack(facts) .. assert(machine.bundle('t', text)))
+  for _ = 1, ok and (steps or 40) or 0 do
+    local goes_on, failure = m:entry(C.ENTRY_MIGRATE, machine.pack 't')
+    if not goes_on then return failure end
+  end
+  return not ok and err or nil
+end
+
+teardown(function() C.machine_sweep_rows = C.MACHINE_SWEEP_ROWS end)
+before_each(function() C.machine_sweep_rows = C.MACHINE_SWEEP_ROWS end)
+
+describe('a generated service', function()
+  local SERVICE = [[
+local Box = {} Box.__index = Box
+local M = { name = 't', version = %d, edition = 2, constants = { Box = Box }, commands = {}, queries = {},
+  state = { rows = { row = '%s', index = { %s } } } }
+local OBJECTS = %s
+local function build(value) -- the field `object` marks the tables that are objects, and `list` stands for a list that is one
+  if type(value) ~= 'table' then return value end
+  local built = {}
+  for key, part in pairs(value.list or value) do built[key] = key ~= 'object' and build(part) or nil end
+  return OBJECTS and (value.object or value.list) and setmetatable(built, Box) or built
+end
+function M.commands.put(ctx, key, row)
+  row = build(row)
+  ctx.db.rows:put(key, row)
+  return row
+end
+function M.commands.assign(ctx, key, row) ctx.state.rows[key] = build(row) return ctx.state.rows[key] end
+function M.commands.patch(ctx, key, _, size) return ctx.db.rows:patch(key, { size = size }) end
+function M.commands.update(ctx, key) return ctx.db.rows:update(key, function(row) if row then row.notes = ctx.map() end return row end) end
+function M.commands.change(ctx, key, _, size)
+  local row = ctx.state.rows[key] or ctx.fail 'NOT_FOUND'
+  row.size, row.tags = size, ctx.map()
+end
+function M.queries.all(ctx) return ctx.db.rows:list { keys = ctx.all } end
+local FIELDS = { size = function(row) return row.size end, level = function(row) return row.level end,
+  zip = function(row) return row.place and row.place.zip end,
+  qty = function(row) return row.lines and row.lines[1] and row.lines[1].qty end }
+function M.queries.index_equals_scan(ctx)
+  for name in pairs(M.state.rows.index) do
+    for value = 0, 3 do
+      local scanned = 0
+      for _, row in ctx.db.rows:pairs(ctx.all) do scanned = scanned + (FIELDS[name](row) == value and 1 or 0) end
+      if scanned ~= ctx.db.rows:count(name, value) then return name end
+    end
+  end
+  return true
+end
+%s
+return M]]
+  local FIELDS = {
+    { 'size:int', 'size:int(0..2)', 'size:int=1' }, { '[level:int]', 'level:int=2', 'level:int=3' }, { '[notes:map]', '[notes:any]' },
+    { '[tags[]]', '[tags:any]' }, { '[box:any]' },
+    { '[place.box:any] [place.zip:int] [place.rooms[]]', '[place.box:any] place.zip:int=1 [place.rooms[]]' },
+    { '[lines[].box:any] [lines[].qty:int] [lines[].more:map]', '[lines[].box:any] lines[].qty:int=1 [lines[].more:map]' },
+  }
+  local INDEXES = { "size = 'size'", "level = 'level'", "zip = 'place.zip'",
+    'qty = function(_, row) return row.lines and row.lines[1] and row.lines[1].qty end' }
+  local MIGRATE = 'function M.migrate(ctx) for _, row in pairs(ctx.state.rows) do row.size = 0 end end'
+  local UPGRADE = 'function M.upgrade_row(_, _, row) row.tags = {} return row end'
+
+  -- Returns the sources with plain rows and with objects.
+  local function make_version(number, upgrades)
+    local fields, indexes = {}, {}
+    for i, choices in ipairs(FIELDS) do fields[i] = pick(choices) end
+    for _, index in ipairs(INDEXES) do indexes[#indexes + 1] = random(2) == 1 and index or nil end
+    local more = (random(5) == 1 and MIGRATE or '') .. ' ' .. (upgrades and UPGRADE or '')
+    local function source(objects) return SERVICE:format(number, table.concat(fields, ' '), table.concat(indexes, ', '), objects, more) end
+    return source(false), source(true)
+  end
+
+  local function maybe(value) return random(2) == 1 and value or nil end
+
+  local function make_row()
+    local line = { qty = maybe(random(3)), more = maybe {} }
+    local row = { size = random(0, 3), level = maybe(random(3)), notes = maybe {}, tags = maybe {},
+      place = maybe { zip = maybe(random(3)), rooms = maybe {} }, lines = maybe { line, { qty = maybe(1) } } }
+    local holder = pick { row, row.place or row, row.lines and line or row }
+    holder.box, holder.object = { object = true, size = 1 }, maybe(true)
+    row.lines = row.lines and pick { row.lines, { list = row.lines } }
+    return row
+  end
+
+  local function outcome(m, kind, name, ...)
+    if kind == 'query' then return { m.own:query(name, machine.pack { n = select('#', ...), ... }, 0) } end
+    local ok, value, bytes = m:entry(C.ENTRY_COMMAND, machine.pack(name) .. machine.pack { n = select('#', ...), ... })
+    return { ok, ok and bytes or value.code }
+  end
+
+  it('answers alike with plain rows and with objects in them, and each index equals a scan', function()
+    local accepted, refused, converted = 0, 0, 0
+    for seed = 1, seeds.some(100) do
+      math.randomseed(seed)
+      C.machine_sweep_rows = pick { 2, C.MACHINE_SWEEP_ROWS }
+      local upgrades_from = random(2, 12)
+      local sources = { make_version(1) }
+      local plain, objects = machine.new { t = sources[1] }, machine.new { t = sources[2] }
+      local function both(where, ...)
+        assert.same(outcome(plain, ...), outcome(objects, ...), where)
+        assert.same(outcome(plain, 'query', 't.all'), outcome(objects, 'query', 't.all'), where)
+        local equals, err = objects:query 't.index_equals_scan'
+        assert.equal(true, equals or err and err.message:find 'upgrade_row: rows: row' ~= nil, where) -- a scan fails at a row that does not fit
+      end
+      for version = 2, 6 do
+        for step = 1, 10 do
+          local name = pick { 't.put', 't.put', 't.assign', 't.assign', 't.patch', 't.update', 't.change' }
+          both(('seed %d, before version %d, step %d: %s'):format(seed, version, step, name), 'call', name, random(6), make_row(), random(0, 3))
+        end
+        sources = { make_version(version, version >= upgrades_from) }
+        local strict, where = random(3) == 1, ('seed %d, version %d'):format(seed, version)
+        local errors = { deploy(plain, sources[1], { strict = strict }), deploy(objects, sources[2], { strict = strict }) }
+        assert.same(errors[1], errors[2], where)
+        both(where, 'query', 'tidelock.code', 't', 'misfits')
+        accepted, refused = accepted + (errors[1] and 0 or 1), refused + (errors[1] and 1 or 0)
+      end
+      converted = converted + #objects:query('tidelock.code', 't', 'names')
+      assert.same({}, plain:query('tidelock.code', 't', 'names'))
+    end
+    assert.is_true(accepted > refused and refused > 0 and converted > seeds.some(100) / 2)
+  end)
+end)
+
+describe('a converted row', function()
+  local function service(version, row, more)
+    return ([[local KINDS = { book = { rate = 2 }, none = {} } local Box = {} Box.__index = Box
+      local M = { name = 't', version = %d, edition = 2, constants = { KINDS = KINDS, Box = Box }, commands = {}, queries = {},
+        state = { rows = { row = '%s' } } }
+      function M.commands.put(ctx, key) ctx.db.rows:put(key or 1, { kind = KINDS.book, lines = setmetatable({ {} }, Box) }) end
+      function M.queries.get(ctx) return ctx.db.rows:get(1) end %s return M]]):format(version, row, more or '')
+  end
+
+  it("gets its defaults without a change to the caller's tables or a constant", function()
+    local m = machine.new { t = service(1, '[kind.rate:int] none:map a.n:int=1 b.n:int=1', [[function M.commands.try(ctx)
+      local shared = {}
+      ctx.db.rows:put(1, { kind = KINDS.book, none = KINDS.none, a = shared, b = shared })
+      local row = ctx.db.rows:get(1)
+      return { next(shared) == nil, row.a == row.b, row.a.n, row.kind == KINDS.book, getmetatable(KINDS.none) == nil }
+    end]]) }
+    assert.same({ true, true, 1, true, true }, m:call 't.try')
+    local _, err = machine.new { t = service(1, 'kind.rate:int kind.size:int=1 lines:any') }:call 't.put'
+    assert.matches('kind.size is missing', err.message)
+  end)
+
+  it('has new defaults at once, also when it is browsed, and stores them later', function()
+    C.machine_sweep_rows = 1
+    local more = 'function M.commands.fill(ctx) for i = -5, 0 do ctx.db.rows:put(i, { kind = {}, lines = { {} } }) end end'
+    local m = machine.new { t = service(1, 'kind:any lines:map[]', more) }
+    m:cost 't.fill'
+    m:cost 't.put'
+    assert.is_nil(deploy(m, service(2, 'kind:any lines[].qty:int=7'), nil, 0))
+    local seen = 0
+    for _ = 1, 30 do
+      m:entry(C.ENTRY_MIGRATE, machine.pack '')
+      if m:query 'tidelock.code'[1].version == 2 then
+        seen = seen + 1
+        assert.equal(7, m:query 't.get'.lines[1].qty)
+        local page = m:query('tidelock.rows', 't', 'rows')
+        assert.equal(7, page.rows[#page.rows].value[3].lines['%list'][1].qty)
+      end
+    end
+    assert.is_true(seen > 10)
+  end)
+
+  it("is checked again if a constant's contents change, and only then", function()
+    local ROW = 'kind.rate:int lines:any'
+    local m = machine.new { t = service(1, ROW) }
+    m:cost 't.put'
+    local spent = m:status().spent
+    assert.is_nil(deploy(m, service(2, ROW), { strict = true }))
+    assert.equal(spent, m:status().spent)
+    local err = deploy(m, service(3, ROW, 'KINDS.book.rate = 2.5'), { strict = true })
+    assert.matches('kind.rate must be a whole number', err.message)
+    C.machine_sweep_rows = 1 -- the version waits
+    m:cost('t.put', 2)
+    err = deploy(m, service(3, ROW, 'KINDS.book.rate = 2.5'), { strict = true })
+    assert.matches('kind.rate must be a whole number', err.message)
+  end)
+end)
+
+describe('the class of a map, in a service with constants,', function()
+  local function service(version, more)
+    return ([[local Loan = { status = 'open' } Loan.__index = Loan
+      local M = { name = 't', version = %d, edition = 2, constants = { Loan = Loan }, classes = { loans = Loan }, commands = {}, queries = {},
+        state = { loans = { index = { status = function(_, loan) return loan.status end } }, expired = 'map' } }
+      function M.commands.put(ctx, key, ttl) ctx.db.loans:put(key, setmetatable({ days = 7 }, Loan), ttl and { ttl = ttl }) end
+      function M.commands.renew(ctx, key) ctx.state.loans[key].days = 14 end
+      function M.on_expire(ctx, _, key, loan) ctx.db.expired:put(key, loan.status or 'no class') end
+      function M.queries.expired(ctx, key) return ctx.db.expired:get(key) end
+      function M.queries.open(ctx)
+        local filtered, with_class = 0, 0
+        for _, loan in ctx.db.loans:pairs(ctx.all, { where = function(_, loan) return loan.status == 'open' end }) do
+          filtered, with_class = filtered + 1, with_class + (getmetatable(loan) and 1 or 0)
+        end
+        return { ctx.db.loans:count('status', 'open'), filtered, with_class }
+      end %s return M]]):format(version, more or '')
+  end
+
+  -- Of four loans, ctx.state has written two last.
+  local function with_loans(runtime)
+    local m = machine.new { t = service(1), runtime = runtime }
+    for key = 1, 4 do m:cost('t.put', key) end
+    for key = 1, 2 do m:cost('t.renew', key) end
+    return m
+  end
+  local function raise(m) assert(m:entry(C.ENTRY_RUNTIME, machine.pack(6))) end
+  local OLD, NEW = { 2, 2, 2 }, { 4, 4, 2 }
+
+  it('reaches indexes, filters and on_expire, and no result of a loop', function()
+    local m = with_loans()
+    assert.same(NEW, m:query 't.open')
+    m:cost('t.put', 5, 1000)
+    m:cost('t.renew', 5)
+    m.now = m.now + 2000
+    m:due()
+    assert.equal('open', m:query('t.expired', 5))
+  end)
+
+  it('begins with the next deploy under runtime 6, and not with one that is undone', function()
+    local m = with_loans(5)
+    raise(m)
+    m:cost('t.renew', 2)
+    assert.same(OLD, m:query 't.open')
+    assert.is_nil(deploy(m, service(2, [[function M.migrate(ctx)
+      assert(not ctx.db.expired:has 'step') ctx.db.expired:put('step', 1) return 'more' end]]), nil, 0))
+    for _ = 1, 5 do m:entry(C.ENTRY_MIGRATE, machine.pack 't') end
+    assert.same(OLD, m:query 't.open')
+    assert.is_nil(deploy(m, service(2)))
+    assert.same(NEW, m:query 't.open')
+  end)
+
+  it('does not begin with a version that began to wait under runtime 5', function()
+    C.machine_sweep_rows = 1
+    local m = with_loans(5)
+    assert.is_nil(deploy(m, service(2), nil, 1))
+    raise(m)
+    for _ = 1, 20 do m:entry(C.ENTRY_MIGRATE, machine.pack '') end
+    assert.equal(2, m:query 'tidelock.code'[1].version)
+    assert.same(OLD, m:query 't.open')
+    assert.is_nil(deploy(m, service(3)))
+    assert.same(NEW, m:query 't.open')
+  end)
+
+  it('is the cause that the error for an index in migrate names', function()
+    local err = deploy(with_loans(), service(2, "function M.migrate(ctx) ctx.db.loans:count('status', 'open') end"))
+    assert.matches('because each deploy of a service with constants', err.message)
+  end)
+end)

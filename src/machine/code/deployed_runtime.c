@@ -1,0 +1,51 @@
+/* machine/code/deployed_runtime.c - see machine/code/deployed_runtime.h. */
+#include "machine/code/deployed_runtime.h"
+
+#include "base/check.h"
+#include "machine/code/deploy_private.h"
+#include "rows/host_rows.h"
+#include "script/language/runtime.h"
+#include "wire/pack.h"
+
+static uint64_t read_number(struct slice value)
+{
+    struct pack_reader reader = pack_reader_make(value);
+    uint64_t number = 0;
+    CHECK(pack_read_u64(&reader, &number) == STATUS_OK);
+    return number;
+}
+
+void deployed_runtime_put(struct machine *machine, struct slice mount, uint64_t runtime)
+{
+    struct buffer value = {0};
+    if (!runtime_has(runtime, RULE_CLASSES_EVERYWHERE) || !vm_has_constants(machine->vm, mount)) {
+        (void)host_del(machine->tree, HOST_MEMBERSHIP, slice_text("runtime"), mount);
+        return;
+    }
+    pack_u64(&value, runtime);
+    host_put(machine->tree, HOST_MEMBERSHIP, slice_text("runtime"), mount, buffer_slice(&value));
+    buffer_close(&value);
+    vm_set_deployed_in(machine->vm, mount, runtime);
+}
+
+void deployed_runtime_load(struct machine *machine, struct slice mount)
+{
+    struct slice value;
+    if (host_get(machine->tree, HOST_MEMBERSHIP, slice_text("runtime"), mount, &value))
+        vm_set_deployed_in(machine->vm, mount, read_number(value));
+}
+
+void deployed_runtime_put_waiting(struct machine *machine)
+{
+    struct buffer value = {0};
+    pack_u64(&value, machine->limits.runtime);
+    if (runtime_has(machine->limits.runtime, RULE_CLASSES_EVERYWHERE))
+        migration_put(machine, "runtime", &value);
+    buffer_close(&value);
+}
+
+uint64_t deployed_runtime_of_waiting(const struct machine *machine)
+{
+    struct slice value;
+    return migration_get(machine, "runtime", &value) ? read_number(value) : 0;
+}

@@ -1,0 +1,28 @@
+/* machine/code/deployed_runtime.h - under which runtime a service with constants was deployed.
+ *
+ * RULE_CLASSES_EVERYWHERE changes what index functions see, and an index must not mix two rules. So the rule applies to a version whose
+ * deploy began under it, because that deploy has built all of its indexes.
+ *
+ *     HOST_MEMBERSHIP {"runtime", mount} -> number    only for a service with constants, from that rule on
+ *     HOST_MIGRATION {"runtime"} -> number            of the version that waits, from that rule on
+ *
+ * Private to machine/.
+ */
+#ifndef MACHINE_CODE_DEPLOYED_RUNTIME_H
+#define MACHINE_CODE_DEPLOYED_RUNTIME_H
+
+#include "machine/machine_private.h"
+
+/* Records the runtime of the module that has just taken the mount. 0 removes the row. */
+void deployed_runtime_put(struct machine *machine, struct slice mount, uint64_t runtime);
+
+/* Tells the vm what the row says, after a deployed module was mounted again. */
+void deployed_runtime_load(struct machine *machine, struct slice mount);
+
+/* Records that the version which begins to wait has the present runtime. */
+void deployed_runtime_put_waiting(struct machine *machine);
+
+/* Returns that runtime, or 0. */
+uint64_t deployed_runtime_of_waiting(const struct machine *machine);
+
+#endif

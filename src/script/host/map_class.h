@@ -1,0 +1,14 @@
+/* script/host/map_class.h - gives the class that `classes` names for a map to the rows that index functions, filters and on_expire see.
+ *
+ * ctx.state omits that class when it stores a row, and ctx.db does not, so these functions would depend on which wrote the row last.
+ * Private to script/.
+ */
+#ifndef SCRIPT_HOST_MAP_CLASS_H
+#define SCRIPT_HOST_MAP_CLASS_H
+
+#include "script/host/vm_private.h"
+
+/* Under RULE_CLASSES_EVERYWHERE, gives the class to the row at the top, unless that has its own. Returns whether it did [-0, +0]. */
+bool map_class_give(lua_State *L, const struct vm_mount *mount, const char *map);
+
+#endif
