@@ -118,7 +118,9 @@ local MOVED, WAS = 'a deploy that runtime 6 refuses for a moved name', 'a deploy
 
 -- The differences that are allowed. Each test gets both outcomes, and the result of find_versions.
 local EXCEPTIONS = {
-  ['a call that exceeds its budget only under runtime 5'] = function(old, new) return count_errors(new, 'BUDGET') < count_errors(old, 'BUDGET') end,
+  ['a call that exceeds its budget only under runtime 5'] = function(old, new)
+    return count_errors(new, 'BUDGET') < count_errors(old, 'BUDGET')
+  end,
   -- Runtime 5 takes any converted row for a list when it decides whether the stored row has the fault of a write.
   ['a write over a converted row whose fault runtime 5 blames on the wrong side'] = function(old, new)
     local blamed_on_caller = count_errors(new, 'BAD_ARGS') - count_errors(old, 'BAD_ARGS')
