@@ -48,8 +48,6 @@ void election_reset_deadline(struct raft *raft)
     if (raft->delay_campaign)
         wait += 3 * timeout; /* leads only when no other server will: four time-outs without a leader */
     raft->election_deadline = raft->now + wait;
-    if (raft->election_deadline < raft->votes_from) /* its own vote is one, too */
-        raft->election_deadline = raft->votes_from + prng_below(&raft->prng, timeout);
 }
 
 /* No voter waits for one that is gone. */
@@ -59,16 +57,35 @@ static void wait_for_fewer(struct raft *raft)
     if (raft->role == RAFT_LEADER || left >= raft->priorities_waited)
         return;
     raft->election_deadline -= (raft->priorities_waited - left) * (uint64_t)raft->options.election_timeout_ms;
-    if (raft->election_deadline < raft->votes_from)
-        raft->election_deadline = raft->votes_from;
     raft->priorities_waited = left;
 }
 
-/* Whether this server may have promised a leader not to help others yet, before it restarted or since: whatever the
+/* Until when this server may have promised a leader not to help `candidate`, before it restarted or since: whatever the
  * term. */
+static raft_time promise_end(const struct raft *raft, node_id candidate)
+{
+    const raft_time until = raft->promised_to != candidate ? raft->promised_until : 0;
+    return until > raft->votes_from ? until : raft->votes_from;
+}
+
 static bool has_promised(const struct raft *raft, node_id candidate)
 {
-    return raft->now < raft->votes_from || (raft->now < raft->promised_until && raft->promised_to != candidate);
+    return raft->now < promise_end(raft, candidate);
+}
+
+/* The promises of several voters end together, so each still takes its turn, or waits for a random time (§5.2). */
+bool election_keep_promise(struct raft *raft)
+{
+    const raft_time end = promise_end(raft, raft->options.id);
+    if (raft->now >= end)
+        return false;
+    if (raft->election_deadline >= end)
+        return true;
+    if (failover_is_active(raft))
+        raft->election_deadline = end + failover_turn(raft, priorities_to_wait_for(raft));
+    else
+        raft->election_deadline = end + prng_below(&raft->prng, raft->options.election_timeout_ms);
+    return true;
 }
 
 bool election_sticks_to_leader(const struct raft *raft, node_id candidate)
@@ -131,11 +148,10 @@ static void ask_for_votes(struct raft *raft, bool pre_vote, bool transfer)
 }
 
 /* Links often return to several servers at once. If all asked at once, all would campaign and split the votes. So the
- * next pre-vote comes soon, at a random time (§5.2). A server goes on waiting if it lets others come first, or may
- * have promised a lease. */
+ * next pre-vote comes soon, at a random time (§5.2). A server goes on waiting if it lets others come first. */
 static void pre_vote_soon(struct raft *raft)
 {
-    if (raft->priorities_waited > 0 || raft->delay_campaign || raft->now < raft->votes_from)
+    if (raft->priorities_waited > 0 || raft->delay_campaign)
         return;
     raft_time soon = raft->now + 1 + prng_below(&raft->prng, raft->options.election_timeout_ms / SOON_PARTS + 1);
     if (soon < raft->election_deadline)
@@ -212,10 +228,11 @@ void election_vote_stored(struct raft *raft)
     election_reset_deadline(raft);
 }
 
+/* Every campaign begins here, except one that the leader has ordered. */
 void election_timeout(struct raft *raft)
 {
     CHECK(raft->role != RAFT_LEADER);
-    if (!membership_may_campaign(raft))
+    if (!membership_may_campaign(raft) || election_keep_promise(raft))
         return;
     if (raft->options.no_pre_vote) {
         become_candidate(raft, false);

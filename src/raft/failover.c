@@ -6,7 +6,7 @@
  * Safety does not depend on it. The evidence only makes a follower forget its leader, move its next pre-vote,
  * and refuse pre-votes. Terms, durable votes and the comparison of logs are unchanged, and they are safe under any
  * timing (§5.4). Lease reads do depend on time, so promises stay binding: election.c checks them before it votes for
- * another server, and `schedule` before this server can vote for itself.
+ * another server, or for itself.
  *
  * False evidence at a minority changes no term, because the other voters still hear the leader and refuse the pre-vote.
  * At a majority it costs one election. Any message from a leader cancels the evidence.
@@ -33,26 +33,21 @@ bool failover_is_active(const struct raft *raft)
 }
 
 /* Each higher priority goes first by a heartbeat, and each lower id by a turn. */
-static raft_time own_turn(const struct raft *raft)
+raft_time failover_turn(const struct raft *raft, uint32_t priorities_above)
 {
     const struct raft_configuration *members = &raft->configuration;
     uint64_t before = 0;
     for (size_t i = 0; i < members->voters_count; i++)
         before += members->voters[i] < raft->options.id && members->voters[i] != raft->failover.gone;
-    return turns(raft, before + TURNS_PER_HEARTBEAT * (uint64_t)raft->priorities_waited);
+    return turns(raft, before + TURNS_PER_HEARTBEAT * (uint64_t)priorities_above);
 }
 
-/* Brings the next pre-vote forward, to `delay` after the end of this server's promises. */
+/* Brings the next pre-vote forward, to `delay` from now. */
 static void schedule(struct raft *raft, raft_time delay)
 {
-    raft_time from = raft->now;
-    if (from < raft->promised_until)
-        from = raft->promised_until;
-    if (from < raft->votes_from)
-        from = raft->votes_from;
-    if (raft->delay_campaign || from + delay >= raft->election_deadline)
+    if (raft->delay_campaign || raft->now + delay >= raft->election_deadline)
         return;
-    raft->election_deadline = from + delay;
+    raft->election_deadline = raft->now + delay;
     raft->priorities_waited = 0; /* the new deadline includes no such timeouts */
 }
 
@@ -62,7 +57,7 @@ const struct raft_message *failover_begin(struct raft *raft, node_id gone)
     failover->attempts = ATTEMPTS;
     failover->gone = gone;
     failover->term = raft->current_term;
-    schedule(raft, own_turn(raft));
+    schedule(raft, failover_turn(raft, raft->priorities_waited));
     /* Another voter may have had the evidence a moment earlier. To answer it again is like a duplicated message. */
     const bool recent = raft->now - failover->refused_at < raft->options.heartbeat_ms;
     return recent && failover->refused.term == raft->current_term + 1 ? &failover->refused : NULL;
@@ -101,5 +96,5 @@ bool failover_answered(struct raft *raft, const struct raft_message *request, bo
 /* The other server needs time to make its vote durable. This one tries again only if no request follows. */
 void failover_postpone(struct raft *raft)
 {
-    schedule(raft, raft->options.heartbeat_ms + own_turn(raft));
+    schedule(raft, raft->options.heartbeat_ms + failover_turn(raft, raft->priorities_waited));
 }

@@ -90,6 +90,9 @@ const char *raft_invariants(const struct raft *raft, const struct raft_digest *b
         return "a leader without its no-op";
     if (raft->role == RAFT_CANDIDATE && raft->voted_for != raft->options.id)
         return "a candidate that did not vote for itself";
+    const bool campaigns = raft->role == RAFT_PRE_CANDIDATE || (raft->role == RAFT_CANDIDATE && !raft->takes_over);
+    if (campaigns && (raft->now < raft->promised_until || raft->now < raft->votes_from))
+        return "a campaign during a promise, which no leader has ordered";
     for (size_t i = 0; raft->role == RAFT_LEADER && i < raft->peers_count; i++) {
         const char *broken = check_peer(raft, &raft->peers[i]);
         if (broken != NULL)

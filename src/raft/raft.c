@@ -78,6 +78,8 @@ static void end(struct raft *raft)
 {
     struct raft_effects *effects = raft->effects;
     ballot_settle(raft);
+    if (raft->role != RAFT_LEADER)
+        (void)election_keep_promise(raft); /* so that wake_at is when the timeout really fires */
     effects->leadership_changed =
         effects->role != raft->role || effects->term != raft->current_term || effects->leader != raft->leader;
     effects->role = raft->role;
@@ -259,7 +261,7 @@ void raft_start(struct raft *raft, raft_time now, raft_index committed, struct r
     raft->just_started = true;
     const struct raft_configuration *members = &raft->configuration;
     bool alone = members->voters_count == 1 && members->old_voters_count == 0 && raft_is_voter(raft);
-    if (alone && now >= raft->votes_from)
+    if (alone)
         election_timeout(raft);
     end(raft);
 }

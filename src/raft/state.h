@@ -274,6 +274,8 @@ raft_time ballot_wake_at(const struct raft *raft);
 /* failover.c */
 /* True if this server has evidence in this term, and attempts left. */
 bool failover_is_active(const struct raft *raft);
+/* Returns how long this server lets others go first. */
+raft_time failover_turn(const struct raft *raft, uint32_t priorities_above);
 /* Schedules this server's turn. Returns a refused pre-vote that it should answer again, or NULL. */
 const struct raft_message *failover_begin(struct raft *raft, node_id gone);
 /* This server has begun a pre-vote. */
@@ -290,6 +292,9 @@ void election_reset_deadline(struct raft *raft);
 void election_link(struct raft *raft, node_id id, bool up);
 /* There is evidence that the leader `gone` has ended; 0: that the cluster has had no leader yet. */
 void election_on_evidence(struct raft *raft, node_id gone);
+/* True if a promise forbids this server to vote for itself. A timeout that is due during the promise moves to its end, so
+ * other code may set the deadline without regard to promises. */
+bool election_keep_promise(struct raft *raft);
 void election_timeout(struct raft *raft);
 /* The latest term and vote have become durable, or a write that they waited for. */
 void election_vote_stored(struct raft *raft);
