@@ -66,6 +66,14 @@ describe('the memory of a node', function()
     end
   end)
 
+  it('lets a format read in far more memory than any node of that size verifies in', function()
+    for mib = 0, 32768, 64 do
+      C.memory_budget_adopt { mib * MIB }
+      local reading = tonumber(C.memory_snapshot_read_bytes()) / MIB
+      assert.is_true(reading >= (mib == 64 and 2.5 or 4) * share 'MEMORY_SIDE_LUA', mib .. ' MiB')
+    end
+  end)
+
   it('leaves a small node room for a state', function()
     C.memory_budget_adopt { 256 * MIB }
     assert.is_true(share 'MEMORY_LUA' < 64)

@@ -143,10 +143,18 @@ uint64_t memory_state_limit(void)
     return plan.state_limit;
 }
 
+size_t memory_snapshot_read_bytes(void)
+{
+    const size_t third = memory_usable() / 3;
+    return third < MEMORY_SNAPSHOT_READ_BYTES_MAX ? third : MEMORY_SNAPSHOT_READ_BYTES_MAX;
+}
+
 bool memory_is_reduced_lua(size_t bytes)
 {
-    return bytes < shares[MEMORY_LUA].most &&
-           (bytes == memory_share(MEMORY_LUA) || bytes == memory_share(MEMORY_SIDE_LUA));
+    if (bytes >= shares[MEMORY_LUA].most)
+        return false;
+    return bytes == memory_share(MEMORY_LUA) || bytes == memory_share(MEMORY_SIDE_LUA) ||
+           bytes == memory_snapshot_read_bytes();
 }
 
 size_t memory_usable(void)

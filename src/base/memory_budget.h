@@ -67,6 +67,12 @@ size_t memory_share(enum memory_share share);
 /* Returns MEMORY_STATE in whole MiB, as a node tells it to the others; 0 without a budget. */
 uint64_t memory_state_limit(void);
 
+/* Returns the Lua memory in which a format reads a published snapshot: a third of the usable memory, up to the maximum. That is
+ * far above MEMORY_SIDE_LUA, in which the snapshot was verified, because garbage varies between runs and the writer may have been
+ * a larger node. It is needed only while a state is built, so it is not set aside like a share. */
+size_t memory_snapshot_read_bytes(void);
+#define MEMORY_SNAPSHOT_READ_BYTES_MAX 4294967296
+
 /* True if `bytes` is the size of a Lua share that is smaller than on a large machine. A value that does not fit into it may
  * fit on another node, so that failure must not become the result of a command. */
 bool memory_is_reduced_lua(size_t bytes);

@@ -240,7 +240,7 @@ static enum status build(struct building *building, const struct machine_options
     if (status == STATUS_OK && building->machine->limits.runtime != source->head.runtime)
         status = say_wrong(building, "its head and its limits name different runtimes");
     if (status == STATUS_OK)
-        status = row_source_service(source, options->format, options->lua_bytes_max);
+        status = row_source_published(source, options->format, options->lua_bytes_max);
     const char *wrong = status == STATUS_OK ? host_rows_wrong(building->machine, building->expiring) : NULL;
     if (wrong != NULL)
         status = say_wrong(building, wrong);

@@ -115,7 +115,7 @@ enum status snapshot_inspect(struct disk *disk, const char *name, struct buffer 
     source->why = &verdict;
     status = row_source_host(source);
     if (status == STATUS_OK)
-        status = source->lossy ? row_source_skip(source) : row_source_service(source, slice_make(NULL, 0), 0);
+        status = source->lossy ? row_source_skip(source) : row_source_published(source, slice_make(NULL, 0), 0);
     bool good = status == STATUS_OK && (source->lossy || snapshot_sum_agrees(&inspecting.sum, &source->head));
     if (status == STATUS_OK && source->lossy)
         snapshot_say(&verdict, "ok, but an export that may hold less than the state: it cannot be restored");

@@ -46,6 +46,7 @@ struct row_source {
     uint32_t section;     /* of `piece` */
     struct slice piece;   /* the chunk at hand */
     bool end;             /* there is no piece: the footer agreed */
+    bool out_of_memory;   /* the format has failed for that reason */
 };
 
 /* Opens a file and reads its head. `progress`, `why`, `row` and `context` must be set. OK, NOT_FOUND, CORRUPT,
@@ -56,8 +57,13 @@ enum status row_source_open(struct row_source *source, struct disk *disk, const 
 enum status row_source_host(struct row_source *source) MUST_USE;
 
 /* Reads the service's rows by `format` (a bundle; empty: the file's own, or rows), and the file to its end.
- * UNSUPPORTED: the format cannot read it. */
+ * UNSUPPORTED: the format cannot read it, or not within `lua_bytes_max`. */
 enum status row_source_service(struct row_source *source, struct slice format, size_t lua_bytes_max) MUST_USE;
+
+/* Works like row_source_service, for every reader but the one that verifies a new file. It allows the format much more memory
+ * than that one did, and says what to do if it is still too little. `lua_bytes_option` is --lua-bytes-max, or 0; it can only
+ * raise the bound. */
+enum status row_source_published(struct row_source *source, struct slice format, size_t lua_bytes_option) MUST_USE;
 
 /* Reads the file to its end in place of that, for its hashes alone. */
 enum status row_source_skip(struct row_source *source) MUST_USE;

@@ -298,23 +298,26 @@ static void say_row(const struct format *format, struct buffer *why)
     buffer_append_byte(why, ')');
 }
 
-/* Why a run failed, after lua_pcall's `status`. */
-static void say_failure(struct format *format, int status, size_t lua_bytes_max, struct buffer *why)
+/* Says why a run failed, after lua_pcall's `status`. Returns whether it ran out of memory. */
+static bool say_failure(struct format *format, int status, size_t lua_bytes_max, struct buffer *why)
 {
     struct vm *vm = format->vm;
     char text[BUDGET_SAYS_BYTES];
     const char *code = vm->budget.fault == BUDGET_SPENT ? "BUDGET" : "DEPTH";
     int size = snprintf(text, sizeof text, "%s %s%s", code, vm->budget.where, budget_text(&vm->budget));
+    bool out_of_memory = false;
     if (vm->budget.fault == BUDGET_SPENT || vm->budget.fault == BUDGET_TOO_DEEP) {
         buffer_append(why, text, (size_t)size);
     } else if (vm->budget.fault != BUDGET_OK || status == LUA_ERRMEM || status == LUA_ERRERR) {
         size = snprintf(text, sizeof text, "out of memory: the format wants more than %zu bytes of Lua",
                         lua_bytes_max);
         buffer_append(why, text, (size_t)size);
+        out_of_memory = true;
     } else {
         fail_describe(vm->L, MESSAGE_BYTES, why);
     }
     say_row(format, why);
+    return out_of_memory;
 }
 
 /* Runs a function under the rules, once what it works on is set. */
@@ -341,7 +344,9 @@ static enum status format_run(struct format *format, const struct format_functio
     } else if (status != 0) {
         size_t lua_bytes_max = vm->lua_bytes_max;
         vm->lua_bytes_max = SIZE_MAX; /* packing the error must not fail */
-        say_failure(format, status, lua_bytes_max, why);
+        const bool out_of_memory = say_failure(format, status, lua_bytes_max, why);
+        if (out_of_memory && format->reading != NULL)
+            result = STATUS_NO_SPACE;
         vm->lua_bytes_max = lua_bytes_max;
     }
     vm_end_call(vm);

@@ -84,7 +84,8 @@ struct format_reading {
     enum status (*put)(void *context, struct slice key, struct slice value, struct buffer *why);
 };
 
-/* Runs read. As format_write: OK; INVALID with `why`; else what next or put said. */
+/* Runs read. As format_write: OK; INVALID with `why`; NO_SPACE with `why`: Lua ran out of memory; else what next or put
+ * said. */
 enum status format_read(struct format *format, const struct format_reading *reading, struct buffer *why) MUST_USE;
 
 #endif

@@ -168,7 +168,7 @@ enum status map_export_snapshot(struct map_export *export, struct disk *disk, co
                                 &exporting.packed, &export->why);
     if (status == STATUS_OK)
         status = machine != NULL ? map_export_machine(export, machine)
-                                 : row_source_service(&source, (struct slice){0}, 0);
+                                 : row_source_published(&source, (struct slice){0}, 0);
     if (machine != NULL)
         machine_free(machine);
     row_source_close(&source);
