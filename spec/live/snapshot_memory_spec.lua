@@ -66,6 +66,24 @@ describe('a published snapshot', function()
     serves(1, 10)
   end)
 
+  it('is read by a smaller node whose deployed format holds much once it is loaded', function()
+    p = P.new(1)
+    local tables = "local tables = {} for i = 1, 80 do tables[i] = i .. ('x'):rep(2 ^ 18) end "
+    local format = p:write('heavy.lua', tables .. FORMAT:gsub('local held, piece = {},', 'local held, piece = { #tables },'))
+    p:start(1, 'small', alone('--memory-bytes 8GiB --machine examples/kv.lua --format ' .. format))
+    p:ready()
+    publish(1)
+    for _ = 1, 2 do -- The first start lowers call_bytes, which the second one finds in its snapshot.
+      p:stop(1)
+      p:start(1, 'small', alone '--memory-bytes 256MiB')
+      serves(1, 1)
+      p:wait('call_bytes is lowered', function() return tonumber(p:says('limits --json', 0):match '"call_bytes":(%d+)') < 2 ^ 26 end)
+      p:says('snapshot', 0)
+    end
+    p:stop(1)
+    p:says(('start --id 1 --data %s --listen %s --memory-bytes 80MiB'):format(p:path 'small', address(1)), 78, 'loading it', ADVICE)
+  end)
+
   it('that is too much for a start names a way out', function()
     p = P.new(1)
     restore_from_large_node(80)

@@ -57,10 +57,12 @@ void machine_put_bundle(struct machine *machine, struct slice mount, struct slic
     host_put(machine->tree, HOST_BUNDLES, mount, slice_make(NULL, 0), bundle);
 }
 
-/* TIDELOCK_LUA_BYTES_MAX can raise call_bytes, and with it what format_try accepts, beyond this node's share. */
+/* Building a snapshot loads its deployed format, which a larger node may have accepted, so the load gets the memory of reading.
+ * TIDELOCK_LUA_BYTES_MAX can raise call_bytes, and with it what format_try accepts, beyond that. */
 static size_t format_heap_bytes(const struct machine *machine)
 {
-    const size_t share = memory_share(MEMORY_SIDE_LUA);
+    const size_t most = (size_t)1 << 30; /* on large nodes, this bound decides the result of an old deploy */
+    const size_t share = memory_snapshot_read_bytes() < most ? memory_snapshot_read_bytes() : most;
     return machine->limits.call_bytes / 3 > share ? machine->limits.call_bytes / 3 : share;
 }
 

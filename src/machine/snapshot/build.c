@@ -99,6 +99,14 @@ static enum status restore_mount(struct building *building, struct slice key, st
     return status;
 }
 
+static enum status restore_format(struct machine *machine, struct slice bundle, struct buffer *why)
+{
+    const enum status status = machine_note_format(machine, bundle, RUNTIME_NEWEST, why);
+    if (status == STATUS_NO_SPACE)
+        snapshot_advise_memory(why);
+    return status == STATUS_OK ? STATUS_OK : STATUS_UNSUPPORTED;
+}
+
 static enum status restore_row(struct building *building, struct slice key, struct slice value)
 {
     struct machine *machine = building->machine;
@@ -114,8 +122,7 @@ static enum status restore_row(struct building *building, struct slice key, stru
         refused_list(machine, slice_text(mount), value);
         return STATUS_OK;
     case HOST_FORMAT:
-        return machine_note_format(machine, value, RUNTIME_NEWEST, why) == STATUS_OK ? STATUS_OK
-                                                                                     : STATUS_UNSUPPORTED;
+        return restore_format(machine, value, why);
     default:
         return STATUS_OK;
     }

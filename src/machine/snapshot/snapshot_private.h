@@ -23,6 +23,9 @@ void snapshot_say(struct buffer *why, const char *format, ...) __attribute__((fo
 /* Appends kv.rows key "a" for a row's key. */
 void snapshot_say_row(struct buffer *why, const struct format_maps *maps, struct slice key);
 
+/* Appends what to do about a format that lacks the memory to read a published snapshot. */
+void snapshot_advise_memory(struct buffer *why);
+
 /* Notes a row of the kind HOST_MAPS in `maps`; ignores others. False: it is invalid. */
 bool snapshot_note_map(struct format_maps *maps, struct slice key, struct slice value);
 
