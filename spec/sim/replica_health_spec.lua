@@ -63,6 +63,20 @@ describe('a member', function()
     end)
   end
 
+  it('is down within an election timeout if it hears the leader, but cannot connect to it', function()
+    local w = formed()
+    local leader = w:leader()
+    local ill = (leader + 1) % 3
+    w.C.replica_world_reject(w.world, true)
+    w.C.replica_world_cut(w.world, ill, leader, true)
+    w:until_true('its link is gone', function() return not w:report(ill).members[leader + 1].linked end, 10000)
+    assert.equal('', w:report(ill).down_for)
+    w:run(1000)
+    assert.same({ 'leader', leader + 1 }, { w:report(ill).down_for, w:report(ill).leader })
+    w.C.replica_world_cut(w.world, ill, leader, false)
+    w:until_true('it is up', function() return w:report(ill).down_for == '' end, 5000)
+  end)
+
   it('is not down during an election', function()
     local w = formed()
     local old = w:leader()
