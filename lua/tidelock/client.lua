@@ -475,7 +475,7 @@ end
 local ARGS_BYTES_MAX, DEPLOY_BYTES_MAX = 1024 * 1024, 8 * 1024 * 1024 + 4096
 
 -- Asks the connected server whether it is alive, for `ms`; and whether it is up and knows a leader, if one is needed. -> its status, or true;
--- nil, why not, the packed error if the server refuses all that comes by this connection, true if it says that it is down.
+-- nil, why not, the packed error if the server refuses all that comes by this connection, true if it says that it cannot serve.
 -- denied: it has refused to tell once
 function client:look(ms, wants_leader, denied)
   local began = self.now()
@@ -499,9 +499,8 @@ function client:look(ms, wants_leader, denied)
   if wants_leader and type(node) == 'table' and (node.down_for or '') ~= '' and node.leader ~= 0 then
     return nil, self.list[self.at].name .. ' is down', nil, true
   end
-  if pings then return true end
-  if wants_leader and type(node) == 'table' and node.leader == 0 then return nil, self.list[self.at].name .. ' knows no leader' end
-  return node or true
+  if wants_leader and type(node) == 'table' and node.leader == 0 then return nil, self.list[self.at].name .. ' knows no leader', nil, true end
+  return pings or node or true
 end
 
 -- Asks the current server on another connection whether it is alive, because a question on this one waits behind a large message.

@@ -194,4 +194,17 @@ describe('an end user at a follower', function()
     assert.equal('"letter"', post(issuer:mint('ann', { email = 'renewed' }), 't/write', '["again"]', unpack(once)))
     p:says('watch t --token-file ' .. p:write('bob', bob), 7, 'DENIED')
   end)
+
+  it('learns from the ping that the node has no leader, so that the Lua client tries another', function()
+    local others = {}
+    for id, other in ipairs(p.ports) do others[#others + 1] = other ~= port and p.pids[id].pid or nil end
+    local script = p:write('look.lua', ([[
+      local sys = require 'tidelock.sys'
+      local c = assert(require('tidelock.client').new('127.0.0.1:%d', { token = %q }))
+      assert(c:connect(60) and c:look(60000, true))
+      for _, pid in ipairs { %s } do sys.kill(pid, 'KILL') end
+      while c:query('tidelock.ping').leader ~= 0 do sys.sleep(0.05) end
+      print(c:look(60000, true))]]):format(port, ann, table.concat(others, ', ')))
+    p:says('run ' .. script, 0, 'knows no leader')
+  end)
 end)
