@@ -82,10 +82,15 @@ for _, founders in ipairs { 1, 3 } do
       sh('rm -rf n1 n2 n3 n?.log && cp -r real/n? .')
       for id = 1, count do FAULTS[fault](id) end
       for id = 3, 1, -1 do
-        -- With --join, an intact member first asks the others for some seconds. One case is enough for that.
-        local skips_join = id > count and not (fault == 'wiped' and count == 1)
-        start(skips_join and 0 or founders, id, more)
+        start(id > count and 0 or founders, id, more) -- with --join, an intact member would first ask for some seconds
       end
+    end
+
+    -- The intact members start again with their first options, whatever now runs at the other addresses.
+    local function restart_intact(count, more)
+      for id = count + 1, 3 do p:stop(id, 'KILL') end
+      for id = count + 1, 3 do start(founders, id, more) end
+      for id = count + 1, 3 do assert.equal(real, settle(id)) end
     end
 
     for _, fault in ipairs { 'wiped', 'unmounted', 'cloned', 'swapped', 'restored' } do
@@ -93,6 +98,7 @@ for _, founders in ipairs { 1, 3 } do
         it(('serves no second one with a pin: %d %s'):format(count, fault), function()
           begin(fault, count, '--cluster-id ' .. real)
           for id = 1, count do assert.is_falsy(settle(id)) end
+          restart_intact(count, '--cluster-id ' .. real)
           if count == 1 then p:says(('query kv.get balance --timeout 30000 --to %s%s'):format(address(3), key), 0, '100') end
         end)
 
@@ -107,7 +113,7 @@ for _, founders in ipairs { 1, 3 } do
               p:says(('call kv.set balance 0 --cluster-id %s --to %s%s'):format(real, address(id), key), 3, real)
             end
           end
-          for id = count + 1, 3 do assert.equal(real, settle(id)) end
+          restart_intact(count)
         end)
       end
     end
@@ -125,6 +131,19 @@ for _, founders in ipairs { 1, 3 } do
       p:wait('it only reports', function() return select(2, ask(1)) end)
       assert.matches('a node of cluster ' .. real .. ' takes it', (select(2, p:run(('doctor --to %s%s'):format(address(1), key)))))
       p:says(('call kv.set a 1 --to %s%s'):format(address(1), key), 0)
+    end)
+
+    it('restarts its members although the founder was removed, and has founded another cluster', function()
+      begin('wiped', 0)
+      p:says('status --wait --timeout 30000' .. key, 0)
+      p:says('members remove 1 --timeout 30000' .. key, 0)
+      stop_all()
+      FAULTS.wiped(1)
+      start(1, 1)
+      local second = assert(settle(1))
+      restart_intact(1)
+      p:says(('call kv.set a 1 --timeout 30000 --to %s%s'):format(address(2), key), 0)
+      p:says(('doctor --to %s%s'):format(address(2), key), 1, ('%s: it is in cluster %s'):format(address(1), second))
     end)
 
     it('does not stop a founder that has had other members', function()

@@ -29,13 +29,16 @@ static const char *address_of(const struct node_options *options)
     return options->advertise != NULL ? options->advertise : options->listen;
 }
 
-static int make_identity(struct node *node, const struct node_options *options, struct identity *identity)
+/* Loads the identity, or makes one without saving it; `is_new` tells which. */
+static int find_identity(struct node *node, const struct node_options *options, struct identity *identity,
+                         bool *is_new)
 {
     enum status status = identity_load(node->disk, identity, node->why);
     /* A directory that only waited for a cluster to form has promised nothing, so it can join one instead. */
     const bool is_unused = status == STATUS_OK && identity->formation == FORMATION_NEW && identity->restored == 0 &&
                            identity->id == options->id;
-    if (status == STATUS_OK && !is_unused)
+    *is_new = status != STATUS_OK || is_unused;
+    if (!*is_new)
         return formation_check(identity, options->id, NULL, 0, node->why) == STATUS_OK ? NODE_EXIT_OK
                                                                                        : NODE_EXIT_CONFIG;
     if (status != STATUS_NOT_FOUND && !is_unused)
@@ -50,9 +53,7 @@ static int make_identity(struct node *node, const struct node_options *options, 
         return exit_code;
     if (formation_joiner(options->id, address_of(options), node_random(), identity, node->why) != STATUS_OK)
         return NODE_EXIT_CONFIG;
-    if (is_unused)
-        (void)node->disk->remove(node->disk, REPLICA_BUNDLES_FILE);
-    return save(node, identity);
+    return NODE_EXIT_OK;
 }
 
 /* Moves `member` to the first address of the list. Returns the rest of the list, or NULL. */
@@ -142,17 +143,49 @@ static void describe(const struct node_options *options, const struct identity *
     pack_put_text(map, "zone", self->zone_given ? slice_text(self->zone) : pack_field_text(known, "zone"));
 }
 
-/* Asks one member. Returns the id of its cluster if that has admitted this node; otherwise 0. */
-static uint64_t ask_once(struct ask *ask, const struct identity *identity)
+/* Keeps a stray for the node's status. One that objects is not replaced, because node_check_place needs it. */
+static void note_stray(struct ask *ask, const char *why, bool objects)
 {
+    struct node_stray *stray = &ask->node->joining->stray;
+    if (stray->objects || (stray->address[0] != 0 && !objects))
+        return;
+    stray->objects = objects;
+    memcpy(stray->address, ask->member.address, sizeof stray->address);
+    snprintf(stray->why, sizeof stray->why, "%s: %.200s", stray->address, why);
+    LOG(LOG_WARN, "node", "an address of --join does not answer for this node's cluster: %s", stray->why);
+}
+
+/* Asks one address for its cluster. Returns the id if this node may belong there; otherwise 0. What another cluster says ends
+ * no round, because the next address may be right. For a member, that also holds for an answer that names no cluster. */
+static uint64_t identify(struct ask *ask, const struct identity *identity)
+{
+    const bool is_member = identity->cluster_id != 0;
+    const uint64_t wanted = is_member ? identity->cluster_id : ask->node->options->cluster_id;
+    const struct ask_failure earlier = ask->failure;
+    ask->failure = no_answer;
     const uint64_t cluster = cluster_of(ask);
-    const uint64_t wanted = identity->cluster_id != 0 ? identity->cluster_id : ask->node->options->cluster_id;
-    if (cluster != 0 && wanted != 0 && cluster != wanted) { /* the next address may be of the right one */
-        ask->node->joining->stray_cluster = cluster;
-        memcpy(ask->node->joining->stray, ask->member.address, sizeof ask->member.address);
-        return ask_fail(ask, ASK_LEADERLESS, NODE_EXIT_UNAVAILABLE, "%s is in cluster %016llx, and not in %016llx",
-                        ask->member.address, (unsigned long long)cluster, (unsigned long long)wanted);
-    }
+    struct ask_failure said = ask->failure;
+    ask->failure = earlier;
+    const bool is_other = cluster != 0 && wanted != 0 && cluster != wanted;
+    const bool is_nameless = cluster == 0 && is_member && said.outcome != ASK_SILENT;
+    if (cluster != 0 && !is_other)
+        return cluster;
+    if (!is_other && !is_nameless)
+        return ask_fail(ask, said.outcome, said.exit_code, "%s", said.why);
+    if (is_other)
+        snprintf(said.why, sizeof said.why, "it is in cluster %016llx, and not in %016llx",
+                 (unsigned long long)cluster, (unsigned long long)wanted);
+    const bool objects = is_other || said.outcome == ASK_DENIED || said.outcome == ASK_REFUSED;
+    /* A node that is starting or busy may yet name the right cluster. */
+    if (objects || said.outcome == ASK_DISTRUSTED)
+        note_stray(ask, said.why, objects);
+    return ask_fail(ask, ASK_LEADERLESS, NODE_EXIT_UNAVAILABLE, "%s: %s", ask->member.address, said.why);
+}
+
+/* Asks one member. Returns the id of its cluster if that has admitted this node; otherwise 0. */
+static uint64_t ask_admission(struct ask *ask, const struct identity *identity)
+{
+    const uint64_t cluster = identify(ask, identity);
     if (cluster == 0 || !ask_member(ask, "tidelock.members", (struct slice){0}))
         return 0;
     const struct slice known = find_member(ask->value, identity->id);
@@ -172,8 +205,9 @@ static uint64_t ask_once(struct ask *ask, const struct identity *identity)
     return admitted ? cluster : 0;
 }
 
-/* Asks the members in rounds. Returns the id of the cluster that has admitted this node; or 0, and ask->failure says why. */
-static uint64_t ask_all(struct ask *ask, const struct identity *identity)
+/* Asks the members in rounds, until `ask_once` gives the id of a cluster. Returns that; or 0, and ask->failure says why. */
+static uint64_t ask_all(struct ask *ask, const struct identity *identity,
+                        uint64_t (*ask_once)(struct ask *ask, const struct identity *identity))
 {
     const uint64_t began_us = thread_clock_us();
     const bool is_member = identity->cluster_id != 0;
@@ -196,18 +230,13 @@ static uint64_t ask_all(struct ask *ask, const struct identity *identity)
     return 0;
 }
 
-static int enter(struct ask *ask, struct identity *identity)
+/* Returns the exit code for a node that no member has admitted. */
+static int give_up(struct ask *ask, const struct identity *identity)
 {
     struct node *node = ask->node;
-    const uint64_t cluster = ask_all(ask, identity);
     const enum ask_outcome outcome = ask->failure.outcome;
     char text[80];
-    node->joining->options.joins = cluster != 0;
-    if (cluster != 0 && identity->joined && identity->cluster_id == 0) {
-        identity->cluster_id = cluster;
-        return save(node, identity);
-    }
-    if (cluster != 0 || node->stopping)
+    if (node->stopping)
         return NODE_EXIT_OK;
     const bool is_heard = outcome == ASK_DENIED || outcome >= ASK_BUSY;
     if (!is_heard && identity->cluster_id != 0) {
@@ -225,6 +254,36 @@ static int enter(struct ask *ask, struct identity *identity)
     /* enum tidelock_code only tells a program whether to try again. */
     return outcome == ASK_SILENT || outcome == ASK_LEADERLESS || outcome == ASK_BUSY ? NODE_EXIT_LATER
                                                                                      : NODE_EXIT_CONFIG;
+}
+
+/* Saves a new identity, after which the directory can only join. A pinned node first waits for a node of its cluster: if none
+ * is left, the directory must remain fit for `restore`, and for founding a cluster. */
+static int begin_to_join(struct ask *ask, const struct identity *identity)
+{
+    struct node *node = ask->node;
+    const unsigned long long pin = node->options->cluster_id;
+    if (pin != 0) {
+        LOG(LOG_INFO, "node",
+            "this directory holds no data of cluster %016llx, so this node asks to join it; to found a cluster, "
+            "start without --cluster-id",
+            pin);
+        if (ask_all(ask, identity, identify) == 0)
+            return give_up(ask, identity);
+    }
+    (void)node->disk->remove(node->disk, REPLICA_BUNDLES_FILE); /* of a start that waited for a cluster to form */
+    return save(node, identity);
+}
+
+static int enter(struct ask *ask, struct identity *identity)
+{
+    const uint64_t cluster = ask_all(ask, identity, ask_admission);
+    if (cluster == 0)
+        return give_up(ask, identity);
+    ask->node->joining->options.joins = true;
+    if (!identity->joined || identity->cluster_id != 0)
+        return NODE_EXIT_OK;
+    identity->cluster_id = cluster;
+    return save(ask->node, identity);
 }
 
 /* With `cluster` too, the same options fit every start. A node then joins only if it has begun to, or if it is new and the cluster
@@ -273,9 +332,12 @@ int join_ask(struct node *node)
     if (exit_code == NODE_EXIT_OK)
         exit_code = ask_open(&ask, node);
     if (exit_code == NODE_EXIT_OK && should_join(&ask)) {
+        bool is_new = false;
         drop_formation(node->joining);
-        exit_code = make_identity(node, node->options, &identity);
-        if (exit_code == NODE_EXIT_OK)
+        exit_code = find_identity(node, node->options, &identity, &is_new);
+        if (exit_code == NODE_EXIT_OK && is_new)
+            exit_code = begin_to_join(&ask, &identity);
+        if (exit_code == NODE_EXIT_OK && !node->stopping)
             exit_code = enter(&ask, &identity);
     }
     ask_close(&ask);

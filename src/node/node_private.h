@@ -73,8 +73,12 @@ struct node_reading {
 struct node_joining {
     struct node_options options;
     char address[MEMBER_ADDRESS_BYTES]; /* options.advertise may point here */
-    char stray[MEMBER_ADDRESS_BYTES];   /* an address of `join` at which another cluster has answered */
-    uint64_t stray_cluster;             /* 0: there is none */
+    /* An address of `join` that has answered without the id of this node's cluster. */
+    struct node_stray {
+        char address[MEMBER_ADDRESS_BYTES]; /* empty: there is none */
+        char why[MEMBER_ADDRESS_BYTES + 210];
+        bool objects; /* it has named another cluster, or refused this node */
+    } stray;
 };
 
 struct node {

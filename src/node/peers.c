@@ -92,8 +92,12 @@ static size_t on_received(void *owner, struct connection *connection, struct sli
         return used;
     /* This peer accepts the link, so after a break it is dialled again soon. */
     peer->wait_seconds = RETRY_SECONDS_MIN;
-    if (!link->answered)
+    if (!link->answered) {
+        struct node_joining *joining = link->node->joining;
         snprintf(peer->known, sizeof peer->known, "%s", connection_name(connection));
+        if (joining != NULL && strcmp(joining->stray.address, peer->address) == 0)
+            joining->stray = (struct node_stray){0}; /* a member is there now */
+    }
     link->answered = true;
     peer->tls_error[0] = 0;
     say_back(peer);

@@ -213,10 +213,13 @@ static void join(void)
     stop(3); /* with a key, its greeting would stop the second cluster */
     memory_disk_free(&members[1].disk);
     memory_disk_init(&members[1].disk);
-    members[2].join =
-        "1=elsewhere:1"; /* at a member's address, another cluster would be a stray, and stop nobody */
+    members[2].join = "1=elsewhere:1";
+    members[2].state.role = NULL;
     EXPECT(start(1) && call(1, "s.sum", NULL) == 0 && start(2));
-    await_stop(2, TIDELOCK_CONFIG, "this directory belongs to cluster");
+    while (members[2].state.role == NULL)
+        EXPECT(tidelock_poll(members[2].node, -1) > 0);
+    call(2, "tidelock.status", NULL);
+    HAS(latest.text, "stray_at_join");
 }
 
 static void roles(void)
