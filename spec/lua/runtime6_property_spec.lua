@@ -20,12 +20,11 @@ local function raised(m)
   return copy
 end
 
--- Errors may be reworded. This removes the message of each error in a value, and what runtime 6 adds to one that a service has copied.
+-- Errors may be reworded. This removes the message of each error in a value.
 local function drop_messages(value)
-  if type(value) == 'string' then return (value:gsub(', because each deploy of a service with constants.- instead', '')) end
   if type(value) ~= 'table' then return value end
   if value.code then value.message = nil end
-  for key, field in pairs(value) do value[key] = drop_messages(field) end
+  for _, field in pairs(value) do drop_messages(field) end
   return value
 end
 
@@ -125,6 +124,9 @@ local EXCEPTIONS = {
   ['a write over a converted row whose fault runtime 5 blames on the wrong side'] = function(old, new)
     local blamed_on_caller = count_errors(new, 'BAD_ARGS') - count_errors(old, 'BAD_ARGS')
     return blamed_on_caller * (count_errors(new, 'SCRIPT_ERROR') - count_errors(old, 'SCRIPT_ERROR')) < 0
+  end,
+  ['a migrate that copies the longer error for an index'] = function(_, new)
+    return count_errors(new, 'because each deploy of a service with constants') > 0
   end,
   [MOVED] = function(_, new, versions) return edits_constants(versions) and reached.is_about_moved_name(error_of(new)) end,
   ['a deploy that checks rows again, because constants have changed'] = function(old, new, versions)
