@@ -10,6 +10,8 @@ local NAMES_PRINTED = 100
 
 ---@class internal.constant
 ---@field name string the name that rows get for this value
+---@field is_stated boolean `was` gives the name its meaning
+---@field numbers table<string, string> its fields that are numbers, as text
 ---@field strings table<string, string> its fields that are strings
 
 ---@class internal.compared_constants
@@ -23,25 +25,52 @@ local NAMES_PRINTED = 100
 ---@field shifted? string
 ---@field dropped? string the cluster refuses this, unless a migrate removes those rows
 
---- Returns the string fields as Lua source, or nil if there are none.
+--- Returns the set of a constant's fields as Lua source, such as `id = "dragon"`.
 ---@param constant internal.constant
----@return string?
-local function fields_of(constant)
+---@param with_numbers boolean
+---@return table<string, true>
+local function fields_of(constant, with_numbers)
   local fields = {}
-  for i, key in ipairs(sorted(constant.strings)) do fields[i] = ('%s = %q'):format(key, constant.strings[key]) end
-  return fields[1] and ('{ %s }'):format(table.concat(fields, ', '))
+  for key, text in pairs(constant.strings) do fields[('%s = %q'):format(key, text)] = true end
+  for key, text in pairs(with_numbers and constant.numbers or {}) do fields[('%s = %s'):format(key, text)] = true end
+  return fields
 end
 
---- Returns the name of the only constant that has given string fields, by their text; false if several have them.
----@param declared table<string, internal.constant>
----@return table<string, string|false>
-local function names_by_fields(declared)
-  local names = {}
-  for name, constant in pairs(declared) do
-    local fields = name == constant.name and fields_of(constant)
-    if fields then names[fields] = names[fields] == nil and name end
+---@param constant internal.constant
+---@param fields table<string, true>
+---@return boolean
+local function has_fields(constant, fields)
+  local own = fields_of(constant, true)
+  for field in pairs(fields) do
+    if not own[field] then return false end
   end
-  return names
+  return true
+end
+
+--- Returns a function that finds the name of the only constant that has all of some fields.
+---@param declared table<string, internal.constant>
+---@return fun(fields: table<string, true>): string?
+local function finder_of(declared)
+  local holders = {}
+  for name, constant in pairs(declared) do
+    local has_own_path = name == constant.name and not constant.is_stated
+    for field in pairs(has_own_path and fields_of(constant, true) or {}) do
+      holders[field] = holders[field] or {}
+      table.insert(holders[field], constant)
+    end
+  end
+  return function(fields)
+    local fewest, found = nil, {}
+    for field in pairs(fields) do
+      local list = holders[field] or {}
+      if not fewest or #list < #fewest then fewest = list end
+    end
+    for _, constant in ipairs(fewest or {}) do
+      if has_fields(constant, fields) then found[#found + 1] = constant.name end
+      if found[2] then return nil end
+    end
+    return found[1]
+  end
 end
 
 --- Returns the name that the new version adds to `constants`, if it adds exactly one.
@@ -56,7 +85,7 @@ local function only_new_constant(old, new)
   return #added == 1 and added[1] or nil
 end
 
---- Returns ", ADVICE: was = { ... }", or '' if a present name is no Lua expression.
+--- Returns the advice with "was = { ... }" behind it, or '' if a present name is no Lua expression.
 ---@param advice string
 ---@param entries { stored: string, present: string }[]
 ---@return string
@@ -78,14 +107,16 @@ local function find(before, built, names)
   local packed = node.compare_constants(before.bundle, built.bundle, names)
   if not packed then return {} end
   local compared = select(2, wire.unpack(packed)) --[[@as internal.compared_constants]]
-  local by_fields, shifted, dropped = names_by_fields(compared.declared), {}, {}
+  local find_holder, shifted, dropped = finder_of(compared.declared), {}, {}
   local renamed_roots = {}
   for _, stored in ipairs(sorted(compared.old)) do
-    local fields, now = fields_of(compared.old[stored]), compared.new[stored] or compared.declared[stored]
-    local present = by_fields[fields]
+    local old, now = compared.old[stored], compared.new[stored] or compared.declared[stored]
+    local is_position = stored:find "%d%]'*$" ~= nil
+    local fields = fields_of(old, is_position and not next(old.strings))
+    local present = not (now and has_fields(now, fields)) and find_holder(fields)
     local root = stored:match '^[^.[]*'
-    if now and present and fields_of(now) ~= fields then
-      shifted[#shifted + 1] = { stored = stored, present = present, fields = fields }
+    if now and present and (old.is_stated or not now.is_stated) then -- a new entry of `was` says what the user wants
+      shifted[#shifted + 1] = { stored = stored, present = present, fields = ('{ %s }'):format(table.concat(sorted(fields), ', ')) }
     elseif not now and before.shape.constants[root] and not built.shape.constants[root] then
       present = not renamed_roots[root] and only_new_constant(before.shape, built.shape)
       renamed_roots[root] = true
@@ -98,11 +129,11 @@ local function find(before, built, names)
   if shifted[1] and not warnings.moved then
     warnings.shifted = ('rows store %s, which had %s; that is now %s, so these rows change their meaning. Leave each constant at its '
       .. 'place, and add new ones at the end of a list%s'):format(shifted[1].stored, shifted[1].fields, shifted[1].present,
-      was_line(', or say what the stored names mean: ', shifted))
+      was_line(', or give the service these entries of ', shifted))
   end
   if dropped[1] then
     warnings.dropped = ('rows store %s, which this version does not declare%s'):format(dropped[1].stored,
-      was_line('. If it was renamed, add ', dropped))
+      was_line('. If it was renamed, give the service the field ', dropped))
   end
   return warnings
 end

@@ -168,6 +168,21 @@ describe('dev', function()
       assert.matches('dragon', run 'query app.card')
     end)
 
+    it('follows a list through two shifts, although its elements get a new field', function()
+      local more = SHIFTED:gsub("' }", "', rare = 'no' }")
+      local was = after('To deploy it', write, 1, more):match 'was = {.-}'
+      after('deployed again', write, 1, more .. 'm.' .. was)
+      local again = more:gsub('CARDS = { {', "CARDS = { { id = 'bat' }, {", 1)
+      was = after('To deploy it', write, 1, again .. 'm.' .. was):match 'was = {.-}'
+      after('deployed again', write, 1, again .. 'm.' .. was)
+      assert.matches('dragon', run 'query app.card')
+    end)
+
+    it('asks if a list without strings shifts', function()
+      after('deployed again', write, 1, CARDS:format '{ id = 5 }, { id = 20 }')
+      assert.matches('which had { id = 20 }', after('To deploy it', write, 1, CARDS:format '{ id = 1 }, { id = 5 }, { id = 20 }'), 1, true)
+    end)
+
     it('only warns if a migrate runs, and is silent about elements that no row has', function()
       local swapped = CARDS:format "{ id = 'rat' }, { id = 'dragon' }, { id = 'goblin' }"
       assert.not_matches('rows store', after('deployed again', write, 1, swapped))

@@ -226,6 +226,25 @@ describe('the class of a map, in a service with constants,', function()
     assert.equal('open', m:query('t.expired', 5))
   end)
 
+  it('stays on a row if the filter sets it', function()
+    local m = machine.new { t = service(1, [[function M.queries.first(ctx)
+      local where = function(_, loan) return setmetatable(loan, Loan) end
+      for _, loan in ctx.db.loans:pairs(ctx.all, { where = where }) do return loan.status end end]]) }
+    m:cost('t.put', 1)
+    m:cost('t.renew', 1)
+    assert.equal('open', m:query 't.first')
+  end)
+
+  it('does not keep on_expire from storing its row, if the class is no constant', function()
+    local m = machine.new { t = service(1, [[M.constants = { KINDS = {} }
+      function M.on_expire(ctx, _, key, loan) ctx.state.expired[key] = loan end]]) }
+    m:cost('t.put', 1, 1000)
+    assert.same({ 1, 1, 0 }, m:query 't.open')
+    m.now = m.now + 2000
+    m:due()
+    assert.same({ days = 7 }, m:query('t.expired', 1))
+  end)
+
   it('begins with the next deploy under runtime 6, and not with one that is undone', function()
     local m = with_loans(5)
     raise(m)

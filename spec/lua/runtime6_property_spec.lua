@@ -47,13 +47,14 @@ end
 local function observe(m, entry)
   local before, spent = comparable_rows(m), m.own:spent()
   local ok, answer, events = random_log.apply(m, entry)
-  local changes = {}
+  local changes, has_work = {}, false
   for key, bytes in next, comparable_rows(m) do
     if bytes ~= before[key] then changes[key] = bytes end
     before[key] = nil
+    has_work = has_work or reached.map_of(key) == C.HOST_BUNDLES and bytes:find('m.flows = ', 1, true) ~= nil
   end
   for key in pairs(before) do changes[key] = 'deleted' end
-  return { ok = ok, answer = answer or '', events = events, changes = changes, cost = m.own:spent() - spent }
+  return { ok = ok, answer = answer or '', events = events, changes = changes, cost = m.own:spent() - spent, has_work = has_work }
 end
 
 local function is_equal(a, b)
@@ -80,7 +81,8 @@ local function difference(old, new)
       end
     end
   end
-  if new.cost > old.cost then return ('the cost rose from %d to %d'):format(old.cost, new.cost) end
+  local is_exhausted = old.ok == false and machine.unpack(old.answer).code == 'BUDGET' -- its last charge may pass the limit by any amount
+  if new.cost > old.cost and not is_exhausted then return ('the cost rose from %d to %d'):format(old.cost, new.cost) end
 end
 
 -- Counts the errors with a code that an entry has answered or stored, as it does for a timer or a flow.
@@ -127,6 +129,11 @@ local EXCEPTIONS = {
   end,
   ['a migrate that copies the longer error for an index'] = function(_, new)
     return count_errors(new, 'because each deploy of a service with constants') > 0
+  end,
+  -- After the library of tasks and flows, the next sample of instructions is drawn from the units left (budget_pause).
+  ['a lower charge that has moved a sample of the instructions'] = function(old, new)
+    local sampled_alike = setmetatable({ cost = new.cost - C.BUDGET_STEP }, { __index = new })
+    return new.has_work and not difference(old, sampled_alike)
   end,
   [MOVED] = function(_, new, versions) return edits_constants(versions) and reached.is_about_moved_name(error_of(new)) end,
   ['a deploy that checks rows again, because constants have changed'] = function(old, new, versions)

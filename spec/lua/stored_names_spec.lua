@@ -45,6 +45,10 @@ local function season(which)
 end
 local function order(list) return ('M.constants = { Role = Role, ORDER = { %s } }'):format(list) end
 local function keyed(key, role) return ('M.constants = { Role = Role, A = { [%q] = Role.%s } }'):format(key, role) end
+local function enumeration(names)
+  return ([[Role.guest, Role.member = nil for i, name in ipairs { %s } do Role[name] = { name = name, ordinal = i } end
+    local All = {} for _, role in pairs(Role) do All[role.ordinal] = role end M.constants = { All = All, Role = Role }]]):format(names)
+end
 local function factory(names)
   return ([[local function class() local cls = {} function cls.get() return cls end return cls end
     local all = {} for name in ('%s'):gmatch '%%a' do all[name] = class() end
@@ -52,6 +56,8 @@ local function factory(names)
 end
 local WAS = "M.was = { ['DEFAULTS.role'] = Role.guest }"
 local REWRITE = ' function M.migrate(ctx) for key, row in pairs(ctx.state.rows) do ctx.state.rows[key] = ctx.copy(row) end end'
+local GRID = 'local GRID = {} for i = 1, 200000 do GRID[i] = {} end\n'
+  .. 'M.constants = { Role = Role } function M.queries.size() return #GRID end'
 local EMPTY = 'Role.guest, Role.member = {}, {} '
 
 describe('a deploy that moves a stored name is refused, and its line keeps the rows, if', function()
@@ -63,6 +69,8 @@ describe('a deploy that moves a stored name is refused, and its line keeps the r
     { 'an alias of a parent moves', season 'A', season 'B' },
     { 'a list gets an element', order 'Role.guest', order 'Role.member, Role.guest' },
     { 'the new element has no other name', order 'Role.guest', order '{ name = "new" }, Role.guest' },
+    { 'an enumeration with ordinals gets a member', enumeration "'guest', 'member'", enumeration "'admin', 'guest', 'member'" },
+    { 'such an enumeration is reordered', enumeration "'guest', 'member'", enumeration "'member', 'guest'" },
     { 'a key needs quotes', keyed('it\'s "a"\n\\\255', 'guest'), keyed('it\'s "a"\n\\\255', 'member') },
     { 'the other path has a keyword', "Role['end'] = { Role.guest } Role.guest = Role['end'][1] " .. order 'Role.guest',
       "Role['end'] = { Role.guest } " .. order 'Role.member' },
@@ -102,6 +110,12 @@ describe('a stored name', function()
     { 'is in doubt if its other path ends', 'refused', guest, 'Role.guest = nil ' .. member },
     { 'is in doubt then even if the tables are empty', 'refused', EMPTY .. guest, EMPTY .. 'Role.guest = nil ' .. member },
     { 'is not settled by `was` of another name', 'refused', guest .. 'M.was = { Role = Role }', member .. 'M.was = { Role = Role }' },
+    { 'is not settled by the `was` that has renamed its constant', 'refused', guest,
+      default('CONFIG', 'guest') .. 'M.was = { DEFAULTS = CONFIG }',
+      default('CONFIG', 'member') .. 'M.was = { DEFAULTS = CONFIG }' },
+    { 'is settled by `was` of its constant for itself', 'guest', EMPTY .. default('Settings', 'guest'),
+      EMPTY .. default('Settings', 'member') .. 'M.was = { Role = Role }' },
+    { 'is compared although that takes more memory than the module', 'guest', GRID, GRID },
     { 'needs its `was` while rows store it', 'refused', guest, member .. WAS, member },
     { 'needs no `was` once the rows were written', 'guest', guest, member .. WAS .. REWRITE, member },
     { 'follows its path if `was` says so', 'member', guest, member .. "M.was = { ['DEFAULTS.role'] = DEFAULTS.role }" },
@@ -235,7 +249,7 @@ describe('an error about an undeclared value', function()
   end)
 
   it('says why a part of a constant has no name', function()
-    assert.matches('the constant RATES names only what it has under string and whole%-number keys',
+    assert.matches('only under string and whole%-number keys',
       message('local RATES = { [0.19] = {} }', 'constants = { RATES = RATES }', 'ctx.state.rows.a = { RATES[0.19] }'))
   end)
 

@@ -65,14 +65,22 @@ local function start_error(bundles, mount)
   h:close()
 end
 
-local function is_objection(message) return message:find 'changed the constant' or message:find('constants = {', 1, true) end
+--- Tells whether an error of the host concerns the declaration of constants.
+---@param message string
+---@return boolean
+function constants.is_objection(message)
+  for _, phrase in ipairs { 'changed the constant', 'constants = {', 'prints the whole line' } do
+    if message:find(phrase, 1, true) then return true end
+  end
+  return false
+end
 
 -- Makes generated calls. Returns their runs, or nil if the service does not start; and the errors that concern its constants.
 ---@return { seed: integer, steps: table[] }[]? runs, string[] objections
 local function try(is, bundles)
   local why, runs, objections = start_error(bundles, is.mount), {}, {}
   if why then return nil, { why } end
-  local function note(err) objections[#objections + 1] = err and is_objection(err.message) and err.message or nil end
+  local function note(err) objections[#objections + 1] = err and constants.is_objection(err.message) and err.message or nil end
   for seed = 1, clients.service(bundles[is.mount]) and RUNS or 0 do
     runs[seed] = { seed = seed, steps = generated.steps(bundles, seed, STEPS, { most = SPENT_MAX }) }
     local h = test.host_of(bundles, { seed = seed })

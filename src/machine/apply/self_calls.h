@@ -14,7 +14,7 @@
  *
  * The mark lets a cluster stay at runtime 4, because it also decides after a crash, and on a node that joins later. It stands in
  * the place of the entry's author, which 0.3.0 and later ignore where it is not audited. So they still read the log. A DEPLOY has
- * an author, and so no mark. Its own module is new, and cannot lose a ctx.
+ * an author, and so no mark. Its own module is new, and cannot lose a ctx, but a service that its init calls can.
  */
 #ifndef MACHINE_APPLY_SELF_CALLS_H
 #define MACHINE_APPLY_SELF_CALLS_H

@@ -14,6 +14,8 @@
 
 enum { IN_SEVERAL = 0 }; /* the names have under this key the set of tables that two declared ones contain */
 
+enum { HASHED_BYTES = 1024 };
+
 static bool is_module_table(lua_State *L, int at)
 {
     return lua_istable(L, at) && identity_is_of_module(lua_topointer(L, at));
@@ -105,15 +107,21 @@ int constants_push_names(lua_State *L, const struct vm_mount *mount, struct slic
 
 bool constants_is_stated(lua_State *L, const struct vm_mount *mount, const char *name)
 {
+    const int was = lua_gettop(L) + 1, declared = was + 1, root = was + 2;
     bool is_stated = false;
     module_push_field(L, mount, "was");
-    for (size_t end = 0; lua_istable(L, -1) && !is_stated && name[end] != 0; lua_pop(L, 1)) {
-        end += 1 + measure_root(name + end + 1);
-        lua_pushlstring(L, name, end);
-        lua_rawget(L, -2);
-        is_stated = !lua_isnil(L, -1);
+    module_push_field(L, mount, "constants");
+    lua_pushlstring(L, name, measure_root(name));
+    if (lua_istable(L, was) && lua_istable(L, declared)) {
+        lua_pushstring(L, name);
+        lua_rawget(L, was);
+        lua_pushvalue(L, root);
+        lua_rawget(L, was);
+        lua_pushvalue(L, root);
+        lua_rawget(L, declared);
+        is_stated = !lua_isnil(L, -3) || (!lua_isnil(L, -2) && lua_rawequal(L, -2, -1));
     }
-    lua_pop(L, 1);
+    lua_settop(L, was - 1);
     return is_stated;
 }
 
@@ -203,12 +211,8 @@ static void push_was(lua_State *L, struct naming *naming)
     naming->displaced = was + 1;
 }
 
-/* The names of `was` come after those of `constants`, so a value that has both is written with the latter. */
-static void take_was(lua_State *L, struct naming *naming)
+static void name_displaced(lua_State *L, struct naming *naming)
 {
-    naming->walks_was = true;
-    paths_walk(L, naming->was, "", give_name, naming);
-    naming->walks_was = false;
     while (slots_any(L, naming->displaced)) { /* `was` may have taken a name with an apostrophe, too */
         lua_pushvalue(L, naming->displaced);
         lua_newtable(L);
@@ -216,6 +220,16 @@ static void take_was(lua_State *L, struct naming *naming)
         paths_walk(L, lua_gettop(L), "", give_name, naming);
         lua_pop(L, 1);
     }
+}
+
+/* The names of `was` come last, so rows are written with them only if `constants` does not reach the value. */
+static void take_was(lua_State *L, struct naming *naming)
+{
+    name_displaced(L, naming);
+    naming->walks_was = true;
+    paths_walk(L, naming->was, "", give_name, naming);
+    naming->walks_was = false;
+    name_displaced(L, naming);
     lua_pushvalue(L, naming->was);
     luaL_unref(L, LUA_REGISTRYINDEX, pristine_ref(L));
 }
@@ -227,8 +241,9 @@ static uint64_t hash_value(lua_State *L, const struct vm_mount *mount, int at)
     const double number = type == LUA_TNUMBER ? lua_tonumber(L, at) : lua_toboolean(L, at);
     const char *name = type == LUA_TTABLE ? constants_name_of(L, mount, at) : NULL;
     uint64_t hash = isnan(number) ? 0 : hash64(&number, sizeof number);
-    if (type == LUA_TSTRING)
-        hash = hash64(lua_tostring(L, at), lua_objlen(L, at));
+    const size_t size = type == LUA_TSTRING ? lua_objlen(L, at) : 0;
+    if (type == LUA_TSTRING) /* this is not charged, and many fields may have one long string */
+        hash = size + hash64(lua_tostring(L, at), size < HASHED_BYTES ? size : HASHED_BYTES);
     else if (name != NULL)
         hash = hash64(name, strlen(name));
     return hash64_of_two((uint64_t)type, hash);
@@ -408,40 +423,25 @@ const char *constants_push_variable(lua_State *L, const struct vm_mount *mount, 
             count += lua_isfunction(L, reached + 1) || lua_istable(L, reached + 1);
         }
         budget_charge_more(L, 4 * count);
-        paths_push_root(L, variables, at, true);
+        paths_push_root(L, variables, at);
         lua_replace(L, found);
     }
     lua_settop(L, found);
     return lua_isnil(L, found) ? NULL : lua_tostring(L, found);
 }
 
-/* Pushes the declared name of a constant that contains the value at `at` by a path which gives no name, or nil [-0, +1]. */
-static void push_container(lua_State *L, const struct vm_mount *mount, int at)
-{
-    module_push_field(L, mount, "constants");
-    if (lua_istable(L, -1))
-        paths_push_root(L, lua_gettop(L), at, false);
-    else
-        lua_pushnil(L);
-    lua_remove(L, -2);
-}
-
 const char *constants_push_advice(lua_State *L, const struct vm_mount *mount, int at, bool is_metatable)
 {
     const int advice = lua_gettop(L) + 1;
     const char *name = module_push_variable_of(L, mount, at, is_metatable);
-    if (name == NULL)
-        push_container(L, mount, at);
     if (name != NULL)
         lua_pushfstring(L, "add constants = { %s = %s } to the service", name, name);
-    else if (lua_isnil(L, -1))
-        lua_pushliteral(L, "keep it in a variable at the top of the file, and add that to `constants`");
     else
         lua_pushfstring(L,
-                        "the constant %s names only what it has under string and whole-number keys, by paths of up "
-                        "to %d bytes, so add "
-                        "this value itself to `constants`",
-                        lua_tostring(L, -1), PATHS_BYTES_MAX);
+                        "keep it in a variable at the top of the file, and add that to `constants`; a table inside "
+                        "a constant is declared "
+                        "with it only under string and whole-number keys, by a path of up to %d bytes",
+                        PATHS_BYTES_MAX);
     lua_pushliteral(L, " (tidelock check prints the whole line)");
     lua_concat(L, 2);
     lua_replace(L, advice);

@@ -34,7 +34,8 @@ void constants_resolve(lua_State *L, const struct vm_mount *mount);
  * number [-0, +1]. */
 int constants_push_names(lua_State *L, const struct vm_mount *mount, struct slice listed);
 
-/* Whether the module's `was` has the name, or a path with which it begins. The mount must have module_ref. */
+/* Whether the module's `was` has the name, or says as in `Role = Role` that all paths in its constant mean what they lead to. Renaming a
+ * constant says no such thing. The mount must have module_ref. */
 bool constants_is_stated(lua_State *L, const struct vm_mount *mount, const char *name);
 
 /* Raises if the call has changed a constant of a mount that it has entered. */

@@ -16,20 +16,20 @@ struct walk {
     const struct vm_mount *mount;
     enum completion completion;
     bool only_looks;
-    int seen; /* the stack position of: field -> the set of its tables. A shared table would make the walk exponential. */
+    int seen; /* the stack position of: place in the schema -> the set of its tables. A shared table must be walked only once. */
     size_t added; /* bytes of defaults */
     bool has_changed;
 };
 
-static bool is_first_visit(lua_State *L, const struct walk *walk, const struct row_field *field, int table)
+static bool is_first_visit(lua_State *L, const struct walk *walk, const void *place, int table)
 {
     const int tables = lua_gettop(L) + 1;
-    lua_pushlightuserdata(L, (void *)(uintptr_t)field);
+    lua_pushlightuserdata(L, (void *)(uintptr_t)place);
     lua_rawget(L, walk->seen);
     if (lua_isnil(L, tables)) {
         lua_newtable(L);
         lua_replace(L, tables);
-        lua_pushlightuserdata(L, (void *)(uintptr_t)field);
+        lua_pushlightuserdata(L, (void *)(uintptr_t)place);
         lua_pushvalue(L, tables);
         lua_rawset(L, walk->seen);
     }
@@ -93,7 +93,8 @@ static void complete_value(lua_State *L, struct walk *walk, const struct row_fie
     if (!(is_list || is_map) || !lua_istable(L, table) || constants_include(L, walk->mount, table))
         return;
     luaL_checkstack(L, 8, "too deep");
-    if (is_map && field->inside.count > 0 && can_take_fields(L, table))
+    if (is_map && field->inside.count > 0 && is_first_visit(L, walk, &field->inside, table) &&
+        can_take_fields(L, table))
         for (size_t i = 0; i < field->inside.count; i++, lua_settop(L, table))
             complete_field(L, walk, table, &field->inside.list[i]);
     if (is_list && field->type.kind == TYPE_MAP && is_first_visit(L, walk, field, table))

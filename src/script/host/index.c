@@ -269,7 +269,7 @@ static void call_function(lua_State *L, const struct use *use, const struct vm_i
     lua_rawgeti(L, LUA_REGISTRYINDEX, index->ref);
     map_push_key(L, buffer_slice(&vm->index_work->key), 0);
     graph_push_row(L, vm->rows_of, buffer_slice(&vm->index_work->row));
-    (void)map_class_give(L, vm->rows_of, use->map->name);
+    (void)map_class_give(L, vm->rows_of, use->map->name, CLASS_OF_ANY_KIND);
     budget_charge_call(L, top + 1);
     vm->frame.depth = 0;
     vm->frame.scopes |= IN_INDEX;

@@ -5,7 +5,7 @@
 #include "script/host/open_rows.h"
 #include "script/language/value.h"
 
-bool map_class_give(lua_State *L, const struct vm_mount *mount, const char *map)
+bool map_class_give(lua_State *L, const struct vm_mount *mount, const char *map, enum class_kind kind)
 {
     const int row = lua_gettop(L);
     if (mount == NULL || !runtime_has(mount->deployed_in, RULE_CLASSES_EVERYWHERE) || !lua_istable(L, row))
@@ -16,9 +16,12 @@ bool map_class_give(lua_State *L, const struct vm_mount *mount, const char *map)
     lua_getfield(L, -1, map);
     const struct state_member *member = lua_touserdata(L, -1);
     const bool has_class = member != NULL && member->initial.size == 0 && member->class != UINT64_MAX;
-    const bool gives = has_class && !constants_include(L, mount, row) && !value_push_metatable(L, row);
+    bool gives = has_class && !constants_include(L, mount, row) && !value_push_metatable(L, row);
     if (gives) {
         stack_push_value(L, member->class);
+        gives = kind == CLASS_OF_ANY_KIND || constants_include(L, mount, -1);
+    }
+    if (gives) {
         lua_setmetatable(L, row);
         vm_of(L)->progress.called_module_state = true; /* a step of a flow does not know what the methods assign */
     }

@@ -8,7 +8,7 @@
 #include "script/module/pristine.h"
 
 enum { KEPT_MODULE = 1, KEPT_ENVIRONMENT };
-enum { CHARGE_OBJECT = 4 };
+enum { CHARGE_OBJECT = 2 }; /* half the price of runtime 5, which pays for the globals and for longer messages */
 
 void module_keep(lua_State *L, struct vm_mount *mount, int module)
 {
@@ -56,8 +56,7 @@ static void add_variable(lua_State *L, int variables, const char *name)
 {
     const int value = lua_gettop(L);
     const bool is_object = lua_istable(L, value) || lua_isfunction(L, value);
-    const bool is_standard = strcmp(name, "_G") == 0 || strcmp(name, "package") == 0;
-    if (is_object && !is_standard && identity_is_of_module(lua_topointer(L, value))) {
+    if (is_object && identity_is_of_module(lua_topointer(L, value))) {
         lua_getfield(L, variables, name);
         if (lua_isnil(L, -1))
             lua_pushvalue(L, value);
@@ -66,6 +65,17 @@ static void add_variable(lua_State *L, int variables, const char *name)
         lua_setfield(L, variables, name);
     }
     lua_settop(L, value - 1);
+}
+
+/* Whether the global whose name is at `name`, with its value above it, is a library such as `string`. */
+static bool is_library(lua_State *L, int env, int name)
+{
+    environment_get(L, env, ENVIRONMENT_LOADED);
+    lua_pushvalue(L, name);
+    lua_rawget(L, -2);
+    const bool is_one = lua_rawequal(L, -1, name + 1);
+    lua_pop(L, 2);
+    return is_one;
 }
 
 void module_push_variables(lua_State *L, const struct vm_mount *mount, enum module_files files)
@@ -77,7 +87,7 @@ void module_push_variables(lua_State *L, const struct vm_mount *mount, enum modu
     push_kept(L, mount, KEPT_ENVIRONMENT);
     environment_get(L, env, ENVIRONMENT_GLOBALS);
     for (lua_pushnil(L); lua_next(L, table) != 0; lua_settop(L, key))
-        if (lua_type(L, key) == LUA_TSTRING && paths_is_identifier(L, key))
+        if (lua_type(L, key) == LUA_TSTRING && paths_is_identifier(L, key) && !is_library(L, env, key))
             add_variable(L, variables, lua_tostring(L, key));
     lua_settop(L, env);
     pristine_push_reached(L, mount->pristine);
@@ -155,13 +165,27 @@ static bool push_defined_name(lua_State *L, int env, int at, bool is_metatable)
     return skip_prefix(&rest, " = function") && (is_field || !is_metatable);
 }
 
+/* A walk is charged for each variable, and only a table can contain a value. */
+static void keep_only_tables(lua_State *L, int variables)
+{
+    const int name = lua_gettop(L) + 1;
+    for (lua_pushnil(L); lua_next(L, variables) != 0; lua_settop(L, name))
+        if (!lua_istable(L, -1)) {
+            lua_pushvalue(L, name);
+            lua_pushnil(L);
+            lua_rawset(L, variables);
+        }
+}
+
 const char *module_push_variable_of(lua_State *L, const struct vm_mount *mount, int at, bool is_metatable)
 {
     const int variables = lua_gettop(L) + 1, env = variables + 1;
     module_push_variables(L, mount, MAIN_FILE);
     push_kept(L, mount, KEPT_ENVIRONMENT);
-    if (!module_push_key_of(L, variables, at) && !push_defined_name(L, env, at, is_metatable))
-        paths_push_root(L, variables, at, true);
+    if (!module_push_key_of(L, variables, at) && !push_defined_name(L, env, at, is_metatable)) {
+        keep_only_tables(L, variables);
+        paths_push_root(L, variables, at);
+    }
     lua_replace(L, variables);
     lua_settop(L, variables);
     return lua_tostring(L, variables);

@@ -33,6 +33,7 @@ struct comparison {
     struct slice names;
     struct buffer *text;
     int queued, followed; /* elements of QUEUE */
+    bool is_pastable;     /* the paths that are being followed are valid in the main file */
 };
 
 /* --- paths as Lua source --- */
@@ -52,17 +53,23 @@ static void push_key_source(lua_State *L, int key)
     }
     const struct slice text = slice_make(lua_tostring(L, key), lua_objlen(L, key));
     const bool is_utf8 = pack_is_utf8(text);
-    const char *quote = memchr(text.data, '\'', text.size) != NULL ? "\"" : "'";
-    lua_pushfstring(L, "[%s", quote);
+    const uint8_t quote = memchr(text.data, '\'', text.size) != NULL ? '"' : '\'';
+    luaL_Buffer source;
+    luaL_buffinit(L, &source);
+    luaL_addchar(&source, '[');
+    luaL_addchar(&source, quote);
     for (size_t i = 0; i < text.size; i++) {
         const uint8_t byte = text.data[i];
-        const bool is_escaped = byte < ' ' || byte == '\\' || byte == (uint8_t)quote[0] || (byte > '~' && !is_utf8);
-        snprintf(piece, sizeof piece, is_escaped ? "\\%03d" : "%c", byte);
-        lua_pushstring(L, piece);
-        lua_concat(L, 2);
+        if (byte < ' ' || byte == '\\' || byte == quote || (byte > '~' && !is_utf8)) {
+            snprintf(piece, sizeof piece, "\\%03d", byte);
+            luaL_addstring(&source, piece);
+        } else {
+            luaL_addchar(&source, byte);
+        }
     }
-    lua_pushfstring(L, "%s]", quote);
-    lua_concat(L, 2);
+    luaL_addchar(&source, quote);
+    luaL_addchar(&source, ']');
+    luaL_pushresult(&source);
 }
 
 /* Pushes the sorted list of those keys of a table that can be steps of a name, and returns their number [-0, +1]. */
@@ -100,8 +107,25 @@ static int count_sources(lua_State *L, int heir)
     return count;
 }
 
+/* Rates how likely a path is to lead to the same value in later versions, too: Diet[2] is not, and Diet.meat is if the value has the
+ * string "meat". */
+static int rate_path(lua_State *L, int path, int value)
+{
+    const char *text = lua_tostring(L, path);
+    const char *end = text + lua_objlen(L, path);
+    const char *dot = strrchr(text, '.');
+    bool is_named_so = false;
+    if (end - text > 2 && end[-1] == ']' && end[-2] >= '0' && end[-2] <= '9')
+        return 0;
+    if (lua_istable(L, value))
+        for (lua_pushnil(L); lua_next(L, value) != 0; lua_pop(L, 1))
+            is_named_so |=
+                lua_type(L, -1) == LUA_TSTRING && strcmp(lua_tostring(L, -1), dot != NULL ? dot + 1 : text) == 0;
+    return 1 + is_named_so;
+}
+
 /* Adds the heir at `heir` and the path at `path` to the list of the value at `old`. Returns false if that is not news. */
-static bool add_heir(lua_State *L, int path, int old, int heir)
+static bool add_heir(lua_State *L, const struct comparison *comparison, int path, int old, int heir)
 {
     const int list = lua_gettop(L) + 1;
     push_entry(L, HEIRS, old);
@@ -115,9 +139,18 @@ static bool add_heir(lua_State *L, int path, int old, int heir)
     const int size = (int)lua_objlen(L, list);
     for (int i = 1; i < size; i += 2, lua_settop(L, list)) {
         lua_rawgeti(L, list, i);
-        if (lua_rawequal(L, -1, heir) || size >= 2 * HEIRS_MAX)
-            return false;
+        if (!lua_rawequal(L, -1, heir))
+            continue;
+        lua_rawgeti(L, list, i + 1);
+        if (comparison->is_pastable && comparison->names.size > 0 &&
+            rate_path(L, path, heir) > rate_path(L, lua_gettop(L), heir)) {
+            lua_pushvalue(L, path);
+            lua_rawseti(L, list, i + 1);
+        }
+        return false;
     }
+    if (size >= 2 * HEIRS_MAX)
+        return false;
     lua_pushvalue(L, heir);
     lua_rawseti(L, list, size + 1);
     lua_pushvalue(L, path);
@@ -137,7 +170,7 @@ static void note_path(lua_State *L, struct comparison *comparison)
         lua_replace(L, heir);
     }
     const bool is_table = lua_istable(L, old) && identity_is_of_module(lua_topointer(L, old));
-    if ((is_table || lua_isfunction(L, old)) && add_heir(L, path, old, heir) && is_table)
+    if ((is_table || lua_isfunction(L, old)) && add_heir(L, comparison, path, old, heir) && is_table)
         for (int at = path; at <= heir; at++) {
             lua_pushvalue(L, at);
             lua_rawseti(L, QUEUE, ++comparison->queued);
@@ -260,18 +293,32 @@ static int find_rival(lua_State *L)
     return 0;
 }
 
-/* Pushes the path of the heir to propose: one that is like OLD, and among those one that stands for nothing else [-0, +1]. */
+/* Counts the strings of OLD that the heir has under the same keys. */
+static int count_kept_strings(lua_State *L, int heir)
+{
+    int count = 0;
+    if (lua_istable(L, OLD) && lua_istable(L, heir))
+        for (lua_pushnil(L); lua_next(L, OLD) != 0; lua_pop(L, 2)) {
+            push_entry(L, heir, -2);
+            count += lua_type(L, -1) == LUA_TSTRING && lua_rawequal(L, -1, -2);
+        }
+    return count;
+}
+
+/* Pushes the path of the heir to propose. Strings identify a table best, and then a path that is no position, because a table's numbers
+ * may be derived from that. Its other fields come next, and last whether it stands for nothing else [-0, +1]. */
 static void push_likeliest_path(lua_State *L)
 {
-    const int path = LIST + 1, heir = LIST + 2;
+    const int path = LIST + 1, heir = LIST + 2, heir_path = LIST + 3;
     int best = -1;
     lua_pushvalue(L, NAME);
     for (int i = 1; i < (int)lua_objlen(L, LIST); i += 2, lua_settop(L, path)) {
         lua_rawgeti(L, LIST, i);
-        const int score = 2 * are_alike(L, OLD, heir) + (count_sources(L, heir) == 1);
+        lua_rawgeti(L, LIST, i + 1);
+        const int score = 8 * count_kept_strings(L, heir) + 4 * (rate_path(L, heir_path, heir) > 0) +
+                          2 * are_alike(L, OLD, heir) + (count_sources(L, heir) == 1);
         if (lua_toboolean(L, heir) && score > best) {
             best = score;
-            lua_rawgeti(L, LIST, i + 1);
             lua_replace(L, path);
         }
     }
@@ -309,9 +356,10 @@ static int compare(lua_State *L)
     luaL_checkstack(L, 32, "too deep");
     for (int at = HEIRS; at <= TOP; at++)
         lua_newtable(L);
-    /* An heir keeps its first path, and those from the main file's variables are sure to load there. */
+    comparison->is_pastable = true;
     follow_variables(L, comparison, MAIN_FILE);
     follow_constants(L, comparison);
+    comparison->is_pastable = false;
     follow_variables(L, comparison, ALL_FILES);
     const int count = constants_push_names(L, comparison->old, comparison->names);
     lua_pushliteral(L, "");
@@ -325,8 +373,9 @@ static int compare(lua_State *L)
     if (moved > 1)
         buffer_append_text(comparison->text, lua_pushfstring(L, " (%d stored names have moved)", moved));
     module_push_field(L, comparison->new, "was");
-    const char *advice = lua_isnil(L, -1) ? "; say what they mean from now on, for example: was = { %s }"
-                                          : "; say in `was` what they mean from now on, for example: %s";
+    const char *advice = lua_isnil(L, -1)
+                             ? "; say what they mean from now on, with a field of the service such as was = { %s }"
+                             : "; say in `was` what they mean from now on, for example: %s";
     buffer_append_text(comparison->text, lua_pushfstring(L, advice, lua_tostring(L, LINE)));
     return 0;
 }
@@ -340,8 +389,13 @@ enum vm_outcome vm_find_moved_names(struct vm *vm, const struct vm_aside *old, s
     if (comparison.old->names_hash == 0 || comparison.old->module_ref == LUA_NOREF ||
         comparison.new->names_hash == 0)
         return VM_OK;
+    const size_t bound =
+        vm_bound_memory(vm, SIZE_MAX); /* it needs a multiple of the modules' memory, and must not park a deploy */
     const int status = lua_cpcall(vm->L, compare, &comparison);
     lua_settop(vm->L, 0);
+    if (vm->lua_bytes > bound / 2)
+        vm_collect(vm);
+    (void)vm_bound_memory(vm, bound);
     if (status == 0)
         return VM_OK;
     vm_starve(vm);

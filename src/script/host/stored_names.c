@@ -90,21 +90,33 @@ struct describing {
 
 static struct slice text_at(lua_State *L, int at)
 {
-    return slice_make(lua_tostring(L, at), lua_objlen(L, at));
+    struct slice text;
+    text.data = (const uint8_t *)lua_tolstring(L, at, &text.size);
+    return text;
 }
 
-static void describe_value(lua_State *L, const struct vm_mount *mount, int value, struct buffer *out)
+/* Appends a map of the fields of the value at `value` that have this type. */
+static void pack_fields_of_type(lua_State *L, int value, int type, struct buffer *out)
 {
-    const struct pack_fields facts = pack_fields(out);
-    pack_put_string(facts, "name", constants_name_of(L, mount, value));
-    const struct pack_fields strings = pack_fields(pack_put(facts, "strings"));
+    const struct pack_fields fields = pack_fields(out);
     for (lua_pushnil(L); lua_istable(L, value) && lua_next(L, value) != 0; lua_settop(L, value + 1)) {
         lua_pushvalue(L, value + 1); /* lua_tostring changes a number */
-        if (lua_isstring(L, -1) && lua_type(L, -2) == LUA_TSTRING) {
+        if (lua_isstring(L, -1) && lua_type(L, -2) == type) {
             const struct slice text = text_at(L, -2);
-            pack_text(pack_put_key(strings, slice_text(lua_tostring(L, -1))), text);
+            pack_text(pack_put_key(fields, slice_text(lua_tostring(L, -1))), text);
         }
     }
+    lua_settop(L, value);
+}
+
+static void describe_value(lua_State *L, const struct vm_mount *mount, const char *name, int value,
+                           struct buffer *out)
+{
+    const struct pack_fields facts = pack_fields(out);
+    pack_put_boolean(facts, "is_stated", constants_is_stated(L, mount, name));
+    pack_put_string(facts, "name", constants_name_of(L, mount, value));
+    pack_fields_of_type(L, value, LUA_TNUMBER, pack_put(facts, "numbers"));
+    pack_fields_of_type(L, value, LUA_TSTRING, pack_put(facts, "strings"));
 }
 
 static int describe_constants(lua_State *L)
@@ -118,7 +130,7 @@ static int describe_constants(lua_State *L)
         const struct slice name = text_at(L, value);
         constants_resolve(L, describing->mount);
         if (!lua_isnil(L, value))
-            describe_value(L, describing->mount, value, pack_put_key(described, name));
+            describe_value(L, describing->mount, (const char *)name.data, value, pack_put_key(described, name));
     }
     return 0;
 }

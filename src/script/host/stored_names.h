@@ -19,8 +19,9 @@ void vm_list_stored_names(const struct vm *vm, struct slice mount, struct buffer
 enum vm_outcome vm_find_moved_names(struct vm *vm, const struct vm_aside *old, struct slice names,
                                     struct buffer *text);
 
-/* For tools: appends a map that has {name, strings} for each of the `names` that a mount can resolve; without `names`, for all of its own.
- * `name` is the one that it writes for that value, and `strings` has the fields that are strings. VM_OK; VM_PARK. */
+/* For tools: appends a map that describes each of the `names` that a mount can resolve; without `names`, all of its own. A description has
+ * `name`, which is the one that the mount writes for that value; `is_stated`, if `was` gives the meaning; and the value's `numbers` and
+ * `strings` as text, by key. VM_OK; VM_PARK. */
 enum vm_outcome vm_describe_constants(struct vm *vm, struct slice mount, struct slice names, struct buffer *out);
 
 #endif

@@ -110,13 +110,12 @@ void paths_walk(lua_State *L, int table, const char *root, paths_visit visit, vo
 
 struct search {
     int wanted, found; /* stack positions */
-    bool must_be_exact;
 };
 
 static bool look_for(lua_State *L, void *context, bool is_exact)
 {
     const struct search *search = context;
-    if ((search->must_be_exact && !is_exact) || !lua_isnil(L, search->found))
+    if (!is_exact || !lua_isnil(L, search->found))
         return false;
     if (lua_rawequal(L, -1, search->wanted)) {
         lua_pushlstring(L, lua_tostring(L, -2), strcspn(lua_tostring(L, -2), ".["));
@@ -125,10 +124,10 @@ static bool look_for(lua_State *L, void *context, bool is_exact)
     return lua_istable(L, -1) && identity_is_of_module(lua_topointer(L, -1));
 }
 
-void paths_push_root(lua_State *L, int table, int wanted, bool must_be_exact)
+void paths_push_root(lua_State *L, int table, int wanted)
 {
     lua_pushnil(L);
-    paths_walk(L, table, "", look_for, &(struct search){wanted, lua_gettop(L), must_be_exact});
+    paths_walk(L, table, "", look_for, &(struct search){wanted, lua_gettop(L)});
 }
 
 bool paths_is_identifier(lua_State *L, int at)

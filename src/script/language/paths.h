@@ -20,8 +20,8 @@ typedef bool (*paths_visit)(struct lua_State *L, void *context, bool is_exact);
 void paths_walk(struct lua_State *L, int table, const char *root, paths_visit visit, void *context);
 
 /* Pushes the key of the table at `table` with which the shortest path to the value at `wanted` begins, or nil. It passes only through
- * tables of modules, and if `must_be_exact` only along exact paths [-0, +1]. */
-void paths_push_root(struct lua_State *L, int table, int wanted, bool must_be_exact);
+ * tables of modules, and only along exact paths [-0, +1]. */
+void paths_push_root(struct lua_State *L, int table, int wanted);
 
 #define PATHS_IDENTIFIER_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 
