@@ -106,6 +106,83 @@ describe('a leader whose packets are all lost', function()
   end)
 end)
 
+describe('on slow disks', function()
+  local SYNC_MS = 1200
+
+  local function slow_down(w)
+    for node = 0, 2 do C.replica_world_throttle(w.world, node, SYNC_MS) end
+    for _ = 1, 3 do assert.is_true(w:wait(w:ask(w:leader(), { timeout = 20000 }, 'counter.add', 'a')).ok) end
+  end
+
+  local function until_replaced(w, old, within)
+    w:until_true('another leads', function() return w:leader() ~= old and w:leader() ~= W.NOBODY end, within)
+  end
+
+  it('a pause of the network for half an election timeout causes no election', function()
+    local w, old, first = formed {}
+    slow_down(w)
+    stall(w, old, others(old), true)
+    w:run(500)
+    stall(w, old, others(old), false)
+    w:run(10000)
+    for node = 0, 2 do assert.equal(first, term(w, node)) end
+  end)
+
+  it('one election replaces a leader that has crashed', function()
+    for seed = 1, 5 do
+      local w, old, first = formed { seed = seed }
+      slow_down(w)
+      w:crash(old)
+      until_replaced(w, old, 60000)
+      assert.is_true(w:wait(w:ask(w:leader(), { timeout = 20000 }, 'counter.add', 'a')).ok)
+      assert.equal(first + 1, term(w, w:leader()))
+    end
+  end)
+
+  it('a leader with the slowest disk stays until that disk hangs', function()
+    local w, old, first = formed {}
+    slow_down(w)
+    C.replica_world_throttle(w.world, old, 7 * SYNC_MS)
+    w:ask(old, {}, 'counter.add', 'a')
+    w:run(30000)
+    assert.equal(first, term(w, old))
+    C.replica_world_hang(w.world, old, 1e9)
+    w:ask(old, {}, 'counter.add', 'a')
+    until_replaced(w, old, 25000)
+  end)
+
+  it('a priority causes no handover until the disks are fast again', function()
+    local w, high = W.new { election_ms = 1000, heartbeat_ms = 100 }, 1
+    local function high_leads() return w:leader() == high end
+    C.replica_world_priority(w.world, high, 10)
+    w:start_all()
+    w:ready()
+    w:run(5000)
+    w:until_true('the priority counts', high_leads)
+    slow_down(w)
+    w:isolate(high)
+    until_replaced(w, high, 60000)
+    w:isolate(high, false)
+    local other = w:leader()
+    local elected_in = term(w, other)
+    w:run(60000)
+    assert.equal(elected_in, term(w, other))
+    for node = 0, 2 do C.replica_world_throttle(w.world, node, 0) end
+    assert.is_true(w:call(other, 'counter.add', 'a').ok)
+    w:until_true('the priority counts again', high_leads, 5000)
+  end)
+end)
+
+describe('after a single stall of all disks, a leader', function()
+  it('is still replaced well within an election timeout when its packets are lost', function()
+    local w, old = formed {}
+    for node = 0, 2 do C.replica_world_hang(w.world, node, 3000) end
+    assert.is_true(w:wait(w:ask(old, { timeout = 8000 }, 'counter.add', 'a')).ok)
+    stall(w, old, others(old), true)
+    assert.is_true(write(w, others(old), 1000) < 400)
+  end)
+end)
+
 describe('a leader stays, and no command fails,', function()
   it('if its process pauses for less than an election timeout', function()
     local w, old, first = formed {}

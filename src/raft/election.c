@@ -218,14 +218,19 @@ void election_count_votes(struct raft *raft)
         become_candidate(raft, false);
 }
 
-/* A request or a vote leaves only now, so the time that a slow disk took must not count against the election. */
+/* A request or a vote leaves only now, so the time that a slow disk took must not count against the election. The other
+ * disks are probably as slow, and a voter may have to store the term first, and then its vote. A timeout before that
+ * would end an election that is about to succeed. */
 void election_vote_stored(struct raft *raft)
 {
-    if (raft->now - raft->vote_since < raft->options.election_timeout_ms / 2)
+    const raft_time took_ms = raft->now - raft->vote_since;
+    if (took_ms < raft->options.election_timeout_ms / 2)
         return;
     note_slow_vote(raft);
     ballot_wait_for_answers(raft);
     election_reset_deadline(raft);
+    if (raft->leader == 0 && took_ms < RAFT_STALL_MS) /* a disk that hung says nothing about the others */
+        raft->election_deadline += 2 * took_ms;
 }
 
 /* Every campaign begins here, except one that the leader has ordered. */

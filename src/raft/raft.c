@@ -82,6 +82,7 @@ static void end(struct raft *raft)
         (void)election_keep_promise(raft); /* so that wake_at is when the timeout really fires */
     effects->leadership_changed =
         effects->role != raft->role || effects->term != raft->current_term || effects->leader != raft->leader;
+    latency_measure(raft);
     effects->role = raft->role;
     effects->term = raft->current_term;
     effects->leader = raft->leader;

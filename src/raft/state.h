@@ -82,6 +82,14 @@ struct failover {
     raft_time refused_at;
 };
 
+/* The durations of the last two operations that were timed (latency.c). */
+struct latency {
+    uint64_t awaited; /* the write or entry that is being timed; 0: none */
+    raft_time since;
+    raft_time last_ms;
+    raft_time previous_ms;
+};
+
 struct raft {
     struct raft_options options;
     struct prng prng;
@@ -111,6 +119,8 @@ struct raft {
     struct write_out writes[WRITES_MAX];
     size_t writes_first;
     size_t writes_count;
+    struct latency sync_latency;   /* until a write is durable here */
+    struct latency commit_latency; /* until an appended entry is known to be committed */
 
     /* elections (§5.2) */
     raft_time election_deadline;
@@ -270,6 +280,10 @@ bool ballot_was_granted(const struct raft *raft, node_id voter);
 bool ballot_is_won(const struct raft *raft);
 /* Returns when the ballot may be won without another answer; UINT64_MAX: never. */
 raft_time ballot_wake_at(const struct raft *raft);
+
+/* latency.c */
+/* Call this after each step. */
+void latency_measure(struct raft *raft);
 
 /* failover.c */
 /* True if this server has evidence in this term, and attempts left. */

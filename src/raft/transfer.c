@@ -149,6 +149,8 @@ void transfer_prefer(struct raft *raft)
     if ((!raft->options.follow_priority && !parked) || raft->transfer_to != 0 || raft->now < raft->prefer_from ||
         now->old_voters_count > 0 || now->id > raft->commit_index || raft->commit_index < raft->term_start)
         return;
+    if (!parked && raft_majority_is_slow(raft))
+        return;
     uint8_t best = 0;
     node_id to = 0;
     for (size_t i = 0; i < now->voters_count && !parked; i++)

@@ -7,6 +7,9 @@
  * The wait is counted in probes, so a pause of this node adds nothing to it. It takes at least three, which outlasts a
  * delayed acknowledgement. One lost packet is harmless, because the next probe draws a duplicate acknowledgement. A
  * proxy acknowledges by itself, and other transports cannot tell: the election timeout applies there.
+ *
+ * The silence may be a short pause of the network. So the wait is never shorter than the election that it would start,
+ * and on slow disks the election timeout comes first.
  */
 #include "replica/links/links.h"
 
@@ -17,6 +20,7 @@
 #include "replica/shared/shared.h"
 
 enum { PROBES_MIN = 3, PROBES_PER_ELECTION = 20, INTERVAL_MS_MIN = 50 };
+enum { SYNCS_PER_ELECTION = 5 }; /* two for the candidate's vote, two for a voter's, one for the first entry */
 
 static uint32_t interval_ms(const struct replica *replica)
 {
@@ -81,7 +85,9 @@ void silence_turn(struct replica *replica)
         replica->env.is_unanswered(replica->env.context, leader->contact.out, interval, &round_trip_ms);
     probes->unanswered = is_unanswered ? probes->unanswered + 1 : 0;
     /* Two round trips, because Linux may delay an acknowledgement by one. */
-    if (probes->unanswered < PROBES_MIN + 2 * round_trip_ms / interval) {
+    const bool is_silent = probes->unanswered >= PROBES_MIN + 2 * round_trip_ms / interval;
+    const uint64_t election_ms = SYNCS_PER_ELECTION * raft_sync_ms(replica->core.raft);
+    if (!is_silent || probes->unanswered < election_ms / interval) {
         send_probe(replica, leader->member.id);
         return;
     }
