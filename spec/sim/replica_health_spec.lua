@@ -90,19 +90,82 @@ describe('a member', function()
 end)
 
 describe('autopilot', function()
-  it('replaces a voter whose disk hangs', function()
+  -- Three voters and a spare. Returns the world, its leader, and a voter that follows.
+  local function with_spare()
     local library = assert(assert(io.open 'lua/tidelock/policy.lua'):read '*a')
-    local text = "return require 'tidelock.policy'.autopilot { target = 3, steady = 400, dead = 1500 }"
+    local text = "return require 'tidelock.policy'.autopilot { target = 3, steady = 400, dead = 6000 }"
     local policy = machine.pack { 1, 'policy', '', 'policy', { { 'policy', text }, { 'tidelock.policy', library } } }
-    local w = W.formed { nodes = 4, founders = 3, bundles = machine.pack { machine.bundles { counter = W.counter }[1], policy } }
+    local bundles = machine.pack { machine.bundles { counter = W.counter }[1], policy }
+    local w = W.formed { nodes = 4, founders = 3, election_ms = 1000, heartbeat_ms = 100, bundles = bundles }
     local leader = w:leader()
-    local ill, roles = (leader + 1) % 3, { 'voter', 'voter', 'voter', 'learner' }
     assert.is_true(w:change(leader, { { op = 'add', id = 4, address = 'h:7303' } }).ok)
     assert.is_true(w:join(3, leader).ok)
-    w:until_members(leader, roles)
+    w:until_members(leader, { 'voter', 'voter', 'voter', 'learner' })
+    w:run(2000)
+    return w, leader, (leader + 1) % 3
+  end
+
+  local function until_replaced(w, leader, ill)
+    local roles = { 'voter', 'voter', 'voter', 'voter' }
+    roles[ill + 1] = nil
+    w:until_members(leader, roles, 120000)
+  end
+
+  -- All disks stall for `ms`, and that of `last` for two seconds more. Returns when the others are back.
+  local function stall_disks(w, ms, last)
+    for node = 0, 3 do w.C.replica_world_hang(w.world, node, node == last and ms + 2000 or ms) end
+    w:ask(w:leader(), {}, 'counter.add', 'x')
+    w:run(ms)
+  end
+
+  local function assert_same_voters(w)
+    w:run(10000)
+    w:until_members(w:leader(), { 'voter', 'voter', 'voter', 'learner' }, 100)
+  end
+
+  it('replaces a voter whose disk hangs', function()
+    local w, leader, ill = with_spare()
     w.C.replica_world_hang(w.world, ill, FOREVER)
     assert.is_true(w:call(leader, 'counter.add', 'x').ok)
-    roles[ill + 1], roles[4] = nil, 'voter'
-    w:until_members(leader, roles)
+    until_replaced(w, leader, ill)
+  end)
+
+  for _, ms in ipairs { 9000, 20000, 60000 } do
+    for _, last in ipairs { 'leader', 'follower' } do
+      it(("keeps all voters if all disks stall for %d ms, and the %s's returns last"):format(ms, last), function()
+        local w, leader, follower = with_spare()
+        stall_disks(w, ms, last == 'leader' and leader or follower)
+        assert_same_voters(w)
+      end)
+    end
+  end
+
+  it('does not count a stall against a voter that was silent before it', function()
+    local w, _, ill = with_spare()
+    w:crash(ill)
+    w:run(1500)
+    stall_disks(w, 20000)
+    w:run(500)
+    w:start(ill)
+    assert_same_voters(w)
+  end)
+
+  it('replaces a dead voter after a stall', function()
+    local w, leader, ill = with_spare()
+    w:crash(ill)
+    stall_disks(w, 20000)
+    until_replaced(w, leader, ill)
+  end)
+
+  it('sees the silence of a dead voter grow although every write takes longer than an election timeout', function()
+    local w, leader, ill = with_spare()
+    for node = 0, 3 do w.C.replica_world_throttle(w.world, node, 1200) end
+    w:crash(ill)
+    for _ = 1, 60 do
+      w:ask(leader, {}, 'counter.add', 'x')
+      w:run(500)
+    end
+    local silent_ms = w:members(leader).members[ill + 1].silent_ms
+    assert.is_true(silent_ms > 20000, silent_ms .. ' ms')
   end)
 end)
