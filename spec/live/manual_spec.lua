@@ -111,13 +111,16 @@ describe('the manual', function()
   it('has figures in README.md that are those of the benchmarks, rounded', function()
     local claims, measured = read 'README.md':match '\nOn two cores(.-)%[Benchmarks%]', read 'spec/bench/README.md'
     local function row(outstanding)
-      local pattern = '\n| ' .. outstanding .. ' | ([%d,]+) .-%*%*([%d.]+)%*%*.-%*%*[%d.]+%*%*.-%*%*([%d.]+)%*%*'
+      local pattern = '\n| ' .. outstanding .. ' | ([%d,]+) .-%*%*([%w.]+)%*%*.-%*%*[%w.]+%*%*.-%*%*([%w.]+)%*%*'
       return measured:match(pattern)
     end
     local rate, etcd, redis = row '64'
     local most, most_etcd, most_redis = row '4,096'
     local gap, seconds, ms = measured:match '| leader killed | tidelock | [%d.]+ | (%d+).-| etcd | [%d.]+ | (%d)(%d%d%d)'
     local exact = { rate, '64', etcd, redis, '4,096', most, most_etcd, most_redis, select(3, row '1'), gap, seconds .. ms }
+    for i = #exact, 1, -1 do
+      if exact[i] == 'level' then table.remove(exact, i) end -- a ratio within the noise has no figure
+    end
     local function number(text) return tonumber((text:gsub(',', ''))) end
     local figures, rounded = {}, {}
     for figure in claims:gsub('`.-`', ''):gmatch '%d[%d,.]*' do

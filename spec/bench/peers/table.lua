@@ -1,5 +1,5 @@
--- table.lua: what run.sh found, as two tables: figures, and tidelock / peer for each round's pair of runs; then what TLS and other protocols
--- cost, from such pairs, too.
+-- table.lua: what run.sh found, as tables for the README: the figures, and tidelock / peer from each round's pair of runs; then the same
+-- for other protocols and builds. A ratio within the noise is printed as "level".
 --
 --   tidelock run spec/bench/peers/table.lua results.jsonl conditions.txt
 package.path = arg[0]:gsub('[^/]*$', '') .. '../?.lua;' .. package.path
@@ -9,12 +9,10 @@ local spread, thousands = report.spread, report.thousands
 local names = { etcd = 'etcd', libraft = 'C raft', redis = 'Redis, one node' }
 -- Peers that differ from tidelock in one thing
 local variants = {
-  { peer = 'tidelock-tls', name = 'tidelock with TLS' },
-  { peer = 'resp', name = 'tidelock by RESP' }, { peer = 'http', name = 'tidelock by HTTP' },
-  { peer = 'baseline', name = 'baseline' },
-  { peer = 'websocket', name = 'tidelock by WebSocket' },
+  { peer = 'tidelock-tls', name = 'with TLS' }, { peer = 'websocket', name = 'WebSocket with JSON' },
+  { peer = 'resp', name = 'Redis protocol' }, { peer = 'http', name = 'HTTP' }, { peer = 'baseline', name = 'baseline' },
 }
-local is_variant = {}
+local is_variant = { itself = true }
 for _, variant in ipairs(variants) do is_variant[variant.peer] = true end
 local peers, rows, seen, runs, others, bad = {}, {}, {}, {}, {}, {}
 
@@ -58,25 +56,44 @@ local function figures(key)
     disturbed(key) and ' *' or '')
 end
 
--- The same figure of two peers, from the runs of each round: upper / lower.
-local function ratio(upper, lower, outstanding, name)
+-- The same figure of two peers, from the runs of each round: upper / lower. -> the median, the lowest, the highest
+local function ratios(upper, lower, outstanding, name)
   local list, ours = {}, {}
   for _, run in ipairs(runs[upper .. ' ' .. outstanding] or {}) do ours[run.round] = run[name] end
   for _, run in ipairs(runs[lower .. ' ' .. outstanding] or {}) do
     if ours[run.round] then list[#list + 1] = ours[run.round] / run[name] end
   end
-  local mid, low, high = spread(list)
-  if not mid then return '-' end
-  return #list == 1 and ('**%.2f**'):format(mid) or ('**%.2f** (%.2f to %.2f)'):format(mid, low, high)
+  return spread(list)
+end
+
+--- Returns the range of the ratios between the two clusters of tidelock. Either could be the divisor, so it holds the inverses too.
+---@param outstanding integer
+---@param name 'rate'|'cpu'
+---@return number? low nil: no round has both runs
+---@return number? high
+local function noise(outstanding, name)
+  local _, low, high = ratios('tidelock', 'itself', outstanding, name)
+  if not low then return nil end
+  return math.min(low, 1 / high), math.max(high, 1 / low)
+end
+
+local function range(low, high) return low and ('%.2f to %.2f'):format(low, high) or '-' end
+
+local function ratio(upper, lower, outstanding, name)
+  local mid, low, high = ratios(upper, lower, outstanding, name)
+  local noise_low, noise_high = noise(outstanding, name)
+  if not mid or not noise_low then return '-' end
+  local is_level = noise_low <= mid and mid <= noise_high
+  return ('**%s** (%s)'):format(is_level and 'level' or ('%.2f'):format(mid), range(low, high))
 end
 
 local function print_table()
-  local heads = { 'outstanding', 'tidelock' }
+  local heads = { 'Outstanding', 'tidelock' }
   for _, peer in ipairs(peers) do
-    for _, head in ipairs { names[peer] or peer, 'tidelock / ' .. (names[peer] or peer) } do
-      heads[#heads + 1] = head
-    end
+    heads[#heads + 1] = names[peer] or peer
+    heads[#heads + 1] = 'tidelock / ' .. heads[#heads]:match '^[^,]+'
   end
+  heads[#heads + 1] = 'tidelock / itself'
   report.head(heads)
   for _, outstanding in ipairs(rows) do
     local cells = { thousands(outstanding), figures('tidelock ' .. outstanding) }
@@ -84,13 +101,14 @@ local function print_table()
       cells[#cells + 1] = figures(peer .. ' ' .. outstanding)
       cells[#cells + 1] = ratio('tidelock', peer, outstanding, 'rate')
     end
+    cells[#cells + 1] = range(noise(outstanding, 'rate'))
     report.row(cells)
   end
 end
 
 local function print_cpu()
   local all = { 'tidelock', unpack(peers) }
-  local heads = { 'outstanding' }
+  local heads = { 'Outstanding' }
   for _, peer in ipairs(all) do heads[#heads + 1] = names[peer] or peer end
   print('\nCPU time of all nodes for a command, in us.\n')
   report.head(heads)
@@ -105,30 +123,26 @@ local function print_cpu()
 end
 
 local function print_variants()
-  local heads, shown = { 'outstanding' }, {}
+  local shown = {}
   for _, variant in ipairs(variants) do
-    if seen[variant.peer] and seen.tidelock then
-      shown[#shown + 1] = variant
-      for _, head in ipairs { variant.name, '/ tidelock', 'CPU / tidelock' } do heads[#heads + 1] = head end
-    end
+    if seen[variant.peer] and seen.tidelock then shown[#shown + 1] = variant end
   end
   if #shown == 0 then return end
-  print('\nWhat TLS and other protocols cost: the same figures, beside those of MessagePack-RPC without TLS;\n'
-    .. 'first commands a second, then CPU time of all nodes for a command.\n')
-  report.head(heads)
+  print('\nOther protocols and builds, as ratios to tidelock by MessagePack-RPC without TLS. Its own row has the noise.\n')
+  report.head { 'Outstanding', 'Variant', 'Commands/s (p50, p99 us)', 'Ratio of rates', 'Ratio of CPU time per command' }
   for _, outstanding in ipairs(rows) do
-    local cells = { thousands(outstanding) }
+    report.row { thousands(outstanding), 'MessagePack-RPC', figures('tidelock ' .. outstanding),
+      range(noise(outstanding, 'rate')), range(noise(outstanding, 'cpu')) }
     for _, variant in ipairs(shown) do
-      cells[#cells + 1] = figures(variant.peer .. ' ' .. outstanding)
-      cells[#cells + 1] = ratio(variant.peer, 'tidelock', outstanding, 'rate')
-      cells[#cells + 1] = ratio(variant.peer, 'tidelock', outstanding, 'cpu')
+      report.row { '', variant.name, figures(variant.peer .. ' ' .. outstanding),
+        ratio(variant.peer, 'tidelock', outstanding, 'rate'), ratio(variant.peer, 'tidelock', outstanding, 'cpu') }
     end
-    report.row(cells)
   end
 end
 
 read(arg[1])
 print('Durable commands a second (p50, p99 in us), and tidelock / peer from runs right beside each other; above 1 tidelock is ahead.\n'
+  .. 'level: the median lies within the range of tidelock / itself.\n'
   .. '* beside a run of it something else used half a core or more.\n')
 print_table()
 print_cpu()

@@ -3,7 +3,9 @@
 # DOOR: how the client calls them: rpc, resp, websocket or http. KEY=1: a cluster with a key, so all connections are encrypted, also between
 # the nodes, and the client shows a token.
 . "$(dirname "$0")/lib.sh"
-TIDELOCK=$PROGRAM; TB=${TB:-17400}; HB=100; EL=1000; declare -A NODE
+# Two copies of one binary can differ by 4 % of the CPU time, so no two clusters share one.
+TIDELOCK=$DATA/tidelock; cp --reflink=never "$PROGRAM" "$TIDELOCK" || exit 1
+TB=${TB:-17400}; HB=100; EL=1000; declare -A NODE
 # A released baseline cannot load the present example, and both builds must run the same service.
 MACHINE=$HERE/../../fixtures/0.4.0/examples/kv.lua; [ "${PARTS:-serve}" = around ] && MACHINE=$HERE/tally.lua
 port() { echo $((TB + $1)); }

@@ -11,7 +11,8 @@ version() { case $1 in
   baseline) echo "baseline: tidelock $("$BASELINE" version | awk 'NR==1{print $2}')";;
   resp) echo "by a Redis client: KV.SET";;
   websocket) echo "by WebSocket, as JSON";;
-  http) echo "by HTTP/1.1: POST /v1/kv/set, a connection for each request";;
+  http) echo "by HTTP/1.1: POST /v1/kv/set";;
+  itself) echo "itself: a second cluster of tidelock";;
   etcd) echo "etcd $(etcd --version | awk 'NR==1{print $3}'), three nodes";;
   libraft) echo "C raft $(dpkg-query -W -f '${Version}' libraft-dev), three nodes, batched, Nagle off, no Lua";;
   redis) echo "Redis $(redis-server --version | sed 's/.*v=\([0-9.]*\).*/\1/'), EVALSHA, one node, fsync always";; esac; }
@@ -28,9 +29,12 @@ launch() { mkfifo "$DATA/$1.ask" "$DATA/$1.answer"
 connect() { local f line
   exec {f}> "$DATA/$1.ask"; ASK[$1]=$f; exec {f}< "$DATA/$1.answer"; ANSWER[$1]=$f
   read -r -t 120 line <&"$f" && [ "$line" = ready ] || { echo "$1 does not start" >&2; exit 1; }; }
-# finish : no more lines for anyone, so that all end
+# finish : no more lines for anyone, so that all end and can be launched again
 finish() { local p f; for p in $PEERS; do f=${ASK[$p]}; exec {f}>&-; done
-  for p in "${PIDS[@]}"; do for _ in $(seq 1 300); do kill -0 "$p" 2> /dev/null || break; sleep 0.1; done; done; }
+  for p in "${PIDS[@]}"; do for _ in $(seq 1 300); do kill -0 "$p" 2> /dev/null || break; sleep 0.1; done; done
+  for p in "${PIDS[@]}"; do stop_pid TERM "$p"; done
+  for p in $PEERS; do f=${ANSWER[$p]}; exec {f}<&-; rm "$DATA/$p.ask" "$DATA/$p.answer"; done
+  PIDS=(); }
 
 # A line for each process that is not ours: seconds of CPU so far, pid, name; the last one seen of a pid counts.
 others() { ps -e -o pid=,ppid=,cputimes=,comm= | awk -v me=$$ '{up[$1]=$2;cpu[$1]=$3;name[$1]=$4}
