@@ -7,7 +7,7 @@ local measure, report = require 'measure', require 'report'
 
 local loadgen, baselines = arg[1], { unpack(arg, 2) }
 local REQUESTS, LIMIT, KEEP = measure.setting('REQUESTS', 20000), measure.setting('LIMIT', 1.02), os.getenv 'KEEP'
-local TIMEOUT_MS, TAKE_MAX = 300000, 1000
+local TIMEOUT_MS, TAKE_MAX, PLAIN_CALLS = 300000, 1000, 200
 -- glibc copies large blocks with `rep movsb`, which callgrind counts once for each byte. The counts would then follow the batch sizes.
 local NO_REP = 'GLIBC_TUNABLES=glibc.cpu.x86_rep_movsb_threshold=0x7fffffff:glibc.cpu.x86_rep_stosb_threshold=0x7fffffff'
 
@@ -39,9 +39,24 @@ end
 ---@field fill? fun(port: integer, c: tidelock.client) makes the rows; by default a first `run`, which is not counted
 ---@field run fun(port: integer, c: tidelock.client)
 ---@field shows_apply? boolean adds a row with the instructions in which one node applies the command
+---@field plain? string the call of the service in plain Lua, whose instructions that row shows too
 
 -- The baseline cannot load today's examples.
 local KV, POLL = 'spec/fixtures/0.4.0/examples/kv.lua', 'spec/bench/poll_service.lua'
+local WORK, WORK_REQUESTS = 'spec/bench/work_service.lua', math.ceil(REQUESTS / 500)
+
+--- Makes a case that calls work_service.lua, one request at a time.
+---@param name string
+---@param method string
+---@return bench.case
+local function work(name, method)
+  local case = { name = name, service = WORK, requests = WORK_REQUESTS, shows_apply = not method:find '^read_' }
+  if case.shows_apply then case.plain = ('service.commands.%s(ctx)'):format(method) end
+  function case.run(_, c)
+    for _ = 1, WORK_REQUESTS do assert(c:call('work.' .. method)) end
+  end
+  return case
+end
 
 ---@type bench.case[]
 local CASES = {
@@ -52,6 +67,11 @@ local CASES = {
   { name = 'write in a session over WebSocket', service = KV, run = load '-p websocket -S' },
   { name = 'task', service = 'spec/bench/tasks_service.lua', run = tasks },
   (require 'rooms_load'),
+  work('command that only computes', 'compute'),
+  work('query of a variable of 1,000 records', 'read_records'),
+  work('change in a variable of 1,000 records', 'change_records'),
+  work('query of a variable of 1,000 objects', 'read_objects'),
+  work('change in a variable of 1,000 objects', 'change_objects'),
 }
 
 --- Starts three nodes under callgrind, which does not count yet. Work that follows the elapsed time is left out, because
@@ -125,15 +145,34 @@ local function count(nodes, case)
     all, apply = all + tonumber(profile:match '\ntotals: (%d+)'), apply + applying(profile)
   end
   assert(apply > 0 or not case.shows_apply, 'the profiles have no call of machine_apply; use a binary with symbols')
-  return { all = all / (case.requests or REQUESTS), apply = apply / #nodes / REQUESTS }
+  local requests = case.requests or REQUESTS
+  return { all = all / requests, apply = apply / #nodes / requests }
 end
+
+--- Counts the instructions of a case's call in LuaJIT's interpreter. Each os.clock ends a profile, so the second has only the calls.
+---@param case bench.case
+---@return number
+local function count_plain(case)
+  local dir = assert(sys.tmpdir())
+  local script = ('local service = dofile "%s"; local ctx = { state = service.vars }; os.clock(); for _ = 1, %d do %s end; os.clock()')
+    :format(case.service, PLAIN_CALLS, case.plain)
+  local command = "%s valgrind -q --tool=callgrind --dump-before=clock --callgrind-out-file=%s/profile luajit -joff -e '%s' && cat %s/profile.2"
+  local profile = measure.output(command:format(NO_REP, dir, script, dir))
+  os.execute('rm -rf "' .. dir .. '"')
+  return assert(profile:match '\ntotals: (%d+)', 'callgrind wrote no profile of luajit') / PLAIN_CALLS
+end
+
+-- Whether a baseline loads a service, by the command that checks it. It takes seconds for large variables, so it runs once.
+local loads = {}
 
 ---@param binary string
 ---@param case bench.case
 ---@param keep_as? string the path of the profiles, without the node's id
 ---@return { all: number, apply: number }? instructions nil: this version does not load the service
 local function run(binary, case, keep_as)
-  if os.execute(('%s check %s > /dev/null 2>&1'):format(binary, case.service)) ~= 0 then return nil end
+  local check = ('%s check %s > /dev/null 2>&1'):format(binary, case.service)
+  if loads[check] == nil then loads[check] = binary == sys.exe() or os.execute(check) == 0 end
+  if not loads[check] then return nil end
   local dir = assert(sys.tmpdir())
   local nodes = start(binary, case.service, dir)
   local ok, result = pcall(count, nodes, case)
@@ -150,6 +189,7 @@ end
 
 local heads, slower = { 'Instructions of three nodes', 'This build' }, {}
 for _, binary in ipairs(baselines) do heads[#heads + 1] = measure.output(binary .. ' version'):match '%d[%d.]+' end
+heads[#heads + 1] = '`luajit -joff`'
 report.head(heads)
 for number, case in ipairs(CASES) do
   if case.name:find(os.getenv 'ONLY' or '') then
@@ -165,6 +205,8 @@ for number, case in ipairs(CASES) do
         cells[#cells + 1] = other and ('%s (**%.2f**)'):format(report.thousands(other), own[part] / other) or '-'
         if i == 1 and other and own[part] > LIMIT * other then slower[#slower + 1] = cells[1] end
       end
+      local plain = part == 'apply' and case.plain and count_plain(case)
+      cells[#cells + 1] = plain and report.thousands(plain) or '-'
       report.row(cells)
     end
     io.stdout:flush()
