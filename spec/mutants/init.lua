@@ -8,7 +8,7 @@
 ---@field replace string takes the place of `find`
 ---@field scenario? string finder: spec/scenario/NAME.txt
 ---@field seed? integer finder: a seed of the simulator
----@field wear? boolean with `seed`: runs it with worn disks
+---@field workload? 'wear'|'alarms' with `seed`: runs it as spec/sim/WORKLOAD_spec.lua does
 ---@field spec? string finder: spec/NAME_spec.lua
 ---@field case? string with `spec`: a part of the title of the one case to run
 

@@ -25,7 +25,7 @@ end
 ---@return string
 local function finder(mutant)
   if mutant.scenario then return ('$TIDELOCK_BUILD/tidelock sim spec/scenario/%s.txt'):format(mutant.scenario) end
-  if mutant.seed then return ('luajit spec/mutants/seed.lua %d%s'):format(mutant.seed, mutant.wear and ' wear' or '') end
+  if mutant.seed then return ('luajit spec/mutants/seed.lua %d %s'):format(mutant.seed, mutant.workload or '') end
   return ("%s -o plainTerminal --no-keep-going --filter='%s' spec/%s_spec.lua")
     :format(setting 'RUN_BUSTED', mutant.case:gsub('%p', '.'), mutant.spec)
 end
@@ -57,7 +57,7 @@ echo "${job##*/} $status" >&3
 local function write_job(name, folder, build, mutant)
   local command = ('timeout --foreground %d %s'):format(TIMEOUT_SECONDS, finder(mutant))
   if mutant.seed and folder ~= CONTROL_LIBRARY then
-    command = ('sh spec/mutants/search.sh %d %s %d%s'):format(TIMEOUT_SECONDS, CONTROL_LIBRARY, mutant.seed, mutant.wear and ' wear' or '')
+    command = ('sh spec/mutants/search.sh %d %s %d %s'):format(TIMEOUT_SECONDS, CONTROL_LIBRARY, mutant.seed, mutant.workload or '')
   end
   write(('%s/%s/job.sh'):format(WORK, name), JOB:format(folder, build, command))
 end

@@ -1,13 +1,21 @@
--- spec/mutants/seed.lua SEED [wear]: runs a seed of the simulator, first with fixed members and then with changing ones, or once as
--- wear_spec.lua does. Fails if a check does.
-local swarm = require 'spec.support.swarm'
-
+-- spec/mutants/seed.lua SEED [wear|alarms]: runs a seed of the simulator, first with fixed members and then with changing ones, or once as
+-- wear_spec.lua or alarms_spec.lua does. Fails if a check does.
 local seed = assert(tonumber(arg[1]))
-local runs = arg[2] == 'wear' and { { wear = 1, churn = seed % 4 == 0 and 1 or 0 } } or { { churn = 0 }, { churn = seed % 2 + 1 } }
-for _, options in ipairs(runs) do
-  local report = swarm.run(seed, options)
-  if report.broken then
-    print(report.phase .. ': ' .. report.broken)
-    os.exit(1)
-  end
+
+local function run_swarm(options)
+  local report = require('spec.support.swarm').run(seed, options)
+  return report.broken and report.phase .. ': ' .. report.broken
+end
+
+local broken
+if arg[2] == 'alarms' then
+  broken = require 'spec.support.alarms'(seed)
+elseif arg[2] == 'wear' then
+  broken = run_swarm { wear = 1, churn = seed % 4 == 0 and 1 or 0 }
+else
+  broken = run_swarm { churn = 0 } or run_swarm { churn = seed % 2 + 1 }
+end
+if broken then
+  print(broken)
+  os.exit(1)
 end

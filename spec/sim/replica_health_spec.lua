@@ -1,6 +1,5 @@
 -- Who is down, as the node itself, the leader and a policy see it (replica/shared/health.c).
 local W = require 'spec.support.replicas'
-local machine = require 'spec.support.machine'
 
 local FOREVER = 1e9
 
@@ -92,10 +91,7 @@ end)
 describe('autopilot', function()
   -- Three voters and a spare. Returns the world, its leader, and a voter that follows.
   local function with_spare()
-    local library = assert(assert(io.open 'lua/tidelock/policy.lua'):read '*a')
-    local text = "return require 'tidelock.policy'.autopilot { target = 3, steady = 400, dead = 6000 }"
-    local policy = machine.pack { 1, 'policy', '', 'policy', { { 'policy', text }, { 'tidelock.policy', library } } }
-    local bundles = machine.pack { machine.bundles { counter = W.counter }[1], policy }
+    local bundles = W.governed 'autopilot { target = 3, steady = 400, dead = 6000 }'
     local w = W.formed { nodes = 4, founders = 3, election_ms = 1000, heartbeat_ms = 100, bundles = bundles }
     local leader = w:leader()
     assert.is_true(w:change(leader, { { op = 'add', id = 4, address = 'h:7303' } }).ok)

@@ -45,6 +45,14 @@ function W.bundles(modules)
   return machine.pack(machine.bundles(modules))
 end
 
+-- Returns the bundles of the counter and of a built-in policy, such as 'autopilot { target = 3 }'.
+function W.governed(policy)
+  local file = assert(io.open 'lua/tidelock/policy.lua')
+  local modules = { { 'policy', "return require 'tidelock.policy'." .. policy }, { 'tidelock.policy', file:read '*a' } }
+  file:close()
+  return machine.pack { machine.bundles { counter = W.counter }[1], machine.pack { 1, 'policy', '', 'policy', modules } }
+end
+
 function W.line(nodes, first)
   local parts = {}
   for i = first or 0, nodes - 1 do parts[#parts + 1] = ('%d=h:730%d'):format(i + 1, i) end
