@@ -28,6 +28,24 @@ static bool is_tag(lua_State *L, int at)
     return lua_type(L, at) == LUA_TSTRING && lua_tostring(L, at)[0] == '%';
 }
 
+/* Pushes a field of the form at `form`, or nil. Returns the field, or NULL. Most forms are small and lack it, so a search is quicker
+ * than interning the tag [-0, +1]. */
+static inline const struct stack_pair *push_tag(lua_State *L, int form, const char *tag)
+{
+    const struct stack_table *table = stack_object(stack_value(L, form));
+    for (const struct stack_pair *pair = table->pairs; pair <= table->pairs + table->pairs_mask; pair++) {
+        if (stack_tag(pair->value) == STACK_NIL || stack_tag(pair->key) != STACK_TEXT)
+            continue;
+        const struct stack_text *key = stack_object(pair->key);
+        if (key->bytes[0] == '%' && slice_is(slice_make(key->bytes, key->size), tag)) {
+            stack_push_value(L, pair->value);
+            return pair;
+        }
+    }
+    lua_pushnil(L);
+    return NULL;
+}
+
 /* Removes a field of the table at `table`, and pushes its value. Returns whether there was one [-0, +1]. */
 static bool take_tag(lua_State *L, int table, const char *tag, int *tags)
 {
@@ -35,11 +53,12 @@ static bool take_tag(lua_State *L, int table, const char *tag, int *tags)
         lua_pushnil(L);
         return false;
     }
-    lua_getfield(L, table, tag);
-    if (lua_isnil(L, -1))
+    const struct stack_pair *field = push_tag(L, table, tag);
+    if (field == NULL)
         return false;
+    stack_push_value(L, field->key);
     lua_pushnil(L);
-    lua_setfield(L, table, tag);
+    lua_rawset(L, table);
     --*tags;
     return true;
 }
@@ -127,8 +146,8 @@ static int revive_values(lua_State *L, struct revival *revival, int form)
 static bool revive(lua_State *L, struct revival *revival)
 {
     const int form = lua_gettop(L), list = form + 1, pairs = form + 2;
-    lua_getfield(L, form, "%list");
-    lua_getfield(L, form, "%pairs");
+    (void)push_tag(L, form, "%list");
+    (void)push_tag(L, form, "%pairs");
     /* These must be lists of the form itself, and no references to tables that may not have been revived yet. */
     for (int at = list; at <= pairs; at++)
         if (!lua_isnil(L, at) && (!lua_istable(L, at) || (lua_rawgeti(L, at, 1), lua_isnil(L, -1))))

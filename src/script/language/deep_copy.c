@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "script/language/held.h"
 #include "script/language/identity.h"
 #include "script/language/least_key.h"
 #include "script/language/lua_state.h"
@@ -80,38 +81,38 @@ static void reserve(lua_State *L, struct vm *vm, uint32_t more)
     copies->capacity = capacity;
 }
 
-static void set_word(lua_State *L, uint32_t slot, uint64_t word)
-{
-    stack_push_value(L, word);
-    lua_rawseti(L, -2, (int)slot);
-}
-
 /* Writes a table to the slots from `first` on. */
 static void write_table(lua_State *L, struct vm *vm, uint32_t first, uint64_t word)
 {
     const struct stack_table *table = stack_object(word);
-    uint32_t to = first + HEAD;
+    uint64_t *head = (uint64_t *)(uintptr_t)vm->copies.words + first;
+    uint64_t *to = head + HEAD;
     uint64_t key, value;
-    vm_push_ref(L, vm, vm->copies.ref);
     for (uint32_t slot = 0; next_field(table, &slot, &key, &value); to += 2) {
-        set_word(L, to, key);
-        set_word(L, to + 1, value);
+        to[0] = key;
+        to[1] = value;
     }
-    set_word(L, first + TABLE, word);
-    set_word(L, first + METATABLE, metatable_of(L, word));
-    set_word(L, first + FIELDS, word_of_number((to - first - HEAD) >> 1));
+    head[TABLE] = word;
+    head[METATABLE] = metatable_of(L, word);
+    head[FIELDS] = word_of_number((uint32_t)(to - head - HEAD) >> 1);
+    vm_push_ref(L, vm, vm->copies.ref);
+    stack_note_write(L, stack_object(stack_value(L, -1)));
     lua_pop(L, 1);
 }
 
 static uint32_t count_live(lua_State *L, uint64_t word)
 {
+    const struct stack_table *table = stack_object(word);
     uint32_t count = 0;
-    uint64_t key, value;
-    stack_push_value(L, word);
-    slots_fit(L, lua_gettop(L));
-    lua_pop(L, 1);
-    for (uint32_t slot = 0; next_field(stack_object(word), &slot, &key, &value);)
-        count++;
+    if (table->list_size + table->pairs_mask >= SLOTS_LARGE_BYTES / 24) {
+        stack_push_value(L, word);
+        slots_fit(L, lua_gettop(L));
+        lua_pop(L, 1);
+    }
+    for (uint32_t i = 0; i < table->list_size; i++)
+        count += table->list[i] != UINT64_MAX;
+    for (uint32_t i = 0; i <= table->pairs_mask; i++)
+        count += table->pairs[i].value != UINT64_MAX;
     return count;
 }
 
@@ -149,15 +150,12 @@ void deep_copies_push_notes(lua_State *L)
 /* Notes that the copy includes a table, and returns whether it did before. */
 static bool note_included(lua_State *L, const struct deep_copy *copy, uint64_t word)
 {
-    deep_copies_push_notes(L);
-    stack_push_value(L, word);
-    lua_rawget(L, -2);
-    const bool included = stack_value(L, -1) == word_of_number(copy->first);
-    stack_push_value(L, word);
-    lua_pushnumber(L, copy->first);
-    lua_rawset(L, -4);
-    lua_pop(L, 2);
-    return included;
+    struct table_map *included = &vm_of(L)->copies.included;
+    if (included->count == 0) { /* the table of the notes counts towards call_bytes from here on */
+        deep_copies_push_notes(L);
+        lua_pop(L, 1);
+    }
+    return table_map_swap(included, word, copy->first) == copy->first;
 }
 
 static bool is_named(lua_State *L, int names_ref, uint64_t word)
@@ -227,6 +225,8 @@ void deep_copy_push(lua_State *L, struct deep_copy copy)
 void deep_copies_clear(struct vm *vm)
 {
     struct deep_copies *copies = &vm->copies;
+    if (copies->included.count > 0)
+        table_map_clear(&copies->included);
     if (copies->capacity > CAPACITY_KEPT) {
         lua_pushboolean(vm->L, 0);
         lua_rawseti(vm->L, LUA_REGISTRYINDEX, copies->ref);
@@ -338,6 +338,14 @@ uint32_t deep_copy_claim_free(lua_State *L, struct deep_copy copy, uint32_t owne
         lua_pop(L, 1);
     }
     return least;
+}
+
+bool deep_copy_skip_claim(lua_State *L, struct deep_copy copy)
+{
+    if (!held_has_room(L, (uint64_t)HELD_PAIR_BYTES * copy.tables))
+        return false;
+    vm_charge(L, vm_of(L), (uint64_t)CHARGE_NESTED * copy.tables);
+    return true;
 }
 
 uint32_t deep_copy_claim(lua_State *L, struct deep_copy copy, uint32_t owner)

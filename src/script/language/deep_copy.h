@@ -10,14 +10,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "script/language/table_map.h"
+
 struct lua_State;
 struct vm;
 
 struct deep_copies {
-    int ref; /* of the table with the words. Its slot 0 has: table -> the `first` of the latest copy that includes it */
+    int ref;               /* of the table with the words. Its slot 0 has the notes */
     const uint64_t *words; /* its list part */
     uint32_t count;        /* of the words; they begin at slot 1 */
     uint32_t capacity;     /* 0: there is no table */
+    /* Table -> the `first` of the latest copy that includes it. script/language/held.h prices these as fields of the notes. */
+    struct table_map included;
 };
 
 struct deep_copy {
@@ -44,6 +48,10 @@ bool deep_copy_compare(struct lua_State *L, struct deep_copy copy, bool restores
 /* Sets owners[table] = owner for each of its tables. `owners` is at the top. Returns the least owner that
  * one of them had before, or 0 [-0, +0]. */
 uint32_t deep_copy_claim(struct lua_State *L, struct deep_copy copy, uint32_t owner);
+
+/* For the only copy, which can share nothing: charges as deep_copy_claim does, but leaves `owners` empty. Returns false and does
+ * nothing if the memory of `owners` could decide whether the call fits call_bytes. */
+bool deep_copy_skip_claim(struct lua_State *L, struct deep_copy copy);
 
 /* Like deep_copy_claim, but charges nothing. */
 uint32_t deep_copy_claim_free(struct lua_State *L, struct deep_copy copy, uint32_t owner);

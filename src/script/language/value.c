@@ -28,6 +28,7 @@ enum {
     TABLE_ITEMS = 3,                   /* a table takes the time of as many numbers */
     TEXT_HEADED = 32,                  /* from here on the head of a text is as long as that of bytes */
     ITEMS_MEASURED = 16 * 1024 * 1024, /* of a value that is too large: then it is large enough */
+    RECENT_KEYS = 64,                  /* that a large row remembers while it is decoded */
     KEYS_SORTED = 256                  /* in the time that it takes to pack them */
 };
 
@@ -117,6 +118,12 @@ static bool pack_list(struct packer *packer, int at, int depth, uint32_t count)
     return true;
 }
 
+/* Most keys differ in their first byte, which even an empty Lua string has. */
+static inline bool sorts_after(struct slice key, struct slice other)
+{
+    return key.data[0] != other.data[0] ? key.data[0] > other.data[0] : slice_compare(key, other) > 0;
+}
+
 /* Sorts a few fields in place, and more by the library. */
 static void sort_fields(struct field *fields, uint32_t count)
 {
@@ -127,7 +134,7 @@ static void sort_fields(struct field *fields, uint32_t count)
     for (uint32_t i = 1; i < count; i++) {
         const struct field field = fields[i];
         uint32_t at = i;
-        for (; at > 0 && slice_compare(fields[at - 1].key, field.key) > 0; at--)
+        for (; at > 0 && sorts_after(fields[at - 1].key, field.key); at--)
             fields[at] = fields[at - 1];
         fields[at] = field;
     }
@@ -371,6 +378,8 @@ struct pushing {
     uint64_t items; /* that were pushed */
     size_t longest; /* text */
     bool whole;     /* a null in a map is refused */
+    /* Records repeat their keys, and finding one here is quicker than interning it again. NULL: none are remembered. */
+    uint64_t *recent_keys;
 };
 
 static inline __attribute__((always_inline)) bool push_next(lua_State *L, struct pushing *pushing);
@@ -379,6 +388,30 @@ static void push_text(lua_State *L, struct pushing *pushing, struct slice text)
 {
     pushing->longest = text.size > pushing->longest ? text.size : pushing->longest;
     lua_pushlstring(L, (const char *)text.data, text.size);
+}
+
+static void push_key(lua_State *L, struct pushing *pushing, struct slice key)
+{
+    if (pushing->recent_keys == NULL || key.size == 0) {
+        push_text(L, pushing, key);
+        return;
+    }
+    const size_t hash = 5 * key.size + 3 * (size_t)key.data[0] + key.data[key.size - 1];
+    uint64_t *recent = &pushing->recent_keys[hash % RECENT_KEYS];
+    const struct stack_text *text = stack_object(*recent);
+    if (text != NULL && slice_equal(slice_make(text->bytes, text->size), key)) {
+        stack_push_value(L, *recent);
+        return;
+    }
+    push_text(L, pushing, key);
+    *recent = stack_value(L, -1);
+}
+
+/* Whether setting the field at the top, in the table below it, may leave a key to the collector: its own, or one inside the
+ * value that it replaces. */
+static bool may_drop_key(lua_State *L)
+{
+    return lua_isnil(L, -1) || stack_field(stack_object(stack_value(L, -3)), stack_value(L, -2)) != UINT64_MAX;
 }
 
 static bool is_optional(lua_State *L, struct slice field)
@@ -400,7 +433,7 @@ static __attribute__((noinline)) bool push_map(lua_State *L, struct pushing *pus
             lua_pop(L, 1);
             return false;
         }
-        push_text(L, pushing, key);
+        push_key(L, pushing, key);
         if (!push_next(L, pushing)) {
             lua_pop(L, 2);
             return false;
@@ -411,6 +444,8 @@ static __attribute__((noinline)) bool push_map(lua_State *L, struct pushing *pus
             return false;
         }
         there += !lua_isnil(L, -1);
+        if (pushing->recent_keys != NULL && may_drop_key(L))
+            pushing->recent_keys = NULL;
         lua_rawset(L, -3);
     }
     if (there == 0) {
@@ -505,6 +540,9 @@ bool value_push_whole(lua_State *L, struct slice value, const char **why)
 static __attribute__((noinline)) void push_any_row(lua_State *L, struct slice value)
 {
     struct pushing pushing = {.reader = pack_reader_make(value)};
+    uint64_t recent_keys[RECENT_KEYS];
+    if (value.size >= sizeof recent_keys)
+        pushing.recent_keys = memset(recent_keys, 0, sizeof recent_keys);
     CHECK(push_next(L, &pushing));
     heavy_note(L, pushing.longest);
     if (pushing.items >= ITEMS_PUSHED)
