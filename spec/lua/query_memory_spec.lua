@@ -22,6 +22,20 @@ local PLAIN = [[
     queries = { has = function(ctx, key) return ctx.db.rows:has(key) end } }
 ]]
 
+local ROWS = [[
+  local Item = {}
+  Item.__index = Item
+  local m = { name = 'm', version = 1, constants = { Item = Item }, state = { rows = 'map' }, commands = {}, queries = {} }
+  function m.commands.fill(ctx, key, count)
+    local list = {}
+    for i = 1, count do list[i] = setmetatable({ a = i, b = i, c = i }, key == 'objects' and Item or nil) end
+    ctx.state.rows[key] = list
+  end
+  function m.commands.fill_text(ctx) ctx.state.rows.text = ('x'):rep(20000) end
+  function m.queries.last(ctx, key) return { pcall(function() return #ctx.state.rows[key] end) } end
+  return m
+]]
+
 describe('the first look of a query', function()
   -- -> the answer; nil: it takes longer, and is asked elsewhere
   local function ask_packed(m, name, args)
@@ -40,6 +54,21 @@ describe('the first look of a query', function()
       if answer then assert.same({ true, 'given' }, answer) else later = later + 1 end
     end
     assert.is_true(later > 0)
+  end)
+
+  it('gives up before it decodes a row of many items, and no pcall hides that', function()
+    local m = machine.new { m = ROWS }
+    for _, key in ipairs { 'plain', 'objects' } do
+      m:cost('m.fill', key, 1000)
+      local before = m:status().spent
+      assert.is_nil(ask(m, 'm.last', key))
+      assert.is_true(m:status().spent - before < 2000, key) -- decoding it is charged with more than 3,500 units
+      assert.same({ true, 1000 }, m:query('m.last', key))
+      m:cost('m.fill', key, 10)
+      assert.same({ true, 10 }, ask(m, 'm.last', key))
+    end
+    m:cost 'm.fill_text'
+    assert.same({ true, 20000 }, ask(m, 'm.last', 'text'))
   end)
 
   it('leaves the service its ctx, wherever its memory ends #long', function()

@@ -5,6 +5,7 @@
 #include "script/host/converted_schema.h"
 #include "script/host/map.h"
 #include "script/host/row_check.h"
+#include "script/language/collector.h"
 #include "script/language/value.h"
 #include "script/module/pristine.h"
 #include "script/module/row_schema.h"
@@ -78,6 +79,17 @@ const char *upgrade_pack_value(lua_State *L, struct buffer *out, size_t *size)
     if (mount->names_ref == LUA_NOREF)
         return value_pack_within(L, -1, out, ROW_BYTES_MAX, size);
     return graph_pack(L, &graph, lua_gettop(L), out, ROW_BYTES_MAX, size);
+}
+
+void upgrade_expect_large(lua_State *L, struct slice value)
+{
+    struct pack_reader reader = pack_reader_make(value);
+    struct pack_item item;
+    for (int i = 0; i < LARGE_ROW_ITEMS; i++)
+        if (pack_read(&reader, &item) != STATUS_OK)
+            return;
+    budget_leave_slice(L);
+    collector_postpone_now(vm_of(L));
 }
 
 void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct slice value)

@@ -25,11 +25,19 @@ static inline bool upgrade_is_on(const struct vm *vm)
 /* The part of upgrade_push_value for a marked row, a mount with rows of several versions, or one that is filling. */
 void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct slice value);
 
+enum { LARGE_ROW_ITEMS = 4000 }; /* keys and values */
+
+/* A row is charged after it is decoded, which is too late for a run that is meant to be short. If the row has LARGE_ROW_ITEMS, this
+ * ends such a run (budget_leave_slice), or else postpones the collector. */
+void upgrade_expect_large(lua_State *L, struct slice value);
+
 /* Pushes a row's value as the module in force sees it: as value_push_row, but for converted rows and those of older
  * versions [-0, +1]. */
 static inline void upgrade_push_value(lua_State *L, struct slice key, struct slice value)
 {
     struct vm *vm = vm_of(L);
+    if (value.size >= LARGE_ROW_ITEMS)
+        upgrade_expect_large(L, value);
     if (vm->rows_of != NULL && (vm->rows_of->upgrade_base > 0 || vm->rows_of->filling || row_is_marked(value)))
         upgrade_push_marked(L, vm, key, value);
     else
