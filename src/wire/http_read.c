@@ -156,8 +156,10 @@ static int on_value_complete(llhttp_t *parser)
         return refuse(reader, 431, head_too_large);
     while (value.size > 0 && strchr(" \t", reader->base[value.at + value.size - 1]) != NULL)
         value.size--;
+    const int initial =
+        name.size > 0 ? name.data[0] | 0x20 : 0; /* a letter in lower case; it rules out most fields */
     for (size_t i = 0; i < HTTP_FIELDS; i++) {
-        if (!http_same_word(name, field_names[i]))
+        if (field_names[i][0] != initial || !http_same_word(name, field_names[i]))
             continue;
         if (reader->fields[i].at == 0)
             reader->fields[i] = value.size > 0 ? value : (struct http_span){.at = 1}; /* present, but empty */
