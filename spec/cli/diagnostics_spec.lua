@@ -101,6 +101,18 @@ describe('diagnostics', function()
     end
   end)
 
+  it('names the line of slow work, which costs time instead of units', function()
+    p:write('other/heavy.lua', [[
+      return { name = 'heavy', version = 1, commands = { parse = function()
+        while true do
+          tonumber '1.2345678901234567e300'
+          for _ = 1, 5 do end
+        end
+      end } }]])
+    local said = run_spec("assert(test.host './other/heavy.lua':call 'parse')", '', 1)
+    assert.is_true(tonumber(said:match 'the budget was spent at:\n  heavy.lua:3: (%d+)%%') >= 90, said)
+  end)
+
   it('profiles instructions exactly, also in calls too short for the hook', function()
     local said = run_spec("for _ = 1, 100 do h:call('spin', 1) h:call('price', { price = 2 }) end", '--profile')
     assert.matches('units of budget\n[^\n]* shop.lua:26  local text', said)

@@ -22,7 +22,8 @@ end
 
 --- Starts new line counts, or stops counting.
 ---@param on boolean
-function diagnostics.count_lines(on) C.line_counts_switch(on) end
+---@param exact? boolean counts every line, which is slow; otherwise long calls are sampled
+function diagnostics.count_lines(on, exact) C.line_counts_switch(on, exact or false) end
 
 ---@return any[][] counts { mount, file, line, first line of its function, runs, units }
 function diagnostics.line_counts()

@@ -51,6 +51,9 @@ struct test_hooks {
     /* A new line begins to run; `debug` is the hook's lua_Debug. Only if budget.lines is set. */
     void (*note_line)(struct lua_State *L, void *debug);
 
+    /* The budget has charged a step of instructions or slow work, has passed budget.report_at, or has a fault. Raises nothing. */
+    void (*note_spending)(struct lua_State *L);
+
     /* The vm ends; its Lua state is closed. */
     void (*free)(struct vm *vm);
 };

@@ -11,6 +11,7 @@
 #include "script/language/identity.h"
 #include "tools/replay/debugger.h"
 #include "tools/test/line_counts.h"
+#include "tools/test/line_hook.h"
 #include "tools/test/row_copies.h"
 #include "tools/replay/write_notes.h"
 #include "state/key.h"
@@ -152,7 +153,9 @@ static void begin(struct vm *vm, bool querying)
     if (vm->row_copies != NULL)
         row_copies_begin(vm, querying);
     write_notes_begin(vm);
-    line_counts_begin(vm);
+    const bool counts_lines = line_counts_begin(vm);
+    if (vm->row_copies != NULL && !counts_lines && vm->debugger == NULL && vm->write_notes == NULL)
+        line_hook_switch(vm, false); /* until the call gets a copy of a row */
     if (vm->debugger != NULL)
         debugger_note_call(vm->debugger, true);
 }
@@ -161,6 +164,8 @@ static void end(struct vm *vm, bool refused)
 {
     line_counts_end(vm);
     row_copies_end(vm, refused);
+    if (vm->row_copies != NULL)
+        vm->budget.lines = true; /* coverage includes the lines that run while a module loads */
     if (vm->debugger != NULL)
         debugger_note_call(vm->debugger, false);
 }
@@ -203,6 +208,7 @@ static const struct test_hooks hooks = {.begin = begin,
                                         .note_use = row_copies_note_use,
                                         .note_nothing = row_copies_note_nothing,
                                         .note_line = note_line,
+                                        .note_spending = line_counts_sample,
                                         .free = row_copies_free};
 
 void vm_note_writes(struct vm *vm, bool on)

@@ -21,8 +21,10 @@
 #include "rows/host_rows.h"
 #include "script/language/dump.h"
 #include "script/language/identity.h"
+#include "script/language/place.h"
 #include "script/module/bytecode.h"
 #include "tools/test/instrument.h"
+#include "tools/test/line_hook.h"
 #include "script/language/lua_state.h"
 
 enum {
@@ -53,10 +55,17 @@ struct copy {
     bool written;
 };
 
+struct part {
+    const struct stack_table *table;
+    uint64_t taken; /* hash_part, when it was last unchanged */
+    uint64_t now;   /* hash_part, at the last look */
+    uint64_t slots; /* hash_slots, at that look; 0: `now` is out of date */
+};
+
 struct row_copies {
     struct copy copies[COPIES_MAX];
     size_t count;
-    uint64_t parts[PARTS_MAX + 1]; /* the hash that each had; from 1 */
+    struct part parts[PARTS_MAX + 1]; /* from 1 */
     size_t parts_count;
     /* In the registry: the table of each part by its number, and its number by the table; the fields of each by its
      * number + PARTS_MAX (take_part); what functions read (push_reads). */
@@ -65,8 +74,8 @@ struct row_copies {
     bool taken;     /* a field that was read may not be lost: look_again */
     uint64_t names; /* of fields that copies got since: a bit for each hash */
     bool watching;
-    char line[PLACE_BYTES]; /* that runs */
-    unsigned line_number;   /* in the function that the registry has by the address of this struct */
+    char line[PLACE_BYTES]; /* that runs; empty until line_of needs it */
+    unsigned line_number;   /* in the function that the registry has by the address of this struct; 0: none */
     char remark[512];
     bool told;     /* the remark was asked for */
     bool remarked; /* it stands even if this call is refused */
@@ -78,6 +87,48 @@ void row_copies_open(struct vm *vm)
         return;
     vm->row_copies = mem_zalloc(1, sizeof *vm->row_copies);
     vm->row_copies->tables = LUA_NOREF;
+}
+
+/* --- lines --- */
+
+static void set_line(lua_State *L, struct row_copies *row_copies, lua_Debug *frame)
+{
+    lua_pushlightuserdata(L, row_copies);
+    lua_getinfo(L, "f", frame);
+    lua_rawset(L, LUA_REGISTRYINDEX);
+    row_copies->line_number = (unsigned)frame->currentline;
+    row_copies->line[0] = 0;
+}
+
+/* Returns the line that runs, as "kv.lua:12". */
+static const char *line_of(lua_State *L, struct row_copies *row_copies)
+{
+    if (row_copies->line[0] == 0 && row_copies->line_number != 0) {
+        lua_Debug function;
+        lua_pushlightuserdata(L, row_copies);
+        lua_rawget(L, LUA_REGISTRYINDEX);
+        lua_getinfo(L, ">S", &function);
+        snprintf(row_copies->line, sizeof row_copies->line, "%s:%d", function.short_src,
+                 (int)row_copies->line_number);
+    }
+    return row_copies->line;
+}
+
+/* Turns the line hook on, and takes the line that runs from the stack. */
+static void follow_lines(lua_State *L, struct row_copies *row_copies)
+{
+    lua_Debug frame;
+    line_hook_switch(vm_of(L), true);
+    for (int level = 0; lua_getstack(L, level, &frame) != 0; level++) {
+        if (lua_getinfo(L, "l", &frame) != 0 && frame.currentline > 0) {
+            set_line(L, row_copies, &frame);
+            return;
+        }
+    }
+    place_push(L, 0); /* after a tail call, only the place of the function is known */
+    const int size = (int)lua_objlen(L, -1) - (int)strlen(": ");
+    snprintf(row_copies->line, sizeof row_copies->line, "%.*s", size, lua_tostring(L, -1));
+    lua_pop(L, 1);
 }
 
 /* --- parts ------------------------------------------------------------------------------------------------------------------- */
@@ -132,6 +183,20 @@ static uint64_t hash_part(lua_State *L, int at, int fields, uint64_t *names)
     return sum;
 }
 
+/* Hashes LuaJIT's own words of a table, which is far quicker than hash_part. It is never 0. */
+static uint64_t hash_slots(const struct stack_table *table)
+{
+    const uint64_t odd = UINT64_C(0x9E3779B97F4A7C15);
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < table->list_size; i++)
+        hash = (hash ^ hash >> 32 ^ table->list[i]) * odd;
+    for (uint32_t i = 0; i <= table->pairs_mask; i++) {
+        hash = (hash ^ hash >> 32 ^ table->pairs[i].key) * odd;
+        hash = (hash ^ hash >> 32 ^ table->pairs[i].value) * odd;
+    }
+    return hash != 0 ? hash : 1;
+}
+
 /* The number of the table at `at`; 0: it is no part of a copy. `tables` is a stack index. */
 static size_t part_at(lua_State *L, int tables, int at)
 {
@@ -147,7 +212,7 @@ static size_t part_at(lua_State *L, int tables, int at)
 static void take_part(lua_State *L, struct row_copies *row_copies, int tables, size_t part)
 {
     const int at = lua_gettop(L);
-    row_copies->parts[part] = hash_part(L, at, 0, NULL);
+    row_copies->parts[part] = (struct part){.table = lua_topointer(L, at), .taken = hash_part(L, at, 0, NULL)};
     lua_newtable(L);
     for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
         lua_pushvalue(L, -2);
@@ -206,12 +271,14 @@ static struct copy *add_copy(lua_State *L, struct slice key, const char *map, en
     struct row_copies *row_copies = vm_of(L)->row_copies;
     if (row_copies == NULL || !row_copies->watching || row_copies->count == COPIES_MAX || !lua_checkstack(L, 16))
         return NULL;
+    if (!vm_of(L)->budget.lines)
+        follow_lines(L, row_copies);
     struct copy *copy = &row_copies->copies[row_copies->count++];
     memset(copy, 0, sizeof *copy);
     copy->kind = kind;
     buffer_append(&copy->key, key.data, key.size);
     snprintf(copy->map, sizeof copy->map, "%s", map);
-    snprintf(copy->got, sizeof copy->got, "%s", row_copies->line);
+    snprintf(copy->got, sizeof copy->got, "%s", line_of(L, row_copies));
     copy->first = row_copies->parts_count + 1;
     if (row_copies->tables == LUA_NOREF) {
         lua_newtable(L);
@@ -281,12 +348,18 @@ static uint64_t change_of(lua_State *L, struct row_copies *row_copies, const str
 {
     uint64_t change = 0;
     for (size_t i = copy->first; i < copy->first + copy->count; i++) {
-        lua_rawgeti(L, tables, (int)i);
-        lua_rawgeti(L, tables, (int)i + PARTS_MAX);
-        const uint64_t pair[2] = {i, hash_part(L, lua_gettop(L) - 1, lua_gettop(L), &row_copies->names)};
-        if (pair[1] != row_copies->parts[i])
+        struct part *part = &row_copies->parts[i];
+        const uint64_t slots = hash_slots(part->table);
+        if (slots != part->slots) {
+            lua_rawgeti(L, tables, (int)i);
+            lua_rawgeti(L, tables, (int)i + PARTS_MAX);
+            part->now = hash_part(L, lua_gettop(L) - 1, lua_gettop(L), &row_copies->names);
+            part->slots = slots;
+            lua_pop(L, 2);
+        }
+        const uint64_t pair[2] = {i, part->now};
+        if (part->now != part->taken)
             change += hash64(pair, sizeof pair) | 1;
-        lua_pop(L, 2);
     }
     return change;
 }
@@ -303,13 +376,21 @@ static void look(lua_State *L, struct row_copies *row_copies, size_t first)
         if (change == copy->change)
             continue;
         copy->change = change;
-        snprintf(copy->latest, sizeof copy->latest, "%s", row_copies->line);
+        snprintf(copy->latest, sizeof copy->latest, "%s", line_of(L, row_copies));
         if (change == 0 || copy->changed[0] != 0)
             continue;
-        snprintf(copy->changed, sizeof copy->changed, "%s", row_copies->line);
+        memcpy(copy->changed, copy->latest, sizeof copy->changed);
         copy->changed_at = ++row_copies->clock;
     }
     lua_pop(L, 1);
+}
+
+/* Looks at all copies, and hashes each part anew: a new string may have the address of the one that it has replaced. */
+static void look_closely(lua_State *L, struct row_copies *row_copies)
+{
+    for (size_t i = 1; i <= row_copies->parts_count; i++)
+        row_copies->parts[i].slots = 0;
+    look(L, row_copies, 0);
 }
 
 /* Some of the changes are not lost any more. */
@@ -385,6 +466,7 @@ static void take_field(lua_State *L, int tables, size_t part, struct slice name)
         lua_replace(L, top + 3);
         lua_settop(L, top + 3);
         lua_rawset(L, top + 1);
+        vm_of(L)->row_copies->parts[part].slots = 0;
     }
     lua_settop(L, top);
 }
@@ -434,7 +516,7 @@ static void look_at_reads(lua_State *L, struct row_copies *row_copies, lua_Debug
     bool lost = false;
     for (size_t i = 0; i < row_copies->count && !lost; i++)
         lost = is_lost(&row_copies->copies[i]);
-    if (!lost)
+    if (!lost || row_copies->line_number == 0)
         return;
     const int tables = top + 1;
     lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
@@ -486,7 +568,7 @@ void row_copies_note_use(lua_State *L, int at)
         return;
     int top = lua_gettop(L);
     at = at < 0 ? top + 1 + at : at;
-    look(L, row_copies, 0);
+    look_closely(L, row_copies);
     lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
     lua_newtable(L);
     lua_pushvalue(L, at);
@@ -521,7 +603,7 @@ void row_copies_undo(struct vm *vm, uint64_t mark)
     struct row_copies *row_copies = vm->row_copies;
     if (row_copies == NULL || !row_copies->watching || !lua_checkstack(vm->L, 8))
         return;
-    look(vm->L, row_copies, 0);
+    look_closely(vm->L, row_copies);
     for (size_t i = 0; i < row_copies->count; i++)
         if (row_copies->copies[i].changed[0] != 0 && row_copies->copies[i].changed_at > mark)
             row_copies->copies[i].written = true; /* the change was undone, so it is not lost */
@@ -548,7 +630,7 @@ void row_copies_note_nothing(lua_State *L, int function, struct slice key, const
     struct row_copies *row_copies = vm_of(L)->row_copies;
     if (row_copies == NULL || !row_copies->watching || !may_remark(row_copies) || !lua_checkstack(L, 8))
         return;
-    look(L, row_copies, 0);
+    look_closely(L, row_copies);
     const struct copy *copy = NULL;
     for (size_t i = 0; i < row_copies->count; i++)
         if (slice_equal(buffer_slice(&row_copies->copies[i].key), key))
@@ -569,6 +651,7 @@ void row_copies_begin(struct vm *vm, bool querying)
     struct row_copies *row_copies = vm->row_copies;
     row_copies->watching = !querying && vm->format == NULL;
     row_copies->line[0] = 0;
+    row_copies->line_number = 0;
     if (row_copies->told)
         row_copies->remark[0] = 0;
     row_copies->told = false;
@@ -583,11 +666,7 @@ void row_copies_note_line(lua_State *L, void *event)
         return;
     look(L, row_copies, row_copies->count > LATEST ? row_copies->count - LATEST : 0);
     look_at_reads(L, row_copies, NULL);
-    lua_pushlightuserdata(L, row_copies);
-    lua_getinfo(L, "Sf", debug);
-    lua_rawset(L, LUA_REGISTRYINDEX);
-    snprintf(row_copies->line, sizeof row_copies->line, "%s:%d", debug->short_src, debug->currentline);
-    row_copies->line_number = (unsigned)debug->currentline;
+    set_line(L, row_copies, debug);
     look_at_reads(L, row_copies, debug);
 }
 
@@ -609,7 +688,7 @@ void row_copies_report_carried(lua_State *L)
     struct row_copies *row_copies = vm_of(L)->row_copies;
     if (row_copies == NULL || !row_copies->watching || !lua_checkstack(L, 16))
         return;
-    look(L, row_copies, 0);
+    look_closely(L, row_copies);
     for (size_t i = 0; i < row_copies->count && may_remark(row_copies); i++) {
         const struct copy *copy = &row_copies->copies[i];
         if (copy->kind == COPY_CARRIED && is_lost(copy))
@@ -631,7 +710,7 @@ void row_copies_end(struct vm *vm, bool refused)
     if (refused && !row_copies->remarked)
         row_copies->remark[0] = 0;
     else if (!refused && lua_checkstack(vm->L, 16)) {
-        look(vm->L, row_copies, 0);
+        look_closely(vm->L, row_copies);
         look_at_reads(vm->L, row_copies, NULL);
     }
     for (size_t i = 0; i < row_copies->count && may_remark(row_copies) && !refused; i++) {
