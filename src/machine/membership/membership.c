@@ -7,6 +7,7 @@
 #include "base/trace.h"
 #include "machine/apply/audit.h"
 #include "machine/membership/membership_private.h"
+#include "script/language/runtime.h"
 #include "wire/pack.h"
 
 struct membership *membership_new(void)
@@ -272,17 +273,21 @@ static bool observe_one(struct machine *machine, struct pack_reader *reader, str
     const struct slice nobody = slice_make(NULL, 0);
     struct member_facts said = {0};
     uint32_t fields = 0;
-    if (pack_read_array(reader, &fields) != STATUS_OK || fields != 5 ||
+    bool moves_silence = false;
+    const uint32_t most = runtime_has(machine->limits.runtime, RULE_SILENCE_MOVES) ? 6 : 5;
+    if (pack_read_array(reader, &fields) != STATUS_OK || fields < 5 || fields > most ||
         pack_read_u64(reader, &said.id) != STATUS_OK || pack_read_u64(reader, &said.silent_since_ms) != STATUS_OK ||
         pack_read_u64(reader, &said.lag) != STATUS_OK || pack_read_boolean(reader, &said.caught_up) != STATUS_OK ||
-        pack_read_boolean(reader, &said.parked) != STATUS_OK)
+        pack_read_boolean(reader, &said.parked) != STATUS_OK ||
+        (fields > 5 && pack_read_boolean(reader, &moves_silence) != STATUS_OK))
         return false;
     if (members_find(&machine->membership->members, said.id) == NULL)
         return true; /* it was removed meanwhile */
     const struct member_facts before = membership_facts(machine, said.id);
     if (said.silent_since_ms > machine->now_ms)
         said.silent_since_ms = machine->now_ms;
-    if (said.silent_since_ms > 0 && before.silent_since_ms > 0 && before.silent_since_ms < said.silent_since_ms)
+    if (!moves_silence && said.silent_since_ms > 0 && before.silent_since_ms > 0 &&
+        before.silent_since_ms < said.silent_since_ms)
         said.silent_since_ms = before.silent_since_ms;
     bool steady = said.silent_since_ms == 0 && said.caught_up && !said.parked;
     said.steady_since_ms = !steady ? 0 : before.steady_since_ms > 0 ? before.steady_since_ms : machine->now_ms;
