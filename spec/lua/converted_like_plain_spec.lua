@@ -235,6 +235,17 @@ describe('the class of a map, in a service with constants,', function()
     assert.equal('open', m:query 't.first')
   end)
 
+  it('leaves rows as they are stored after a filter has caught the error of an inner one', function()
+    local m = machine.new { t = service(1, [[function M.queries.classes(ctx)
+      local function where() return not pcall(ctx.db.loans.list, ctx.db.loans, { keys = ctx.all, where = error }) end
+      local found = {}
+      for key, loan in ctx.db.loans:pairs(ctx.all, { where = where }) do found[key] = getmetatable(loan) ~= nil end
+      return found end]]) }
+    for key = 1, 4 do m:cost('t.put', key) end
+    for key = 1, 2 do m:cost('t.renew', key) end
+    assert.same({ false, false, true, true }, m:query 't.classes')
+  end)
+
   it('does not keep on_expire from storing its row, if the class is no constant', function()
     local m = machine.new { t = service(1, [[M.constants = { KINDS = {} }
       function M.on_expire(ctx, _, key, loan) ctx.state.expired[key] = loan end]]) }

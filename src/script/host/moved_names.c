@@ -17,6 +17,7 @@
 
 /* Two cycles of different lengths would make each table an heir of each other one. */
 enum { HEIRS_MAX = 8 };
+enum { FIELDS_RATED = 32 }; /* many paths may lead to one large table */
 enum { NAMES_PRINTED = 100 };
 
 /* Stack positions, for the whole comparison. */
@@ -117,11 +118,14 @@ static int rate_path(lua_State *L, int path, int value)
     bool is_named_so = false;
     if (end - text > 2 && end[-1] == ']' && end[-2] >= '0' && end[-2] <= '9')
         return 0;
-    if (lua_istable(L, value))
-        for (lua_pushnil(L); lua_next(L, value) != 0; lua_pop(L, 1))
-            is_named_so |=
-                lua_type(L, -1) == LUA_TSTRING && strcmp(lua_tostring(L, -1), dot != NULL ? dot + 1 : text) == 0;
-    return 1 + is_named_so;
+    const int top = lua_gettop(L);
+    int fields = 0;
+    for (lua_pushnil(L); lua_istable(L, value) && fields <= FIELDS_RATED && lua_next(L, value) != 0;
+         lua_pop(L, 1), fields++)
+        is_named_so |=
+            lua_type(L, -1) == LUA_TSTRING && strcmp(lua_tostring(L, -1), dot != NULL ? dot + 1 : text) == 0;
+    lua_settop(L, top);
+    return 1 + (is_named_so && fields <= FIELDS_RATED);
 }
 
 /* Adds the heir at `heir` and the path at `path` to the list of the value at `old`. Returns false if that is not news. */

@@ -196,8 +196,8 @@ static int sandbox_setmetatable(lua_State *L)
     if (is_protected(L))
         return luaL_error(L, "setmetatable: this table is protected");
     lua_settop(L, 2);
-    if (vm_of(L)->progress.lent_class_to == stack_object(stack_value(L, 1)))
-        vm_of(L)->progress.lent_class_to = NULL;
+    const struct stack_table *table = stack_object(stack_value(L, 1));
+    vm_of(L)->progress.metatables_kept += stack_table_value(table->metatable) == stack_value(L, 2);
     if (!environment_set_metatable(L, 1))
         lua_setmetatable(L, 1);
     return 1;
