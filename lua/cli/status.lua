@@ -150,7 +150,7 @@ local strays_of = setmetatable({}, { __mode = 'k' }) -- by list; a field would t
 ---@return cli.finding?
 function status.strays(list)
   return strays_of[list] and { node = 0, what = 'not all given addresses are of this cluster: ' .. strays_of[list],
-    todo = 'correct the addresses; if such a node was a member, stop it and replace it (tidelock help members)' }
+    todo = 'correct the addresses; if such a node was a member, stop it, keep its directory, and replace it (tidelock help members)' }
 end
 
 -- Asks one node, then each member that it names, with `timeout` ms for each. If one of these leads, its list of members is used, because a node

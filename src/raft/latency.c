@@ -1,6 +1,6 @@
 /* raft/latency.c - measures how long this server's disk, and a majority's disks, take to store a write.
  *
- * An election needs several syncs in a row, so these times say what an optional election would cost.
+ * An election needs several syncs in a row (Figure 2: votes are stored before they are answered), so these times say what an optional election would cost.
  */
 #include "raft/state.h"
 
