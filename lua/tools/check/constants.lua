@@ -205,7 +205,7 @@ local function advice(bundle, is)
     bundles = pasted(plan, lines_of(plan))
     runs, objections = try(is, bundles)
     local is_revised = false
-    for _, objection in ipairs(objections) do is_revised = is_revised or revise(plan, objection, initials) end
+    for _, objection in ipairs(objections) do is_revised = is_revised or revise(plan, objection, initials or {}) end
   until not is_revised
   local is_changed = next(plan.singletons) ~= nil
   for _, is_added in pairs(plan.added) do is_changed = is_changed or is_added end
