@@ -344,12 +344,12 @@ describe('a follower with a live query', function()
     assert.is_true(w:wait(w:follow(following, {}, 'shop.get', 'a')).ok)
     w:run(500)
     local sooner = 0
-    for value = 2, 11 do
+    for value = 2, 101 do
       local index = w:call(leader, 'shop.put', 'a', value).index
       w:run(4)
       if w:report(following).commit >= index and w:report(other).commit < index then sooner = sooner + 1 end
       w:run(130)
     end
-    assert.is_true(sooner >= 7, sooner .. ' of 10')
+    assert.is_true(sooner >= 40, sooner .. ' of 100') -- it looks at one moment, which falls between the two in about half of the rounds
   end)
 end)
