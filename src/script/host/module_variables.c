@@ -7,14 +7,45 @@
 #include "script/language/paths.h"
 #include "script/module/pristine.h"
 
-enum { KEPT_MODULE = 1, KEPT_ENVIRONMENT };
+enum { KEPT_DECLARATIONS = 1, KEPT_ENVIRONMENT };
 enum { CHARGE_OBJECT = 2 }; /* half the price of runtime 5, which pays for the globals and for longer messages */
+
+static void push_raw_field(lua_State *L, int table, const char *field)
+{
+    lua_pushstring(L, field);
+    lua_rawget(L, table);
+}
+
+/* Pushes a table with the module's `constants`, its `was`, and those of its `vars` that begin as a declared constant. Other initial
+ * values may be large, and every collection would have to mark them [-0, +1]. */
+static void push_declarations(lua_State *L, int module)
+{
+    const int kept = lua_gettop(L) + 1, declared = kept + 1, kept_vars = kept + 2, vars = kept + 3, name = kept + 4;
+    luaL_checkstack(L, 16, "too deep");
+    lua_newtable(L);
+    push_raw_field(L, module, "constants");
+    lua_newtable(L);
+    push_raw_field(L, module, "vars");
+    if (lua_istable(L, declared) && lua_istable(L, vars))
+        for (lua_pushnil(L); lua_next(L, vars) != 0; lua_settop(L, name))
+            if (lua_type(L, name) == LUA_TSTRING && lua_istable(L, name + 1) &&
+                module_push_key_of(L, declared, name + 1)) {
+                lua_pushvalue(L, name);
+                lua_pushvalue(L, name + 1);
+                lua_rawset(L, kept_vars);
+            }
+    lua_settop(L, kept_vars);
+    lua_setfield(L, kept, "vars");
+    lua_setfield(L, kept, "constants");
+    push_raw_field(L, module, "was");
+    lua_setfield(L, kept, "was");
+}
 
 void module_keep(lua_State *L, struct vm_mount *mount, int module)
 {
     lua_createtable(L, 2, 0);
-    lua_pushvalue(L, module);
-    lua_rawseti(L, -2, KEPT_MODULE);
+    push_declarations(L, module);
+    lua_rawseti(L, -2, KEPT_DECLARATIONS);
     lua_pushvalue(L, module - 1);
     lua_rawseti(L, -2, KEPT_ENVIRONMENT);
     mount->module_ref = luaL_ref(L, LUA_REGISTRYINDEX);
@@ -29,7 +60,7 @@ static void push_kept(lua_State *L, const struct vm_mount *mount, int which)
 
 void module_push_field(lua_State *L, const struct vm_mount *mount, const char *field)
 {
-    push_kept(L, mount, KEPT_MODULE);
+    push_kept(L, mount, KEPT_DECLARATIONS);
     lua_pushstring(L, field);
     lua_rawget(L, -2);
     lua_remove(L, -2);

@@ -11,7 +11,7 @@
 /* Sets module_ref. The module is at `module`, and its environment below it [-0, +0]. */
 void module_keep(lua_State *L, struct vm_mount *mount, int module);
 
-/* Pushes a field of the module's own table [-0, +1]. */
+/* Pushes the module's `constants` or `was`, or those of its `vars` that begin as a declared constant [-0, +1]. */
 void module_push_field(lua_State *L, const struct vm_mount *mount, const char *field);
 
 enum module_files { MAIN_FILE, ALL_FILES };
