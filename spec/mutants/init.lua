@@ -8,7 +8,7 @@
 ---@field replace string takes the place of `find`
 ---@field scenario? string finder: spec/scenario/NAME.txt
 ---@field seed? integer finder: a seed of the simulator
----@field workload? 'wear'|'alarms' with `seed`: runs it as spec/sim/WORKLOAD_spec.lua does
+---@field workload? 'wear'|'alarms' with `seed`: runs it as that workload's spec in spec/sim/ does
 ---@field spec? string finder: spec/NAME_spec.lua
 ---@field case? string with `spec`: a part of the title of the one case to run
 
