@@ -55,7 +55,9 @@ end
 ---@return boolean
 function login:has_expired(err)
   if err.code ~= 'DENIED' or (err.index or 0) > 0 then return false end
-  return type(err.data) == 'table' and err.data.credential == 'expired' or self.renew_at < math.huge and os.time() >= self.expires
+  if type(err.data) == 'table' and err.data.credential == 'expired' then return true end
+  -- os.time lags the node's clock by some ms, so the node may already be in the next second.
+  return self.renew_at < math.huge and os.time() + 1 >= self.expires
 end
 
 return login
