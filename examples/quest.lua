@@ -143,11 +143,11 @@ quest.queries.hero = {
 
 -- What clients do in `tidelock sim examples/quest.lua`.
 function quest.workload(ctx)
-  local name = 'hero ' .. ctx.random(3)
+  local name = 'hero ' .. ctx.random(2)
+  local species = ctx.random(8) == 1 and 'troll' or 'rat' -- mostly rats, so that heroes earn a sword
   local calls = {
     { 'join', name },
-    { 'hunt', name, 'rat' },
-    { 'hunt', name, 'troll' },
+    { 'hunt', name, species },
     { 'buy', name, 'sword' },
     { 'hero', name },
   }

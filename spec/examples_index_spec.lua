@@ -23,6 +23,12 @@ describe('the index of the examples', function()
     assert.same({}, missing)
   end)
 
+  it('begins with services about which `check` has nothing to say', function()
+    local p = P.new(0)
+    finally(function() p:close() end)
+    for _, name in ipairs { 'poll', 'guests', 'quest' } do assert.equal('', p:says(('check examples/%s.lua'):format(name), 0)) end
+  end)
+
   it('links only to files that exist', function()
     local linked = links(index)
     for path in listing:gmatch '[^\n]+' do linked[path] = nil end
