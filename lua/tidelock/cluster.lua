@@ -603,7 +603,9 @@ end
 -- Cuts or repairs links: those between two nodes, or those that a string like '2->1' names.
 local function set_links(self, verb, a, b, one_way)
   local route, text = a, nil
-  if type(a) ~= 'string' or b ~= nil then
+  if type(a) == 'string' then
+    if b ~= nil or one_way then error(("%s: a string like '2->1' takes no further argument; name a node by its number"):format(verb), 3) end
+  else
     a, b = pick(self, a, 3).id, pick(self, b, 3).id
     if a == b and verb == 'cut' then error('cut: takes two nodes', 3) end
     route, text = a .. (one_way and '->' or '-') .. b, not one_way and ('%s %d and %d'):format(verb, a, b)

@@ -79,6 +79,13 @@ describe('a script', function()
       for id = 1, 3 do assert(unsynced[id] == 0) end]])
   end)
 
+  it('names the held disk that keeps a node from stopping', function()
+    p:says('sim ' .. script [[
+      c:wait_equal()
+      c:hold_disk(1)
+      refused('held until c:release_disk', 'stop', 1)]], 0)
+  end)
+
   for keep, value in pairs { [false] = 1, [true] = 2 } do
     it(('crashes nodes that %s their unsynced writes'):format(keep and 'keep' or 'lose'), function()
       passes(WRITE .. ([[
@@ -119,6 +126,8 @@ describe('a script', function()
       c:reconnect('3->1')
       assert(#cut == 1 and cut[1][1] == 2 and cut[1][2] == 1)
       refused('2=>1', 'cut', '2=>1')
+      refused('takes no further argument', 'cut', '2->1', { one_way = true })
+      refused('takes no further argument', 'cut', '2-1', nil, { one_way = true })
       c:reconnect(1, 2)
       assert(#cut == 0)]]
   end)

@@ -4,6 +4,7 @@
 local world, wire, machines = require 'tools.native.world', require 'tidelock.wire', require 'tidelock.node'
 local reasons, node_facts, runtime_hold = require 'internal.reasons', require 'tools.cluster.node_facts', require 'internal.runtime_hold'
 local client, tasks, setting = require 'tidelock.client', require 'tools.cluster.tasks', require 'tools.cluster.script_options'
+local steering = require 'tools.cluster.steering'
 
 local virtual, node = {}, {}
 virtual.__index, node.__index = virtual, node
@@ -298,7 +299,7 @@ function node:stop()
   self.wanted, self.stopping = nil, true
   self.cluster:happened('stop', self.id)
   local down = tasks.wait(driver.now() + STOP_MS, function() return not self:alive() end)
-  if not down then error(('node %d did not stop within %d ms'):format(self.id, STOP_MS), 2) end
+  if not down then error(('node %d did not stop within %d ms%s'):format(self.id, STOP_MS, steering.reminder(self.cluster)), 2) end
   gone(self)
   return 0
 end
