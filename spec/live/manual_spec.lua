@@ -272,7 +272,6 @@ describe('the manual', function()
 
     -- Files that a page names.
     local files = {
-      deploy = { ['jsonl.lua'] = 'examples/formats/jsonl.lua', ['mine.lua'] = 'examples/policy_autopilot.lua' },
       running = { ['kv.lua'] = 'examples/kv.lua' },
       upgrading = { ['kv.lua'] = 'examples/kv.lua' },
       scripts = { ['run.lua'] = 'examples/demos/partition.lua' },
