@@ -34,13 +34,19 @@ describe('the problems of a node', function()
     for _, command in ipairs { 'status', 'doctor' } do assert.not_matches(text, (select(2, p:run(command))), 1, true) end
   end
 
-  it('are those of the manual, in its order', function()
+  it('are those of the manual, with the most severe first', function()
     local real, documented = {}, {}
     for code, scope, severity in metrics():gmatch '\ntidelock_problems{code="(.-)",scope="(.-)",severity="(.-)"}' do
       real[#real + 1] = ('`%s` | %s | %s'):format(code, severity, scope)
     end
-    for row in io.open('lua/help/status.md'):read '*a':gmatch '\n| (`[%l_]+` | %l+ | %l+) |' do documented[#documented + 1] = row end
-    assert.same(real, documented)
+    local manual = io.open('lua/help/status.md'):read '*a'
+    for severity, scope, codes in manual:gmatch '\n| (%l+) | (%l+) | ([^\n]*)' do
+      for code in codes:gmatch '`[%l_]+`' do documented[#documented + 1] = ('%s | %s | %s'):format(code, severity, scope) end
+    end
+    local sorted = { unpack(real) }
+    table.sort(sorted)
+    table.sort(documented)
+    assert.same(sorted, documented)
     assert.matches('^[^|]*| critical .*| warning .*| notice | %l+$', table.concat(real, '\n'))
     assert.not_matches('| [wn]%l+ | .*| critical |', table.concat(real, '\n')) -- commands expect critical problems first
   end)
