@@ -70,7 +70,8 @@ enum ctx_place {
     X(db, TABLE, 1, CTX_SERVICE | CTX_POLICY, "table<string, tidelock.map>", "", "The maps that the module's `state` declares.") \
     X(state, TABLE, 4, CTX_SERVICE, "table<string, any>", "", \
       "The module's variables and maps as Lua tables. What a command changes in them is stored.") \
-    X(copy, FUNCTION, 4, CTX_SERVICE, "fun(value: any): any", "value", "Returns a deep copy of a value, without metatables.") \
+    X(copy, FUNCTION, 4, CTX_SERVICE, "fun(value: any): any", "value", \
+      "Returns a deep copy, which keeps the metatables that `constants` declares.") \
     X(all, FIELD, 5, CTX_SERVICE | CTX_POLICY, "tidelock.all", "", "In a selector: all rows, any further elements of a key, or no bound.") \
     X(client, FIELD, 1, CTX_WORKLOAD, "integer?", "", "The number of the simulated client.")
 
