@@ -317,9 +317,9 @@ return {
   },
   paragraphs = {
     [[A service is a file that returns a module. The simulator runs real nodes on modelled time, network and disks. Clients call the service
-      while faults occur. Each seed gives another run, and the same seed gives the same run everywhere. Clients make the calls that
-      workload(ctx) returns, or calls of several users that are generated from the declared args and the service's specs (tidelock help
-      simulator).]],
+      while faults occur. Each seed gives another run, and the same seed gives the same run everywhere with this version of tidelock.
+      Clients make the calls that workload(ctx) returns, or calls of several users that are generated from the declared args and the
+      service's specs (tidelock help simulator).]],
     [[A seed fails if invariant(ctx) does not hold on a node after an entry, if a client's answer is not the one that the log gives, if a timer
       or a flow fails, or if a valid call ends with SCRIPT_ERROR. The command ends at the first seed that fails, and prints the reason and the
       line that repeats it. Then it lists how often each command was called, with the results, how flows ended, and the mistakes that `tidelock
