@@ -4,8 +4,10 @@ local page = {}
 local WIDTH = tonumber(os.getenv 'COLUMNS' or '') or require 'tidelock.sys'.isatty(1) and require 'tidelock.terminal'.columns() or 110
 WIDTH = math.max(40, math.min(WIDTH, 110))
 
---- Replaces the manual's links with the commands that print their pages. A link that begins with a capital is the name of a page
---- or of a heading, which a sentence cites after "see". Any other link is part of its sentence, and the command follows it.
+local function is_same_name(words, name) return words:lower():gsub(' ', '-') == name:lower():gsub(' ', '-') end
+
+--- Replaces the manual's links with the commands that print their pages. A link that begins with a capital, and only names its page
+--- or heading, is one that a sentence cites after "see". Any other link is part of its sentence, and the command follows it.
 --- A link to a section of another page also names its heading.
 ---@param text string Markdown
 ---@return string
@@ -18,7 +20,8 @@ function page.links(text)
     local section = anchor and require 'cli.manual'.section(topic, anchor)
     if section then
       place = ('"%s" in %s'):format(section.heading, place)
-    elseif is_name and words:lower():gsub(' ', '-') ~= topic then
+      is_name = is_name and (is_same_name(words, topic) or is_same_name(words, section.heading))
+    elseif is_name and not is_same_name(words, topic) then
       place = ('"%s" in %s'):format(words, place)
     end
     return is_name and place or ('%s (%s)'):format(words, place)

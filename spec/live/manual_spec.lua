@@ -104,6 +104,7 @@ describe('the manual', function()
       ['see [HTTP](http.md)'] = 'see `tidelock help http`',
       ['see [Selectors](api.md#selectors)'] = 'see "Selectors" in `tidelock help api`',
       ['see [API](api.md#row-schemas)'] = 'see "Row schemas" in `tidelock help api`',
+      ['[Declare an index](api.md#indexes).'] = 'Declare an index ("Indexes" in `tidelock help api`).',
       ['add an [index](api.md#indexes).'] = 'add an index ("Indexes" in `tidelock help api`).',
       ['see [Roll back](#roll-back)'] = 'see "Roll back"',
       ['it orders [tasks](tasks.md).'] = 'it orders tasks (`tidelock help tasks`).',
