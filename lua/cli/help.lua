@@ -1,10 +1,10 @@
 -- cli/help.lua: prints the list of commands, the help of one command or function, and the pages of the manual.
 local pages, page, manual, declaration = require 'tidelock.pages', require 'cli.page', require 'cli.manual', require 'cli.declaration'
-local search = require 'cli.help_search'
+local search, node = require 'cli.help_search', require 'tidelock.node'
 
 local help = {
   summary = 'list commands and topics, or explain one', raw = true, part = 'Reference', pages = 'tutorial',
-  forms = { { 'tidelock help [COMMAND|TOPIC]' }, { 'tidelock help WORD...', 'print the section of the manual that fits best' } },
+  forms = { { 'tidelock help [COMMAND|TOPIC]' }, { 'tidelock help WORD...', 'print the sections of the manual that fit best' } },
   examples = {
     { 'tidelock help "delete old rows"', 'find out how to do something' },
     { 'tidelock help api selectors', 'print one section of a page' },
@@ -146,65 +146,93 @@ local function method_text(word, cli)
   cli.stop(2, 'there is no ', word, ' (tidelock help ', topics[1], ')')
 end
 
-local OTHERS_MAX = 3
+-- A search also prints the sections that reach this share of the best score, as long as all fit about two screens.
+local CLOSE_SHARE, SHOWN_MAX, LINES_MAX, OTHERS_MAX = 0.5, 3, 100, 3
 
 local function command_for(section)
   if section.anchor == '' then return 'tidelock help ' .. section.topic end
   return ('tidelock help %s %s'):format(section.topic, section.anchor)
 end
 
--- Formats the first section, and names the next ones.
-local function sections_text(sections)
-  local first, rows = sections[1], {}
-  if first.anchor ~= '' then rows[1] = { 'tidelock help ' .. first.topic, 'the whole page' } end
-  for i = 2, math.min(#sections, 1 + OTHERS_MAX) do rows[#rows + 1] = { command_for(sections[i]) } end
-  return page.text(first.text) .. (rows[1] and '\nsee also:\n' .. page.rows(rows, '  ', 1 / 2) or '')
-end
+local function further_reading(rows) return '\nsee also:\n' .. page.rows(rows, '  ', 1 / 2) end
+local function whole_page(topic) return { 'tidelock help ' .. topic, 'the whole page' } end
+local function section_text(section) return page.text(section.text) .. further_reading { whole_page(section.topic) } end
 
 -- Returns the help of a command, a topic or a function. nil: there is none of this name.
 local function named_text(word, cli)
   local topic, section = manual.find(word)
-  local text = section and sections_text { section } or topic and page.text(pages.text(topic))
+  local text = section and section_text(section) or topic and page.text(pages.text(topic))
   if manual.is_command(word) then return help.of(word, topic) .. (text and '\n' .. text or '') end
   return text or method_text(word, cli) or member_text(word, cli)
 end
 
--- Formats the sections that a search has found, or exits if there are none. is_complete: the first one has all the words
-local function best_text(question, sections, is_complete, cli)
-  if not sections[1] then cli.stop(2, 'no section has any of the words "', question, '"; try: tidelock help howto') end
-  if not is_complete then cli.say('note: this is the closest section, but it has only some of the words') end
-  return sections_text(sections)
+-- Formats a section that a search has found, and names its subsections in place of their text.
+local function found_text(section)
+  local whole = section.anchor == '' and pages.text(section.topic) or manual.section(section.topic, section.anchor).text
+  local rows = {}
+  for _, other in ipairs(manual.sections(section.topic)) do
+    if other.anchor ~= section.anchor and whole:find(other.text, 1, true) then rows[#rows + 1] = { command_for(other) } end
+  end
+  return page.text(section.text) .. (rows[1] and '\ncontinued in:\n' .. page.rows(rows, '  ', 1 / 2) or '')
+end
+
+local function line_count(text) return select(2, text:gsub('\n', '')) end
+
+-- Formats the best matches of a search, and names the next ones. Exits if there are none.
+local function matches_text(question, matches, asked, cli)
+  local best = matches[1]
+  if not best then cli.stop(2, 'no section has any of the words "', question, '"; try: tidelock help howto') end
+  if best.matched < asked then cli.say('note: this is the closest section, but it has only some of the words') end
+  local text, rows = found_text(best.section), { whole_page(best.section.topic) }
+  for i = 2, math.min(#matches, SHOWN_MAX + OTHERS_MAX) do
+    local section = matches[i].section
+    local longer = text .. '\n' .. found_text(section)
+    if i <= SHOWN_MAX and matches[i].score >= CLOSE_SHARE * best.score and line_count(longer) <= LINES_MAX then
+      text = longer
+    elseif #rows <= OTHERS_MAX and command_for(section) ~= rows[1][1] then
+      rows[#rows + 1] = { command_for(section) }
+    end
+  end
+  return text .. further_reading(rows)
 end
 
 local function explain_word(word, cli)
   local text = named_text(word, cli)
   if text then return text end
   local mount = word:match '^([a-z][a-z0-9_]*)%.[a-z][a-z0-9_]*$'
-  if mount then cli.stop(2, word, ' belongs to a service; to see what it takes: tidelock code ', mount) end
-  local named = page_named(word)
-  if named and word ~= 'https' then cli.unknown(word, named) end -- https is not the plural of http
+  if mount and not search.is_term(word) then cli.stop(2, word, ' belongs to a service; to see what it takes: tidelock code ', mount) end
+  local named = word ~= 'https' and page_named(word) -- https is not the plural of http
+  if named and search.has_word(word) then return named_text(named, cli) end
+  if named then cli.unknown(word, named) end
   local is_node_option = word:find '[-_]' and require 'cli.start'.kinds[word:gsub('_', '-')]
   if is_node_option then cli.stop(2, word, ' is an option of a node (tidelock help configuration)') end
-  local near = similar(word, cli)
-  if near and not search.has_word(word) then cli.unknown(word, near) end -- the stem of a typo may match another word
-  local sections, matched, asked = search.sections(word)
-  local is_complete = matched > 0 and matched == asked
-  if not is_complete and not word:find ' ' then cli.unknown(word, near) end
-  return best_text(word, sections, is_complete, cli)
+  local near, matches, asked = similar(word, cli), search.sections(word)
+  local is_typo = near and node.distance(word, near) == 1 and not search.has_word(word) -- its stem may match another word
+  if is_typo or not matches[1] and not word:find ' ' then cli.unknown(word, near) end
+  return matches_text(word, matches, asked, cli)
+end
+
+-- True if the question has more than fillers, and no section has any of its words.
+local function finds_nothing(question)
+  local matches, asked = search.sections(question)
+  return asked > 0 and not matches[1]
 end
 
 local function explain_words(words, cli)
   local question, topic = table.concat(words, ' '), manual.find(words[1])
   local exact = topic and manual.section(topic, table.concat(words, '-', 2):lower())
-  if exact then return sections_text { exact } end
-  local is_subcommand = manual.is_command(words[1]) and help.of(words[1]):find('\ntidelock ' .. question, 1, true)
-  if is_subcommand then return named_text(words[1], cli) end
-  local sections, matched, asked = search.sections(question)
-  local is_weak = matched < asked and matched < 2
-  local text = is_weak and named_text(words[1], cli)
-  if not text then return best_text(question, sections, matched == asked, cli) end
-  cli.say('note: no section has all of these words, so this is the help of ', words[1])
-  return text
+  if exact then return section_text(exact) end
+  if manual.is_command(words[1]) then
+    local is_subcommand = help.of(words[1]):gsub('\n', ' \n'):find('\ntidelock ' .. question .. ' ', 1, true)
+    if is_subcommand or words[2]:find '^%-' then return named_text(words[1], cli) end
+  end
+  local is_name = topic or manual.is_command(words[1])
+  if is_name and finds_nothing(table.concat(words, ' ', 2)) then
+    cli.say('note: no section has all of these words, so this is the help of ', words[1])
+    return named_text(words[1], cli)
+  end
+  local matches, asked = search.sections(question)
+  return matches_text(question, matches, asked, cli)
 end
 
 function help.run(words, cli)

@@ -1,112 +1,167 @@
 -- cli/help_search.lua: finds the sections, pages and methods of the manual that the words of `tidelock help` ask for.
-local pages, manual = require 'tidelock.pages', require 'cli.manual'
+local pages, manual, index = require 'tidelock.pages', require 'cli.manual', require 'cli.help_index'
 
 local search = {}
 
+local FILLER_WORDS = 'a an and are as at be by can do does for from how i in into is it me my of on or s the to use using what when with'
 local FILLERS = {}
-for word in ('a an and are at can do does for from how i in is it me my of on or s the to use what with'):gmatch '%S+' do
-  FILLERS[word] = true
-end
+for word in FILLER_WORDS:gmatch '%S+' do FILLERS[word] = true end
 
--- What a word adds to the score of a section. It gets 1 for occurring, and up to 1 more for occurring often in a short text.
-local IN_HOWTO_HEADING, IN_HEADING, IN_PAGE_NAME, IN_SUMMARY, IN_PHRASE = 2.75, 2, 1.75, 1.5, 1.25
+-- A word of the question scores by the best place in which a section has it: in a term of the index that the question has in full,
+-- in the heading or another term, or in the name of the page. It gets up to IN_TEXT more for occurring often in a short text.
+local IN_PHRASE, IN_TERM, IN_HEADING, IN_PAGE_NAME, IN_TEXT = 4, 3, 1.75, 1.25, 1.25
+
+-- These are not forms of a shorter word.
+local UNINFLECTED = { https = true, logging = true, hosting = true, logs = true }
 
 -- Reduces the forms of a word to one, so that "locks" finds "lock", and "pagination" finds "paginate".
 local function stem(word)
-  if word == 'https' then return word end
-  local singular = word:gsub('(..)ies$', '%1y'):gsub('(.[^su])s$', '%1')
+  if UNINFLECTED[word] then return word end
+  local root = word:gsub('(..)ie[sd]$', '%1y'):gsub('(.[^su])s$', '%1')
   for _, pattern in ipairs { '^(...+)ing$', '^(.....+)ion$', '^(...+)ed$', '^(...+)e$' } do
-    local root = singular:match(pattern)
-    if root then return root end
+    local shorter = root:match(pattern)
+    if shorter then
+      root = shorter
+      break
+    end
   end
-  return singular
+  return (root:gsub('([bglmnpt])%1$', '%1'))
 end
 
---- Returns the stems of a text in order, and how often each occurs. "Set up", "log in" and "roll back" count as one word each.
+-- By the stem of a synonym, the stem of the first word of its group.
+local CANONICAL = {}
+for group in index.synonyms:gmatch '[^,]+' do
+  for word in group:gmatch '%S+' do CANONICAL[stem(word)] = stem(group:match '%S+') end
+end
+
+-- By a particle, the verbs with which it forms one word, so that "set up" finds "setup".
+local COMPOUNDS = { up = { set = true, back = true, sign = true, look = true }, ['in'] = { log = true, sign = true },
+  out = { log = true, sign = true }, back = { roll = true }, down = { shut = true } }
+
+local keys = {} -- by word, its stem, because a search reads the whole manual
+
+--- Returns the distinct stems of a text, and how often each occurs.
 ---@param text string
 ---@return string[] stems
 ---@return table<string, integer> counts
 local function stems_of(text)
-  local stems, counts = {}, {}
-  local compounded = text:lower():gsub(' up%f[%W]', 'up'):gsub('log in%f[%W]', 'login'):gsub('roll back', 'rollback')
-  for word in compounded:gmatch '[%w_]+' do
+  local words, stems, counts = {}, {}, {}
+  for word in text:lower():gmatch '[%w_\128-\255]+' do
+    local is_particle = COMPOUNDS[word] and COMPOUNDS[word][words[#words]]
+    if is_particle then words[#words] = words[#words] .. word else words[#words + 1] = word end
+  end
+  for _, word in ipairs(words) do
     if not FILLERS[word] then
-      local key = stem(word)
-      stems[#stems + 1] = key
+      keys[word] = keys[word] or CANONICAL[stem(word)] or stem(word)
+      local key = keys[word]
+      if not counts[key] then stems[#stems + 1] = key end
       counts[key] = (counts[key] or 0) + 1
     end
   end
   return stems, counts
 end
 
-local function joined(stems) return ' ' .. table.concat(stems, ' ') .. ' ' end
-
--- Returns every section with the stems of its own text, which ends at its first subsection.
--- A page counts as a section too, with its summary as the heading, and an empty anchor.
-local function candidates()
+--- Returns every section, with only the text that precedes its first subsection.
+--- The introduction of a page counts as a section too, with the page's summary as its heading, and an empty anchor.
+---@return cli.Section[]
+local function own_sections()
   local list = {}
   for _, topic in ipairs(pages.topics()) do
     local sections = manual.sections(topic)
     table.insert(sections, 1, { topic = topic, heading = manual.about[topic] or '', anchor = '', text = pages.text(topic) })
     for _, section in ipairs(sections) do
-      local own_text = section.text:gsub('\n##.*', ''):gsub('%]%b()', '')
-      local stems, counts = stems_of(table.concat({ topic, section.heading, own_text }, '\n'))
-      list[#list + 1] = { section = section, stems = stems, counts = counts, place = #list, score = 0, matched = 0 }
+      section.text = section.text:gsub('\n##.*', '')
+      list[#list + 1] = section
     end
   end
   return list
 end
 
--- Scores a word that is in the heading of a section, or in the name of its page.
-local function title_points(section, key)
-  local _, in_heading = stems_of(section.heading)
-  if not in_heading[key] then return stem(section.topic) == key and IN_PAGE_NAME or 0 end
-  if section.anchor == '' then return IN_SUMMARY end
-  return section.topic == 'howto' and IN_HOWTO_HEADING or IN_HEADING
+local function has_all(counts, stems)
+  for _, key in ipairs(stems) do
+    if not counts[key] then return false end
+  end
+  return true
 end
 
--- Scores one word of the question in a section that has it.
-local function points(one, key, phrase)
-  local count = one.counts[key]
-  local total = 1 + count / (count + #one.stems / 50) + title_points(one.section, key)
-  if phrase and joined(one.stems):find(phrase, 1, true) then total = total + IN_PHRASE end
-  return total
+-- Returns the points that a section gets for each stem of the question that it has.
+local function points_of(section, asked)
+  local points = {}
+  local function award(stems, amount)
+    for _, key in ipairs(stems) do
+      if asked[key] then points[key] = math.max(points[key] or 0, amount) end
+    end
+  end
+  award(stems_of(section.topic), IN_PAGE_NAME)
+  award(stems_of(section.heading), IN_HEADING)
+  local terms = index.terms[section.anchor == '' and section.topic or section.topic .. '#' .. section.anchor] or ''
+  for term in terms:gmatch '[^,]+' do
+    local stems = stems_of(term)
+    local in_full = stems[2] and IN_PHRASE or IN_TERM
+    award(stems, has_all(asked, stems) and in_full or IN_HEADING)
+    if stems[2] then award(stems_of((term:gsub('%W', ''))), IN_TERM) end -- "healthcheck" finds "health check"
+  end
+  local _, counts = stems_of((section.text:gsub('%]%b()', '')))
+  for key in pairs(asked) do
+    local count = counts[key]
+    if count then points[key] = (points[key] or 0) + IN_TEXT * count / (count + 0.5 + #section.text / 2000) end
+  end
+  return points
 end
+
+---@class cli.Match
+---@field section cli.Section without its subsections
+---@field score number
+---@field matched integer how many words of the question it has
 
 --- Finds the sections that have some of the words, the best first. A rare word counts for more than a common one.
 ---@param question string
----@return cli.Section[] sections
----@return integer matched how many of the words the first one has
+---@return cli.Match[] matches
 ---@return integer asked how many words the question has
 function search.sections(question)
-  local wanted, all = stems_of(question), candidates()
-  local phrase = wanted[2] and joined(wanted)
-  for _, key in ipairs(wanted) do
-    local having = {}
-    for _, one in ipairs(all) do having[#having + 1] = one.counts[key] and one or nil end
-    for _, one in ipairs(having) do
-      one.score = one.score + points(one, key, phrase) * math.log(1 + #all / #having)
-      one.matched = one.matched + 1
+  local stems, asked = stems_of(question)
+  local sections, matches, having = own_sections(), {}, {}
+  for place, section in ipairs(sections) do
+    local points = points_of(section, asked)
+    for key in pairs(points) do having[key] = (having[key] or 0) + 1 end
+    if next(points) then matches[#matches + 1] = { section = section, points = points, place = place, score = 0, matched = 0 } end
+  end
+  for _, match in ipairs(matches) do
+    for _, key in ipairs(stems) do
+      if match.points[key] then
+        match.score = match.score + match.points[key] * math.log(1 + #sections / having[key])
+        match.matched = match.matched + 1
+      end
     end
   end
-  table.sort(all, function(a, b)
+  table.sort(matches, function(a, b)
     if a.score ~= b.score then return a.score > b.score end
     return a.place < b.place
   end)
-  local sections = {}
-  for i, one in ipairs(all) do sections[i] = one.matched > 0 and one.section or nil end
-  return sections, all[1].matched, #wanted
+  return matches, #stems
 end
 
---- True if some page has the word in exactly this form.
+--- True if the index has exactly this term.
+---@param word string
+---@return boolean
+function search.is_term(word)
+  for _, terms in pairs(index.terms) do
+    for term in terms:gmatch '[^,%s][^,]*' do
+      if term == word then return true end
+    end
+  end
+  return false
+end
+
+--- True if a page or the index has the word in exactly this form.
 ---@param word string
 ---@return boolean
 function search.has_word(word)
-  local pattern = '%f[%w]' .. word:lower():gsub('%p', '%%%0') .. '%f[%W]'
-  for _, topic in ipairs(pages.topics()) do
-    if pages.text(topic):lower():find(pattern) then return true end
-  end
-  return false
+  local texts = { index.synonyms }
+  for _, terms in pairs(index.terms) do texts[#texts + 1] = terms end
+  for _, topic in ipairs(pages.topics()) do texts[#texts + 1] = pages.text(topic) end
+  local words = ' ' .. table.concat(texts, ' '):lower():gsub('%W+', ' ') .. ' '
+  return words:find(' ' .. word:lower():gsub('%W+', ' ') .. ' ', 1, true) ~= nil
 end
 
 -- Splits a page into its list items, table rows and paragraphs, without its blocks of code.

@@ -348,9 +348,10 @@ describe('the command line', function()
     says('help statu', 2, 'did you mean status?')
     says('help stau', 2, 'did you mean start?') -- a tie with state and status
     says('status --jsn', 2, 'did you mean --json?')
-    for word, page in pairs { service = 'services', session = 'sessions', error = 'errors', policy = 'policies', polices = 'policies' } do
-      says('help ' .. word, 2, 'did you mean ' .. page .. '?')
+    for word, page in pairs { service = 'services', session = 'sessions', error = 'errors', policy = 'policies' } do
+      assert.same({ run('help ' .. page) }, { run('help ' .. word) })
     end
+    says('help polices', 2, 'did you mean policies?')
     says('errors', 2, 'did you mean help errors?')
     says('stop', 2, 'did you mean help running?')
     says('help katakana', 0, 'tidelock help api')

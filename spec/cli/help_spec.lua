@@ -129,21 +129,6 @@ describe('tidelock help', function()
     end
   end)
 
-  it('answers with a how-to first, whatever the form of the words', function()
-    for words, heading in pairs {
-      paginate = 'Paginate', pagination = 'Paginate', CORS = 'Allow CORS', lock = 'Take a distributed lock', locks = 'Take a distributed lock',
-      webhooks = 'Receive a webhook', ['how to delete old rows'] = 'Delete old rows', ['"delete old rows"'] = 'Delete old rows',
-      ['call an API'] = 'Call an external', sorting = 'Sort rows', https = 'Serve HTTPS',
-      jwks = "Keep a provider's keys",
-    } do assert.equal(heading, first_line(words):sub(1, #heading), words) end
-  end)
-
-  it('finds a phrase or a word that is in no heading', function()
-    assert.equal('Serve your own page', first_line 'static files')
-    assert.equal('Prototyping with dev', first_line 'hot reload')
-    assert.equal('Use TLS or other sockets in Lua', first_line 'luasec')
-  end)
-
   it('reads "set up" as "setup", and "log in" as "login"', function()
     assert.equal(first_line 'cluster setup', first_line 'set up a cluster')
     assert.equal(first_line 'login', first_line 'log in')

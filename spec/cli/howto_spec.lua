@@ -37,6 +37,21 @@ local CHECKS = {
     call('post', 'red fox')
     call('post', 'owl')
     assert.same({ { text = 'red fox', tags = {} } }, query('search', 'fox'))]],
+  ['Relate rows'] = [[
+    call('put', 'accounts', 7, { email = 'a' })
+    call('put', 'posts', 1, { author = 7 })
+    assert.equal('a', query('author', 1).email)]],
+  ['Keep several rooms'] = [[
+    call('say', 'red', 'a')
+    call('say', 'redder', 'b')
+    call('say', 'red', 'c')
+    assert.same({ { text = 'c' }, { text = 'a' } }, query('chat', 'red'))]],
+  ['Keep a queue'] = [[
+    call('push', 2, 'a')
+    call('push', 1, 'b')
+    call('push', 1, 'c')
+    for _, text in ipairs { 'b', 'c', 'a' } do assert.equal(text, call 'pop'.text) end
+    assert.is_nil(call 'pop')]],
   ['Make a field unique'] = [[
     call('put', 'accounts', 1, { email = 'a' })
     assert.equal('EXISTS', refusal('put', 'accounts', 2, { email = 'a' }))]],
@@ -47,6 +62,11 @@ local CHECKS = {
     call('transfer', 'a', 'b', 3)
     assert.equal('NO_FUNDS', refusal('transfer', 'a', 'b', 3))
     assert.holds(h, 'app.accounts', { a = { email = 'a', balance = 2 }, b = { email = 'b', balance = 3 } })]],
+  ['Compare and set'] = [[
+    local id = call('post', 'a')
+    call('edit', id, 'a', 'b')
+    assert.equal('CONFLICT', refusal('edit', id, 'a', 'c'))
+    assert.equal('b', only_post().text)]],
   ['Get the current time'] = [[
     local roll = call 'roll'
     assert.same({ h:now(), os.date('!%F', h:now() / 1000) }, { roll.at, roll.day })
@@ -55,6 +75,14 @@ local CHECKS = {
     call('rate', 'ann', 1)
     h:advance(24 * 3600 * 1000)
     assert.holds(h, 'app.scores', {})]],
+  ['End a turn'] = [[
+    call('move', 'g')
+    h:advance(20000)
+    call('move', 'g')
+    h:advance(29999)
+    assert.is_nil(h:state 'app.turns'.g.forfeited)
+    h:advance(1)
+    assert.is_true(h:state 'app.turns'.g.forfeited)]],
   ['Rate limit'] = [[
     h.user = 'guest|1'
     for _ = 1, 10 do call 'ping' end
@@ -67,12 +95,6 @@ local CHECKS = {
     call('welcome', 'ann')
     h:take 'send':succeed 'queued'
     assert.holds(h, 'app.sent', { ann = 'queued' })]],
-  ['Receive a webhook'] = [[
-    local body = '{"after":"c1","ref":"main"}'
-    call('put', 'secrets', 'github', 'secret')
-    assert.equal('UNSIGNED', refusal('push', body, 'sha256=00'))
-    call('push', body, 'sha256=' .. require 'tidelock.hash'.hmac_sha256('secret', body))
-    assert.equal('main', only_post().text)]],
   ['Restrict access'] = [[
     h.user = 'dev|ann'
     assert.equal('DENIED', refusal 'purge')

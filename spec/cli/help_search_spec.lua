@@ -1,0 +1,102 @@
+-- What `tidelock help WORDS` finds, and the index that it uses (lua/cli/help_index.lua).
+local P = require 'spec.support.processes'
+
+local p
+
+before_each(function() p = P.new(0) end)
+after_each(function() p:close() end)
+
+-- By question, the start of the heading that it must print.
+local ANSWERS = {
+  ['pagination'] = 'Paginate',
+  ['CORS'] = 'Allow CORS',
+  ['locks'] = 'Take a distributed lock',
+  ['webhooks'] = 'Receive a webhook',
+  ['how to delete old rows'] = 'Delete old rows',
+  ['"delete old rows"'] = 'Delete old rows',
+  ['call an API'] = 'Call an external',
+  ['sorting'] = 'Sort rows',
+  ['https'] = 'Put nginx in front',
+  ['jwks'] = "Keep a provider's keys",
+  ['static files'] = 'Serve your own page',
+  ['hot reload'] = 'Prototyping with dev',
+  ['luasec'] = 'Use TLS or other sockets in Lua',
+  ['python worker'] = 'Workers',
+  ['pip install'] = 'Python',
+  ['task retries'] = 'Declare a task',
+  ['failed tasks'] = 'Operate tasks',
+  ['secondary index'] = 'Add a schema and indexes',
+  ['pytest'] = 'Test from Python',
+  ['turn timeout'] = 'End a turn',
+  ['current user'] = 'End users',
+  ['current player'] = 'End users',
+  ['reject command'] = 'Errors from a service',
+  ['five nodes'] = 'Run five nodes',
+  ['slow down election'] = 'Present',
+  ['record demo'] = 'Share a run',
+  ['replace server'] = 'One directory, one node',
+  ['change ip address'] = 'One directory, one node',
+  ['lost quorum'] = 'The majority is lost',
+  ['stuck workflow'] = 'Inspect a flow',
+  ['healthcheck'] = 'HTTP',
+  ['löve'] = 'Connect a game client',
+  -- These begin with the name of a command or a page, resemble one, or look like the command of a service.
+  ['transfer leader'] = 'Transfer leadership',
+  ['start on boot'] = 'Start at boot',
+  ['lua version'] = 'The Lua dialect',
+  ['cheat'] = 'Hide private data',
+  ['math.random'] = 'Get the current time',
+}
+
+local function headings(text)
+  local list = {}
+  for heading in ('\n' .. text):gmatch '\n([^\n]+)\n[-=][-=]+%f[\n]' do list[#list + 1] = heading end
+  return list
+end
+
+describe('the index of the manual', function()
+  it('names only pages and sections that exist', function()
+    local file = p:write('check.lua', [[
+      local manual, pages = require 'cli.manual', require 'tidelock.pages'
+      for place in pairs(require 'cli.help_index'.terms) do
+        local topic, anchor = place:match '^(.-)#(.*)'
+        if not (topic and manual.section(topic, anchor) or pages.text(place)) then print(place) end
+      end]])
+    assert.equal('', p:says('run ' .. file, 0))
+  end)
+end)
+
+describe('a search of the manual', function()
+  it('prints the section that answers a question', function()
+    local wrong = {}
+    for question, heading in pairs(ANSWERS) do
+      local printed = '\n' .. table.concat(headings(p:says('help ' .. question, 0)), '\n')
+      if not printed:find('\n' .. heading, 1, true) then wrong[question] = printed end
+    end
+    assert.same({}, wrong)
+  end)
+
+  it('prints a clear winner alone, and close matches together', function()
+    assert.same({ 'Share a run' }, headings(p:says('help record demo', 0, 'see also:')))
+    p:says('help rollback', 0, 'Roll back\n', 'Run a transaction, or roll it back\n')
+  end)
+
+  it("prints a page's introduction, and the commands for its sections", function()
+    assert.same({ 'End users' }, headings(p:says('help current user', 0, 'tidelock help users logins')))
+  end)
+
+  it('prints the help of a command for its subcommands and options', function()
+    for command, rest in pairs { token = 'list', dev = '--nodes' } do
+      assert.equal(p:says('help ' .. command, 0), p:says(('help %s %s'):format(command, rest), 0))
+    end
+  end)
+
+  it('takes pattern characters, empty words and long input as plain words', function()
+    for _, words in ipairs { "''", "'' ''", "'%'", "'[' '('", 'the', '日本語', "\"$(printf '\\377')\"", ('x'):rep(50000) } do
+      p:says('help ' .. words, 2)
+    end
+    for _, words in ipairs { "'paginate%'", "'' paginate", "'[paginate' '(%1'", ('paginate '):rep(5000) } do
+      p:says('help ' .. words, 0, 'Paginate a list')
+    end
+  end)
+end)
