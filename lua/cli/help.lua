@@ -1,6 +1,6 @@
 -- cli/help.lua: prints the list of commands, the help of one command or function, and the pages of the manual.
 local pages, page, manual, declaration = require 'tidelock.pages', require 'cli.page', require 'cli.manual', require 'cli.declaration'
-local search, node = require 'cli.help_search', require 'tidelock.node'
+local node = require 'tidelock.node'
 
 local help = {
   summary = 'list commands and topics, or explain one', raw = true, part = 'Reference', pages = 'tutorial',
@@ -14,6 +14,9 @@ local help = {
 }
 
 local WIDTH, TITLE_WIDTH = 80, 17
+
+-- Only a question loads the search, because it prepares its index when it loads.
+local function search() return require 'cli.help_search' end
 
 -- Lists names with their summaries, one on each line.
 local function described(names, summary_of)
@@ -95,7 +98,7 @@ local function page_named(word)
 end
 
 -- These pages lose a tie, so that a typo gets the suggestion that released versions give.
-local LOSES_TIE = { api = true, concepts = true, state = true, status = true, tutorial = true }
+local LOSES_TIE = { api = true, concepts = true, status = true, tutorial = true }
 
 -- Returns the command or page whose name is most similar.
 local function similar(word, cli)
@@ -138,7 +141,7 @@ local function method_text(word, cli)
   local object, name = word:match '^(%l):([%w_]*)$'
   local topics = METHOD_PAGES[object]
   if not topics then return nil end
-  local text, topic = search.method(word, topics)
+  local text, topic = search().method(word, topics)
   if text then return page.text(text) .. see_also { topic } end
   for _, member in ipairs(require 'tidelock.api'.map) do
     if member.name == name then return nil end -- a map may have the same name
@@ -200,21 +203,21 @@ local function explain_word(word, cli)
   local text = named_text(word, cli)
   if text then return text end
   local mount = word:match '^([a-z][a-z0-9_]*)%.[a-z][a-z0-9_]*$'
-  if mount and not search.is_term(word) then cli.stop(2, word, ' belongs to a service; to see what it takes: tidelock code ', mount) end
+  if mount and not search().is_term(word) then cli.stop(2, word, ' belongs to a service; to see what it takes: tidelock code ', mount) end
   local named = word ~= 'https' and page_named(word) -- https is not the plural of http
-  if named and search.has_word(word) then return named_text(named, cli) end
+  if named and search().has_word(word) then return named_text(named, cli) end
   if named then cli.unknown(word, named) end
   local is_node_option = word:find '[-_]' and require 'cli.start'.kinds[word:gsub('_', '-')]
   if is_node_option then cli.stop(2, word, ' is an option of a node (tidelock help configuration)') end
-  local near, matches, asked = similar(word, cli), search.sections(word)
-  local is_typo = near and node.distance(word, near) == 1 and not search.has_word(word) -- its stem may match another word
+  local near, matches, asked = similar(word, cli), search().sections(word)
+  local is_typo = near and node.distance(word, near) == 1 and not search().has_word(word) -- its stem may match another word
   if is_typo or not matches[1] and not word:find ' ' then cli.unknown(word, near) end
   return matches_text(word, matches, asked, cli)
 end
 
 -- True if the question has more than fillers, and no section has any of its words.
 local function finds_nothing(question)
-  local matches, asked = search.sections(question)
+  local matches, asked = search().sections(question)
   return asked > 0 and not matches[1]
 end
 
@@ -224,14 +227,15 @@ local function explain_words(words, cli)
   if exact then return section_text(exact) end
   if manual.is_command(words[1]) then
     local is_subcommand = help.of(words[1]):gsub('\n', ' \n'):find('\ntidelock ' .. question .. ' ', 1, true)
-    if is_subcommand or words[2]:find '^%-' then return named_text(words[1], cli) end
+    local is_argument = words[2]:find '^%-' or words[2]:find '%w%.%a' and not search().is_term(words[2]) -- --data, app.lua, kv.get
+    if is_subcommand or is_argument then return named_text(words[1], cli) end
   end
   local is_name = topic or manual.is_command(words[1])
   if is_name and finds_nothing(table.concat(words, ' ', 2)) then
     cli.say('note: no section has all of these words, so this is the help of ', words[1])
     return named_text(words[1], cli)
   end
-  local matches, asked = search.sections(question)
+  local matches, asked = search().sections(question)
   return matches_text(question, matches, asked, cli)
 end
 

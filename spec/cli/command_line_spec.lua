@@ -346,7 +346,7 @@ describe('the command line', function()
     says('help kv.set', 2, 'to see what it takes: tidelock code kv')
     says('help stat', 2, 'unknown command stat')
     says('help statu', 2, 'did you mean status?')
-    says('help stau', 2, 'did you mean start?') -- a tie with state and status
+    says('help stau', 2, 'did you mean start?') -- a tie with status
     says('status --jsn', 2, 'did you mean --json?')
     for word, page in pairs { service = 'services', session = 'sessions', error = 'errors', policy = 'policies' } do
       assert.same({ run('help ' .. page) }, { run('help ' .. word) })

@@ -46,6 +46,7 @@ local ANSWERS = {
   ['lua version'] = 'The Lua dialect',
   ['cheat'] = 'Hide private data',
   ['math.random'] = 'Get the current time',
+  ['call node.js'] = 'JavaScript',
 }
 
 local function headings(text)
@@ -63,6 +64,13 @@ describe('the index of the manual', function()
         if not (topic and manual.section(topic, anchor) or pages.text(place)) then print(place) end
       end]])
     assert.equal('', p:says('run ' .. file, 0))
+  end)
+
+  it('is not loaded for the overview, a command or a page', function()
+    local file = p:write('check.lua', [[
+      for _, words in ipairs { {}, { 'backup' }, { 'api' }, { 'api', 'maps' } } do require 'cli.help'.run(words, require 'cli.cli') end
+      assert(not package.loaded['cli.help_index'])]])
+    p:says('run ' .. file, 0)
   end)
 end)
 
@@ -85,8 +93,8 @@ describe('a search of the manual', function()
     assert.same({ 'End users' }, headings(p:says('help current user', 0, 'tidelock help users logins')))
   end)
 
-  it('prints the help of a command for its subcommands and options', function()
-    for command, rest in pairs { token = 'list', dev = '--nodes' } do
+  it('prints the help of a command for its subcommands, options, files and calls', function()
+    for command, rest in pairs { token = 'list', dev = '--nodes', check = 'app.lua', query = 'kv.get a' } do
       assert.equal(p:says('help ' .. command, 0), p:says(('help %s %s'):format(command, rest), 0))
     end
   end)
