@@ -6,7 +6,8 @@ local sys, common = require 'tidelock.sys', require 'cli.common_options'
 local PIECE_BYTES, ATTEMPTS, REPLACE_SECONDS, RECORD_MS = 1024 * 1024, 3, 1, 5000
 
 local backup = {
-  summary = 'copy the state of a live cluster into a file', part = 'Operate', pages = 'backups formats',
+  summary = 'copy the state of a live cluster into a file', part = 'Operate',
+  pages = 'backups backups#point-in-time-recovery production#back-up-every-day formats',
   forms = { { 'tidelock backup FILE|- [--at MOMENT] [--to H:P] [--format F]' } },
   paragraphs = {
     [[Has a node take a snapshot, fetches the file in pieces, checks every hash, and only then names it FILE. If FILE exists, the command

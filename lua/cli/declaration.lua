@@ -17,7 +17,7 @@ local common = require 'cli.common_options'
 ---@class cli.Command
 ---@field summary string
 ---@field part string a heading of `tidelock help`; 'Start' has the everyday commands
----@field pages string the pages that explain it, the most useful first
+---@field pages string the pages that explain it, the most useful first; PAGE#ANCHOR is a section
 ---@field forms cli.Row[]
 ---@field examples? cli.Row[] shell commands; one without an explanation continues the one before it
 ---@field paragraphs? string[]

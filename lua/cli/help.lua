@@ -72,11 +72,22 @@ function help.text(all)
     .. (all and 'a page.\n\n' .. EXIT_CODES or 'a page. `tidelock help --all` describes every command and topic.\n')
 end
 
--- Lists the pages, except the one that is shown anyway.
-local function see_also(topics, shown)
+local function command_for(section)
+  if section.anchor == '' then return 'tidelock help ' .. section.topic end
+  return ('tidelock help %s %s'):format(section.topic, section.anchor)
+end
+
+local function further_reading(rows) return rows[1] and '\nsee also:\n' .. page.rows(rows, '  ', 1 / 2) or '' end
+
+-- Lists places, each a PAGE or PAGE#ANCHOR, except those of the page that is shown anyway.
+local function see_also(places, shown)
   local rows = {}
-  for _, topic in ipairs(topics) do rows[#rows + 1] = topic ~= shown and { 'tidelock help ' .. topic, manual.about[topic] } or nil end
-  return rows[1] and '\nsee also:\n' .. page.rows(rows, '  ', 1 / 2) or ''
+  for _, place in ipairs(places) do
+    local topic, anchor = place:match '^([^#]+)#?(.*)'
+    local about = anchor == '' and manual.about[topic] or manual.section(topic, anchor).heading
+    if topic ~= shown then rows[#rows + 1] = { command_for { topic = topic, anchor = anchor }, about } end
+  end
+  return further_reading(rows)
 end
 
 -- Returns the help of a command, with the pages that explain it. shown: leaves out this page
@@ -152,12 +163,6 @@ end
 -- A search also prints the sections that reach this share of the best score, as long as all fit about two screens.
 local CLOSE_SHARE, SHOWN_MAX, LINES_MAX, OTHERS_MAX = 0.5, 3, 100, 3
 
-local function command_for(section)
-  if section.anchor == '' then return 'tidelock help ' .. section.topic end
-  return ('tidelock help %s %s'):format(section.topic, section.anchor)
-end
-
-local function further_reading(rows) return '\nsee also:\n' .. page.rows(rows, '  ', 1 / 2) end
 local function whole_page(topic) return { 'tidelock help ' .. topic, 'the whole page' } end
 local function section_text(section) return page.text(section.text) .. further_reading { whole_page(section.topic) } end
 

@@ -160,10 +160,10 @@ function manual.commands(title)
   return list
 end
 
--- Returns the names of the pages that explain a command.
+-- Returns the pages and sections that explain a command, as PAGE or PAGE#ANCHOR.
 function manual.pages_of(command)
   local list = {}
-  for topic in require('cli.' .. command).pages:gmatch '[%l-]+' do list[#list + 1] = topic end
+  for place in require('cli.' .. command).pages:gmatch '%S+' do list[#list + 1] = place end
   return list
 end
 

@@ -3,7 +3,8 @@ local files, sys, wire = require 'tidelock.files', require 'tidelock.sys', requi
 local start, token = require 'cli.start', require 'cli.token'
 
 local restore = {
-  summary = 'create a data directory for a new cluster from a backup', part = 'Operate', pages = 'backups',
+  summary = 'create a data directory for a new cluster from a backup', part = 'Operate',
+  pages = 'backups backups#point-in-time-recovery production#back-up-every-day',
   forms = { { 'tidelock restore FILE --data DIR [OPTION...]' } },
   examples = {
     { 'tidelock restore kv.snapshot --data data1', 'restore node 1 of three, and start it; do the same for the others' },

@@ -129,6 +129,12 @@ describe('tidelock help', function()
     end
   end)
 
+  it('names the sections that a command declares', function()
+    for _, command in ipairs { 'backup', 'restore' } do
+      p:says('help ' .. command, 0, 'tidelock help backups point-in-time-recovery', 'tidelock help production back-up-every-day')
+    end
+  end)
+
   it('reads "set up" as "setup", and "log in" as "login"', function()
     assert.equal(first_line 'cluster setup', first_line 'set up a cluster')
     assert.equal(first_line 'login', first_line 'log in')

@@ -53,7 +53,9 @@ local function commands_page(dir)
     add(macro('SS', 'tidelock ' .. name), escape(command.summary) .. '.')
     for _, section in ipairs(require 'cli.declaration'.sections(command)) do add_section(out, section) end
     local also = {}
-    for i, topic in ipairs(manual.pages_of(name)) do also[i] = bold('tidelock-' .. topic) .. '(7)' end
+    for _, place in ipairs(manual.pages_of(name)) do
+      if not place:find '#' then also[#also + 1] = bold('tidelock-' .. place) .. '(7)' end
+    end
     add('.PP', 'See also ' .. table.concat(also, ', ') .. '.')
   end
   add('.SH "ENVIRONMENT"', bold 'tidelock-configuration' .. '(7) lists the variables, such as ' .. bold 'TIDELOCK_TO' .. '.')
