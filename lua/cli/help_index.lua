@@ -164,7 +164,7 @@ index.terms = {
   ['debugging#deleted-data-stays-on-disk'] = [[gdpr, right to be forgotten, personal data, permanently delete, delete user data, privacy]],
 
   ['demos'] = [[list demos, built-in demos, run demo, presentation, talk, conference, visualize, visualization, copy demo, demos available,
-    first demo, live demo, show demo, demo browser, demo mode]],
+    first demo, live demo, show demo, demo browser, demo mode, offline demo, no wifi, no internet, without internet]],
   ['demos#write-a-talk'] = [[write demo, own demo, custom demo, script demo, demo script, slides, captions, narration, speaker notes,
     prompt, rehearse talk, demo own service, wait keypress, generate load, background load, pause, traffic, demo load, annotate, demo steps,
     demo title, demo text, explain step, show value, pin query, custom talk, customize demo, demo nodes, on cue, practice, rehearsal,
@@ -179,8 +179,8 @@ index.terms = {
   ['demos#time-at-a-prompt'] = [[virtual time, repeatable demo, deterministic demo, demo seed, reproducible demo]],
   ['demos#experiment-by-hand'] = [[interactive demo, cluster view, manual faults, by hand, click]],
   ['demos#share-a-run'] = [[record demo, recording, export demo, video, gif, svg, animation, screenshot, html report, replay demo,
-    save demo, share demo, embed slides, offline demo, export animation, playback, fallback, backup demo, no wifi, no internet,
-    without internet, screencast, asciinema, publish demo, blog, record, export html, powerpoint, save run, export svg]],
+    save demo, share demo, embed slides, export animation, playback, fallback, backup demo, screencast, asciinema,
+    publish demo, blog, record, export html, powerpoint, save run, export svg]],
 
   ['deploy'] = [[deploy service, deploy code, new version, update code, update service, upgrade service, redeploy, zero downtime, hot swap,
     release, delete service, deployed version, version number, live deploy, deploy running, push code, ship code, change code,

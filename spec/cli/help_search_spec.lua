@@ -34,6 +34,7 @@ local ANSWERS = {
   ['five nodes'] = 'Run five nodes',
   ['slow down election'] = 'Present',
   ['record demo'] = 'Share a run',
+  ['demo without internet'] = 'Demos and talks',
   ['replace server'] = 'One directory, one node',
   ['change ip address'] = 'One directory, one node',
   ['lost quorum'] = 'The majority is lost',
@@ -85,7 +86,7 @@ describe('a search of the manual', function()
   end)
 
   it('prints a clear winner alone, and close matches together', function()
-    assert.same({ 'Share a run' }, headings(p:says('help record demo', 0, 'see also:')))
+    assert.same({ 'Share a run' }, headings(p:says('help screencast', 0, 'see also:')))
     p:says('help rollback', 0, 'Roll back\n', 'Run a transaction, or roll it back\n')
   end)
 

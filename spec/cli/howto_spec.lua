@@ -82,7 +82,8 @@ local CHECKS = {
     h:advance(29999)
     assert.is_nil(h:state 'app.turns'.g.forfeited)
     h:advance(1)
-    assert.is_true(h:state 'app.turns'.g.forfeited)]],
+    assert.is_true(h:state 'app.turns'.g.forfeited)
+    assert.equal('TOO_LATE', refusal('move', 'g'))]],
   ['Rate limit'] = [[
     h.user = 'guest|1'
     for _ = 1, 10 do call 'ping' end
