@@ -174,9 +174,28 @@ describe('the how-tos', function()
     p:says('test ' .. p:write('app_spec.lua', spec), 0, 'text = "printed"')
   end)
 
+  it('have a worker that posts its input to a webhook', function()
+    local service, worker = SERVICE, snippets 'bash'[1]
+    for _, one in ipairs(snippets 'lua') do
+      if one.heading == worker.heading then service = service .. one.code end
+    end
+    local app = p:write('app.lua', service .. [[
+      app.commands.hook = { args = 'to', run = function(ctx, to) ctx.state.posts[to] = 'posted' end }
+      function app.queries.outcome(ctx, to) return { ctx.state.posts[to], ctx.state.sent[to] } end
+      return app]])
+    p:start(1, 'n1', ('--cluster %s --machine %s'):format(p.line, app))
+    p:ready()
+    local script = p:write('send.sh', worker.code)
+    P.sh('chmod +x ' .. script)
+    local command = PAGE:match '`tidelock (work .-)`':gsub('%./send%.sh', script)
+    p:background(command, 'worker', ('WEBHOOK_URL=http://127.0.0.1:%d/v1/app/hook '):format(p.ports[1]))
+    p:says('call app.welcome ann', 0)
+    p:wait('the result', function() return p:says('query app.outcome ann', 0) == '["posted",true]\n' end)
+  end)
+
   it("start a node that allows an origin, and refresh a provider's keys", function()
-    local refresh, start = unpack(snippets 'bash')
-    assert.equal(2, #snippets 'bash')
+    local _, refresh, start = unpack(snippets 'bash')
+    assert.equal(3, #snippets 'bash')
     local address = '127.0.0.1:' .. p.ports[1]
     local config = p:write('node.lua', ("return { cluster = '1=%s', machine = { kv = 'examples/kv.lua' } }"):format(address))
     p:start(1, 'n1', (start.code:match '^tidelock start (.-)\n':gsub('node%.lua', config)))

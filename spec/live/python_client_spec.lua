@@ -21,16 +21,35 @@ describe('the wheel', function()
     succeeds(('make -s wheel WHEEL=@/wheel && cd @ && %s -m venv --without-pip --system-site-packages venv && '
       .. 'venv/bin/python -m pip install -q --no-index wheel/*.whl'):gsub('@', p.dir):format(os.getenv 'PYTHON' or '/usr/bin/python3'))
     p:says('status --wait --timeout 60000 --cluster-key ' .. p:path 'key', 0)
-    local token = succeeds(('%s token add app --role write --role box=deploy --to 127.0.0.1:%d --cluster-key %s 2> /dev/null')
-      :format(p.binary, p.ports[1], p:path 'key')):match '%S+'
+    local token = succeeds(('%s token add app --role write --role box=deploy --role mail=work --to 127.0.0.1:%d --cluster-key %s'
+      .. ' 2> /dev/null'):format(p.binary, p.ports[1], p:path 'key')):match '%S+'
     python = ('cd %s && TIDELOCK_TO=127.0.0.1:%d TIDELOCK_TLS_CA=cluster.crt TIDELOCK_TOKEN=%s timeout 300 venv/bin/python -W error ')
       :format(p.dir, p.ports[1], token)
   end)
   teardown(function() p:close() end)
 
+  it('runs the worker of the manual', function()
+    local key = ' --cluster-key ' .. p:path 'key'
+    p:says('deploy ' .. p:write('mail.lua', succeeds 'cat lua/help/tasks.md':match '```lua\n(.-)```') .. key, 0)
+    p:write('worker.py', succeeds 'cat lua/help/clients.md':match '\n## Workers\n.-```python\n(.-)```')
+    p:write('order.py', [[
+import subprocess, sys, tidelock
+
+worker = subprocess.Popen([sys.executable, 'worker.py'])
+try:
+    with tidelock.connect() as db:
+        db.mail.welcome('ada')
+        print(next(result for result in db.mail.sent.live('ada') if result))
+finally:
+    worker.kill()
+    worker.wait()
+]])
+    assert.equal('sent to ada\n', succeeds(python .. 'order.py'))
+  end)
+
   it('runs the examples of the manual, which print what their comments say', function()
     local count = 0
-    for example in succeeds 'cat lua/help/clients.md':gmatch '\n```python\n(.-\n)```' do
+    for example in succeeds 'cat lua/help/clients.md':match '^(.-)\n## Workers\n':gmatch '\n```python\n(.-\n)```' do
       local expected = {}
       for line in example:gmatch 'print%([^\n]-# ([^\n]*\n)' do expected[#expected + 1] = line end
       p:write('example.py', example)
