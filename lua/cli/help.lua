@@ -163,8 +163,9 @@ end
 -- A search also prints the sections that reach this share of the best score, as long as all fit about two screens.
 local CLOSE_SHARE, SHOWN_MAX, LINES_MAX, OTHERS_MAX = 0.5, 3, 100, 3
 
-local function whole_page(topic) return { 'tidelock help ' .. topic, 'the whole page' } end
-local function section_text(section) return page.text(section.text) .. further_reading { whole_page(section.topic) } end
+local function section_text(section)
+  return page.text(section.text) .. further_reading { { 'tidelock help ' .. section.topic, 'the whole page' } }
+end
 
 -- Returns the help of a command, a topic or a function. nil: there is none of this name.
 local function named_text(word, cli)
@@ -174,34 +175,53 @@ local function named_text(word, cli)
   return text or method_text(word, cli) or member_text(word, cli)
 end
 
--- Formats a section that a search has found, and names its subsections in place of their text.
-local function found_text(section)
+---@param section cli.Section
+---@return cli.Section[]
+local function subsections(section)
   local whole = section.anchor == '' and pages.text(section.topic) or manual.section(section.topic, section.anchor).text
-  local rows = {}
+  local list = {}
   for _, other in ipairs(manual.sections(section.topic)) do
-    if other.anchor ~= section.anchor and whole:find(other.text, 1, true) then rows[#rows + 1] = { command_for(other) } end
+    if other.anchor ~= section.anchor and whole:find(other.text, 1, true) then list[#list + 1] = other end
   end
-  return page.text(section.text) .. (rows[1] and '\ncontinued in:\n' .. page.rows(rows, '  ', 1 / 2) or '')
+  return list
+end
+
+-- Formats the sections that a search has found, each with its page in its heading, and before its own subsections.
+-- It names the subsections that it does not print.
+---@param sections cli.Section[]
+---@return string
+local function found_text(sections)
+  local texts, place_of = {}, {}
+  for i, section in ipairs(sections) do place_of[command_for(section)] = i end
+  for i, section in ipairs(sections) do
+    local place, rows = i, {}
+    for _, inner in ipairs(subsections(section)) do
+      local command = command_for(inner)
+      if place_of[command] then place = math.min(place, place_of[command]) else rows[#rows + 1] = { command } end
+    end
+    local text = page.text((section.text:gsub('^[^\n]*', '%0 (tidelock help ' .. section.topic .. ')')))
+    table.insert(texts, place, text .. (rows[1] and '\ncontinued in:\n' .. page.rows(rows, '  ', 1 / 2) or ''))
+  end
+  return table.concat(texts, '\n')
 end
 
 local function line_count(text) return select(2, text:gsub('\n', '')) end
 
 -- Formats the best matches of a search, and names the next ones. Exits if there are none.
-local function matches_text(question, matches, asked, cli)
+local function matches_text(question, matches, unknown, cli)
   local best = matches[1]
   if not best then cli.stop(2, 'no section has any of the words "', question, '"; try: tidelock help howto') end
-  if best.matched < asked then cli.say('note: this is the closest section, but it has only some of the words') end
-  local text, rows = found_text(best.section), { whole_page(best.section.topic) }
+  if unknown[1] then cli.say('note: ignoring words that are not in the manual: ', table.concat(unknown, ' ')) end
+  local shown, rows = { best.section }, {}
   for i = 2, math.min(#matches, SHOWN_MAX + OTHERS_MAX) do
-    local section = matches[i].section
-    local longer = text .. '\n' .. found_text(section)
-    if i <= SHOWN_MAX and matches[i].score >= CLOSE_SHARE * best.score and line_count(longer) <= LINES_MAX then
-      text = longer
-    elseif #rows <= OTHERS_MAX and command_for(section) ~= rows[1][1] then
-      rows[#rows + 1] = { command_for(section) }
+    shown[#shown + 1] = matches[i].section
+    local is_close = i <= SHOWN_MAX and matches[i].score >= CLOSE_SHARE * best.score
+    if not is_close or line_count(found_text(shown)) > LINES_MAX then
+      local left_out = table.remove(shown)
+      if #rows < OTHERS_MAX then rows[#rows + 1] = { command_for(left_out) } end
     end
   end
-  return text .. further_reading(rows)
+  return found_text(shown) .. further_reading(rows)
 end
 
 local function explain_word(word, cli)
@@ -214,16 +234,16 @@ local function explain_word(word, cli)
   if named then cli.unknown(word, named) end
   local is_node_option = word:find '[-_]' and require 'cli.start'.kinds[word:gsub('_', '-')]
   if is_node_option then cli.stop(2, word, ' is an option of a node (tidelock help configuration)') end
-  local near, matches, asked = similar(word, cli), search().sections(word)
+  local near, matches, unknown = similar(word, cli), search().sections(word)
   local is_typo = near and node.distance(word, near) == 1 and not search().has_word(word) -- its stem may match another word
   if is_typo or not matches[1] and not word:find ' ' then cli.unknown(word, near) end
-  return matches_text(word, matches, asked, cli)
+  return matches_text(word, matches, unknown, cli)
 end
 
 -- True if the question has more than fillers, and no section has any of its words.
 local function finds_nothing(question)
-  local matches, asked = search().sections(question)
-  return asked > 0 and not matches[1]
+  local matches, unknown = search().sections(question)
+  return unknown[1] and not matches[1]
 end
 
 local function explain_words(words, cli)
@@ -240,8 +260,8 @@ local function explain_words(words, cli)
     cli.say('note: no section has all of these words, so this is the help of ', words[1])
     return named_text(words[1], cli)
   end
-  local matches, asked = search().sections(question)
-  return matches_text(question, matches, asked, cli)
+  local matches, unknown = search().sections(question)
+  return matches_text(question, matches, unknown, cli)
 end
 
 function help.run(words, cli)

@@ -3,6 +3,7 @@ local pages, manual, index = require 'tidelock.pages', require 'cli.manual', req
 
 local search = {}
 
+local WORD = '[%w_\128-\255]+'
 local FILLER_WORDS = 'a an and are as at be by can do does for from how i in into is it me my of on or s the to use using what when with'
 local FILLERS = {}
 for word in FILLER_WORDS:gmatch '%S+' do FILLERS[word] = true end
@@ -46,7 +47,7 @@ local keys = {} -- by word, its stem, because a search reads the whole manual
 ---@return table<string, integer> counts
 local function stems_of(text)
   local words, stems, counts = {}, {}, {}
-  for word in text:lower():gmatch '[%w_\128-\255]+' do
+  for word in text:lower():gmatch(WORD) do
     local is_particle = COMPOUNDS[word] and COMPOUNDS[word][words[#words]]
     if is_particle then words[#words] = words[#words] .. word else words[#words + 1] = word end
   end
@@ -112,33 +113,34 @@ end
 ---@class cli.Match
 ---@field section cli.Section without its subsections
 ---@field score number
----@field matched integer how many words of the question it has
 
 --- Finds the sections that have some of the words, the best first. A rare word counts for more than a common one.
 ---@param question string
 ---@return cli.Match[] matches
----@return integer asked how many words the question has
+---@return string[] unknown the words that no section has
 function search.sections(question)
   local stems, asked = stems_of(question)
   local sections, matches, having = own_sections(), {}, {}
   for place, section in ipairs(sections) do
     local points = points_of(section, asked)
     for key in pairs(points) do having[key] = (having[key] or 0) + 1 end
-    if next(points) then matches[#matches + 1] = { section = section, points = points, place = place, score = 0, matched = 0 } end
+    if next(points) then matches[#matches + 1] = { section = section, points = points, place = place, score = 0 } end
   end
   for _, match in ipairs(matches) do
     for _, key in ipairs(stems) do
-      if match.points[key] then
-        match.score = match.score + match.points[key] * math.log(1 + #sections / having[key])
-        match.matched = match.matched + 1
-      end
+      if match.points[key] then match.score = match.score + match.points[key] * math.log(1 + #sections / having[key]) end
     end
   end
   table.sort(matches, function(a, b)
     if a.score ~= b.score then return a.score > b.score end
     return a.place < b.place
   end)
-  return matches, #stems
+  local unknown = {}
+  for word in question:gmatch(WORD) do
+    local key = stems_of(word)[1]
+    if asked[key] and not having[key] then unknown[#unknown + 1] = word end
+  end
+  return matches, unknown
 end
 
 --- True if the index has exactly this term.

@@ -8,17 +8,20 @@ local function is_same_name(words, name) return words:lower():gsub(' ', '-') == 
 
 --- Replaces the manual's links with the commands that print their pages. A link that begins with a capital, and only names its page
 --- or heading, is one that a sentence cites after "see". Any other link is part of its sentence, and the command follows it.
---- A link to a section of another page also names its heading.
+--- A link to a section of another page also names its heading, unless its words are that heading.
 ---@param text string Markdown
 ---@return string
 function page.links(text)
-  return (text:gsub('%[([^][]+)%]%(([%w.#_-]+)%)', function(words, target)
+  return (text:gsub('()%[([^][]+)%]%(([%w.#_-]+)%)', function(at, words, target)
     local topic, is_name = target:match '^([%l-]+)%.md', words:find '^%u' ~= nil
     if not topic then return is_name and '"' .. words .. '"' or words end
     local place = '`tidelock help ' .. topic .. '`'
     local anchor = target:match '#(.+)'
     local section = anchor and require 'cli.manual'.section(topic, anchor)
-    if section then
+    if section and is_same_name(words, section.heading) and not is_name then
+      local is_cited = text:sub(1, at - 1):find '[Ss]ee%s$'
+      return (is_cited and '"%s" in %s' or '%s (%s)'):format(words, place)
+    elseif section then
       place = ('"%s" in %s'):format(section.heading, place)
       is_name = is_name and (is_same_name(words, topic) or is_same_name(words, section.heading))
     elseif is_name and not is_same_name(words, topic) then

@@ -50,6 +50,18 @@ local ANSWERS = {
   ['call node.js'] = 'JavaScript',
 }
 
+-- By question, the start of the heading that it must print first.
+local FIRST_ANSWERS = {
+  ['expire after timeout'] = 'Delete old rows',
+  ['expire a hold after ten minutes'] = 'Delete old rows',
+  ['send slack webhook'] = 'Call an external',
+  ['send email python worker'] = 'Workers',
+  ['unguessable random token'] = 'Give a service a setting or a secret',
+  ['push updates to browser'] = 'Subscribe to changes',
+  ['demo choose which node is leader'] = 'Write a talk',
+  ['add field to existing rows'] = 'Change a schema',
+}
+
 local function headings(text)
   local list = {}
   for heading in ('\n' .. text):gmatch '\n([^\n]+)\n[-=][-=]+%f[\n]' do list[#list + 1] = heading end
@@ -85,13 +97,31 @@ describe('a search of the manual', function()
     assert.same({}, wrong)
   end)
 
+  it('prints the best answer first', function()
+    local wrong = {}
+    for question, heading in pairs(FIRST_ANSWERS) do
+      local first = headings(p:says('help ' .. question, 0))[1]
+      if first:sub(1, #heading) ~= heading then wrong[question] = first end
+    end
+    assert.same({}, wrong)
+    p:says('help expire after timeout', 0, 'ctx.after(')
+    p:says('help send email python worker', 0, 'tidelock work app.send', "db.work('mail.send'")
+  end)
+
   it('prints a clear winner alone, and close matches together', function()
-    assert.same({ 'Share a run' }, headings(p:says('help screencast', 0, 'see also:')))
-    p:says('help rollback', 0, 'Roll back\n', 'Run a transaction, or roll it back\n')
+    assert.same({ 'Share a run (tidelock help demos)' }, headings(p:says('help screencast', 0)))
+    p:says('help rollback', 0, 'Roll back (tidelock help deploy)\n', 'Run a transaction, or roll it back (tidelock help howto)\n')
   end)
 
   it("prints a page's introduction, and the commands for its sections", function()
-    assert.same({ 'End users' }, headings(p:says('help current user', 0, 'tidelock help users logins')))
+    assert.same({ 'End users (tidelock help users)' }, headings(p:says('help current user', 0, 'tidelock help users logins')))
+  end)
+
+  it('prints a section before its subsections, and does not list those that it prints', function()
+    local said = p:says('help guest user', 0)
+    assert.same({ 'End users (tidelock help users)', 'Guests (tidelock help users)', "Keep a guest's rows (tidelock help users)" },
+      headings(said))
+    assert.is_nil(said:find('tidelock help users guests', 1, true))
   end)
 
   it('prints the help of a command for its subcommands, options, files and calls', function()

@@ -106,6 +106,8 @@ describe('the manual', function()
       ['see [API](api.md#row-schemas)'] = 'see "Row schemas" in `tidelock help api`',
       ['[Declare an index](api.md#indexes).'] = 'Declare an index ("Indexes" in `tidelock help api`).',
       ['add an [index](api.md#indexes).'] = 'add an index ("Indexes" in `tidelock help api`).',
+      ['see [ctx](api.md#ctx)'] = 'see "ctx" in `tidelock help api`',
+      ['as [guests](users.md#guests).'] = 'as guests (`tidelock help users`).',
       ['see [Roll back](#roll-back)'] = 'see "Roll back"',
       ['it orders [tasks](tasks.md).'] = 'it orders tasks (`tidelock help tasks`).',
       ['`ids:int[](1..20)`'] = '`ids:int[](1..20)`',
