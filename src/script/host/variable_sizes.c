@@ -22,13 +22,18 @@ static const char *name_of(const struct state_member *variable)
     return variable->path + strlen("ctx.state.");
 }
 
-void variable_note_size(struct vm *vm, const struct state_member *variable, size_t bytes)
+/* Kept apart, so that the test of the size is inlined where a variable is read or written. */
+__attribute__((cold, noinline)) static void advise(struct vm *vm, const struct state_member *variable, size_t bytes)
 {
-    if (bytes < least_large(vm->limits.row_bytes) || !vm_has_rule(vm, RULE_LARGE_VARIABLE_NAMED))
-        return;
     const char *name = name_of(variable), *mount = variable->mount->name;
     budget_advise(vm, "; " PROBLEM_VARIABLE_LARGE "; " PROBLEM_VARIABLE_LARGE_ADVICE, (int)strlen(name), name,
                   (int)strlen(mount), mount, (double)bytes, (double)vm->limits.row_bytes);
+}
+
+void variable_note_size(struct vm *vm, const struct state_member *variable, size_t bytes)
+{
+    if (bytes >= least_large(vm->limits.row_bytes) && vm_has_rule(vm, RULE_LARGE_VARIABLE_NAMED))
+        advise(vm, variable, bytes);
 }
 
 bool vm_has_variables(const struct vm *vm)
