@@ -1,4 +1,5 @@
 -- GET /metrics at real nodes: the text format by its own rules, and that the numbers are true.
+-- Needs: 0.5.0
 local P = require 'spec.support.processes'
 
 -- Reads the text as Prometheus does, and checks what `promtool check metrics` would. -> values by 'name{labels}', kinds by name
@@ -118,6 +119,18 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
     for _, text in ipairs { manual, alarms } do
       for name in text:gmatch 'tidelock_[%w_]+' do assert.truthy(kinds[name] or kinds[name:gsub('_bucket$', '')], name) end
     end
+  end)
+
+  it('include those of #0.5.0, with their types', function()
+    local old = P.new(1)
+    finally(function() old:close() end)
+    old.binary = P.released '0.5.0'
+    old:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. old.line)
+    old:ready()
+    local _, released = read(select(2, P.sh(('curl -s http://127.0.0.1:%d/metrics'):format(old.ports[1]))))
+    local _, kinds = read((ask(1)))
+    assert.equal('gauge', released.tidelock_last_index)
+    for name, kind in pairs(released) do assert.equal(kind, kinds[name], name) end
   end)
 
   it('have the alerts of 0.3.0, whose names operators use in routes and silences', function()
