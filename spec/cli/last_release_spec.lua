@@ -17,12 +17,15 @@ describe("the last release's specs", function()
   lazy_setup(function()
     p = P.new(0)
     assert.equal(0, (P.sh(('cp spec/platform/last_release.sh %s && git init -q %s'):format(p.dir, p:path 'tree'))))
-    inside 'mkdir -p spec/cli spec/live spec/support spec/platform && touch spec/support/helper.lua && echo build > .gitignore'
+    inside 'mkdir -p lua/help spec/cli spec/live spec/support spec/platform'
+    inside 'touch README.md spec/support/helper.lua && echo build > .gitignore'
     local spec = "it('the answer is %s', function() assert.equal('%s', io.open 'answer':read()) end)"
-    p:write('tree/spec/live/same_spec.lua', "it('passes', function() end)")
+    p:write('tree/spec/live/same_spec.lua', "it('passes', function() assert.equal('old', io.open 'lua/help/page.md':read()) end)")
+    p:write('tree/spec/live/waits_spec.lua', "it('waits (a, b-c)', function() end) it('waits (a, b-c) briefly', function() end)")
     p:write('tree/spec/live/internal_spec.lua', "require 'spec.support.core'")
     for _, answer in ipairs { 'old', 'new' } do
       p:write('tree/answer', answer)
+      p:write('tree/lua/help/page.md', answer)
       p:write('tree/spec/cli/answer_spec.lua', spec:format(answer, answer))
       assert.same({ 0, '' }, { inside(COMMIT) })
     end
@@ -32,13 +35,28 @@ describe("the last release's specs", function()
   it('fail on a difference until it has a reason', function()
     expect(1, 'fails without a reason: ' .. CHANGED, '')
     expect(2, 'gives no reason for ' .. CHANGED, CHANGED .. '\n')
-    expect(0, '1 cases passed, 1 failed', CHANGED .. '\n  It was wrong.\n')
+    expect(0, '3 cases passed, 1 failed', CHANGED .. '\n  It was wrong.\n')
   end)
 
   it('fail on a reason that is not needed, among the files that ran', function()
     local list = CHANGED .. '\n  It was wrong.\nspec/live/same_spec.lua: passes\n  It failed once.\n'
     expect(1, 'no longer fails: spec/live/same_spec.lua: passes', list)
     expect(0, '0 cases passed, 1 failed', list, 'cli/answer')
+  end)
+
+  it("read the release's manual, and leave today's to the build", function()
+    expect(0, '1 cases passed, 0 failed', '', 'live/same')
+    assert.equal('new', p:read 'tree/build/last-release/tree/lua/help/page.md')
+  end)
+
+  it('share a reason with the lines below, up to an empty line', function()
+    local other = 'spec/live/same_spec.lua: passes\n  It was wrong.\n'
+    expect(0, '0 cases passed, 1 failed', CHANGED .. '\n' .. other, 'cli/answer')
+    expect(2, 'gives no reason for ' .. CHANGED, CHANGED .. '\n\n' .. other)
+  end)
+
+  it('leave out exactly the cases that hang', function()
+    expect(0, '1 cases passed, 0 failed', 'hangs: spec/live/waits_spec.lua: waits (a, b-c)\n  It waits for a fault.\n', 'live/waits')
   end)
 
   it('fail on a file that does not run', function() expect(1, 'fails without a reason: spec/cli/absent_spec.lua', '', 'cli/absent') end)

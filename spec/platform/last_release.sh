@@ -23,6 +23,13 @@ build_tree() {
   ${MAKE:-make} -s all > ../build.log 2>&1 || { tail -n 20 ../build.log; exit 2; }
 }
 
+# The specs run the examples of the release's manual. It goes to spec/help, because make would embed a changed lua/help in the binary.
+use_released_manual() {
+  git read-tree --prefix=spec/help/ -u "$release:lua/help"
+  git checkout --quiet "$release" -- README.md
+  git grep -l lua/help -- README.md 'spec/*.lua' 'spec/*.mjs' | xargs sed -i 's|lua/help|spec/help|g'
+}
+
 public_specs() {
   git ls-tree -r --name-only "$release" spec/cli | grep '_spec\.lua$'
   git grep -LE "$INTERNALS" "$release" -- 'spec/live/*_spec.lua' 'spec/lua/*_spec.lua' | cut -d: -f2
@@ -30,26 +37,30 @@ public_specs() {
 
 # Prints "FILE: CASE" for each case that fails. A file that does not reach its end counts as one more.
 run_file() {
-  local log=$results/${1//\//.}.log
+  local log=$results/${1//\//.}.log filters
+  mapfile -t filters < <(sed -n "s|^$1: ||p" "$results/hanging" | sed 's/[[:punct:]]/%&/g; s/.*/--filter-out=^&$/')
   SEEDS_SHARE=0.1 SPEC_SKIP_LONG=1 TIDELOCK_JOBS=1 TIDELOCK_BUILD=build/release timeout 1800 luajit -joff "$(command -v busted)" \
-    --lpath='./?.lua;./lua/?.lua' --helper=spec/support/helper.lua -o TAP "$1" > "$log" 2>&1 < /dev/null
+    --lpath='./?.lua;./lua/?.lua' --helper=spec/support/helper.lua -o TAP "${filters[@]}" "$1" > "$log" 2>&1 < /dev/null
   sed -n "s|^not ok [0-9]* - |$1: |p" "$log"
   grep -aq '^1\.\.[1-9]' "$log" || echo "$1: (the file died, or has no cases)"
 }
 
-# Prints the cases of the list. Each must be followed by its reason, which is indented.
+# Prints the cases of the list. Each group of cases must be followed by its reason, which is indented.
 listed_cases() {
-  awk '/^(#|$)/ { next }
+  awk '/^$/ && unexplained { exit }
+    /^(#|$)/ { next }
     /^ / { unexplained = ""; next }
-    unexplained { exit }
     { print; unexplained = $0 }
     END { if (unexplained) { print FILENAME " gives no reason for " unexplained > "/dev/stderr"; exit 2 } }' "$LIST"
 }
 
 rm -rf "$results"
 mkdir -p "$results"
-listed_cases | sort -u > "$results/listed"
+listed_cases | sort -u > "$results/cases"
+sed '/^hangs: /d' "$results/cases" > "$results/listed"
+sed -n 's/^hangs: //p' "$results/cases" > "$results/hanging"
 build_tree
+use_released_manual
 if [ $# = 0 ]; then
   public_specs > "$results/files"
   cp "$results/listed" "$results/expected"
