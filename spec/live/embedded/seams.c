@@ -41,7 +41,7 @@ static char where[80];
 static struct seen {
     int count;
     bool ok, definite;
-    char text[2000]; /* the value, or the error's message */
+    char text[16000]; /* the value, or the error's message; it must hold a status with several problems */
 } latest;
 
 static void fail(int line, const char *wanted, const char *got)
