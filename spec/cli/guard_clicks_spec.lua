@@ -69,6 +69,7 @@ describe('Next in a guarded talk on virtual time', function()
         click 'continue'
       end
       await('events', 'The script has ended')
+      await('show.said', 'Ctrl-C.\n') -- its last line is written in two parts
       assert.equal(expected, (p:read 'show.said':gsub('  %[Enter%]', ''):gsub('[^\n]*http://[^\n]*\n', '')))
       local function without_messages(name) return (p:read(name):gsub('[^\n]*"kind":"message"[^\n]*\n', '')) end -- only a page asks for them
       assert.equal(without_messages 'alone.trace', without_messages 'shown.trace')
