@@ -7,6 +7,7 @@ local reached = require 'spec.support.reached'
 local seeds = require 'spec.support.seeds'
 local services = require 'spec.support.random_services'
 local C = require 'spec.support.vm_internals'
+core.load 'machine/apply/session.h'
 core.load 'machine/code/deploy_private.h'
 
 local LOGS, ENTRIES = 30, 50
@@ -30,6 +31,20 @@ end
 
 local function decode(bytes) return drop_messages((machine.unpack_all(bytes))) end
 
+-- A session counts the bytes of the answers that it keeps, which a reworded error changes. The answers themselves are compared.
+local function without_answer_bytes(facts)
+  local list = machine.unpack(facts)
+  list[core.ffi.offsetof('struct session_facts', 'bytes') / 8 + 1] = 0
+  return machine.pack(list)
+end
+
+-- A deploy counts the bytes that defaults will add (src/machine/code/fitting.c). Runtime 6 converts a row again when it adds one, so
+-- the stored form may have another size.
+local function without_added_bytes(fitting)
+  local strict, migrated, done, misfits = unpack(decode(fitting))
+  return machine.pack { strict, migrated, done, misfits }
+end
+
 -- Returns the rows without those that record a runtime: one of the limits, that of a deploy, and the journal of a migration, which has
 -- lines for the latter. What a journal restores is still compared.
 local function comparable_rows(m)
@@ -39,6 +54,8 @@ local function comparable_rows(m)
     local is_of_deploy = (map == C.HOST_MEMBERSHIP or map == C.HOST_MIGRATION) and key:find('\4runtime\0', 5, true) == 5
     local is_of_journal = map == C.HOST_JOURNAL or map == C.HOST_MIGRATION and key:find('\4facts\0', 5, true) == 5
     if map == C.HOST_LIMITS or is_of_deploy or is_of_journal then rows[key] = nil end
+    if map == C.HOST_SESSIONS then rows[key] = without_answer_bytes(rows[key]) end
+    if map == C.HOST_MIGRATION and key:sub(5) == '\4fitting\0' then rows[key] = without_added_bytes(rows[key]) end
   end
   return rows
 end
@@ -156,14 +173,14 @@ local function observe_old(m, entry, counts)
   return outcome
 end
 
--- Returns the name under which the comparison of two outcomes is counted. Raises if they differ without a reason.
+-- Returns the set of the names under which the comparison of two outcomes is counted. Raises if they differ without a reason.
 local function judge(old, new, versions, where)
   local why = difference(old, new)
-  if not why then return new.cost < old.cost and 'the same outcome for less' or 'the same outcome' end
-  for name, applies in pairs(EXCEPTIONS) do
-    if applies(old, new, versions) then return name end
-  end
-  error(where .. why)
+  if not why then return { [new.cost < old.cost and 'the same outcome for less' or 'the same outcome'] = true } end
+  local reasons = {}
+  for name, applies in pairs(EXCEPTIONS) do reasons[name] = applies(old, new, versions) and true or nil end
+  assert(next(reasons), where .. why)
+  return reasons
 end
 
 -- The runtime is one of the limits, so those always differ. Any other row takes space, and so decides when the state is full.
@@ -184,8 +201,7 @@ local function compare_log(seed, counts)
       copy = copy or raised(m)
       local versions = find_versions(m, entry)
       local old, new = observe_old(m, entry, counts), observe(copy, entry)
-      local verdict = judge(old, new, versions, ('seed %d, entry %d of kind %d: '):format(seed, entry.index, entry.kind))
-      reached.count(counts, { [verdict] = true })
+      reached.count(counts, judge(old, new, versions, ('seed %d, entry %d of kind %d: '):format(seed, entry.index, entry.kind)))
       reached.count(counts, entry.reached)
       if not is_equal(rows_without_limits(m), rows_without_limits(copy)) then
         copy.own:close()
