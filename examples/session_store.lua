@@ -4,8 +4,8 @@
 --   tidelock call session_store.use 5b0c2f9e...           {"data":{},"user":"ada"}; it goes on for another 20 minutes
 --   tidelock call session_store.close_all ada             how many there were
 --
--- Browsers cannot guess the ids. Anybody who may ask the cluster for its status can compute them.
-local store = { name = 'session_store', version = 3, edition = 2, commands = {}, queries = {} }
+-- Anybody who can reach a node can compute the ids, so the web server should sign the cookie that holds one.
+local store = { name = 'session_store', version = 4, edition = 2, commands = {}, queries = {} }
 
 store.state = { sessions = { row = 'user ttl:ms data:map', index = { user = 'user' } } }
 
