@@ -152,6 +152,18 @@ describe('a converted row', function()
     assert.matches('kind.size is missing', err.message)
   end)
 
+  for row, takes_fields in pairs { ['{ [7] = 1 }'] = true, ['{ [0] = 1, 2 }'] = true, ['{ 1, nil, 3 }'] = true, ['{ [1.5] = 1 }'] = true,
+    ['{ [true] = 1 }'] = true, ['{ [{}] = 1 }'] = true, ['{ 1, x = 2 }'] = true, ['setmetatable({ 1, 2 }, Box)'] = true,
+    ['{ KINDS.book, 2 }'] = false } do
+    it(('takes defaults as under runtime 5 if it is %s'):format(row), function()
+      local command = ('function M.commands.try(ctx) ctx.db.rows:put(1, %s) return ctx.db.rows:get(1).n end'):format(row)
+      for runtime = 5, 6 do
+        local n, err = machine.new { runtime = runtime, t = service(1, 'n:int=1 ...', command) }:call 't.try'
+        assert.equal(takes_fields and 1 or 'BAD_ARGS', err and err.code or n)
+      end
+    end)
+  end
+
   it('has new defaults at once, also when it is browsed, and stores them later', function()
     C.machine_sweep_rows = 1
     local more = 'function M.commands.fill(ctx) for i = -5, 0 do ctx.db.rows:put(i, { kind = {}, lines = { {} } }) end end'

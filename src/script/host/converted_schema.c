@@ -1,6 +1,8 @@
 /* script/host/converted_schema.c - see script/host/converted_schema.h. */
 #include "script/host/converted_schema.h"
 
+#include <math.h>
+
 #include "script/host/constants.h"
 #include "script/host/graph.h"
 #include "script/language/identity.h"
@@ -43,16 +45,24 @@ static bool is_first_visit(lua_State *L, const struct walk *walk, const void *pl
     return is_first;
 }
 
-/* A table with elements and without named fields is left for the check to refuse. */
+/* Only a list with elements and without a class cannot, as in a plain row. It is left for the check to refuse. */
 static bool can_take_fields(lua_State *L, int table)
 {
-    bool is_empty = true;
-    for (lua_pushnil(L); lua_next(L, table) != 0; lua_pop(L, 1), is_empty = false)
-        if (lua_type(L, -2) == LUA_TSTRING) {
+    if (value_push_metatable(L, table)) {
+        lua_pop(L, 1);
+        return true;
+    }
+    double count = 0, largest = 0;
+    for (lua_pushnil(L); lua_next(L, table) != 0; lua_pop(L, 1)) {
+        const double key = lua_type(L, -2) == LUA_TNUMBER ? lua_tonumber(L, -2) : 0;
+        if (key < 1 || key != floor(key)) {
             lua_pop(L, 2);
             return true;
         }
-    return is_empty;
+        count++;
+        largest = fmax(largest, key);
+    }
+    return count == 0 || largest > count;
 }
 
 /* The mark of an empty map is a metatable, so an empty object cannot have it. */
