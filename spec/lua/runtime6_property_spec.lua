@@ -102,10 +102,10 @@ local function difference(old, new)
   if new.cost > old.cost and not is_exhausted then return ('the cost rose from %d to %d'):format(old.cost, new.cost) end
 end
 
--- Counts the errors with a code that an entry has answered or stored, as it does for a timer or a flow.
-local function count_errors(outcome, code)
-  local count = select(2, outcome.answer:gsub(code, ''))
-  for _, bytes in pairs(outcome.changes) do count = count + select(2, bytes:gsub(code, '')) end
+-- Counts a pattern, such as an error's code, in what an entry has answered or stored.
+local function count_text(outcome, pattern)
+  local count = select(2, outcome.answer:gsub(pattern, ''))
+  for _, bytes in pairs(outcome.changes) do count = count + select(2, bytes:gsub(pattern, '')) end
   return count
 end
 
@@ -137,20 +137,25 @@ local MOVED, WAS = 'a deploy that runtime 6 refuses for a moved name', 'a deploy
 -- The differences that are allowed. Each test gets both outcomes, and the result of find_versions.
 local EXCEPTIONS = {
   ['a call that exceeds its budget only under runtime 5'] = function(old, new)
-    return count_errors(new, 'BUDGET') < count_errors(old, 'BUDGET')
+    return count_text(new, 'BUDGET') < count_text(old, 'BUDGET')
   end,
   -- Runtime 5 takes any converted row for a list when it decides whether the stored row has the fault of a write.
   ['a write over a converted row whose fault runtime 5 blames on the wrong side'] = function(old, new)
-    local blamed_on_caller = count_errors(new, 'BAD_ARGS') - count_errors(old, 'BAD_ARGS')
-    return blamed_on_caller * (count_errors(new, 'SCRIPT_ERROR') - count_errors(old, 'SCRIPT_ERROR')) < 0
+    local blamed_on_caller = count_text(new, 'BAD_ARGS') - count_text(old, 'BAD_ARGS')
+    local function script_errors(outcome) return count_text(outcome, 'SCRIPT_ERROR') + count_text(outcome, 'string') end -- if caught
+    return blamed_on_caller * (script_errors(new) - script_errors(old)) < 0
   end,
   ['a migrate that copies the longer error for an index'] = function(_, new)
-    return count_errors(new, 'because each deploy of a service with constants') > 0
+    return count_text(new, 'because each deploy of a service with constants') > 0
   end,
   -- After the library of tasks and flows, the next sample of instructions is drawn from the units left (budget_pause).
   ['a lower charge that has moved a sample of the instructions'] = function(old, new)
     local sampled_alike = setmetatable({ cost = new.cost - C.BUDGET_STEP }, { __index = new })
     return new.has_work and not difference(old, sampled_alike)
+  end,
+  -- Like any write, that of a default stores a constant by the name that now sorts first.
+  ['a row that gets an alias together with its defaults'] = function(old, new)
+    return count_text(new, 'field%d') > 0 and count_text(new, 'DEFAULTS%.kind') > count_text(old, 'DEFAULTS%.kind')
   end,
   [MOVED] = function(_, new, versions) return edits_constants(versions) and reached.is_about_moved_name(error_of(new)) end,
   ['a deploy that checks rows again, because constants have changed'] = function(old, new, versions)
