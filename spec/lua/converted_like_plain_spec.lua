@@ -164,6 +164,39 @@ describe('a converted row', function()
     end)
   end
 
+  -- The row stores KINDS.book. Each alias sorts before that name, and makes a row that is converted again smaller, equal or larger.
+  for _, alias in ipairs { 'A', 'ABCDEFG', 'ABCDEFGHIJKLMNOP' } do
+    local function deploy_default(row)
+      local m = machine.new { t = service(1, 'kind:any lines:any') }
+      m:cost 't.put'
+      assert.is_nil(deploy(m, service(2, row, ('M.constants.%s = KINDS.book'):format(alias))))
+      for _ = 1, 10 do m:entry(C.ENTRY_MIGRATE, machine.pack '') end
+      return m
+    end
+
+    it('keeps its names when it gets a default beside the new alias ' .. alias, function()
+      local m = deploy_default 'kind:any lines:any n:int=1'
+      assert.equal(1, m:query 't.get'.n)
+      assert.is_nil(deploy(m, service(3, 'kind:any lines:any n:int=1')))
+    end)
+
+    it('gets a default inside an object that is a list, beside the new alias ' .. alias, function()
+      local m = deploy_default 'kind:any lines[].n:int=1'
+      assert.equal(1, m:query 't.get'.lines[1].n)
+    end)
+  end
+
+  it('gives a shared table the same default as runtime 5', function()
+    local command = [[function M.commands.try(ctx)
+      local shared = {}
+      ctx.db.rows:put(1, { a = shared, b = shared })
+      return ctx.db.rows:get(1).a.n
+    end]]
+    for runtime = 5, 6 do
+      assert.equal(2, (machine.new { runtime = runtime, t = service(1, 'a.n:int=1 b.n:int(2..5)=2', command) }:call 't.try'))
+    end
+  end)
+
   it('has new defaults at once, also when it is browsed, and stores them later', function()
     C.machine_sweep_rows = 1
     local more = 'function M.commands.fill(ctx) for i = -5, 0 do ctx.db.rows:put(i, { kind = {}, lines = { {} } }) end end'

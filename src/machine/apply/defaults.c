@@ -66,7 +66,8 @@ static bool fill_map(struct machine *machine, struct slice mount, uint32_t numbe
         *room -= 1 + (int64_t)(value.size / BYTES_AS_ROW);
         if (!vm_fill_row(machine->vm, mount, key, value, &filled))
             continue;
-        *room -= (int64_t)((filled.size - value.size) / BYTES_AS_ROW);
+        if (filled.size > value.size)
+            *room -= (int64_t)((filled.size - value.size) / BYTES_AS_ROW);
         (void)tree_put(machine->tree, buffer_slice(position), buffer_slice(&filled));
     }
     tree_cursor_close(cursor);

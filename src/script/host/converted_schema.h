@@ -14,7 +14,8 @@
 enum completion { COMPLETES_READ, COMPLETES_WRITE };
 
 /* Completes the converted row in `packed` from the byte `from` on, and returns whether that has changed it. The result may exceed
- * ROW_BYTES_MAX. A row that cannot be revived stays as it is, so that reading it says why. */
+ * ROW_BYTES_MAX, or be smaller than before. A row that cannot be revived stays as it is, so that reading it says why.
+ * Call row_schema_add_converted_defaults first: it gives the results of runtime 5, and keeps the stored names of constants. */
 bool converted_complete(struct vm *vm, struct vm_mount *mount, const struct row_schema *schema,
                         enum completion completion, struct buffer *packed, size_t from);
 

@@ -26,7 +26,7 @@ bool vm_fill_row(struct vm *vm, struct slice mount_name, struct slice key, struc
     uint64_t steps = 0;
     const struct slice filled = row.size > 0 ? upgrade_add_defaults(vm, mount, map, row, &steps) : row;
     vm_end_call(vm);
-    if (filled.size == row.size)
+    if (filled.data == row.data)
         return false;
     buffer_clear(out);
     buffer_append(out, stored.data, stored.size - row.size);
@@ -74,7 +74,10 @@ static size_t push_fault(lua_State *L, const struct vm_map *map, struct slice ro
     const struct slice filled = upgrade_add_defaults(vm, vm->rows_of, map, row, &steps);
     buffer_clear(&vm->value);
     buffer_append(&vm->value, filled.data, filled.size);
-    const size_t added = filled.size - row.size;
+    size_t added = filled.size > row.size ? filled.size - row.size : 0;
+    if (added == 0 &&
+        filled.data != row.data) /* it was converted again, with shorter names; 0 would skip the filling */
+        added = 1;
     bool fits = false;
     if (graph_is_converted(row)) {
         graph_push_row(L, vm->rows_of, buffer_slice(&vm->value));

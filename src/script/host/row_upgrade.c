@@ -63,12 +63,13 @@ struct slice upgrade_add_defaults(struct vm *vm, struct vm_mount *mount, const s
     buffer_clear(&vm->filled);
     buffer_append(&vm->filled, row.data, row.size);
     bool added = false;
-    if (!graph_is_converted(row))
-        added = row_schema_add_defaults(map->row, &vm->filled, 0, ROW_BYTES_MAX, steps);
-    else if (vm_has_rule(vm, RULE_CONVERTED_LIKE_PLAIN))
-        added = converted_complete(vm, mount, map->row, COMPLETES_READ, &vm->filled, 0);
-    else
+    if (graph_is_converted(row)) {
         added = row_schema_add_converted_defaults(map->row, &vm->filled, ROW_MARK_BYTES, ROW_BYTES_MAX, steps);
+        if (vm_has_rule(vm, RULE_CONVERTED_LIKE_PLAIN))
+            added |= converted_complete(vm, mount, map->row, COMPLETES_READ, &vm->filled, 0);
+    } else {
+        added = row_schema_add_defaults(map->row, &vm->filled, 0, ROW_BYTES_MAX, steps);
+    }
     return added && vm->filled.size <= ROW_BYTES_MAX ? buffer_slice(&vm->filled) : row;
 }
 
