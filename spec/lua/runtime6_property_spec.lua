@@ -38,13 +38,6 @@ local function without_answer_bytes(facts)
   return machine.pack(list)
 end
 
--- A deploy counts the bytes that defaults will add (src/machine/code/fitting.c). Runtime 6 converts a row again when it adds one, so
--- the stored form may have another size.
-local function without_added_bytes(fitting)
-  local strict, migrated, done, misfits = unpack(decode(fitting))
-  return machine.pack { strict, migrated, done, misfits }
-end
-
 -- Returns the rows without those that record a runtime: one of the limits, that of a deploy, and the journal of a migration, which has
 -- lines for the latter. What a journal restores is still compared.
 local function comparable_rows(m)
@@ -55,7 +48,6 @@ local function comparable_rows(m)
     local is_of_journal = map == C.HOST_JOURNAL or map == C.HOST_MIGRATION and key:find('\4facts\0', 5, true) == 5
     if map == C.HOST_LIMITS or is_of_deploy or is_of_journal then rows[key] = nil end
     if map == C.HOST_SESSIONS then rows[key] = without_answer_bytes(rows[key]) end
-    if map == C.HOST_MIGRATION and key:sub(5) == '\4fitting\0' then rows[key] = without_added_bytes(rows[key]) end
   end
   return rows
 end
@@ -152,10 +144,6 @@ local EXCEPTIONS = {
   ['a lower charge that has moved a sample of the instructions'] = function(old, new)
     local sampled_alike = setmetatable({ cost = new.cost - C.BUDGET_STEP }, { __index = new })
     return new.has_work and not difference(old, sampled_alike)
-  end,
-  -- Like any write, that of a default stores a constant by the name that now sorts first.
-  ['a row that gets an alias together with its defaults'] = function(old, new)
-    return count_text(new, 'field%d') > 0 and count_text(new, 'DEFAULTS%.kind') > count_text(old, 'DEFAULTS%.kind')
   end,
   [MOVED] = function(_, new, versions) return edits_constants(versions) and reached.is_about_moved_name(error_of(new)) end,
   ['a deploy that checks rows again, because constants have changed'] = function(old, new, versions)
