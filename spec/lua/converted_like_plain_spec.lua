@@ -186,6 +186,30 @@ describe('a converted row', function()
     end)
   end
 
+  for steps = 0, 8 do
+    it(('is filled and indexed by one rule if runtime 6 begins after %d steps of a deploy'):format(steps), function()
+      C.machine_sweep_rows = 1
+      local more = [[M.state.rows.index = { n = function(_, row) return row.lines[1].n end }
+        function M.commands.plain(ctx, key, n) ctx.db.rows:put(key, { kind = 1, lines = { { n = n } } }) end
+        function M.commands.remove(ctx, key) ctx.db.rows:del(key) end
+        function M.queries.counts(ctx)
+          local filled = ctx.db.rows:list { keys = ctx.all, where = function(_, row) return row.lines[1].n == 1 end }
+          return { scan = #filled, index = ctx.db.rows:count('n', 1), plain = ctx.db.rows:get(2).lines[1].n }
+        end]]
+      local m = machine.new { runtime = 5, t = service(1, 'kind:any lines:any', more) }
+      m:cost('t.put', 1)
+      m:cost('t.plain', 2)
+      for key = 3, 5 do m:cost('t.plain', key, 1) end
+      m:cost('t.put', 6)
+      assert.is_nil(deploy(m, service(2, 'kind:any lines[].n:int=1', more), nil, 0))
+      for _ = 1, steps do m:entry(C.ENTRY_MIGRATE, machine.pack '') end
+      assert(m:entry(C.ENTRY_RUNTIME, machine.pack(6)))
+      m:cost('t.remove', 1)
+      for _ = 1, 30 do m:entry(C.ENTRY_MIGRATE, machine.pack '') end
+      assert.same({ scan = 4, index = 4, plain = 1 }, m:query 't.counts')
+    end)
+  end
+
   it('gives a shared table the same default as runtime 5', function()
     local command = [[function M.commands.try(ctx)
       local shared = {}
