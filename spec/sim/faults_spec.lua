@@ -35,7 +35,8 @@ describe('the table of faults', function()
   it('has a verb of the lab, a method and a mark in each row, or a reason', function()
     for i, row in ipairs(rows) do
       for _, name in ipairs { 'lab', 'method', 'mark' } do
-        assert(not row[name] ~= not row['no_' .. name], ('row %d needs either %s or no_%s'):format(i, name, name))
+        local has_value, has_reason = not not row[name], not not row['no_' .. name]
+        assert(has_value ~= has_reason, ('row %d needs either %s or no_%s'):format(i, name, name))
       end
     end
   end)
