@@ -210,6 +210,57 @@ describe('a converted row', function()
     end)
   end
 
+  describe('of a service without constants', function()
+    local WITHOUT_CONSTANTS = [[local M = { name = 't', version = %d, edition = 2, commands = {}, queries = {},
+        state = { rows = { row = '%s', index = { n = function(_, row) return row.lines[1].n end } } } }
+      function M.commands.put(ctx, key)
+        local line = {}
+        ctx.state.rows[key] = %s
+      end
+      function M.queries.counts(ctx)
+        local filled = ctx.db.rows:list { keys = ctx.all, where = function(_, row) return row.lines[1].n == 1 end }
+        return { scan = #filled, index = ctx.db.rows:count('n', 1) }
+      end
+      return M]]
+    local OLD_SCHEMA, NEW_SCHEMA, ROWS = 'lines:any [selected:any]', 'lines[].n:int=1 [selected.n:int]', 4
+
+    for name, row in pairs {
+      ['a list with a metatable'] = '{ lines = setmetatable({ line }, { __index = { x = 1 } }) }',
+      ['a table in two places'] = '{ lines = { line }, selected = line }',
+    } do
+      local function machine_with_rows(runtime)
+        C.machine_sweep_rows = 1
+        local m = machine.new { runtime = runtime, t = WITHOUT_CONSTANTS:format(1, OLD_SCHEMA, row) }
+        for key = 1, ROWS do m:cost('t.put', key) end
+        return m
+      end
+
+      it(('gets a default inside %s, with a restart after each step'):format(name), function()
+        local m = machine_with_rows(6)
+        assert.is_nil(deploy(m, WITHOUT_CONSTANTS:format(2, NEW_SCHEMA, row), { strict = true }, 0))
+        for _ = 1, 20 do
+          m = machine.of(assert(m.own:through()), m.index, m.now)
+          m:entry(C.ENTRY_MIGRATE, machine.pack '')
+        end
+        assert.same({ scan = ROWS, index = ROWS }, m:query 't.counts')
+      end)
+
+      it(('with %s keeps the rule of a deploy that began under runtime 5, until the next deploy'):format(name), function()
+        for steps = 0, 8 do
+          local m = machine_with_rows(5)
+          assert.is_nil(deploy(m, WITHOUT_CONSTANTS:format(2, NEW_SCHEMA, row), nil, 0))
+          for _ = 1, steps do m:entry(C.ENTRY_MIGRATE, machine.pack '') end
+          assert(m:entry(C.ENTRY_RUNTIME, machine.pack(6)))
+          for _ = 1, 20 do m:entry(C.ENTRY_MIGRATE, machine.pack '') end
+          assert.same({ scan = 0, index = 0 }, m:query 't.counts')
+          assert.is_nil(deploy(m, WITHOUT_CONSTANTS:format(3, NEW_SCHEMA, row), nil, 0))
+          for _ = 1, 20 do m:entry(C.ENTRY_MIGRATE, machine.pack '') end
+          assert.same({ scan = ROWS, index = ROWS }, m:query 't.counts')
+        end
+      end)
+    end
+  end)
+
   it('gives a shared table the same default as runtime 5', function()
     local command = [[function M.commands.try(ctx)
       local shared = {}

@@ -15,10 +15,19 @@ static uint64_t read_number(struct slice value)
     return number;
 }
 
+static bool has_constants_or_defaults(const struct machine *machine, struct slice mount)
+{
+    struct vm_schema_facts schema;
+    for (size_t at = 0; vm_get_schema(machine->vm, mount, at, &schema); at++)
+        if (schema.has_defaults)
+            return true;
+    return vm_has_constants(machine->vm, mount);
+}
+
 void deployed_runtime_put(struct machine *machine, struct slice mount, uint64_t runtime)
 {
     struct buffer value = {0};
-    if (!runtime_has(runtime, RULE_CLASSES_EVERYWHERE) || !vm_has_constants(machine->vm, mount)) {
+    if (!runtime_has(runtime, RULE_CLASSES_EVERYWHERE) || !has_constants_or_defaults(machine, mount)) {
         (void)host_del(machine->tree, HOST_MEMBERSHIP, slice_text("runtime"), mount);
         return;
     }

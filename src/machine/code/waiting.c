@@ -131,8 +131,7 @@ static enum vm_outcome load_module(struct machine *machine, bool begins, struct 
         const uint64_t base = find_upgrade_base(machine, mount);
         const bool fits = base == 0 || vm_has_hook(machine->vm, mount, HOOK_upgrade_row);
         vm_set_upgrade(machine->vm, mount, fits ? base : 0);
-        if (vm_has_constants(machine->vm, mount))
-            vm_set_deployed_in(machine->vm, mount, deployed_runtime_of_waiting(machine));
+        vm_set_deployed_in(machine->vm, mount, deployed_runtime_of_waiting(machine));
         if (fits && indexes_load_waiting(machine, mount, begins)) {
             vm_wait(machine->vm, mount);
         } else { /* only a snapshot that somebody has made can be so */

@@ -2,6 +2,7 @@
  * script/host/index.h. */
 #include "rows/host_rows.h"
 #include "script/host/index.h"
+#include "script/host/map_class.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/slots.h"
 #include "state/key.h"
@@ -21,7 +22,7 @@ const struct vm_index *map_find_index(lua_State *L, const struct use *use, int a
     for (size_t i = 0; i < map->indexes_count; i++) {
         if (strcmp(map->indexes[i].declared.name, name) != 0)
             continue;
-        if (!map->indexes[i].ready && runtime_has(use->vm->rows_of->deployed_in, RULE_CLASSES_EVERYWHERE))
+        if (!map->indexes[i].ready && map_class_applies(use->vm->rows_of))
             map_refuse(L, use,
                        "the index %s is built when migrate has ended, because each deploy of a service with "
                        "constants builds all of "

@@ -5,10 +5,15 @@
 #include "script/host/open_rows.h"
 #include "script/language/value.h"
 
+bool map_class_applies(const struct vm_mount *mount)
+{
+    return mount->names_hash != 0 && runtime_has(mount->deployed_in, RULE_CLASSES_EVERYWHERE);
+}
+
 bool map_class_give(lua_State *L, const struct vm_mount *mount, const char *map, enum class_kind kind)
 {
     const int row = lua_gettop(L);
-    if (mount == NULL || !runtime_has(mount->deployed_in, RULE_CLASSES_EVERYWHERE) || !lua_istable(L, row))
+    if (mount == NULL || !map_class_applies(mount) || !lua_istable(L, row))
         return false;
     luaL_checkstack(L, 8, "too deep");
     vm_push_ref(L, vm_of(L), mount->state_ref);

@@ -11,7 +11,10 @@
 /* on_expire may store its row elsewhere, which would fail if the row had a class that `constants` lacks. */
 enum class_kind { CLASS_OF_ANY_KIND, CLASS_IF_DECLARED };
 
-/* Under RULE_CLASSES_EVERYWHERE, gives the class to the row at the top, unless that has its own. Returns whether it did [-0, +0]. */
+/* Whether the service has constants, and was deployed under RULE_CLASSES_EVERYWHERE. */
+bool map_class_applies(const struct vm_mount *mount);
+
+/* If the rule applies, gives the class to the row at the top, unless that has its own. Returns whether it did [-0, +0]. */
 bool map_class_give(lua_State *L, const struct vm_mount *mount, const char *map, enum class_kind kind);
 
 #endif

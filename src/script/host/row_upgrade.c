@@ -65,7 +65,7 @@ struct slice upgrade_add_defaults(struct vm *vm, struct vm_mount *mount, const s
     bool added = false;
     if (graph_is_converted(row)) {
         added = row_schema_add_converted_defaults(map->row, &vm->filled, ROW_MARK_BYTES, ROW_BYTES_MAX, steps);
-        /* One deploy must count, index and fill all rows by one rule. Without constants, no list is an object. */
+        /* One deploy must count, index and fill all rows by one rule. */
         if (runtime_has(mount->deployed_in, RULE_CONVERTED_LIKE_PLAIN))
             added |= converted_complete(vm, mount, map->row, COMPLETES_READ, &vm->filled, 0);
     } else {
