@@ -157,7 +157,8 @@ const cases = {
     await db.board.add('any')
     const before = results, answered = await answeredCalls('board.large')
     const frozen = performance.now()
-    performance.now = () => frozen // otherwise the client leaves its silent connection after a while, and misses nothing on the next
+    // With a running clock, the client would leave its silent connection, and miss nothing on the next. Node 18 refuses an assignment.
+    Object.defineProperty(performance, 'now', { value: () => frozen })
     wire.sockets[0].pause()
     const answers = Array.from({ length: LARGE }, () => db.board.large('none')) // more than the kernel buffers
     while (await answeredCalls('board.large') < answered + LARGE) await new Promise(resolve => setTimeout(resolve, 20))
