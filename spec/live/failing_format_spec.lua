@@ -57,6 +57,7 @@ describe('a cluster whose format fails on every row', function()
     p:transfer(1)
     p:stop(3)
     p:says('call m.odd', 0)
+    has(2, 'm.odds', 17) -- otherwise its snapshot could end before that entry, which it would then send from its log
     for id = 1, 2 do p:says('snapshot' .. at(id), 0, 'no ink') end
     for id = 1, 2 do p:stop(id) end -- a leader that has restarted keeps no entries for a follower
     for id = 1, 2 do p:start(id, 'n' .. id, flags) end

@@ -17,10 +17,23 @@ for _ = 1, 10 do
   c:sleep(103)
   c:prompt 'A frame that stays'
 end
-local old = c:wait_leader()
-c:partition({ old, c:node(old.id % 5 + 1) }, 'rest')
-c:sleep(100)
-c:with { node = old, timeout = 100 }:call('kv.set', 'k1', 'lost')
+c:wait('30 commits', 60000, function() return ((c:node(1):status() or {}).commit or 0) >= 30 end)
+
+-- Returns a leader that is cut off with an entry which it cannot commit. On a busy machine, it may step down before a write arrives.
+local function isolate_leader()
+  for _ = 1, 20 do
+    local leader = c:wait_leader()
+    c:partition({ leader, c:node(leader.id % 5 + 1) }, 'rest')
+    c:sleep(100)
+    local before = assert(leader:status()).last
+    c:with { node = leader, timeout = 100 }:call('kv.set', 'k1', 'lost')
+    if assert(leader:status()).last > before then return leader end
+    c:heal()
+  end
+  error 'no leader accepted a write after it was cut off'
+end
+
+local old = isolate_leader()
 local new = c:wait_leader { not_node = old }
 c:sleep(300)
 c:heal()
