@@ -261,6 +261,83 @@ describe('a converted row', function()
     end
   end)
 
+  describe('whose indexed table would get a default through another path', function()
+    local SHARING = [[local M = { name = 't', version = %d, edition = 2, commands = {}, queries = {},
+        state = { rows = { row = '%s', index = { n = 'selected.n' } } } }
+      function M.commands.put(ctx, key, is_shared)
+        local line = {}
+        ctx.state.rows[key] = { %s, selected = is_shared and line or setmetatable({}, { __index = { x = 1 } }) }
+      end
+      function M.queries.counts(ctx)
+        local filled = ctx.db.rows:list { keys = ctx.all, where = function(_, row) return row.selected.n == 1 end }
+        return { scan = #filled, index = ctx.db.rows:count('n', 1) }
+      end
+      %s
+      return M]]
+    local SETS_FIELD = 'function M.migrate(ctx) for _, row in pairs(ctx.state.rows) do row.selected.n = 1 end end'
+    local ROWS = 4
+
+    -- The other path sorts before the indexed one, or after it.
+    for _, case in ipairs {
+      { old = 'lines:any', new = 'lines[].n:int=1', field = 'lines = { line }' },
+      { old = 'first:any', new = 'first.n:int=1', field = 'first = line' },
+      { old = 'top:any', new = 'top.n:int=1', field = 'top = line' },
+    } do
+      local function version(number, selected, migrate)
+        local schema = (number == 1 and case.old or case.new) .. ' ' .. (selected or '[selected.n:int]')
+        return SHARING:format(number, schema, case.field, migrate or '')
+      end
+
+      local function machine_with_rows(is_shared, runtime)
+        local m = machine.new { runtime = runtime or 6, t = version(1) }
+        for key = 1, ROWS do m:cost('t.put', key, is_shared) end
+        return m
+      end
+
+      local function assert_refused(m, err)
+        assert.equal('CONFLICT', err.code)
+        assert.matches('the row 1 cannot be indexed: .*one table in two places.*the index n of rows', err.message)
+        assert.same({ scan = 0, index = 0 }, m:query 't.counts')
+      end
+
+      it(('stops a deploy that adds %s, and each remedy works'):format(case.new), function()
+        for _, rows_per_step in ipairs { 1, C.MACHINE_SWEEP_ROWS } do
+          C.machine_sweep_rows = rows_per_step
+          local renamed = version(2):gsub('index = { n =', 'index = { n2 ='):gsub("count%('n'", "count('n2'")
+          for _, remedy in ipairs { version(2, 'selected.n:int=1'), version(2, nil, SETS_FIELD), renamed } do
+            local m = machine_with_rows(true)
+            assert_refused(m, deploy(m, version(2)))
+            assert.is_nil(deploy(m, remedy))
+            assert.same({ scan = ROWS, index = ROWS }, m:query 't.counts')
+          end
+        end
+      end)
+
+      it(('stops a deploy that adds %s, if the row is written while it waits'):format(case.new), function()
+        C.machine_sweep_rows = 1
+        local m = machine_with_rows(false)
+        assert.is_nil(deploy(m, version(2), nil, 2))
+        m:cost('t.put', 1, true)
+        for _ = 1, 20 do m:entry(C.ENTRY_MIGRATE, machine.pack 't') end
+        assert.equal(1, m:query('tidelock.code')[1].version)
+        assert.same({ scan = 0, index = 0 }, m:query 't.counts')
+      end)
+
+      it(('does not stop a deploy that adds %s, or charge it more, if the tables are distinct'):format(case.new), function()
+        local spent = {}
+        for runtime = 5, 6 do
+          local m = machine_with_rows(false, runtime)
+          local before = m:status().spent
+          assert.is_nil(deploy(m, version(2)))
+          spent[runtime] = tonumber(m:status().spent - before)
+          assert.equal(2, m:query('tidelock.code')[1].version)
+          assert.same({ scan = 0, index = 0 }, m:query 't.counts')
+        end
+        assert.equal(spent[5], spent[6])
+      end)
+    end
+  end)
+
   it('gives a shared table the same default as runtime 5', function()
     local command = [[function M.commands.try(ctx)
       local shared = {}

@@ -1,8 +1,8 @@
 /* machine/code/deployed_runtime.h - under which runtime a service was deployed.
  *
- * RULE_CLASSES_EVERYWHERE changes what index functions see, and an index must not mix two rules. So the rule applies to a version whose
- * deploy began under it, because that deploy has built all of its indexes.
- * The same holds for the defaults that RULE_CONVERTED_LIKE_PLAIN adds to stored rows.
+ * RULE_CLASSES_EVERYWHERE changes what index functions see, and RULE_CONVERTED_LIKE_PLAIN changes the defaults that stored rows get.
+ * An index must not mix two rules. So these rules apply to a version whose deploy began under them, because that deploy has built each
+ * index that they affect, or has checked that its keys stay the same (index_check_defaults).
  *
  *     HOST_MEMBERSHIP {"runtime", mount} -> number    only for a service with constants or defaults, from that rule on
  *     HOST_MIGRATION {"runtime"} -> number            of the version that waits, from that rule on

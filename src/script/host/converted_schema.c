@@ -142,8 +142,8 @@ struct job {
     bool result;
 };
 
-/* Runs a job inside a call, or between calls. The bound of Lua's memory differs between nodes, so it must not end the job. */
-static void run_uncharged(struct vm *vm, lua_CFunction run, struct job *job)
+/* The bound of Lua's memory differs between nodes, so it must not end the job. */
+void converted_run_uncharged(struct vm *vm, lua_CFunction run, void *job)
 {
     lua_State *L = vm->L;
     const int top = lua_gettop(L);
@@ -173,7 +173,7 @@ bool converted_complete(struct vm *vm, struct vm_mount *mount, const struct row_
                         enum completion completion, struct buffer *packed, size_t from)
 {
     struct job job = {mount, schema, completion, .row = slice_make(packed->data + from, packed->size - from)};
-    run_uncharged(vm, complete_stored, &job);
+    converted_run_uncharged(vm, complete_stored, &job);
     if (job.result) {
         packed->size = from;
         buffer_append(packed, job.out.data, job.out.size);
@@ -205,6 +205,6 @@ bool converted_fits(struct vm *vm, struct vm_mount *mount, const struct row_sche
                     struct row_fault *fault)
 {
     struct job job = {mount, schema, .row = row, .fault = fault, .result = true};
-    run_uncharged(vm, check_stored, &job);
+    converted_run_uncharged(vm, check_stored, &job);
     return job.result;
 }

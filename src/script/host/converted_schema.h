@@ -26,6 +26,9 @@ bool converted_is_incomplete(lua_State *L, const struct vm_mount *mount, const s
 bool converted_fits(struct vm *vm, struct vm_mount *mount, const struct row_schema *schema, struct slice row,
                     struct row_fault *fault);
 
+/* Calls `run` with `job` as light userdata, inside a call or between calls. An error ends the job, and is not reported. */
+void converted_run_uncharged(struct vm *vm, lua_CFunction run, void *job);
+
 /* Whether the revived row at the top fits. Under any runtime, it charges for the work [-0, +0]. */
 bool converted_fits_revived(lua_State *L, const struct row_schema *schema, struct row_fault *fault);
 

@@ -9,6 +9,7 @@
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "rows/row_text.h"
+#include "script/host/converted_schema.h"
 #include "script/host/map_class.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/errors.h"
@@ -329,6 +330,53 @@ static void find_keys(lua_State *L, const struct use *use, const struct vm_index
         if (keys->list[i].size > most)
             (void)fail(L, "TOO_LARGE", "%s:%s: a key of %zu bytes in the index %s; at most %d", use->map->name,
                        use->method, keys->list[i].size, index->declared.name, (int)most);
+}
+
+/* --- defaults --------------------------------------------------------------------------------------------------------- */
+
+/* Reads the keys that a field index has for `row`, whose key is in work->key. False: the row cannot be indexed. */
+static bool read_field_keys(lua_State *L, const struct vm_index *index, struct slice row, struct index_keys *keys)
+{
+    struct index_work *work = vm_of(L)->index_work;
+    struct index_fault unsaid;
+    set(&work->row, row);
+    const struct slice fields = fields_of_row(L, &index->declared);
+    return index_keys_read(keys, &index->declared, buffer_slice(&work->key), fields, &unsaid);
+}
+
+struct comparison {
+    const struct vm_index *index;
+    struct slice row, filled;
+    bool differs;
+};
+
+static int compare_keys(lua_State *L)
+{
+    struct comparison *comparison = lua_touserdata(L, 1);
+    struct index_keys *before = &vm_of(L)->index_work->before;
+    struct index_keys *after = &vm_of(L)->index_work->after;
+    if (!read_field_keys(L, comparison->index, comparison->row, before))
+        return 0;
+    bool same = read_field_keys(L, comparison->index, comparison->filled, after) && before->count == after->count;
+    for (size_t i = 0; same && i < before->count; i++)
+        same = slice_equal(before->list[i], after->list[i]);
+    comparison->differs = !same;
+    return 0;
+}
+
+void index_check_defaults(lua_State *L, const struct vm_map *map, struct slice row, struct slice filled)
+{
+    for (const struct vm_index *index = map->indexes; index < map->indexes + map->indexes_count; index++) {
+        struct comparison comparison = {.index = index, .row = row, .filled = filled};
+        if (index->ready && index->ref == LUA_NOREF)
+            converted_run_uncharged(vm_of(L), compare_keys, &comparison);
+        if (comparison.differs)
+            (void)fail(L, "CONFLICT",
+                       "it holds one table in two places, so the default of another field would change its key in "
+                       "the index %s of %s; give the indexed field that default too, set it in migrate, or rename "
+                       "the index to rebuild it",
+                       index->declared.name, map->name);
+    }
 }
 
 /* --- unique ----------------------------------------------------------------------------------------------------------- */

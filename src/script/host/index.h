@@ -65,6 +65,11 @@ void index_put(lua_State *L, const struct use *use, const struct slice *old);
 /* Adds a row of the map, as it is stored, to those of its indexes that are being built. Raises as index_put does. */
 void index_add(lua_State *L, const struct use *use, struct slice key, struct slice value);
 
+/* Raises CONFLICT if `filled`, which is the converted `row` with its defaults, has other keys in an index that the deploy does not
+ * rebuild. That happens if a default reaches a table that the row also holds at the indexed path. The row's key is in index_work.
+ * It charges nothing, so that a correct deploy costs what it did under runtime 5. */
+void index_check_defaults(lua_State *L, const struct vm_map *map, struct slice row, struct slice filled);
+
 /* Does the task of index_work, while maps and ctx refuse to be used: no code of the module runs, but upgrade_row and the
  * functions of indexes. */
 int index_run_task(lua_State *L);

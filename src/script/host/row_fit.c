@@ -64,7 +64,8 @@ static void push_upgrade_fault(lua_State *L, struct slice key, struct slice stor
     lua_remove(L, -2);
 }
 
-/* Pushes why a row does not fit with its defaults, or nil. Returns the bytes that the defaults add [-0, +1]. */
+/* Pushes why a row does not fit with its defaults, or nil. Returns the bytes that the defaults add, and leaves a converted row with its
+ * defaults in vm->value [-0, +1]. */
 static size_t push_fault(lua_State *L, const struct vm_map *map, struct slice row)
 {
     struct vm *vm = vm_of(L);
@@ -122,10 +123,16 @@ void row_fit_count(lua_State *L, const struct vm_map *map, struct slice key, str
     buffer_clear(&vm->index_work->key); /* an error of the walk names this row */
     buffer_append(&vm->index_work->key, row_key(key).data, row_key(key).size);
     map_charge(L, vm, stored.size);
+    size_t added = 0;
     if (row.size > 0)
-        fit->added_bytes += sign * (int64_t)push_fault(L, map, row);
+        added = push_fault(L, map, row);
     else
         push_upgrade_fault(L, key, stored);
+    fit->added_bytes += sign * (int64_t)added;
+    const bool gets_defaults = added > 0 && sign > 0 && !has_expired;
+    if (gets_defaults && graph_is_converted(row) &&
+        runtime_has(vm->rows_of->deployed_in, RULE_CONVERTED_LIKE_PLAIN))
+        index_check_defaults(L, map, row, buffer_slice(&vm->value));
     const bool misfits = !lua_isnil(L, -1) && !has_expired;
     fit->misfits += misfits ? sign : 0;
     if (fit->misfits <= 0) {
