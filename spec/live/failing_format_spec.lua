@@ -42,7 +42,8 @@ describe('a cluster whose format fails on every row', function()
   local function at(id) return ' --to 127.0.0.1:' .. p.ports[id] end
   local function log_of(id) return p:read(('n%d.log'):format(id)) end
   local function has(id, query, value)
-    p:wait(('%s at node %d'):format(query, id), function() return select(2, p:run('query --stale ' .. query .. at(id))) == value .. '\n' end)
+    local words = 'query --read stale ' .. query .. at(id)
+    p:wait(('%s at node %d'):format(query, id), function() return select(2, p:run(words)) == value .. '\n' end)
   end
 
   it('sends a snapshot to a follower of 0.4.0, which restarts from it #0.4.0', function()
@@ -57,7 +58,7 @@ describe('a cluster whose format fails on every row', function()
     p:transfer(1)
     p:stop(3)
     p:says('call m.odd', 0)
-    has(2, 'm.odds', 17) -- otherwise its snapshot could end before that entry, which it would then send from its log
+    for id = 1, 2 do has(id, 'm.odds', 17) end -- otherwise a snapshot could end before that entry
     for id = 1, 2 do p:says('snapshot' .. at(id), 0, 'no ink') end
     for id = 1, 2 do p:stop(id) end -- a leader that has restarted keeps no entries for a follower
     for id = 1, 2 do p:start(id, 'n' .. id, flags) end
