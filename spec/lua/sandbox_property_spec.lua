@@ -3,6 +3,7 @@
 local calls = require 'spec.support.sandbox_calls'
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local progress = require 'spec.support.progress'
 local seeds = require 'spec.support.seeds'
 local snapshot = require 'spec.support.snapshot'
 
@@ -138,7 +139,10 @@ local function check(runtime, share, first_seed, last_seed)
     local tight = runtime >= 4 and seed % 2 == 1
     local world = { seed = seed, share = share, probe = probe }
     world.veteran, world.restored = two_hosts(probe, runtime, tight and TIGHT_BYTES + seed * 7919 % TIGHT_BYTES)
-    for _, f in ipairs(probe.functions) do explore(world, f) end
+    for _, f in ipairs(probe.functions) do
+      progress.report(('in %s, with seed %d under runtime %d'):format(f.name, seed, runtime)) -- under ASan, a case takes minutes of CPU
+      explore(world, f)
+    end
   end
 end
 

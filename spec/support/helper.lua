@@ -6,6 +6,7 @@ require 'spec.support.interpreted'
 local busted = require 'busted'
 local luassert = require 'luassert'
 local needs = require 'spec.support.needs'
+local progress = require 'spec.support.progress'
 
 local DEPTH_MAX = 16 -- luassert knows what to do about tables that contain themselves
 
@@ -34,17 +35,11 @@ for name, holds in next, {
   end
 end
 
--- spec/support/suite.sh ends a job whose progress file stops changing, and reports the case that the file names.
-local progress = os.getenv 'SPEC_PROGRESS'
-if progress then
-  for event, place in next, { start = 'in', ['end'] = 'after' } do
-    busted.subscribe({ 'test', event }, function(case)
-      local file = assert(io.open(progress, 'a'))
-      file:write(('%s "%s"\n'):format(place, case.name))
-      file:close()
-      return nil, true -- other subscribers get the event too
-    end)
-  end
+for event, place in next, { start = 'in', ['end'] = 'after' } do
+  busted.subscribe({ 'test', event }, function(case)
+    progress.report(('%s "%s"'):format(place, case.name))
+    return nil, true -- other subscribers get the event too
+  end)
 end
 
 busted.subscribe({ 'file', 'start' }, function(file)

@@ -1,0 +1,16 @@
+-- spec/support/progress.lua: tells spec/support/suite.sh that a job is still working.
+--
+-- The suite ends a job whose progress file stops changing, and reports the last line of that file.
+local progress = {}
+
+local path = os.getenv 'SPEC_PROGRESS'
+
+---@param place string where the job is, such as 'in "the name of a case"'
+function progress.report(place)
+  if not path then return end
+  local file = assert(io.open(path, 'a'))
+  file:write(place, '\n')
+  file:close()
+end
+
+return progress
