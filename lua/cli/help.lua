@@ -189,8 +189,9 @@ end
 -- Formats the sections that a search has found, each with its page in its heading, and before its own subsections.
 -- It names the subsections that it does not print.
 ---@param sections cli.Section[]
+---@param is_exact? boolean the first heading has the whole question, so no introduction moves before it
 ---@return string
-local function found_text(sections)
+local function found_text(sections, is_exact)
   local texts, place_of = {}, {}
   for i, section in ipairs(sections) do place_of[command_for(section)] = i end
   for i, section in ipairs(sections) do
@@ -200,6 +201,7 @@ local function found_text(sections)
       if place_of[command] then place = math.min(place, place_of[command]) else rows[#rows + 1] = { command } end
     end
     local text = page.text((section.text:gsub('^[^\n]*', '%0 (tidelock help ' .. section.topic .. ')')))
+    if is_exact and section.anchor == '' then place = i end
     table.insert(texts, place, text .. (rows[1] and '\ncontinued in:\n' .. page.rows(rows, '  ', 1 / 2) or ''))
   end
   return table.concat(texts, '\n')
@@ -213,6 +215,7 @@ local function matches_text(question, matches, unknown, cli)
   if not best then cli.stop(2, 'no section has any of the words "', question, '"; try: tidelock help howto') end
   if unknown[1] then cli.say('note: ignoring words that are not in the manual: ', table.concat(unknown, ' ')) end
   local shown, rows = { best.section }, {}
+  local is_exact = search().covers(best.section.heading, question)
   for i = 2, math.min(#matches, SHOWN_MAX + OTHERS_MAX) do
     shown[#shown + 1] = matches[i].section
     local is_close = i <= SHOWN_MAX and matches[i].score >= CLOSE_SHARE * best.score
@@ -221,7 +224,7 @@ local function matches_text(question, matches, unknown, cli)
       if #rows < OTHERS_MAX then rows[#rows + 1] = { command_for(left_out) } end
     end
   end
-  return found_text(shown) .. further_reading(rows)
+  return found_text(shown, is_exact) .. further_reading(rows)
 end
 
 local function explain_word(word, cli)
@@ -236,8 +239,11 @@ local function explain_word(word, cli)
   if is_node_option then cli.stop(2, word, ' is an option of a node (tidelock help configuration)') end
   local near, matches, unknown = similar(word, cli), search().sections(word)
   local is_typo = near and node.distance(word, near) == 1 and not search().has_word(word) -- its stem may match another word
-  if is_typo or not matches[1] and not word:find ' ' then cli.unknown(word, near) end
-  return matches_text(word, matches, unknown, cli)
+  if is_typo then cli.unknown(word, near) end
+  if matches[1] or word:find ' ' then return matches_text(word, matches, unknown, cli) end
+  if not unknown[1] then cli.unknown(word, near) end -- a filler or punctuation, which the search skips
+  cli.stop(2, 'unknown command ', word, ', and the manual does not have that word; ', near and 'did you mean ' .. near .. '? If not, ' or '',
+    'try another word, or list the commands and topics: tidelock help --all')
 end
 
 -- True if the question has more than fillers, and no section has any of its words.

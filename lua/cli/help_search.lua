@@ -114,6 +114,32 @@ end
 ---@field section cli.Section without its subsections
 ---@field score number
 
+--- True if the text has every word of the other, in any form.
+---@param text string
+---@param other string
+---@return boolean
+function search.covers(text, other)
+  local _, counts = stems_of(text)
+  return has_all(counts, (stems_of(other)))
+end
+
+-- If the best match is an introduction, puts before it the section of its page whose heading is the question.
+-- A longer heading is about less than was asked: "exit codes" does not mean "Other exit codes".
+---@param matches cli.Match[]
+---@param question string
+local function prefer_heading(matches, question)
+  local best = matches[1]
+  if not best or best.section.anchor ~= '' then return end
+  for i = 2, #matches do
+    local section = matches[i].section
+    if section.topic == best.section.topic and search.covers(section.heading, question) and search.covers(question, section.heading) then
+      matches[i].score = best.score
+      table.insert(matches, 1, table.remove(matches, i))
+      return
+    end
+  end
+end
+
 --- Finds the sections that have some of the words, the best first. A rare word counts for more than a common one.
 ---@param question string
 ---@return cli.Match[] matches
@@ -135,6 +161,7 @@ function search.sections(question)
     if a.score ~= b.score then return a.score > b.score end
     return a.place < b.place
   end)
+  prefer_heading(matches, question)
   local unknown = {}
   for word in question:gmatch(WORD) do
     local key = stems_of(word)[1]

@@ -60,6 +60,19 @@ local FIRST_ANSWERS = {
   ['push updates to browser'] = 'Subscribe to changes',
   ['demo choose which node is leader'] = 'Write a talk',
   ['add field to existing rows'] = 'Change a schema',
+  ['cannot do'] = 'What tidelock cannot do',
+  ['what tidelock cannot do'] = 'What tidelock cannot do',
+  ['restore a backup'] = 'Restore a backup',
+  ['write a talk'] = 'Write a talk',
+  ['change a flow'] = 'Change a flow',
+  ['workflow'] = 'Flows',
+  ['exit codes'] = 'Error',
+  ['login keys'] = "Keep a provider's keys",
+  ['refresh keys'] = "Keep a provider's keys",
+  ['rotate login keys'] = "Keep a provider's keys",
+  ['provider keys'] = "Keep a provider's keys",
+  ['auth0 keys'] = "Keep a provider's keys",
+  ['rotate keys'] = 'Rotate keys and certificates',
 }
 
 local function headings(text)
@@ -122,6 +135,11 @@ describe('a search of the manual', function()
     assert.same({ 'End users (tidelock help users)', 'Guests (tidelock help users)', "Keep a guest's rows (tidelock help users)" },
       headings(said))
     assert.is_nil(said:find('tidelock help users guests', 1, true))
+  end)
+
+  it('prints an introduction after a heading that has the whole question', function()
+    local printed = headings(p:says('help add a node', 0, 'tidelock members add'))
+    assert.same({ 'Add a node (tidelock help members)', 'Members (tidelock help members)' }, { printed[1], printed[2] })
   end)
 
   it('prints the help of a command for its subcommands, options, files and calls', function()

@@ -156,6 +156,13 @@ describe('tidelock help', function()
     assert.equal(p:says('help users', 0), p:says('help users trust', 0))
   end)
 
+  it('says that neither a command nor the manual has a word, and what to try', function()
+    p:says('help frobnicate', 2, 'unknown command frobnicate, and the manual does not have that word',
+      'try another word', 'tidelock help --all')
+    p:says('help statsu', 2, 'unknown command statsu; did you mean status?')
+    assert.is_nil(p:says('help the', 2):find 'does not have') -- the search skips it, but the manual has it
+  end)
+
   it('describes the methods of scripts and specs', function()
     p:says('help c:prompt', 0, 'c:prompt(text', 'tidelock help demos')
     p:says('help c:hold', 0, 'c:hold(WAY)', 'tidelock help scripts')
