@@ -12,11 +12,13 @@ core.load 'machine/code/deploy_private.h'
 
 local LOGS, ENTRIES = 30, 50
 local OLD, NEW = 5, 6
+local RECORD_BYTES = 73 -- of the row with the runtime of a deploy (src/machine/code/deployed_runtime.h), for a mount of one letter
 
 -- Returns a copy of a machine under the new runtime. An entry RUNTIME would take the index of the entry that is to be compared.
-local function raised(m)
+local function raised(m, state_bytes)
   local copy = random_log.reloaded(m)
-  assert(C.machine_raise_runtime(copy.m, core.slice(machine.pack(NEW))) == C.VM_OK)
+  local payload = machine.pack(NEW) .. (state_bytes and machine.pack(state_bytes) or '')
+  assert(C.machine_raise_runtime(copy.m, core.slice(payload)) == C.VM_OK)
   C.tree_commit(copy.m.tree)
   return copy
 end
@@ -52,18 +54,26 @@ local function comparable_rows(m)
   return rows
 end
 
+-- Whether the row of a map has kept its number, and lost the hash of the schema that its rows fit (src/machine/code/fitting.c).
+local function loses_schema_hash(key, before, after)
+  local is_of_map = reached.map_of(key) == C.HOST_MAPS and not key:find '@' -- otherwise it is that of an index
+  return is_of_map and before and before ~= after and after == machine.pack((machine.unpack_all(before))[1])
+end
+
 -- Applies an entry, and returns what it has answered, emitted, changed and cost.
 local function observe(m, entry)
   local before, spent = comparable_rows(m), m.own:spent()
   local ok, answer, events = random_log.apply(m, entry)
-  local changes, has_work = {}, false
+  local changes, lost_hashes, has_work = {}, {}, false
   for key, bytes in next, comparable_rows(m) do
     if bytes ~= before[key] then changes[key] = bytes end
+    lost_hashes[key] = loses_schema_hash(key, before[key], bytes)
     before[key] = nil
     has_work = has_work or reached.map_of(key) == C.HOST_BUNDLES and bytes:find('m.flows = ', 1, true) ~= nil
   end
   for key in pairs(before) do changes[key] = 'deleted' end
-  return { ok = ok, answer = answer or '', events = events, changes = changes, cost = m.own:spent() - spent, has_work = has_work }
+  local cost = m.own:spent() - spent
+  return { ok = ok, answer = answer or '', events = events, changes = changes, lost_hashes = lost_hashes, cost = cost, has_work = has_work }
 end
 
 local function is_equal(a, b)
@@ -149,6 +159,17 @@ local EXCEPTIONS = {
   ['a deploy that checks rows again, because constants have changed'] = function(old, new, versions)
     return edits_constants(versions) and (new.cost > old.cost or leaves_unchecked(new))
   end,
+  -- Without constants in the active version, the mark for that check is only the absence of a hash.
+  ['a deploy that only marks rows for a check, because it adds constants'] = function(old, new, versions)
+    local other_changes = {}
+    for key, bytes in pairs(new.changes) do
+      if old.changes[key] or not new.lost_hashes[key] then other_changes[key] = bytes end
+    end
+    return edits_constants(versions) and not difference(old, setmetatable({ changes = other_changes }, { __index = new }))
+  end,
+  ['a deploy that lacks only the space for the record of its runtime'] = function(old, new)
+    return new.with_space and not difference(old, new.with_space)
+  end,
   [WAS] = function(old, _, versions)
     return versions and versions.deployed:find 'm%.was = {' and error_of(old).message:find "there is no field 'was'"
   end,
@@ -163,6 +184,18 @@ local function observe_old(m, entry, counts)
   local outcome = observe(restarted, entry)
   restarted.own:close()
   reached.count(counts, { [RESTART_MATTERS] = not is_equal(outcome, observe(m, entry)) or nil })
+  return outcome
+end
+
+-- Applies an entry to the copy of `m`. If it is a deploy that finds the state full, `with_space` is its outcome with RECORD_BYTES more.
+local function observe_new(m, copy, entry)
+  local outcome = observe(copy, entry)
+  local err = error_of(outcome)
+  if entry.kind == C.ENTRY_DEPLOY and err.code == 'QUOTA' and err.message:find 'state_bytes' then
+    local larger = raised(m, tonumber(m.m.limits.state_bytes) + RECORD_BYTES)
+    outcome.with_space = observe(larger, entry)
+    larger.own:close()
+  end
   return outcome
 end
 
@@ -193,7 +226,8 @@ local function compare_log(seed, counts)
     else
       copy = copy or raised(m)
       local versions = find_versions(m, entry)
-      local old, new = observe_old(m, entry, counts), observe(copy, entry)
+      local new = observe_new(m, copy, entry) -- first, because it may copy `m`
+      local old = observe_old(m, entry, counts)
       reached.count(counts, judge(old, new, versions, ('seed %d, entry %d of kind %d: '):format(seed, entry.index, entry.kind)))
       reached.count(counts, entry.reached)
       if not is_equal(rows_without_limits(m), rows_without_limits(copy)) then
@@ -213,6 +247,10 @@ describe('runtime 6', function()
 
   it('gives the answers, error codes, events and rows of runtime 5, at no higher cost', function()
     for seed = first, last do compare_log(seed, counts) end
+  end)
+
+  it('differs only as allowed in the rare logs that fill the state during a deploy, or add constants to a schema', function()
+    for _, seed in ipairs { 196, 211, 238 } do compare_log(seed, {}) end
   end)
 
   it('was compared in every state often, and seldom excused', function()
