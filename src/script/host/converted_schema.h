@@ -1,8 +1,9 @@
 /* script/host/converted_schema.h - applies a schema to a converted row (script/host/graph.h), under RULE_CONVERTED_LIKE_PLAIN.
  *
  * The row is revived, completed as Lua data, and converted again, so no code here knows the stored form. Only that private copy changes,
- * and no constant in it. Except for the last, these functions charge nothing: their work is proportional to the reading or packing of the row, which
- * the caller pays for. Private to script/.
+ * and no constant in it. Except for the last, these functions charge nothing. Most callers pay for reading or packing the row, and the work
+ * is proportional to that. index_check_defaults (script/host/index.c) is not charged, and revives the row twice for each field index.
+ * Private to script/.
  */
 #ifndef SCRIPT_HOST_CONVERTED_SCHEMA_H
 #define SCRIPT_HOST_CONVERTED_SCHEMA_H
