@@ -1,6 +1,7 @@
 -- cli/dev_project.lua: the directory in which `tidelock dev --data` keeps a cluster from one run to the next.
 local sys, json, files, client = require 'tidelock.sys', require 'tidelock.json', require 'tidelock.files', require 'tidelock.client'
 local write_atomically, quote = require 'tidelock.cluster_key'.save, require 'internal.shell'.quote
+local node = require 'tidelock.node'
 
 ---@class cli.dev_state
 ---@field nodes? integer
@@ -18,11 +19,12 @@ local write_atomically, quote = require 'tidelock.cluster_key'.save, require 'in
 ---@field dir string without --data, dev sets it to the cluster's temporary directory
 ---@field state cli.dev_state
 ---@field ports? integer[] nil: any will do
----@field resumed? boolean an earlier run has formed the cluster
+---@field resumed? boolean the cluster has had a leader in an earlier run, so its data is kept
 local project = {}
 project.__index = project
 
 local STATE_FILE, STOP_SECONDS, PORT_TRIES = 'tidelock-dev.json', 10, 20
+local FORMING_ENTRY = 1 -- each node writes it by itself; a leader writes all later ones
 
 ---@param first integer
 ---@param count integer
@@ -113,6 +115,34 @@ local function load(self, cli)
   end
 end
 
+--- False only if a node's directory certainly holds no write: its log has at most the entry that forms the cluster.
+---@param dir string
+---@return boolean
+local function may_hold_writes(dir)
+  if os.execute('test -e ' .. quote(dir)) ~= 0 then return false end
+  local last = 0
+  local function reach(index)
+    last = math.max(last, index)
+    return last <= FORMING_ENTRY
+  end
+  local function on_entry(_, _, index) return reach(index) end
+  local function on_frame(_, _, _, _, index) return reach(index) end
+  local read, _, reason = node.walk_log(dir, on_entry, on_frame)
+  local unreadable = not read and reason ~= 'empty'
+  return unreadable or last > FORMING_ENTRY
+end
+
+--- True if an earlier start may have left data. Nodes acknowledge writes before dev has saved its token, so without one, their logs decide.
+---@param self cli.dev_project
+---@return boolean
+local function has_data(self)
+  if self.state.token then return true end
+  for id = 1, self.state.nodes or 0 do
+    if may_hold_writes(self.dir .. '/n' .. id) then return true end
+  end
+  return false
+end
+
 --- Opens the project of --data, --port, --nodes and --reset, or ends the command.
 ---@param options table
 ---@param cli table
@@ -124,13 +154,14 @@ function project.open(options, cli)
   if self.dir then load(self, cli) end
   local old, busy = self.state, nil
   nodes, port = nodes or old.nodes or 3, port or old.port
-  if old.token and nodes ~= old.nodes and not options.reset then
+  self.resumed = not options.reset and has_data(self)
+  if self.resumed and nodes ~= old.nodes then
     cli.stop(2, self.dir, ' has ', cli.count(old.nodes, 'node'), '; omit --nodes, or add --reset to delete its data')
   end
   if port then self.ports, busy = free_ports(port, nodes) elseif self.dir then self.ports = project.default_ports(nodes) end
   if self.dir and not (port or self.ports) then self.ports, busy = project.random_ports(nodes) end
   if busy then cli.stop(75, 'cannot listen on port ', tostring(busy), '; stop the program that uses it, or choose other ports with --port') end
-  if self.dir and (options.reset or not old.token) then -- without a token, the first start has failed, and left no data
+  if self.dir and not self.resumed then
     for id = 1, old.nodes or 0 do self:remove('n' .. id) end
     for i = 1, old.discarded or 0 do self:remove(('discarded-%d.snapshot'):format(i)) end
     self:remove 'before.snapshot'
@@ -139,7 +170,7 @@ function project.open(options, cli)
   local state = self.state
   state.nodes, state.port, state.secret = nodes, self.ports and self.ports[1], state.secret or sys.secret()
   state.users = options.users or old.users
-  state.seeded, self.resumed = state.seeded or {}, state.token ~= nil
+  state.seeded = state.seeded or {}
   if state.restoring then self:restore() elseif self.dir then self:save() end
   return self
 end

@@ -180,7 +180,12 @@ end
 ---@return string secret
 function token.add_for_dev(to)
   local c, secret = assert(require 'tidelock.client'.new(to, { timeout = 20000 })), sys.secret()
-  local added, err = c:call('tidelock.tokens', token.DEV, hash.sha256(secret), { ['*'] = 'admin' }, 0)
+  local function add() return c:call('tidelock.tokens', token.DEV, hash.sha256(secret), { ['*'] = 'admin' }, 0) end
+  local added, err = add()
+  if not added and err.code == 'EXISTS' then -- an earlier dev was killed before it saved the secret
+    added, err = c:call('tidelock.tokens', token.DEV)
+    if added then added, err = add() end
+  end
   c:close()
   if not added then error('dev could not make its token: ' .. tostring(err), 0) end
   return secret

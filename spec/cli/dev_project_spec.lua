@@ -1,5 +1,5 @@
 -- `tidelock dev` from one run to the next: its data, ports and credentials, local origins, and a migration that is being edited.
-local P = require 'spec.support.processes'
+local P, json = require 'spec.support.processes', require 'dkjson'
 local sh = P.sh
 
 local SERVICE = [[
@@ -97,6 +97,39 @@ describe('dev', function()
     assert.equal(first:match '[^,]+', to)
     assert.equal('2\n', run 'query app.get milk')
     assert.same({ 'kept', '*\n' }, { p:read 'data/mine', p:read 'data/.gitignore' })
+  end)
+
+  -- Nodes acknowledge writes as soon as they have a leader, which is before dev has saved anything about them.
+  it('keeps the rows if it was killed before it had saved its token', function()
+    local function kill_before_saving()
+      stop 'KILL'
+      local state = json.decode(p:read 'data/tidelock-dev.json')
+      state.token = nil
+      p:write('data/tidelock-dev.json', json.encode(state))
+    end
+    local options = '--data ' .. p:path 'data'
+    start(options)
+    run 'call app.set milk 5'
+    kill_before_saving()
+    write(2, times(10))
+    start(options)
+    assert.equal('50\n', run 'query app.get milk')
+
+    kill_before_saving()
+    p:says(('dev %s %s --nodes 1'):format(p:path 'app.lua', options), 2, 'has 3 nodes')
+  end)
+
+  it('starts again with other options if the nodes of its first start never had a leader', function()
+    local waiting = P.new(2)
+    finally(function() waiting:close() end)
+    waiting:start(1, 'n1', ('--cluster %s --machine %s'):format(waiting.line, p:path 'app.lua'))
+    waiting:wait('the identity', function() return sh('test -f ' .. waiting:path 'n1/identity') == 0 end)
+    waiting:stop(1, 'KILL')
+    assert.equal(0, (sh(('mkdir %s && mv %s %s'):format(p:path 'data', waiting:path 'n1', p:path 'data'))))
+    p:write('data/tidelock-dev.json', '{"nodes":2}')
+    start('--nodes 3 --data ' .. p:path 'data')
+    run 'call app.set milk 5'
+    assert.equal('5\n', run 'query app.get milk')
   end)
 
   it("leaves no guest valid in a cluster that is restored as shipping.md says", function()
