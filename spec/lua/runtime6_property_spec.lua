@@ -135,6 +135,8 @@ local function leaves_unchecked(outcome)
 end
 
 local MOVED, WAS = 'a deploy that runtime 6 refuses for a moved name', 'a deploy with `was`, which runtime 5 does not know'
+local MARKS = 'a deploy that only marks rows for a check, because constants have changed'
+local LACKS_SPACE = 'a deploy that lacks only the space for the record of its runtime'
 
 -- The differences that are allowed. Each test gets both outcomes, and the result of find_versions.
 local EXCEPTIONS = {
@@ -160,14 +162,14 @@ local EXCEPTIONS = {
     return edits_constants(versions) and (new.cost > old.cost or leaves_unchecked(new))
   end,
   -- Without constants in the active version, the mark for that check is only the absence of a hash.
-  ['a deploy that only marks rows for a check, because it adds constants'] = function(old, new, versions)
+  [MARKS] = function(old, new, versions)
     local other_changes = {}
     for key, bytes in pairs(new.changes) do
       if old.changes[key] or not new.lost_hashes[key] then other_changes[key] = bytes end
     end
     return edits_constants(versions) and not difference(old, setmetatable({ changes = other_changes }, { __index = new }))
   end,
-  ['a deploy that lacks only the space for the record of its runtime'] = function(old, new)
+  [LACKS_SPACE] = function(old, new)
     return new.with_space and not difference(old, new.with_space)
   end,
   [WAS] = function(old, _, versions)
@@ -250,7 +252,9 @@ describe('runtime 6', function()
   end)
 
   it('differs only as allowed in the rare logs that fill the state during a deploy, or add constants to a schema', function()
-    for _, seed in ipairs { 196, 211, 238 } do compare_log(seed, {}) end
+    local rare = {}
+    for _, seed in ipairs { 196, 211, 238 } do compare_log(seed, rare) end
+    for _, name in ipairs { MARKS, LACKS_SPACE } do assert.truthy(rare[name], 'these seeds no longer reach ' .. name) end
   end)
 
   it('was compared in every state often, and seldom excused', function()
