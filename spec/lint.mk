@@ -14,7 +14,7 @@ TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-per
   -bugprone-suspicious-semicolon,-bugprone-multiple-statement-macro,-bugprone-assert-side-effect,-bugprone-unused-return-value
 
 # `make test` lints the files that differ from this commit, at which `make tidy` passed. It moves at each release.
-LINTED := 65fc317e
+LINTED := 1e2a450c
 changed = $(if $(LINT_CHANGES),$(filter $(shell git diff --name-only $(LINTED); git ls-files -o --exclude-standard),$(1)),$(1))
 lua_in  = $(call changed,$(shell find $(1) -name '*.lua' ! -path 'examples/spec/*' | sort))
 

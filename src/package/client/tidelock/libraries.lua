@@ -2,7 +2,7 @@
 local libraries = {}
 
 -- The libraries' interface is unstable, so this rock works only with the same minor version.
-local SERIES = '0.6'
+local SERIES = '0.7'
 
 --- Loads a library, once per Lua state. busted forgets modules after each spec file, but FFI declarations cannot be repeated.
 ---@generic T
