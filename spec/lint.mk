@@ -1,9 +1,6 @@
-# Format and lint. spec/tidy_spec.lua runs tidy-lua and tidy-c.
+# Format, lint and types. spec/support/lint/kinds.lua says which checkers read which files.
 
-.PHONY: tidy tidy-lua tidy-c fmt
-
-# In plain Lua it takes twice as long.
-LUACHECK = luajit -joff $$(command -v luacheck)
+.PHONY: tidy lint clang-tidy-flags checkers fmt
 
 # The last line drops checks that the compiler's warnings repeat, or that concern only assert() and C++.
 TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-performance-no-int-to-ptr,-bugprone-easily-swappable-parameters,-bugprone-reserved-identifier,$\
@@ -15,21 +12,33 @@ TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-per
 
 # `make test` lints the files that differ from this commit, at which `make tidy` passed. It moves at each release.
 LINTED := 1e2a450c
-changed = $(if $(LINT_CHANGES),$(filter $(shell git diff --name-only $(LINTED); git ls-files -o --exclude-standard),$(1)),$(1))
-lua_in  = $(call changed,$(shell find $(1) -name '*.lua' ! -path 'examples/spec/*' | sort))
+SINCE  := $(LINTED)
+
+export PATH := $(PATH):$(CURDIR)/build/tools/bin:$(CURDIR)/build/clang-format/bin
+
+# With CHECKERS=required, a missing checker is a failure instead of a skipped case.
+ifeq ($(CHECKERS),required)
+test tidy: checkers
+else ifneq ($(CHECKERS),)
+$(error CHECKERS=$(CHECKERS) is not known: write CHECKERS=required, or leave it out)
+endif
 
 tidy: ## check layers, purity, format, lint and types
 	@$(MAKE) -s spec SPEC='$(wildcard spec/*_spec.lua) spec/mutants/rows_spec.lua'
 
-tidy-lua: $(call provide,busted lint)
-	@echo $(call lua_in,src/package src/tools/lab lua examples) | xargs -r $(LUACHECK) -q --no-color --std luajit --max-line-length 144
-	@echo $(call lua_in,spec) $(call changed,$(wildcard examples/spec/*.lua)) \
-	  | xargs -r $(LUACHECK) -q --no-color --std luajit+busted --max-line-length 144
+lint: $(call provide,busted lint python node npm) ## lint and type-check the files changed since the last release (SINCE=COMMIT, ONLY=CHECKER)
+	@SINCE='$(SINCE)' luajit '$(CURDIR)/spec/support/lint/run.lua' $(ONLY)
 
-tidy-c: $(call provide,busted lint)
-	@echo $(call changed,$(SRC)) | GLIBC_TUNABLES=glibc.malloc.hugetlb=1 xargs -r -P 2 -n 50 sh -c 'clang-tidy --quiet --checks=$(TIDY_CHECKS) \
-	  --warnings-as-errors=* "$$@" -- $(filter-out -Werror $(GCC_TUNING) -DTIDELOCK_VERSION=%,$(CFLAGS_ALL)) \
-	  -Wno-enum-float-conversion -DTIDELOCK_VERSION=\"\" 2>/dev/null' sh
+clang-tidy-flags: deps
+	@set -f; echo --checks=$(TIDY_CHECKS) --warnings-as-errors=* -- $(filter-out -Werror $(GCC_TUNING),$(CFLAGS_ALL)) \
+	  -I. -Isrc/library -Wno-enum-float-conversion > '$(OUT)'
+
+# Debian has no lua-language-server, and Debian 13 has no clang-format 14. If an installation fails, the tests still run, and report it.
+from_conda = micromamba create -q -y -p '$(CURDIR)/build/$(1)' -c conda-forge $(2)
+checkers: test-deps ## install the checkers that Debian lacks into build/; needs micromamba
+	-@command -v lua-language-server > /dev/null || $(call from_conda,tools,lua-language-server=3.17)
+	-@command -v clang-format-14 > /dev/null || $(call from_conda,clang-format,clang-format-14)
 
 fmt: $(call provide,busted lint) ## format the C sources
-	@find src -name '*.[ch]' | xargs clang-format -i
+	@files=$$(luajit -e "print(table.concat(require('spec.support.lint.files').of_checker 'clang-format', ' '))") \
+	  && "$$(command -v clang-format-14 || echo clang-format)" -i $$files

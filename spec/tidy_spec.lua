@@ -1,5 +1,4 @@
 -- tidy_spec.lua: checks the structure of the source: layers, libraries, purity, sizes, and that comments name files that exist.
--- Needs: lint
 local comments = require 'spec.support.comments'
 local graph = require 'spec.support.call_graph'
 
@@ -359,20 +358,6 @@ describe('the source', function()
       if not has(prints_its_speed, line:match '^[^:]+') then wrong[#wrong + 1] = line end
     end
     assert.same({}, wrong, 'assert a counter, an order of events or virtual time instead')
-  end)
-
-  it('has Lua that luacheck finds nothing in', function()
-    assert.same({}, lines_of('make -s tidy-lua 2>&1 | grep -E "^    (lua|examples|spec|src)/"'))
-  end)
-
-  it('has C that clang-tidy finds nothing in', function()
-    assert.same({}, lines_of("make tidy-c 2>&1 | grep -E 'error:|^make: .*Error'"))
-  end)
-
-  it('is formatted (make fmt)', function()
-    -- Versions of clang-format disagree about a few constructs, so no source can satisfy all of them.
-    if not lines_of('clang-format --version')[1]:find 'version 14%.' then return pending 'the format is that of clang-format 14' end
-    assert.same({}, lines_of("find src -name '*.[ch]' | xargs clang-format --dry-run 2>&1 | sed -n 's/: warning.*//p' | head -20"))
   end)
 
   it('cites the paper in every file of raft/', function()

@@ -13,7 +13,7 @@ WHEEL_NEEDS := $(call debian_python,build setuptools wheel)
 
 # The groups that a spec can name in its line "-- Needs:". Every spec gets `busted`. spec/support/needs.lua reads these lines too.
 NEEDS_busted := luajit:luajit busted:lua-busted gcc:gcc nm:binutils
-NEEDS_lint   := luacheck:lua-check clang-format:clang-format clang-tidy:clang-tidy
+NEEDS_lint   := luacheck:lua-check clang-format:clang-format clang-tidy:clang-tidy shellcheck:shellcheck
 NEEDS_tools  := curl:curl strace:strace pgrep:procps openssl:openssl zip:zip /usr/sbin/ip:iproute2 /usr/share/i18n/charmaps:locales \
                 groff:groff-base dpkg-shlibdeps:dpkg-dev systemd-sysusers:systemd-standalone-sysusers redis-cli:redis-tools \
                 hiredis/hiredis.h:libhiredis-dev zlib.h:zlib1g-dev lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket \
