@@ -1,5 +1,5 @@
 -- The queue of examples/lock.lua, with the JavaScript and Python clients at real nodes. The cases are in locks/.
--- Needs: python node npm 0.5.0
+-- Needs: python node npm
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
 local npm = require 'spec.support.npm'
@@ -49,7 +49,7 @@ describe('a lock', function()
       run(language, 'plain')
     end)
 
-    it('serves the client of #0.5.0, in ' .. language, function()
+    it('serves the client of 0.5.0, in ' .. language, function()
       start(1, VERSION_4)
       succeeds(('git archive %s src/web src/package | tar -xC %s && cd %s && sh src/package/join_client.sh > client.mjs')
         :format(needs.COMMITS['0.5.0'], p.dir, p.dir))

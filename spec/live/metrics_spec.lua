@@ -1,6 +1,7 @@
 -- GET /metrics at real nodes: the text format by its own rules, and that the numbers are true.
--- Needs: 0.5.0
+-- Needs: 0.6.0
 local P = require 'spec.support.processes'
+local needs = require 'spec.support.needs'
 
 -- Reads the text as Prometheus does, and checks what `promtool check metrics` would. -> values by 'name{labels}', kinds by name
 local function read(text)
@@ -121,10 +122,10 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
     end
   end)
 
-  it('include those of #0.5.0, with their types', function()
+  it('include those of #' .. needs.LATEST .. ' with their types', function()
     local old = P.new(1)
     finally(function() old:close() end)
-    old.binary = P.released '0.5.0'
+    old.binary = P.released(needs.LATEST)
     old:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. old.line)
     old:ready()
     local _, released = read(select(2, P.sh(('curl -s http://127.0.0.1:%d/metrics'):format(old.ports[1]))))

@@ -1,6 +1,7 @@
 -- Generated programs give the same results and costs in fresh processes, and in the build that TIDELOCK_OTHER names.
--- Needs: 0.3.0 0.4.0 0.5.0
+-- Needs: 0.3.0 0.4.0 0.5.0 0.6.0
 local P = require 'spec.support.processes'
+local needs = require 'spec.support.needs'
 local debian = require 'spec.support.debian'
 local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
 local FIRST, LAST = require 'spec.support.seeds'.range(1000)
@@ -37,7 +38,7 @@ describe('a generated program', function()
     end)
   end
 
-  for _, runtime in ipairs(other ~= P.BIN and { 1, 2, 4, 5 } or {}) do
+  for _, runtime in ipairs(other ~= P.BIN and { 1, 2, 4, 5, 6 } or {}) do
     it('gives the same in the other build under runtime ' .. runtime, function()
       compare(run(P.BIN, runtime, 'debian12'), run(other, runtime, 'debian12'))
     end)
@@ -47,6 +48,10 @@ describe('a generated program', function()
     for runtime = 2, 3 do compare(run(P.released '0.3.0', runtime, debian, 'stable'), run(P.BIN, runtime, debian, 'stable')) end
   end)
 
-  it('gives under runtime 4 what 0.4.0 gives #long #0.4.0', function() compare(run(P.released '0.4.0', 4, debian), run(P.BIN, 4, debian)) end)
-  it('gives under runtime 5 what 0.5.0 gives #0.5.0', function() compare(run(P.released '0.5.0', 5, debian), run(P.BIN, 5, debian)) end)
+  for runtime = 4, #needs.VERSIONS do
+    local version = needs.VERSIONS[runtime]
+    it(('gives under runtime %d what #%s gives'):format(runtime, version), function()
+      compare(run(P.released(version), runtime, debian), run(P.BIN, runtime, debian))
+    end)
+  end
 end)

@@ -1,6 +1,7 @@
 -- An operator upgrades a cluster of a released version node by node, the leader last, while clients read and write.
--- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0
+-- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0
 local P = require 'spec.support.processes'
+local needs = require 'spec.support.needs'
 
 local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
 
@@ -129,8 +130,8 @@ local function keeps_old_version_out()
   p:says('query counter.value apples --read stale --to 127.0.0.1:' .. p.ports[back], 0, '5')
 end
 
-for runtime, version in ipairs { '0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0' } do
-  describe('an upgrade from #' .. version .. (version == '0.5.0' and '' or ' #long'), function()
+for runtime, version in ipairs(needs.VERSIONS) do
+  describe('an upgrade from #' .. version .. (version == needs.LATEST and '' or ' #long'), function()
     before_each(function() form(version) end)
     it('goes node by node under load, and loses nothing', upgrades_under_load)
     if runtime < NEWEST then it('keeps the old version from a state that it cannot compute', keeps_old_version_out) end

@@ -1,6 +1,7 @@
 -- An operator holds the runtime during an upgrade, and then goes back to the released version or lifts the hold.
--- Needs: 0.4.0 0.5.0
+-- Needs: 0.4.0 0.5.0 0.6.0
 local P = require 'spec.support.processes'
+local needs = require 'spec.support.needs'
 
 local NEWEST = tonumber(require 'spec.support.machine'.C.RUNTIME_NEWEST)
 
@@ -77,29 +78,34 @@ end
 describe('a hold of the runtime', function()
   after_each(function() p:close() end)
 
-  for how, go_back in pairs { ['node by node'] = restart_in_turn, ['after kill -9 of all'] = kill_all_and_start } do
-    it('at 5 lets a cluster go back to 0.5.0, ' .. how .. ' #0.5.0', function()
-      local released = P.released '0.5.0'
-      form(released, 3)
-      p:says('deploy ' .. zoo(1), 0)
-      p:says('call zoo.add tom', 0)
-      restart_in_turn(P.BIN, '--runtime 5')
-      p:says('deploy ' .. zoo(2), 0)
-      p:says('call zoo.add felix', 0)
-      snapshot_all()
-      kill_all_and_start(P.BIN, '--runtime 5')
-      p:says('deploy ' .. zoo(3), 0)
-      p:says('call zoo.add kitty', 0)
-      assert.equal(5, runtime())
-      deposit()
+  local function holds_and_returns(held, go_back)
+    local version = needs.VERSIONS[held]
+    local released = P.released(version)
+    form(released, 3)
+    p:says('deploy ' .. zoo(1), 0)
+    p:says('call zoo.add tom', 0)
+    restart_in_turn(P.BIN, '--runtime ' .. held)
+    p:says('deploy ' .. zoo(2), 0)
+    p:says('call zoo.add felix', 0)
+    snapshot_all()
+    kill_all_and_start(P.BIN, '--runtime ' .. held)
+    p:says('deploy ' .. zoo(3), 0)
+    p:says('call zoo.add kitty', 0)
+    assert.equal(held, runtime())
+    deposit()
 
-      go_back(released)
-      assert.equal(3, select(2, p:says('status --json', 0):gsub('"version":"0%.5%.0"', '')))
-      for _, name in ipairs { 'tom', 'felix', 'kitty' } do p:says('query zoo.describe ' .. name, 0, name .. ' is large') end
-      deposit()
-      snapshot_all()
-      check_all_nodes()
-    end)
+    go_back(released)
+    assert.equal(3, select(2, p:says('status --json', 0):gsub('"version":"' .. version, '')))
+    for _, name in ipairs { 'tom', 'felix', 'kitty' } do p:says('query zoo.describe ' .. name, 0, name .. ' is large') end
+    deposit()
+    snapshot_all()
+    check_all_nodes()
+  end
+
+  for held = 5, #needs.VERSIONS do
+    for how, go_back in pairs { ['node by node'] = restart_in_turn, ['after kill -9 of all'] = kill_all_and_start } do
+      it(('at %d lets a cluster go back to #%s %s'):format(held, needs.VERSIONS[held], how), function() holds_and_returns(held, go_back) end)
+    end
   end
 
   it('at 4 parks no node for a call of a service\'s own query, and lets the cluster go back to 0.4.0 #0.4.0', function()

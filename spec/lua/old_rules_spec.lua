@@ -27,9 +27,11 @@ describe('runtime 3', function()
   end)
 end)
 
-for runtime, version in pairs { [4] = '0.4.0', [5] = '0.5.0' } do
+local VERSIONS = require 'spec.support.needs'.VERSIONS
+for runtime = 4, #VERSIONS do
+  local version = VERSIONS[runtime]
   describe('runtime ' .. runtime, function()
-    it('gives the results and costs of ' .. version, function()
+    it('gives the results and costs of ' .. version .. (runtime < #VERSIONS - 1 and ' #long' or ''), function()
       local programs_path = 'spec/fixtures/' .. version .. '/programs'
       local lines, count = dofile(programs_path .. '.lua')(runtime), 0
       local differences = {}

@@ -1,6 +1,7 @@
 -- `make test-debian`: builds on Debian 12 and 13 read each other's logs, and replace each other in a running cluster.
 -- `make test-luajit` puts the build that TIDELOCK_OTHER names in the place of the other Debian's.
 local P = require 'spec.support.processes'
+local needs = require 'spec.support.needs'
 local here = require 'spec.support.debian'
 
 local FIXTURES = 'spec/fixtures/0.3.0/'
@@ -46,7 +47,7 @@ for _, writer in ipairs { 'debian12', 'debian13' } do
   end)
 end
 
-for _, version in ipairs { '0.4.0', '0.5.0' } do describe('a log of ' .. version .. ' on debian12, replayed on debian13,', function()
+for _, version in ipairs { unpack(needs.VERSIONS, 4) } do describe('a log of ' .. version .. ' on debian12, replayed on debian13,', function()
   before_each(function() p = P.new(1) end)
 
   for name, fact in pairs(dofile('spec/fixtures/' .. version .. '/facts.lua')) do

@@ -31,9 +31,13 @@ needs.LEFT_OUT = set_of(os.getenv 'SPEC_WITHOUT' or '')
 
 ---@type table<string, string> by version
 needs.COMMITS = {}
+---@type string[] the releases in order, which is also by their runtime
+needs.VERSIONS = {}
 for version, commit in read 'spec/support/released.mk':match '\nRELEASES := ([^\n]*)':gmatch '(%S+):(%S+)' do
   needs.COMMITS[version] = commit
+  table.insert(needs.VERSIONS, version)
 end
+needs.LATEST = needs.VERSIONS[#needs.VERSIONS]
 
 -- The group of each command. The lab's tools are not among them, because clang may be the compiler of any build.
 local GROUPS = {}
