@@ -27,7 +27,6 @@ describe('tidelock check', function()
     local status, said = check '--strict examples/*.lua'
     said = said:gsub('public: %l+ seats%.[^\n]*\n', '')
     said = said:gsub('public: %l+ presence%.[^\n]*\n', '')
-    said = said:gsub('note: the specs of %S+ were stopped after[^\n]*\n', '') -- on a busy machine
     assert.same({ 0, '' }, { status, said })
     assert.same({ 0, '' }, { check '--strict examples/formats/*.lua spec/sim/services/*.lua' })
   end)

@@ -68,6 +68,38 @@ describe('the simulator', function()
     assert.equal('x', checker.read(dir .. '/runs'))
   end)
 
+  describe('with a low limit on the work of specs', function()
+    -- Returns the number of examples, and the note. The spec makes 12 calls that each spend about `loops` units.
+    local function collect(limits, loops)
+      service 'function m.commands.spin(ctx, id, loops) for _ = 1, loops do end end'
+      spec(("require 'tools.test.examples'.limits = %s for id = 1, 12 do h:call('spin', id, %d) end"):format(limits, loops))
+      write('collect.lua', [[local list, note = require 'tools.test.examples'.collect('m.lua', require 'tidelock.node'.bundle('', 'm.lua'))
+        print(#list, note)]])
+      return select(2, run 'run collect.lua')
+    end
+
+    it('counts their calls and the budget that these spend', function()
+      assert.matches('^5\t.* stopped after too much work', collect('{ work = 550000, min_cpu_seconds = 0 }', 100000))
+      assert.matches('^6\t.* stopped after too much work', collect('{ work = 13000, min_cpu_seconds = 0 }', 0))
+      assert.equal('12\tnil\n', collect('{ work = 550000, min_cpu_seconds = 0 }', 0))
+    end)
+
+    it('keeps all examples of a quick spec', function()
+      assert.equal('12\tnil\n', collect('{ work = 1, min_cpu_seconds = 5 }', 0))
+    end)
+  end)
+
+  it('gives the same run if a spec is delayed #long', function()
+    service(BOOK)
+    local function booked(delay)
+      spec(("require 'tidelock.sys'.sleep(%d) h.user = 'clerk' h:call('book', '2030-01-02')"):format(delay))
+      return successes(select(2, run('sim m.lua' .. CALM)), 'book')
+    end
+    local expected = booked(0)
+    assert.is_true(expected > 0)
+    assert.equal(expected, booked(6))
+  end)
+
   it('stops a spec that never ends, and keeps its calls #long', function()
     service(BOOK)
     spec "h.user = 'clerk' h:call('book', '2030-01-02') while true do require 'tidelock.sys'.sleep(1) end"

@@ -12,11 +12,19 @@ local examples = {}
 ---@field claims? table
 
 local SPECS_MAX = 8
-local SECONDS = 5 -- for all specs together
+local STEP_WORK = 1500 -- the cost of an entry or a query, beyond the budget that it spends
+local OUT_OF_WORK = 'out of work' -- ends the file, without a newline
 local ARGS_BYTES = 1024 -- of one example, as JSON
 local SEEN_MAX, SEEN_EACH = 4096, 256 -- different calls that the specs report: in all, and of one command
 local KEPT_EACH = 16 -- examples of one command
 local NESTED = 'TIDELOCK_COLLECTS_EXAMPLES' -- is set while the specs run, because a spec that starts `tidelock sim` would run itself forever
+
+-- For all specs together. A limit on work gives the same examples on every machine.
+examples.limits = {
+  work = 5e9, -- units of the budget
+  min_cpu_seconds = 5, -- quick specs are never stopped, because some operations are charged far more than they take
+  seconds = 60, -- the backstop for specs that wait, or compute outside a service
+}
 
 local function read(path)
   local file = io.open(path, 'rb')
@@ -70,14 +78,22 @@ function examples.serve(output, main, ...)
     file:flush()
     if count == SEEN_MAX then os.exit(0) end
   end
+  local work = 0
+  require 'tidelock.test'.on_work = function(spent)
+    work = work + STEP_WORK + spent
+    if work <= examples.limits.work or os.clock() < examples.limits.min_cpu_seconds then return end
+    file:write(OUT_OF_WORK)
+    file:flush()
+    os.exit(0)
+  end
   for _, spec in ipairs { ... } do require 'tools.test.runner'.run(spec, { tell = function() end }) end
 end
 
--- Runs the specs for at most SECONDS. Returns the lines that they wrote, and whether they ended in time.
+-- Runs the specs. Returns the lines that they wrote, and the limit that has stopped them, if any.
 local function run(specs, main)
   local output, fd = assert(sys.memory_file())
   local pid = sys.spawn({ sys.exe(), 'run', '-e', "require 'tools.test.examples'.serve(...)", output, main, unpack(specs) }, '/dev/null')
-  local deadline, ended = sys.now() + SECONDS, not pid
+  local deadline, ended = sys.now() + examples.limits.seconds, not pid
   while not ended and sys.now() < deadline do
     sys.sleep(0.005)
     ended = sys.wait(pid, false)
@@ -88,7 +104,9 @@ local function run(specs, main)
   end
   local text = read(output)
   sys.close(fd)
-  return text, ended
+  if not ended then return text, ('%d s'):format(examples.limits.seconds) end
+  if text:sub(-#OUT_OF_WORK) == OUT_OF_WORK then return text, 'too much work (tidelock help limits)' end
+  return text
 end
 
 --- Returns examples from the specs of a service. They do not depend on the order of the calls, nor on whether the tests pass.
@@ -99,7 +117,7 @@ end
 function examples.collect(path, bundle)
   local specs, mount, main = specs_of(path), names_of(bundle)
   if #specs == 0 or os.getenv(NESTED) then return {} end
-  local text, ended = run(specs, main)
+  local text, limit = run(specs, main)
   local lines, by_name, out = {}, {}, {}
   for line in text:gmatch '([^\n]+)\n' do lines[#lines + 1] = line end
   table.sort(lines)
@@ -115,7 +133,7 @@ function examples.collect(path, bundle)
     local kept = math.min(#calls, KEPT_EACH)
     for i = 0, kept - 1 do out[#out + 1] = calls[math.floor(i * #calls / kept) + 1] end
   end
-  return out, not ended and ('the specs of %s were stopped after %d s; only their calls so far serve as examples'):format(path, SECONDS) or nil
+  return out, limit and ('the specs of %s were stopped after %s; only their calls so far serve as examples'):format(path, limit)
 end
 
 --- Returns the fields of a call as Lua source.
