@@ -726,7 +726,9 @@ function cluster:close(failure)
   for _, one in ipairs(running) do if one ~= self then kept[#kept + 1] = one end end
   if #kept == #running then return end
   local is_settled, task_failure = true, nil
-  if self.pins and self.mode ~= 'sim' and not failure then is_settled, task_failure = pcall(guard.settle) end -- for the last picture
+  if self.pins and self.mode ~= 'sim' and not failure then
+    is_settled, task_failure = tasks.without_script(guard.settle) -- the last picture needs current pins
+  end
   running = kept
   if self.back.catch_up and not failure then self.back:catch_up() end
   self.recording:add('ended', { ok = not failure, text = failure and tostring(failure) or 'the script has ended' })

@@ -76,6 +76,38 @@ describe('a guarded demo', function()
     assert.matches('again:\tfalse', p:read 'show.said')
     control('"kill","node":1', 'only at a prompt')
   end)
+
+  it('runs no task or worker after its last line on real processes, but still refreshes its pins', function()
+    local service = p:write('jobs.lua', [[return { name = 'jobs', version = 1, tasks = { job = {} },
+      commands = { order = function(ctx) ctx.task('job', {}) end }, queries = { ping = function() return 'pong' end } }]])
+    local status, said = p:run('run ' .. p:write('ends.lua', ([[
+      local c = require 'tidelock.cluster' { nodes = 1, machine = %q }
+      local has_ended, is_working = false, false
+      local function spin()
+        repeat c:sleep(1) until has_ended
+        print 'too late'
+      end
+      c:guard()
+      c:go(spin)
+      c:work('jobs.job', function()
+        is_working = true
+        spin()
+      end)
+      assert(select(2, c:call('jobs.order')) == nil)
+      c:wait('the worker', 60000, function() return is_working end)
+      c:show('jobs.ping')
+      c:node(1).peek = function() print 'refreshed' end -- a busy node might not answer in time
+      has_ended = true]]):format(service)))
+    assert.equal(0, status, said)
+    assert.matches('refreshed', said)
+    assert.not_matches('too late', said)
+  end)
+
+  it('ends at once when a task exits', function()
+    local status, said = p:run('run ' .. p:write('exits.lua', OPEN .. "c:guard() c:show('kv.count') c:go(os.exit, 9) print 'too late'"))
+    assert.equal(9, status, said)
+    assert.not_matches('too late', said)
+  end)
 end)
 
 describe('a pin', function()

@@ -96,7 +96,25 @@ end
 function tasks.background(f, ...)
   local self = tasks.go(f, ...)
   self.background_since = driver.now()
+  self.runs_script = true
   return self
+end
+
+--- Like pcall(f), while the tasks that run code of the script are suspended. A task cannot suspend the script, so there it skips f.
+---@param f function
+---@return boolean ok
+---@return any failure
+function tasks.without_script(f)
+  if current then return true end
+  local suspended, others = {}, {}
+  for _, waiter in ipairs(waiting) do
+    local runs_script = waiter.task and waiter.task.runs_script
+    table.insert(runs_script and suspended or others, waiter)
+  end
+  waiting = others
+  local ok, failure = pcall(f)
+  for _, waiter in ipairs(suspended) do table.insert(waiting, waiter) end
+  return ok, failure
 end
 
 -- Notes what the current task is about to wait for. It is parked while it has done nothing but make one call.

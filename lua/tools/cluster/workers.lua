@@ -56,10 +56,11 @@ local function run_inside(self)
   loop = worker.new(own, self.name, self.handler, { concurrency = self.options.concurrency, stop = unless_killed,
     on_error = self.options.on_error or function() end }, ('script-%d'):format(c.leases))
   self.loop = loop
-  tasks.go(function()
+  local task = tasks.go(function()
     repeat until not loop:step(TURN_MS)
     self.loop = nil
   end)
+  task.runs_script = true
 end
 
 ---@return boolean
