@@ -12,6 +12,7 @@ local STRICT_RUNTIME = 4 -- the first that checks stored rows at a deploy
 ---@field audience table of cli/audience.lua
 ---@field cli table
 ---@field keeps_rows boolean dev has --data
+---@field confirms_all boolean dev has --yes
 ---@field open table<string, { text: string, key: string }> the questions, by [NAME=]FILE
 ---@field agreed table<string, string> the keys of the confirmed questions whose deploys are due, by [NAME=]FILE
 ---@field id? string
@@ -106,7 +107,7 @@ function guard:ask(word, key, risks)
   while sys.isatty(0) and sys.entered() do end -- what was typed earlier is no answer
   self.cli.say(self.cli.lines(text))
   self.cli.say('To deploy it, ', sys.isatty(0) and 'type y and Enter, or ' or '', 'confirm at ', self.audience.url,
-    '. To keep things as they are, change the file back.')
+    '. To keep things as they are, change the file back. In a script, start dev with --yes.')
 end
 
 --- Decides whether a service may be deployed now, and asks if not.
@@ -123,6 +124,10 @@ function guard:admit(one, before, built, found, agreed)
   if found.doubt then risks[#risks + 1] = 'change stored rows: ' .. found.doubt end
   local key = before.hash .. built.hash .. table.concat(maps, ' ')
   local misfits_key = key .. ' misfits' -- that question comes second, so its answer covers both
+  if self.confirms_all then
+    agreed = misfits_key
+    for _, risk in ipairs(risks) do self.cli.say('warning: --yes lets the deploy of ', one.word, ' ', risk) end
+  end
   if risks[1] and agreed ~= key and agreed ~= misfits_key then return self:ask(one.word, key, risks) end
   local can_check = (runtime_hold.get() or STRICT_RUNTIME) >= STRICT_RUNTIME
   local strict = self.keeps_rows and can_check and agreed ~= misfits_key and removes_field(before, built)
@@ -148,11 +153,13 @@ function guard:poll()
 end
 
 ---@param audience table of cli/audience.lua, with its `files`
----@param keeps_rows boolean
+---@param options { data: string?, yes: boolean? } of dev
 ---@param cli table
 ---@return cli.dev_guard
-function guard.new(audience, keeps_rows, cli)
-  local self = setmetatable({ audience = audience, keeps_rows = keeps_rows, cli = cli, open = {}, agreed = {} }, guard)
+function guard.new(audience, options, cli)
+  local self = setmetatable({ audience = audience, cli = cli, open = {}, agreed = {} }, guard)
+  self.keeps_rows = options.data ~= nil
+  self.confirms_all = options.yes == true
   function audience.confirm(id)
     if not self.id or id ~= self.id then return 'this question is no longer open' end
     self:confirm()
