@@ -599,6 +599,9 @@ index.terms = {
   ['tutorial'] = [[getting started, get started, quickstart, quick start, beginner, first service, introduction, hello world, walkthrough,
     guide, basics, intro, first steps]],
 
+  ['compatibility#what-stays-compatible'] = [[backward compatibility, breaking changes, stable api, abi, semver]],
+  ['compatibility#report-a-bug'] = [[bug report]],
+
   ['upgrading#upgrade-tidelock'] = [[upgrade, rolling upgrade, rolling restart, upgrade cluster, upgrade binary, update tidelock,
     upgrade node, mixed versions]],
   ['upgrading#hold-the-runtime'] = [[downgrade, rollback upgrade]],
