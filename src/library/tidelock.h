@@ -1,6 +1,6 @@
 /* library/tidelock.h - libtidelock: a tidelock node inside your own program. `tidelock help embedding` is the introduction.
  *
- * This interface is unstable in 0.6: the next minor version may change it.
+ * A program that was compiled with this header also runs with later versions of the library (tidelock help compatibility).
  *
  * A node runs on threads of its own, and a process may run several nodes. The program's requests have the rights of the
  * holder of the cluster's key. The library handles no signals and writes nothing to stderr, with one exception: a broken

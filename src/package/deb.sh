@@ -83,8 +83,8 @@ Raft node whose replicated service is a Lua module
  MessagePack-RPC.
 END
 
-# The interface is unstable, so a program depends on the exact version that it was built with.
-echo "libtidelock 0 libtidelock0 (= $version)" > "$shared/DEBIAN/shlibs"
+# A program works with the version that it was built with, and with later ones.
+echo "libtidelock 0 libtidelock0 (>= $version)" > "$shared/DEBIAN/shlibs"
 echo 'activate-noawait ldconfig' > "$shared/DEBIAN/triggers"
 package libtidelock0 libs "$(needs "libtidelock0/$libdir/libtidelock.so.$version"), tzdata" << END
 Raft node inside your own program

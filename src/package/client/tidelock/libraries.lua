@@ -1,8 +1,15 @@
 -- tidelock/libraries.lua: loads tidelock's shared libraries into a plain LuaJIT, or says what to install.
 local libraries = {}
 
--- The libraries' interface is unstable, so this rock works only with the same minor version.
+-- The rock's minor version. Later libraries keep their interface, but earlier ones may lack a part of it.
 local SERIES = '0.7'
+
+---@param version string
+---@return integer rank greater for a later minor version
+local function rank(version)
+  local major, minor = version:match '^(%d+)%.(%d+)'
+  return tonumber(major) * 1000 + tonumber(minor)
+end
 
 --- Loads a library, once per Lua state. busted forgets modules after each spec file, but FFI declarations cannot be repeated.
 ---@generic T
@@ -27,8 +34,8 @@ function libraries.load(module, file, debian, setup)
   end
   ffi.cdef 'const char *tidelock_version(void);'
   local version = ffi.string(library.tidelock_version())
-  if version:match '^%d+%.%d+' ~= SERIES then
-    error(('this rock needs libtidelock %s, but %s is version %s. Install the rock of that version.'):format(SERIES, file, version), 0)
+  if rank(version) < rank(SERIES) then
+    error(('this rock needs libtidelock %s or later, but %s is version %s. Install the rock of that version.'):format(SERIES, file, version), 0)
   end
   registry[file] = setup(library)
   return registry[file]
