@@ -1,5 +1,5 @@
--- Runtime 6 changes no result that was right. A generated log runs under runtime 5, and on a copy of that machine which was raised to
--- runtime 6. The copy is made again whenever their rows differ, so that an allowed difference hides no later one.
+-- Runtime 6 changes no result that was right. It may reword an error, and charge less.
+local comparison = require 'spec.support.runtime_comparison'
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local random_log = require 'spec.support.random_log'
@@ -7,31 +7,10 @@ local reached = require 'spec.support.reached'
 local seeds = require 'spec.support.seeds'
 local services = require 'spec.support.random_services'
 local C = require 'spec.support.vm_internals'
-core.load 'machine/apply/session.h'
-core.load 'machine/code/deploy_private.h'
+core.load('machine/apply/session.h', 'machine/code/deploy_private.h', 'machine/code/waiting.h')
 
-local LOGS, ENTRIES = 30, 50
-local OLD, NEW = 5, 6
-local RECORD_BYTES = 73 -- of the row with the runtime of a deploy (src/machine/code/deployed_runtime.h), for a mount of one letter
-
--- Returns a copy of a machine under the new runtime. An entry RUNTIME would take the index of the entry that is to be compared.
-local function raised(m, state_bytes)
-  local copy = random_log.reloaded(m)
-  local payload = machine.pack(NEW) .. (state_bytes and machine.pack(state_bytes) or '')
-  assert(C.machine_raise_runtime(copy.m, core.slice(payload)) == C.VM_OK)
-  C.tree_commit(copy.m.tree)
-  return copy
-end
-
--- Errors may be reworded. This removes the message of each error in a value.
-local function drop_messages(value)
-  if type(value) ~= 'table' then return value end
-  if value.code then value.message = nil end
-  for _, field in pairs(value) do drop_messages(field) end
-  return value
-end
-
-local function decode(bytes) return drop_messages((machine.unpack_all(bytes))) end
+local LOGS = 30
+local DRAWS = 16 -- of measure_sampling
 
 -- A session counts the bytes of the answers that it keeps, which a reworded error changes. The answers themselves are compared.
 local function without_answer_bytes(facts)
@@ -40,206 +19,211 @@ local function without_answer_bytes(facts)
   return machine.pack(list)
 end
 
--- Returns the rows without those that record a runtime: one of the limits, that of a deploy, and the journal of a migration, which has
--- lines for the latter. What a journal restores is still compared.
-local function comparable_rows(m)
-  local rows = reached.rows(m)
-  for key in next, rows do
-    local map = reached.map_of(key)
-    local is_of_deploy = (map == C.HOST_MEMBERSHIP or map == C.HOST_MIGRATION) and key:find('\4runtime\0', 5, true) == 5
-    local is_of_journal = map == C.HOST_JOURNAL or map == C.HOST_MIGRATION and key:find('\4facts\0', 5, true) == 5
-    if map == C.HOST_LIMITS or is_of_deploy or is_of_journal then rows[key] = nil end
-    if map == C.HOST_SESSIONS then rows[key] = without_answer_bytes(rows[key]) end
-  end
-  return rows
+-- Only runtime 6 records the runtime of a deploy, and has lines for that in the journal of a migration. What a journal restores is compared.
+local function comparable_row(key, bytes)
+  local map = reached.map_of(key)
+  local counts_journal = map == C.HOST_MIGRATION and key:find('\4facts\0', 5, true) == 5
+  if comparison.is_runtime_record(key) or map == C.HOST_JOURNAL or counts_journal then return nil end
+  if map == C.HOST_SESSIONS then return without_answer_bytes(bytes) end
+  return bytes
 end
 
--- Whether the row of a map has kept its number, and lost the hash of the schema that its rows fit (src/machine/code/fitting.c).
-local function loses_schema_hash(key, before, after)
-  local is_of_map = reached.map_of(key) == C.HOST_MAPS and not key:find '@' -- otherwise it is that of an index
-  return is_of_map and before and before ~= after and after == machine.pack((machine.unpack_all(before))[1])
+local function error_of(outcome)
+  local answer = outcome.ok == false and machine.unpack(outcome.answer)
+  if type(answer) == 'table' and answer.message then return answer end
+  return { message = '' }
 end
 
--- Applies an entry, and returns what it has answered, emitted, changed and cost.
-local function observe(m, entry)
-  local before, spent = comparable_rows(m), m.own:spent()
-  local ok, answer, events = random_log.apply(m, entry)
-  local changes, lost_hashes, has_work = {}, {}, false
-  for key, bytes in next, comparable_rows(m) do
-    if bytes ~= before[key] then changes[key] = bytes end
-    lost_hashes[key] = loses_schema_hash(key, before[key], bytes)
-    before[key] = nil
-    has_work = has_work or reached.map_of(key) == C.HOST_BUNDLES and bytes:find('m.flows = ', 1, true) ~= nil
-  end
-  for key in pairs(before) do changes[key] = 'deleted' end
-  local cost = m.own:spent() - spent
-  return { ok = ok, answer = answer or '', events = events, changes = changes, lost_hashes = lost_hashes, cost = cost, has_work = has_work }
-end
-
-local function is_equal(a, b)
-  if type(a) ~= 'table' or type(b) ~= 'table' then return a == b end
-  for key, field in next, a do
-    if not is_equal(field, b[key]) then return false end
-  end
-  for key in next, b do
-    if a[key] == nil then return false end
-  end
-  return true
-end
-
-local function is_same_value(old, new) return old == new or old and new and is_equal(decode(old), decode(new)) end
-
--- Returns what differs between two outcomes, or nil.
-local function difference(old, new)
-  if old.ok ~= new.ok or not is_same_value(old.answer, new.answer) then return ('the answer %q became %q'):format(old.answer, new.answer) end
-  if old.events ~= new.events then return 'the events differ' end
-  for _, changes in ipairs { old.changes, new.changes } do
-    for key in pairs(changes) do
-      if not is_same_value(old.changes[key], new.changes[key]) then
-        return ('the row %q is %q, not %q'):format(key, tostring(new.changes[key]), tostring(old.changes[key]))
-      end
-    end
-  end
-  local is_exhausted = old.ok == false and machine.unpack(old.answer).code == 'BUDGET' -- its last charge may pass the limit by any amount
-  if new.cost > old.cost and not is_exhausted then return ('the cost rose from %d to %d'):format(old.cost, new.cost) end
-end
-
--- Counts a pattern, such as an error's code, in what an entry has answered or stored.
+-- Counts a pattern, such as an error's code, in the answer and the rows of an outcome.
 local function count_text(outcome, pattern)
   local count = select(2, outcome.answer:gsub(pattern, ''))
-  for _, bytes in pairs(outcome.changes) do count = count + select(2, bytes:gsub(pattern, '')) end
+  for _, bytes in pairs(outcome.rows) do count = count + select(2, bytes:gsub(pattern, '')) end
   return count
 end
 
--- For an entry that begins or continues a deploy, returns the bundle in force and the payload of that deploy.
-local function find_versions(m, entry)
-  local found, payload = core.ffi.new 'struct slice', nil
-  if entry.kind == C.ENTRY_DEPLOY then payload = entry.payload end
-  if entry.kind == C.ENTRY_MIGRATE and C.migration_get(m.m, 'deploy', found) then payload = core.text(found) end
-  if not payload then return end
-  local is_replaced = C.machine_find_bundle(m.m, core.slice(machine.unpack(payload).mount), found)
-  return { in_force = is_replaced and core.text(found) or '', deployed = payload }
+-- --- deploys ---
+
+-- If the entry begins a deploy, or continues one that waits, returns its mount, its payload, and the bundle that it replaces.
+local function deploy_of(case)
+  local found = core.ffi.new 'struct slice'
+  local payload
+  if case.entry.kind == C.ENTRY_DEPLOY then payload = case.entry.payload end
+  if case.entry.kind == C.ENTRY_MIGRATE and C.migration_get(case.before.m, 'deploy', found) then payload = core.text(found) end
+  if not payload then return nil end
+  local mount = machine.unpack(payload).mount
+  if not C.machine_find_bundle(case.before.m, core.slice(mount), found) then return nil end
+  return { mount = mount, payload = payload, active = core.text(found) }
 end
 
-local function error_of(outcome) return outcome.ok == false and machine.unpack(outcome.answer) or { message = '' } end
-
-local function edits_constants(versions)
-  return versions and services.edits_of_constants(versions.in_force) ~= services.edits_of_constants(versions.deployed)
+local function edits_constants(case)
+  local deploy = deploy_of(case)
+  return deploy and services.edits_of_constants(deploy.active) ~= services.edits_of_constants(deploy.payload)
 end
 
--- Whether an entry has marked the rows of a map as still to be checked (src/machine/code/fitting.c).
-local function leaves_unchecked(outcome)
-  for key, bytes in pairs(outcome.changes) do
-    if reached.map_of(key) == C.HOST_MAPS and bytes:sub(-2) == machine.pack '+' then return true end
+local function expect_conflict(expected, case)
+  expected.ok = false
+  expected.answer = machine.pack { code = 'CONFLICT', message = '' }
+  expected.events = ''
+  local m = random_log.reloaded(case.before)
+  if case.entry.kind == C.ENTRY_MIGRATE then
+    C.waiting_end(m.m, true, core.slice(expected.answer))
+    C.tree_commit(m.m.tree)
+  end
+  expected.rows = reached.rows(m)
+  m.own:close()
+end
+
+-- Returns the key and the value of the row that says which schema the map `rows` fits (src/machine/code/fitting.h).
+local function map_row(case)
+  local key = core.buffer()
+  C.host_key(key, C.HOST_MAPS, core.slice(deploy_of(case).mount), core.slice 'rows')
+  key = core.buffer_text(key)
+  return key, reached.rows(case.before)[key]
+end
+
+-- If a bundle gives the map a schema, returns that row without the schema's hash. A plus sign says that rows may use constants.
+local function unchecked(row, bundle)
+  if not bundle:find(services.SCHEMA) then return row end
+  local number, hash = unpack((machine.unpack_all(row)))
+  local had_constants = hash and hash:find('+', 1, true)
+  if had_constants or services.has_constants(bundle) then return machine.pack(number) .. machine.pack '+' end
+  return machine.pack(number)
+end
+
+local function mark_for_check(m, case)
+  local deploy = deploy_of(case)
+  local _, row = map_row(case)
+  local marked = unchecked(row, deploy.payload)
+  C.host_put(m.m.tree, C.HOST_MAPS, core.slice(deploy.mount), core.slice 'rows', core.slice(marked))
+  C.tree_commit(m.m.tree)
+end
+
+-- A refusal takes the mark back. While the new version waits, the active one decides on it.
+local function expect_mark(expected, case)
+  local key, row = map_row(case)
+  if not expected.ok then
+    expected.rows[key] = row
+  elseif expected.rows['\0\0\0' .. string.char(C.HOST_MIGRATION) .. '\4waits\0'] then
+    expected.rows[key] = unchecked(row, deploy_of(case).active)
   end
 end
 
-local MOVED, WAS = 'a deploy that runtime 6 refuses for a moved name', 'a deploy with `was`, which runtime 5 does not know'
-local MARKS = 'a deploy that only marks rows for a check, because constants have changed'
-local LACKS_SPACE = 'a deploy that lacks only the space for the record of its runtime'
+-- Writes a record like that of runtime 6, for a mount that no log has. It stays uncommitted, so that it also counts as written by the entry,
+-- which decides where a step of an index build ends.
+local function write_record(m) C.host_put(m.m.tree, C.HOST_MEMBERSHIP, core.slice 'runtime', core.slice 'z', core.slice '\6') end
 
--- The differences that are allowed. Each test gets both outcomes, and the result of find_versions.
+local function reads_index_in_migrate(case)
+  if case.entry.kind ~= C.ENTRY_DEPLOY then return false end
+  for body in case.entry.payload:gmatch 'migrate = function(.-)\nend' do
+    if body:find "rows:%a+%('n'" then return true end
+  end
+  return case.entry.payload:find 'function m%.migrate%(ctx%) m%.commands' ~= nil
+end
+
+-- --- charges ---
+
+-- Changes the limits, but not their rows.
+local function add_to_budgets(m, units)
+  for _, name in ipairs { 'budget', 'user_budget', 'migrate_budget' } do m.m.limits[name] = m.m.limits[name] + units end
+end
+
+-- Instructions are charged at samples. Each call into the library of tasks and flows drops those since the last sample, and draws the next
+-- one from the units left (budget_pause). So a saving before such a call can raise the charge, as a larger budget does under runtime 5.
+-- Returns by how much: up to the highest charge of a few such budgets, plus their spread for the draws that were not tried. It is 0 for an
+-- entry without such a call.
+local function measure_sampling(case)
+  local charges = {}
+  for draw = 1, DRAWS do
+    local outcome = comparison.rerun(case, function(m) add_to_budgets(m, draw - 1) end)
+    charges[draw] = outcome.charge
+  end
+  local highest = math.max(unpack(charges))
+  local spread = highest - math.min(unpack(charges))
+  return highest - charges[1] + spread
+end
+
+local UPDATES_AN_OPEN_ROW = [[
+return { name = 'x', version = 1, state = { rows = 'map' }, commands = { run = function(ctx)
+  ctx.state.rows[1] = { inner = {} }
+  local row = ctx.state.rows[1]
+  for i = 1, 100 do row['field' .. i] = i end
+  for _ = 1, 50 do ctx.db.rows:update(1, function(copy) return copy end) end
+  return row.field1
+end } }]]
+
+---@type comparison.exception[]
 local EXCEPTIONS = {
-  ['a call that exceeds its budget only under runtime 5'] = function(old, new)
-    return count_text(new, 'BUDGET') < count_text(old, 'BUDGET')
-  end,
-  -- Runtime 5 takes any converted row for a list when it decides whether the stored row has the fault of a write.
-  ['a write over a converted row whose fault runtime 5 blames on the wrong side'] = function(old, new)
-    local blamed_on_caller = count_text(new, 'BAD_ARGS') - count_text(old, 'BAD_ARGS')
-    local function script_errors(outcome) return count_text(outcome, 'SCRIPT_ERROR') + count_text(outcome, 'string') end -- if caught
-    return blamed_on_caller * (script_errors(new) - script_errors(old)) < 0
-  end,
-  ['a migrate that copies the longer error for an index'] = function(_, new)
-    return count_text(new, 'because each deploy of a service with constants') > 0
-  end,
-  -- After the library of tasks and flows, the next sample of instructions is drawn from the units left (budget_pause).
-  ['a lower charge that has moved a sample of the instructions'] = function(old, new)
-    local sampled_alike = setmetatable({ cost = new.cost - C.BUDGET_STEP }, { __index = new })
-    return new.has_work and not difference(old, sampled_alike)
-  end,
-  [MOVED] = function(_, new, versions) return edits_constants(versions) and reached.is_about_moved_name(error_of(new)) end,
-  ['a deploy that checks rows again, because constants have changed'] = function(old, new, versions)
-    return edits_constants(versions) and (new.cost > old.cost or leaves_unchecked(new))
-  end,
-  -- Without constants in the active version, the mark for that check is only the absence of a hash.
-  [MARKS] = function(old, new, versions)
-    local other_changes = {}
-    for key, bytes in pairs(new.changes) do
-      if old.changes[key] or not new.lost_hashes[key] then other_changes[key] = bytes end
-    end
-    return edits_constants(versions) and not difference(old, setmetatable({ changes = other_changes }, { __index = new }))
-  end,
-  [LACKS_SPACE] = function(old, new)
-    return new.with_space and not difference(old, new.with_space)
-  end,
-  [WAS] = function(old, _, versions)
-    return versions and versions.deployed:find 'm%.was = {' and error_of(old).message:find "there is no field 'was'"
-  end,
+  {
+    -- The outcome after a restart is the right one, and the comparison runs an exception's entry on a restarted machine.
+    name = 'an entry whose outcome under runtime 5 depends on a restart',
+    example = { seed = 1, index = 11 },
+    applies = function(case) return case.before:status().waiting end,
+  },
+  {
+    name = 'a deploy that runtime 6 refuses for a moved name',
+    example = { seed = 215, index = 14 },
+    applies = function(case, new) return edits_constants(case) and reached.is_about_moved_name(error_of(new)) end,
+    amend = expect_conflict,
+  },
+  {
+    name = 'a deploy that checks rows again, because constants have changed',
+    example = { seed = 211, index = 9 },
+    applies = function(case) return case.entry.kind == C.ENTRY_DEPLOY and edits_constants(case) end,
+    prepare = mark_for_check,
+    amend = expect_mark,
+  },
+  {
+    name = 'a deploy whose record of its runtime counts against state_bytes',
+    example = { seed = 238, index = 30 },
+    applies = function(case) return case.entry.kind == C.ENTRY_DEPLOY and case.before.m.limits.state_bytes > 0 end,
+    prepare = write_record,
+  },
+  {
+    -- Runtime 5 takes any converted row for a list when it decides whether the stored row has the fault of a write.
+    name = 'a write over a converted row whose fault runtime 5 blames on the wrong side',
+    example = { seed = 239, index = 10 },
+    applies = function(case, new)
+      return count_text(case.old, services.SCHEMA) > 0 and count_text(new, 'BAD_ARGS') ~= count_text(case.old, 'BAD_ARGS')
+    end,
+    -- A service that catches an error without a code says its type.
+    synonyms = { BAD_ARGS = 'BAD_ARGS', SCRIPT_ERROR = 'BAD_ARGS', string = 'BAD_ARGS' },
+    extra_units = 2 * C.BUDGET_STEP, -- other instructions handle the other error, and may reach one more sample
+  },
+  {
+    name = 'a migrate that catches the longer error for an index',
+    example = { seed = 39, index = 8 },
+    applies = reads_index_in_migrate,
+    extra_units = 40, -- pcall charges by the length of a message: up to 4 more units, for each of ten catches
+  },
+  {
+    name = 'a call that exceeds its budget only under runtime 5',
+    example = { service = UPDATES_AN_OPEN_ROW },
+    applies = function(case, new) return count_text(new, 'BUDGET') < count_text(case.old, 'BUDGET') end,
+    prepare = function(m) add_to_budgets(m, 10 * tonumber(m.m.limits.budget)) end,
+    amend = function(expected, case) expected.charge = math.min(expected.charge, case.old.charge) end,
+  },
+  {
+    name = 'a call whose last charge passes its budget by more',
+    example = { seed = 7000058, index = 17 },
+    applies = function(case) return case.old.charge >= case.before.m.limits.budget end,
+    extra_units = 5000, -- after a saving, another operation is the last, and it is charged in full
+  },
+  {
+    name = 'a lower charge that has moved a sample of the instructions',
+    example = { seed = 220, index = 32 },
+    applies = function(case, new) return new.charge > case.old.charge end,
+    amend = function(expected, case) expected.charge = expected.charge + measure_sampling(case) end,
+  },
 }
 
-local RESTART_MATTERS = 'an entry whose outcome under runtime 5 depends on a restart'
-
--- Applies an entry under the old runtime. While a version waits, that runtime has two outcomes, and the one after a restart is right.
-local function observe_old(m, entry, counts)
-  if not m:status().waiting then return observe(m, entry) end
-  local restarted = random_log.reloaded(m)
-  local outcome = observe(restarted, entry)
-  restarted.own:close()
-  reached.count(counts, { [RESTART_MATTERS] = not is_equal(outcome, observe(m, entry)) or nil })
-  return outcome
-end
-
--- Applies an entry to the copy of `m`. If it is a deploy that finds the state full, `with_space` is its outcome with RECORD_BYTES more.
-local function observe_new(m, copy, entry)
-  local outcome = observe(copy, entry)
-  local err = error_of(outcome)
-  if entry.kind == C.ENTRY_DEPLOY and err.code == 'QUOTA' and err.message:find 'state_bytes' then
-    local larger = raised(m, tonumber(m.m.limits.state_bytes) + RECORD_BYTES)
-    outcome.with_space = observe(larger, entry)
-    larger.own:close()
-  end
-  return outcome
-end
-
--- Returns the set of the names under which the comparison of two outcomes is counted. Raises if they differ without a reason.
-local function judge(old, new, versions, where)
-  local why = difference(old, new)
-  if not why then return { [new.cost < old.cost and 'the same outcome for less' or 'the same outcome'] = true } end
-  local reasons = {}
-  for name, applies in pairs(EXCEPTIONS) do reasons[name] = applies(old, new, versions) and true or nil end
-  assert(next(reasons), where .. why)
-  return reasons
-end
-
--- The runtime is one of the limits, so those always differ. Any other row takes space, and so decides when the state is full.
-local function rows_without_limits(m)
-  local rows = reached.rows(m)
-  for key in next, rows do
-    if reached.map_of(key) == C.HOST_LIMITS then rows[key] = nil end
-  end
-  return rows
-end
-
-local function compare_log(seed, counts)
-  local m, copy = random_log.new_machine(), nil
-  for _, entry in ipairs(random_log.make(seed, ENTRIES, { runtime = OLD, without_messages = true })) do
-    if m.m.limits.runtime < OLD then
-      random_log.apply(m, entry)
-    else
-      copy = copy or raised(m)
-      local versions = find_versions(m, entry)
-      local new = observe_new(m, copy, entry) -- first, because it may copy `m`
-      local old = observe_old(m, entry, counts)
-      reached.count(counts, judge(old, new, versions, ('seed %d, entry %d of kind %d: '):format(seed, entry.index, entry.kind)))
-      reached.count(counts, entry.reached)
-      if not is_equal(rows_without_limits(m), rows_without_limits(copy)) then
-        copy.own:close()
-        copy = nil
-      end
-    end
-  end
-  for _, one in ipairs { m, copy } do one.own:close() end
-end
+local RULES = {
+  old = 5,
+  exceptions = EXCEPTIONS,
+  may_reword = true,
+  may_charge_less = true,
+  comparable_row = comparable_row,
+  is_left_out = reached.declares_was, -- runtime 5 does not know that field
+}
 
 describe('runtime 6', function()
   after_each(function() C.machine_sweep_rows = C.MACHINE_SWEEP_ROWS end)
@@ -248,19 +232,17 @@ describe('runtime 6', function()
   local counts = {}
 
   it('gives the answers, error codes, events and rows of runtime 5, at no higher cost', function()
-    for seed = first, last do compare_log(seed, counts) end
-  end)
-
-  it('differs only as allowed in the rare logs that fill the state during a deploy, or add constants to a schema', function()
-    local rare = {}
-    for _, seed in ipairs { 196, 211, 238 } do compare_log(seed, rare) end
-    for _, name in ipairs { MARKS, LACKS_SPACE } do assert.truthy(rare[name], 'these seeds no longer reach ' .. name) end
+    for seed = first, last do comparison.compare_log(RULES, seed, counts) end
   end)
 
   it('was compared in every state often, and seldom excused', function()
     if not is_enough then return pending(seeds.TOO_FEW) end
-    local logs = last - first + 1
-    reached.assert_often(counts, { RESTART_MATTERS, MOVED, WAS, unpack(reached.names(OLD)) }, logs / 6)
-    for name in pairs(EXCEPTIONS) do assert.is_true((counts[name] or 0) < logs * ENTRIES / 20, name) end
+    comparison.assert_coverage(RULES, counts, last - first + 1)
   end)
+
+  for _, exception in ipairs(EXCEPTIONS) do
+    it('fails with a falsified outcome of ' .. exception.name, function()
+      comparison.assert_falsified_fails(RULES, exception.example, exception)
+    end)
+  end
 end)

@@ -78,11 +78,14 @@ local STATES = {
 -- Whether an error is the refusal of a deploy that would change what a stored name means.
 function reached.is_about_moved_name(err) return err.code == 'CONFLICT' and err.message:find 'what they mean from now on' ~= nil end
 
+-- Whether an entry deploys a module with the field `was`.
+function reached.declares_was(entry)
+  return entry.kind == C.ENTRY_DEPLOY and entry.payload:find 'm%.was = {' and not entry.payload:find 'm%.was = nil, nil'
+end
+
 local STATES_OF_RUNTIME_6 = {
   ['a deploy that is refused for a moved name'] = function(_, _, _, err) return err and reached.is_about_moved_name(err) end,
-  ['an accepted deploy with `was`'] = function(_, _, entry, err)
-    return entry.kind == C.ENTRY_DEPLOY and not err and entry.payload:find 'm%.was = {' and not entry.payload:find 'm%.was = nil, nil'
-  end,
+  ['an accepted deploy with `was`'] = function(_, _, entry, err) return not err and reached.declares_was(entry) end,
 }
 
 -- Returns the names of the states that a log of this runtime can reach.

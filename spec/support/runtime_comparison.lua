@@ -1,0 +1,337 @@
+-- spec/support/runtime_comparison.lua: compares a runtime with the one before it, on generated logs.
+--
+-- Each entry runs under the old runtime, and on a copy of that machine which was raised to the new one. The copy is made again whenever
+-- their rows differ, so that an allowed difference hides no later one.
+--
+-- An exception cannot accept an outcome. It can only change what is expected, without seeing what the new runtime did, or declare
+-- synonyms. The answer, events, rows and charge are then all compared.
+local core = require 'spec.support.core'
+local machine = require 'spec.support.machine'
+local progress = require 'spec.support.progress'
+local random_log = require 'spec.support.random_log'
+local reached = require 'spec.support.reached'
+local C = require 'spec.support.vm_internals'
+core.load 'machine/code/deploy_private.h'
+
+---@class comparison.outcome
+---@field ok boolean? nil if the entry has no answer
+---@field answer string packed
+---@field events string packed
+---@field rows table<string, string> the whole state after the entry
+---@field charge number
+---@field synonyms? table<string, string> of the exceptions that expect this outcome
+
+---@class comparison.case
+---@field entry table
+---@field before table the machine before the entry, under the old runtime; read only
+---@field old comparison.outcome
+---@field expected table<string, comparison.outcome> a cache, by the names of exceptions
+
+-- An entry of a generated log, as a failure names it, or the source of a service whose command `run` is called.
+---@alias comparison.example { seed: integer, index: integer } | { service: string }
+
+---@class comparison.exception
+---@field name string
+---@field example comparison.example an entry that needs it
+---@field applies fun(case: comparison.case, new: comparison.outcome): any
+---@field prepare? fun(m: table, case: comparison.case) changes a copy of case.before, on which the old runtime then runs the entry again
+---@field amend? fun(expected: comparison.outcome, case: comparison.case) edits the outcome of the old runtime
+---@field extra_units? integer added to the expected charge
+---@field synonyms? table<string, string> patterns to replace in both answers and rows; an error with such a code keeps only its code
+
+---@class comparison.rules
+---@field old integer the runtime that is compared with the next
+---@field exceptions comparison.exception[]
+---@field may_reword? boolean the messages of errors are not compared
+---@field may_charge_less? boolean
+---@field comparable_row? fun(key: string, bytes: string): string? removes what differs in every log
+---@field is_left_out? fun(entry: table): any whether the old runtime has no result to compare with
+
+local comparison = { ENTRIES = 50 }
+
+local NO_TEXT = core.ffi.new 'struct slice'
+
+-- --- outcomes ---
+
+local function copy_of(fields)
+  local copy = {}
+  for key, field in next, fields do copy[key] = field end
+  return copy
+end
+
+local function is_equal(a, b)
+  if type(a) ~= 'table' or type(b) ~= 'table' then return a == b end
+  for key, field in next, a do
+    if not is_equal(field, b[key]) then return false end
+  end
+  for key in next, b do
+    if a[key] == nil then return false end
+  end
+  return true
+end
+
+-- Whether a row records the runtime of a deploy (src/machine/code/deployed_runtime.h).
+function comparison.is_runtime_record(key)
+  local map = reached.map_of(key)
+  return (map == C.HOST_MEMBERSHIP or map == C.HOST_MIGRATION) and key:find('\4runtime\0', 5, true) == 5
+end
+
+-- Whether a row ends with the number of a runtime: the limit, the record of a deploy, or a journal's line for that record.
+local function holds_runtime(key, bytes)
+  local map = reached.map_of(key)
+  if map == C.HOST_LIMITS then return key:find('\4runtime\0', 1, true) end
+  if map == C.HOST_JOURNAL then return comparison.is_runtime_record((machine.unpack(bytes))) end
+  return comparison.is_runtime_record(key)
+end
+
+-- Applies an entry, and returns its outcome.
+local function observe(m, entry)
+  local spent = m.own:spent()
+  local ok, answer, events = random_log.apply(m, entry)
+  return { ok = ok, answer = answer or '', events = events or '', rows = reached.rows(m), charge = m.own:spent() - spent }
+end
+
+-- Like observe, but the rows name the old runtime in place of the new one.
+local function observe_new(rules, m, entry)
+  local outcome = observe(m, entry)
+  for key, bytes in next, outcome.rows do
+    if bytes:byte(-1) == rules.old + 1 and holds_runtime(key, bytes) then outcome.rows[key] = bytes:sub(1, -2) .. string.char(rules.old) end
+  end
+  return outcome
+end
+
+-- Returns the outcome of a case under the old runtime, on a restarted copy of its machine that `prepare` has changed.
+function comparison.rerun(case, prepare)
+  local m = random_log.reloaded(case.before)
+  prepare(m)
+  local outcome = observe(m, case.entry)
+  m.own:close()
+  return outcome
+end
+
+-- --- the verdict ---
+
+-- Removes from an unpacked value what the rules and `synonyms` leave open.
+local function normalize(rules, synonyms, value)
+  if type(value) == 'string' and value:find '^[\x82\x83]\xA4code' then value = machine.unpack(value) end -- a flow stores its error packed
+  if type(value) == 'string' then
+    for pattern, replacement in pairs(synonyms) do value = value:gsub(pattern, replacement) end
+  elseif type(value) == 'table' then
+    for key, field in pairs(value) do value[key] = normalize(rules, synonyms, field) end
+    if synonyms[value.code] then return { code = value.code } end
+    if value.code and rules.may_reword then value.message = nil end
+  end
+  return value
+end
+
+local function is_same_value(rules, synonyms, expected, actual)
+  if expected == actual then return true end
+  if not expected or not actual then return false end
+  if not rules.may_reword and not synonyms then return false end
+  local function decode(bytes) return normalize(rules, synonyms or {}, (machine.unpack_all(bytes))) end
+  return is_equal(decode(expected), decode(actual))
+end
+
+local function is_same_row(rules, key, expected, new)
+  local expected_row = expected.rows[key]
+  local new_row = new.rows[key]
+  if expected_row ~= new_row and rules.comparable_row then
+    expected_row = expected_row and rules.comparable_row(key, expected_row)
+    new_row = new_row and rules.comparable_row(key, new_row)
+  end
+  return is_same_value(rules, expected.synonyms, expected_row, new_row)
+end
+
+-- Returns the first difference between two outcomes, or nil.
+local function difference(rules, expected, new)
+  if expected.ok ~= new.ok or not is_same_value(rules, expected.synonyms, expected.answer, new.answer) then
+    return ('the answer is %s %q, not %s %q'):format(new.ok, new.answer, expected.ok, expected.answer)
+  end
+  if expected.events ~= new.events then return ('the events are %q, not %q'):format(new.events, expected.events) end
+  for _, rows in ipairs { expected.rows, new.rows } do
+    for key in next, rows do
+      if not is_same_row(rules, key, expected, new) then
+        return ('the row %q is %q, not %q'):format(key, tostring(new.rows[key]), tostring(expected.rows[key]))
+      end
+    end
+  end
+  if rules.may_charge_less and new.charge < expected.charge then return nil end
+  if new.charge ~= expected.charge then return ('the charge is %d, not %d'):format(new.charge, expected.charge) end
+end
+
+local function expect(case, exceptions)
+  local expected = comparison.rerun(case, function(m)
+    for _, exception in ipairs(exceptions) do
+      if exception.prepare then exception.prepare(m, case) end
+    end
+  end)
+  for _, exception in ipairs(exceptions) do
+    if exception.amend then exception.amend(expected, case) end
+    expected.charge = expected.charge + (exception.extra_units or 0)
+    for pattern, replacement in pairs(exception.synonyms or {}) do
+      expected.synonyms = expected.synonyms or {}
+      expected.synonyms[pattern] = replacement
+    end
+  end
+  return expected
+end
+
+-- Returns the set of the names of the exceptions that explain an outcome, or nil and its differences. An entry may need several, so it
+-- tries each combination of those that apply, after all of its subsets.
+local function explain(rules, case, new)
+  local combinations = { {} }
+  local differences = { difference(rules, case.old, new) }
+  if #differences == 0 then return {} end
+  for _, exception in ipairs(rules.exceptions) do
+    if exception.applies(case, new) then
+      for i = 1, #combinations do
+        local combination = copy_of(combinations[i])
+        table.insert(combination, exception)
+        table.insert(combinations, combination)
+      end
+    end
+  end
+  for i = 2, #combinations do
+    local names, set = {}, {}
+    for _, exception in ipairs(combinations[i]) do
+      table.insert(names, exception.name)
+      set[exception.name] = true
+    end
+    local title = table.concat(names, ', and ')
+    case.expected[title] = case.expected[title] or expect(case, combinations[i])
+    local why = difference(rules, case.expected[title], new)
+    if not why then return set end
+    table.insert(differences, ('as %s: %s'):format(title, why))
+  end
+  return nil, table.concat(differences, '\n')
+end
+
+-- --- logs ---
+
+-- Returns a copy of a machine under the new runtime. An entry RUNTIME would take the index of the entry that is to be compared.
+local function raised(rules, m)
+  local copy = random_log.reloaded(m)
+  local payload = machine.pack(rules.old + 1)
+  assert(C.machine_raise_runtime(copy.m, core.slice(payload)) == C.VM_OK)
+  -- Each raise restarts the time for which the founding members count as steady.
+  local steady = core.ffi.new 'struct slice'
+  assert(C.host_get(m.m.tree, C.HOST_MEMBERSHIP, core.slice 'steady', NO_TEXT, steady))
+  C.host_put(copy.m.tree, C.HOST_MEMBERSHIP, core.slice 'steady', NO_TEXT, steady)
+  C.tree_commit(copy.m.tree)
+  return copy
+end
+
+local function make_log(rules, seed, length)
+  progress.report(('at seed %d of runtime %d'):format(seed, rules.old + 1))
+  return random_log.make(seed, length, { runtime = rules.old, without_messages = rules.may_reword })
+end
+
+-- Applies the entries before `index` that a machine lacks, and returns the entry at `index`.
+local function advance(m, log, index)
+  for _, entry in ipairs(log) do
+    if entry.index == index then return entry end
+    if entry.index > m.index then random_log.apply(m, entry) end
+  end
+  error('the log has no entry ' .. index)
+end
+
+-- Raises if an entry of this seed's log differs without an exception. Adds the states and exceptions that it reaches to `counts`.
+function comparison.compare_log(rules, seed, counts)
+  local log = make_log(rules, seed, comparison.ENTRIES)
+  local m = random_log.new_machine()
+  local before = random_log.new_machine() -- catches up only at a difference, which is cheaper than a copy for each entry
+  local copy
+  for _, entry in ipairs(log) do
+    local is_left_out = rules.is_left_out and rules.is_left_out(entry)
+    local is_in_step = false
+    if m.m.limits.runtime < rules.old or is_left_out then
+      random_log.apply(m, entry)
+    else
+      copy = copy or raised(rules, m)
+      local old = observe(m, entry)
+      local new = observe_new(rules, copy, entry)
+      if difference(rules, old, new) then
+        advance(before, log, entry.index)
+        local names, why = explain(rules, { entry = entry, before = before, old = old, expected = {} }, new)
+        assert(names, ('seed %d, index %d, kind %d: %s'):format(seed, entry.index, entry.kind, why))
+        reached.count(counts, names)
+      end
+      reached.count(counts, entry.reached)
+      is_in_step = is_equal(old.rows, new.rows)
+    end
+    if copy and not is_in_step then
+      copy.own:close()
+      copy = nil
+    end
+  end
+  for _, one in ipairs { m, before, copy } do one.own:close() end
+end
+
+-- Fails unless so many logs have reached every state often, and needed each exception seldom.
+function comparison.assert_coverage(rules, counts, logs)
+  reached.assert_often(counts, reached.names(rules.old), logs / 6)
+  for _, exception in ipairs(rules.exceptions) do
+    assert((counts[exception.name] or 0) < logs * comparison.ENTRIES / 20, 'too frequent: ' .. exception.name)
+  end
+end
+
+-- --- the test of the comparison ---
+
+local function last_key(rows)
+  local last = ''
+  for key in next, rows do
+    if key > last then last = key end
+  end
+  return last
+end
+
+local FALSE = machine.pack 'falsified'
+
+local FALSIFICATIONS = {
+  ['success'] = function(new) new.ok = not new.ok end,
+  ['answer'] = function(new) new.answer = new.answer .. FALSE end,
+  ['event'] = function(new) new.events = new.events .. FALSE end,
+  ['row'] = function(new) new.rows[last_key(new.rows)] = FALSE end,
+  ['insertion of a row'] = function(new) new.rows[last_key(new.rows) .. 'x'] = FALSE end,
+  ['deletion of a row'] = function(new) new.rows[last_key(new.rows)] = nil end,
+  ['charge'] = function(new, rules, old)
+    if rules.may_charge_less then -- the expected charge is then only an upper bound
+      local exception = rules.exceptions[1] or {}
+      new.charge = math.max(old.charge, new.charge) + (exception.extra_units or 2 * C.BUDGET_STEP)
+    end
+    new.charge = new.charge + 1
+  end,
+}
+
+-- Returns the machine before an example's entry, and that entry.
+local function set_up(rules, example)
+  if example.service then
+    local m = machine.new { runtime = rules.old, x = example.service }
+    assert(m:entry(C.ENTRY_LIMIT, machine.pack { 'budget', 100000 })) -- as in generated logs
+    return m, { index = m.index + 1, term = 1, now = m.now + 1, kind = C.ENTRY_COMMAND, payload = machine.pack 'x.run' .. machine.pack {} }
+  end
+  local m = random_log.new_machine()
+  return m, advance(m, make_log(rules, example.seed, example.index), example.index)
+end
+
+-- Checks that the entry `example` passes only with this exception, if one is given, and fails once any part of its outcome is falsified.
+function comparison.assert_falsified_fails(rules, example, exception)
+  rules = copy_of(rules)
+  rules.exceptions = { exception }
+  local m, entry = set_up(rules, example)
+  local before = random_log.reloaded(m)
+  local case = { entry = entry, before = before, old = observe(m, entry), expected = {} }
+  local copy = raised(rules, before)
+  local new = observe_new(rules, copy, entry)
+  local names = assert(explain(rules, case, new))
+  assert(not exception or next(names), 'the example no longer needs its exception; to find another, run more seeds without the exception')
+  for part, falsify in pairs(FALSIFICATIONS) do
+    local falsified = copy_of(new)
+    falsified.rows = copy_of(new.rows)
+    falsify(falsified, rules, case.old)
+    assert(not explain(rules, case, falsified), ('a falsified %s passes'):format(part))
+  end
+  for _, one in ipairs { m, before, copy } do one.own:close() end
+end
+
+return comparison
