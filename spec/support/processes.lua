@@ -161,8 +161,20 @@ function P:background(words, name, environment)
   self.begun[status] = await_number(group)
 end
 
+-- Gives a call or a query a minute instead of 5 s, which a busy machine can exceed. In a session or a live query, the timeout also decides
+-- when the client tries another node, so those keep theirs.
+local function with_long_timeout(words)
+  local command, rest = words:match '^(%l+) ([%w_]+%.[%w_].*)'
+  if command ~= 'call' and command ~= 'query' then return words end
+  for _, option in ipairs { '--timeout', '--session', '--live' } do
+    if rest:find(option, 1, true) then return words end
+  end
+  return ('%s --timeout 60000 %s'):format(command, rest)
+end
+
 -- Expects the status, and each text somewhere in what was written. -> what was written
 function P:says(words, status, ...)
+  if status == 0 then words = with_long_timeout(words) end -- an expected failure may have to wait for the timeout
   local got, said = self:run(words)
   if got ~= status then error(('%s: exit %d, not %d\n%s'):format(words, got, status, said), 2) end
   for _, text in ipairs { ... } do
