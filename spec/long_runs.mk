@@ -1,10 +1,19 @@
 # The tests that take too long for `make test`.
 ## Long runs
 
-.PHONY: sim soak orders damage overload storm shadow-changes test-page screenshot test-shipping exhaustive
+.PHONY: sim new-seeds soak orders damage overload storm shadow-changes test-page screenshot test-shipping exhaustive
 
 sim: ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(MAKE) -s spec SPEC=spec/sim
+
+SEEDED_SPECS = $(shell grep -lE 'seeds\W+(range|covering)\b' spec/*/*_spec.lua)
+SEEDED_NEEDS := $(if $(filter new-seeds,$(MAKECMDGOALS)),busted $(shell sed -n 's/^-- Needs: //p' /dev/null $(SEEDED_SPECS) \
+                  $(wildcard $(addsuffix needs.txt,$(sort $(dir $(SEEDED_SPECS)))))))
+
+new-seeds: $(call provide,$(filter-out $(VERSIONS),$(SEEDED_NEEDS))) ## the simulator and the generated specs, with this version's seeds: MINUTES=20
+	@$(MAKE) -s all $(call binaries_of,$(SEEDED_NEEDS))
+	@FULL= MODE=$(MODE) TIDELOCK_BUILD=$(BUILD) SEEDED_SPECS='$(SEEDED_SPECS)' \
+	  $(call suite,$(SEEDED_NEEDS)) seeds $(VERSION) $$(($(or $(MINUTES),20) * 60))
 
 soak: test-deps all ## kill -9 of all nodes under load, LOOPS=50 times
 	@$(BUILD)/tidelock run spec/live/kill_loop.lua $(or $(LOOPS),50)

@@ -1,7 +1,7 @@
 -- The order, resumption and failure of `make release-check`, in a repository of its own and with a stand-in for make.
 local P = require 'spec.support.processes'
 
-local ALL = 'test-page test-portable test-recipe bench-instructions damage storm fuzz bugs test-dist test-shipping test-debian '
+local ALL = 'test-page test-portable test-recipe bench-instructions damage storm fuzz bugs new-seeds test-dist test-shipping test-debian '
   .. 'test-last-release test test-fresh test-fresh '
 local COMMIT = 'git -c user.name=spec -c user.email=spec@example.invalid commit -q --allow-empty -m change'
 
@@ -34,7 +34,7 @@ describe('the release check', function()
     local said = expect(1, ALL, '', 'FAILS=fuzz')
     assert.matches('commit ' .. select(2, inside 'git rev-parse HEAD'):match '%x+', said)
     assert.matches('\nstorms +passed.*\nfuzzers +FAILED.*\nmutants +passed', said)
-    assert.equal('output of test FULL=1\n', select(2, inside 'cat build/release-check/*/full.log'))
+    assert.equal('output of test FULL=1 CHECKERS=required\n', select(2, inside 'cat build/release-check/*/full.log'))
     expect(0, 'fuzz ', '')
     expect(0, '', '')
     inside(COMMIT)

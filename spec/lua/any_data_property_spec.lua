@@ -46,7 +46,7 @@ end
 describe('random graphs in rows', function()
   it('change as in plain Lua, with the same costs and stored bytes on each replica', function()
     local first, last = seeds.range(12)
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       math.randomseed(seed)
       local m, other, model = new_replica(), new_replica(seed), graphs.model()
       for i = 1, 30 do
@@ -111,7 +111,7 @@ describe('a damaged stored form', function()
   it('gives an error or a value, and the same on each replica', function()
     local first, last = seeds.range(4)
     local accepted, refused = 0, 0
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       math.randomseed(seed)
       local source, m, other = new_replica(), new_replica(), new_replica(seed)
       for i = 1, 60 do

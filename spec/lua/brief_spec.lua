@@ -87,7 +87,7 @@ describe('a command that the loop begins', function()
 
   it('of a service made at random does the same there, and leaves nothing behind', function()
     local random, here, there = core.random(7), 0, 0
-    for seed = 1, seeds.some(200) do
+    for seed in seeds.each(seeds.range(200)) do
       local modules = { m = programs.module(seed, 3) }
       local loop, thread = machine.new(modules), machine.new(modules)
       for at = 1, 12 do

@@ -100,7 +100,7 @@ return M]]
 
   it('answers alike with plain rows and with objects in them, and each index equals a scan', function()
     local accepted, refused, converted = 0, 0, 0
-    for seed = 1, seeds.some(100) do
+    for seed in seeds.each(seeds.range(100)) do
       math.randomseed(seed)
       C.machine_sweep_rows = pick { 2, C.MACHINE_SWEEP_ROWS }
       local upgrades_from = random(2, 12)

@@ -146,7 +146,7 @@ describe('random programs on ctx.state', function()
   it('give the answers and rows of plain tables, and the same charges on each replica', function()
     local instruments = { C.INSTRUMENT_GC_ALWAYS + C.INSTRUMENT_TABLES_HASHED, C.INSTRUMENT_TABLES_OVERSIZED, C.INSTRUMENT_HEAP_SCARCE }
     local first, last = seeds.range(60)
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       math.randomseed(seed)
       local m, other = machine.new { t = SERVICE }, machine.new { t = SERVICE, instruments = instruments[seed % 3 + 1] }
       local s, apply = make_model()

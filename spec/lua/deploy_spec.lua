@@ -441,7 +441,7 @@ describe('any history of deploys', function()
   end
 
   it('is the same through a snapshot at every step', function()
-    for seed = 1, tonumber(os.getenv 'SEEDS') or seeds.some(12) do
+    for seed in seeds.each(seeds.range(12)) do
       math.randomseed(seed)
       snapshot.with_disk(function(disk)
         local straight, versions = machine.new { t = text(math.random, 'm1', 1), u = text(math.random, 'm2', 1) }, {}

@@ -61,7 +61,7 @@ describe('a generated service', function()
   it('does the same with and without edition 2, in each call that meets no error of the edition', function()
     local succeeded, refused = 0, 0
     local first, last = seeds.range(100)
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       math.randomseed(seed)
       local text = source()
       local old, new = machine.new { x = text .. '\nreturn m' }, machine.new { x = text .. '\nm.edition = 2 return m' }

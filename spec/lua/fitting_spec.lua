@@ -198,7 +198,7 @@ describe('a new schema on a large map', function()
 
   it('serves throughout, and ends with exact rows, indexes and counts, whatever is written or restarted meanwhile', function()
     local first, last = seeds.range(40)
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       math.randomseed(seed)
       local m, other, model = start(0), start(0), {}
       local function both(f, ...)

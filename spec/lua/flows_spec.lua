@@ -622,7 +622,7 @@ end
 
 describe('a random flow', function()
   it('behaves like a coroutine, across snapshots and deploys', function()
-    for seed = 1, seeds.some(400) do
+    for seed in seeds.each(seeds.range(400)) do
       math.randomseed(seed)
       local body = random_body(math.random)
       local m, model, place = started(body), model_of(body), 'seed ' .. seed

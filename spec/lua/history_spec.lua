@@ -55,7 +55,7 @@ describe('the history of a machine', function()
     local first, last, is_enough = seeds.covering(LOGS)
     if not is_enough then return pending(seeds.TOO_FEW) end
     local counts = {}
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       for _, entry in ipairs(random_log.make(seed, ENTRIES)) do reached.count(counts, entry.reached) end
     end
     reached.assert_often(counts, reached.names(C.RUNTIME_NEWEST), (last - first + 1) / 6)
@@ -70,7 +70,7 @@ describe('the history of a machine', function()
   it('changes no answer, digest, cost or counted memory', function()
     local first, last = seeds.range(LOGS)
     local entries, measured = 0, 0
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       local layout = ({ 0, C.INSTRUMENT_TABLES_HASHED, C.INSTRUMENT_TABLES_OVERSIZED })[seed % 3 + 1]
       local fresh, warm, busy = random_log.new_machine(), random_log.new_machine(layout), random_log.new_machine()
       for _, entry in ipairs(random_log.make(seed, ENTRIES)) do

@@ -337,7 +337,7 @@ return { name = 'plain', version = 1,
 describe('an index', function()
   it('gives what a scan gives, whatever commands did: random histories, on two machines, over snapshots', function()
     snapshot.with_disk(function(disk)
-      for seed = 1, seeds.some(20) do
+      for seed in seeds.each(seeds.range(20)) do
         local random = core.random(seed)
         local both = { machine.new { m = module(1, every), far = far }, machine.new { m = module(1, every), far = far } }
         for _, one in ipairs(both) do if seed % 3 == 0 then one:entry(3, assert(machine.format(format))) end end
@@ -385,7 +385,7 @@ describe('an index', function()
         end
       end, ]]
     snapshot.with_disk(function(disk)
-      for seed = 1, seeds.some(20) do
+      for seed in seeds.each(seeds.range(20)) do
         local random, names, upgrades = core.random(seed), { tags = true }, false
         local both = { machine.new { m = module(1, names), far = far }, machine.new { m = module(1, names), far = far } }
         for version = 2, 7 do
@@ -415,7 +415,7 @@ describe('an index', function()
   it('stays right while the next version waits for its indexes, and the one in force serves', function()
     local ways = {}
     snapshot.with_disk(function(disk)
-      for seed = 1, seeds.some(20) do
+      for seed in seeds.each(seeds.range(20)) do
         local random, names, upgrades = core.random(seed), { tags = true }, false
         machine.C.machine_sweep_rows = random(5)
         local both = { machine.new { m = module(1, names), far = far }, machine.new { m = module(1, names), far = far } }

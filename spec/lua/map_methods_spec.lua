@@ -34,7 +34,7 @@ describe('list and sum', function()
       local shaped = ctx.db.items:list(o)
       o.row, o.field = nil, 'price'
       return { list, rows, shaped, prices, ctx.db.items:sum(o), sum }]]
-    for seed = 1, seeds.some(20) do
+    for seed in seeds.each(seeds.range(20)) do
       local random = core.random(seed)
       for _ = 1, 20 do
         m:call('m.put', { random(3), random(9) }, { price = random(5) > 1 and random(4) or nil, tags = { 'a', random(2) == 1 and 'b' or 'a' } })

@@ -86,11 +86,11 @@ describe('a module with many tables', function()
 
   it('is as it was loaded after random writes, whenever the collector runs', function()
     local loaded = assert(machine.new { a = STIRRED }:query 'a.show')
-    for seed = 1, seeds.some(50) do
+    for seed in seeds.each(seeds.range(50)) do
       math.randomseed(seed)
       local m = machine.new { a = STIRRED, b = STIRRED, runtime = 3 + seed % 2, instruments = COLLECTORS[seed % 5] or 0,
         lua_bytes_max = 4 * 1024 * 1024 }
-      for _ = 1, seed do m:due() end -- the index of an entry seeds its random numbers
+      for _ = 1, seed % 997 do m:due() end -- the index of an entry seeds its random numbers
       for step = 1, 150 do
         local fails = math.random(8) == 1
         local _, err = m:call(math.random(2) == 1 and 'a.stir' or 'b.stir', math.random(4) == 1 and 'a.stir', fails)

@@ -236,7 +236,7 @@ describe('a task', function()
   end)
 
   it('that crashes its worker takes no other with it', function()
-    for seed = 1, seeds.some(30) do
+    for seed in seeds.each(seeds.range(30)) do
       local m, random, succeeded = new(), core.random(seed), 0
       local poison = random(10)
       for i = 1, 10 do call(m, 'order', 'job', i) end

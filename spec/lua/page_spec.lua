@@ -124,7 +124,7 @@ describe('pages', function()
   it('never give a row twice, nor leave out one that was there all the time, while rows change: random histories on two nodes', function()
     local pages = 0
     snapshot.with_disk(function(disk)
-      for seed = 1, seeds.some(60) do
+      for seed in seeds.each(seeds.range(60)) do
         local random = core.random(seed)
         local both, rows = { machine.new { m = module(1, priced, paged) }, machine.new { m = module(1, priced, paged) } }, {}
         both.version, both.step = 1, 0

@@ -60,7 +60,7 @@ end
 
 describe('a prefix', function()
   it('chooses the keys that begin with it, and no others', function()
-    for seed = 1, seeds.some(10) do
+    for seed in seeds.each(seeds.range(10)) do
       local random, m, there = core.random(seed), machine.new { m = service }, {}
       for place, key in ipairs(keys) do
         local roll = random(4)

@@ -56,7 +56,7 @@ describe('the Lua host', function()
 
   it('is the same after calls as before', function()
     local first, last = seeds.range(40)
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       local warm = random_log.new_machine()
       for _, entry in ipairs(random_log.make(seed, 0)) do random_log.apply(warm, entry) end
       local m = random_log.reloaded(warm)
@@ -77,7 +77,7 @@ describe('the Lua host', function()
 
   it('is the same after a log as when it is loaded from the snapshot', function()
     local first, last = seeds.range(20)
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       local m = random_log.new_machine()
       for _, entry in ipairs(random_log.make(seed, 50)) do
         if random_log.attempt(m, entry) == nil then random_log.apply(m, entry) end

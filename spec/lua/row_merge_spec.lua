@@ -102,7 +102,7 @@ describe('a write of ctx.db to an open row', function()
 
   it("has runtime 5's result for random graphs, at no higher cost", function()
     local first, last = seeds.range(5)
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       math.randomseed(seed)
       local five, six = machine.new { runtime = 5, t = graphs.SERVICE }, machine.new { runtime = 6, t = graphs.SERVICE }
       for i = 1, 30 do

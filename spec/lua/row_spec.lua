@@ -291,7 +291,7 @@ describe('schemas at random', function()
 
   it('take the rows that a plain model takes, and tools read them alike', function()
     local good, bad = 0, 0
-    for seed = 1, seeds.some(100) do
+    for seed in seeds.each(seeds.range(100)) do
       local g, b = run(seed)
       good, bad = good + g, bad + b
     end

@@ -372,7 +372,7 @@ describe('an ordered session', function()
 
   it('runs commands in the order of seq, however attempts are delayed, repeated and given up', function()
     snapshot.with_disk(function(disk)
-      for seed = 1, seeds.some(20) do
+      for seed in seeds.each(seeds.range(20)) do
         local random, m = core.random(seed), machine.new { m = module }
         m:limit('session_answers', 3)
         local s = select(2, open(m))

@@ -502,7 +502,7 @@ describe('tasks', function()
     end
 
     it('continue with the same results and costs as where they never stopped', function()
-      for seed = 1, seeds.some(5) do
+      for seed in seeds.each(seeds.range(5)) do
         math.randomseed(seed)
         m = machine.new { shop = SHOP }
         local other, taken = copy(), {}

@@ -2,7 +2,8 @@
 -- the lie, but no core and no stepper falls over. SEEDS=A..B runs others.
 require 'spec.support.preloaded'
 local binary = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
-local FIRST, LAST = require('spec.support.seeds').range(60)
+local seeds = require 'spec.support.seeds'
+local FIRST, LAST = seeds.range(60)
 
 local R = math.random
 local function pick(...) return (select(R(select('#', ...)), ...)) end
@@ -80,14 +81,14 @@ end
 
 describe('a scenario made at random', function()
   it('breaks nothing', function()
-    for seed = FIRST, LAST do
+    for seed in seeds.each(FIRST, LAST) do
       local code, said = play(scenario(seed, false))
       assert(code == 0, ('seed %d: %d %s'):format(seed, code, said))
     end
   end)
 
   it('with messages made by hand ends in order', function()
-    for seed = FIRST, LAST do
+    for seed in seeds.each(FIRST, LAST) do
       local code, said = play(scenario(seed, true))
       assert(code == 0 or (code == 1 and said:find(': node %d: ')), ('seed %d: %d %s'):format(seed, code, said))
     end

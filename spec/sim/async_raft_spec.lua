@@ -5,7 +5,8 @@
 local T = require 'spec.support.trial'
 local W = require 'spec.support.replicas'
 
-local FIRST, LAST = require('spec.support.seeds').range(25)
+local seeds = require 'spec.support.seeds'
+local FIRST, LAST = seeds.range(25)
 LAST = math.min(LAST, FIRST + 999)
 
 local FORMED_TERM, FORMED_LAST = 2, 4 -- term 1 is that of the set alone; the set, the leader's first entry, the runtime, one module
@@ -219,7 +220,7 @@ describe('async-raft', function()
     if os.getenv('TEST') == nil or os.getenv('TEST') == name then
       it(('%s, seeds %d to %d'):format(name, FIRST, LAST), function()
         local began = os.clock()
-        for seed = FIRST, LAST do
+        for seed in seeds.each(FIRST, LAST) do
           local ok, why = pcall(tests[name], seed)
           if not ok then error(('seed %d: %s'):format(seed, tostring(why)), 0) end
         end

@@ -193,7 +193,7 @@ end
 describe('cores under faults', function()
   it(('stay safe and come back, seeds %s to %s'):format(FIRST, LAST), function()
     local taken, changed = 0, 0
-    for seed = FIRST, LAST do
+    for seed in seeds.each(FIRST, LAST) do
       local _, snapshots, changes = swarm(seed)
       taken, changed = taken + snapshots, changed + changes
     end

@@ -19,7 +19,7 @@ for script, facts in pairs {
   describe('deploys in any company: ' .. script, function()
     it(('come out as the model says, seeds %s to %s, and end in every way that there is'):format(first, last), function()
       local ways = {}
-      for seed = first, last do
+      for seed in seeds.each(first, last) do
         local status, said = run(script, '--seed ' .. seed)
         assert.equal(0, status, said)
         for way, count in said:gmatch('(%a+) (%d+)') do ways[way] = (ways[way] or 0) + tonumber(count) end

@@ -3,7 +3,8 @@
 local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
 
-local FIRST, LAST = require('spec.support.seeds').range(25)
+local seeds = require 'spec.support.seeds'
+local FIRST, LAST = seeds.range(25)
 
 -- Clients, and trouble, for a while; then all is mended, and the books are held against the counters.
 local function swarm(seed)
@@ -93,7 +94,7 @@ end
 
 describe('replicas under faults', function()
   it(('end every request once and lose nothing, seeds %s to %s'):format(FIRST, LAST), function()
-    for seed = FIRST, LAST do
+    for seed in seeds.each(FIRST, LAST) do
       local w, asked = swarm(seed)
       hold_books(w, asked, seed)
       hold_order(w, asked, seed)

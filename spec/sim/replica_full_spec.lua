@@ -456,7 +456,7 @@ describe('a cluster', function()
   -- Two nodes are enough if both have room, or one of them can make room by a snapshot.
   it('serves on while one disk at a time is nearly full, whatever else happens', function()
     local first, last = seeds.range(50)
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       local w, is, story = world { seed = seed }, {}, {}
       math.randomseed(seed)
       for step = 1, 30 do

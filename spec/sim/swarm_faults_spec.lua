@@ -1,14 +1,15 @@
 -- Seeds of the simulator with one kind of fault alone, and what must have come of it: a net that catches nothing would be quiet, too.
 local core = require 'spec.support.core'
 local swarm = require 'spec.support.swarm'
-local some, TOO_FEW = require('spec.support.seeds').some, require('spec.support.seeds').TOO_FEW
+local seeds = require 'spec.support.seeds'
+local some, TOO_FEW = seeds.some, seeds.TOO_FEW
 
 describe('a swarm', function()
   it('deploys versions of every sort in mid-seed, and hears what becomes of each', function()
     local heard = { ['"migrating":false,'] = 0, ['"migrating":true,'] = 0, ['as asked'] = 0, ['timers are pending'] = 0, ['"version":4'] = 0 }
     local only = core.ffi.new('uint64_t', 1) * 2 ^ tonumber(swarm.C.fault_named('deploy'))
     local is_share = some(25) < 13 -- few seeds need not show everything, so they need no transcript
-    for seed = 1, some(is_share and 15 or 25) do
+    for seed in seeds.each(1, some(is_share and 15 or 25)) do
       local r, transcript = swarm.run(seed, { faults = only }, not is_share)
       assert.is_nil(r.broken)
       for reply in (transcript or ''):gmatch('"kind":"reply"[^\n]+') do
@@ -25,7 +26,7 @@ describe('a swarm', function()
   local function run(faults, first, last, churn)
     local mask, strikes = 0ULL, 0
     for _, name in ipairs(faults) do mask = mask + bit.lshift(1ULL, tonumber(swarm.C.fault_named(name))) end
-    for seed = first, last do
+    for seed in seeds.each(first, last) do
       local r = swarm.run(seed, { faults = mask, churn = churn })
       assert.is_nil(r.broken, ('seed %d: %s'):format(seed, r.broken or ''))
       strikes = strikes + r.strikes
@@ -45,7 +46,7 @@ describe('a swarm', function()
 
   it('parks nodes whose memory runs out, and has them rebuilt or started again', function()
     local parked, rebuilt, is_share = 0, 0, some(20) < 10 -- few seeds need not show it
-    for seed = 1, is_share and some(10) or 20 do
+    for seed in seeds.each(1, is_share and some(10) or 20) do
       local r, told = swarm.run(seed, { faults = bit.lshift(1ULL, tonumber(swarm.C.fault_named('starve'))) }, not is_share)
       assert.is_nil(r.broken, ('seed %d: %s'):format(seed, r.broken or ''))
       told = told or ''

@@ -1,12 +1,13 @@
 -- Seeds of the simulator in which members come and go (src/tools/sim/swarm/churn.c); SEEDS=A..B runs others.
 local swarm = require 'spec.support.swarm'
 
-local FIRST, LAST = require('spec.support.seeds').range(25)
+local seeds = require 'spec.support.seeds'
+local FIRST, LAST = seeds.range(25)
 
 describe('a swarm', function()
   it(('lets members come and go, seeds %s to %s: by operators in one, by a policy, too, in the next'):format(FIRST, LAST), function()
     local sums = { asked = 0, granted = 0, joined = 0, removed = 0, lost = 0, strikes = 0 }
-    for seed = FIRST, LAST do
+    for seed in seeds.each(FIRST, LAST) do
       local r = swarm.run(seed, { churn = seed % 2 + 1 })
       if r.broken then error(('seed %d, %s, at %d ms: %s'):format(seed, r.phase, r.at, r.broken), 0) end
       for k, v in pairs(sums) do sums[k] = v + r[k] end

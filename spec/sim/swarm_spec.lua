@@ -12,7 +12,7 @@ describe('a swarm', function()
 
   it(('finds nothing broken, seeds %s to %s'):format(FIRST, LAST), function()
     local hashes, sums, began = {}, { ms = 0, events = 0, ok = 0, unknown = 0, strikes = 0 }, os.clock()
-    for seed = FIRST, LAST do
+    for seed in seeds.each(FIRST, LAST) do
       local r = swarm.run(seed)
       if r.broken then error(('seed %d, %s, at %d ms: %s'):format(seed, r.phase, r.at, r.broken), 0) end
       hashes[#hashes + 1] = seed .. ' ' .. r.hash

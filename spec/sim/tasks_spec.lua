@@ -147,7 +147,7 @@ describe('tasks and flows in the simulator', function()
   it('keep their promises under faults, snapshots and deploys', function()
     local first, last, is_enough = seeds.covering(SEEDS)
     local seen = {}
-    for seed = first, last do run(seed, seen) end
+    for seed in seeds.each(first, last) do run(seed, seen) end
     if not is_enough then return pending(seeds.TOO_FEW) end
     for name in ([[paid declined unclear flow_paid flow_declined flow_unclear cancelled deployed refused installed travelled compensated
       restarted unhandled late unknown full derived]]):gmatch '%S+' do

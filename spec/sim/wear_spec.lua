@@ -8,7 +8,7 @@ local FIRST, LAST, ENOUGH = seeds.covering(14)
 describe('a swarm with worn disks', function()
   it(('loses nothing, and heals while an intact copy is within reach, seeds %s to %s'):format(FIRST, LAST), function()
     local sums, failures = { worn = 0, erased = 0, rotted = 0, refusals = 0, rescues = 0 }, {}
-    for seed = FIRST, LAST do
+    for seed in seeds.each(FIRST, LAST) do
       local r = swarm.run(seed, { wear = 1, churn = seed % 4 == 0 and 1 or 0 })
       if r.broken then failures[#failures + 1] = ('seed %d, %s, at %d ms: %s'):format(seed, r.phase, r.at, r.broken) end
       for name, sum in pairs(sums) do sums[name] = sum + r[name] end

@@ -10,11 +10,12 @@ damage damage
 storms storm
 fuzzers fuzz
 mutants bugs
+seeds new-seeds MODE=checked
 packages test-dist
 shipping test-shipping
 mixed-debians test-debian
 last-release test-last-release
-full test FULL=1
+full test FULL=1 CHECKERS=required
 debian12 test-fresh SUITE=bookworm FRESH_ROOT=${DEBIAN12_ROOT:-}
 debian13 test-fresh SUITE=trixie FRESH_ROOT=${DEBIAN13_ROOT:-}"
 all=$(echo "$TABLE" | cut -d' ' -f1)
