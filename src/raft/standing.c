@@ -111,8 +111,13 @@ void standing_leads_again(struct raft *raft)
         of->failures = 0;
 }
 
-bool standing_failed_lately(const struct raft *raft, node_id id)
+raft_time standing_retry_at(const struct raft *raft, node_id id)
 {
     const struct acquaintance *of = look(raft, id);
-    return of != NULL && raft->now < of->again_at;
+    return of != NULL ? of->again_at : 0;
+}
+
+bool standing_failed_lately(const struct raft *raft, node_id id)
+{
+    return raft->now < standing_retry_at(raft, id);
 }

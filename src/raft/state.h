@@ -260,6 +260,8 @@ void standing_told(struct raft *raft, node_id id);
 /* This server leads, still or again: notes whether the server that it told to lead has led for long. */
 void standing_leads_again(struct raft *raft);
 bool standing_failed_lately(const struct raft *raft, node_id id);
+/* When standing_failed_lately ends. */
+raft_time standing_retry_at(const struct raft *raft, node_id id);
 
 /* ballot.c */
 /* This follower's log matches the leader's up to `match`. */

@@ -153,18 +153,24 @@ void transfer_prefer(struct raft *raft)
         return;
     uint8_t best = 0;
     node_id to = 0;
+    node_id last_resort = 0;
     for (size_t i = 0; i < now->voters_count && !parked; i++)
         if (now->voters[i] == raft->options.id)
             best = now->priorities[i];
     for (size_t i = 0; i < now->voters_count; i++) {
         const node_id id = now->voters[i];
         const bool better = now->priorities[i] > best || (parked && to == 0);
-        if (better && peers_caught_up(raft, id) && may_take_over(raft, id) && standing_of(raft, id) == RAFT_ABLE &&
-            !standing_failed_lately(raft, id)) {
+        if (!better || !peers_caught_up(raft, id) || !may_take_over(raft, id) || standing_of(raft, id) != RAFT_ABLE)
+            continue;
+        if (!standing_failed_lately(raft, id)) {
             best = now->priorities[i];
-            to = now->voters[i];
+            to = id;
+        } else if (last_resort == 0 || standing_retry_at(raft, id) < standing_retry_at(raft, last_resort)) {
+            last_resort = id;
         }
     }
+    if (to == 0 && parked) /* it serves nobody, so another failed transfer would cost nothing */
+        to = last_resort;
     if (to == 0)
         return;
     raft->prefer_from = raft->now + 10 * (raft_time)raft->options.election_timeout_ms;
