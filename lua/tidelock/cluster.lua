@@ -727,6 +727,7 @@ function cluster:close(failure)
   if #kept == #running then return end
   local is_settled, task_failure = true, nil
   if self.pins and self.mode ~= 'sim' and not failure then
+    self.pins.script_has_ended = true
     is_settled, task_failure = tasks.without_script(guard.settle) -- the last picture needs current pins
   end
   running = kept

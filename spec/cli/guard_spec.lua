@@ -103,6 +103,21 @@ describe('a guarded demo', function()
     assert.not_matches('too late', said)
   end)
 
+  it("keeps a pin's value if its text needs what the script has closed", function()
+    local said = p:says('run ' .. p:write('closes.lua', OPEN .. [[
+      local is_closed, shown = false, 0
+      c:guard()
+      c.recording:follow(function(line)
+        if line.kind == 'shown' then print(line.value or line.error) end
+        if line.value == 'open' then shown = shown + 1 end
+      end)
+      for _, node in ipairs(c.list) do node.peek = function() return '\1' end end -- a busy node might not answer in time
+      c:show { 'kv.count', text = function() return assert(not is_closed) and 'open' end }
+      c:wait('the pin', 60000, function() return shown == 3 end)
+      is_closed = true]]), 0, 'open')
+    assert.not_matches('BAD_PIN', said)
+  end)
+
   it('ends at once when a task exits', function()
     local status, said = p:run('run ' .. p:write('exits.lua', OPEN .. "c:guard() c:show('kv.count') c:go(os.exit, 9) print 'too late'"))
     assert.equal(9, status, said)

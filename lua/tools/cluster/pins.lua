@@ -77,11 +77,13 @@ local function ask(self, node)
     self.silent[node.id] = not packed and not err
     if self.silent[node.id] then break end
     if packed and (pin.field or pin.text) then packed, err = choose(pin, packed) end
+    -- A pin's `text` may need what the script has closed at its end. The last picture then keeps the earlier value.
+    local keeps_value = self.script_has_ended and pin.answers[node.id] and err and err.code == 'BAD_PIN'
     if packed and #packed > VALUE_BYTES_MAX then
       packed, err = nil, { code = 'TOO_LARGE', message = ('a pinned answer can have at most %d bytes'):format(VALUE_BYTES_MAX) }
     end
     local problem = err and ('%s: %s'):format(err.code, err.message)
-    if (packed or problem) ~= pin.answers[node.id] then
+    if not keeps_value and (packed or problem) ~= pin.answers[node.id] then
       pin.answers[node.id] = packed or problem
       local _, value = wire.unpack(wire.rough(packed or '\192'))
       self.cluster.recording:add('shown', { node = node.id, pin = number, value = value, error = problem })
