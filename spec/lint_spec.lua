@@ -83,8 +83,13 @@ describe('lint', function()
   end
 
   it('fails for a new file of a kind without a checker', function()
-    prepare 'touch src/notes.md src/known.sh src/unknown.rb src/script/tool'
+    prepare 'touch src/notes.md src/known.sh src/unknown.rb src/script/tool && git add src'
     fails('no checker reads src/script/tool, src/unknown.rb:', 'kinds')
+  end)
+
+  it('ignores stray untracked files', function()
+    prepare 'touch test.log src/test.log my.lua'
+    assert.same({ 0, 'kinds: passed\nluacheck: no files\n' }, { lint 'kinds luacheck' })
   end)
 
   it('fails if a base commit is missing', function()

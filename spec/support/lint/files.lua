@@ -1,4 +1,5 @@
--- Asks git for the files of kinds.lua in the current directory. Untracked files count, and a moved file is not new.
+-- Asks git for the files of kinds.lua in the current directory. A moved file is not new.
+-- Untracked files count only in the source folders, and only if their kind is known, so that a stray file fails nothing.
 local kinds = require 'spec.support.lint.kinds'
 local sh = require 'spec.support.sh'
 
@@ -14,6 +15,9 @@ local function git(arguments)
   return paths
 end
 
+---@return table<string, boolean>
+local function untracked_sources() return git 'ls-files -z --others --exclude-standard -- src lua spec examples' end
+
 local differences = {} -- by git's arguments, because finding renames is slow
 
 ---@param commit string
@@ -26,7 +30,7 @@ local function differing_from(commit, filter)
     error(('commit %s is missing: use a clone with the full history (git fetch --unshallow)'):format(commit), 0)
   end
   local paths = git(arguments)
-  for path in pairs(git 'ls-files -z --others --exclude-standard') do paths[path] = true end
+  for path in pairs(untracked_sources()) do paths[path] = true end
   differences[arguments] = paths
   return paths
 end
@@ -40,7 +44,9 @@ end
 ---@param kind spec.kind
 ---@return table<string, boolean>
 local function of_kind(kind)
-  local paths = git('ls-files -z --cached --others --exclude-standard -- ' .. kind.paths)
+  local paths = git('ls-files -z --others --exclude-standard -- ' .. kind.paths)
+  keep_only(paths, untracked_sources())
+  for path in pairs(git('ls-files -z --cached -- ' .. kind.paths)) do paths[path] = true end
   for path in pairs(git 'ls-files -z --deleted') do paths[path] = nil end
   if kind.created_after then keep_only(paths, differing_from(kind.created_after, 'A')) end
   return paths
@@ -71,9 +77,10 @@ function files.of_checker(checker, since)
   return sorted(paths)
 end
 
----@return string[] paths the new files that match no row
+---@return string[] paths the new files in git's index that match no row
 function files.of_unknown_kind()
   local paths = of_kind(kinds.COVERED)
+  keep_only(paths, git 'ls-files -z --cached')
   for _, kind in ipairs(kinds.ROWS) do
     for path in pairs(of_kind(kind)) do paths[path] = nil end
   end

@@ -10,6 +10,8 @@ local sh = require 'spec.support.sh'
 
 local SINCE = (os.getenv 'SINCE' or ''):match '.+'
 local REQUIRED = os.getenv 'CHECKERS' == 'required'
+local TIMEOUT = 'timeout --verbose --kill-after=10 45m'
+local WAIT = [[trap 'kill $!' HUP INT TERM; wait $!]] -- timeout has its own process group, which Ctrl-C does not reach
 local WITH_SCRATCH = [[scratch=$(mktemp -d); export scratch; trap 'rm -rf "$scratch"' EXIT; ]]
 
 ---@param word string
@@ -40,9 +42,9 @@ local function run_checker(name)
   end
   if #paths == 0 then return 'no files' end
 
-  local words = { 'root=' .. quote(ROOT), 'bash -e -o pipefail -c', quote(WITH_SCRATCH .. checker.script), name }
+  local words = { 'root=' .. quote(ROOT), TIMEOUT, 'bash -e -o pipefail -c', quote(WITH_SCRATCH .. checker.script), name }
   for _, path in ipairs(paths) do words[#words + 1] = quote(path) end
-  local status, output = sh(table.concat(words, ' ') .. ' 2>&1')
+  local status, output = sh(table.concat(words, ' ') .. ' 2>&1 & ' .. WAIT)
   if status ~= 0 then error(('exit status %d\n%s'):format(status, output), 0) end
   return ('%d passed'):format(#paths)
 end
