@@ -60,6 +60,17 @@ local function edits_constants(case)
   return deploy and services.edits_of_constants(deploy.active) ~= services.edits_of_constants(deploy.payload)
 end
 
+-- Whether an error is about a moved name that a row stored before the entry. Bundles do not count, because their source has every name.
+local function refuses_stored_name(case, err)
+  if not reached.is_about_moved_name(err) then return false end
+  local name = assert(err.message:match 'rows store (.-), which was the same as', err.message)
+  for _, bytes in pairs(reached.rows(case.before)) do
+    local is_bundle = bytes:find('local function ', 1, true)
+    if not is_bundle and bytes:find(name, 1, true) then return true end
+  end
+  return false
+end
+
 local function expect_conflict(expected, case)
   expected.ok = false
   expected.answer = machine.pack { code = 'CONFLICT', message = '' }
@@ -162,7 +173,7 @@ local EXCEPTIONS = {
   {
     name = 'a deploy that runtime 6 refuses for a moved name',
     example = { seed = 215, index = 14 },
-    applies = function(case, new) return edits_constants(case) and reached.is_about_moved_name(error_of(new)) end,
+    applies = function(case, new) return edits_constants(case) and refuses_stored_name(case, error_of(new)) end,
     amend = expect_conflict,
   },
   {
@@ -185,8 +196,8 @@ local EXCEPTIONS = {
     applies = function(case, new)
       return count_text(case.old, services.SCHEMA) > 0 and count_text(new, 'BAD_ARGS') ~= count_text(case.old, 'BAD_ARGS')
     end,
-    -- A service that catches an error without a code says its type.
-    synonyms = { BAD_ARGS = 'BAD_ARGS', SCRIPT_ERROR = 'BAD_ARGS', string = 'BAD_ARGS' },
+    -- A service that catches an error without a code says its type, as a word of its own.
+    synonyms = { BAD_ARGS = 'BAD_ARGS', SCRIPT_ERROR = 'BAD_ARGS', ['%f[^%z ]string '] = 'BAD_ARGS ' },
     extra_units = 2 * C.BUDGET_STEP, -- other instructions handle the other error, and may reach one more sample
   },
   {

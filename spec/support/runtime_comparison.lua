@@ -10,6 +10,7 @@ local machine = require 'spec.support.machine'
 local progress = require 'spec.support.progress'
 local random_log = require 'spec.support.random_log'
 local reached = require 'spec.support.reached'
+local services = require 'spec.support.random_services'
 local C = require 'spec.support.vm_internals'
 core.load 'machine/code/deploy_private.h'
 
@@ -49,6 +50,7 @@ core.load 'machine/code/deploy_private.h'
 
 local comparison = { ENTRIES = 50 }
 
+local QUERY_INTERVAL = 8 -- entries between two rounds of queries
 local NO_TEXT = core.ffi.new 'struct slice'
 
 -- --- outcomes ---
@@ -84,10 +86,15 @@ local function holds_runtime(key, bytes)
   return comparison.is_runtime_record(key)
 end
 
--- Applies an entry, and returns its outcome.
+local function run(m, entry)
+  if entry.query then return m.own:query(entry.query, machine.pack { 0 }, m.now) end
+  return random_log.apply(m, entry)
+end
+
+-- Applies an entry, or runs the query that it names, and returns its outcome.
 local function observe(m, entry)
   local spent = m.own:spent()
-  local ok, answer, events = random_log.apply(m, entry)
+  local ok, answer, events = run(m, entry)
   return { ok = ok, answer = answer or '', events = events or '', rows = reached.rows(m), charge = m.own:spent() - spent }
 end
 
@@ -119,7 +126,8 @@ local function normalize(rules, synonyms, value)
   elseif type(value) == 'table' then
     for key, field in pairs(value) do value[key] = normalize(rules, synonyms, field) end
     if synonyms[value.code] then return { code = value.code } end
-    if value.code and rules.may_reword then value.message = nil end
+    local is_error = type(value.code) == 'string' and value.code:find '^[%u_]+$' and type(value.message) == 'string'
+    if is_error and rules.may_reword then value.message = nil end
   end
   return value
 end
@@ -222,7 +230,7 @@ local function raised(rules, m)
 end
 
 local function make_log(rules, seed, length)
-  progress.report(('at seed %d of runtime %d'):format(seed, rules.old + 1))
+  progress.step(('seed %d of runtime %d'):format(seed, rules.old + 1))
   return random_log.make(seed, length, { runtime = rules.old, without_messages = rules.may_reword })
 end
 
@@ -235,7 +243,18 @@ local function advance(m, log, index)
   error('the log has no entry ' .. index)
 end
 
--- Raises if an entry of this seed's log differs without an exception. Adds the states and exceptions that it reaches to `counts`.
+-- Compares one query of each mount on two machines with the same rows. The exceptions for entries apply to queries too.
+local function compare_queries(rules, seed, m, copy)
+  local number = m.index / QUERY_INTERVAL % services.FUNCTIONS + 1
+  for _, mount in ipairs(services.MOUNTS) do
+    local entry = { query = ('%s.q%d'):format(mount, number) }
+    local case = { entry = entry, before = m, old = observe(m, entry), expected = {} }
+    local names, why = explain(rules, case, observe_new(rules, copy, entry))
+    assert(names, ('seed %d, query %s after index %d: %s'):format(seed, entry.query, m.index, why))
+  end
+end
+
+-- Raises if an entry or a query of this seed's log differs without an exception. Adds the states and exceptions that it reaches to `counts`.
 function comparison.compare_log(rules, seed, counts)
   local log = make_log(rules, seed, comparison.ENTRIES)
   local m = random_log.new_machine()
@@ -248,6 +267,7 @@ function comparison.compare_log(rules, seed, counts)
       random_log.apply(m, entry)
     else
       copy = copy or raised(rules, m)
+      if m.index % QUERY_INTERVAL == 0 then compare_queries(rules, seed, m, copy) end
       local old = observe(m, entry)
       local new = observe_new(rules, copy, entry)
       if difference(rules, old, new) then
