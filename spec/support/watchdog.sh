@@ -1,7 +1,8 @@
 # shellcheck shell=bash
 # spec/support/watchdog.sh: measures, for suite.sh, how long a job has run or slept since it last reported progress.
 #
-# Time spent waiting for a core does not count, so a busy machine makes no job look hung. Times are in hundredths of a second, as in /proc.
+# Time spent waiting for a core or a disk does not count, so a busy machine makes no job look hung.
+# Times are in hundredths of a second, as in /proc.
 declare -A stalled=() last_cpu=() last_size=() # by progress file
 
 # Prints a process and its descendants. A process group would miss those that a spec runs under `timeout`.
@@ -12,7 +13,7 @@ family() { # family PID
   for child in $children; do family "$child"; done
 }
 
-# Prints the CPU time of a family, including members that have exited, and the number of its threads that run or wait for a core.
+# Prints the CPU time of a family, including members that have exited, and the number of its threads that run or wait for a core or a disk.
 activity() { # activity PID
   local pid stat file cpu=0 runnable=0 state user system children_user children_system
   for pid in $(family "$1"); do
@@ -22,7 +23,7 @@ activity() { # activity PID
     for file in /proc/"$pid"/task/*/stat; do
       read -r stat < "$file" || continue
       read -r state _ <<< "${stat##*) }"
-      [ "$state" != R ] || runnable=$((runnable + 1))
+      [[ $state != [RD] ]] || runnable=$((runnable + 1))
     done
   done 2> /dev/null # a process may exit at any moment
   echo "$cpu $runnable"
