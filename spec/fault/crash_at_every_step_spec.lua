@@ -130,7 +130,7 @@ describe('the log, over a short life', function()
 
   it('survives a crash at every operation (bugs 97, 102, 105, 106)', function()
     for operation = 1, operations do
-      for seed = 1, seeds.some(6) do
+      for seed in seeds.each(seeds.range(6)) do
         run(function(disk) C.sim_disk_crash_at(disk, operation) end, seed, ('crash at %d, seed %d'):format(operation, seed))
       end
     end

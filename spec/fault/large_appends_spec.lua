@@ -79,7 +79,7 @@ describe('a log of large appends', function()
 
   it('survives a crash at every operation', function()
     each_operation(function(at)
-      for seed = 1, seeds.most(6) do
+      for seed in seeds.each(seeds.shifted(1, seeds.most(6))) do
         run(seed, ('crash at %d, seed %d'):format(at, seed), function(disk, first) C.sim_disk_crash_at(disk, first + at) end)
       end
     end)

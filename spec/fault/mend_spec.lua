@@ -377,7 +377,7 @@ describe('a damaged log', function()
     local damaged, old, new = with_damaged(5, 18), 0, 0
     for step = 1, 100 do
       local done = false
-      for seed = 1, seeds.some(24) + 6 do
+      for seed in seeds.each(seeds.shifted(1, seeds.some(24) + 6)) do
         local disk, where = new_disk(damaged), ('step %d, seed %d'):format(step, seed)
         local mend = assert(open(disk))
         borrow(mend, whole)

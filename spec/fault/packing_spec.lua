@@ -125,7 +125,7 @@ describe('packing', function()
   end)
 
   it('goes on between writes, cuts, resets, compactions and restarts', function()
-    for seed = 1, seeds.some(40) do
+    for seed in seeds.each(seeds.range(40)) do
       math.randomseed(seed)
       local disk, storage, model = opened(padded)
       for turn = 1, 300 do

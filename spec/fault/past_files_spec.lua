@@ -74,7 +74,7 @@ end
 
 describe('the past of a log', function()
   it('has every entry that the log gave back, and none that was cut', function()
-    for seed = 1, seeds.some(10) do
+    for seed in seeds.each(seeds.range(10)) do
       local disk, storage, model = lived(seed, 80, 2 ^ 40)
       assert.is_true(model.base > 0)
       assert.equal(model.last, read_all(storage, disk, model, seed % 2 == 0 and 1 or 20000))
@@ -190,7 +190,7 @@ describe('the past of a log', function()
 
   it('gives no wrong entry however it is damaged, and the log goes on', function()
     local refused = 0
-    for seed = 1, seeds.some(60) do
+    for seed in seeds.each(seeds.range(60)) do
       local disk, storage, model = lived(seed, 40, 2 ^ 40)
       C.storage_close(storage)
       for _, name in ipairs(named(disk, '^past')) do

@@ -68,7 +68,7 @@ local function each(prepare, life, judge, count, statuses)
   local operations = run(1, 'no fault', function() end)
   assert.is_true(operations > 4)
   for operation = 1, operations do
-    for seed = 1, seeds.some(count) do
+    for seed in seeds.each(seeds.range(count)) do
       run(seed, ('crash at %d, seed %d'):format(operation, seed), function(disk, before)
         C.sim_disk_crash_at(disk, before + operation)
       end)

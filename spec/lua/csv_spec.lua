@@ -73,7 +73,7 @@ describe('csv.decode', function()
   it('has the same rules while a module loads', function() assert.same({ '007', true }, m:call 't.loaded') end)
 
   it('returns the values that runtime 2 or 3 encoded, at the same cost', function()
-    for seed = 1, 100 + seeds.some(3000) do
+    for seed in seeds.each(seeds.shifted(1, 100 + seeds.some(3000))) do
       local random, list = core.random(seed), {}
       for i = 1, random(5) do list[i] = draw_value(random, 0) end
       local line = machines[2]:call('t.encode', list)
@@ -88,7 +88,7 @@ describe('csv.decode', function()
   end)
 
   it('interprets a leading apostrophe, quote or bracket only if encode writes the same cell', function()
-    for seed = 1, 100 + seeds.some(3000) do
+    for seed in seeds.each(seeds.shifted(1, 100 + seeds.some(3000))) do
       local random = core.random(seed)
       local cell = pieces[({ 1, 2, 3, 5, 29, 30, 31 })[random(7)]] .. draw_string(random)
       local value = assert(m:call('t.decode', quoted(cell)))[1]

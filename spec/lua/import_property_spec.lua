@@ -77,7 +77,7 @@ describe('an import of flat rows', function()
 
   it('gives the answers, costs and digests of put, under every runtime', function()
     local codes = {}
-    for seed = 1, seeds.most(200) do
+    for seed in seeds.each(seeds.shifted(1, seeds.most(200))) do
       local random = core.random(seed)
       local function pick(list) return list[random(#list)] end
       local runtime = random(4) == 1 and random(3, machine.C.RUNTIME_NEWEST) or random(4, machine.C.RUNTIME_NEWEST)

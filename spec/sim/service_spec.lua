@@ -2,6 +2,7 @@
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local replicas = require 'spec.support.replicas'
+local seeds = require 'spec.support.seeds'
 local ffi, C = core.ffi, core.load('tools/sim/workload/service.h', 'base/checksum.h')
 
 local MODULE = [[
@@ -209,11 +210,11 @@ return { name = 'tills', version = 1, state = { coins = 'map' },
 
   it('is the same with and without its transcript, and in every build', function()
     local hashes = {}
-    for seed = 1, require('spec.support.seeds').some(4) do
+    for seed in seeds.each(seeds.range(4)) do
       local hash, transcript = run(seed, true)
       assert.equal(hash, (run(seed, false)))
       assert.truthy(transcript:find('"name":"bank.transfer"', 1, true))
-      hashes[seed] = ('%d %s'):format(seed, tostring(core.C.hash64(transcript, #transcript)))
+      hashes[#hashes + 1] = ('%d %s'):format(seed, tostring(core.C.hash64(transcript, #transcript)))
     end
     -- The suite compares what the builds wrote here.
     local file = assert(io.open(core.build .. '/service.transcripts', 'w'))

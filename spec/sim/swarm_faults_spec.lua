@@ -9,7 +9,7 @@ describe('a swarm', function()
     local heard = { ['"migrating":false,'] = 0, ['"migrating":true,'] = 0, ['as asked'] = 0, ['timers are pending'] = 0, ['"version":4'] = 0 }
     local only = core.ffi.new('uint64_t', 1) * 2 ^ tonumber(swarm.C.fault_named('deploy'))
     local is_share = some(25) < 13 -- few seeds need not show everything, so they need no transcript
-    for seed in seeds.each(1, some(is_share and 15 or 25)) do
+    for seed in seeds.each(seeds.range(is_share and 15 or 25)) do
       local r, transcript = swarm.run(seed, { faults = only }, not is_share)
       assert.is_nil(r.broken)
       for reply in (transcript or ''):gmatch('"kind":"reply"[^\n]+') do
@@ -34,10 +34,11 @@ describe('a swarm', function()
     return strikes
   end
 
-  -- Where nothing else happens, a seed breaks when a request is lost.
+  -- Where nothing else happens, a seed breaks when a request is lost. The counts of strikes hold only for these fixed seeds.
   it('restarts nodes, one after the other, and no request is lost', function()
     assert.is_true(run({ 'restart' }, 34, 33 + some(8)) > some(10))
-    run({ 'restart' }, 1, some(2), 1)
+    local first, last = seeds.range(2)
+    run({ 'restart' }, first, last, 1)
   end)
 
   it('restarts them while links break, and what counts as not taken is not in the log', function()
@@ -46,7 +47,7 @@ describe('a swarm', function()
 
   it('parks nodes whose memory runs out, and has them rebuilt or started again', function()
     local parked, rebuilt, is_share = 0, 0, some(20) < 10 -- few seeds need not show it
-    for seed in seeds.each(1, is_share and some(10) or 20) do
+    for seed in seeds.each(seeds.shifted(1, is_share and some(10) or 20)) do
       local r, told = swarm.run(seed, { faults = bit.lshift(1ULL, tonumber(swarm.C.fault_named('starve'))) }, not is_share)
       assert.is_nil(r.broken, ('seed %d: %s'):format(seed, r.broken or ''))
       told = told or ''

@@ -23,6 +23,7 @@ commit=$(git rev-parse HEAD) || exit 2
 results=build/release-check/$commit
 trap 'exit 130' INT TERM
 unset MAKEFLAGS MAKELEVEL MAKEOVERRIDES # a stage runs as if it were typed
+unset FIRST_SEED MINUTES # the stages run the seeds of this version, for the full time
 
 arguments() { echo "$TABLE" | sed -n "s/^$1 //p"; }
 passed() { grep -qs ^passed "$results/$1.result"; }

@@ -20,7 +20,7 @@ function seeds.most(count) return math.min(count, seeds.some(10 * count)) end
 function seeds.step() return math.ceil(0.5 / SHARE) end
 
 -- The first and the last seed to run: of SEEDS=A..B (`make sim`), else the share of `count`, from FIRST_SEED or 1. -> two numbers
--- `make new-seeds` runs each spec that calls this or `covering`, so its cases must hold for any seed.
+-- `make new-seeds` runs each spec that calls this, `covering` or `shifted`, so its cases must hold for any seed.
 function seeds.range(count)
   local first, last = (os.getenv('SEEDS') or ''):match('^(%d+)%.%.(%d+)$')
   if first then return tonumber(first), tonumber(last) end
@@ -34,6 +34,13 @@ function seeds.covering(count)
   if SHARE >= 0.5 and not os.getenv 'SEEDS' then last = first + count - 1 end
   return first, last, last - first + 1 >= count
 end
+
+-- Moves a range by FIRST_SEED, for a spec that computes its own share.
+---@param first integer
+---@param last integer
+---@return integer first
+---@return integer last
+function seeds.shifted(first, last) return FIRST + first - 1, FIRST + last - 1 end
 
 -- Iterates over seeds, and reports each as progress: `for seed in seeds.each(seeds.range(100))`.
 ---@param first integer

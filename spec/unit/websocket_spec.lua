@@ -46,7 +46,7 @@ end
 
 describe('the WebSocket reader', function()
   it('returns the messages and control frames that were sent, however they are fragmented and split', function()
-    for seed = 1, seeds.some(1000) do
+    for seed in seeds.each(seeds.range(1000)) do
       math.randomseed(seed)
       local random, frames, expected = math.random, {}, {}
       local function add(first, payload) frames[#frames + 1] = frame(first, payload, string.char(random(0, 255), random(0, 255), 7, 200)) end
