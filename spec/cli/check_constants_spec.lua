@@ -140,3 +140,76 @@ describe('a closure that forgets', function()
     assert.matches('This remains to be corrected: m.set() changes a variable of a closure', said, 1, true)
   end)
 end)
+
+-- Returns what `check` prints for a service that passes --strict.
+local function notes(source, options)
+  local status, said = check('--strict ' .. (options or ''), source)
+  assert.equal(0, status, said)
+  return said
+end
+
+describe('without a call that needs it, the constants line', function()
+  it('is a note for an undeclared class', function()
+    local source = service('local Rare = {} Rare.__index = Rare', 'if ctx.now == 5 then ctx.state.rows[1] = setmetatable({}, Rare) end')
+    assert.equal('M.constants = { Rare = Rare }', lines_to_paste(notes(source)))
+    local excused = source:gsub('return M', '%0 -- check: as it is')
+    assert.equal('', notes(excused))
+    assert.equal('M.constants = { Rare = Rare }', lines_to_paste(notes(excused, '--constants')))
+  end)
+
+  it('is printed with --constants', function()
+    local set = 'if ctx.now == 5 then ctx.state.rows[1] = { Phase.play } end'
+    assert.equal('', notes(service(PHASES, set)))
+    for _, top in ipairs { PHASES, PHASES .. 'M.constants = { Phase = Phase }' } do
+      assert.equal('M.constants = { Phase = Phase }', lines_to_paste(notes(service(top, set), '--constants')))
+    end
+    assert.equal('note: m.lua:5: found nothing to add to `constants`\n', notes(service('', ''), '--constants'))
+  end)
+end)
+
+it('check advises a new table for a variable that calls may change', function()
+  local _, said = check('', service('local rooms = {} M.vars = { all = { rooms = rooms } }', '', 'return rooms'))
+  assert.matches('If calls change rooms, leave it out, and give `vars` a new table', said, 1, true)
+end)
+
+it('check notes a list if rows store its elements by position', function()
+  local function said(declaration) return notes(service('local low = {} local L = { low } M.constants = ' .. declaration, '')) end
+  for _, declaration in ipairs { '{ L = L }', '{ L = L } L.low = low', '{ L = L, Z = { low = low } }' } do
+    assert.matches('^note: m.lua:2: a row would store L%[1%] by its position[^\n]*\n$', said(declaration))
+  end
+  for _, declaration in ipairs { '{ L = L, low = low }', '{ L = L, A = { low = low } }', "{ N = { 'a', 0 / 0 } }",
+    '{ L = L } M.was = { L = L }', '{ L = L } -- check: as it is' } do
+    assert.equal('', said(declaration), declaration)
+  end
+end)
+
+describe('a constant that arrives as a copy', function()
+  local top = "local Status = { late = { name = 'late' } } M.constants = { Status = Status } M.timers = { t = function() end } "
+    .. "M.tasks = { job = {} } M.flows = { f = function(flow, input) "
+    .. "if input == 'step' then flow.step('s', function() return VALUE end) else flow.wait('s', '1s') end end }"
+  local note = 'a timer, task or flow receives a copy of the constant Status.late'
+  for _, set in ipairs { "ctx.after(1, 't', 1, VALUE)", "ctx.at(ctx.now, 't', { { VALUE } })", "ctx.task('job', { status = VALUE })",
+    "ctx.start('f', ctx.uuid(), VALUE)", "local id = ctx.uuid() ctx.start('f', id, 1) ctx.signal(id, 's', VALUE)",
+    "ctx.start('f', ctx.uuid(), 'step')" } do
+    it('is a note: ' .. set, function()
+      assert.matches('^note: m.lua:%d: ' .. note, notes((service(top, set):gsub('VALUE', 'Status.late'))))
+      assert.equal('', notes((service(top, set):gsub('VALUE', '{ Status.late.name }'))))
+    end)
+  end
+
+  it('is a note in specs, which changes no state and no charge', function()
+    checker.write('m.lua', (service(top, "ctx.after(1, 't', VALUE) ctx.task('job', VALUE)"):gsub('VALUE', 'Status.late')))
+    local script = checker.write('m_spec.lua', ([[it('runs', function()
+      local function run(copies)
+        local test = require 'tidelock.test'
+        local h = test.host_of(test.bundles '%s/m.lua', { copies = copies })
+        h:call 'm.set'
+        return { h:digest(), h.machine:spent() }
+      end
+      assert.same(run(false), run(true))
+    end)]]):format(checker.dir))
+    local status, said = checker.sh(('%s test %s 2>&1'):format(checker.BIN, script))
+    assert.equal(0, status, said)
+    assert.matches('m.lua:3: ' .. note, said, 1, true)
+  end)
+end)

@@ -1,7 +1,7 @@
 -- tools/check/constants.lua: finds the declaration of `constants` that a service lacks, and a call whose answer depends on it.
 --
 -- The rules are in the host alone. The text to print is pasted into a copy of the module, and revised until the host has no objection
--- that it can meet. Storing a copy of a table is often intended, so a service that starts is only reported if an answer differs.
+-- that it can meet. Storing a copy of a table is often intended, so a service that starts only fails if an answer differs.
 local declarable, module, service = require 'tools.check.declarable', require 'tools.check.module', require 'tools.check.service'
 local machine, test, wire = require 'tools.native.machine', require 'tidelock.test', require 'tidelock.wire'
 local clients, generated = require 'tools.native.random_calls', require 'tools.test.random_calls'
@@ -19,6 +19,7 @@ local OF_HOST = { SCRIPT_ERROR = true, BAD_ARGS = true }
 ---@field ending lint.ending
 ---@field holder string? the variable that the file returns
 ---@field variables table<string, lint.declarable> by name
+---@field initials table the `vars` that belong to these variables
 ---@field declared table<string, string> the code of each constant that the module has
 ---@field added table<string, boolean> by name; false: the host has objected
 ---@field singletons table<string, lint.declarable> by the variable of ctx.state that begins as a copy of it
@@ -98,8 +99,7 @@ end
 -- Changes the plan to meet an objection. Returns false if it cannot. A name that was taken out is never added again, so the search ends.
 ---@param plan lint.plan
 ---@param objection string
----@param initials table the `vars` that belong to plan.variables
-local function revise(plan, objection, initials)
+local function revise(plan, objection)
   local unwanted = objection:match 'changed the constant ([%w_]+)' or objection:match 'constants%.([%w_]+): only'
   local name = unwanted or objection:match 'constants = { ([%w_]+)'
   local variable = plan.variables[name]
@@ -109,7 +109,7 @@ local function revise(plan, objection, initials)
     plan.added[name] = true
     return true
   end
-  for key, initial in next, variable.owns['function'] and initials or {} do
+  for key, initial in next, variable.owns['function'] and plan.initials or {} do
     if rawequal(initial, variable.value) and not plan.singletons[key] then
       plan.singletons[key] = variable
       return true
@@ -152,12 +152,12 @@ local function witness(runs, bundles, others)
   end
 end
 
--- Returns the first plan, and the module's `vars`; nil: there is nothing to declare.
----@return lint.plan? plan, table? initials
+-- Returns the plan that reading the code suggests.
+---@return lint.plan
 local function first_plan(bundle, is, ending)
   local list, loaded = declarable.list(bundle, ending)
   local plan = { is = is, ending = ending, variables = {}, declared = {}, added = {}, singletons = {}, inherits = true,
-    holder = ending.result:gsub('%-%-[^\n]*', ''):match '^%s*([%a_][%w_]*)[%s;]*$' }
+    initials = loaded.vars or {}, holder = ending.result:gsub('%-%-[^\n]*', ''):match '^%s*([%a_][%w_]*)[%s;]*$' }
   local is_declared = {}
   for _, variable in ipairs(list) do plan.variables[variable.name] = variable end
   for name, value in next, loaded.constants or {} do
@@ -168,8 +168,7 @@ local function first_plan(bundle, is, ending)
     is_declared[value] = true
   end
   for name, variable in pairs(plan.variables) do plan.added[name] = variable.is_likely and not is_declared[variable.value] or nil end
-  if not next(plan.added) and not next(plan.declared) then return nil end
-  return plan, loaded.vars or {}
+  return plan
 end
 
 -- Returns what would still be wrong after the paste; nil: nothing that generated calls show.
@@ -183,6 +182,17 @@ local function remaining(plan, runs, bundles, objections)
   return why
 end
 
+-- Adds `value` and the tables within it to the set `found`, and returns that.
+---@param value any
+---@param found table<table, true>
+---@return table<table, true>
+local function tables_in(value, found)
+  if type(value) ~= 'table' or found[value] then return found end
+  found[value] = true
+  for _, inner in next, value do tables_in(inner, found) end
+  return found
+end
+
 local function text_of(plan, finding, runs, bundles, objections)
   local lines, why = lines_of(plan), remaining(plan, runs, bundles, objections)
   local place = plan.holder and ('put this before `return %s`:'):format(plan.holder)
@@ -190,46 +200,93 @@ local function text_of(plan, finding, runs, bundles, objections)
   if not plan.holder then lines[#lines + 1] = 'return service' end
   for i, line in ipairs(lines) do lines[i] = '    ' .. escape.line(line) end
   table.insert(lines, 1, ('%s; %s'):format(service.text(finding), place))
+  local is_initial = tables_in(plan.initials, {})
+  for _, name in ipairs(sorted(plan.added)) do
+    local variable = plan.variables[name]
+    local is_data = not getmetatable(variable.value) and not variable.owns['function']
+    if plan.added[name] and is_initial[variable.value] and is_data then
+      local caution = '  A constant cannot change. If calls change %s, leave it out, and give `vars` a new table in its place.'
+      lines[#lines + 1] = caution:format(name)
+    end
+  end
   if why then lines[#lines + 1] = escape.line('  This remains to be corrected: ' .. why) end
   return table.concat(lines, '\n')
 end
 
-local function advice(bundle, is)
+-- Whether the plan declares a class. A service with `classes` may need no name for its classes and their bases.
+---@param plan lint.plan
+---@return boolean
+local function adds_class(plan)
+  if next(plan.is.table.classes or {}) then return false end
+  for name, is_added in pairs(plan.added) do
+    local value = plan.variables[name].value
+    if is_added and type(value) == 'table' and rawget(value, '__index') then return true end
+  end
+  return false
+end
+
+-- Returns a finding at the file's `return`.
+---@param plan lint.plan
+---@param text string
+---@return lint.finding
+local function at_ending(plan, text)
+  local _, newlines = plan.ending.head:gsub('\n', '')
+  return { file = plan.is.main, line = newlines + 1, text = text }
+end
+
+-- Returns what shows that the service needs the plan, which `bundles` have; nil: nothing does.
+---@param plan lint.plan
+---@param runs table[]
+---@param bundles table<string, string>
+---@return lint.finding?
+local function evidence(plan, runs, bundles)
+  local is = plan.is
+  local original = trial.bundles_of(is, {})
+  if start_error(original, is.mount) then return at_ending(plan, 'the service starts only with declarations') end
+  -- Any constant changes how ctx.db stores rows, so the answer must also differ from that of a module with an unused one.
+  local control = is.table.constants and original or pasted(plan, { (plan.holder or 'service') .. '.constants = { unused = {} }' })
+  local step = witness(runs, bundles, { original, control })
+  return step and trial.about(is, step, "has another outcome if rows keep the module's tables and functions, as in plain Lua")
+end
+
+local function advice(bundle, is, is_asked)
   local ending = declarable.ending_of(bundle)
+  if not ending and is_asked then error('the file must run to a `return` that is outside any block', 0) end
   if not ending then return nil end
   is = is or module.load(bundle)
-  local plan, initials = first_plan(bundle, is, ending)
-  if not plan then return nil end
+  local plan = first_plan(bundle, is, ending)
+  if not (is_asked or next(plan.added) or next(plan.declared)) then return nil end
   local bundles, runs, objections
   repeat
     bundles = pasted(plan, lines_of(plan))
     runs, objections = try(is, bundles)
     local is_revised = false
-    for _, objection in ipairs(objections) do is_revised = is_revised or revise(plan, objection, initials or {}) end
+    for _, objection in ipairs(objections) do is_revised = is_revised or revise(plan, objection) end
   until not is_revised
   local is_changed = next(plan.singletons) ~= nil
   for _, is_added in pairs(plan.added) do is_changed = is_changed or is_added end
-  if not (runs and is_changed) then return nil end
-  if next(plan.singletons) then -- a copy that inherits finds the initial value of a field that was set to nil
+  if runs and next(plan.singletons) then -- a copy that inherits finds the initial value of a field that was set to nil
     plan.inherits = false
     plan.inherits = not witness(runs, pasted(plan, lines_of(plan)), { bundles })
   end
-  local original = trial.bundles_of(is, {})
-  local finding = { file = is.main, line = select(2, ending.head:gsub('\n', '')) + 1, text = 'the service starts only with declarations' }
-  if not start_error(original, is.mount) then
-    -- Any constant changes how ctx.db stores rows, so the answer must also differ from that of a module with an unused one.
-    local control = is.table.constants and original or pasted(plan, { (plan.holder or 'service') .. '.constants = { unused = {} }' })
-    local step = witness(runs, bundles, { original, control })
-    if not step then return nil end
-    finding = trial.about(is, step, "has another outcome if rows keep the module's tables and functions, as in plain Lua")
+  local proof = is_changed and runs and evidence(plan, runs, bundles)
+  local finding = proof or at_ending(plan, 'no generated call has needed more constants, but other calls may')
+  local is_excused = service.is_excused(is, finding)
+  if proof and not is_excused then return text_of(plan, finding, runs, bundles, objections), true end
+  if not is_asked and (is_excused or not adds_class(plan)) then return nil end
+  if not is_changed then
+    finding.text = 'found nothing to add to `constants`'
+    return service.text(finding) .. (next(plan.declared) and ':\n    ' .. escape.line(lines_of(plan)[1]) or '')
   end
-  return not service.is_excused(is, finding) and text_of(plan, finding, runs, bundles, objections) or nil
+  return text_of(plan, finding, runs or {}, bundles, objections)
 end
 
---- Returns a finding with the lines to paste; nil: nothing is known to depend on them.
+--- Returns a finding with the lines to paste, if the service needs them or has an undeclared class.
 ---@param bundle string
 ---@param is lint.module? with the services that it calls; nil: tidelock has refused the bundle
+---@param is_asked boolean? true: returns a finding in any case
 ---@return string? lines
-function constants.advice(bundle, is) return machine.silently(advice, bundle, is) end
+---@return boolean? is_needed the service does not start without them, or gives another answer
+function constants.advice(bundle, is, is_asked) return machine.silently(advice, bundle, is, is_asked) end
 
 return constants

@@ -65,6 +65,8 @@ static void pack_what(lua_State *L, struct vm *vm, const char *function, struct 
         const char *why = value_pack_within(L, 3 + i, &vm->value, most, &size);
         if (why != NULL)
             luaL_error(L, "ctx.%s: argument %d of %s: %s", function, i + 1, lua_tostring(L, 2), why);
+        if (vm->test_hooks != NULL)
+            vm->test_hooks->note_payload(L, 3 + i);
         used += size;
     }
     if (used > vm->limits.timer_bytes)

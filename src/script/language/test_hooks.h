@@ -44,6 +44,9 @@ struct test_hooks {
      * function of a step, that may be true of its upvalues. */
     void (*note_use)(struct lua_State *L, int at);
 
+    /* The value at `at` has been encoded for a timer, a task or a flow, which gets a plain copy [-0, +0]. */
+    void (*note_payload)(struct lua_State *L, int at);
+
     /* The function at `function` was given the row's copy by `update`, and gave nothing back, not even nil: the row is
      * removed. */
     void (*note_nothing)(struct lua_State *L, int function, struct slice key, const char *map);

@@ -19,6 +19,7 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "rows/host_rows.h"
+#include "script/host/constants.h"
 #include "script/language/dump.h"
 #include "script/language/identity.h"
 #include "script/language/place.h"
@@ -580,6 +581,41 @@ void row_copies_note_use(lua_State *L, int at)
     }
     look_again(L, row_copies, top + 1);
     lua_settop(L, top);
+}
+
+/* Returns the first name, in byte order, of the constants within the value at `at`, or NULL [-0, +0]. */
+static const char *find_constant(lua_State *L, int at, int *tables_left)
+{
+    if (!lua_istable(L, at) || --*tables_left < 0 || !lua_checkstack(L, 8))
+        return NULL;
+    const char *first = constants_name_of(L, vm_of(L)->frame.mount, at);
+    if (first != NULL)
+        return first;
+    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
+        const char *name = find_constant(L, lua_gettop(L), tables_left);
+        if (name != NULL && (first == NULL || strcmp(name, first) < 0))
+            first = name;
+    }
+    return first;
+}
+
+void row_copies_note_payload(lua_State *L, int at)
+{
+    const struct vm *vm = vm_of(L);
+    struct row_copies *row_copies = vm->row_copies;
+    if (row_copies == NULL || !row_copies->watching || row_copies->remark[0] != 0 ||
+        vm->frame.mount->names_hash == 0)
+        return;
+    int tables_left = PARTS_MAX;
+    const char *name = find_constant(L, at, &tables_left);
+    if (name == NULL)
+        return;
+    place_push(L, 0);
+    snprintf(row_copies->remark, sizeof row_copies->remark,
+             "note: %sa timer, task or flow receives a copy of the constant %s, which is not equal to it; "
+             "pass its key instead",
+             lua_tostring(L, -1), name);
+    lua_pop(L, 1);
 }
 
 void row_copies_note_write(struct vm *vm, struct slice key)

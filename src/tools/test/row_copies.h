@@ -26,6 +26,7 @@ void row_copies_report_carried(struct lua_State *L);
 void row_copies_note_replaced(struct lua_State *L, const char *map);
 void row_copies_note_write(struct vm *vm, struct slice key);
 void row_copies_note_use(struct lua_State *L, int at);
+void row_copies_note_payload(struct lua_State *L, int at);
 void row_copies_note_nothing(struct lua_State *L, int function, struct slice key, const char *map);
 void row_copies_note_line(struct lua_State *L, void *debug);
 void row_copies_free(struct vm *vm);
