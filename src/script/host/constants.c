@@ -442,7 +442,11 @@ const char *constants_push_advice(lua_State *L, const struct vm_mount *mount, in
                         "a constant is declared "
                         "with it only under string and whole-number keys, by a path of up to %d bytes",
                         PATHS_BYTES_MAX);
-    lua_pushliteral(L, " (tidelock check prints the whole line)");
+    /* Both have the same length, because a caught message is charged by its bytes. */
+    if (vm_has_rule(vm_of(L), RULE_CONSTANTS_OPTION_NAMED))
+        lua_pushliteral(L, " (tidelock check --constants lists all)");
+    else
+        lua_pushliteral(L, " (tidelock check prints the whole line)");
     lua_concat(L, 2);
     lua_replace(L, advice);
     lua_settop(L, advice);
