@@ -125,7 +125,7 @@ bool map_remove(lua_State *L, const struct use *use, struct slice key)
     return there;
 }
 
-__attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms,
+__attribute__((flatten)) bool map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms,
                                             bool in_place)
 {
     struct vm *vm = use->vm;
@@ -136,8 +136,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
     const bool keeps_written = use->change == CHANGE_EDITS && vm->open_count > 0;
     if (keeps_written)
         lua_pushvalue(L, at); /* row_check may replace it */
-    if (use->map->row != NULL)
-        row_check(L, use, at);
+    const bool is_free_copy = use->map->row != NULL && row_check(L, use, at);
     vm_charge_more(L, vm, MAP_CHARGE_WRITE);
     if (vm->test_hooks != NULL)
         vm->test_hooks->note_write(vm, key);
@@ -164,6 +163,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
         vm->map_hooks->after_put(L, use->change, lua_gettop(L));
     if (keeps_written)
         lua_pop(L, 1);
+    return is_free_copy;
 }
 
 int map_put(lua_State *L)

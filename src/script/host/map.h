@@ -130,8 +130,8 @@ int map_push_expires(lua_State *L, const struct vm *vm, uint64_t deadline_ms);
 void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, uint64_t row_bytes);
 
 /* Puts the value at `at` under the key in the vm's scratch `key`, to be there until `deadline_ms`; `in_place`: if the
- * deadline is the same, its row stays as it is. */
-void map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, bool in_place);
+ * deadline is the same, its row stays as it is. Returns whether row_check has replaced the value free of charge. */
+bool map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, bool in_place);
 
 /* Removes one row, and charges for its indexes. Returns whether the service could see it. */
 bool map_remove(lua_State *L, const struct use *use, struct slice key);

@@ -8,8 +8,9 @@
 /* Raises BAD_ARGS if the row that is packed in the vm's scratch is not as the map's schema says; its `data` names the map,
  * the key and the field. SCRIPT_ERROR, if the row that is stored has the same fault: the caller did not bring it. Charges
  * for the work. `at`: the row on the stack. Where an empty table in it becomes a map or a
- * list by the schema, or a default is added, it is replaced by a copy that says so. */
-void row_check(lua_State *L, const struct use *use, int at);
+ * list by the schema, or a default is added, it is replaced by a copy that says so. Returns whether it was replaced free of charge
+ * (RULE_FREE_EMPTY_TABLES). */
+bool row_check(lua_State *L, const struct use *use, int at);
 
 /* Like row_check, for a row that upgrade_row has made. The row is at the top of the stack, above a text that is its
  * key. A fault is not the caller's, so it raises SCRIPT_ERROR [-0, +0]. */
