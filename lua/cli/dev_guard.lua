@@ -8,6 +8,10 @@ local runtime_hold, schema = require 'internal.runtime_hold', require 'internal.
 
 local STRICT_RUNTIME = 4 -- the first that checks stored rows at a deploy
 
+-- The kinds of warning that need a confirmation. A script cannot answer, so ASKED_ALWAYS must not grow.
+local ASKED_ALWAYS = { moved = true, shifted = true }
+local ASKED_ON_TERMINAL = { replaced = true, class = true }
+
 ---@class cli.dev_guard
 ---@field audience table of cli/audience.lua
 ---@field cli table
@@ -110,18 +114,40 @@ function guard:ask(word, key, risks)
     '. To keep things as they are, change the file back. In a script, start dev with --yes.')
 end
 
+--- Prints the review of a save, except for the warnings to ask about.
+---@param review internal.review
+---@return string[] doubts those warnings
+function guard:report(review)
+  local doubts, omitted = {}, {}
+  local migrates = deploy.runs_migrate(review.before, review.built)
+  local is_attended = self.keeps_rows and sys.isatty(0)
+  for _, warning in ipairs(review.warnings) do
+    if review:is_refusal(warning) then -- no answer would get it deployed
+      review:print(self.cli.say, review.is_refusal)
+      return {}
+    end
+    local is_asked = ASKED_ALWAYS[warning.kind] or is_attended and ASKED_ON_TERMINAL[warning.kind]
+    if is_asked and not migrates then
+      doubts[#doubts + 1] = warning.text
+      omitted[warning] = true
+    end
+  end
+  review:print(self.cli.say, function(_, warning) return omitted[warning] end)
+  return doubts
+end
+
 --- Decides whether a service may be deployed now, and asks if not.
 ---@param one { word: string, mount: string }
 ---@param before table the deployed code, as deploy.look returns it
 ---@param built table
----@param found { deployed: table[], doubt: string? } what deploy.list returns, and a warning of internal/stored_names.lua to ask about
+---@param found { deployed: table[], doubts: string[] } what deploy.list and guard:report return
 ---@param agreed string? the key that the user has confirmed
 ---@return table? options for deploy.send. With keep_rows, the cluster also protects rows that were written after the count.
 --- With strict, it refuses a schema that stored rows do not fit: only the cluster can tell.
 function guard:admit(one, before, built, found, agreed)
   local risks, maps = {}, {}
   if self.keeps_rows then risks, maps = risks_of(one.mount, before, built, found.deployed, self.cli) end
-  if found.doubt then risks[#risks + 1] = 'change stored rows: ' .. found.doubt end
+  for _, doubt in ipairs(found.doubts) do risks[#risks + 1] = 'change stored rows: ' .. doubt end
   local key = before.hash .. built.hash .. table.concat(maps, ' ')
   local misfits_key = key .. ' misfits' -- that question comes second, so its answer covers both
   if self.confirms_all then

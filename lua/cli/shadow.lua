@@ -3,7 +3,7 @@
 -- Both versions run in this process (tools/native/pair.lua), on a copy of the state. The cluster is only read.
 local call, deploy, report = require 'cli.call', require 'internal.deploy', require 'cli.shadow_report'
 local machine, pair, past = require 'tools.native.machine', require 'tools.native.pair', require 'tools.replay.past'
-local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
+local review, sys, wire = require 'internal.review', require 'tidelock.sys', require 'tidelock.wire'
 
 local shadow = {}
 
@@ -185,7 +185,7 @@ local function conclude(run, options)
   local counts, uncalled = both:counts(), {}
   local facts = { mount = built.mount, version = built.shape.version, first = run.first + 1, last = both:applied(), commands = counts.commands,
     behind = run.ended ~= 'deploy' and math.max(0, run.committed - both:applied()) or 0, missed = run.missed + counts.alone, ended = run.ended,
-    uncompared_maps = run.uncompared }
+    uncompared_maps = run.uncompared, review = run.review }
   told:take_costs(both:costs(), unpacked(both.real:info()).limits.budget)
   for name in pairs(built.shape.commands or {}) do
     if not told.calls[built.mount .. '.' .. name] then uncalled[#uncalled + 1] = built.mount .. '.' .. name end
@@ -217,8 +217,12 @@ function shadow.run(options, seconds, built, cli)
   if before.shape and before.shape.name == built.shape.name and before.shape.version >= built.shape.version and before.hash ~= built.hash then
     cli.say(('note: %s is version %.0f; a deploy needs a higher one than that'):format(built.mount, before.shape.version))
   end
+  local reviewed = review.of(client, before, built)
+  reviewed:print(cli.say)
+  local failure = options['fail-on-warning'] and reviewed:failure()
+  if failure then return call.refused(options, failure, cli) end
   local run = { cli = cli, client = client, built = built, report = report.new(), records = '', from = 0, missed = 0, patience = patience,
-    terminal = sys.isatty(2), uncompared = {} }
+    terminal = sys.isatty(2), uncompared = {}, review = reviewed:value() }
   function run.each(difference) take_difference(run, difference) end
   if not options.eager and not sys.yield_cpu() then cli.say 'note: this process cannot lower its priority, so it competes for the CPU' end
   local loaded, why

@@ -37,11 +37,17 @@ void deployed_runtime_put(struct machine *machine, struct slice mount, uint64_t 
     vm_set_deployed_in(machine->vm, mount, runtime);
 }
 
-void deployed_runtime_load(struct machine *machine, struct slice mount)
+uint64_t deployed_runtime_get(const struct machine *machine, struct slice mount)
 {
     struct slice value;
-    if (host_get(machine->tree, HOST_MEMBERSHIP, slice_text("runtime"), mount, &value))
-        vm_set_deployed_in(machine->vm, mount, read_number(value));
+    return host_get(machine->tree, HOST_MEMBERSHIP, slice_text("runtime"), mount, &value) ? read_number(value) : 0;
+}
+
+void deployed_runtime_load(struct machine *machine, struct slice mount)
+{
+    const uint64_t runtime = deployed_runtime_get(machine, mount);
+    if (runtime != 0)
+        vm_set_deployed_in(machine->vm, mount, runtime);
 }
 
 void deployed_runtime_put_waiting(struct machine *machine)

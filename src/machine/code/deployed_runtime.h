@@ -17,6 +17,9 @@
 /* Records the runtime of the module that has just taken the mount. 0 removes the row. */
 void deployed_runtime_put(struct machine *machine, struct slice mount, uint64_t runtime);
 
+/* Returns what the row says, or 0. */
+uint64_t deployed_runtime_get(const struct machine *machine, struct slice mount);
+
 /* Tells the vm what the row says, after a deployed module was mounted again. */
 void deployed_runtime_load(struct machine *machine, struct slice mount);
 

@@ -1,0 +1,182 @@
+-- internal/review.lua: the review of a deploy: what it changes for stored data, and one list of warnings, for deploy, rehearse and dev.
+--
+-- To add a warning, add a function to CHECKS, and its kind to lua/help/deploy.md. Any request may fail, because the node is older or the
+-- deployer lacks a role.
+local constant_changes, deploy, escape = require 'internal.constant_changes', require 'internal.deploy', require 'internal.escape'
+local runtime_needs, stored_names = require 'internal.runtime_needs', require 'internal.stored_names'
+local wire, sorted = require 'tidelock.wire', require 'internal.names'.sorted
+
+local CHANGES_PRINTED, LINE_BYTES = 8, 300
+local NAMES_KEPT, CLASSES_EVERYWHERE = 6, 6 -- the runtimes of these rules
+
+---@alias internal.warning { kind: string, text: string }
+
+---@class internal.review
+---@field changes string[]
+---@field names string[] the names and classes that lead to a change
+---@field warnings internal.warning[]
+---@field notes string[] what could not be checked
+---@field has_read_rows boolean? otherwise, the changes are those of all declared constants
+---@field client table only its methods `raw` and `status` are used
+---@field before table the deployed code, as deploy.look returns it
+---@field built table
+---@field runtime integer? the cluster's
+---@field declared internal.compared? for all names that rows could store
+local review = {}
+review.__index = review
+
+---@param kind string
+---@param text string? nil: there is nothing to warn of
+function review:warn(kind, text)
+  if text then table.insert(self.warnings, { kind = kind, text = text }) end
+end
+
+--- Asks tidelock.code about the mount.
+---@param what string
+---@return string? packed
+function review:ask(what)
+  return (self.client:raw('tidelock.code', wire.pack { self.built.mount, what }, { query = true, read = 'linearizable' }, true))
+end
+
+---@param self internal.review
+local function check_runtime(self)
+  if not self.runtime then return end
+  local names, needed = runtime_needs.find(self.built, self.runtime)
+  if not names[1] then return end
+  self:warn('runtime', ('this module needs runtime %d for %s, and such calls fail while the cluster is on runtime %d; %s'):format(needed,
+    table.concat(names, ', '), self.runtime, deploy.runtime_advice(self.client, needed)))
+end
+
+---@param self internal.review
+local function check_constants(self)
+  local old, new = self.before.shape, self.built.shape
+  if not (old and new) then return end
+  if not (next(old.constants) or next(old.classes) or next(new.classes)) then return end
+  local kept = deploy.kept_members(self.before, self.built, deploy.count_rows(self.client, self.built.mount))
+  local plan = { before = self.before, built = self.built, runtime = self.runtime or 1, kept = kept,
+    converts = deploy.converts_rows(self.before, self.built) }
+  self.declared = stored_names.compare(plan)
+  local compared = self.declared
+  if compared and compared.depends_on_rows then -- other clients wait while the node reads the rows
+    local names = self:ask 'names'
+    self.has_read_rows = names ~= nil
+    if names then compared = stored_names.compare(plan, names) end
+  end
+  if not compared then
+    return self:warn('unknown', 'the constants and classes of the two versions could not be compared; check their changes by hand')
+  end
+  self.changes = compared.changes
+  self.names = compared.names
+  for _, warning in ipairs(compared.warnings) do
+    self:warn(warning.kind, self.has_read_rows and warning.text or (warning.text:gsub('^rows store', 'rows may store')))
+  end
+end
+
+--- Whether a class gives its rows more than methods.
+---@param version internal.version
+---@param number integer
+---@return boolean
+local function has_defaults(version, number)
+  local metatable, seen = version.objects[number], {}
+  if metatable.fields['"__metatable"'] then return true end
+  while metatable and not seen[metatable] do
+    seen[metatable] = true
+    local index = version.objects[metatable.fields['"__index"']]
+    if not index then return false end
+    if index.code then return true end
+    for key, value in pairs(index.fields) do
+      local is_method = version.objects[value] and version.objects[value].code
+      if not (is_method or key == '"__index"' or key == '(metatable)') then return true end
+    end
+    metatable = version.objects[index.fields['(metatable)']]
+  end
+  return false
+end
+
+--- The first deploy with constants under RULE_CLASSES_EVERYWHERE changes what some functions see, although their source is the same.
+---@param self internal.review
+local function check_class_rule(self)
+  local old, new = self.before.shape, self.built.shape
+  if not self.declared or (self.runtime or 1) < CLASSES_EVERYWHERE or not next(new.constants) then return end
+  local version, maps = self.declared.new, {}
+  for old_name, map in pairs(deploy.kept_members(self.before, self.built)) do
+    local class = version.classes[map]
+    local keeps_class = class and old.classes[old_name] ~= nil and new.state[map] ~= nil
+    if keeps_class and (new.on_expire or has_defaults(version, class.object)) then maps[map] = true end
+  end
+  if not next(maps) then return end
+  local text = ('from this deploy on, filters, index functions and on_expire get the rows of %s with their class. To keep their results, '
+    .. 'use rawget for a field that the class also has, and begin on_expire with setmetatable(row, nil)')
+    :format(table.concat(sorted(maps), ', '))
+  if not next(old.constants) then return self:warn('class_rule', text) end
+  local deployed_under = self:ask 'runtime'
+  if not deployed_under then
+    table.insert(self.notes, 'the node does not say whether this service was last deployed before runtime 6. If so, then ' .. text)
+  elseif select(2, wire.unpack(deployed_under)) < CLASSES_EVERYWHERE then
+    self:warn('class_rule', text)
+  end
+end
+
+---@param self internal.review
+local function check_conversions(self)
+  local dropped = self.declared and self.declared.first_dropped
+  self:warn('skipped', deploy.skipped_versions(self.client, self.before, self.built))
+  self:warn('arguments', deploy.kept_arguments(self.client, self.before, self.built, dropped))
+end
+
+local CHECKS = { check_runtime, check_constants, check_class_rule, check_conversions }
+
+--- Reviews a deploy, and changes nothing.
+---@param client table
+---@param before table the deployed code, as deploy.look returns it
+---@param built table
+---@return internal.review
+function review.of(client, before, built)
+  local self = setmetatable({ client = client, before = before, built = built, changes = {}, names = {}, warnings = {}, notes = {} }, review)
+  if before.hash == built.hash then return self end
+  self.runtime = deploy.runtime(client)
+  for _, check in ipairs(CHECKS) do check(self) end
+  return self
+end
+
+--- Whether the cluster will refuse the deploy in the words of this warning.
+---@param warning internal.warning
+---@return boolean
+function review:is_refusal(warning)
+  return warning.kind == 'moved' and (self.runtime or 1) >= NAMES_KEPT and not deploy.runs_migrate(self.before, self.built)
+end
+
+---@param say fun(...: string)
+---@param is_omitted? fun(self: internal.review, warning: internal.warning): boolean for warnings that the user gets in another way
+function review:print(say, is_omitted)
+  if self.changes[1] then say(self.has_read_rows and 'changes in stored rows:' or 'changes in constants and classes:') end
+  for i = 1, math.min(#self.changes, CHANGES_PRINTED) do say('  ~ ', constant_changes.shorten(self.changes[i], LINE_BYTES)) end
+  if #self.changes > CHANGES_PRINTED then say(('  and %d more, which deploy --json lists'):format(#self.changes - CHANGES_PRINTED)) end
+  for _, warning in ipairs(self.warnings) do
+    if not (is_omitted and is_omitted(self, warning)) then say('warning: ', warning.text) end
+  end
+  for _, note in ipairs(self.notes) do say('note: ', note) end
+end
+
+--- Returns the field `review` of --json, or nil if the review is empty. Its strings are escaped, because constants may hold any bytes.
+---@return table?
+function review:value()
+  if not (self.changes[1] or self.warnings[1] or self.notes[1]) then return nil end
+  local value = { changes = {}, names = {}, notes = {} }
+  for field, list in pairs(value) do
+    for i, text in ipairs(self[field]) do list[i] = escape.line(text) end
+  end
+  value.warnings = {}
+  for i, warning in ipairs(self.warnings) do value.warnings[i] = { kind = warning.kind, text = escape.line(warning.text) } end
+  return value
+end
+
+--- Returns the error of --fail-on-warning, or nil if there is no warning.
+---@return table?
+function review:failure()
+  if not self.warnings[1] then return nil end
+  return { code = 'CONFLICT', definite = true, review = self:value(),
+    message = 'the review has warnings, so nothing was changed; resolve them, or leave out --fail-on-warning' }
+end
+
+return review

@@ -1,0 +1,62 @@
+-- internal/runtime_needs.lua: finds uses of functions that an older runtime lacks. Such a module loads, and fails only when it is called.
+--
+-- It follows a library through locals and upvalues, and recognizes `ctx` and `flow` by the name of the parameter.
+local api, bytecode = require 'tidelock.api', require 'tools.check.bytecode'
+
+local runtime_needs = {}
+
+-- The first runtime of each function that is newer than its library.
+local SINCE = { ['tidelock.json.parse'] = 6, ['tidelock.hash.hmac_sha256'] = 4, ['tidelock.hash.equal'] = 4, ['table.new'] = 4,
+  ['table.clear'] = 4, ['table.foreach'] = 4, ['table.foreachi'] = 4 }
+for _, object in ipairs { 'ctx', 'flow' } do
+  for _, member in ipairs(api[object]) do SINCE[object .. '.' .. member.name] = member.runtime end
+end
+
+---@param f lint.function
+---@param upvalues table<integer, string> what each is known to hold
+---@param used table<string, true> receives names such as 'ctx.copy'
+local function scan(f, upvalues, used)
+  local holds = {} -- by register
+  for register = 0, f.params - 1 do holds[register] = bytecode.variable(f, register, 1) end
+  for at, instruction in ipairs(f.code) do
+    local op, value = instruction.op, nil
+    if op == 'GGET' or op == 'KSTR' then value = f.constants[instruction.d]
+    elseif op == 'UGET' then value = upvalues[instruction.d]
+    elseif op == 'MOV' then value = holds[instruction.d]
+    elseif op == 'CALL' and holds[instruction.a] == 'require' then value = holds[f.code[at - 1].a]
+    elseif op == 'TGETS' and holds[instruction.b] then used[holds[instruction.b] .. '.' .. f.constants[instruction.c]] = true
+    elseif op == 'FNEW' then
+      local inner, captured = f.constants[instruction.d], {}
+      for i, upvalue in pairs(inner.upvalues) do captured[i] = (upvalue.is_local and holds or upvalues)[upvalue.index] end
+      scan(inner, captured, used)
+    end
+    if value or not bytecode.variable(f, instruction.a, at) then holds[instruction.a] = value end
+  end
+end
+
+--- Lists what a module uses and a runtime lacks.
+---@param built table as deploy.build returns it
+---@param runtime integer
+---@return string[] names
+---@return integer needed the first runtime that has them all
+function runtime_needs.find(built, runtime)
+  local lacking, used, names, needed = {}, {}, {}, runtime
+  for name, since in pairs(SINCE) do
+    if since > runtime then lacking[#lacking + 1] = name end
+  end
+  if not lacking[1] then return names, needed end
+  for _, file in ipairs(built.files) do
+    local chunk = bytecode.load(file[2])
+    if chunk then scan(bytecode.read(chunk), {}, used) end
+  end
+  table.sort(lacking)
+  for _, name in ipairs(lacking) do
+    if used[name] then
+      names[#names + 1] = name
+      needed = math.max(needed, SINCE[name])
+    end
+  end
+  return names, needed
+end
+
+return runtime_needs

@@ -1,0 +1,119 @@
+-- The review of a deploy: what it lists and warns of, and how that reaches people and scripts.
+local P, json, seeds = require 'spec.support.processes', require 'dkjson', require 'spec.support.seeds'
+local progress = require 'spec.support.progress'
+
+local SERVICE = [[
+local PLANS, User = {}, { $defaults }
+User.__index = User
+function User.greet() return $greeting end
+function User.part() return -$greeting end
+for id in ('$plans'):gmatch '%S+' do PLANS[#PLANS + 1] = { id = id } end
+local M = { name = 'app', version = $version, state = { users = 'map' }, constants = { PLANS = PLANS, User = User }, commands = {}, $classes }
+function M.commands.join(ctx) ctx.db.users:put(1, setmetatable({ plan = PLANS[2], offer = PLANS[4] }, User)) end
+$more
+return M]]
+local FIRST = { defaults = '', greeting = 1, plans = 'free trial pro team max', version = 2, classes = 'classes = { users = User }', more = '' }
+
+describe('the review of a deploy', function()
+  local p
+
+  local function file(edits)
+    return p:write('app.lua', (SERVICE:gsub('%$(%a+)', function(name) return edits[name] or FIRST[name] end)))
+  end
+
+  local function start(options)
+    p:start(1, 'n1', ('--cluster %s --machine %s %s'):format(p.line, file { version = 1 }, options or ''))
+    p:says('status --wait --timeout 20s', 0)
+    p:says('call app.join', 0)
+  end
+
+  local function kinds(words, status)
+    local result, list = json.decode(p:says(words .. ' --json', status):match '%f[^\n%z]{[^\n]*'), {}
+    local review = (result.error or result).review
+    for i, warning in ipairs(review and review.warnings or {}) do list[i] = warning.kind end
+    return table.concat(list, ' ')
+  end
+
+  local function warnings(edits) return kinds('deploy --dry-run ' .. file(edits), 0) end
+
+  before_each(function() p = P.new(1) end)
+  after_each(function() p:close() end)
+
+  it('names what changes the answers of untouched rows, in generated edits', function()
+    local first, last = seeds.range(600)
+    for from = first, last, 200 do
+      progress.step('seed ' .. from)
+      local said = p:says(('run spec/cli/tester/random_edits.lua %d %d'):format(from, math.min(from + 199, last)), 0)
+      assert.not_matches('FAILED', said)
+      assert.matches('^%d+\t', said)
+    end
+  end)
+
+  it('reaches every command, and changes exit codes only with --fail-on-warning', function()
+    start()
+    p:says('backup ' .. p:path 'backup', 0)
+    local edited = file { plans = 'free pro team max' }
+    local rehearse = 'rehearse --seeds none --from ' .. p:path 'backup'
+    for _, command in ipairs { rehearse, 'deploy --dry-run', 'deploy --shadow 1ms --eager', 'deploy' } do
+      local words, failed = command .. ' ' .. edited, command == rehearse and 1 or 6
+      p:says(words .. ' --fail-on-warning', failed, '~ PLANS[2].id: "trial" -> "pro"', 'warning: rows store PLANS[2]',
+        '["PLANS[4]"] = PLANS[3] }')
+      assert.equal('shifted replaced', kinds(words .. ' --fail-on-warning', failed))
+      assert.equal('shifted replaced', kinds(words, 0))
+    end
+    p:says('deploy --fail-on-warning ' .. edited, 0, 'this very code')
+  end)
+
+  it('lists edited methods in one line, without reading the rows', function()
+    start()
+    p:says('deploy --fail-on-warning ' .. file { greeting = 2, more = 'function User.wave() end' }, 0,
+      'changes in constants and classes:\n  ~ User: greet() edited, part() edited, wave() added\n')
+  end)
+
+  it('warns only of names that rows store, and that `was` does not explain', function()
+    start()
+    assert.equal('', warnings { plans = 'gratis trial pro team' })
+    assert.equal('dropped', warnings { plans = 'free trial' })
+    assert.equal('replaced', warnings { plans = 'free \\255\\27 pro team' })
+    assert.equal('', warnings { plans = 'free test pro team', more = 'M.was = { PLANS = PLANS }' })
+    assert.equal('replaced', warnings { plans = 'free pro team max', more = "M.was = { ['PLANS[4]'] = PLANS[3] }" })
+  end)
+
+  it('warns if a map loses its class, or is converted while only some rows may store it', function()
+    start()
+    assert.equal('class', warnings { classes = '' })
+    assert.equal('conversion', warnings { more = 'function M.migrate() end' })
+  end)
+
+  it('works with the rights to one service, and assumes the worst if it may not read the rows', function()
+    start()
+    local edited = file { plans = 'free test pro team' }
+    for role, text in pairs { deploy = 'warning: rows store PLANS[2]', read = 'warning: rows may store PLANS[2]' } do
+      local token = p:says(('token add %s --role app=%s'):format(role, role), 0):match '%f[^\n%z](%S+)\n'
+      local status, said = p:run('deploy --dry-run --fail-on-warning ' .. edited, 'TIDELOCK_TOKEN=' .. token .. ' ')
+      assert.equal(6, status, said)
+      assert.matches(text, said, 1, true)
+    end
+  end)
+
+  it('warns of a function that the held runtime lacks', function()
+    start '--runtime 5'
+    local uses = "local J = require 'tidelock.json' function M.commands.take() return %s '1' end"
+    p:says('deploy --fail-on-warning ' .. file { more = uses:format 'J.parse' }, 6, 'runtime 6 for tidelock.json.parse', 'node 1 holds it')
+    assert.equal('', warnings { more = 'local json = { parse = tonumber } ' .. uses:format 'json.parse' })
+  end)
+
+  it('warns once when filters and on_expire begin to see the class', function()
+    start '--runtime 5'
+    local with_default = { defaults = "owner = 'nobody'" }
+    assert.equal('', warnings(with_default))
+    p:stop(1)
+    start()
+    p:wait('the runtime has risen', function() return tonumber(p:says('limits runtime', 0):match '%d+') > 5 end)
+    assert.equal('', warnings {})
+    assert.equal('class_rule', warnings { more = 'function M.on_expire() end' })
+    p:says('deploy ' .. file(with_default), 0, 'warning: from this deploy on', 'rawget', 'setmetatable(row, nil)')
+    with_default.version = 3
+    assert.equal('', warnings(with_default))
+  end)
+end)
