@@ -35,7 +35,8 @@ describe('tidelock check', function()
     it('clears ' .. one[1], function()
       local text = "local m = { name = 'm', version = 2, state = { rows = 'map' }, commands = {}, queries = {}, timers = {} }\n" .. one[2]
       local status, said = check(write('m.lua', text .. '\nreturn m\n'))
-      assert.same({ 0, '' }, { status, said })
+      assert.equal(0, status, said)
+      assert.matches(one.prints or '^$', said)
     end)
   end
 

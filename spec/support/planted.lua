@@ -186,7 +186,7 @@ planted.right = {
       m.commands[name] = { args = 'key', run = function(ctx, key) ctx.db.rows:put(key, name) return name end }
     end
     function m.commands.both(ctx, key) return { m.commands.one(ctx, key), m.commands.two.run(ctx, key) } end]] },
-  { 'objects that live as long as a command', [[
+  { 'objects that live as long as a command', prints = '^note: [^\n]*\n    m.constants = { List = List }\n$', [[
     local List = {}
     List.__index = List
     function List.new() return setmetatable({ n = 0 }, List) end
