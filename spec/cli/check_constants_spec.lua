@@ -172,13 +172,19 @@ it('check advises a new table for a variable that calls may change', function()
   assert.matches('If calls change rooms, leave it out, and give `vars` a new table', said, 1, true)
 end)
 
+it('check reports a stored metatable that no variable holds', function()
+  local _, said = check('--constants', service('local C = { [true] = {} } C.__index = C',
+    'ctx.state.rows.a = setmetatable({}, C) ctx.state.rows.b = setmetatable({}, C[true])'))
+  assert.matches('This remains to be corrected: [^\n]*keep it in a variable', said)
+end)
+
 it('check notes a list if rows store its elements by position', function()
   local function said(declaration) return notes(service('local low = {} local L = { low } M.constants = ' .. declaration, '')) end
-  for _, declaration in ipairs { '{ L = L }', '{ L = L } L.low = low', '{ L = L, Z = { low = low } }' } do
+  for _, declaration in ipairs { '{ L = L }', '{ L = L } L.low = low', '{ L = L, Z = { low = low } }', '{ L = L } M.was = { L = L }' } do
     assert.matches('^note: m.lua:2: a row would store L%[1%] by its position[^\n]*\n$', said(declaration))
   end
   for _, declaration in ipairs { '{ L = L, low = low }', '{ L = L, A = { low = low } }', "{ N = { 'a', 0 / 0 } }",
-    '{ L = L } M.was = { L = L }', '{ L = L } -- check: as it is' } do
+    '{ L = L } -- check: as it is' } do
     assert.equal('', said(declaration), declaration)
   end
 end)

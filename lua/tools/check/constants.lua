@@ -70,7 +70,7 @@ end
 ---@param message string
 ---@return boolean
 function constants.is_objection(message)
-  for _, phrase in ipairs { 'changed the constant', 'constants = {', 'prints the whole line' } do
+  for _, phrase in ipairs { 'changed the constant', 'constants = {', 'prints the whole line', 'check --constants' } do
     if message:find(phrase, 1, true) then return true end
   end
   return false

@@ -21,7 +21,6 @@ end
 function positions.find(is)
   local declared = is.kind == 'machine' and is.table.constants
   if not declared then return {} end
-  local was = is.table.was or {}
   local is_named, findings = {}, {}
   for _, value in next, declared do is_named[value] = true end
   for _, name in ipairs(sorted(declared)) do
@@ -29,8 +28,7 @@ function positions.find(is)
     for i, element in ipairs(list) do
       if (type(element) == 'table' or type(element) == 'function') and not is_named[element] then
         local finding = { file = is.main, line = declaring_line(is.sources[is.main]), text = TEXT:format(name, i) }
-        local is_meant = rawequal(was[name], list) or service.is_excused(is, finding)
-        if not is_meant then findings[#findings + 1] = finding end
+        if not service.is_excused(is, finding) then findings[#findings + 1] = finding end
         break
       end
     end
