@@ -8,6 +8,10 @@ local runtime_needs = {}
 -- The first runtime of each function that is newer than its library.
 local SINCE = { ['tidelock.json.parse'] = 6, ['tidelock.hash.hmac_sha256'] = 4, ['tidelock.hash.equal'] = 4, ['table.new'] = 4,
   ['table.clear'] = 4, ['table.foreach'] = 4, ['table.foreachi'] = 4 }
+for name in ('acos asin atan atan2 cos cosh deg exp log log10 mod pow rad randomseed sin sinh tan tanh'):gmatch '%S+' do
+  SINCE['math.' .. name] = 3
+end
+for _, name in ipairs { 'getn', 'maxn', 'move', 'pack', 'unpack' } do SINCE['table.' .. name] = 3 end
 for _, object in ipairs { 'ctx', 'flow' } do
   for _, member in ipairs(api[object]) do SINCE[object .. '.' .. member.name] = member.runtime end
 end
