@@ -54,7 +54,7 @@ local function check_constants(self)
   if not (next(old.constants) or next(old.classes) or next(new.classes)) then return end
   local kept = deploy.kept_members(self.before, self.built, deploy.count_rows(self.client, self.built.mount))
   local plan = { before = self.before, built = self.built, runtime = self.runtime or 1, kept = kept,
-    converts = deploy.converts_rows(self.before, self.built) }
+    converts = deploy.converts_rows(self.before, self.built), migrates = deploy.runs_migrate(self.before, self.built) }
   self.declared = stored_names.compare(plan)
   local compared = self.declared
   if compared and compared.depends_on_rows then -- other clients wait while the node reads the rows
@@ -68,7 +68,12 @@ local function check_constants(self)
   self.changes = compared.changes
   self.names = compared.names
   for _, warning in ipairs(compared.warnings) do
-    self:warn(warning.kind, self.has_read_rows and warning.text or (warning.text:gsub('^rows store', 'rows may store')))
+    local text = self.has_read_rows and warning.text or warning.text:gsub('^rows store', 'rows may store')
+    if warning.kind == 'dropped' and plan.migrates then -- the cluster refuses the deploy if such a row remains
+      table.insert(self.notes, text)
+    else
+      self:warn(warning.kind, text)
+    end
   end
 end
 
@@ -135,7 +140,10 @@ function review.of(client, before, built)
   local self = setmetatable({ client = client, before = before, built = built, changes = {}, names = {}, warnings = {}, notes = {} }, review)
   if before.hash == built.hash then return self end
   self.runtime = deploy.runtime(client)
-  for _, check in ipairs(CHECKS) do check(self) end
+  for _, check in ipairs(CHECKS) do
+    local ok, why = pcall(check, self)
+    if not ok then self:warn('unknown', ('a part of the review failed (%s); check the changes by hand'):format(tostring(why))) end
+  end
   return self
 end
 

@@ -21,8 +21,8 @@ describe('the review of a deploy', function()
     return p:write('app.lua', (SERVICE:gsub('%$(%a+)', function(name) return edits[name] or FIRST[name] end)))
   end
 
-  local function start(options)
-    p:start(1, 'n1', ('--cluster %s --machine %s %s'):format(p.line, file { version = 1 }, options or ''))
+  local function start(options, first)
+    p:start(1, 'n1', ('--cluster %s --machine %s %s'):format(p.line, file(first or { version = 1 }), options or ''))
     p:says('status --wait --timeout 20s', 0)
     p:says('call app.join', 0)
   end
@@ -83,6 +83,43 @@ describe('the review of a deploy', function()
     start()
     assert.equal('class', warnings { classes = '' })
     assert.equal('conversion', warnings { more = 'function M.migrate() end' })
+  end)
+
+  it('tells a replaced class without a name from an edited one', function()
+    local classes = 'local A, B = { f = function() return %d end }, { g = function() end } A.__index, B.__index = A, B M.classes.users = %s'
+    start('', { version = 1, more = classes:format(1, 'A') })
+    assert.equal('class', warnings { more = classes:format(1, 'B') })
+    assert.equal('', warnings { more = classes:format(2, 'A') })
+    assert.equal('', warnings { more = classes:format(2, 'A M.constants.A = A') })
+    p:says('deploy --dry-run ' .. file { more = 'function M.migrate() end' }, 0, 'Check that the migrate', 'without --fail-on-warning')
+  end)
+
+  it('leaves a dropped name to the cluster if a migrate runs', function()
+    start('', { version = 1, classes = '' })
+    local function deploy(body)
+      return 'deploy --fail-on-warning ' .. file { plans = 'free trial', classes = '', more = ('function M.migrate(ctx) %s end'):format(body) }
+    end
+    p:says(deploy '', 6, 'a row uses the constant PLANS[4]')
+    p:says(deploy 'ctx.db.users:put(1, {})', 0, 'note: rows store PLANS[4]')
+  end)
+
+  it('shows long numbers in full, and upvalues by name', function()
+    local rate = 'local rate = 0.1 function User.fee() return rate end User.id = 1234567890123456'
+    start('', { version = 1, more = rate })
+    p:says('deploy --dry-run ' .. file { more = rate:gsub('0%.1', '0.2'):gsub('6$', '7') }, 0,
+      'User.fee.(upvalue rate): 0.1 -> 0.2\n', 'User.id: 1234567890123456 -> 1234567890123457')
+    assert.not_matches('changes in', p:says('deploy --dry-run ' .. file { more = rate:gsub('rate', 'share') }, 0))
+  end)
+
+  it('turns an error in one check into a warning, and runs the others', function()
+    p:says('run ' .. p:write('broken.lua', [[
+      local deploy = require 'internal.deploy'
+      function deploy.runtime() return 1 end
+      function deploy.skipped_versions() return 'later' end
+      require 'internal.runtime_needs'.find = function() error('broken', 0) end
+      for _, warning in ipairs(require 'internal.review'.of({}, { hash = 'a' }, { hash = 'b' }).warnings) do
+        print(warning.kind, warning.text)
+      end]]), 0, 'unknown\ta part of the review failed (broken)', 'skipped\tlater')
   end)
 
   it('works with the rights to one service, and assumes the worst if it may not read the rows', function()
