@@ -411,6 +411,11 @@ index.terms = {
     pagerduty, request rate, error rate]],
   ['monitoring#tracing'] = [[opentelemetry, otel, jaeger, spans, distributed tracing, trace requests]],
 
+  ['objects'] = [[shared table, object graph, object references, port program, rows share nothing]],
+  ['objects#find-children-by-an-index'] = [[children, parent child, tree, hierarchy]],
+  ['objects#share-an-object-between-owners'] = [[shared object, several owners, reference counting, orphan]],
+  ['objects#limits-of-one-variable'] = [[large variable, variable size]],
+
   ['old-versions#editions'] = [[edition, edition 2]],
 
   ['policies'] = [[autopilot, automatic replace, self healing, spare, standby, zones, availability zones, rack, automatic membership,

@@ -14,6 +14,7 @@ local START = { title = 'Start',
   'installing  from source, or as a package' }
 local WRITE = { title = 'Write services',
   'services    how to write a service: state, maps, indexes, timers',
+  'objects     turning objects that refer to each other into rows',
   'dev         a cluster on your machine that deploys each save',
   'debugging   the console, why a row has its value, the debugger',
   'tasks       work outside the cluster, and its workers',
