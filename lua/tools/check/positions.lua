@@ -4,7 +4,7 @@ local sorted = require 'internal.names'.sorted
 
 local positions = {}
 
-local TEXT = 'a row would store %s[%d] by its position, so that list can only grow at its end; '
+local TEXT = 'a row would store %s[%d] by its position, so moving an element needs `was`; '
   .. 'before rows exist, declare a table with keys instead'
 
 ---@param source string
