@@ -81,6 +81,13 @@ describe('the review of a deploy', function()
     assert.equal('replaced', warnings { plans = 'free pro team max', more = "M.was = { ['PLANS[4]'] = PLANS[3] }" })
   end)
 
+  it('proposes one `was` for a list, and says what a `was` does', function()
+    start()
+    assert.not_matches('for this deploy only', p:says('deploy --dry-run ' .. file { plans = 'free pro team max' }, 0, 'was = {'))
+    local inserted = file { plans = 'free new trial pro team max', more = "M.was = { ['PLANS[2]'] = PLANS[3], ['PLANS[4]'] = PLANS[5] }" }
+    assert.not_matches('the same as', p:says('deploy --fail-on-warning ' .. inserted, 0, 'rows that store PLANS[2] get PLANS[3]'))
+  end)
+
   it('warns if a map loses its class, or is converted while only some rows may store it', function()
     start()
     assert.equal('class', warnings { classes = '' })
