@@ -109,7 +109,7 @@ describe('a row of ctx.state', function()
     { 's.x = { f = function() return s end }', 'value.f: this function was created in this call' },
     { 's.x = { s.rows }', 'value%[1%]: a whole map is no value' },
     { 's.x = { ctx }', 'value%[1%]' },
-    { 's.x = {} s.y = { [s.x] = true }', 'ctx.state.y: it shares a table with ctx.state.x.*its key in the other' },
+    { 's.x = {} s.y = { [s.x] = true }', 'ctx.state.y%[...%]: it shares a table with ctx.state.x.*its key in the other' },
     { 's.x = { ITEMS.sword } s.x[1].tags[2] = 1', 'changed the constant ITEMS.sword.tags.*ctx.copy%(ITEMS.sword.tags%)' },
     { 'for i = 1, 2 do BIG[i * 300][1] = 0 end', 'changed the constant BIG%[300%]',
       'BIG = {} for i = 1, 900 do BIG[i] = { i } end m.constants = { BIG = BIG }' },

@@ -21,9 +21,25 @@ local CHOICES = {
     'for key in rows:range(@bound, @bound@options) do say(key) end', 'for key in rows:by(@index, @keys@options) do say(key) end',
     'say(rows:page { @selection })', "say(rows:sum { field = 'n', @selection })", 'say(rows:update($n, function(row) @result end))',
     "say(os.time(os.date('*t', 1e9)))",
+    'local t = {} for i = 1, 40 do t[i] = i end say(next(t)) rows:put($n, { list = t })',
   },
   word = { "'a'", "'ab'", "'b'" },
 }
+
+-- The errors of edition 2 that these services can cause.
+local EDITION_ERRORS = {
+  'is nil or missing; give a value', 'an element of the selector is nil', 'the selector has %d of the %d fields',
+  'a list that selects keys must end with ctx.all', 'a bare string is ambiguous', 'os.time: the table is a local time',
+  'update: the function returned nothing', 'this table of the module is not declared',
+}
+
+local function is_edition_error(message, code)
+  if message:find 'its metatable' then return code:find 'setmetatable' ~= nil end
+  for _, pattern in ipairs(EDITION_ERRORS) do
+    if message:find(pattern) then return true end
+  end
+  return false
+end
 
 local function expand(template)
   return (template:gsub('@(%a+)', function(name) return expand(CHOICES[name][math.random(#CHOICES[name])]) end))
@@ -70,7 +86,9 @@ describe('a generated service', function()
         local _, without = old.own:try(name, machine.pack {}, nil, old.now)
         local ok, with = new.own:try(name, machine.pack {}, nil, new.now)
         if not ok and with ~= without then
-          assert.equal('SCRIPT_ERROR', machine.unpack(with).code, where)
+          local err = machine.unpack(with)
+          assert.equal('SCRIPT_ERROR', err.code, where)
+          assert(is_edition_error(err.message, where), where .. '\n' .. err.message)
           refused = refused + 1
         else
           assert.same(outcome(old, name), outcome(new, name), where)

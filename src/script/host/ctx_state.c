@@ -429,10 +429,12 @@ static bool check_initial(lua_State *L, void *context, bool is_exact)
     const char *first = lua_isnil(L, -1) ? path : lua_tostring(L, -1);
     if (mount->edition >= EDITION_2 && (strcspn(first, ".[") != root || strncmp(first, path, root) != 0))
         luaL_error(L,
-                   "%s: vars.%s and vars.%s are one table, but variables share nothing; give each its own, or make "
-                   "both fields "
-                   "of one variable",
-                   mount->module, first, path);
+                   "%s: vars.%s and vars.%s are one table, but variables share nothing; give each its own, or %s",
+                   mount->module, first, path,
+                   runtime_has(runtime_declares(L), RULE_SHARED_FIELDS_NAMED)
+                       ? "keep it in one row and store its key; only for small data, make both fields of one "
+                         "variable (tidelock help objects)"
+                       : "make both fields of one variable");
     if (mount->edition >= EDITION_2 && is_reached && path[root] != 0) {
         if (mount->module_ref != LUA_NOREF)
             luaL_error(L,

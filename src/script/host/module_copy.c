@@ -22,7 +22,8 @@ static void replace_table(lua_State *L, const struct vm_mount *mount, int at, in
         lua_pop(L, 1);
         lua_pushvalue(L, -1);
         lua_rawseti(L, at + LIST, ++*count);
-        if (value_is_frozen(L, lua_gettop(L))) {
+        const bool is_marked = identity_is_of_module(lua_topointer(L, -1)) && value_has_ignored_mark(L, -1);
+        if (is_marked || value_is_frozen(L, lua_gettop(L))) {
             lua_newtable(L);
             identity_set((void *)(uintptr_t)lua_topointer(L, -1),
                          IDENTITY_CALL); /* they are met in no fixed order */

@@ -169,7 +169,7 @@ static void move_fields(lua_State *L, int targets)
         lua_rawset(L, target);
     }
     lua_getmetatable(L, source) ? substitute(L, targets) : lua_pushnil(L);
-    lua_setmetatable(L, target);
+    value_restore_metatable(L, target);
 }
 
 /* Gives the first table `row` as its partner, and moves the contents of all tables to their partners [-3, +0]. */

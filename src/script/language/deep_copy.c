@@ -236,8 +236,10 @@ static bool are_identical(lua_State *L)
 /* Equal tables may have their fields in another order, or a number in another representation. */
 static bool has_same_contents(lua_State *L, const uint64_t *head)
 {
-    bool same = metatable_of(L, head[TABLE]) == head[METATABLE] && count_live(L, head[TABLE]) == count_fields(head);
     stack_push_value(L, head[TABLE]);
+    const bool is_only_marked = head[METATABLE] == NO_METATABLE && value_has_ignored_mark(L, -1);
+    const bool has_same_metatable = is_only_marked || metatable_of(L, head[TABLE]) == head[METATABLE];
+    bool same = has_same_metatable && count_live(L, head[TABLE]) == count_fields(head);
     for (uint32_t i = 0; same && i < 2 * count_fields(head); i += 2, lua_pop(L, 2)) {
         stack_push_value(L, head[HEAD + i]);
         lua_rawget(L, -2);
@@ -264,7 +266,7 @@ static uint32_t restore_table(lua_State *L, const uint64_t *head)
         lua_rawset(L, -3);
     }
     stack_push_value(L, head[METATABLE] == NO_METATABLE ? UINT64_MAX : head[METATABLE]);
-    lua_setmetatable(L, -2);
+    value_restore_metatable(L, lua_gettop(L) - 1);
     lua_pop(L, 1);
     return count;
 }

@@ -227,7 +227,8 @@ static bool pack_table(struct packer *packer, int at, int depth)
                                   ? "nested too deep, or a cycle"
                                   : "nested too deep, or a cycle; at most 31 levels");
     if (stack_metatable(table) != 0) {
-        if (!value_has_class(L, at) && !value_is_map(L, at) && !value_is_frozen(L, at) && !value_is_error(L, at)) {
+        if (!value_has_class(L, at) && !value_is_map(L, at) && !value_is_frozen(L, at) && !value_is_error(L, at) &&
+            !value_has_ignored_mark(L, at)) {
             /* Without __index, the fields are all that the table has. */
             const bool has_index = luaL_getmetafield(L, at, "__index") != 0;
             lua_pop(L, has_index);

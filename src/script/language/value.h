@@ -65,6 +65,13 @@ bool value_has_class(struct lua_State *L, int at);
 /* Pushes the metatable of the table at `at`, and returns true, unless it has none or only a mark of the host [-0, +0 | +1]. */
 bool value_push_metatable(struct lua_State *L, int at);
 
+/* Whether the table at `at` has the mark of `next` or of a caught error, and the runtime counts that as no metatable and no change.
+ * The mark of an empty map is data. */
+bool value_has_ignored_mark(struct lua_State *L, int at);
+
+/* Like lua_setmetatable, for a table whose contents the host has replaced: a caught error keeps its text. `at` is positive [-1, +0]. */
+void value_restore_metatable(struct lua_State *L, int at);
+
 /* Prepares a state: the marks of empty maps and of frozen tables. */
 void value_setup(struct lua_State *L);
 

@@ -113,6 +113,20 @@ bool value_push_metatable(lua_State *L, int at)
            !least_key_is_watched(L, at) && lua_getmetatable(L, at);
 }
 
+bool value_has_ignored_mark(lua_State *L, int at)
+{
+    return (least_key_is_watched(L, at) || value_is_caught(L, at)) && vm_has_rule(vm_of(L), RULE_MARKS_IGNORED);
+}
+
+void value_restore_metatable(lua_State *L, int at)
+{
+    /* The mark of `next` must go, because it lists the old keys. */
+    if (lua_isnil(L, -1) && value_is_caught(L, at) && value_has_ignored_mark(L, at))
+        lua_pop(L, 1);
+    else
+        lua_setmetatable(L, at);
+}
+
 /* "CODE: message" */
 static int error_text(lua_State *L)
 {

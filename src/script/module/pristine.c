@@ -13,6 +13,7 @@
 #include "script/language/lua_state.h"
 #include "script/language/sandbox.h"
 #include "script/language/slots.h"
+#include "script/language/value.h"
 #include "script/module/bytecode.h"
 #include "script/module/watch.h"
 
@@ -629,8 +630,9 @@ static void compare_contents(lua_State *L, void *context, uint64_t word)
     if (copy == NULL || has_same_slots(copy))
         return;
     stack_push_value(L, word);
+    const bool is_marked = least_key_is_watched(L, table) || value_has_ignored_mark(L, table);
     bool same = ((const struct stack_table *)stack_object(word))->metatable == copy->metatable ||
-                (copy->metatable == 0 && least_key_is_watched(L, table));
+                (copy->metatable == 0 && is_marked);
     for (lua_pushnil(L); lua_next(L, table) != 0; lua_pop(L, 1))
         surplus += !is_own_index(L, table);
     for (uint32_t slot = 0; slot < copy->list_size + copy->pairs_count; slot++, lua_settop(L, table))
