@@ -43,8 +43,9 @@ end
 local function print_notes()
   local test, noted, analysed = require 'tidelock.test', {}, {}
   function test.note(text)
-    if not noted[text] then io.stdout:write('  note    ', text, '\n') end
-    noted[text] = true
+    local subject = text:gsub(' %(key .*', '') -- one row is enough as an example
+    if not noted[subject] then io.stdout:write('  note    ', text, '\n') end
+    noted[subject] = true
   end
   function test.on_bundle(bundle)
     if analysed[bundle] then return end

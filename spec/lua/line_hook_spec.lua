@@ -54,4 +54,38 @@ describe('the line hook', function()
     assert.is_nil(remark('list[500].double = 1000', 'sum = list[500].double'))
     assert.is_nil(remark("pcall(function() list[500].n = 0 error 'no' end)"))
   end)
+
+  local GARBAGE = "local page = ('x'):rep(40000) for i = 1, 100 do\n local _ = page .. i end"
+
+  for _, write in ipairs { 'list[7].n = 0', 'list[7].n = nil', 'list[500] = nil', 'list[501] = 1', 'list[7][sum] = true',
+    "rawset(list[7], 'n', 0)", "rawset(list[7], 'n', nil)", 'table.insert(list, 1)', 'table.insert(list, 1, 1)', 'table.remove(list)',
+    'table.remove(list, 1)', "require 'table.clear'(list[7])", 'table.move({ 1 }, 1, 1, 1, list)', 'table.move(list, 1, 2, 2)',
+    'setmetatable(list[7], {}).n = 0', 'setmetatable({}, { __newindex = list[7] }).n = 0', 'next(list) list.more = 1',
+    'table.sort(list, function(a, b) a.n = 0 return false end)' } do
+    it('finds the line that writes to a large copy: ' .. write, function()
+      assert.matches('^module.lua:9: this writes', remark(write, 'sum = 0'))
+      assert.matches('^module.lua:11: this writes', remark(GARBAGE, write .. '\n' .. GARBAGE))
+    end)
+  end
+
+  it('takes neither a new order nor a metatable for a change', function()
+    assert.is_nil(remark('table.sort(list, function(a, b) return a.n > b.n end)', 'setmetatable(list[7], {})'))
+  end)
+
+  it('keeps the contents of a large copy alive while garbage is collected', function()
+    local fill = [[for i, record in ipairs(list) do
+      record.n = { 'n' .. i }
+      setmetatable(record, { __index = { m = 'm' .. i } })
+      local _ = ('x'):rep(2000) .. i
+    end ]] .. GARBAGE
+    local read = "for i, record in ipairs(list) do assert(record.n[1] == 'n' .. i and record.m == 'm' .. i) end"
+    for _, collector in ipairs { 0, C.INSTRUMENT_GC_ALWAYS, C.INSTRUMENT_GC_NEVER } do
+      local watched = new_machine({ instruments = C.INSTRUMENT_ROW_COPIES + collector }, 200, fill, read)
+      local plain = new_machine({}, 200, fill, read)
+      for _ = 1, 2 do
+        assert.same({ plain:cost('m.run', 0) }, { watched:cost('m.run', 0) })
+        assert.matches('^module.lua:10: this writes', watched.own:remark())
+      end
+    end
+  end)
 end)

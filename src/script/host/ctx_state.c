@@ -222,6 +222,8 @@ int ctx_copy(lua_State *L)
     if (why != NULL || size > most)
         return luaL_error(L, "ctx.copy: %s", why != NULL ? why : "the value is larger than all memory");
     vm_charge(L, vm, size / MAP_CHARGE_BYTES);
+    if (vm->test_hooks != NULL)
+        vm->test_hooks->note_copied(L, mount, 1);
     graph_push_row(L, mount, buffer_slice(&vm->value));
     return 1;
 }

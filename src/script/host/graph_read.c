@@ -236,6 +236,8 @@ void graph_revive(lua_State *L, struct vm_mount *mount)
         refuse_missing(L, mount, revival.missing);
     lua_replace(L, marked);
     lua_settop(L, marked);
+    if (vm->test_hooks != NULL)
+        vm->test_hooks->note_revived(L, mount);
 }
 
 void graph_push_row(lua_State *L, struct vm_mount *mount, struct slice value)

@@ -133,13 +133,17 @@ __attribute__((flatten)) bool map_put_value(lua_State *L, const struct use *use,
     struct slice old;
     const bool limited = use->map->name[0] != INTERNAL_MARK; /* open tasks and flows must be able to end */
     map_pack_value(L, use, at, deadline_ms, limited ? vm->limits.row_bytes : ROW_BYTES_MAX);
+    if (vm->test_hooks != NULL && use->member == NULL && limited)
+        vm->test_hooks->note_copied(L, vm->rows_of, at);
     const bool keeps_written = use->change == CHANGE_EDITS && vm->open_count > 0;
     if (keeps_written)
         lua_pushvalue(L, at); /* row_check may replace it */
     const bool is_free_copy = use->map->row != NULL && row_check(L, use, at);
     vm_charge_more(L, vm, MAP_CHARGE_WRITE);
-    if (vm->test_hooks != NULL)
+    if (vm->test_hooks != NULL) {
+        vm->test_hooks->note_row(L, use->map, key, at);
         vm->test_hooks->note_write(vm, key);
+    }
     tree_mark mark = tree_savepoint(vm->tree);
     uint64_t before = tree_user_bytes(vm->tree);
     bool had = tree_replace(vm->tree, key, buffer_slice(&vm->value), &old);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/memory.h"
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "script/host/index.h"
@@ -13,6 +14,7 @@
 #include "tools/test/line_counts.h"
 #include "tools/test/line_hook.h"
 #include "tools/test/row_copies.h"
+#include "tools/test/value_notes.h"
 #include "tools/replay/write_notes.h"
 #include "state/key.h"
 #include "wire/pack.h"
@@ -164,6 +166,7 @@ static void end(struct vm *vm, bool refused)
 {
     line_counts_end(vm);
     row_copies_end(vm, refused);
+    value_notes_end(vm, refused);
     if (vm->row_copies != NULL)
         budget_report_lines(vm, true); /* coverage includes the lines that run while a module loads */
     if (vm->debugger != NULL)
@@ -195,6 +198,12 @@ static void note_line(lua_State *L, void *debug)
         debugger_note_line(vm_of(L)->debugger, L, debug);
 }
 
+static void free_instruments(struct vm *vm)
+{
+    row_copies_free(vm);
+    mem_free(vm->value_notes);
+}
+
 static const struct test_hooks hooks = {.begin = begin,
                                         .end = end,
                                         .mark = row_copies_mark,
@@ -206,11 +215,20 @@ static const struct test_hooks hooks = {.begin = begin,
                                         .note_replaced = row_copies_note_replaced,
                                         .note_write = note_write,
                                         .note_use = row_copies_note_use,
-                                        .note_payload = row_copies_note_payload,
+                                        .note_payload = value_notes_payload,
+                                        .note_revived = value_notes_revived,
+                                        .note_copied = value_notes_copied,
+                                        .note_row = value_notes_row,
                                         .note_nothing = row_copies_note_nothing,
                                         .note_line = note_line,
                                         .note_spending = line_counts_sample,
-                                        .free = row_copies_free};
+                                        .free = free_instruments};
+
+const char *vm_take_warning(struct vm *vm)
+{
+    const char *warning = row_copies_take_warning(vm);
+    return warning != NULL ? warning : value_notes_take(vm);
+}
 
 void vm_note_writes(struct vm *vm, bool on)
 {
@@ -227,8 +245,10 @@ void vm_set_debugger(struct vm *vm, struct debugger *debugger)
 void vm_set_instruments(struct vm *vm, unsigned flags)
 {
     vm->instruments = flags;
-    if ((flags & INSTRUMENT_ROW_COPIES) != 0)
+    if ((flags & INSTRUMENT_ROW_COPIES) != 0) {
         row_copies_open(vm);
+        value_notes_open(vm);
+    }
     vm->test_hooks = flags != 0 || vm->row_copies != NULL ? &hooks : NULL;
     budget_report_lines(vm, (flags & INSTRUMENT_ROW_COPIES) != 0);
     if ((flags & INSTRUMENT_HEAP_FILLED) != 0)

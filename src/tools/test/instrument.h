@@ -31,7 +31,7 @@ void vm_set_instruments(struct vm *vm, unsigned flags);
  * calls. Call it between entries. */
 void vm_set_debugger(struct vm *vm, struct debugger *debugger);
 
-/* The warning about the calls since the last time, once; borrowed until the next call. NULL: no warning. */
+/* The next warning about the calls since the last time; borrowed until the next call. NULL: no more. One that fails a spec comes first. */
 const char *vm_take_warning(struct vm *vm);
 
 /* Appends a MessagePack list of the services' rows: [mount, map, key, value], and the deadline of one with a ttl. */

@@ -19,19 +19,19 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "rows/host_rows.h"
-#include "script/host/constants.h"
 #include "script/language/dump.h"
 #include "script/language/identity.h"
 #include "script/language/place.h"
 #include "script/module/bytecode.h"
-#include "tools/test/instrument.h"
 #include "tools/test/line_hook.h"
+#include "tools/test/table_writes.h"
 #include "script/language/lua_state.h"
 
 enum {
     COPIES_MAX = 256, /* of one call; more are not watched */
     PARTS_MAX = 4096, /* likewise */
     LATEST = 16,      /* of these every line is told apart; of the others only the end */
+    HASHED_MAX = 128, /* parts of the latest copies that are hashed at each line; for more, see find_writes */
     PLACE_BYTES = 96,
     FIELDS_MAX = 64 /* of a line; more are not looked at */
 };
@@ -61,6 +61,7 @@ struct part {
     uint64_t taken; /* hash_part, when it was last unchanged */
     uint64_t now;   /* hash_part, at the last look */
     uint64_t slots; /* hash_slots, at that look; 0: `now` is out of date */
+    uint64_t term;  /* what it adds to change_of, by `now` */
 };
 
 struct row_copies {
@@ -71,6 +72,10 @@ struct row_copies {
     /* In the registry: the table of each part by its number, and its number by the table; the fields of each by its
      * number + PARTS_MAX (take_part); what functions read (push_reads). */
     int tables;
+    struct table_writes writes;
+    bool overlaps;     /* a table is a part of two copies */
+    bool was_written;  /* find_writes has found a part */
+    bool knows_writes; /* during this look, only parts with 0 as their `slots` can have changed */
     uint64_t clock;
     bool taken;     /* a field that was read may not be lost: look_again */
     uint64_t names; /* of fields that copies got since: a bit for each hash */
@@ -241,6 +246,7 @@ static void reach(lua_State *L, struct walk *walk)
     const int at = lua_gettop(L);
     if ((walk->only_new ? is_new_table(L, at) : lua_istable(L, at)) && walk->last < walk->most &&
         part_at(L, walk->found, at) < walk->first) {
+        vm_of(L)->row_copies->overlaps |= part_at(L, walk->found, at) > 0;
         lua_pushvalue(L, at);
         lua_rawseti(L, walk->found, (int)++walk->last);
         lua_pushinteger(L, (lua_Integer)walk->last);
@@ -348,17 +354,17 @@ static uint64_t change_of(lua_State *L, struct row_copies *row_copies, const str
     uint64_t change = 0;
     for (size_t i = copy->first; i < copy->first + copy->count; i++) {
         struct part *part = &row_copies->parts[i];
-        const uint64_t slots = hash_slots(part->table);
+        const uint64_t slots = row_copies->knows_writes && part->slots != 0 ? part->slots : hash_slots(part->table);
         if (slots != part->slots) {
             lua_rawgeti(L, tables, (int)i);
             lua_rawgeti(L, tables, (int)i + PARTS_MAX);
             part->now = hash_part(L, lua_gettop(L) - 1, lua_gettop(L), &row_copies->names);
             part->slots = slots;
             lua_pop(L, 2);
+            const uint64_t pair[2] = {i, part->now};
+            part->term = part->now != part->taken ? hash64(pair, sizeof pair) | 1 : 0;
         }
-        const uint64_t pair[2] = {i, part->now};
-        if (part->now != part->taken)
-            change += hash64(pair, sizeof pair) | 1;
+        change += part->term;
     }
     return change;
 }
@@ -583,41 +589,6 @@ void row_copies_note_use(lua_State *L, int at)
     lua_settop(L, top);
 }
 
-/* Returns the first name, in byte order, of the constants within the value at `at`, or NULL [-0, +0]. */
-static const char *find_constant(lua_State *L, int at, int *tables_left)
-{
-    if (!lua_istable(L, at) || --*tables_left < 0 || !lua_checkstack(L, 8))
-        return NULL;
-    const char *first = constants_name_of(L, vm_of(L)->frame.mount, at);
-    if (first != NULL)
-        return first;
-    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
-        const char *name = find_constant(L, lua_gettop(L), tables_left);
-        if (name != NULL && (first == NULL || strcmp(name, first) < 0))
-            first = name;
-    }
-    return first;
-}
-
-void row_copies_note_payload(lua_State *L, int at)
-{
-    const struct vm *vm = vm_of(L);
-    struct row_copies *row_copies = vm->row_copies;
-    if (row_copies == NULL || !row_copies->watching || row_copies->remark[0] != 0 ||
-        vm->frame.mount->names_hash == 0)
-        return;
-    int tables_left = PARTS_MAX;
-    const char *name = find_constant(L, at, &tables_left);
-    if (name == NULL)
-        return;
-    place_push(L, 0);
-    snprintf(row_copies->remark, sizeof row_copies->remark,
-             "note: %sa timer, task or flow receives a copy of the constant %s, which is not equal to it; "
-             "pass its key instead",
-             lua_tostring(L, -1), name);
-    lua_pop(L, 1);
-}
-
 void row_copies_note_write(struct vm *vm, struct slice key)
 {
     if (vm->row_copies == NULL)
@@ -692,13 +663,36 @@ void row_copies_begin(struct vm *vm, bool querying)
     row_copies->remarked = row_copies->remark[0] != 0;
 }
 
+static void note_written(lua_State *L, size_t part)
+{
+    vm_of(L)->row_copies->parts[part].slots = 0;
+    vm_of(L)->row_copies->was_written = true;
+}
+
+/* Marks the parts that were written as out of date. Returns false if those of the copies from `first` on must be hashed instead. */
+static bool find_writes(lua_State *L, struct row_copies *row_copies, size_t first)
+{
+    if (row_copies->count == 0 || row_copies->overlaps ||
+        row_copies->parts_count < row_copies->copies[first].first + HASHED_MAX)
+        return false;
+    row_copies->was_written = false;
+    lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
+    const bool is_complete = table_writes_find(L, &row_copies->writes, row_copies->parts_count, note_written);
+    lua_pop(L, 1);
+    return is_complete;
+}
+
 void row_copies_note_line(lua_State *L, void *event)
 {
     struct row_copies *row_copies = vm_of(L)->row_copies;
     lua_Debug *debug = event;
     if (row_copies == NULL || !row_copies->watching || !lua_checkstack(L, 16))
         return;
-    look(L, row_copies, row_copies->count > LATEST ? row_copies->count - LATEST : 0);
+    const size_t first = row_copies->count > LATEST ? row_copies->count - LATEST : 0;
+    row_copies->knows_writes = find_writes(L, row_copies, first);
+    if (!row_copies->knows_writes || row_copies->was_written)
+        look(L, row_copies, first);
+    row_copies->knows_writes = false;
     look_at_reads(L, row_copies, NULL);
     set_line(L, row_copies, debug);
     look_at_reads(L, row_copies, debug);
@@ -709,6 +703,8 @@ static void forget(struct vm *vm)
     struct row_copies *row_copies = vm->row_copies;
     for (size_t i = 0; i < row_copies->count; i++)
         buffer_close(&row_copies->copies[i].key);
+    table_writes_clear(vm->L, &row_copies->writes);
+    row_copies->overlaps = false;
     row_copies->count = 0;
     row_copies->parts_count = 0;
     row_copies->names = 0;
@@ -763,7 +759,7 @@ void row_copies_end(struct vm *vm, bool refused)
     forget(vm);
 }
 
-const char *vm_take_warning(struct vm *vm)
+const char *row_copies_take_warning(struct vm *vm)
 {
     if (vm->row_copies == NULL || vm->row_copies->remark[0] == 0 || vm->row_copies->told)
         return NULL;

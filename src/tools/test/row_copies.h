@@ -17,6 +17,9 @@ void row_copies_begin(struct vm *vm, bool querying);
 /* The table at the top is the copy of a row that the call is given [-0, +0]. */
 void row_copies_watch(struct lua_State *L, struct slice key, const char *map);
 
+/* As vm_take_warning. There is at most one. */
+const char *row_copies_take_warning(struct vm *vm);
+
 /* Hooks of script/language/test_hooks.h. They do nothing while no copies are watched. */
 void row_copies_end(struct vm *vm, bool refused);
 uint64_t row_copies_mark(const struct vm *vm);
@@ -26,7 +29,6 @@ void row_copies_report_carried(struct lua_State *L);
 void row_copies_note_replaced(struct lua_State *L, const char *map);
 void row_copies_note_write(struct vm *vm, struct slice key);
 void row_copies_note_use(struct lua_State *L, int at);
-void row_copies_note_payload(struct lua_State *L, int at);
 void row_copies_note_nothing(struct lua_State *L, int function, struct slice key, const char *map);
 void row_copies_note_line(struct lua_State *L, void *debug);
 void row_copies_free(struct vm *vm);
