@@ -19,6 +19,8 @@ struct member_facts {
     uint64_t lag;
     bool caught_up;
     bool parked;
+    bool full; /* its disk; this and `slow` need RULE_DISKS_OBSERVED */
+    bool slow;
     uint64_t steady_since_ms; /* heard, caught up and not parked since then; 0: it is not */
 };
 
