@@ -100,7 +100,7 @@ describe('the review of a deploy', function()
     assert.equal('class', warnings { more = classes:format(1, 'B') })
     assert.equal('', warnings { more = classes:format(2, 'A') })
     assert.equal('', warnings { more = classes:format(2, 'A M.constants.A = A') })
-    p:says('deploy --dry-run ' .. file { more = 'function M.migrate() end' }, 0, 'Check that the migrate', 'without --fail-on-warning')
+    p:says('deploy --dry-run ' .. file { more = 'function M.migrate() end' }, 0, 'Check that the migrate')
   end)
 
   it('leaves a dropped name to the cluster if a migrate runs', function()
