@@ -26,6 +26,12 @@ describe('the error for a shared table', function()
     assert.matches('its key.*only for small data.*one variable %(tidelock help objects%)$', err.message)
   end)
 
+  it('escapes the names of fields', function()
+    local text = SERVICE:gsub('player = bob', ''):gsub('best', [=[['\255\n']]=]):gsub('members', [=[['a\0\255']]=])
+    local _, err = machine.new { x = text }:call 'x.share'
+    assert.matches([[.\xff\x0a.player: it shares a table with ctx.state.teams["red"].a\x00\xff[2],]], err.message, 1, true)
+  end)
+
   it('gives that advice for initial values too', function()
     local text = "local t = {} return { name = 't', version = 1, edition = 2, vars = { a = { t }, b = { t } }, commands = {} }"
     assert.matches('vars.a%[1%] and vars.b%[1%].*its key.*only for small data.*help objects', machine.refusal(text))

@@ -12,6 +12,7 @@
 #include "script/language/paths.h"
 #include "script/language/slots.h"
 #include "script/language/value.h"
+#include "script/language/value_simple.h"
 #include "script/module/pristine.h"
 
 /* A level of Lua takes up to three of the stored form, and that must fit into the answers of tools. */
@@ -375,11 +376,12 @@ const char *graph_check(lua_State *L, const struct graph *graph, int at)
     return NULL;
 }
 
-/* Appends the value if it is plain, and cannot be taken for a marked one. */
-static bool pack_plain(lua_State *L, int at, struct buffer *out, size_t most, size_t *size)
+/* Appends the value if it is plain, and cannot be taken for a marked one. For `unpaid`, see value_pack_charged. */
+static bool pack_plain(lua_State *L, int at, struct buffer *out, size_t most, size_t *size, uint64_t *unpaid)
 {
     const size_t start = out->size;
-    const char *why = value_pack_within(L, at, out, most, size);
+    const char *why = lua_istable(L, at) ? value_pack_charged(L, vm_of(L), at, out, most, size, unpaid)
+                                         : value_pack_within(L, at, out, most, size);
     if (why == NULL && !row_is_marked(slice_make(out->data + start, out->size - start)))
         return true;
     lua_pop(L, why != NULL);
@@ -391,14 +393,18 @@ const char *graph_pack(lua_State *L, const struct graph *graph, int at, struct b
                        size_t *size)
 {
     const bool is_tree = graph->is_tree || !lua_istable(L, at);
-    if (is_tree && pack_plain(L, at, out, most, size))
+    uint64_t unpaid = 0;
+    if (is_tree && pack_plain(L, at, out, most, size, &unpaid))
         return NULL;
     const int top = lua_gettop(L);
     struct packing packing = survey(L, graph, at);
+    /* The failed attempt stays free only for a tree, whose conversion pays for the same items. */
+    if (unpaid > 0 && (packing.has_identity || packing.has_fault))
+        budget_charge_more(L, unpaid);
     if (packing.has_fault)
         return push_fault(L, &packing);
     const char *why = NULL;
-    if (is_tree || packing.has_identity || graph->stays_converted || !pack_plain(L, at, out, most, size)) {
+    if (is_tree || packing.has_identity || graph->stays_converted || !pack_plain(L, at, out, most, size, NULL)) {
         if (packing.has_foreign)
             return push_fault(L, &packing);
         graph_note_met(vm_of(L), graph->mount);

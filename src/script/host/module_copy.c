@@ -26,7 +26,11 @@ static void replace_table(lua_State *L, const struct vm_mount *mount, int at, in
         if (is_marked || value_is_frozen(L, lua_gettop(L))) {
             lua_newtable(L);
             identity_set((void *)(uintptr_t)lua_topointer(L, -1),
-                         IDENTITY_CALL); /* they are met in no fixed order */
+                         IDENTITY_CALL);  /* they are met in no fixed order */
+            if (value_is_caught(L, -2)) { /* the mark gives an error its text */
+                lua_getmetatable(L, -2);
+                lua_setmetatable(L, -2);
+            }
         } else {
             lua_pushvalue(L, -1);
         }

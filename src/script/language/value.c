@@ -43,6 +43,7 @@ struct packer {
     uint64_t keys;      /* that were examined, whether or not they were packed */
     uint64_t items_max; /* then it is too large */
     bool stopped;
+    bool passed_mark; /* of `next` */
     char path[PATH_BYTES];
     char why[96];
 };
@@ -226,9 +227,11 @@ static bool pack_table(struct packer *packer, int at, int depth)
         return refuse(packer, packer->most == SIZE_MAX || runtime_version(L) < 3
                                   ? "nested too deep, or a cycle"
                                   : "nested too deep, or a cycle; at most 31 levels");
-    if (stack_metatable(table) != 0) {
-        if (!value_has_class(L, at) && !value_is_map(L, at) && !value_is_frozen(L, at) && !value_is_error(L, at) &&
-            !value_has_ignored_mark(L, at)) {
+    if (stack_metatable(table) != 0 && !value_has_class(L, at) && !value_is_map(L, at) && !value_is_frozen(L, at) &&
+        !value_is_error(L, at)) {
+        if (value_has_ignored_mark(L, at)) {
+            packer->passed_mark = true;
+        } else {
             /* Without __index, the fields are all that the table has. */
             const bool has_index = luaL_getmetafield(L, at, "__index") != 0;
             lua_pop(L, has_index);
@@ -300,7 +303,7 @@ static bool pack_any(struct packer *packer, int at, int depth)
 }
 
 static const char *pack_bounded(lua_State *L, int at, struct buffer *out, size_t most, uint64_t *items,
-                                uint64_t *keys, size_t *size)
+                                uint64_t *keys, size_t *size, bool *passed_mark)
 {
     struct packer packer;
     packer.L = L;
@@ -313,19 +316,22 @@ static const char *pack_bounded(lua_State *L, int at, struct buffer *out, size_t
     packer.keys = 0;
     packer.items_max = *items;
     packer.stopped = false;
+    packer.passed_mark = false;
     packer.path[0] = packer.why[0] = 0; /* its room need not be cleared */
     if (at < 0)
         at = lua_gettop(L) + 1 + at;
     bool good = pack_any(&packer, at, 0) || packer.stopped;
     *items = packer.items + packer.sorting;
     *keys = packer.keys;
+    *passed_mark = packer.passed_mark;
     *size = packer.measured + out->size - packer.start;
     if (packer.stopped && *size <= most)
         *size = most + 1;
     return good ? NULL : lua_pushfstring(L, "value%s: %s", packer.path, packer.why);
 }
 
-const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffer *out, size_t most, size_t *size)
+const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffer *out, size_t most, size_t *size,
+                               uint64_t *unpaid)
 {
     const bool charged = value_is_charged(vm);
     const int64_t left = vm->running ? vm->budget.left : INT64_MAX;
@@ -333,11 +339,17 @@ const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffe
     uint64_t items = charged && left > 0 ? (uint64_t)(left > kept ? left - kept : 0) : UINT64_MAX;
     uint64_t keys = 0;
     const size_t start = out->size;
-    const char *why = pack_bounded(L, at, out, most, &items, &keys, size);
+    bool passed_mark = false;
+    const char *why = pack_bounded(L, at, out, most, &items, &keys, size, &passed_mark);
     vm->work.steps += items;
     if (!charged)
         return why;
-    budget_charge_more(L, items + items / 4 + (*size > most ? most / BYTES_A_UNIT : 0));
+    uint64_t units = items + items / 4;
+    if (why != NULL && unpaid != NULL && passed_mark && vm->frame.keeps_metatables) {
+        *unpaid = units;
+        units = 0;
+    }
+    budget_charge_more(L, units + (*size > most ? most / BYTES_A_UNIT : 0));
     if (*size > most && start + most == budget_value_bytes_max(L))
         budget_lack_memory(L); /* a node with more memory accepts the value, and charges no refusal */
     if (why != NULL || *size > most)
@@ -354,7 +366,8 @@ const char *value_pack_free(lua_State *L, int at, struct buffer *out, size_t mos
 {
     uint64_t items = UINT64_MAX;
     uint64_t keys = 0;
-    return pack_bounded(L, at, out, most, &items, &keys, size);
+    bool passed_mark = false;
+    return pack_bounded(L, at, out, most, &items, &keys, size, &passed_mark);
 }
 
 const char *value_pack(lua_State *L, int at, struct buffer *out)

@@ -48,8 +48,10 @@ static inline bool value_is_charged(const struct vm *vm)
     return vm->runtime >= 2;
 }
 
-/* The part of value_pack_within for all other values. */
-const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffer *out, size_t most, size_t *size);
+/* The part of value_pack_within for all other values. If `unpaid` is not NULL, and the value is refused after a mark of `next` at which
+ * runtime 6 stopped, it receives the units for the items, which are then not charged. */
+const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffer *out, size_t most, size_t *size,
+                               uint64_t *unpaid);
 
 /* Works like value_pack_within. */
 __attribute__((always_inline)) static inline const char *
@@ -57,7 +59,7 @@ value_pack_quickly(lua_State *L, struct vm *vm, int at, struct buffer *out, size
 {
     const size_t start = out->size;
     if (!value_pack_simple(L, at, out, most))
-        return value_pack_charged(L, vm, at, out, most, size);
+        return value_pack_charged(L, vm, at, out, most, size, NULL);
     *size = out->size - start;
     vm->work.steps++;
     if (value_is_charged(vm))
