@@ -69,6 +69,14 @@ describe('a note', function()
     end
   end)
 
+  it('about an infinity is printed by check once for each field', function()
+    local commands = [[
+      function M.commands.same(ctx) ctx.state.typed.b = { n = 1 / 0 } end
+      function M.commands.other(ctx) ctx.state.bare.c = 1 / 0 end]]
+    local _, said = checker.check(checker.write('m.lua', MODULE:format(commands, 's.typed.a = { n = 1 / 0 }')))
+    assert.equal(2, select(2, said:gsub('infinity', '')), said)
+  end)
+
   it('does not hide a later lost change of the same line from check', function()
     local body = "if rows:has(1) then rows:get('plain').a = 0 end " .. BOTH
     local status, said = checker.check(checker.write('m.lua', MODULE:format('', body)))

@@ -68,6 +68,13 @@ describe('the line hook', function()
     end)
   end
 
+  it('finds the line that writes to a long flat list', function()
+    local fill = "local t = {} for i = 1, 5000 do t[i] = i end ctx.db.rows:put('flat', t) t = ctx.db.rows:get 'flat'"
+    local m = new_machine({ instruments = C.INSTRUMENT_ROW_COPIES }, 1, fill, 't[4000] = 0')
+    m:cost('m.run', 0)
+    assert.matches('^module.lua:10: this writes', m.own:remark())
+  end)
+
   it('takes neither a new order nor a metatable for a change', function()
     assert.is_nil(remark('table.sort(list, function(a, b) return a.n > b.n end)', 'setmetatable(list[7], {})'))
   end)

@@ -31,7 +31,8 @@ enum {
     COPIES_MAX = 256, /* of one call; more are not watched */
     PARTS_MAX = 4096, /* likewise */
     LATEST = 16,      /* of these every line is told apart; of the others only the end */
-    HASHED_MAX = 128, /* parts of the latest copies that are hashed at each line; for more, see find_writes */
+    HASHED_MAX =
+        256, /* tables and fields of the latest copies that are hashed at each line; for more, see find_writes */
     PLACE_BYTES = 96,
     FIELDS_MAX = 64 /* of a line; more are not looked at */
 };
@@ -62,6 +63,7 @@ struct part {
     uint64_t now;   /* hash_part, at the last look */
     uint64_t slots; /* hash_slots, at that look; 0: `now` is out of date */
     uint64_t term;  /* what it adds to change_of, by `now` */
+    size_t fields;  /* how many it had at that look */
 };
 
 struct row_copies {
@@ -360,6 +362,7 @@ static uint64_t change_of(lua_State *L, struct row_copies *row_copies, const str
             lua_rawgeti(L, tables, (int)i + PARTS_MAX);
             part->now = hash_part(L, lua_gettop(L) - 1, lua_gettop(L), &row_copies->names);
             part->slots = slots;
+            part->fields = stack_count(part->table, true);
             lua_pop(L, 2);
             const uint64_t pair[2] = {i, part->now};
             part->term = part->now != part->taken ? hash64(pair, sizeof pair) | 1 : 0;
@@ -669,11 +672,19 @@ static void note_written(lua_State *L, size_t part)
     vm_of(L)->row_copies->was_written = true;
 }
 
+/* Whether the parts from `first` on are small enough to be hashed at each line. */
+static bool are_small(const struct row_copies *row_copies, size_t first)
+{
+    size_t items = 0;
+    for (size_t i = first; i <= row_copies->parts_count && items <= HASHED_MAX; i++)
+        items += 1 + row_copies->parts[i].fields;
+    return items <= HASHED_MAX;
+}
+
 /* Marks the parts that were written as out of date. Returns false if those of the copies from `first` on must be hashed instead. */
 static bool find_writes(lua_State *L, struct row_copies *row_copies, size_t first)
 {
-    if (row_copies->count == 0 || row_copies->overlaps ||
-        row_copies->parts_count < row_copies->copies[first].first + HASHED_MAX)
+    if (row_copies->count == 0 || row_copies->overlaps || are_small(row_copies, row_copies->copies[first].first))
         return false;
     row_copies->was_written = false;
     lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
