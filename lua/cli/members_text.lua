@@ -156,6 +156,7 @@ function text.table_of(all, own)
       text.changes(all.decision.changes), clean(all.decision.why))
   end
   if all.waiting then lines[#lines + 1] = 'the policy waits: ' .. clean(all.waiting.why or '') end
+  if all.input_error then lines[#lines + 1] = "the policy's input fails: " .. clean(all.input_error) end
   if all.alarm then lines[#lines + 1] = 'ALARM: the policy is not asked any more: ' .. clean(all.alarm) end
   return lines
 end

@@ -194,6 +194,18 @@ bool membership_invite_at(struct machine *machine, node_id id, const char *addre
 /* The first entry of a term: notes whether the last leader handed over. */
 void membership_new_term(struct machine *machine);
 
+/* --- the policy's input: input.c ---------------------------------------------------------------------------- */
+
+/* Sets the name of the query; empty: none. The last answer is kept only if the name stays the same. */
+void membership_set_input(struct machine *machine, struct slice name);
+
+/* Runs the query, if there is one, and stores its answer or error. Returns VM_OK even if it fails. As for a command,
+ * VM_PARK means that this node lacks memory that others may have, which must not become a result. */
+enum vm_outcome membership_refresh_input(struct machine *machine) MUST_USE;
+
+/* Returns true, with the reason, if the policy has an input that has never answered. */
+bool membership_lacks_input(const struct machine *machine, struct refusal *refusal);
+
 /* --- the policy: policy.c ----------------------------------------------------------------------------------- */
 
 /* Of what is in force: from its rows. */

@@ -300,7 +300,10 @@ static enum vm_outcome ask(struct machine *machine, struct asked *asked, struct 
         (void)refuse_change(&asked->refusal, ERROR_BAD_ARGS, "no change is asked for");
         return refuse(asked, result);
     }
-    if (slice_equal(asked->by, slice_text("join")))
+    const bool joins = slice_equal(asked->by, slice_text("join"));
+    if ((joins || !asked->force) && membership_refresh_input(machine) == VM_PARK)
+        return VM_PARK;
+    if (joins)
         return ask_to_join(machine, asked, result);
     if (slice_equal(asked->by, slice_text("operator")))
         return ask_as_operator(machine, asked, result);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "machine/membership/membership_private.h"
 #include "rows/host_rows.h"
+#include "script/language/runtime.h"
 #include "state/key.h"
 #include "wire/pack.h"
 
@@ -462,8 +463,11 @@ void membership_pack_member(const struct machine *machine, const struct member *
                             const struct member_facts *facts, bool leads, struct buffer *out)
 {
     const struct pack_fields fields = pack_fields(out);
+    const bool has_disk = runtime_has(machine->limits.runtime, RULE_DISKS_OBSERVED);
     pack_put_string(fields, "address", member->address);
     pack_put_boolean(fields, "caught_up", facts->caught_up);
+    if (has_disk)
+        pack_put_boolean(fields, "full", facts->full);
     pack_put_u64(fields, "id", member->id);
     pack_put_boolean(fields, "is_leader", leads);
     pack_put_u64(fields, "lag", facts->lag);
@@ -473,6 +477,8 @@ void membership_pack_member(const struct machine *machine, const struct member *
     pack_put_u64(fields, "priority", member->priority);
     pack_put_string(fields, "role", member_role_name(member));
     pack_put_u64(fields, "silent_ms", member_silent_ms(machine, facts));
+    if (has_disk)
+        pack_put_boolean(fields, "slow", facts->slow);
     pack_put_u64(fields, "steady_ms", member_steady_ms(machine, facts));
     pack_put(fields, "tags");
     if (member->tags_bytes > 0)
@@ -496,11 +502,14 @@ static void pack_members(const struct machine *machine, struct buffer *out)
 void machine_pack_membership(const struct machine *machine, struct buffer *out)
 {
     struct slice handing;
+    struct slice input_error;
     const struct pack_fields fields = pack_fields(out);
     pack_row(machine, "alarm", pack_put(fields, "alarm"));
     pack_put_u64(fields, "configuration", machine->membership->members.id);
     pack_decision(machine, pack_put(fields, "decision"));
     pack_put_boolean(fields, "handing", membership_get(machine, "handing", &handing));
+    if (membership_get(machine, "input_error", &input_error))
+        pack_put_packed(fields, "input_error", input_error);
     pack_invited(machine, pack_put(fields, "invited"));
     pack_put_boolean(fields, "joint", members_joint(&machine->membership->members));
     pack_put_u64(fields, "leader", membership_number(machine, "leader"));
