@@ -229,7 +229,7 @@ return {
     replace = 'values[i] = value(raft, i == 0 ? raft->options.id : voters[i]);',
     seed = 1 },
   { name = 'shared_stall_counts_against_a_voter', fault = 'A policy is told that a voter was down while no majority could write.',
-    file = 'replica/shared/health.c', find = 'else if (is_stalled)', replace = 'else if (false)',
+    file = 'replica/shared/health.c', find = 'has_run && majority_is_up(replica)', replace = 'has_run || majority_is_up(replica)',
     seed = 23, workload = 'alarms' },
 
   -- Snapshots

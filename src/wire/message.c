@@ -189,6 +189,8 @@ static uint32_t append_fields(const struct message *message)
 /* Counts the fields that follow the first ones of an answer to AppendEntries. */
 static uint32_t response_fields(const struct message *message)
 {
+    if (message->disk.slow)
+        return DIGESTS_FIELDS + 5;
     if (message->disk.hung)
         return DIGESTS_FIELDS + 4;
     if (message->raft.append_response.wants_commits)
@@ -259,7 +261,9 @@ static void encode_raft(struct buffer *out, const struct message *message)
         }
         if (response_fields(message) > DIGESTS_FIELDS + 2)
             pack_boolean(out, raft->append_response.wants_commits);
-        if (message->disk.hung)
+        if (response_fields(message) > DIGESTS_FIELDS + 3)
+            pack_boolean(out, message->disk.hung);
+        if (message->disk.slow)
             pack_boolean(out, true);
         break;
     case RAFT_INSTALL_SNAPSHOT:
@@ -525,6 +529,7 @@ static void decode_raft(struct fields *fields, struct message *message)
         message->disk.full = fields->left > 0 && field_boolean(fields);
         raft->append_response.wants_commits = fields->left > 0 && field_boolean(fields);
         message->disk.hung = fields->left > 0 && field_boolean(fields);
+        message->disk.slow = fields->left > 0 && field_boolean(fields);
         break;
     case RAFT_INSTALL_SNAPSHOT:
         decode_install(fields, message);

@@ -115,6 +115,7 @@ struct message_disk {
     raft_index snapshot; /* of the file that it could send if it led; 0: none */
     bool full;           /* it has no room for new entries */
     bool hung;           /* a write has been pending for too long (replica/shared/health.h) */
+    bool slow;           /* its recent writes were slow (likewise) */
 };
 
 /* Identifies a snapshot's file. Two files are the same if `hash` and `head_hash` are equal. */

@@ -275,11 +275,17 @@ static bool observe_one(struct machine *machine, struct pack_reader *reader, str
     uint32_t fields = 0;
     bool moves_silence = false;
     const uint32_t most = runtime_has(machine->limits.runtime, RULE_SILENCE_MOVES) ? 6 : 5;
-    if (pack_read_array(reader, &fields) != STATUS_OK || fields < 5 || fields > most ||
-        pack_read_u64(reader, &said.id) != STATUS_OK || pack_read_u64(reader, &said.silent_since_ms) != STATUS_OK ||
+    if (pack_read_array(reader, &fields) != STATUS_OK)
+        return false;
+    const bool has_disk = fields == 8 && runtime_has(machine->limits.runtime, RULE_DISKS_OBSERVED);
+    if (fields < 5 || (fields > most && !has_disk) || pack_read_u64(reader, &said.id) != STATUS_OK ||
+        pack_read_u64(reader, &said.silent_since_ms) != STATUS_OK ||
         pack_read_u64(reader, &said.lag) != STATUS_OK || pack_read_boolean(reader, &said.caught_up) != STATUS_OK ||
         pack_read_boolean(reader, &said.parked) != STATUS_OK ||
         (fields > 5 && pack_read_boolean(reader, &moves_silence) != STATUS_OK))
+        return false;
+    if (has_disk &&
+        (pack_read_boolean(reader, &said.full) != STATUS_OK || pack_read_boolean(reader, &said.slow) != STATUS_OK))
         return false;
     if (members_find(&machine->membership->members, said.id) == NULL)
         return true; /* it was removed meanwhile */

@@ -29,7 +29,7 @@ enum { RUNTIME_POLICY_LIMITS = 4 };
  *   leader         the node that brought the last observation; 0: there was none
  *   configuration, joint, members   the one applied last: list of {id, address, role, old, is_leader, priority, zone,
  *                  tags, silent_ms, lag, caught_up, steady_ms, parked}, as of cluster time now
- *   observed       list of [id, silent_since_ms, lag, caught_up, parked] of all members, as the machine has them
+ *   observed       list of [id, silent_since_ms, lag, caught_up, parked[, full, slow]] of all members; the last two if one is set
  *   policy         its name: "manual" if none was given
  *   alarm          nil, or why the policy is not asked any more
  *   waiting        nil, or {until (cluster time), why}: what the policy waits for
@@ -38,8 +38,8 @@ void machine_pack_membership(const struct machine *machine, struct buffer *out);
 
 /* Appends the history, oldest first: a MessagePack list of {index, configuration, by, force, why, changes, observed,
  * done}. index: of the entry that decided; configuration: the id that it became (0: none, or not yet); observed: the
- * members' facts at that time, a list of {id, role, is_leader, silent_ms, lag, caught_up, steady_ms, parked}; done:
- * true, nil while it is under way, or a text that says why it was not done. */
+ * members' facts at that time, a list of {id, role, is_leader, silent_ms, lag, caught_up, steady_ms, parked}, with
+ * full and slow if set; done: true, nil while it is under way, or a text that says why it was not done. */
 void machine_pack_membership_history(const struct machine *machine, struct buffer *out);
 
 #endif

@@ -108,7 +108,21 @@ void membership_drop_all(struct machine *machine, const char *what)
 
 /* --- what is known of each member ----------------------------------------------------------------------------- */
 
-enum { FACTS_FIELDS = 5 };
+enum { FACTS_FIELDS = 5, DISK_FIELDS = 2 };
+
+/* `full` and `slow` end a list only if one is set, so other lists keep the form that older runtimes have. */
+static uint32_t disk_fields(const struct member_facts *facts)
+{
+    return facts->full || facts->slow ? DISK_FIELDS : 0;
+}
+
+static void pack_disk(const struct member_facts *facts, struct buffer *out)
+{
+    if (disk_fields(facts) == 0)
+        return;
+    pack_boolean(out, facts->full);
+    pack_boolean(out, facts->slow);
+}
 
 enum { STEADY_ALWAYS = 1 }; /* ms since 1970: what runtime 1 says of founders */
 
@@ -126,12 +140,16 @@ struct member_facts membership_facts(const struct machine *machine, node_id id)
     uint32_t fields = 0;
     if (membership_get_at(machine, "facts", id, &value)) {
         struct pack_reader reader = pack_reader_make(value);
-        CHECK(pack_read_array(&reader, &fields) == STATUS_OK && fields == FACTS_FIELDS);
+        CHECK(pack_read_array(&reader, &fields) == STATUS_OK && fields >= FACTS_FIELDS);
         CHECK(pack_read_u64(&reader, &facts.silent_since_ms) == STATUS_OK);
         CHECK(pack_read_u64(&reader, &facts.lag) == STATUS_OK);
         CHECK(pack_read_boolean(&reader, &facts.caught_up) == STATUS_OK);
         CHECK(pack_read_boolean(&reader, &facts.parked) == STATUS_OK);
         CHECK(pack_read_u64(&reader, &facts.steady_since_ms) == STATUS_OK);
+        if (fields > FACTS_FIELDS) {
+            CHECK(pack_read_boolean(&reader, &facts.full) == STATUS_OK);
+            CHECK(pack_read_boolean(&reader, &facts.slow) == STATUS_OK);
+        }
     }
     if (facts.steady_since_ms == STEADY_ALWAYS)
         facts.steady_since_ms = founders_steady_since(machine);
@@ -154,12 +172,13 @@ void membership_all_facts(const struct machine *machine, struct member_facts fac
 void membership_put_facts(struct machine *machine, const struct member_facts *facts)
 {
     struct buffer value = {0};
-    pack_array(&value, FACTS_FIELDS);
+    pack_array(&value, FACTS_FIELDS + disk_fields(facts));
     pack_u64(&value, facts->silent_since_ms);
     pack_u64(&value, facts->lag);
     pack_boolean(&value, facts->caught_up);
     pack_boolean(&value, facts->parked);
     pack_u64(&value, facts->steady_since_ms);
+    pack_disk(facts, &value);
     membership_put_at(machine, "facts", facts->id, buffer_slice(&value));
     buffer_close(&value);
 }
@@ -280,12 +299,16 @@ static void pack_observed(const struct machine *machine, struct buffer *out)
         const struct member_facts *one = &facts[i];
         const struct pack_fields fields = pack_fields(out);
         pack_put_boolean(fields, "caught_up", one->caught_up);
+        if (one->full)
+            pack_put_boolean(fields, "full", true);
         pack_put_u64(fields, "id", one->id);
         pack_put_boolean(fields, "is_leader", one->id == leader);
         pack_put_u64(fields, "lag", one->lag);
         pack_put_boolean(fields, "parked", one->parked);
         pack_put_string(fields, "role", member_role_name(&members->list[i]));
         pack_put_u64(fields, "silent_ms", member_silent_ms(machine, one));
+        if (one->slow)
+            pack_put_boolean(fields, "slow", true);
         pack_put_u64(fields, "steady_ms", member_steady_ms(machine, one));
     }
 }
@@ -440,12 +463,13 @@ static void pack_facts(const struct machine *machine, struct buffer *out)
     membership_all_facts(machine, facts);
     pack_array(out, (uint32_t)members->count);
     for (size_t i = 0; i < members->count; i++) {
-        pack_array(out, 5);
+        pack_array(out, 5 + disk_fields(&facts[i]));
         pack_u64(out, facts[i].id);
         pack_u64(out, facts[i].silent_since_ms);
         pack_u64(out, facts[i].lag);
         pack_boolean(out, facts[i].caught_up);
         pack_boolean(out, facts[i].parked);
+        pack_disk(&facts[i], out);
     }
 }
 

@@ -14,6 +14,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/configurations.h"
 #include "replica/shared/formation.h"
+#include "replica/shared/health.h"
 #include "replica/shared/log_cache.h"
 #include "replica/shared/recorder.h"
 #include "replica/shared/shared.h"
@@ -280,6 +281,7 @@ void log_drop_moved_file(struct replica *replica)
 void log_written(struct replica *replica, const struct log_job *job)
 {
     recorder_written(replica);
+    health_written(replica);
     take_back(replica);
     note_out(replica, replica->log.write_next); /* the thread has begun it; NULL: none */
     replica->log.write_next = NULL;

@@ -22,6 +22,7 @@ bool log_send_raft(struct replica *replica, struct message *message, const struc
     if (message->raft.type == RAFT_APPEND_RESPONSE) {
         message->raft.append_response.wants_commits = replica_has_streams(replica);
         message->disk.hung = health_own(replica) == DOWN_DISK;
+        message->disk.slow = health_is_slow(replica);
     }
     if (message->raft.type == RAFT_APPEND_ENTRIES)
         (void)log_find_chain(replica, append->prev_log_index, append->prev_log_term, &message->prev_chain);

@@ -92,12 +92,17 @@ static void read_observed(struct member_observer *all, struct slice value)
     for (uint32_t i = 0; i < count; i++) {
         struct seen *seen = &all->seen[i];
         uint32_t fields = 0;
-        CHECK(pack_read_array(&reader, &fields) == STATUS_OK && fields == 5);
+        CHECK(pack_read_array(&reader, &fields) == STATUS_OK && fields >= 5);
+        *seen = (struct seen){0};
         CHECK(pack_read_u64(&reader, &seen->id) == STATUS_OK);
         CHECK(pack_read_u64(&reader, &seen->silent_since_ms) == STATUS_OK);
         CHECK(pack_read_u64(&reader, &seen->lag) == STATUS_OK);
         CHECK(pack_read_boolean(&reader, &seen->caught_up) == STATUS_OK);
         CHECK(pack_read_boolean(&reader, &seen->parked) == STATUS_OK);
+        if (fields > 5) {
+            CHECK(pack_read_boolean(&reader, &seen->full) == STATUS_OK);
+            CHECK(pack_read_boolean(&reader, &seen->slow) == STATUS_OK);
+        }
     }
 }
 
@@ -130,6 +135,8 @@ void change_heard(struct replica *replica, struct slice packed)
             manual = pack_read_text(&inside, &text) == STATUS_OK && slice_is(text, "manual");
         else if (slice_is(name, "invited"))
             invited = pack_read_array(&inside, &entries) == STATUS_OK && entries > 0;
+        else if (slice_is(name, "waiting"))
+            observer->policy_waits = pack_read_map(&inside, &entries) == STATUS_OK;
         else if (slice_is(name, "handing"))
             CHECK(pack_read_boolean(&inside, &handing) == STATUS_OK);
     }
