@@ -7,6 +7,7 @@
 -- Settings, with times in ms. target (3): number of voters, odd. steady (10000): a learner must answer and have caught up for this long before
 -- it votes. dead (30000): a spare replaces a voter that was silent for this long. forget (3600000): a learner that was silent for this long is
 -- removed. Only for zones: leader, the zone that should lead, and patience (60000) between two attempts to move the leadership there.
+-- A voter whose disk is full swaps roles with a spare that has had space for `steady`. Before runtime 7, no member is known to be full.
 --
 -- Policies are pure functions of their view, in the Lua of services. This source becomes part of a deployed policy's bundle.
 local policy = {}
@@ -35,12 +36,44 @@ end
 
 local function seconds(ms) return ('%d s'):format(math.floor(ms / 1000)) end
 
--- Returns the voters, and the spares: learners that could vote at once, the steadiest first.
-local function look(view)
+-- Returns for how long each member that was full has had space again. The map `space_since` holds 'full', or the time when that ended.
+-- A policy that calls this `review` from its own may lack the map. Then only the present state of a disk counts.
+---@param ctx table
+---@param view table
+---@return table<integer, number> ms by id
+local function track_space(ctx, view)
+  local space_ms = {}
+  local is_declared, disks = pcall(function() return ctx.db.space_since end)
+  if not is_declared or not disks then return space_ms end
+  for _, one in ipairs(view.members) do
+    local since = disks:get(one.id)
+    if one.full then
+      disks:put(one.id, 'full')
+    elseif since == 'full' then
+      disks:put(one.id, view.now)
+      space_ms[one.id] = 0
+    elseif since then
+      space_ms[one.id] = view.now - since
+    end
+  end
+  return space_ms
+end
+
+---@param one table a member
+---@return boolean
+local function is_healthy(one) return one.silent_ms == 0 and not one.parked and not one.full end
+
+-- Returns the voters, the learners, and the spares: learners that could vote at once, the steadiest first. A spare is steady only while it
+-- has space.
+local function look(ctx, view)
   local voters, learners, spares = {}, {}, {}
+  local space_ms = track_space(ctx, view)
   for _, one in ipairs(view.members) do
     if one.role == 'voter' then voters[#voters + 1] = one else learners[#learners + 1] = one end
-    if one.role == 'learner' and one.caught_up and one.silent_ms == 0 and not one.parked then spares[#spares + 1] = one end
+    if one.role == 'learner' and one.caught_up and is_healthy(one) then
+      local steady_ms = math.min(one.steady_ms, space_ms[one.id] or one.steady_ms)
+      spares[#spares + 1] = { id = one.id, zone = one.zone, steady_ms = steady_ms }
+    end
   end
   table.sort(spares, function(a, b)
     if a.steady_ms ~= b.steady_ms then return a.steady_ms > b.steady_ms end
@@ -66,18 +99,53 @@ local function best(list, cost)
   return found
 end
 
--- Returns the voter that has been silent for too long, the longest first, and its replacement. With zones, this is a spare of its own zone, or
--- of the zone with the fewest voters.
+-- Chooses the spare that takes a voter's place. With zones, this is one of its own zone, or of the zone with the fewest voters.
+---@param voter table
+---@param voters table[]
+---@param spares table[]
+---@param settings table
+---@return table? spare
+local function successor(voter, voters, spares, settings)
+  if not settings.by_zone then return spares[1] end
+  local count = count_zones(voters)
+  return best(spares, function(one)
+    if one.zone == voter.zone then return -1 end
+    return count[one.zone] or 0
+  end)
+end
+
+-- Replaces the voter that has been silent for too long, the longest first.
 local function replace_dead(voters, spares, settings)
   local dead = best(voters, function(one) return one.silent_ms >= settings.dead and -one.silent_ms or nil end)
-  if not dead or not spares[1] then return nil end
-  local spare = spares[1]
-  if settings.by_zone then
-    local count = count_zones(voters)
-    spare = best(spares, function(one) return one.zone == dead.zone and -1 or count[one.zone] or 0 end)
-  end
+  local spare = dead and successor(dead, voters, spares, settings)
+  if not spare then return nil end
   return { op = 'replace', id = dead.id, with = spare.id,
     why = ('node %d has been silent for %s; node %d takes its place'):format(dead.id, seconds(dead.silent_ms), spare.id) }
+end
+
+-- Swaps full voters for steady spares. It is one change, because full disks may have no space for a second.
+---@param voters table[]
+---@param spares table[]
+---@param settings table
+---@return table? operations
+local function swap_full(voters, spares, settings)
+  local list, names, taken = {}, {}, {}
+  for _, voter in ipairs(voters) do
+    local ready = {}
+    for _, one in ipairs(voter.full and spares or {}) do
+      if one.steady_ms >= settings.steady and not taken[one.id] then ready[#ready + 1] = one end
+    end
+    local spare = ready[1] and successor(voter, voters, ready, settings)
+    if spare then
+      taken[spare.id] = true
+      list[#list + 1] = { op = 'promote', id = spare.id }
+      list[#list + 1] = { op = 'demote', id = voter.id }
+      names[#names + 1] = tostring(voter.id)
+    end
+  end
+  if not list[1] then return nil end
+  list.why = ('node %s: the disk is full, so a spare votes instead'):format(table.concat(names, ', '))
+  return list
 end
 
 -- Returns how many more voters there should be, if `could` nodes could vote. The total must be odd.
@@ -107,28 +175,29 @@ local function promote_steady(voters, spares, settings)
   return list
 end
 
--- Rates how much a voter is needed. The least needed one does not answer, is parked, lags, does not lead, is in a zone with many voters, and
--- has a high id.
+-- Rates how much a voter is needed. The least needed one is full, does not answer, is parked, lags, does not lead, is in a zone with many
+-- voters, and has a high id.
 local function worth(one, count)
   return (one.silent_ms > 0 and 0 or 1000000) + (one.parked and 0 or 100000) + (one.caught_up and 10000 or 0) + (one.is_leader and 1000000 or 0)
-    - (count[one.zone] or 0) * 100 - one.id % 100
+    - (count[one.zone] or 0) * 100 - one.id % 100 - (one.full and 3000000 or 0)
 end
 
--- Turns extra voters into learners, one at a time in each zone. A majority of the rest must still answer.
+-- Turns extra voters into learners, one at a time in each zone unless they are full. A majority of the rest must still answer.
 local function demote_extra(view, voters, settings)
   local extra = #voters - settings.target
   if extra <= 0 then return nil end
   local list, names, taken, count = {}, {}, {}, settings.by_zone and count_zones(voters) or {}
   local up = view.voters_up
   while #list < extra do
+    local quorum = math.floor((#voters - #list - 1) / 2) + 1
     local one = best(voters, function(voter)
-      if taken[voter.id] or settings.by_zone and taken[voter.zone] then return nil end
+      if taken[voter.id] then return nil end
+      if taken[voter.zone] and not voter.full then return nil end
+      if voter.silent_ms == 0 and up <= quorum then return nil end
       return worth(voter, count)
     end)
     if not one then break end
-    local left = one.silent_ms == 0 and up - 1 or up
-    if left < math.floor((#voters - #list - 1) / 2) + 1 then break end
-    up = left
+    if one.silent_ms == 0 then up = up - 1 end
     taken[one.id] = true
     if settings.by_zone then taken[one.zone] = true end
     list[#list + 1] = { op = 'demote', id = one.id }
@@ -173,6 +242,10 @@ local function wait(voters, learners, spares, settings)
     if one.silent_ms > 0 and one.silent_ms < settings.dead and spares[1] then
       consider(settings.dead - one.silent_ms, ('node %d is silent; a spare takes its place after %s'):format(one.id, seconds(settings.dead)))
     end
+    if one.full and spares[1] then
+      consider(settings.steady - spares[1].steady_ms,
+        ('the disk of node %d is full; a spare takes its place when it has been steady for %s'):format(one.id, seconds(settings.steady)))
+    end
   end
   local n = missing(voters, #spares, settings)
   local last = n > 0 and spares[#voters % 2 == 0 and 1 or 2] -- the fewest spares that give an odd number
@@ -192,7 +265,7 @@ local function wait(voters, learners, spares, settings)
         seconds(settings.steady)))
     end
     for _, one in ipairs(leads_elsewhere(voters, settings) and voters or {}) do
-      if one.zone == settings.leader and one.caught_up and one.silent_ms == 0 and not one.parked and one.steady_ms < settings.steady then
+      if one.zone == settings.leader and one.caught_up and is_healthy(one) and one.steady_ms < settings.steady then
         consider(settings.steady - one.steady_ms, ("node %d may lead when it has been steady for %s"):format(one.id, seconds(settings.steady)))
       end
     end
@@ -204,11 +277,11 @@ end
 local function may_change(view) return not view.pending and view.voters_up >= view.quorum end
 
 -- Returns the first thing to do, with the voters and spares.
-local function plan(view, settings)
-  local voters, learners, spares = look(view)
+local function plan(ctx, view, settings)
+  local voters, learners, spares = look(ctx, view)
   if not may_change(view) then return nil, voters, learners, spares end
   return replace_dead(voters, spares, settings) or promote_steady(voters, spares, settings) or demote_extra(view, voters, settings)
-    or forget_learner(learners, settings), voters, learners, spares
+    or swap_full(voters, spares, settings) or forget_learner(learners, settings), voters, learners, spares
 end
 
 -- --- manual ----------------------------------------------------------------------------------------------------------------
@@ -226,9 +299,9 @@ policy.manual = {
 function policy.autopilot(given)
   local settings = settle('autopilot', given, {})
   return {
-    name = 'autopilot',
-    review = function(_, view)
-      local operation, voters, learners, spares = plan(view, settings)
+    name = 'autopilot', state = { space_since = 'map' },
+    review = function(ctx, view)
+      local operation, voters, learners, spares = plan(ctx, view, settings)
       return operation or wait(voters, learners, spares, settings)
     end,
     admit = function() return true end,
@@ -242,7 +315,7 @@ end
 local function lead_from(ctx, view, voters, settings)
   if not leads_elsewhere(voters, settings) then return nil end
   local to = best(voters, function(one)
-    if one.zone ~= settings.leader or one.silent_ms > 0 or one.parked or one.steady_ms < settings.steady then return nil end
+    if one.zone ~= settings.leader or not is_healthy(one) or one.steady_ms < settings.steady then return nil end
     return one.lag
   end)
   if not to then return nil end
@@ -259,9 +332,9 @@ function policy.zones(given)
   local settings = settle('zones', given, { leader = '', patience = 60000 })
   settings.by_zone = true
   return {
-    name = 'zones', state = { tried = 'map' },
+    name = 'zones', state = { tried = 'map', space_since = 'map' },
     review = function(ctx, view)
-      local operation, voters, learners, spares = plan(view, settings)
+      local operation, voters, learners, spares = plan(ctx, view, settings)
       if operation then return operation end
       local transfer, later
       if may_change(view) then

@@ -5,16 +5,16 @@ local policy = require 'tidelock.policy'
 local membership = require 'spec.support.membership'
 local seeds = require 'spec.support.seeds'
 
--- A view. Members: text like '1V 2v 3v! 4l', V leads, ! is silent for a minute, ? is parked, ~ has not caught up; @a is a zone.
+-- A view. Members: text like '1V 2v 3v! 4l', V leads, ! is silent for a minute, ? is parked, ~ has not caught up, # is full; @a is a zone.
 -- more: by id, other facts; and what else the view has.
 local function view(text, more)
   more = more or {}
   local v = { now = 1700000000000, pending = false, config_id = 1, members = {}, voters_up = 0 }
   local voters = 0
-  for id, role, marks, zone in text:gmatch('(%d+)([vVl])([!?~]*)@?(%a?)') do
+  for id, role, marks, zone in text:gmatch('(%d+)([vVl])([!?~#]*)@?(%a?)') do
     local one = { id = tonumber(id), role = role == 'l' and 'learner' or 'voter', is_leader = role == 'V', lag = 0, tags = {}, zone = zone,
       address = 'a:' .. id, silent_ms = marks:find('!') and 60000 or 0, parked = marks:find('?', 1, true) ~= nil,
-      caught_up = not marks:find('[!~]'), steady_ms = marks == '' and 60000 or 0 }
+      caught_up = not marks:find('[!~]'), steady_ms = marks:find('[!?~]') and 0 or 60000, full = marks:find('#') and true }
     for name, value in pairs(more[one.id] or {}) do one[name] = value end
     if one.role == 'voter' then
       voters = voters + 1
@@ -30,8 +30,11 @@ end
 
 -- ctx with a memory, as far as the shipped ones use it.
 local function context()
-  local rows = {}
-  return { db = { tried = { get = function(_, k) return rows[k] end, put = function(_, k, v) rows[k] = v end } } }
+  local function map()
+    local rows = {}
+    return { get = function(_, k) return rows[k] end, put = function(_, k, v) rows[k] = v end }
+  end
+  return { db = { tried = map(), space_since = map() } }
 end
 
 -- Returns the decision of a policy as text: 'promote 4, demote 2'; 'wait 500'; 'nothing'.
@@ -52,6 +55,45 @@ describe('manual', function()
     local yes, why = policy.manual.admit({}, view '1V', { op = 'add', id = 4, address = 'h:1', by = 'join' })
     assert.is_nil(yes)
     assert.equal('nobody invited node 4. To let it join: tidelock members add 4=h:1', why)
+  end)
+end)
+
+describe('with full disks,', function()
+  for _, name in ipairs { 'autopilot', 'zones' } do
+    local pilot = policy[name] { target = 3 }
+
+    it(name .. ' gives the votes to members with space', function()
+      for members, decision in pairs {
+        ['1V 2v# 3v'] = 'nothing',
+        ['1V 2v# 3v 4l#'] = 'nothing',
+        ['1V 2v 3l#'] = 'nothing',
+        ['1V 2v# 3v 4l# 5l'] = 'promote 5, demote 2',
+        ['1V 2v# 3v# 4l'] = 'promote 4, demote 2',
+        ['1V 2v# 3v# 4l 5l'] = 'promote 4, demote 2, promote 5, demote 3',
+        ['1V 2v# 3v! 4l'] = 'replace 3 with 4',
+        ['1V# 2v 3v 4v'] = 'demote 1',
+        ['1V 2v# 3v# 4v 5v'] = 'demote 3, demote 2',
+        ['1V 2v# 3v 4v! 5v!'] = 'demote 5, demote 2',
+      } do
+        assert.equal(decision, says(pilot, view(members)), members)
+      end
+    end)
+
+    it(name .. ' waits until a spare has had space for `steady`', function()
+      local ctx = context()
+      local function at(now, spare) return says(pilot, view('1V 2v# 3v ' .. spare, { now = now }), ctx) end
+      assert.equal('nothing', at(0, '4l#'))
+      assert.equal('wait 10000', at(50000, '4l'))
+      assert.equal('nothing', at(55000, '4l#'))
+      assert.equal('wait 10000', at(56000, '4l'))
+      assert.equal('wait 1', at(65999, '4l'))
+      assert.equal('promote 4, demote 2', at(66000, '4l'))
+    end)
+  end
+
+  it('zones prefers a spare of the same zone, and moves the leadership to no full voter', function()
+    assert.equal('promote 5, demote 2', says(policy.zones {}, view '1V@a 2v#@b 3v@c 4l@a 5l@b'))
+    assert.equal('nothing', says(policy.zones { leader = 'b' }, view '1V@a 2v#@b 3v@c'))
   end)
 end)
 
