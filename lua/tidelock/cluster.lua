@@ -696,6 +696,7 @@ function cluster:wipe(which)
   local one = pick(self, which)
   if one:alive() then error(('wipe: node %d runs; stop or kill it first'):format(one.id), 2) end
   must('wipe', self.back.wipe(one))
+  one.left = nil
   faults.mark(self, 'disk wiped', one.id, true)
   self:happened('wipe', one.id, ('wipe the disk of node %d'):format(one.id))
   self.recording:wiped(one.id)

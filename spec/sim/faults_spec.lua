@@ -110,6 +110,28 @@ describe('a script', function()
 
   it('wipes a disk, whose node is then refused', function() passes(WIPE) end)
 
+  local REJOIN = [[
+    assert(c:call('kv.set', 'x', 1))
+    local function change(what) assert(c:change_members(what, { timeout = 60000 })) end
+    for id = 1, 3 do
+      c:wait_equal()
+      if id ~= 2 then c:stop(id) end
+      change { remove = id }
+      c:wait('its exit', 60000, function() return not c:node(id):alive() end)
+      c:wait_equal()
+      c:wipe(id)
+      change { add = id }
+      c:start(id)
+      change { promote = id }
+    end
+    c:kill(1) c:start(1)
+    c:wait_equal()
+    assert(#c:members() == 3 and c:query('kv.get', 'x') == 1)
+  ]]
+
+  it('lets a wiped node join once it is removed and invited', function() passes(REJOIN) end)
+  it('lets a wiped node join on real processes', function() p:says('run ' .. script(REJOIN), 0) end)
+
   it('wipes all disks, and gets an empty cluster', function()
     passes [[
       assert(c:call('kv.set', 'x', 1))

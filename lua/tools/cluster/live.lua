@@ -5,6 +5,7 @@
 local sys, client, tasks, reasons = require 'tidelock.sys', require 'tidelock.client', require 'tools.cluster.tasks', require 'internal.reasons'
 local world, proxy, node_facts = require 'tools.native.world', require 'tools.cluster.proxy', require 'tools.cluster.node_facts'
 local setting = require 'tools.cluster.script_options'
+local join_targets = require 'tools.cluster.join_targets'
 
 local ffi = require 'ffi'
 
@@ -72,8 +73,13 @@ function node:start()
   for _, word in ipairs(node_facts.flags(node_facts.of(backing.options, self.id))) do words[#words + 1] = word end
   self.joined = true
   if self.left then error(('node %d was removed: its directory is of no use any more'):format(self.id), 2) end
-  if not self.formed and self.id > backing.founders then
-    for _, word in ipairs { '--join', backing.doors } do words[#words + 1] = word end
+  local targets = not self.formed and join_targets(self)
+  if targets then
+    local addresses = {}
+    for i, target in ipairs(targets) do addresses[i] = target:address() end
+    words[#words + 1] = '--join'
+    words[#words + 1] = table.concat(addresses, ',')
+    self.wiped = nil
   elseif not self.formed then
     words[#words + 1] = '--cluster'
     words[#words + 1] = backing.line
@@ -250,7 +256,6 @@ function live.open(cluster, options)
     if id <= self.founders then members[id] = id .. '=' .. self.list[id].member end
   end
   self.to, self.line = table.concat(addresses, ','), table.concat(members, ',')
-  self.doors = table.concat(addresses, ',', 1, self.founders)
   if not options.direct and options.nodes > 1 then
     local ok, got = pcall(proxy.start, doors, self.dir .. '/proxy.log')
     if not ok then
@@ -342,6 +347,8 @@ end
 
 function live.wipe(one)
   one.formed = nil
+  one.wanted = nil
+  one.wiped = true
   return os.execute('rm -rf ' .. require 'internal.shell'.quote(one.data)) == 0, 'cannot remove ' .. one.data
 end
 

@@ -5,6 +5,7 @@ local world, wire, machines = require 'tools.native.world', require 'tidelock.wi
 local reasons, node_facts, runtime_hold = require 'internal.reasons', require 'tools.cluster.node_facts', require 'internal.runtime_hold'
 local client, tasks, setting = require 'tidelock.client', require 'tools.cluster.tasks', require 'tools.cluster.script_options'
 local steering = require 'tools.cluster.steering'
+local join_targets = require 'tools.cluster.join_targets'
 
 local virtual, node = {}, {}
 virtual.__index, node.__index = virtual, node
@@ -228,13 +229,14 @@ local function check_up(self)
 end
 
 function node:run()
+  self.formed = true
   self.life = (self.life or 0) + 1
   self.world:start(self.id)
 end
 
 -- Does what start --join does: asks until the cluster accepts or refuses the node, and then runs it.
-local function enter(self)
-  local asked = new_client({ unpack(self.backing.list, 1, self.backing.founders) }, JOIN_MS)
+local function enter(self, targets)
+  local asked = new_client(targets, JOIN_MS)
   local deadline, answer, err = driver.now() + JOIN_MS, nil, nil
   repeat
     local incarnation = self.world:joiner(self.id)
@@ -253,6 +255,7 @@ local function enter(self)
   end
   self.world:joiner(self.id, known.cluster)
   self.let_in = true
+  self.wiped = nil
   self:run()
 end
 
@@ -260,9 +263,11 @@ function node:start()
   if self:alive() then error(('node %d runs already'):format(self.id), 2) end
   if self.left then error(('node %d was removed: its directory is of no use any more'):format(self.id), 2) end
   self.joined = true
-  if self.id > self.backing.founders and not self.let_in then
+  local targets = not self.formed and join_targets(self)
+  if targets then
+    self.refused = nil
     self.cluster:happened('join', self.id)
-    tasks.go(enter, self)
+    tasks.go(enter, self, targets)
     return self
   end
   self:run() -- if it refuses to start, failed() has the reason
@@ -446,6 +451,7 @@ function virtual:restore(one)
   self.world, self.base = new, now - new:now()
   for id, n in ipairs(self.list) do
     n.world, n.joined, n.let_in, n.left, n.refused = new, nil, nil, nil, nil
+    n.formed = nil
     new:skew(id, self.base)
     if id <= self.founders then n:start() end
   end
@@ -519,6 +525,8 @@ end
 function virtual.wipe(one)
   one.world:wipe(one.id)
   one.let_in, one.wiped = nil, true
+  one.formed = nil
+  one.wanted = nil
   for id = 1, one.backing.founders do
     if not one.backing.list[id].wiped then return true end
   end
