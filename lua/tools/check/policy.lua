@@ -1,10 +1,12 @@
 -- tools/check/policy.lua: runs a membership policy through the situations that every cluster meets.
 local escape, machine, policy_host = require 'internal.escape', require 'tools.native.machine', require 'tools.test.policy_host'
+local common, policy_cluster = require 'tools.test.policy_common', require 'tools.test.policy_cluster'
 
 local MINUTE, HOUR = 60000, 3600000
 local REVIEWS = 30        -- in one wait, so that hours pass quickly even with a short `every`
 local RESTLESS = 5        -- decisions in the second quiet hour
 local FLAPS = 10
+local SLOW_WRITE_MS = 800
 local SHOWN_DECISIONS = 3 -- after each step of a counterexample
 
 -- One situation: a host, and the steps so far in words.
@@ -29,7 +31,8 @@ function run:step(text, f, ...)
   if #made > SHOWN_DECISIONS then self.story[#self.story + 1] = ('  and %d more decisions'):format(#made - SHOWN_DECISIONS) end
   if not ok then error(why, 0) end
   local waiting = self.host:status().waiting
-  if waiting and waiting.why:find '^%l+ %d+ is refused, because' then self:warn('the decision ' .. waiting.why) end
+  local reason = waiting and waiting.why:gsub(' with the rest of its change', '') or ''
+  if reason:find '^%l+ %d+ is refused, because' then self:warn('the decision ' .. waiting.why) end
   return made
 end
 
@@ -247,6 +250,46 @@ local SITUATIONS = { { 'a healthy cluster', healthy }, { 'a dead voter with a sp
   { 'a parked voter', parked_voter }, { 'two voters in one zone', run.settle, founders = 5, zones = { 3, 1, 2 } },
   { 'a zone that has only a spare', spares_only, zones = { 1, 2, 1 } }, { 'a dead voter without a spare', no_spare } }
 
+-- Gives the nodes `ids` a fault of their disks, after two spares have joined. Simulated nodes are slower, so this takes no hours.
+function run:fail_disks(ids, text, fault, ...)
+  for id = self.founders + 1, self.founders + 2 do
+    local node = { id = id, zone = self.zones[id - self.founders + 1], tags = self.tags }
+    self:step(('node %d joins in zone %s'):format(id, node.zone), function(host)
+      if not host:join(node) and host:request { op = 'add', id = id, force = true } then host:join(node) end
+    end)
+  end
+  for _, member in ipairs(self.host:status().members) do
+    if ids[member.id] then self:step(text:format(member.id), fault, member.id, ...) end
+  end
+  self:step('a minute passes', wait, MINUTE)
+  if #self:step('another minute passes', wait, MINUTE) >= RESTLESS then
+    self:warn 'the policy never settles; do not give the vote back to a member that is still full or slow'
+  end
+end
+
+local function full_disks(ids)
+  return function(self) self:fail_disks(ids, 'the disk of node %d fills up', self.host.fill_disk) end
+end
+
+local function slow_voter(self) self:fail_disks({ [2] = true }, 'the disk of node %d becomes slow', self.host.slow_disk, SLOW_WRITE_MS) end
+
+local DISK_SITUATIONS = { { 'a full voter', full_disks { [2] = true }, host = policy_cluster },
+  { 'a full voter and full spares', full_disks { [2] = true, [4] = true, [5] = true }, host = policy_cluster },
+  { 'a slow voter', slow_voter, host = policy_cluster } }
+
+-- Whether the policy's own files read `full` or `slow` of a member: of a variable that also has a member's other fields.
+local function reads_disks(is)
+  for name, source in pairs(is.sources) do
+    local code = name:find '^tidelock%.' and '' or source:gsub('%-%-%[(=*)%[.-%]%1%]', ''):gsub('%-%-[^\n]*', '')
+    for variable, field in code:gmatch '([%w_]+)%.([%w_]+)' do
+      local is_disk_field = (field == 'full' or field == 'slow') and not code:find('[.{,]%s*' .. field .. '%s*=[^=]')
+      local prefix = '%f[%w_]' .. variable .. '%.'
+      if is_disk_field and (code:find(prefix .. 'role%f[^%w_]') or code:find(prefix .. 'id%f[^%w_]')) then return true end
+    end
+  end
+  return false
+end
+
 -- Returns three zones and the tags of a spare. They include those that the source names, so that its branches for them run.
 local function vocabulary(source)
   local zones, tags, seen = { 'a', 'b', 'c' }, {}, { a = true, b = true, c = true }
@@ -272,7 +315,7 @@ local function play(is, situation)
   end
   self.story = { 'the voters are ' .. table.concat(places, ', ') }
   local ok, why = pcall(function()
-    self.host = policy_host.new(is.bundle, { nodes = nodes })
+    self.host = (situation.host or policy_host).new(is.bundle, { nodes = nodes })
     for _, decision in ipairs(self.host:decisions()) do self.story[2] = '  the policy decides: ' .. decision_text(decision) end
     situation[2](self)
   end)
@@ -280,24 +323,44 @@ local function play(is, situation)
   return not ok and { text = tostring(why), story = self.story } or self.warning, self.host and self.host:decisions()[1]
 end
 
---- Reports the first situation in which a policy fails, or else the first that deserves a warning.
+-- Returns the first failure, or else the first warning; and whether the policy has decided anything.
+local function play_all(is, situations)
+  local found, has_decided
+  for _, situation in ipairs(situations) do
+    local one, decision = machine.silently(play, is, situation)
+    has_decided = has_decided or decision
+    if one and not (found and one.is_warning) then found, one.title = one, situation[1] end
+    if found and not found.is_warning then break end
+  end
+  return found, has_decided
+end
+
+local function finding_text(label, path, found)
+  local lines = { escape.line(('%s%s: with %s, %s'):format(label, path, found.title, found.text)) }
+  for _, line in ipairs(found.story) do lines[#lines + 1] = '    ' .. escape.line(line) end
+  return table.concat(lines, '\n')
+end
+
+--- Reports the first finding with outages, and the first with faults of disks. The second is only a note for a policy that knows nothing
+--- of disks, so that its exit code stays.
 ---@param is lint.module
 ---@param path string
 ---@param say fun(text: string, may_be_right: boolean?)
 ---@param strict boolean? a warning is a failure
 return function(is, path, say, strict)
-  local found, title, has_decided
-  for _, situation in ipairs(SITUATIONS) do
-    local one, decision = machine.silently(play, is, situation)
-    has_decided = has_decided or decision
-    if one and not (found and one.is_warning) then found, title = one, situation[1] end
-    if found and not found.is_warning then break end
+  local function report(found) say(finding_text(found.is_warning and 'warning: ' or '', path, found), found.is_warning and not strict) end
+  local function note(text) say(escape.line(('note: %s: %s'):format(path, text)), true) end
+  local found, has_decided = play_all(is, SITUATIONS)
+  if found then report(found) end
+  if found and not found.is_warning then return end
+  local input = common.stand_in(is.bundle).input
+  if input then return note(('review and admit need an answer of %s, so they were not run; use h:input in a spec'):format(input)) end
+  local on_disks, has_decided_on_disks = play_all(is, DISK_SITUATIONS)
+  if on_disks and reads_disks(is) then
+    report(on_disks)
+  elseif on_disks and not found then
+    say(finding_text('note: ', path, on_disks), true)
+  elseif is.table.review and not (found or has_decided or has_decided_on_disks) then
+    note 'review changed no member in any situation; test its operations in a spec'
   end
-  if not found and not has_decided and is.table.review then
-    say(escape.line(('note: %s: review changed no member in any situation; test its operations in a spec'):format(path)), true)
-  end
-  if not found then return end
-  local lines = { escape.line(('%s%s: with %s, %s'):format(found.is_warning and 'warning: ' or '', path, title, found.text)) }
-  for _, line in ipairs(found.story) do lines[#lines + 1] = '    ' .. escape.line(line) end
-  say(table.concat(lines, '\n'), found.is_warning and not strict)
 end

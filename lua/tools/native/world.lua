@@ -169,6 +169,33 @@ function methods:status(id)
   return native.text(out)
 end
 
+---@return integer? id of the node that leads in the highest term
+function methods:leader()
+  local node = C.replica_world_leader(self.w)
+  return node ~= C.REPLICA_WORLD_NOBODY and node + 1 or nil
+end
+
+function methods:committed() return tonumber(C.replica_world_committed(self.w)) end
+
+--- Returns the packed membership and its history at the running node that has applied the most; nothing if none is beyond `applied`.
+---@param applied number
+---@return string? membership, string? history, number? applied
+function methods:membership(applied)
+  local newest
+  for _, node in ipairs(self.numbers) do
+    local machine = look(self.w, node).up and C.replica_world_machine(self.w, node)
+    local index = machine and tonumber(C.machine_applied(machine)) or 0
+    if index > applied then newest, applied = machine, index end
+  end
+  if not newest then return end
+  local membership, history = native.buffer(), native.buffer()
+  C.machine_pack_membership(newest, membership)
+  C.machine_pack_membership_history(newest, history)
+  return native.text(membership), native.text(history), applied
+end
+
+function methods:forget_founders(id) C.replica_world_flags(self.w, node_of(self, id), id, '', native.slice(native.pack_texts {})) end
+
 -- --- clients ---
 
 -- Runs a query on the state of a running node, outside the simulation. Returns whether it succeeded, and the packed value or error map.
@@ -291,6 +318,16 @@ function methods:slow(id, disk, script, snapshots)
   local node = node_of(self, id)
   C.replica_world_slow(self.w, node, slow_ms('disk', disk), slow_ms('script', script))
   C.replica_world_slow_snapshots(self.w, node, slow_ms('snapshots', snapshots))
+end
+
+function methods:throttle(id, ms) C.replica_world_throttle(self.w, node_of(self, id), slow_ms('ms', ms)) end
+function methods:starve(id) C.replica_world_starve(self.w, node_of(self, id, true)) end
+
+--- Lets the links to a node pass no message that is larger than `bytes`; with 0 they pass all.
+---@param id integer
+---@param bytes integer
+function methods:narrow(id, bytes)
+  for _, from in ipairs(self.numbers) do C.replica_world_room(self.w, from, node_of(self, id), bytes) end
 end
 
 function methods:pause(id, ms) C.replica_world_pause(self.w, node_of(self, id), whole('ms', ms, 0, 1e15)) end

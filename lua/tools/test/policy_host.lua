@@ -2,14 +2,16 @@
 --
 -- The host plays the leader (src/machine/membership/README.md): it proposes observations and requests, and carries out decisions.
 -- The machine builds ctx and the view, calls the policy, and validates its operations.
+-- Released specs depend on this leader's simplified rules, so they stay. policy_cluster.lua has the same methods, on simulated nodes.
 local machine, packed, wire = require 'tools.native.machine', require 'tools.packed', require 'tidelock.wire'
-local runtime_hold = require 'internal.runtime_hold'
+local common, runtime_hold = require 'tools.test.policy_common', require 'internal.runtime_hold'
 
-local NOOP, CONFIGURATION, BUNDLE, LIMIT, MEMBERSHIP, OBSERVATION = 1, 2, 3, 10, 12, 13
+local NOOP, CONFIGURATION, BUNDLE, COMMAND, LIMIT, MEMBERSHIP, OBSERVATION = 1, 2, 3, 4, 10, 12, 13
 local START, VOTER, LEARNER = 1700000000000, 1, 4
 local ELECTION_MS, REVIEW_MS = 1000, 250 -- with a node's defaults: until silence is noticed, and between two reviews
 
 ---@alias tidelock.test.node { id?: integer, zone?: string, tags?: table<string, string>, priority?: integer, lag?: integer }
+---@alias tidelock.test.policy_options { nodes?: integer|tidelock.test.node[], now?: integer, may_fail?: boolean, observer?: 'node' }
 
 ---@class tidelock.test.policy_host
 ---@field package machine table
@@ -18,17 +20,8 @@ local ELECTION_MS, REVIEW_MS = 1000, 250 -- with a node's defaults: until silenc
 local host = {}
 host.__index = host
 
-local function decode(bytes) return (select(2, wire.unpack(bytes))) end
+local check_fields, decode = common.check_fields, common.decode
 local function encode(value) return assert(wire.pack(value)) end
-
-local function check_fields(what, given, known)
-  if type(given) ~= 'table' then error(('%s must be a table with any of: %s'):format(what, known), 0) end
-  for name in pairs(given) do
-    if not (' ' .. known .. ' '):find(' ' .. tostring(name) .. ' ', 1, true) then
-      error(("%s has no field '%s'; use: %s"):format(what, tostring(name), known), 0)
-    end
-  end
-end
 
 -- Packs a list whose element at `tags_at` is a map, even if it is empty.
 local function pack_with_tags(list, tags_at)
@@ -45,16 +38,12 @@ local function apply(self, kind, payload)
   local ok, bytes = self.run(self.machine.apply, self.machine, self.index, self.term, kind, self.clock, payload)
   if ok == nil and bytes then error('the policy made its nodes park: ' .. bytes, 0) end
   self.state = decode((self.machine:membership()))
-  if self.state.alarm and not self.may_fail then error('the policy failed: ' .. self.state.alarm, 0) end
+  if self.state.alarm and not self.may_fail then common.fail(self.state.alarm) end
   if ok == false then return nil, decode(bytes) end
   return bytes and decode(bytes)
 end
 
-local function ids_of(self, role)
-  local ids = {}
-  for _, member in ipairs(self.state.members) do ids[#ids + 1] = member.role == role and member.id or nil end
-  return ids
-end
+local function ids_of(self, role) return common.ids_of(self.state.members, role) end
 
 local function is_noticed(self, node) return node.silent_since ~= nil and self.clock >= node.silent_since + ELECTION_MS end
 
@@ -86,17 +75,11 @@ end
 
 -- Carries out the pending decision, or withdraws it if it needs a node that cannot take part.
 local function carry_out(self)
-  local decision, operations, voters = self.state.decision, {}, {}
+  local decision, voters = self.state.decision, {}
   if not decision then return end
-  for i, change in ipairs(decision.changes) do
-    operations[i] = { op = change[1], id = change[2], with = change[3] ~= 0 and change[3] or nil,
-      address = change[4] ~= '' and change[4] or nil }
-  end
-  local first = operations[1]
-  if decision.by == 'policy' then
-    local recorded = operations[2] and operations or first
-    recorded.why, self.decided[#self.decided + 1] = decision.why ~= '' and decision.why or nil, recorded
-  end
+  local made = common.decision(decision)
+  local first = made[1] or made
+  if decision.by == 'policy' then table.insert(self.decided, made) end
   for _, member in ipairs(decision.members and decode(decision.members) or {}) do
     voters[#voters + 1] = (member[4] or VOTER) == VOTER and member[1] or nil
   end
@@ -109,6 +92,12 @@ local function carry_out(self)
   end
 end
 
+-- Returns a member's part of an observation. Only the copy of a running cluster has full or slow disks.
+local function observed(id, node, silent_since, caught_up)
+  if not node.full and not node.slow then return { id, silent_since, node.lag, caught_up, node.parked } end
+  return { id, silent_since, node.lag, caught_up, node.parked, false, node.full, node.slow }
+end
+
 -- Proposes what is new about the members. Without news, it proposes an entry only if `is_due`.
 local function observe(self, is_due)
   if not elect(self) then return end
@@ -117,7 +106,7 @@ local function observe(self, is_due)
     local node = self.nodes[member.id]
     local silent, caught_up = is_noticed(self, node), node.lag == 0 or member.role == 'voter' and member.caught_up
     if silent ~= (member.silent_ms > 0) or node.lag ~= member.lag or caught_up ~= member.caught_up or node.parked ~= member.parked then
-      news[#news + 1] = { member.id, silent and node.silent_since or 0, node.lag, caught_up, node.parked }
+      news[#news + 1] = observed(member.id, node, silent and node.silent_since or 0, caught_up)
     end
   end
   if not news[1] and not is_due then return end
@@ -148,12 +137,12 @@ local function node_of(self, id) return self.nodes[id] or error(('node %s was ne
 
 --- Starts a cluster under a bundled policy. test.policy describes the options.
 ---@param bundle string
----@param options { nodes?: integer|tidelock.test.node[], now?: integer, may_fail?: boolean }
+---@param options tidelock.test.policy_options
 ---@return tidelock.test.policy_host
 local function new(bundle, options)
-  check_fields('the table of options', options, 'nodes now may_fail')
+  check_fields('the table of options', options, 'nodes now may_fail observer')
   local self = setmetatable({ machine = machine.new { runtime = runtime_hold.get() }, index = 0, term = 1, clock = options.now or START,
-    may_fail = options.may_fail, nodes = {}, decided = {}, review_ms = REVIEW_MS, observed_at = 0 }, host)
+    bundle = bundle, may_fail = options.may_fail, nodes = {}, decided = {}, review_ms = REVIEW_MS, observed_at = 0 }, host)
   -- The machine logs every decision, which would bury the output of specs. Show the log only for a policy that writes to it.
   self.run = bundle:find 'ctx%.log' and function(f, ...) return f(...) end or machine.silently
   local nodes, members = options.nodes or 3, {}
@@ -181,12 +170,12 @@ end
 ---@return tidelock.test.policy_host? host, string? why the policy is refused
 local function of_members(bundle, members, limits, now)
   local self = setmetatable({ machine = machine.new { runtime = limits.runtime or 1 }, index = 0, term = 1, may_fail = true, nodes = {},
-    decided = {}, review_ms = REVIEW_MS, observed_at = 0, run = machine.silently }, host)
+    decided = {}, review_ms = REVIEW_MS, observed_at = 0, run = machine.silently, bundle = bundle }, host)
   local listed, unsteady, by_steadiness = {}, {}, { unpack(members) }
   for i, member in ipairs(members) do
     local id, silent_since = member.id, member.silent_ms > 0 and now - math.max(member.silent_ms, ELECTION_MS) or nil
     self.nodes[id] = { lag = member.caught_up and 0 or math.max(member.lag, 1), parked = member.parked, priority = member.priority,
-      silent_since = silent_since }
+      silent_since = silent_since, full = member.full, slow = member.slow }
     self.leader_id = member.is_leader and id or self.leader_id
     listed[i] = pack_with_tags({ id, id, member.address, member.role == 'voter' and VOTER or LEARNER, member.priority, member.zone,
       member.tags }, 7)
@@ -200,7 +189,7 @@ local function of_members(bundle, members, limits, now)
   for _, member in ipairs(by_steadiness) do
     local node = self.nodes[member.id]
     self.clock = math.max(1, now - member.steady_ms)
-    apply(self, OBSERVATION, encode { self.leader_id or 0, { { member.id, node.silent_since or 0, node.lag, member.caught_up, node.parked } } })
+    apply(self, OBSERVATION, encode { self.leader_id or 0, { observed(member.id, node, node.silent_since or 0, member.caught_up) } })
   end
   self.clock = now
   apply(self, NOOP, '')
@@ -282,6 +271,32 @@ function host:park(id)
   node_of(self, id).parked = true
   observe(self)
 end
+
+--- Sets the answer of the query that the policy names as its `input`. With `failure`, the query fails with that message.
+---@param value any
+---@param failure string?
+function host:input(value, failure)
+  local stand_in = self.stand_in or common.stand_in(self.bundle)
+  local args = common.input_args(stand_in, value, failure)
+  if not self.stand_in then apply(self, BUNDLE, stand_in.bundle) end
+  self.stand_in = stand_in
+  local _, err = apply(self, COMMAND, encode(stand_in.put) .. encode(args))
+  if err then error('input: ' .. err.message, 0) end
+end
+
+local function needs_nodes() error("this host has no disks; use test.policy(file, { observer = 'node' })", 2) end
+
+--- Fills a node's disk, or frees it with `false`.
+---@type fun(self: tidelock.test.policy_host, id: integer, is_full?: boolean)
+host.fill_disk = needs_nodes
+
+--- Makes each write to a node's log take `ms`.
+---@type fun(self: tidelock.test.policy_host, id: integer, ms: integer)
+host.slow_disk = needs_nodes
+
+--- Stops a node, and empties its disk.
+---@type fun(self: tidelock.test.policy_host, id: integer)
+host.wipe = needs_nodes
 
 ---@return integer[] ids in ascending order
 function host:voters() return ids_of(self, 'voter') end
