@@ -1,5 +1,6 @@
 -- cli/deploy_policy.lua: before a deploy, runs a membership policy on a copy of the present members, and says what it decides.
 local clean, members_text = require 'internal.escape'.line, require 'cli.members_text'
+local deploy = require 'internal.deploy'
 local policy_host = require 'tools.test.policy_host'
 
 local HORIZON_S = 60 -- twice the time after which the shipped policies replace a silent voter
@@ -44,8 +45,10 @@ end
 
 ---@param host tidelock.test.policy_host
 ---@param invited table<integer, true> the nodes whose invitations are not news
+---@param input { answer: any }? of a policy that has one
 ---@return tidelock.policy_preview
-local function run(host, invited)
+local function run(host, invited, input)
+  if input then host:input(input.answer) end
   local preview, seen = { decisions = {}, before = tolerance(host:status().members) }, 0
   for second = 0, HORIZON_S do
     host:advance(second == 0 and 999 or 1000)
@@ -86,15 +89,33 @@ end
 
 local function count(number, what) return ('%d %s%s'):format(number, what, number == 1 and '' or 's') end
 
+--- Says who steers the members through the query `name`, and reads its answer. Returns nil if that fails, as for an internal query.
+---@param client table
+---@param name string
+---@param cli table
+---@return { answer: any }?
+local function read_input(client, name, cli)
+  cli.say(('note: this policy reads %s, so anybody who can write to or deploy the service %s steers the members'):format(name,
+    name:match '^[^.]*'))
+  local answer, err = client:query(name)
+  if not err then return { answer = answer } end
+  local reason = err.code == 'DENIED' and 'it is internal, or your token may not read it' or clean(err.message)
+  cli.say(('warning: the policy was not tried, because this command cannot read %s: %s'):format(name, reason))
+  return nil
+end
+
 --- Tries a policy and prints the result. A failure of the policy is only a warning unless `may_refuse`.
 ---@param client table
 ---@param built table as deploy.build returns it
 ---@param options table of the command
 ---@param may_refuse boolean
 ---@param cli table
----@return tidelock.policy_preview? preview nil if no node tells the members
+---@return tidelock.policy_preview? preview nil if no node tells the members or the input
 ---@return table? refusal
 return function(client, built, options, may_refuse, cli)
+  local input_name = (deploy.shape(built.bundle) or {}).input
+  local input = input_name and read_input(client, input_name, cli)
+  if input_name and not input then return nil end
   local membership, err = client:query 'tidelock.members'
   local status
   if membership then status, err = client:status() end
@@ -108,7 +129,7 @@ return function(client, built, options, may_refuse, cli)
   local host, why = policy_host.of_members(built.bundle, present_members(membership, status), status.service.limits or {}, now)
   local preview
   if host then
-    local ran, result = pcall(run, host, invited) -- the host raises if the policy would park the nodes
+    local ran, result = pcall(run, host, invited, input) -- the host raises if the policy would park the nodes
     host:close()
     if ran then preview = result else why = tostring(result) end
   end

@@ -53,6 +53,29 @@ describe('the deploy of a policy', function()
     p:says('deploy --policy manual', 0)
   end)
 
+  local STEERED = [[return { name = 'steered', every = 100, input = 'ops.wishes',
+    review = function(ctx, view) return { wait = 100, why = 'the wish is ' .. tostring(view.input) } end }]]
+
+  it('says who steers a policy with an input, and tries it with the present answer', function()
+    local words = 'deploy --policy ' .. p:write('steered.lua', STEERED)
+    local notice = 'anybody who can write to or deploy the service ops steers the members'
+    p:says(words, 0, notice, 'the policy was not tried')
+    p:wait('the error', function() return select(2, p:run 'members'):find "the policy's input fails: UNKNOWN_COMMAND" end)
+    p:says('deploy ' .. p:write('ops.lua', [[return { name = 'ops', version = 1, commands = { none = function() end },
+      queries = { wishes = function() return 5 end } }]]), 0)
+    p:wait('the answer', function() return select(2, p:run 'members'):find 'the policy waits: the wish is 5' end)
+    p:says(words .. ' --dry-run', 0, notice, 'then it waits: the wish is 5')
+    p:says('deploy --policy manual', 0)
+  end)
+
+  it('refuses an input on a held cluster', function()
+    local held = P.new(1)
+    finally(function() held:close() end)
+    held:start(1, 'n1', '--machine examples/kv.lua --runtime 6 --cluster ' .. held.line)
+    held:ready()
+    held:says('deploy --policy ' .. held:write('steered.lua', STEERED), 1, 'needs runtime 7, and the cluster is on runtime 6')
+  end)
+
   it('sees a member that has died under manual, and for how long', function()
     p:stop(3, 'KILL')
     local words = deploy "if #view.members == 3 and view.members[3].silent_ms > 30000 then return { op = 'remove', id = 3 } end"

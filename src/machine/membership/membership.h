@@ -32,6 +32,7 @@ enum { RUNTIME_POLICY_LIMITS = 4 };
  *   observed       list of [id, silent_since_ms, lag, caught_up, parked[, full, slow]] of all members; the last two if one is set
  *   policy         its name: "manual" if none was given
  *   alarm          nil, or why the policy is not asked any more
+ *   input_error    only while the policy's input query fails: why
  *   waiting        nil, or {until (cluster time), why}: what the policy waits for
  */
 void machine_pack_membership(const struct machine *machine, struct buffer *out);
