@@ -194,8 +194,6 @@ function methods:membership(applied)
   return native.text(membership), native.text(history), applied
 end
 
-function methods:forget_founders(id) C.replica_world_flags(self.w, node_of(self, id), id, '', native.slice(native.pack_texts {})) end
-
 -- --- clients ---
 
 -- Runs a query on the state of a running node, outside the simulation. Returns whether it succeeded, and the packed value or error map.
@@ -336,6 +334,12 @@ function methods:resume(id) C.replica_world_resume(self.w, node_of(self, id)) en
 function methods:skew(id, ms)
   if type(ms) ~= 'number' or not (ms >= -1e12 and ms <= 1e12) then error('skew: wants ms within 1e12', 0) end
   C.replica_world_skew(self.w, node_of(self, id), ms)
+end
+
+--- Moves the wall clocks of all nodes by the same amount, which may be decades.
+---@param ms integer
+function methods:skew_all(ms)
+  for _, node in ipairs(self.numbers) do C.replica_world_skew(self.w, node, ms) end
 end
 
 function methods:fill(id, on) C.sim_disk_full(C.replica_world_disk(self.w, node_of(self, id)), on and true or false) end

@@ -85,7 +85,6 @@ function host:join(node)
   if self.nodes[id] and not self.nodes[id].is_wiped then error(('join: node %d has data; call h:wipe(%d) first'):format(id, id), 0) end
   self.world:crash(id)
   self.world:wipe(id)
-  self.world:forget_founders(id)
   self.world:describe(id, node)
   local tags = next(node.tags or {}) and node.tags
   local err = ask(self, 'tidelock.join', { { id = id, incarnation = self.world:joiner(id), address = address_of(id), zone = node.zone,
@@ -196,7 +195,7 @@ end
 
 -- Starts the founders, lets node 1 win the first election, and waits until all have reported their zones and tags.
 local function found(self, founders)
-  for id = 1, NODES do self.world:skew(id, self.epoch - START) end
+  self.world:skew_all(self.epoch - START)
   for id, given in ipairs(founders) do
     common.check_fields('a founder', given, 'zone tags priority')
     self.nodes[id] = {}
@@ -230,7 +229,7 @@ local function new(bundle, options)
   self.world = world.new { seed = 1, nodes = NODES, founders = #founders, bundles = { self.stand_in.bundle, bundle },
     runtime_hold = runtime_hold.get(), election_ms = ELECTION_MS, heartbeat_ms = HEARTBEAT_MS, delay_ms = 1, write_ms = 0, apply_ms = 0,
     snapshot_ms = 0, snapshot_bytes = 0, snapshot_entries = 0, snapshot_every = 0, snapshot_keep = LAG_MAX, sweep_rows = 0 }
-  self.epoch = (options.now or START) - self.world:now()
+  self.epoch = native.whole('now', options.now or START, 0, 2 ^ 53) - self.world:now()
   setmetatable(self, bundle:find 'ctx%.log' and host or quiet_host)
   machine.silently(found, self, founders)
   return self
