@@ -231,6 +231,14 @@ return {
   { name = 'shared_stall_counts_against_a_voter', fault = 'A policy is told that a voter was down while no majority could write.',
     file = 'replica/shared/health.c', find = 'has_run && majority_is_up(replica)', replace = 'has_run || majority_is_up(replica)',
     seed = 23, workload = 'alarms' },
+  { name = 'policy_leaves_a_full_majority', fault = 'A policy may demote voters with space until writes stop.',
+    file = 'machine/membership/policy.c', find = 'facts.silent_since_ms == 0 && !facts.full;', replace = 'facts.silent_since_ms == 0;',
+    spec = 'sim/swarm_policy', case = 'a minority of full disks stops no writes' },
+  { name = 'shutdown_counts_against_a_voter', fault = 'A new leader keeps a silence that began before the whole cluster stopped.',
+    file = 'replica/members/observations.c',
+    find = 'return now->silent_since_ms > before->silent_since_ms + tolerance_ms;',
+    replace = 'return !is_first && now->silent_since_ms > before->silent_since_ms + tolerance_ms;',
+    spec = 'sim/swarm_policy', case = 'a stop of the whole cluster costs no voter' },
 
   -- Snapshots
   { name = 'snapshot_drops_matching_entries', fault = 'Installing a snapshot discards later entries although the log matches it (§7).',

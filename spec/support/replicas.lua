@@ -45,13 +45,16 @@ function W.bundles(modules)
   return machine.pack(machine.bundles(modules))
 end
 
--- Returns the bundles of the counter and of a built-in policy, such as 'autopilot { target = 3 }'.
-function W.governed(policy)
+-- Returns the bundles of the counter and of a policy, whose source may require tidelock.policy.
+function W.with_policy(source)
   local file = assert(io.open 'lua/tidelock/policy.lua')
-  local modules = { { 'policy', "return require 'tidelock.policy'." .. policy }, { 'tidelock.policy', file:read '*a' } }
+  local modules = { { 'policy', source }, { 'tidelock.policy', file:read '*a' } }
   file:close()
   return machine.pack { machine.bundles { counter = W.counter }[1], machine.pack { 1, 'policy', '', 'policy', modules } }
 end
+
+-- The same for a built-in policy, such as 'autopilot { target = 3 }'.
+function W.governed(policy) return W.with_policy("return require 'tidelock.policy'." .. policy) end
 
 function W.line(nodes, first)
   local parts = {}
