@@ -3,7 +3,7 @@ local P, pty = require 'spec.support.processes', require 'spec.support.pty'
 
 local BIN = select(2, P.sh('realpath ' .. P.BIN)):gsub('%s', '')
 local VERDICTS = { checkout = 'and charged each card once', deploy = 'are in the new format; 0 calls failed',
-  failover = 'found on every node (all)', grow = '0 missing',
+  failover = 'found on every node (all)', grow = '0 missing', steer = 'followed three commands',
   lock = "Bob's write is intact", partition = 'are linearizable', region = 'followed the policy',
   snapshot = 'restored all 200 rows', overwrite = '2 nodes dropped entries', stale = 'the history is linearizable' }
 local STAGED = { split = 'had no leader', figure8 = 'x is red', joint = 'needed both majorities', retry = 'Ann paid 20, and Bob paid 10' }
@@ -29,7 +29,7 @@ end
 
 describe('tidelock demo', function()
   it('lists, completes and prints the demos', function()
-    local names = 'checkout deploy failover figure8 grow joint lock overwrite partition region retry snapshot split stale '
+    local names = 'checkout deploy failover figure8 grow joint lock overwrite partition region retry snapshot split stale steer '
     assert.equal(names, (select(2, P.sh(BIN .. ' demo 2> /dev/null')):gsub(' [^\n]*\n', ' ')))
     assert.equal(names, (select(2, tidelock '--complete demo ""'):gsub('\t[^\n]*\n', ' ')))
     for name in names:gmatch '%S+' do

@@ -8,7 +8,8 @@ before_each(function() p = P.new(1) end)
 after_each(function() p:close() end)
 
 describe('a guarded demo', function()
-  for _, name in ipairs { 'checkout', 'deploy', 'failover', 'grow', 'lock', 'overwrite', 'partition', 'region', 'snapshot', 'stale' } do
+  for _, name in ipairs { 'checkout', 'deploy', 'failover', 'grow', 'lock', 'overwrite', 'partition', 'region', 'snapshot', 'stale',
+    'steer' } do
     it(('%s survives a long pause at each prompt #long'):format(name), function()
       local source, found = select(2, P.sh(('cat examples/demos/%s.lua'):format(name))):gsub('c:guard%(%)', 'c:guard { rehearse = 40000 }')
       assert.equal(1, found)
