@@ -1,5 +1,6 @@
 /* spec/support/hanging_disk.c - a disk that hangs: preloaded into a node, it holds the writes of the log while the file
- * HANGS exists, and makes the file HANGS.waits when it holds one. See spec/live/hanging_disk_spec.lua. */
+ * HANGS exists, and makes the file HANGS.waits when it holds one. While the file SLOW exists, each takes 150 ms.
+ * See spec/live/hanging_disk_spec.lua. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -13,13 +14,19 @@
 static void hold(int fd)
 {
     const char *hangs = getenv("HANGS");
+    const char *slow = getenv("SLOW");
+    const int is_slow = slow != NULL && access(slow, F_OK) == 0;
     char link[64];
     char path[4096] = "";
-    if (hangs == NULL || access(hangs, F_OK) != 0)
+    if (!is_slow && (hangs == NULL || access(hangs, F_OK) != 0))
         return;
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     if (readlink(link, path, sizeof path - 1) < 0 || strstr(path, "/log-") == NULL)
         return;
+    if (is_slow) {
+        usleep(150000);
+        return;
+    }
     snprintf(path, sizeof path, "%s.waits", hangs);
     close(open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0600));
     while (access(hangs, F_OK) == 0)
