@@ -109,6 +109,12 @@ describe('a membership policy', function()
     assert.same({ 0, '' }, { run 'check --strict manual.lua zones.lua' })
   end)
 
+  it('passes check --strict if it calls the review of autopilot, and declares no maps', function()
+    write('p.lua', [[local pilot = require 'tidelock.policy'.autopilot {}
+      return { name = 'p', edition = 2, review = function(ctx, view) return pilot.review(ctx, view) end }]])
+    assert.same({ 0, '' }, { run 'check --strict p.lua' })
+  end)
+
   for title, case in pairs {
     ['promotes a learner that lags'] = { "if m.role == 'learner' then return { op = 'promote', id = m.id } end",
       'with a healthy cluster, the policy failed', 'node 4 joins in zone a' },
