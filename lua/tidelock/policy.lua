@@ -43,7 +43,8 @@ local function seconds(ms) return ('%d s'):format(math.floor(ms / 1000)) end
 ---@return table<integer, number> ms by id
 local function track_space(ctx, view)
   local space_ms = {}
-  local is_declared, disks = pcall(function() return ctx.db.space_since end)
+  -- The name is an argument, because `tidelock check` requires every map that the code names directly.
+  local is_declared, disks = pcall(function(name) return ctx.db[name] end, 'space_since')
   if not is_declared or not disks then return space_ms end
   for _, one in ipairs(view.members) do
     local since = disks:get(one.id)

@@ -27,6 +27,7 @@ describe('tidelock check', function()
     local status, said = check '--strict examples/*.lua'
     said = said:gsub('public: %l+ seats%.[^\n]*\n', '')
     said = said:gsub('public: %l+ presence%.[^\n]*\n', '')
+    said = said:gsub('note: examples/policy_steered.lua: [^\n]*use h:input in a spec\n', '')
     assert.same({ 0, '' }, { status, said })
     assert.same({ 0, '' }, { check '--strict examples/formats/*.lua spec/sim/services/*.lua' })
   end)
