@@ -71,15 +71,23 @@ return { name = 't', version = 1, vars = { count = 0, record = new(0) }, state =
   commands = { run = function(ctx, program) return run(ctx.state, ctx.db, pcall, ctx.fail, program) end },
   queries = { dump = function(ctx) return dump(ctx.state) end } }]]
 
-local run, dump, new = assert(loadstring(INTERPRETER .. 'return run, dump, new'))()
+local run, dump, new, show = assert(loadstring(INTERPRETER .. 'return run, dump, new, show'))()
+
+-- After `put`, a table inside the row keeps its place only if its contents are unchanged (src/script/host/row_merge.h).
+local function keep_unchanged(old, written)
+  for key, inner in pairs(old) do
+    if type(inner) == 'table' and type(written[key]) == 'table' then
+      keep_unchanged(inner, written[key])
+      if show(inner) == show(written[key]) then written[key] = inner end
+    end
+  end
+end
 
 local function make_model()
   local s, db = { a = {}, b = {}, count = 0, record = new(0) }, {}
   local function merge(into, from)
-    for key, old in pairs(into) do
-      if type(old) == 'table' and type(from[key]) == 'table' then from[key] = merge(old, from[key]) end
-      into[key] = nil
-    end
+    keep_unchanged(into, from)
+    for key in pairs(into) do into[key] = nil end
     for key, value in pairs(from) do into[key] = value end
     return into
   end
