@@ -9,7 +9,6 @@ local standard = autopilot {}
 
 ---@type tidelock.policy
 return { name = 'steered', version = 1, edition = 2, input = 'ops.wishes', every = '1s',
-  state = standard.state,
   admit = standard.admit,
 
   review = function(ctx, view)

@@ -144,7 +144,7 @@ return function(client, built, options, may_refuse, cli)
   end
   if not why then return preview end
   local message = 'the policy fails on the present members: ' .. clean(why)
-  if may_refuse then
+  if may_refuse and not input then -- the nodes run the query without a user, and may get another answer
     return preview, { code = 'SCRIPT_ERROR', definite = true, message = message .. '; fix it, or deploy it anyway with --yes' }
   end
   cli.say('warning: ', message)

@@ -14,19 +14,23 @@ local policy = { name = 'NAME', version = 1, edition = 2, every = '1s' }
 ---@param zone string
 local function find_spare(view, zone)
   for _, member in ipairs(view.members) do
-    -- steady_ms is 0 while a member is silent, lags or is parked.
-    local is_ready = member.steady_ms > 0 and not member.full
+    local is_ready = member.caught_up and member.silent_ms == 0 and not member.parked and not member.full
     if member.role == 'learner' and member.zone == zone and is_ready then return member end
   end
 end
 
--- Runs when a member changes, and once in `every` ms.
+-- Runs when a member changes, and when its `wait` ends or `every` has passed. Only `wait` works while no majority has free space.
 ---@param view tidelock.policy.view
 function policy.review(_, view)
+  local longest_ms = 0
   for _, member in ipairs(view.members) do
-    local spare = member.role == 'voter' and member.silent_ms >= DEAD_MS and find_spare(view, member.zone)
-    if spare then return { op = 'replace', id = member.id, with = spare.id, why = ('node %d is dead'):format(member.id) } end
+    local spare = member.role == 'voter' and find_spare(view, member.zone)
+    if spare and member.silent_ms >= DEAD_MS then
+      return { op = 'replace', id = member.id, with = spare.id, why = ('node %d is dead'):format(member.id) }
+    end
+    if spare then longest_ms = math.max(longest_ms, member.silent_ms) end
   end
+  if longest_ms > 0 then return { wait = DEAD_MS - longest_ms, why = 'a silent voter may return' } end
 end
 
 -- Runs before a node joins, and before an operator's change.

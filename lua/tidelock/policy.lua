@@ -36,43 +36,18 @@ end
 
 local function seconds(ms) return ('%d s'):format(math.floor(ms / 1000)) end
 
--- Returns for how long each member that was full has had space again. The map `space_since` holds 'full', or the time when that ended.
--- A policy that calls this `review` from its own may lack the map. Then only the present state of a disk counts.
----@param ctx table
----@param view table
----@return table<integer, number> ms by id
-local function track_space(ctx, view)
-  local space_ms = {}
-  -- The name is an argument, because `tidelock check` requires every map that the code names directly.
-  local is_declared, disks = pcall(function(name) return ctx.db[name] end, 'space_since')
-  if not is_declared or not disks then return space_ms end
-  for _, one in ipairs(view.members) do
-    local since = disks:get(one.id)
-    if one.full then
-      disks:put(one.id, 'full')
-    elseif since == 'full' then
-      disks:put(one.id, view.now)
-      space_ms[one.id] = 0
-    elseif since then
-      space_ms[one.id] = view.now - since
-    end
-  end
-  return space_ms
-end
-
 ---@param one table a member
 ---@return boolean
 local function is_healthy(one) return one.silent_ms == 0 and not one.parked and not one.full end
 
 -- Returns the voters, the learners, and the spares: learners that could vote at once, the steadiest first. A spare is steady only while it
 -- has space.
-local function look(ctx, view)
+local function look(view)
   local voters, learners, spares = {}, {}, {}
-  local space_ms = track_space(ctx, view)
   for _, one in ipairs(view.members) do
     if one.role == 'voter' then voters[#voters + 1] = one else learners[#learners + 1] = one end
     if one.role == 'learner' and one.caught_up and is_healthy(one) then
-      local steady_ms = math.min(one.steady_ms, space_ms[one.id] or one.steady_ms)
+      local steady_ms = math.min(one.steady_ms, one.space_ms or one.steady_ms)
       spares[#spares + 1] = { id = one.id, zone = one.zone, steady_ms = steady_ms }
     end
   end
@@ -278,8 +253,8 @@ end
 local function may_change(view) return not view.pending and view.voters_up >= view.quorum end
 
 -- Returns the first thing to do, with the voters and spares.
-local function plan(ctx, view, settings)
-  local voters, learners, spares = look(ctx, view)
+local function plan(view, settings)
+  local voters, learners, spares = look(view)
   if not may_change(view) then return nil, voters, learners, spares end
   return replace_dead(voters, spares, settings) or promote_steady(voters, spares, settings) or demote_extra(view, voters, settings)
     or swap_full(voters, spares, settings) or forget_learner(learners, settings), voters, learners, spares
@@ -300,9 +275,9 @@ policy.manual = {
 function policy.autopilot(given)
   local settings = settle('autopilot', given, {})
   return {
-    name = 'autopilot', state = { space_since = 'map' },
-    review = function(ctx, view)
-      local operation, voters, learners, spares = plan(ctx, view, settings)
+    name = 'autopilot',
+    review = function(_, view)
+      local operation, voters, learners, spares = plan(view, settings)
       return operation or wait(voters, learners, spares, settings)
     end,
     admit = function() return true end,
@@ -333,9 +308,9 @@ function policy.zones(given)
   local settings = settle('zones', given, { leader = '', patience = 60000 })
   settings.by_zone = true
   return {
-    name = 'zones', state = { tried = 'map', space_since = 'map' },
+    name = 'zones', state = { tried = 'map' },
     review = function(ctx, view)
-      local operation, voters, learners, spares = plan(ctx, view, settings)
+      local operation, voters, learners, spares = plan(view, settings)
       if operation then return operation end
       local transfer, later
       if may_change(view) then

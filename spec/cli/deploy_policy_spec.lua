@@ -65,6 +65,8 @@ describe('the deploy of a policy', function()
       queries = { wishes = function() return 5 end } }]]), 0)
     p:wait('the answer', function() return select(2, p:run 'members'):find 'the policy waits: the wish is 5' end)
     p:says(words .. ' --dry-run', 0, notice, 'then it waits: the wish is 5')
+    local failing = p:write('failing.lua', (STEERED:gsub('tostring', 'error')))
+    p:says('deploy --dry-run --policy ' .. failing, 0, 'warning: the policy fails on the present members')
     p:says('deploy --policy manual', 0)
   end)
 

@@ -140,6 +140,71 @@ describe('a policy on simulated nodes', function()
     has(said, 'the disk of node 2 fills up')
   end)
 
+  it('does not take a tag for a new field', function()
+    for _, tags in ipairs { 'm.tags', 'tags' } do
+      write_policy((([[for _, m in ipairs(view.members) do
+        local tags = m.tags
+        if m.role == 'voter' and m.lag > 500 then error(TAGS.slow or TAGS.role or 'no') end
+      end]]):gsub('TAGS', tags)))
+      local status, said = run 'check --strict p.lua'
+      assert.equal(0, status, said)
+      has(said, 'note: p.lua: with a full voter')
+    end
+  end)
+
+  it('reads its input during a wait, and keeps the wait while no majority has space', function()
+    write_policy("return { wait = math.max(view.input - view.now, 100), why = view.now < view.input and 'early' or 'due' }",
+      "input = 'ops.wishes',")
+    passes [[
+      h:input(h:now() + 3600000)
+      h:advance(2000)
+      h:input(h:now() + 30000)
+      h:advance(2000)
+      assert.is_true(h:status().waiting['until'] < h:now() + 30000)
+      h:fill_disk(2)
+      h:fill_disk(3)
+      h:advance(35000)
+      assert.equal('due', h:status().waiting.why)]]
+  end)
+
+  it('sees a spare get space beside a flapping voter', function()
+    p:write('p.lua', "return require 'tidelock.policy'.autopilot {}")
+    passes [[
+      h:join {}
+      for id = 2, 4 do h:fill_disk(id) end
+      h:advance(5000)
+      for _ = 1, 9 do
+        h:silence(3)
+        h:advance(2500)
+        h:resume(3)
+        h:advance(2000)
+      end
+      h:fill_disk(4, false)
+      h:advance(20000)
+      assert.equal('voter', seen(4).role)]]
+  end)
+
+  it('from the template replaces a dead voter beside a full one', function()
+    assert.equal(0, (run 'new p --policy'))
+    passes [[
+      h = test.policy('p.lua', { observer = 'node', nodes = { { zone = 'a' }, { zone = 'b' }, { zone = 'c' } } })
+      assert(h:join { zone = 'c' })
+      h:fill_disk(2)
+      h:advance(1000)
+      h:silence(3)
+      h:advance(40000)
+      assert.same({ 1, 2, 4 }, h:voters())]]
+  end)
+
+  it('may wrap autopilot with a state of its own, and without a ctx', function()
+    p:write('p.lua', [[local pilot = require 'tidelock.policy'.autopilot {}
+      return { name = 'p', state = pilot.state or { seen = 'map' }, admit = pilot.admit,
+        observe = function(ctx, event) ctx.db.seen:put(event.id, 1) end,
+        review = function(_, view) return pilot.review(nil, view) end }]])
+    local status, said = run 'check p.lua'
+    assert.equal(0, status, said)
+  end)
+
   -- Each outage strikes one founder, for much less or much more time than the policy waits, so that timing decides nothing.
   local function outages(seed)
     local function draw(count)

@@ -30,11 +30,8 @@ end
 
 -- ctx with a memory, as far as the shipped ones use it.
 local function context()
-  local function map()
-    local rows = {}
-    return { get = function(_, k) return rows[k] end, put = function(_, k, v) rows[k] = v end }
-  end
-  return { db = { tried = map(), space_since = map() } }
+  local rows = {}
+  return { db = { tried = { get = function(_, k) return rows[k] end, put = function(_, k, v) rows[k] = v end } } }
 end
 
 -- Returns the decision of a policy as text: 'promote 4, demote 2'; 'wait 500'; 'nothing'.
@@ -80,14 +77,10 @@ describe('with full disks,', function()
     end)
 
     it(name .. ' waits until a spare has had space for `steady`', function()
-      local ctx = context()
-      local function at(now, spare) return says(pilot, view('1V 2v# 3v ' .. spare, { now = now }), ctx) end
-      assert.equal('nothing', at(0, '4l#'))
-      assert.equal('wait 10000', at(50000, '4l'))
-      assert.equal('nothing', at(55000, '4l#'))
-      assert.equal('wait 10000', at(56000, '4l'))
-      assert.equal('wait 1', at(65999, '4l'))
-      assert.equal('promote 4, demote 2', at(66000, '4l'))
+      local function after(ms) return says(pilot, view('1V 2v# 3v 4l', { [4] = { space_ms = ms } })) end
+      assert.equal('wait 10000', after(0))
+      assert.equal('wait 1', after(9999))
+      assert.equal('promote 4, demote 2', after(10000))
     end)
   end
 

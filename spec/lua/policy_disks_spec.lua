@@ -30,6 +30,17 @@ describe('a policy', function()
     assert.equal('nil nil', held:membership().waiting.why)
   end)
 
+  it('sees for how long a member that was full has had space, also after a snapshot', function()
+    local m = five 'return { wait = 100, why = tostring(view.members[1].space_ms) }'
+    local seen = {}
+    for i, state in ipairs { 'slow', 'full', 'healthy', 'slow', 'healthy', 'full', 'healthy' } do
+      m.now = m.now + 1000
+      seen[i] = observe(m, { state }).waiting.why
+      assert.same(m:membership().members, m:through():membership().members)
+    end
+    assert.same({ 'nil', '0', '0', '1000', '2000', '0', '0' }, seen)
+  end)
+
   it('waits with a change that takes away a majority with space, which an operator may make', function()
     for op, id in pairs { demote = 5, remove = 5, promote = 6 } do
       local m = five(("return { op = %q, id = %d, why = 'review ' .. ctx.db.seen:add('reviews', 1) }"):format(op, id))

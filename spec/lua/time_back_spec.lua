@@ -48,6 +48,17 @@ describe('after cluster time has gone back', function()
     assert.same({ 0, 5000, 5000 }, { review_in_ms, members[1].steady_ms, members[2].silent_ms })
   end)
 
+  it("a policy's wait ends, and a member's time with space counts again", function()
+    local OBSERVATION = 13
+    local m = membership.new { 1, 2, 3, policy = "return { name = 'waits', review = function() return { wait = 100, why = 'w' } end }" }
+    for _, full in ipairs { true, false } do m:entry(OBSERVATION, machine.pack { 1, { { 2, 0, 0, true, false, false, full, false } } }) end
+    go_back(m)
+    assert.same({ ['until'] = m.now, why = 'w' }, m:membership().waiting)
+    m.now = m.now + 5000
+    m:observe()
+    assert.equal(5000, m:membership().members[2].space_ms)
+  end)
+
   it('a time names the last entry that is stamped at or before it', function()
     for ahead = 1, 12 do
       for before = 0, 6 do

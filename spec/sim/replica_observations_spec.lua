@@ -203,7 +203,7 @@ describe('a leader without a majority with space', function()
       C.replica_world_pause(w.world, first, 2000)
       news = news + entries_during(w, 4000)
     end
-    assert.near(14, news, 2)
+    assert.near(6, news, 2)
   end)
 
   for name, policy in pairs { every = PERIODIC, wait = WAITING } do

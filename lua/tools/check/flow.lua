@@ -150,9 +150,7 @@ end
 -- Reads a field of the host's own objects.
 function walk:index_host(at, one, key, sure)
   local name = name_of_key(key)
-  -- A pcall may test for a field of ctx. The built-in policies also test for a map, which a policy that calls them need not declare.
-  local may_be_tested = one.what == 'ctx' or self.code.file == 'tidelock/policy.lua'
-  local function say(text) if sure then self:say(at, text, may_be_tested and 'field' or nil) end end
+  local function say(text) if sure then self:say(at, text, one.what == 'ctx' and 'field' or nil) end end
   if name then return host.field(self.run.module, say, one, name) end
   if one.what == 'map' then host.no_row(say, one, key, self:is_called(at)) end
   return any

@@ -277,14 +277,19 @@ local DISK_SITUATIONS = { { 'a full voter', full_disks { [2] = true }, host = po
   { 'a full voter and full spares', full_disks { [2] = true, [4] = true, [5] = true }, host = policy_cluster },
   { 'a slow voter', slow_voter, host = policy_cluster } }
 
--- Whether the policy's own files read `full` or `slow` of a member: of a variable that also has a member's other fields.
+-- Whether the policy's own files read a field of disks from the variable of a loop over the members. This decides an exit code, so in
+-- doubt they do not: if they assign such a field, or pass on a table of tags, which may have any field.
 local function reads_disks(is)
+  local files = {}
   for name, source in pairs(is.sources) do
-    local code = name:find '^tidelock%.' and '' or source:gsub('%-%-%[(=*)%[.-%]%1%]', ''):gsub('%-%-[^\n]*', '')
-    for variable, field in code:gmatch '([%w_]+)%.([%w_]+)' do
-      local is_disk_field = (field == 'full' or field == 'slow') and not code:find('[.{,]%s*' .. field .. '%s*=[^=]')
-      local prefix = '%f[%w_]' .. variable .. '%.'
-      if is_disk_field and (code:find(prefix .. 'role%f[^%w_]') or code:find(prefix .. 'id%f[^%w_]')) then return true end
+    if not name:find '^tidelock%.' then table.insert(files, source) end
+  end
+  local code = table.concat(files, '\n'):gsub('%-%-%[(=*)%[.-%]%1%]', ''):gsub('%-%-[^\n]*', '')
+  if code:find '%f[%w_]tags[^%w_.[]' then return false end
+  for variable in code:gmatch ',%s*([%w_]+)%s+in%s+i?pairs%s*%(%s*[%w_]+%.members%s*%)' do
+    for _, field in ipairs { 'full', 'slow', 'space_ms' } do
+      local is_read = code:find('[^%w_.\'"]' .. variable .. '%.' .. field .. '%f[^%w_]')
+      if is_read and not code:find('[.{,]%s*' .. field .. '%s*=[^=]') then return true end
     end
   end
   return false

@@ -297,6 +297,7 @@ static bool observe_one(struct machine *machine, struct pack_reader *reader, str
         said.silent_since_ms = before.silent_since_ms;
     bool steady = said.silent_since_ms == 0 && said.caught_up && !said.parked;
     said.steady_since_ms = !steady ? 0 : before.steady_since_ms > 0 ? before.steady_since_ms : machine->now_ms;
+    said.space_since_ms = before.full && !said.full ? machine->now_ms : before.space_since_ms;
     membership_put_facts(machine, &said);
     if ((said.silent_since_ms > 0) != (before.silent_since_ms > 0))
         membership_event(machine, events, said.silent_since_ms > 0 ? "silent" : "back", said.id, NULL, nobody);
@@ -404,6 +405,20 @@ void membership_new_term(struct machine *machine)
     buffer_close(&value);
 }
 
+/* A leader without space reviews only when the wait has ended. */
+static void end_wait(struct machine *machine)
+{
+    struct slice waiting;
+    if (!membership_get(machine, "waiting", &waiting))
+        return;
+    struct buffer row = {0};
+    const struct pack_fields fields = pack_fields(&row);
+    pack_put_u64(fields, "until", machine->now_ms);
+    pack_put_text(fields, "why", pack_field_text(waiting, "why"));
+    membership_put(machine, "waiting", buffer_slice(&row));
+    buffer_close(&row);
+}
+
 void membership_replan(struct machine *machine)
 {
     const struct members *members = &machine->membership->members;
@@ -412,7 +427,10 @@ void membership_replan(struct machine *machine)
         struct member_facts facts = membership_facts(machine, members->list[i].id);
         facts.silent_since_ms = facts.silent_since_ms < now_ms ? facts.silent_since_ms : now_ms;
         facts.steady_since_ms = facts.steady_since_ms < now_ms ? facts.steady_since_ms : now_ms;
+        facts.space_since_ms = facts.space_since_ms < now_ms ? facts.space_since_ms : now_ms;
         membership_put_facts(machine, &facts);
     }
     membership_set_due(machine, now_ms);
+    if (runtime_has(machine->limits.runtime, RULE_DISKS_OBSERVED))
+        end_wait(machine);
 }

@@ -29,7 +29,7 @@ enum { RUNTIME_POLICY_LIMITS = 4 };
  *   leader         the node that brought the last observation; 0: there was none
  *   configuration, joint, members   the one applied last: list of {id, address, role, old, is_leader, priority, zone,
  *                  tags, silent_ms, lag, caught_up, steady_ms, parked}, as of cluster time now
- *   observed       list of [id, silent_since_ms, lag, caught_up, parked[, full, slow]] of all members; the last two if one is set
+ *   observed       list of [id, silent_since_ms, lag, caught_up, parked[, full, slow]] of all members; absent means false
  *   policy         its name: "manual" if none was given
  *   alarm          nil, or why the policy is not asked any more
  *   input_error    only while the policy's input query fails: why

@@ -22,6 +22,7 @@ struct member_facts {
     bool full; /* its disk; this and `slow` need RULE_DISKS_OBSERVED */
     bool slow;
     uint64_t steady_since_ms; /* heard, caught up and not parked since then; 0: it is not */
+    uint64_t space_since_ms;  /* when it last ceased to be full; 0: never */
 };
 
 /* The machine's membership rows, ready to use. */

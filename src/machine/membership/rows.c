@@ -110,10 +110,10 @@ void membership_drop_all(struct machine *machine, const char *what)
 
 enum { FACTS_FIELDS = 5, DISK_FIELDS = 2 };
 
-/* `full` and `slow` end a list only if one is set, so other lists keep the form that older runtimes have. */
+/* `full` and `slow` end a list only if the disk is slow or was ever full. Other lists keep their older form. */
 static uint32_t disk_fields(const struct member_facts *facts)
 {
-    return facts->full || facts->slow ? DISK_FIELDS : 0;
+    return facts->full || facts->slow || facts->space_since_ms > 0 ? DISK_FIELDS : 0;
 }
 
 static void pack_disk(const struct member_facts *facts, struct buffer *out)
@@ -150,6 +150,8 @@ struct member_facts membership_facts(const struct machine *machine, node_id id)
             CHECK(pack_read_boolean(&reader, &facts.full) == STATUS_OK);
             CHECK(pack_read_boolean(&reader, &facts.slow) == STATUS_OK);
         }
+        if (fields > FACTS_FIELDS + DISK_FIELDS)
+            CHECK(pack_read_u64(&reader, &facts.space_since_ms) == STATUS_OK);
     }
     if (facts.steady_since_ms == STEADY_ALWAYS)
         facts.steady_since_ms = founders_steady_since(machine);
@@ -172,13 +174,16 @@ void membership_all_facts(const struct machine *machine, struct member_facts fac
 void membership_put_facts(struct machine *machine, const struct member_facts *facts)
 {
     struct buffer value = {0};
-    pack_array(&value, FACTS_FIELDS + disk_fields(facts));
+    const bool was_full = facts->space_since_ms > 0;
+    pack_array(&value, FACTS_FIELDS + disk_fields(facts) + was_full);
     pack_u64(&value, facts->silent_since_ms);
     pack_u64(&value, facts->lag);
     pack_boolean(&value, facts->caught_up);
     pack_boolean(&value, facts->parked);
     pack_u64(&value, facts->steady_since_ms);
     pack_disk(facts, &value);
+    if (was_full)
+        pack_u64(&value, facts->space_since_ms);
     membership_put_at(machine, "facts", facts->id, buffer_slice(&value));
     buffer_close(&value);
 }
@@ -189,6 +194,11 @@ static uint64_t member_silent_ms(const struct machine *machine, const struct mem
     if (facts->silent_since_ms == 0)
         return 0;
     return machine->now_ms > facts->silent_since_ms ? machine->now_ms - facts->silent_since_ms : 1;
+}
+
+static uint64_t member_space_ms(const struct machine *machine, const struct member_facts *facts)
+{
+    return !facts->full && machine->now_ms > facts->space_since_ms ? machine->now_ms - facts->space_since_ms : 0;
 }
 
 static uint64_t member_steady_ms(const struct machine *machine, const struct member_facts *facts)
@@ -503,6 +513,8 @@ void membership_pack_member(const struct machine *machine, const struct member *
     pack_put_u64(fields, "silent_ms", member_silent_ms(machine, facts));
     if (has_disk)
         pack_put_boolean(fields, "slow", facts->slow);
+    if (has_disk && (facts->full || facts->space_since_ms > 0))
+        pack_put_u64(fields, "space_ms", member_space_ms(machine, facts));
     pack_put_u64(fields, "steady_ms", member_steady_ms(machine, facts));
     pack_put(fields, "tags");
     if (member->tags_bytes > 0)

@@ -81,6 +81,7 @@ static const struct form forms[] = {
     {HOST_MEMBERSHIP, "due", "t", "U"},
     {HOST_MEMBERSHIP, "facts", "tn", "5UUbbU"},
     {HOST_MEMBERSHIP, "facts", "tn", "7UUbbUbb"},
+    {HOST_MEMBERSHIP, "facts", "tn", "8UUbbUbbU"},
     {HOST_MEMBERSHIP, "handing", "t", "2UU"},
     {HOST_MEMBERSHIP, "history", "tn", "7vvvvvvv"},
     {HOST_MEMBERSHIP, "import", "tttn", "ut"},

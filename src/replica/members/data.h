@@ -74,18 +74,19 @@ struct membership_change {
  *
  * Invariant: `seen` has at most one element for each possible member. */
 struct member_observer {
-    uint64_t look_at;      /* boot_ms before which nothing is proposed */
-    node_id source;        /* the node whose observations the state machine has */
-    bool wanted;           /* a policy, an invitation or a transfer needs observations */
-    bool policy_waits;     /* the next review is for a `wait`, not for `every` */
-    uint32_t news_logged;  /* observations of this leader for news, since space ran out */
-    uint32_t waits_logged; /* likewise for a `wait` */
+    uint64_t look_at;        /* boot_ms before which nothing is proposed */
+    node_id source;          /* the node whose observations the state machine has */
+    bool wanted;             /* a policy, an invitation or a transfer needs observations */
+    uint64_t wait_until;     /* cluster time at which the policy's `wait` ends; 0: there is none */
+    uint32_t changes_logged; /* observations of this leader for a new term or configuration, since space ran out */
+    uint32_t waits_logged;   /* likewise for a `wait` */
     size_t seen_count;
     struct seen {
         node_id id;
         uint64_t silent_since_ms;
         uint64_t lag;
         bool caught_up, parked, full, slow;
+        uint32_t news_logged; /* likewise for this member's news */
     } seen[RAFT_MEMBERS_MAX];
 };
 

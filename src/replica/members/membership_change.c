@@ -88,6 +88,7 @@ static void read_observed(struct member_observer *all, struct slice value)
     struct pack_reader reader = pack_reader_make(value);
     uint32_t count = 0;
     CHECK(pack_read_array(&reader, &count) == STATUS_OK && count <= RAFT_MEMBERS_MAX);
+    const struct member_observer before = *all;
     all->seen_count = count;
     for (uint32_t i = 0; i < count; i++) {
         struct seen *seen = &all->seen[i];
@@ -103,7 +104,17 @@ static void read_observed(struct member_observer *all, struct slice value)
             CHECK(pack_read_boolean(&reader, &seen->full) == STATUS_OK);
             CHECK(pack_read_boolean(&reader, &seen->slow) == STATUS_OK);
         }
+        for (size_t k = 0; k < before.seen_count; k++)
+            if (before.seen[k].id == seen->id)
+                seen->news_logged = before.seen[k].news_logged;
     }
+}
+
+static uint64_t read_wait_until(struct slice waiting)
+{
+    struct pack_reader reader = pack_reader_make(pack_field_of(waiting, "until"));
+    uint64_t until = 0;
+    return pack_read_u64(&reader, &until) == STATUS_OK ? until : 0;
 }
 
 void change_heard(struct replica *replica, struct slice packed)
@@ -136,7 +147,7 @@ void change_heard(struct replica *replica, struct slice packed)
         else if (slice_is(name, "invited"))
             invited = pack_read_array(&inside, &entries) == STATUS_OK && entries > 0;
         else if (slice_is(name, "waiting"))
-            observer->policy_waits = pack_read_map(&inside, &entries) == STATUS_OK;
+            observer->wait_until = read_wait_until(value);
         else if (slice_is(name, "handing"))
             CHECK(pack_read_boolean(&inside, &handing) == STATUS_OK);
     }
