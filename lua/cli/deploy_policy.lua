@@ -100,6 +100,7 @@ local function read_input(client, name, cli)
   local answer, err = client:query(name)
   if not err then return { answer = answer } end
   local reason = err.code == 'DENIED' and 'it is internal, or your token may not read it' or clean(err.message)
+  if reason:find '^this is a command' then reason = 'it is a command; name a query as the input' end
   cli.say(('warning: the policy was not tried, because this command cannot read %s: %s'):format(name, reason))
   return nil
 end

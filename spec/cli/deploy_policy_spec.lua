@@ -61,13 +61,19 @@ describe('the deploy of a policy', function()
     local notice = 'anybody who can write to or deploy the service ops steers the members'
     p:says(words, 0, notice, 'the policy was not tried')
     p:wait('the error', function() return select(2, p:run 'members'):find "the policy's input fails: UNKNOWN_COMMAND" end)
+    p:wait('the problem', function() return select(2, p:run 'status --json'):find 'policy_input_failed' end)
     p:says('deploy ' .. p:write('ops.lua', [[return { name = 'ops', version = 1, commands = { none = function() end },
       queries = { wishes = function() return 5 end } }]]), 0)
     p:wait('the answer', function() return select(2, p:run 'members'):find 'the policy waits: the wish is 5' end)
     p:says(words .. ' --dry-run', 0, notice, 'then it waits: the wish is 5')
+    p:wait('its end', function() return not select(2, p:run 'status --json'):find 'policy_input_failed' end)
     local failing = p:write('failing.lua', (STEERED:gsub('tostring', 'error')))
     p:says('deploy --dry-run --policy ' .. failing, 0, 'warning: the policy fails on the present members')
     p:says('deploy --policy manual', 0)
+  end)
+
+  it('says that an input must be a query', function()
+    p:says('deploy --dry-run --policy ' .. p:write('command.lua', (STEERED:gsub('ops.wishes', 'kv.set'))), 0, 'name a query')
   end)
 
   it('refuses an input on a held cluster', function()

@@ -80,6 +80,7 @@ describe('a policy on simulated nodes', function()
     passes [[
       for _, host in ipairs { h, test.policy 'p.lua' } do
         assert.equal('DENIED', select(2, host:join {}).code)
+        raises('input: a query cannot return this value', host.input, host, { [2] = true })
         host:input { cordon = 3 }
         host:advance(2000)
         assert.same({ { op = 'demote', id = 3 } }, host:decisions())
@@ -89,7 +90,7 @@ describe('a policy on simulated nodes', function()
       end]]
     local status, said = run 'check --strict p.lua'
     assert.equal(0, status, said)
-    has(said, 'note: p.lua: review and admit need an answer of ops.wishes')
+    has(said, 'note: p.lua: check tried no outages, because it has no answer of ops.wishes')
   end)
 
   it('starts with the zones of seven founders, at the given time', function()

@@ -43,7 +43,7 @@ static void list_mount(void *context, const char *mount, const char *module, dou
     listing->count++;
 }
 
-/* Appends {alarm, hash, name, version}. */
+/* Appends {alarm, hash, name, version}, and input_error while there is one. */
 static void pack_policy(const struct machine *machine, struct buffer *out)
 {
     const struct membership *policy = machine->membership;
@@ -57,6 +57,9 @@ static void pack_policy(const struct machine *machine, struct buffer *out)
     else
         pack_nil(out);
     pack_put_string(fields, "hash", text);
+    struct slice input_error;
+    if (membership_get(machine, "input_error", &input_error))
+        pack_put_packed(fields, "input_error", input_error);
     pack_put_string(fields, "name", policy->policy[0] != 0 ? policy->policy : "manual");
     pack_number(pack_put(fields, "version"), policy->policy_version);
 }

@@ -359,7 +359,7 @@ return function(is, path, say, strict)
   if found then report(found) end
   if found and not found.is_warning then return end
   local input = common.stand_in(is.bundle).input
-  if input then return note(('review and admit need an answer of %s, so they were not run; use h:input in a spec'):format(input)) end
+  if input then return note(('check tried no outages, because it has no answer of %s; use h:input in a spec'):format(input)) end
   local on_disks, has_decided_on_disks = play_all(is, DISK_SITUATIONS)
   if on_disks and reads_disks(is) then
     report(on_disks)

@@ -82,7 +82,10 @@ end
 ---@return any[]
 function common.input_args(stand_in, value, failure)
   if not stand_in.input then error("input: the policy has no input; give it a field like input = 'ops.wishes'", 0) end
-  return { 'input', { value = value, failure = failure } }
+  local args = { 'input', { value = value, failure = failure } }
+  local packed, why = wire.pack(args)
+  if not packed then error('input: a query cannot return this value: ' .. tostring(why), 0) end
+  return args
 end
 
 return common

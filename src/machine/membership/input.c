@@ -99,8 +99,10 @@ static void keep_error(struct machine *machine, const char *name, struct slice e
     if (before.size == 0)
         LOG(LOG_WARN, "machine", "the policy's input %s failed at entry %llu: %.*s", name,
             (unsigned long long)machine->entry->index, (int)text.size, (const char *)text.data);
-    if (!slice_equal(before, buffer_slice(&text)))
+    if (!slice_equal(before, buffer_slice(&text))) {
         put_text(machine, "input_error", buffer_slice(&text));
+        machine->info_version++;
+    }
     buffer_close(&text);
 }
 
@@ -116,6 +118,7 @@ enum vm_outcome membership_refresh_input(struct machine *machine)
     if (outcome == VM_OK)
         outcome = check_answer(&result);
     if (outcome == VM_OK) {
+        machine->info_version += row_text(machine, "input_error").size > 0;
         membership_drop(machine, "input_error");
         if (!row_equals(machine, "input_answer", buffer_slice(&result)))
             membership_put(machine, "input_answer", buffer_slice(&result));
