@@ -34,13 +34,19 @@ function dev_log.silence()
   C.log_set_level(C.LOG_WARN)
 end
 
--- Returns the complete lines of a log from `offset` on.
-local function read_lines(path, offset)
+--- Returns the new complete lines of a log, and advances its offset.
+---@param path string
+---@param offsets table<string, integer> by log
+---@return string
+function dev_log.read_lines(path, offsets)
+  local offset = offsets[path] or 0
   local file = io.open(path, 'rb')
   if not file then return '' end
   local text = file:seek('set', offset) and file:read '*a' or ''
   file:close()
-  return text:match '^.*\n' or ''
+  local lines = text:match '^.*\n' or ''
+  offsets[path] = offset + #lines
+  return lines
 end
 
 --- Returns the reports that the nodes have logged since the last call, in the order of their entries.
@@ -50,8 +56,7 @@ end
 local function read_reports(cluster, offsets)
   local reports = {}
   for _, n in ipairs(cluster:nodes()) do
-    local lines, order = read_lines(n.log, offsets[n.log] or 0), 0
-    offsets[n.log] = (offsets[n.log] or 0) + #lines
+    local lines, order = dev_log.read_lines(n.log, offsets), 0
     for line in lines:gmatch '([^\n]*)\n' do
       local text = line:match '^%S+ %a+ +n%d+ (.*)$'
       for _, kind in ipairs(text and KINDS or {}) do

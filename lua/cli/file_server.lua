@@ -24,6 +24,7 @@ local function bytes_of(answer, bodiless)
   if answer.allow then head[#head + 1] = 'Allow: ' .. answer.allow end
   return table.concat(head, '\r\n') .. '\r\n\r\n' .. (bodiless and '' or body)
 end
+file_server.bytes_of = bytes_of
 
 -- Returns the refusal of a request that another site may have caused. Following a link to the page is allowed.
 local function refuse_foreign(header)

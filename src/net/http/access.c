@@ -49,7 +49,8 @@ void http_check_host(struct client *client, const struct http_request *http, str
         return;
     }
     snprintf(why, sizeof why,
-             "this node is not known as %.*s: use an IP address or localhost, or start nodes with --http-host",
+             "this node is not known as %.*s: use an IP address or localhost, or start nodes with --http-host; "
+             "for a tunnel to tidelock dev, use its --webhooks PORT instead",
              (int)(name.size < 100 ? name.size : 100), name.size > 0 ? (const char *)name.data : "");
     client_log_denial(client, why);
     http_route_refuse(route, 421, ERROR_DENIED, NULL, why);
