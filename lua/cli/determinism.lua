@@ -1,12 +1,12 @@
 -- cli/determinism.lua: `tidelock test --check-determinism`: chooses the runs to repeat, and reports the result.
 local determinism, made_up, test = require 'tidelock.determinism', require 'tools.test.random_calls', require 'tidelock.test'
-local calls, lint = require 'cli.sim_calls', require 'tools.check.files'
+local calls, project = require 'cli.sim_calls', require 'internal.project'
 
 -- Makes up runs for a service, together with the services that it calls and that have files beside it. -> the runs, their files, what lint
 -- finds in the service, and the examples from its specs
 local function runs_of_service(path, how, cli)
   local own = select(2, next(test.bundles(path)))
-  local found, beside = lint.look { { bundle = own, path = path } }
+  local found, beside = project.look { { bundle = own, path = path } }
   local paths = #beside > 0 and { path, unpack(beside) } or path
   local bundles, runs, spins = test.bundles(paths), {}, {}
   local examples, note = require 'tools.test.examples'.collect(path, own)

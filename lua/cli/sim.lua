@@ -4,7 +4,7 @@ local sim, shrink, swarm = require 'tidelock.sim', require 'tools.test.shrink', 
 local calls, check, sim_script = require 'cli.sim_calls', require 'cli.check', require 'cli.sim_script'
 local deploy, shell = require 'internal.deploy', require 'internal.shell'
 local examples, modules = require 'tools.test.examples', require 'cli.modules'
-local lint, lint_service = require 'tools.check.files', require 'tools.check.service'
+local project, lint_service = require 'internal.project', require 'tools.check.service'
 
 local SEEDS = { 1, 100 }
 local EACH_S, EACH_LINE_S = 1, 5 -- seconds between two progress messages: on a terminal, elsewhere
@@ -108,6 +108,7 @@ local function again(file, others, seed, options)
   for i, other in ipairs(others) do words[i + 1] = shell.quote(other) end
   return ('tidelock sim %s --seed %.0f%s%s'):format(table.concat(words, ' '), seed, options.nodes and ' --nodes ' .. options.nodes or '',
     options.faults and ' --faults ' .. options.faults or '') .. (options.zones and ' --zones ' .. shell.quote(options.zones) or '')
+    .. (options['call-all'] and ' --call-all' or '')
 end
 
 -- Returns the path by which a script in `directory` ('', or it ends in /) names a file.
@@ -174,36 +175,43 @@ end
 
 -- --- seeds of a service ---------------------------------------------------------------------------------------------------------------
 
--- Looks through the service. -> the files of services that it calls, named on the command line or found beside it; and what lint finds
+-- Looks through the service. -> the files of services that it calls, named on the command line or found beside it; what lint finds in it;
+-- and what it finds in each named service
 local function look(file, named)
   local list = { { bundle = assert(node.bundle('', file)), path = file } }
   for i, other in ipairs(named) do list[i + 1] = { bundle = node.bundle('', other), path = other } end
-  local found, beside = lint.look(list)
+  local found, beside = project.look(list)
   local others = {}
   for i, other in ipairs(named) do others[i] = other end
   for _, other in ipairs(beside) do others[#others + 1] = other end
-  return others, found[1]
+  return others, found[1], found
 end
 
 -- Returns what is wrong with the service beside the seed that failed, and notes. No more calls are made for a seed that is looked at.
-local function judge(found, sums, one_seed, strict, example_calls)
-  if not one_seed then
-    return calls.add_tolerated(sums.calls, found.is, calls.judge(sums.calls, calls.try(found, strict, example_calls, sums.work)))
+-- findings: a list for each service that clients call
+local function judge(findings, sums, one_seed, strict, example_calls)
+  local found = { is = findings[1].is }
+  for _, of_service in ipairs(findings) do
+    if not one_seed then calls.try(of_service, strict, example_calls, sums.work) end
+    for _, one in ipairs(of_service) do found[#found + 1] = one end
   end
+  if not one_seed then return calls.add_tolerated(sums.calls, found.is, calls.judge(sums.calls, found)) end
   local wrong = {}
   for i, one in ipairs(found) do wrong[i] = lint_service.text(one) end
   return wrong, {}
 end
 
 -- Prints the result in words.
-local function print_result(file, shape, sums, seconds, wrong, notes, report, line, small, path)
+local function print_result(file, called, sums, seconds, wrong, notes, report, line, small, path)
   if report then
     io.stdout:write(('seed %.0f, %s, at %d ms: %s\n'):format(report.seed, report.phase, report.at, report.failed), line, '\n')
     if small then print_shrunk(small, path) end
   end
   io.stdout:write(summary(sums, seconds))
-  if shape and not report then
-    for _, text in ipairs(calls.idle_timers(shape, sums)) do notes[#notes + 1] = text end
+  for _, service in ipairs(report and {} or called) do
+    local shape = assert(deploy.shape(assert(node.bundle('', service))))
+    local prefix = called[2] and shape.name .. ': ' or ''
+    for _, text in ipairs(calls.idle_timers(shape, sums)) do notes[#notes + 1] = prefix .. text end
   end
   for _, text in ipairs(wrong) do io.stdout:write(text, '\n') end
   for _, text in ipairs(notes) do io.stdout:write('note: ', text, '\n') end
@@ -222,7 +230,7 @@ local function progress_line(clock)
 end
 
 local function run_orders(file, named, options, cli)
-  for _, name in ipairs { 'seeds', 'nodes', 'trace', 'shrink', 'examples' } do
+  for _, name in ipairs { 'seeds', 'nodes', 'trace', 'shrink', 'examples', 'call-all' } do
     if options[name] then cli.stop(2, '--', name, ' is for seeds, and --exhaustive runs none: say one of them') end
   end
   local others, found = look(file, named)
@@ -232,22 +240,26 @@ local function run_orders(file, named, options, cli)
   return require 'cli.sim_orders'.run(files, options, wrong, progress_line(os.clock), write)
 end
 
--- Returns the example calls: those of --examples, or else those that succeed in the service's specs.
-local function examples_of(file, options, cli)
+-- Returns the example calls: those of --examples, or else those that succeed in the specs of the services.
+local function examples_of(files, options, cli)
   if options.examples == 'none' then return {} end
   if options.examples then
     local ok, list = pcall(examples.load, options.examples)
     return ok and list or cli.stop(78, cli.lines(tostring(list)))
   end
-  local list, note = examples.collect(file, assert(node.bundle('', file)))
-  if note then cli.say('note: ', note) end
-  return list
+  local all = {}
+  for _, file in ipairs(files) do
+    local list, note = examples.collect(file, assert(node.bundle('', file)))
+    if note then cli.say('note: ', note) end
+    for _, example in ipairs(list) do all[#all + 1] = example end
+  end
+  return all
 end
 
 -- Returns the option with which a failed seed gets the same examples again. They are saved, because specs change and may not be deterministic.
 local function examples_option(file, report, options, has_workload, cli)
   local path = options.examples
-  if not path and report.examples[1] and not has_workload then
+  if not path and report.examples[1] and (options['call-all'] or not has_workload) then
     path = write_script({ file }, ('seed%.0f.examples'):format(report.seed), function() return examples.text(report.examples) end, cli)
   end
   return path and ' --examples ' .. shell.quote(path) or ''
@@ -263,10 +275,17 @@ local function run_seeds(sorted, options, cli)
   if options.trace and not options.seed then cli.stop(2, '--trace shows one seed: say --seed N') end
   local others, found = {}, {}
   if shape then others, found = look(file, { unpack(sorted.services, 2) }) end
+  local called, findings = { shape and file }, { found }
+  if options['call-all'] then
+    if not shape then cli.stop(2, '--call-all is for services; name their files, too') end
+    called = { file, unpack(others) }
+    findings = select(3, look(file, others))
+  end
   for i = math.max(#sorted.services, 1) + 1, #files do others[#others + 1] = files[i] end
   if not shape and options.examples then cli.stop(2, '--examples is for a service; name its file, too') end
   local how = { seeds = seeds_of(options, cli), faults = faults_of(options, cli), nodes = cli.number(options, 'nodes', 1, 7),
-    others = others, trace = options.trace, examples = shape and examples_of(file, options, cli) or {}, zones = zones }
+    others = others, trace = options.trace, examples = shape and examples_of(called, options, cli) or {}, zones = zones,
+    call_all = options['call-all'] }
   how.through = require 'cli.sim_workers'(how.seeds[1], how.seeds[2], jobs, function(report) return report and not report.failed end)
   function how.each(report, sums)
     progress(('seed %.0f, to %.0f: %s simulated seconds'):format(report.seed, how.seeds[2], thousands(sums.ms / 1000)))
@@ -280,14 +299,14 @@ local function run_seeds(sorted, options, cli)
     if options.shrink then small, path = shrink_seed(file, others, report, progress, cli) end
   end
   progress(nil)
-  local wrong, notes = judge(found, sums, report or options.trace, options.strict, how.examples)
+  local wrong, notes = judge(findings, sums, report or options.trace, options.strict, how.examples)
   if options.json then
     print_json(sums, seconds, wrong, report, line, small, path)
   elseif options.trace then
     if failed then cli.say(('seed %.0f, %s, at %d ms: '):format(report.seed, report.phase, report.at), cli.lines(failed)) end
     if small then cli.say('tidelock sim ', shell.quote(path)) end
     for _, text in ipairs(wrong) do cli.say(cli.lines(text)) end
-  else print_result(file, shape, sums, seconds, wrong, notes, report, line, small, path) end
+  else print_result(file, called, sums, seconds, wrong, notes, report, line, small, path) end
   return (failed or #wrong > 0) and 1 or 0
 end
 
@@ -347,6 +366,7 @@ return {
     { '--shrink', [[reduce the seed that fails to a few faults and commands, in FILE.seedN.lua beside the service; if that place takes no file,
       in a temporary directory (TMPDIR)]] },
     { '--html OUT', 'for a script: write a page that shows leaders, faults and calls over time, also if the script fails' },
+    { '--call-all', 'clients call all services, each by its own workload or by generated calls (default: only the first)' },
     { '--examples FILE', 'for a service: take example calls from this file, and run no specs; `none` takes no examples' },
     { '--strict', 'for a service: also fail for a command of which no call was seen to succeed, and for a flow that only ended with errors' },
     { '--json', 'print one object: what was run, and what failed' },
@@ -368,7 +388,7 @@ return {
     end
     if file:lower():find('%.txt$') then
       not_for_this(options, { 'seed', 'seeds', 'faults', 'nodes', 'trace', 'shrink', 'json', 'html', 'strict', 'exhaustive', 'examples',
-        'policy', 'format', 'zones' }, cli, 2, file .. ' is a scenario')
+        'policy', 'format', 'zones', 'call-all' }, cli, 2, file .. ' is a scenario')
       return play_text(file, cli)
     end
     if not file:lower():find('%.lua$') then cli.stop(2, file, ': a service or a script ends in .lua, a scenario in .txt') end
@@ -390,7 +410,8 @@ return {
     if not prints and reasons.match(why, 'returns_nothing') then cli.stop(78, cli.lines(check.advised(why))) end
     -- It is no script: node.bundle refuses `require 'tidelock.cluster'` before it runs anything.
     if not prints and reasons.match(why, 'slow_load') then cli.stop(78, cli.lines(why)) end
-    not_for_this(options, { 'faults', 'shrink', 'json', 'strict', 'exhaustive', 'examples', 'policy', 'format', 'zones' }, cli, 78, why)
+    not_for_this(options, { 'faults', 'shrink', 'json', 'strict', 'exhaustive', 'examples', 'policy', 'format', 'zones', 'call-all' },
+      cli, 78, why)
     return run_script(file, why, options, cli)
   end,
 }

@@ -18,7 +18,7 @@ function calls.text(list)
 end
 
 --- Adds what `tidelock check` finds by calling the service to what it found by reading it.
----@param found lint.finding[] of tools.check.files.look
+---@param found lint.finding[] of internal.project.look
 ---@param strict boolean? as for tools.check.trial
 ---@param examples? tools.example[]
 ---@param work? tidelock.sim.work how flows ended in the seeds

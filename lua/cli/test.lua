@@ -50,9 +50,8 @@ local function print_notes()
   function test.on_bundle(bundle)
     if analysed[bundle] then return end
     analysed[bundle] = true
-    local module, service = require 'tools.check.module', require 'tools.check.service'
-    local ok, found = pcall(function() return service.look(module.load(bundle)) end) -- no spec fails because the analysis does
-    for _, note in ipairs(ok and found.notes or {}) do test.note(service.text(note)) end
+    local project, service = require 'internal.project', require 'tools.check.service'
+    for _, note in ipairs(project.look_alone(bundle).notes) do test.note(service.text(note)) end
   end
 end
 

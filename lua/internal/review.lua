@@ -4,6 +4,7 @@
 -- deployer lacks a role.
 local constant_changes, deploy, escape = require 'internal.constant_changes', require 'internal.deploy', require 'internal.escape'
 local runtime_needs, stored_names = require 'internal.runtime_needs', require 'internal.stored_names'
+local review_calls = require 'internal.review_calls'
 local wire, sorted = require 'tidelock.wire', require 'internal.names'.sorted
 
 local CHANGES_PRINTED, LINE_BYTES = 8, 300
@@ -129,7 +130,7 @@ local function check_conversions(self)
   self:warn('arguments', deploy.kept_arguments(self.client, self.before, self.built, dropped))
 end
 
-local CHECKS = { check_runtime, check_constants, check_class_rule, check_conversions }
+local CHECKS = { check_runtime, check_constants, check_class_rule, check_conversions, review_calls.check }
 
 --- Reviews a deploy, and changes nothing.
 ---@param client table

@@ -76,13 +76,13 @@ local function pass(run, seed) return run(seed) end
 -- that it calls, of a policy and of a format; zones, for a policy; examples, a list of tools.example; trace, writes the transcript to standard
 -- output; each(report, sums), called after each seed; through(run, seed), returns run(seed), perhaps from another process. Returns the
 -- sums over all seeds: `calls` has each command and query, `timers` the names of timers that ran. Or returns nil, the failure, and
--- the report of the failed seed. Raises an error if the file is not a module.
+-- the report of the failed seed. Raises an error if the file is not a module. With call_all, clients also call the other services.
 ---@return table|nil sums, string? failed, tidelock.sim.report? report
 function sim.run(file, options)
   options = options or {}
   local seeds = options.seeds or { options.seed or 1, options.seed or 1 }
   local how = { bundle = bundle_of(file), others = bundles_of(options.others), nodes = options.nodes, faults = options.faults,
-    clients = options.clients, examples = options.examples, zones = options.zones,
+    clients = options.clients, examples = options.examples, zones = options.zones, call_all = options.call_all,
     commands = options.commands, fault_ms = options.fault_ms, trace = options.trace or setting.trace }
   local sums = { seeds = 0, ms = 0, events = 0, ok = 0, refused = 0, unknown = 0, struck = {}, calls = {}, timers = {} }
   local function run(seed)
@@ -104,6 +104,7 @@ function sim.run(file, options)
     if options.each then options.each(report, sums) end
     if report.failed then
       report.sums, report.examples = sums, how.examples
+      report.call_all = how.call_all
       return nil, report.failed, report
     end
   end
@@ -170,7 +171,7 @@ function sim.replay(t)
   for i, file in ipairs(t.others or {}) do others[i] = beside(file) end
   local report, why = swarm.run { bundle = bundle_of(path), others = bundles_of(others), seed = t.seed, nodes = t.nodes or 3,
     clients = t.clients, fault_ms = t.lasts, form_ms = t.forms, strikes = strikes_of(t.strikes or {}),
-    requests = t.commands and requests_of(t.commands), examples = t.examples, zones = t.zones, trace = setting.trace }
+    requests = t.commands and requests_of(t.commands), examples = t.examples, zones = t.zones, call_all = t.call_all, trace = setting.trace }
   if not report then error(path .. ': ' .. why, 0) end
   report.seed = t.seed or 1
   if report.failed then return nil, report.failed, report end

@@ -115,13 +115,13 @@ return m
   it('follows programs of all that a service can do, and finds nothing in those that work', function()
     local status, said = sh(('%s run %s 2>&1'):format(BIN, write('programs.lua', ([[
       package.path = './?.lua;' .. package.path
-      local node, files, service = require 'tidelock.node', require 'tools.check.files', require 'tools.check.service'
+      local node, project, service = require 'tidelock.node', require 'internal.project', require 'tools.check.service'
       local cases, followed = require 'spec.bench.cases', 0
       for _, program in ipairs(dofile 'spec/fixtures/0.1.0/programs.lua') do
         local file = assert(io.open('%s/p.lua', 'w'))
         file:write(cases.module { program.body })
         file:close()
-        local found, _, unseen = files.look { { bundle = assert(node.bundle('p', '%s/p.lua')), path = 'p.lua' } }
+        local found, _, unseen = project.look { { bundle = assert(node.bundle('p', '%s/p.lua')), path = 'p.lua' } }
         if not program.error and found[1][1] then print(program.body, service.text(found[1][1])) end
         for _, why in ipairs(unseen) do print(program.body, why) end
         followed = followed + 1

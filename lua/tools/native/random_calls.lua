@@ -51,12 +51,18 @@ end
 --- Returns the struct service of a bundle, which the caller keeps alive; or nil and why the service cannot be called.
 ---@param bundle string
 ---@param examples? tools.example[]
-function random_calls.service(bundle, examples)
+---@param others? string[] bundles of the services that a workload may name, too
+---@param call_all? boolean clients call those like the first
+function random_calls.service(bundle, examples, others, call_all)
   local why = native.buffer()
   local service = C.service_new(native.slice(bundle), why)
   if service == nil then return nil, native.text(why) end
   ffi.gc(service, C.service_free)
   add_words(service, bundle)
+  for _, other in ipairs(others or {}) do
+    if not C.service_add_other(service, native.slice(other), call_all == true, why) then return nil, native.text(why) end
+    if call_all then add_words(service, other) end
+  end
   for i, one in ipairs(examples or {}) do
     local args = packed.from_json(one.args or '[]')
     if not args or not (one.args or '['):find '^%s*%[' then error(('examples[%d]: args must be a JSON list'):format(i), 0) end

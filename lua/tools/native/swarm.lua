@@ -173,7 +173,7 @@ end
 -- --- functions ---
 
 -- options: bundle, others (bundles of services that it calls, a policy, a format), zones, seed, nodes, clients, commands (a second), fault_ms,
--- faults = { names }, examples, strikes, requests, form_ms, trace (to standard output). Returns the report; or nil, why the service
+-- faults = { names }, examples, call_all, strikes, requests, form_ms, trace (to standard output). Returns the report; or nil, why the service
 -- cannot be tried. `strikes` and `requests`, sorted by time, replace those that the seed would draw.
 -- The report of a failed seed contains them.
 function swarm.run(options)
@@ -191,9 +191,9 @@ function swarm.run(options)
   local strikes, strikes_count = strikes_of(options, how.nodes)
   local requests, requests_count = requests_of(options, how)
   local bundle = sorted.machine[1]
-  local service, why = random_calls.service(bundle, options.examples)
-  if not service then return nil, why end
   local bundles = { unpack(sorted.machine, 2) }
+  local service, why = random_calls.service(bundle, options.examples, bundles, flag(options, 'call_all', false))
+  if not service then return nil, why end
   bundles[#bundles + 1] = bundle -- the other services exist when this one begins
   local services = native.pack_texts(bundles)
   C.service_add_workers(service, native.slice(services), how.seed)

@@ -77,7 +77,7 @@ function shrink.run(bundle, others, report, say)
   local kind, tries, deadline = kind_of(report.failed), 0, os.clock() + SECONDS
   local script = { bundle = bundle, others = others, seed = report.seed, nodes = report.nodes, clients = report.clients,
     commands = report.commands, fault_ms = report.fault_ms, strikes = report.strikes, form_ms = report.form_ms, failed = report.failed,
-    examples = report.examples, zones = report.zones }
+    examples = report.examples, zones = report.zones, call_all = report.call_all }
 
   -- Tries the script with these fields changed, and keeps the change if it still fails in the same way.
   local function try(change)
@@ -151,6 +151,7 @@ function shrink.scenario(script, service, others)
   for i, other in ipairs(others or {}) do
     add('%s%s%s', i == 1 and '  others = { ' or '    ', escape.lua(other), i == #others and ' },' or ',')
   end
+  if script.call_all then add('  call_all = true,') end
   if script.clients then add('  clients = %d,', script.clients) end
   for i, zone in ipairs(script.zones or {}) do
     add('%s%s%s', i == 1 and '  zones = { ' or '    ', escape.lua(zone), i == #script.zones and ' },' or ',')

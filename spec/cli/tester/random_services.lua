@@ -4,7 +4,7 @@
 package.path = './?.lua;' .. package.path
 local programs = require 'spec.support.programs'
 local sys, test, wire = require 'tidelock.sys', require 'tidelock.test', require 'tidelock.wire'
-local files, node, service = require 'tools.check.files', require 'tidelock.node', require 'tools.check.service'
+local project, node, service = require 'internal.project', require 'tidelock.node', require 'tools.check.service'
 
 local COMMAND, NOW = 4, 1700000000000
 local directory = assert(sys.tmpdir())
@@ -33,7 +33,7 @@ for seed = tonumber(arg[1]), tonumber(arg[2]) do
   local good, lines = {}, {}
   for _, line in ipairs(ok and select(2, wire.unpack(bytes)) or {}) do good[line], well = true, well + 1 end
   for line in io.lines(path) do lines[#lines + 1] = line end
-  for _, one in ipairs(files.look { { bundle = assert(node.bundle('m', path)), path = path } }[1]) do
+  for _, one in ipairs(project.look { { bundle = assert(node.bundle('m', path)), path = path } }[1]) do
     -- A pcall inside the line's own held it, or a loop never went round.
     local unseen = lines[one.line]:find('say(pcall', 1, true) or lines[one.line]:find('do say(k, v) ctx', 1, true)
     local of_line = one.kind ~= 'index' -- a row without the field of an index goes well

@@ -47,10 +47,10 @@ static size_t place_of(struct service *service, struct slice name, bool query)
     return service->calls_count++;
 }
 
-void service_count_all(struct service *service)
+void service_count_all(struct service *service, const struct service_target *target)
 {
-    for (size_t i = 0; i < service->commands + service->queries; i++)
-        (void)place_of(service, slice_text(service->names[i]), i >= service->commands);
+    for (size_t i = 0; i < target->commands + target->queries; i++)
+        (void)place_of(service, slice_text(service->names[target->first + i]), i >= target->commands);
 }
 
 void service_count_begun(struct service *service, struct service_op *op)
@@ -91,7 +91,10 @@ static void judge_failure(struct service *service, const struct service_op *op, 
 {
     char text[600] = "";
     struct buffer json = {0};
-    bool asked = vm_has_hook(service->vm, slice_text(service->mount), HOOK_workload);
+    bool asked = service->targets[0].has_workload;
+    for (size_t i = 1; i < service->targets_count; i++)
+        if (service_target_has(&service->targets[i], service->calls[op->place].name))
+            asked = service->targets[i].has_workload;
     if (!asked && !(declared && service_is_plain(args)))
         return;
     const struct slice user = service_ticket_of(service, op).user;

@@ -12,7 +12,7 @@ enum { QUERY_PARTS = 300000, RETRY_PARTS = 500000 };
 
 void service_add_example(struct service *service, struct slice name, struct slice args, struct slice caller)
 {
-    for (size_t i = 0; i < service->commands + service->queries; i++) {
+    for (size_t i = 0; i < service->names_count; i++) {
         struct service_call *call = &service->calls[i];
         if (!slice_equal(slice_text(call->name), name))
             continue;
@@ -117,17 +117,22 @@ static void generate(struct service *service, const struct service_call *call, s
     buffer_close(&generated);
 }
 
+static void generate_call(struct service *service, const struct service_target *target, struct prng *prng,
+                          struct buffer *name, struct buffer *args, bool *query)
+{
+    *query = target->commands == 0 || (target->queries > 0 && prng_chance(prng, QUERY_PARTS));
+    size_t at = target->first;
+    at += *query ? target->commands + prng_below(prng, target->queries) : prng_below(prng, target->commands);
+    buffer_append_text(name, service->names[at]);
+    generate(service, &service->calls[at], prng, args); /* `calls` begins with `names`, in their order */
+}
+
 bool service_make_up(struct service *service, struct prng *prng, struct buffer *name, struct buffer *args,
                      bool *query)
 {
-    if (service->commands == 0)
+    if (service->targets[0].commands == 0)
         return false;
-    *query = service->queries > 0 && prng_chance(prng, QUERY_PARTS);
-    size_t at =
-        *query ? service->commands + prng_below(prng, service->queries) : prng_below(prng, service->commands);
-    struct slice chosen = slice_text(service->names[at]);
-    buffer_append(name, chosen.data, chosen.size);
-    generate(service, &service->calls[at], prng, args); /* `calls` begins with `names`, in their order */
+    generate_call(service, &service->targets[0], prng, name, args, query);
     return true;
 }
 
@@ -166,7 +171,8 @@ static struct slice read_caller(struct service *service, struct slice result)
 }
 
 /* Reads the workload's result: { 'name', arguments... }, or nil. False: the client pauses, or something is wrong. */
-static bool read_call(struct service *service, struct slice bytes, struct buffer *name, struct buffer *args)
+static bool read_call(struct service *service, const char *mount, struct slice bytes, struct buffer *name,
+                      struct buffer *args)
 {
     struct pack_reader reader = pack_reader_make(bytes);
     struct pack_item item;
@@ -185,7 +191,7 @@ static bool read_call(struct service *service, struct slice bytes, struct buffer
         return false;
     }
     if (word.size == 0 || memchr(word.data, '.', word.size) == NULL) {
-        buffer_append_text(name, service->mount);
+        buffer_append_text(name, mount);
         buffer_append_byte(name, '.');
     }
     buffer_append(name, word.data, word.size);
@@ -198,14 +204,15 @@ static bool read_call(struct service *service, struct slice bytes, struct buffer
     return service->wrong[0] == 0;
 }
 
-static bool ask_workload(struct service *service, uint32_t client, uint64_t now_ms, struct prng *prng,
-                         struct buffer *name, struct buffer *args)
+static bool ask_workload(struct service *service, const char *mount, uint32_t client, uint64_t now_ms,
+                         struct prng *prng, struct buffer *name, struct buffer *args)
 {
     struct buffer result = {0};
     service_begin_call(service->vm, now_ms, prng_next(prng), client);
-    enum vm_outcome outcome = vm_workload(service->vm, slice_text(service->mount), &result);
+    enum vm_outcome outcome = vm_workload(service->vm, slice_text(mount), &result);
     vm_end(service->vm);
-    bool asks = outcome == VM_OK && read_call(service, read_caller(service, buffer_slice(&result)), name, args);
+    bool asks =
+        outcome == VM_OK && read_call(service, mount, read_caller(service, buffer_slice(&result)), name, args);
     if (outcome == VM_REFUSED) {
         struct slice code, message, data;
         CHECK(error_unpack(buffer_slice(&result), &code, &message, &data) == STATUS_OK);
@@ -260,10 +267,14 @@ bool service_next_call(void *context, uint32_t client, uint64_t now_ms, struct p
     bool asks = true;
     buffer_clear(&service->caller);
     if (!repeat(service, client, prng, name, args)) {
-        const bool scripted = vm_has_hook(service->vm, slice_text(service->mount), HOOK_workload);
-        asks = scripted ? ask_workload(service, client, now_ms, prng, name, args)
-                        : service_make_up(service, prng, name, args, query);
-        if (asks && !scripted && vm_requires_session(service->vm, buffer_slice(name)))
+        const struct service_target *target = service->targets;
+        if (service->targets_count > 1) /* a draw would change the calls of a single service's seeds */
+            target += prng_below(prng, service->targets_count);
+        if (target->has_workload)
+            asks = ask_workload(service, target->mount, client, now_ms, prng, name, args);
+        else
+            generate_call(service, target, prng, name, args, query);
+        if (!target->has_workload && vm_requires_session(service->vm, buffer_slice(name)))
             keep_session_user(service, client);
     }
     *query = asks && vm_find(service->vm, buffer_slice(name)) == VM_QUERY;

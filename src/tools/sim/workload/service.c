@@ -27,8 +27,14 @@ void service_wrong(struct service *service, const char *format, ...)
     va_end(list);
 }
 
+bool service_target_has(const struct service_target *target, const char *name)
+{
+    return slice_equal(slice_text(target->mount), slice_make(name, strcspn(name, ".")));
+}
+
 struct listing {
     struct service *service;
+    const struct service_target *target;
     enum vm_kind wanted;
 };
 
@@ -36,17 +42,14 @@ static void add_name(void *context, const char *name, enum vm_kind kind)
 {
     const struct listing *listing = context;
     struct service *service = listing->service;
-    size_t count = service->commands + service->queries;
+    const size_t count = service->names_count;
     if (kind != listing->wanted || strchr(name, '.') != strrchr(name, '.')) /* of tasks and flows */
         return;
-    if (vm_rule(service->vm, slice_text(name))->allow == ALLOW_NOBODY)
+    if (!service_target_has(listing->target, name) || vm_rule(service->vm, slice_text(name))->allow == ALLOW_NOBODY)
         return;
     service->names = mem_realloc(service->names, (count + 1) * sizeof *service->names);
     snprintf(service->names[count], sizeof *service->names, "%s", name);
-    if (kind == VM_COMMAND)
-        service->commands++;
-    else
-        service->queries++;
+    service->names_count++;
 }
 
 static int compare_names(const void *left, const void *right)
@@ -54,16 +57,31 @@ static int compare_names(const void *left, const void *right)
     return strcmp(left, right);
 }
 
-static void list_names(struct service *service)
+/* Appends the target's names of one kind, and returns their number. */
+static size_t list_names(struct service *service, const struct service_target *target, enum vm_kind kind)
 {
-    struct listing listing = {.service = service, .wanted = VM_COMMAND};
-    vm_names(service->vm, add_name, &listing);
-    listing.wanted = VM_QUERY;
-    vm_names(service->vm, add_name, &listing);
-    if (service->commands > 0)
-        qsort(service->names, service->commands, sizeof *service->names, compare_names);
-    if (service->queries > 0)
-        qsort(service->names + service->commands, service->queries, sizeof *service->names, compare_names);
+    const size_t first = service->names_count;
+    vm_names(service->vm, add_name, &(struct listing){.service = service, .target = target, .wanted = kind});
+    const size_t count = service->names_count - first;
+    if (count > 0)
+        qsort(service->names + first, count, sizeof *service->names, compare_names);
+    return count;
+}
+
+/* Has clients call a mounted service, unless it offers them nothing. */
+static struct service_target add_target(struct service *service, struct slice mount)
+{
+    struct service_target target = {.first = service->names_count,
+                                    .has_workload = vm_has_hook(service->vm, mount, HOOK_workload)};
+    snprintf(target.mount, sizeof target.mount, "%.*s", (int)mount.size, (const char *)mount.data);
+    target.commands = list_names(service, &target, VM_COMMAND);
+    target.queries = list_names(service, &target, VM_QUERY);
+    service_count_all(service, &target);
+    if (target.has_workload || target.commands + target.queries > 0) {
+        service->targets = mem_realloc(service->targets, (service->targets_count + 1) * sizeof target);
+        service->targets[service->targets_count++] = target;
+    }
+    return target;
 }
 
 void service_begin_call(struct vm *vm, uint64_t now_ms, uint64_t seed, uint32_t client)
@@ -110,10 +128,8 @@ struct service *service_new(struct slice bundle, struct buffer *why)
     if (good) {
         CHECK(bundle_mount(bundle, &mount) == STATUS_OK);
         snprintf(service->mount, sizeof service->mount, "%.*s", (int)mount.size, (const char *)mount.data);
-        list_names(service);
-        service_count_all(service);
-        good = try_init(service, mount, why) &&
-               (service->commands > 0 || vm_has_hook(service->vm, mount, HOOK_workload));
+        const struct service_target target = add_target(service, mount);
+        good = try_init(service, mount, why) && (target.commands > 0 || target.has_workload);
     }
     if (good)
         return service;
@@ -125,6 +141,22 @@ struct service *service_new(struct slice bundle, struct buffer *why)
     return NULL;
 }
 
+bool service_add_other(struct service *service, struct slice bundle, bool is_target, struct buffer *why)
+{
+    struct slice mount = {0};
+    const char *module = NULL;
+    double version = 0;
+    CHECK(bundle_mount(bundle, &mount) == STATUS_OK);
+    const bool is_needed = is_target || service->targets[0].has_workload;
+    if (!is_needed || vm_describe(service->vm, mount, &module, &version))
+        return true;
+    if (vm_mount_scratch(service->vm, bundle, why) != STATUS_OK)
+        return false;
+    if (is_target)
+        (void)add_target(service, mount);
+    return true;
+}
+
 void service_free(struct service *service)
 {
     if (service->workers != NULL)
@@ -132,6 +164,7 @@ void service_free(struct service *service)
     vm_free(service->vm);
     tree_free(service->tree);
     mem_free(service->names);
+    mem_free(service->targets);
     mem_free(service->ops);
     for (size_t i = 0; i < service->calls_count; i++) {
         for (size_t j = 0; j < service->calls[i].examples_count; j++) {

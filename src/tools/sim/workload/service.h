@@ -39,6 +39,10 @@ uint32_t service_refusal_weight(struct slice code, struct slice message);
 struct service *service_new(struct slice bundle, struct buffer *why);
 void service_free(struct service *service);
 
+/* Adds another service of the seed, whose functions a workload may name. If `is_target`, clients also call it as they call the
+ * first. Call this before adding examples. `bundle` is borrowed. False: it cannot be loaded, and `why` gets a sentence. */
+bool service_add_other(struct service *service, struct slice bundle, bool is_target, struct buffer *why);
+
 /* Adds a call that is known to succeed. Generated calls of the same command or query take its arguments (a MessagePack
  * list) and its caller (struct swarm_request). Does nothing if the service has no such name. */
 void service_add_example(struct service *service, struct slice name, struct slice args, struct slice caller);

@@ -37,13 +37,22 @@ struct service_example {
     struct buffer args, caller;
 };
 
+/* A service that clients call. */
+struct service_target {
+    char mount[64];
+    bool has_workload;
+    size_t first, commands, queries; /* its part of service.names */
+};
+
 struct service {
     struct slice bundle;
     char mount[64];
     struct tree *tree; /* of the host below, which has to have one */
     struct vm *vm;
-    char (*names)[VM_NAME_MAX]; /* commands, then queries, each sorted */
-    size_t commands, queries;
+    char (*names)[VM_NAME_MAX]; /* of each target: commands, then queries, each sorted */
+    size_t names_count;
+    struct service_target *targets;
+    size_t targets_count;
     struct service_op *ops;
     size_t count, capacity;
     struct buffer bytes;
@@ -73,6 +82,9 @@ struct service {
 /* Records a finding. Only the first one is kept. */
 __attribute__((format(printf, 2, 3))) void service_wrong(struct service *service, const char *format, ...);
 
+/* Whether MOUNT.NAME belongs to the target. */
+bool service_target_has(const struct service_target *target, const char *name);
+
 /* Begins a call of a simulator's function in `vm`, at virtual time now_ms. */
 void service_begin_call(struct vm *vm, uint64_t now_ms, uint64_t seed, uint32_t client);
 
@@ -80,7 +92,7 @@ void service_begin_call(struct vm *vm, uint64_t now_ms, uint64_t seed, uint32_t 
 
 /* Returns the session and the caller of a request. */
 struct request service_ticket_of(const struct service *service, const struct service_op *op);
-void service_count_all(struct service *service);
+void service_count_all(struct service *service, const struct service_target *target);
 void service_count_begun(struct service *service, struct service_op *op);
 void service_count_ended(struct service *service, const struct service_op *op);
 
