@@ -6,7 +6,7 @@ local log = {}
 
 -- The kinds of entries that hold a single value, which is shown as it is.
 local whole = { batch = true, configuration = true, membership = true, observation = true, runtime = true, limit = true, skip = true,
-  session = true, failed_timer = true }
+  session = true, failed_timer = true, pending_timer = true }
 
 -- Names the end user who sent an entry. at: the place of the ticket among its values
 local function end_user_of(payload, at)

@@ -1,10 +1,11 @@
--- cli/tasks.lua: lists and shows the tasks, flows and failed timers of services, and retries, cancels or releases them.
+-- cli/tasks.lua: lists and shows the tasks, flows and timers of services, and runs, retries, cancels or releases them.
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local call, escape, work, common = require 'cli.call', require 'internal.escape', require 'cli.work_text', require 'cli.common_options'
 local failed_timers, packed = require 'internal.failed_timers', require 'tools.packed'
+local pending_timers = require 'internal.pending_timers'
 
 local tasks = {
-  summary = 'show tasks, flows and failed timers; retry, cancel or release them', part = 'Operate', pages = 'tasks flows',
+  summary = 'show tasks, flows and timers; run, retry, cancel or release them', part = 'Operate', pages = 'tasks flows',
   forms = { { 'tidelock tasks [MOUNT [ID]]' } },
   examples = {
     { 'tidelock tasks', 'counts for all services' },
@@ -15,19 +16,24 @@ local tasks = {
     { 'tidelock tasks shop --retry 17', 'retry one task' },
     { 'tidelock tasks shop --name mail --state failed --retry all', 'retry all failed tasks of one name' },
     { 'tidelock tasks shop --timers --retry all', 'retry its failed timers and hooks' },
+    { 'tidelock tasks shop --pending', 'its pending timers and schedules' },
+    { 'tidelock tasks shop --pending --run 17', 'run a pending timer now' },
+    { 'tidelock tasks shop --pending --name remind --cancel all', 'cancel all pending timers of one name' },
   },
   paragraphs = { [[With a MOUNT, the command needs the role deploy for it. An ID of digits names a task, unless you add --flows. Any other ID
-    names a flow. With --name, --state or --timers, the ID `all` selects what the list holds at that moment; the command shows the count,
-    and asks first.]] },
+    names a flow. With --name, --state, --timers or --pending, the ID `all` selects what the list holds at that moment, except schedules;
+    the command shows the count, and asks first.]] },
   options = {
     { '--flows', 'list flows instead of tasks' },
     { '--timers', 'list failed timers and hooks instead of tasks; an ID names one of them' },
+    { '--pending', 'list pending timers and schedules instead of tasks' },
     { '--name NAME', 'only the tasks, flows or timers of this name' },
     { '--state STATE', [[tasks: ready, delayed, running, finishing, failed, late or unknown. Flows: open, failed or ended; error and unhandled
       select among the ended]] },
     { '--limit N', 'at most this many rows, or last steps of a flow (100); for `all`, no limit' },
     { '--retry ID', 'run a failed done, flow or timer again, give a failed task new tries, or end a backoff' },
-    { '--cancel ID', 'end a task or flow with the error CANCELLED, or discard a failed timer, or a failed or late task' },
+    { '--run ID', 'with --pending: run a timer now, or add one run of a schedule' },
+    { '--cancel ID', 'end a task or flow with the error CANCELLED, or discard a failed or pending timer, or a failed or late task' },
     { '--force', 'with --cancel: end a flow at once, without running its function cancel' },
     { '--yes', 'do not ask for confirmation; `all` needs it without a terminal' },
     { '--release', 'let workers take tasks again after a restore' },
@@ -43,7 +49,16 @@ local OUTCOMES = {
   retry = { 'runs again', 'has not failed and waits for no backoff; nothing was changed' },
   cancel = { 'is cancelled', 'has ended already; nothing was changed', flow = 'is being cancelled already; --force ends it at once' },
   release = { 'hands out its tasks again', 'was not held; nothing was changed' },
+  run = { 'runs now' },
 }
+local PAST_TENSE = { retry = 'retried', cancel = 'cancelled', run = 'started' }
+
+---@param options table<string, any>
+---@return string? flag the option that selects timers instead of tasks
+local function timer_flag(options)
+  if options.pending then return '--pending' end
+  if options.timers then return '--timers' end
+end
 
 ---@param lines string[]
 local function print_lines(lines)
@@ -81,6 +96,13 @@ end
 ---@return tidelock.error? error
 ---@return integer? index for timers
 local function read_rows(c, mount, filter, limit, keep)
+  if filter.pending then
+    return pending_timers.read(c, mount, limit, function(row)
+      if filter.name and row.name ~= filter.name then return nil end
+      if keep then return keep(row) end
+      return row
+    end)
+  end
   local rows = {} ---@type any[]
   if filter.timers then
     local value, err, index = c:raw('tidelock.failed_timers', wire.pack { mount }, {}, true)
@@ -108,8 +130,10 @@ end
 ---@param mount string
 ---@return tidelock.error
 local function explain(err, mount)
-  if err.code == 'UNKNOWN_COMMAND' and not err.message:find('tidelock.failed_timer', 1, true) then
-    err.message = ('no service with tasks or flows runs as %s; for its failed timers add --timers, or see tidelock tasks'):format(mount)
+  if err.code == 'UNKNOWN_COMMAND' and err.message:find('tidelock.pending_timer', 1, true) then
+    err.message = 'a node is too old for --pending; upgrade all members to version 0.7.0 or later'
+  elseif err.code == 'UNKNOWN_COMMAND' and not err.message:find('tidelock.failed_timer', 1, true) then
+    err.message = ('no service with tasks or flows runs as %s; for its timers add --timers or --pending, or see tidelock tasks'):format(mount)
   end
   return err
 end
@@ -119,8 +143,9 @@ end
 local function pack_timers(found)
   local rows = {} ---@type string[]
   for i, row in ipairs(found.rows) do rows[i] = row.packed end
-  return packed.map { kept = wire.pack(found.kept), lost = wire.pack(found.lost), more = wire.pack(found.more),
-    rows = packed.list(#rows, rows) }
+  local fields = { rows = packed.list(#rows, rows) }
+  for name, value in pairs(found) do fields[name] = fields[name] or wire.pack(value) end
+  return packed.map(fields)
 end
 
 ---@param mount string
@@ -137,7 +162,27 @@ end
 ---@param options table<string, any>
 ---@param cli table
 ---@return integer status
+local function show_pending(c, mount, options, cli)
+  local limit = cli.number(options, 'limit', 1, 1000000) or PAGE_ROWS
+  local found, err, index = read_rows(c, mount, { pending = true, name = options.name }, limit)
+  if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
+  if options.json then
+    call.print_answer(options, pack_timers(found), index)
+    return 0
+  end
+  for _, row in ipairs(found.rows) do print_lines { work.pending_timer(row) } end
+  if not found.rows[1] then cli.say(mount, ' has no pending timers', options.name and ' of this name' or '') end
+  if found.more then cli.say('there are more: narrow the list with --name, or raise --limit') end
+  return 0
+end
+
+---@param c tidelock.client
+---@param mount string
+---@param options table<string, any>
+---@param cli table
+---@return integer status
 local function show_mount(c, mount, options, cli)
+  if options.pending then return show_pending(c, mount, options, cli) end
   local limit = cli.number(options, 'limit', 1, 1000000) or PAGE_ROWS
   -- A plain list also shows failed timers. Older nodes refuse that request.
   local timers, refusal, read_at ---@type table?, tidelock.error?, integer?
@@ -170,7 +215,8 @@ end
 ---@param cli table
 ---@return number|string id of a task or a flow
 local function read_id(word, options, cli)
-  if options.timers and not word:find '^%d+$' then cli.stop(2, 'the ID of a timer is a number; tidelock tasks MOUNT --timers lists them') end
+  local flag = timer_flag(options)
+  if flag and not word:find '^%d+$' then cli.stop(2, 'the ID of a timer is a number; tidelock tasks MOUNT ', flag, ' lists them') end
   local task = not options.flows and word:find '^%d+$' and tonumber(word)
   if task and task >= 2^53 then cli.stop(2, 'there is no task ', word, '; for a flow, add --flows') end
   return task or word
@@ -204,21 +250,23 @@ end
 ---@return string args
 ---@return table options
 local function request(mount, action, id, options)
+  if options.pending then return 'tidelock.pending_timer_change', wire.pack { mount, action, id }, {} end
   if options.timers then return 'tidelock.failed_timer_change', wire.pack { mount, action, id }, {} end
   return ('%s.tasks.%s'):format(mount, action), wire.pack { id, options.force }, {}
 end
 
---- Retries or cancels a selection. It reads all ids first, so work that fails again is not repeated.
+--- Runs, retries or cancels a selection. It reads all ids first, so work that fails again is not repeated.
 ---@param c tidelock.client
 ---@param mount string
----@param action 'retry'|'cancel'
+---@param action 'run'|'retry'|'cancel'
 ---@param options table<string, any>
 ---@param cli table
 ---@return integer status
 local function change_all(c, mount, action, options, cli)
-  local seen, noun = {}, options.timers and 'timer' or options.flows and 'flow' or 'task' ---@type table<any, true>, string
-  local filter = { timers = options.timers, flows = options.flows, state = options.state, name = options.name }
+  local seen, noun = {}, timer_flag(options) and 'timer' or options.flows and 'flow' or 'task' ---@type table<any, true>, string
+  local filter = { timers = options.timers, pending = options.pending, flows = options.flows, state = options.state, name = options.name }
   local found, err = read_rows(c, mount, filter, cli.number(options, 'limit', 1, 1000000) or math.huge, function(row)
+    if options.pending and row.schedule then return nil end
     -- A row that changes its state may be on two pages. Late results are discarded only on request.
     if seen[row.id] or row.state == 'ended' or row.state == 'late' and not options.state then return nil end
     seen[row.id] = true
@@ -235,7 +283,7 @@ local function change_all(c, mount, action, options, cli)
     local value, refusal, index = c:raw(request(mount, action, id, options))
     if refusal and refusal.code ~= 'NOT_FOUND' then -- otherwise it has ended meanwhile
       cli.say('stopped after changing ', changed, ' of ', selected)
-      return call.refused(options, refusal, cli)
+      return call.refused(options, explain(refusal, mount), cli)
     end
     changed, last_index = changed + (value == wire.pack(true) and 1 or 0), index or last_index
   end
@@ -245,7 +293,7 @@ local function change_all(c, mount, action, options, cli)
     cli.say('reset the count of ', cli.count(found.lost, 'lost timer'))
   end
   if options.json then call.print_answer(options, wire.pack { selected = #found.rows, changed = changed }, last_index) return 0 end
-  cli.say(action == 'retry' and 'retried ' or 'cancelled ', changed, ' of ', selected, found.more and '; --limit has left more' or '')
+  cli.say(PAST_TENSE[action], ' ', changed, ' of ', selected, found.more and '; --limit has left more' or '')
   if action == 'retry' and changed > 0 then
     cli.say('they may fail again; to see those that do: tidelock tasks ', mount,
       options.timers and ' --timers' or options.flows and ' --flows --state failed' or ' --state failed')
@@ -255,7 +303,7 @@ end
 
 ---@param c tidelock.client
 ---@param mount string
----@param action 'retry'|'cancel'|'release'
+---@param action 'run'|'retry'|'cancel'|'release'
 ---@param options table<string, any>
 ---@param cli table
 ---@return integer status
@@ -265,7 +313,7 @@ local function change(c, mount, action, options, cli)
   local value, err, index = c:raw(request(mount, action, id, options))
   if not value then return call.refused(options, explain(assert(err), mount), cli) end
   if options.json then call.print_answer(options, value, index) return 0 end
-  local kind, outcomes = options.timers and 'timer' or type(id) == 'string' and 'flow' or 'task', OUTCOMES[action]
+  local kind, outcomes = timer_flag(options) and 'timer' or type(id) == 'string' and 'flow' or 'task', OUTCOMES[action]
   cli.say_verbatim(word and kind .. ' ' .. word or mount, ' ', value ~= wire.pack(false) and outcomes[1] or outcomes[kind] or outcomes[2])
   return 0
 end
@@ -277,10 +325,11 @@ end
 function tasks.run(options, words, cli)
   local mount, id, action = words[1], words[2], nil
   local selection = options.state and 'state' or options.name and 'name'
-  local is_bulk = (selection or options.timers) and (options.retry or options.cancel) == 'all'
+  local flag = timer_flag(options)
+  local is_bulk = (selection or flag) and (options.run or options.retry or options.cancel) == 'all'
   local of_list = not is_bulk and (selection or options.limit and 'limit')
   if words[3] or mount and not mount:find '^[%w_]+$' then cli.stop(2, 'tasks takes at most a mount and an ID, like: tidelock tasks shop 17') end
-  for _, name in ipairs { 'retry', 'cancel', 'release' } do
+  for _, name in ipairs { 'run', 'retry', 'cancel', 'release' } do
     if options[name] and (action or of_list) then
       cli.stop(2, '--', name, ' cannot be combined with --', action or of_list, not action and selection and name ~= 'release'
         and ('; for the whole selection, write --%s all'):format(name) or '')
@@ -289,9 +338,13 @@ function tasks.run(options, words, cli)
   end
   if id and (action or selection) then cli.stop(2, 'an ID after the mount shows it, and cannot be combined with --', action or selection) end
   for _, name in ipairs { 'flows', 'state', 'force', 'release' } do
-    if options.timers and options[name] then cli.stop(2, '--timers cannot be combined with --', name) end
+    if flag and options[name] then cli.stop(2, flag, ' cannot be combined with --', name) end
   end
-  if options.timers and not mount then cli.stop(2, 'name the mount, like: tidelock tasks shop --timers') end
+  if options.pending and (options.timers or options.retry or id) then
+    cli.stop(2, '--pending cannot be combined with --timers, --retry or a plain ID; use --run ID or --cancel ID')
+  end
+  if options.run and not options.pending then cli.stop(2, '--run needs --pending') end
+  if flag and not mount then cli.stop(2, 'name the mount, like: tidelock tasks shop ', flag) end
   if options.force and not options.cancel then cli.stop(2, '--force needs --cancel') end
   if not mount and (action or options.flows or of_list) then
     cli.stop(2, 'name the mount, like: tidelock tasks shop --', action == 'release' and action or action and action .. ' 17' or 'state failed')

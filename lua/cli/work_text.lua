@@ -100,6 +100,13 @@ function work.timer(row)
     'args ' .. wire.pack_json(row.args) }, row, {})
 end
 
+---@param row internal.pending_timer
+---@return string
+function work.pending_timer(row)
+  if row.schedule then return join({ 'schedule ' .. json(row.id), row.name, 'next at ' .. date(row.due) }, row, {}) end
+  return join({ 'timer ' .. json(row.id), row.name, 'due at ' .. date(row.due), 'args ' .. wire.pack_json(row.args) }, row, {})
+end
+
 --- Describes the answer of MOUNT.tasks.show.
 ---@param shown table<string, any>
 ---@return string[]

@@ -15,7 +15,7 @@ local failed_timers = {}
 ---@param bytes string a packed map
 ---@param kept_packed string the name of a field that is not unpacked
 ---@return table<string, any>
-local function unpack_except(bytes, kept_packed)
+function failed_timers.unpack_except(bytes, kept_packed)
   local parts, fields = assert(wire.parts(bytes)), {}
   for i = 1, #parts, 2 do
     local name = select(2, assert(wire.unpack(parts[i])))
@@ -27,7 +27,7 @@ end
 ---@param bytes string the answer for one id
 ---@return internal.failed_timer
 function failed_timers.one(bytes)
-  local timer = unpack_except(bytes, 'args')
+  local timer = failed_timers.unpack_except(bytes, 'args')
   timer.packed = bytes
   return timer
 end
@@ -36,7 +36,7 @@ end
 ---@return internal.failed_timer[] timers
 ---@return integer lost how many more were not kept
 function failed_timers.list(bytes)
-  local answer, timers = unpack_except(bytes, 'rows'), {}
+  local answer, timers = failed_timers.unpack_except(bytes, 'rows'), {}
   for i, row in ipairs(assert(wire.parts(answer.rows))) do timers[i] = failed_timers.one(row) end
   return timers, answer.lost
 end

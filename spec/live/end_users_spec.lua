@@ -54,7 +54,8 @@ for name in ('status metrics notable code openapi limits members members_history
   ROWS[#ROWS + 1] = { 'tidelock.' .. name, '[]', TOKENS }
 end
 for name in ([[past past_digest past_log past_snapshot rebuild snapshot snapshot_read recorded reach why deploy undeploy import join
-  members_change skip sync_time tokens transfer users audit backup_done failed_timers failed_timer_change]]):gmatch '%S+' do
+  members_change skip sync_time tokens transfer users audit backup_done failed_timers failed_timer_change
+  pending_timers pending_timer_change]]):gmatch '%S+' do
   ROWS[#ROWS + 1] = { 'tidelock.' .. name, '[]', KEY, may_fail = true }
 end
 for _, rule in ipairs { { 'plain', TOKENS }, { 'guests', END_USERS }, { 'users', 'user staff token key' }, { 'staff', 'staff token key' },

@@ -16,6 +16,8 @@ local REQUESTS = {
   { 'tidelock.snapshot_read', '[]', 'admin' }, { 'tidelock.tokens', '[]', 'admin' }, { 'tidelock.tokens', '["x"]', 'admin' },
   { 'tidelock.users', '[]', 'admin' }, { 'tidelock.users', '["x"]', 'admin' },
   { 'tidelock.sync_time', '[1]', 'admin' }, { 'tidelock.reach', '[]', 'deploy' },
+  { 'tidelock.pending_timers', '["kv"]', 'deploy' }, { 'tidelock.pending_timers', '["other"]', 'admin' },
+  { 'tidelock.pending_timer_change', '["kv","run",1]', 'deploy' }, { 'tidelock.pending_timer_change', '["other","run",1]', 'admin' },
   { 'tidelock.failed_timers', '["kv"]', 'deploy' }, { 'tidelock.failed_timers', '["other"]', 'admin' },
   { 'tidelock.failed_timer_change', '["kv","retry",1]', 'deploy' }, { 'tidelock.failed_timer_change', '["other","retry",1]', 'admin' },
   { 'tidelock.import', '["kv.rows"]', 'deploy' }, { 'tidelock.import', '["other.rows"]', 'admin' },

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "machine/apply/failed_timers.h"
+#include "machine/apply/pending_timers.h"
 #include "machine/apply/import.h"
 #include "machine/apply/audit.h"
 #include "machine/apply/refused.h"
@@ -107,6 +108,8 @@ static enum vm_outcome read_state(struct machine *machine, enum state_read read,
         return vm_browse(machine->vm, args, now_ms, &machine->result);
     case READ_failed_timers:
         return failed_timers_list(machine, args, &machine->result);
+    case READ_pending_timers:
+        return pending_timers_list(machine, args, &machine->result);
     case READ_audit:
         audit_list(machine, &machine->result);
         break;

@@ -157,6 +157,22 @@ bool deadline_first(struct tree *tree, enum deadline_kind kind, struct deadline 
     return first_from(tree, kind, due) && due->kind == kind;
 }
 
+bool deadline_advance(const struct tree *tree, struct deadline *due)
+{
+    STACK_BUFFER(lo);
+    struct deadline next;
+    due_key(&lo, due);
+    key_after_prefix(&lo);
+    const struct slice key = tree_key_from(tree, buffer_slice(&lo));
+    if (row_number(key) != HOST_DUE)
+        return false;
+    deadline_read_key(key, &next);
+    if (next.kind != due->kind)
+        return false;
+    *due = next;
+    return true;
+}
+
 bool deadline_first_of_all(struct tree *tree, struct deadline *due)
 {
     bool found = false;

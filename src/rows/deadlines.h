@@ -56,6 +56,9 @@ void deadline_read_key(struct slice key, struct deadline *due);
 bool deadline_first(struct tree *tree, enum deadline_kind kind, struct deadline *due);
 bool deadline_first_of_all(struct tree *tree, struct deadline *due);
 
+/* Advances `due`, which need not exist, to the next deadline of its kind. False: there is none. */
+bool deadline_advance(const struct tree *tree, struct deadline *due);
+
 /* Opens a cursor over the rows of a kind whose deadline is from_ms or later. */
 struct tree_cursor *deadline_cursor(struct tree *tree, enum deadline_kind kind, uint64_t from_ms, bool reverse);
 

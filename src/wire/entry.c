@@ -109,9 +109,9 @@ bool entry_follow(struct entry_run *run, struct slice records, raft_index upto)
 const char *entry_kind_name(uint8_t kind)
 {
     static const char *const names[ENTRY_KINDS] = {
-        "unknown", "noop",   "configuration", "bundle", "command",      "batch",      "session",
-        "due",     "deploy", "migrate",       "limit",  "skip",         "membership", "observation",
-        "runtime", "token",  "time",          "import", "failed_timer",
+        "unknown", "noop",   "configuration", "bundle", "command",      "batch",         "session",
+        "due",     "deploy", "migrate",       "limit",  "skip",         "membership",    "observation",
+        "runtime", "token",  "time",          "import", "failed_timer", "pending_timer",
     };
     return kind < ENTRY_KINDS ? names[kind] : "unknown";
 }

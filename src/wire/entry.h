@@ -54,6 +54,8 @@ enum entry_kind {
         17, /* list [target, calls, before, after, rows] [, ticket] (machine/apply/import.h). From runtime 3 on */
     /* list [mount, "retry" or "cancel", id] (machine/apply/failed_timers.h). From runtime 5 on */
     ENTRY_FAILED_TIMER = 18,
+    /* list [mount, "run" or "cancel", id] (machine/apply/pending_timers.h). From runtime 7 on */
+    ENTRY_PENDING_TIMER = 19,
     ENTRY_KINDS
 };
 

@@ -53,6 +53,7 @@ end
 
 function readers.limit(payload) return 'call', { name = 'tidelock.limits', packed = payload } end
 function readers.failed_timer(payload) return 'call', { name = 'tidelock.failed_timer_change', packed = payload } end
+function readers.pending_timer(payload) return 'call', { name = 'tidelock.pending_timer_change', packed = payload } end
 function readers.deploy(payload) return deploy_of(select(2, wire.unpack_first(payload))) end
 
 -- The simulated cluster makes such entries by itself.

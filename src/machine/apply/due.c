@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "machine/apply/failed_timers.h"
+#include "machine/apply/pending_timers.h"
 #include "machine/apply/run_entry.h"
 #include "rows/host_rows.h"
 #include "machine/machine_private.h"
@@ -198,6 +199,17 @@ static enum vm_outcome fire_each(struct machine *machine, const struct deadline 
     return outcome;
 }
 
+static enum vm_outcome run_schedule(struct machine *machine, uint64_t id, const struct schedule_run *run,
+                                    bool skipped)
+{
+    STACK_BUFFER(args);
+    pack_array(&args, 1);
+    pack_u64(&args, run->due_ms);
+    const struct failed_timer timer = {
+        .kind = DEADLINE_SCHEDULE, .id = id, .mount = run->mount, .name = run->timer, .args = buffer_slice(&args)};
+    return run_or_keep(machine, (struct firing){0}, skipped, timer);
+}
+
 static enum vm_outcome fire_timer(struct machine *machine, const struct deadline *due, struct slice what,
                                   bool skipped, uint64_t spent)
 {
@@ -213,6 +225,10 @@ static enum vm_outcome fire_timer(struct machine *machine, const struct deadline
         return fire_each(machine, due, &firing, skipped, spent);
     if (slice_equal(firing.name, slice_text(FAILED_TIMER_RETRY)))
         return fire_retry(machine, due, &firing, skipped);
+    struct schedule_run extra = {.mount = firing.mount, .due_ms = due->deadline_ms};
+    if (slice_equal(firing.name, slice_text(PENDING_TIMER_EXTRA_RUN)) &&
+        pack_read_array(&reader, &(uint32_t){0}) == STATUS_OK && pack_read_text(&reader, &extra.timer) == STATUS_OK)
+        return run_schedule(machine, due->id, &extra, skipped);
     if (deadline_is_internal(what))
         return fire_internal(machine, &firing, skipped);
     const struct failed_timer timer = {
@@ -226,12 +242,7 @@ static enum vm_outcome fire_schedule(struct machine *machine, const struct deadl
 {
     struct schedule_run run;
     const bool runs = schedule_next(machine, due, what, &run);
-    STACK_BUFFER(args);
-    pack_array(&args, 1);
-    pack_u64(&args, run.due_ms);
-    const struct failed_timer timer = {
-        .kind = due->kind, .id = due->id, .mount = run.mount, .name = run.timer, .args = buffer_slice(&args)};
-    return runs ? run_or_keep(machine, (struct firing){0}, skipped, timer) : VM_OK;
+    return runs ? run_schedule(machine, due->id, &run, skipped) : VM_OK;
 }
 
 static void keep_expired(struct machine *machine, struct slice owner, const struct firing *firing,

@@ -210,8 +210,7 @@ bool failed_timers_count(const struct machine *machine, struct slice mount, uint
     return first_from(machine, mount, *kept > 0 ? LOST_ID + 1 : LOST_ID, first);
 }
 
-/* Appends the arguments as the function gets them, or their size if they have more than `most` bytes or are too deep for an answer. */
-static void pack_args(const struct failed_timer *timer, size_t most, struct buffer *out)
+void failed_timer_pack_args(const struct failed_timer *timer, size_t most, struct buffer *out)
 {
     const size_t start = out->size;
     struct pack_reader reader = pack_reader_make(timer->args);
@@ -236,7 +235,7 @@ static void pack_args(const struct failed_timer *timer, size_t most, struct buff
 static void pack_row(const struct failed_timer *timer, size_t most, struct buffer *out)
 {
     const struct pack_fields fields = pack_fields(out);
-    pack_args(timer, most, pack_put(fields, "args"));
+    failed_timer_pack_args(timer, most, pack_put(fields, "args"));
     pack_put_u64(fields, "entry", timer->entry);
     pack_put_packed(fields, "error", timer->error);
     pack_put_u64(fields, "failures", timer->failures);
@@ -285,7 +284,7 @@ enum vm_outcome failed_timers_list(struct machine *machine, struct slice args, s
 
 static const char change_usage[] = "tidelock.failed_timer_change takes a mount, \"retry\" or \"cancel\", and an id";
 
-static bool read_change(struct slice args, struct slice *mount, bool *retries, uint64_t *id)
+bool timer_change_read(struct slice args, const char *run_verb, struct slice *mount, bool *runs, uint64_t *id)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct slice verb;
@@ -294,14 +293,14 @@ static bool read_change(struct slice args, struct slice *mount, bool *retries, u
         pack_read_text(&reader, mount) != STATUS_OK || pack_read_text(&reader, &verb) != STATUS_OK ||
         pack_read_u64(&reader, id) != STATUS_OK)
         return false;
-    *retries = slice_equal(verb, slice_text("retry"));
-    return *retries || slice_equal(verb, slice_text("cancel"));
+    *runs = slice_equal(verb, slice_text(run_verb));
+    return *runs || slice_equal(verb, slice_text("cancel"));
 }
 
 const char *failed_timers_encode(struct slice args, struct buffer *payload)
 {
     buffer_append(payload, args.data, args.size);
-    return read_change(args, &(struct slice){0}, &(bool){0}, &(uint64_t){0}) ? NULL : change_usage;
+    return timer_change_read(args, "retry", &(struct slice){0}, &(bool){0}, &(uint64_t){0}) ? NULL : change_usage;
 }
 
 enum vm_outcome failed_timers_change(struct machine *machine, struct slice payload, struct buffer *result)
@@ -311,7 +310,7 @@ enum vm_outcome failed_timers_change(struct machine *machine, struct slice paylo
     bool retries = false;
     uint64_t id = 0;
     char what[FAILED_TIMER_NAME_BYTES];
-    if (!read_change(payload, &mount, &retries, &id))
+    if (!timer_change_read(payload, "retry", &mount, &retries, &id))
         return refuse(result, ERROR_BAD_ARGS, change_usage);
     if (!find(machine, mount, id, &timer) || (retries && id == LOST_ID))
         return refuse_id(result);

@@ -62,6 +62,12 @@ void failed_timers_forget(struct machine *machine, struct slice mount);
 bool failed_timers_count(const struct machine *machine, struct slice mount, uint64_t *kept, uint64_t *lost,
                          struct failed_timer *first);
 
+/* Appends the arguments as the function gets them, or their size if they have more than `most` bytes or are too deep for an answer. */
+void failed_timer_pack_args(const struct failed_timer *timer, size_t most, struct buffer *out);
+
+/* Reads [mount, run_verb or "cancel", id], which changes a failed or a pending timer. False: it is malformed. */
+bool timer_change_read(struct slice args, const char *run_verb, struct slice *mount, bool *runs, uint64_t *id);
+
 /* Answers tidelock.failed_timers. */
 enum vm_outcome failed_timers_list(struct machine *machine, struct slice args, struct buffer *result);
 
