@@ -30,6 +30,7 @@ local function await(pattern) p:wait(pattern, function() return p:read 'dev.said
 
 local function start(flags)
   p = P.new(1)
+  flags = flags .. ' ' .. P.dev_port()
   p:background(('dev %s --webhooks %d %s'):format(p:write('pay.lua', SERVICE), p.ports[1], flags), 'dev', ('TMPDIR=%s '):format(p.dir))
   await 'In a browser'
   to = p:read 'dev.said':match 'TIDELOCK_TO=([^,%s]+)'
@@ -108,6 +109,12 @@ describe('dev --webhooks', function()
     assert.matches('serves only', exchange(('x'):rep(3000)))
     assert.matches('^HTTP/1.1 431', exchange(request('POST', HOOK, 'Long: ' .. ('x'):rep(20000) .. '\r\n')))
     assert.matches('^HTTP/1.1 413', deliver('-H Expect: --data-binary @' .. p:write('body', ('x'):rep(3e6))))
+  end)
+
+  it('serves more senders than it has connections', function()
+    local command = "curl -s -m 60 --noproxy '*' --no-progress-meter -Z --parallel-immediate --parallel-max 80 -H 'Signature: s' -d x"
+    local _, answers = P.sh(command .. (' 127.0.0.1:' .. p.ports[1] .. HOOK):rep(80))
+    assert.equal(80, select(2, answers:gsub('guest|webhook', '')), answers)
   end)
 
   it('reports a port in use', function()

@@ -103,8 +103,12 @@ local CHECKS = {
     call 'purge']],
   ['Rename a field'] = [[
     call('post', 'a')
-    assert(h:deploy 'app=app_v2.lua')
+    assert(h:deploy 'app=Rename.lua')
     assert.same({ body = 'a', tags = {} }, only_post())]],
+  ['Remove a field'] = [[
+    call('post', 'a')
+    assert(h:deploy 'app=Remove.lua')
+    assert.same({ text = 'a' }, only_post())]],
   ['Run a game loop'] = [[
     call 'play'
     for _ = 1, 10 do h:advance(100) end
@@ -163,13 +167,13 @@ describe('the how-tos', function()
   after_each(function() p:close() end)
 
   it('have Lua that does what they say', function()
-    local service, migration, spec = SERVICE .. PUT, '', PRELUDE
+    local service, migrations, spec = SERVICE .. PUT, {}, PRELUDE
     for _, one in ipairs(snippets 'lua') do
-      if one.code:find 'app%.migrate' then migration = one.code else service = service .. one.code end
+      if one.code:find 'app%.migrate' then migrations[one.heading:match '%a+'] = one.code else service = service .. one.code end
       spec = spec .. ('it(%q, function()\n%s\nend)\n'):format(one.heading, check_of(one.heading))
     end
     p:write('prices.lua', 'return { gross = function(net) return net * 1.2 end }\n')
-    p:write('app_v2.lua', service .. migration .. 'return app\n')
+    for name, migration in pairs(migrations) do p:write(name .. '.lua', service .. migration .. 'return app\n') end
     p:says('check ' .. p:write('app.lua', service .. 'return app\n'), 0)
     p:says('test ' .. p:write('app_spec.lua', spec), 0, 'text = "printed"')
   end)
