@@ -128,9 +128,10 @@ end
 
 ---@param err tidelock.error
 ---@param mount string
+---@param options table<string, any>
 ---@return tidelock.error
-local function explain(err, mount)
-  if err.code == 'UNKNOWN_COMMAND' and err.message:find('tidelock.pending_timer', 1, true) then
+local function explain(err, mount, options)
+  if err.code == 'UNKNOWN_COMMAND' and options.pending then
     err.message = 'a node is too old for --pending; upgrade all members to version 0.7.0 or later'
   elseif err.code == 'UNKNOWN_COMMAND' and not err.message:find('tidelock.failed_timer', 1, true) then
     err.message = ('no service with tasks or flows runs as %s; for its timers add --timers or --pending, or see tidelock tasks'):format(mount)
@@ -165,7 +166,7 @@ end
 local function show_pending(c, mount, options, cli)
   local limit = cli.number(options, 'limit', 1, 1000000) or PAGE_ROWS
   local found, err, index = read_rows(c, mount, { pending = true, name = options.name }, limit)
-  if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
+  if not found then return call.refused(options, explain(assert(err), mount, options), cli, true) end
   if options.json then
     call.print_answer(options, pack_timers(found), index)
     return 0
@@ -201,7 +202,7 @@ local function show_mount(c, mount, options, cli)
   end
   local found ---@type table?
   if counts then found, err = read_rows(c, mount, { flows = options.flows, state = options.state, name = options.name }, limit) end
-  if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
+  if not found then return call.refused(options, explain(assert(err), mount, options), cli, true) end
   found.counts = select(2, wire.unpack(counts))
   if options.json then call.print_answer(options, wire.pack(found), index) return 0 end
   print_lines(work.counts { [mount] = found.counts })
@@ -235,7 +236,7 @@ local function show_one(c, mount, id, options, cli)
   if err and err.code == 'UNKNOWN_COMMAND' and not options.timers and c:query(mount .. '.tasks.counts') then
     cli.stop(1, 'showing one task or flow needs runtime 4; finish the upgrade (tidelock help upgrading), or list them without an ID')
   end
-  if not value then return call.refused(options, explain(assert(err), mount), cli, true) end
+  if not value then return call.refused(options, explain(assert(err), mount, options), cli, true) end
   if options.json then call.print_answer(options, value, index) return 0 end
   print_lines(options.timers and { work.timer(failed_timers.one(value)) } or work.details(select(2, wire.unpack(value))))
   return 0
@@ -272,7 +273,7 @@ local function change_all(c, mount, action, options, cli)
     seen[row.id] = true
     return row.id
   end)
-  if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
+  if not found then return call.refused(options, explain(assert(err), mount, options), cli, true) end
   local selected, changed, last_index = cli.count(#found.rows, noun), 0, 0
   if found.rows[1] and not options.yes then
     if not (sys.isatty(0) and sys.isatty(2)) then cli.stop(2, 'this would ', action, ' ', selected, ' of ', mount, '; add --yes') end
@@ -283,7 +284,7 @@ local function change_all(c, mount, action, options, cli)
     local value, refusal, index = c:raw(request(mount, action, id, options))
     if refusal and refusal.code ~= 'NOT_FOUND' then -- otherwise it has ended meanwhile
       cli.say('stopped after changing ', changed, ' of ', selected)
-      return call.refused(options, explain(refusal, mount), cli)
+      return call.refused(options, explain(refusal, mount, options), cli)
     end
     changed, last_index = changed + (value == wire.pack(true) and 1 or 0), index or last_index
   end
@@ -311,7 +312,7 @@ local function change(c, mount, action, options, cli)
   local word = action ~= 'release' and options[action] or nil ---@type string?
   local id = word and read_id(word, options, cli)
   local value, err, index = c:raw(request(mount, action, id, options))
-  if not value then return call.refused(options, explain(assert(err), mount), cli) end
+  if not value then return call.refused(options, explain(assert(err), mount, options), cli) end
   if options.json then call.print_answer(options, value, index) return 0 end
   local kind, outcomes = timer_flag(options) and 'timer' or type(id) == 'string' and 'flow' or 'task', OUTCOMES[action]
   cli.say_verbatim(word and kind .. ' ' .. word or mount, ' ', value ~= wire.pack(false) and outcomes[1] or outcomes[kind] or outcomes[2])
