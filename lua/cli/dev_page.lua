@@ -2,24 +2,39 @@
 --
 -- dev serves both, so the page does not depend on any node. The frame calls the chosen node directly, with the rights of any other client.
 local json, pages = require 'tidelock.json', require 'tidelock.pages'
+local escape, hash, sys = require 'internal.escape', require 'tidelock.hash', require 'tidelock.sys'
 
 local dev_page = {}
+
+--- Names the project after its directory and files. An open page reloads when the id changes, but not when dev resumes with the same data.
+---@param cluster table
+---@return { id: string, name: string, directory: string }
+local function describe_project(cluster)
+  local directory = escape.line(sys.cwd() or '')
+  local files = {} ---@type string[]
+  for i, path in ipairs(cluster.back.machines) do files[i] = escape.line(path:match '[^/]*$') end
+  local name = ('%s: %s'):format(directory:match '[^/]*$', table.concat(files, ', '))
+  local id = hash.sha256(table.concat({ directory, name, cluster.dir, cluster.to }, '\n'))
+  return { id = id, name = name, directory = directory }
+end
 
 --- Returns what the audience's server answers in place of its own files, by path.
 ---@param cluster table
 ---@return table<string, table>
 function dev_page.files(cluster)
   local show, type, policy = assert(pages.web '/page/show.html')
-  local frame = ('<iframe title="Services and data" src="node" data-nodes="%s"></iframe>'):format(cluster.to)
+  local project = describe_project(cluster)
+  local frame = ('<iframe title="Services and data" src="node" data-nodes="%s" data-project="%s"></iframe>'):format(cluster.to, project.id)
   local node = assert(pages.web '/page/index.html'):gsub('<body', '%0 class="framed"')
     :gsub('</head>', '<link rel="stylesheet" href="page/framed.css">%0')
     :gsub('(<aside>.*</aside>)(.*)</main>', '%2%1</main>') -- the service comes first, also for the Tab key
-    :gsub('(<ul id="problems".-</ul>)(.-)(<section id="tasks%-section")', '%2%1%3') -- below the rows, because the log shows failures first
+    :gsub('(<ul id="problems".-</ul>)(.-)(<section id="timers%-section")', '%2%1%3') -- below the rows, because the log shows failures first
   show = show:gsub('<script', '<script type="module" src="page/dev.js"></script>%0', 1) -- first, so that it misses no scene
     :gsub('</head>', '<link rel="stylesheet" href="page/dev.css">%0'):gsub('</body>', frame .. '%0')
   local sockets = cluster.to:gsub('[^,]+', 'ws://%0'):gsub(',', ' ')
   return {
     ['/question.json'] = { status = 200, type = 'application/json', body = '{}' }, -- cli/dev_guard.lua replaces it
+    ['/project.json'] = { status = 200, type = 'application/json', body = json.encode(project) },
     ['/'] = { status = 200, type = type, policy = policy .. "; frame-src 'self'", body = show },
     ['/node'] = { status = 200, type = type, body = node,
       policy = policy:gsub("frame%-ancestors 'none'", "frame-ancestors 'self'"):gsub("connect%-src 'self'", '%0 ' .. sockets) },

@@ -24,6 +24,12 @@ describe("dev's page", function()
     for address in to:gmatch '[^,]+' do assert.matches('ws://' .. address, get 'node', 1, true) end
   end)
 
+  it('names its project, with the id that an open page compares', function()
+    local project = get 'project.json'
+    assert.matches('"name":"[^"]*: kv%.lua"', project)
+    assert.matches(('data-project="%s"'):format(project:match '"id":"(%x+)"'), get '', 1, true)
+  end)
+
   it('refuses other sites', function()
     assert.matches('^HTTP/1.1 403', get('node', '-H "Sec-Fetch-Site: cross-site" -H "Sec-Fetch-Dest: iframe"'))
     assert.matches('^HTTP/1.1 403', get('control', [[-H "Origin: http://site.example" -d '{"do":"kill","node":1}']]))

@@ -12,7 +12,7 @@ import { askForToken } from './token.js'
 /** @typedef {import('./rows.js').Row} Row */
 /** @typedef {{ mount: string, map: string, count: number, hash: string }} MapInfo */
 
-const PAGE_ROWS = 10
+const ROWS_MIN = 10, ROWS_MAX = 100 // of a page
 const VARIABLES_MAX = 12 // above the table; the map `vars` has all
 
 /** @type {(id: string) => any} */
@@ -35,6 +35,7 @@ let indexesOf = '' // the map and code whose indexes are offered
 let declared = []
 let requests = 0 // only the answer to the latest request is shown
 let denied = false
+let pageRows = ROWS_MIN
 
 /**
  * Returns the keys that a typed word may mean, the most likely one first: 42 is a number or a string.
@@ -53,7 +54,7 @@ function keysOf(word) {
 
 /** @param {MapInfo} map */
 async function search(map) {
-  const options = { limit: PAGE_ROWS, by: $('by').value || undefined, reverse: $('reverse').checked, after: cursors.at(-1) }
+  const options = { limit: pageRows, by: $('by').value || undefined, reverse: $('reverse').checked, after: cursors.at(-1) }
   const [key, other] = $('word').value === '' ? [] : keysOf($('word').value)
   const match = $('match').value
   const page = await readRows(map, { ...options, [match]: key })
@@ -186,6 +187,17 @@ export async function showData({ id, applied }) {
   await refreshRow()
 }
 
+// A page has as many rows as fit the table. Each is as high as the header.
+function fitRows() {
+  const rowHeight = $('columns').getBoundingClientRect().height
+  if (rowHeight === 0) return
+  const fitting = Math.floor($('table').offsetHeight / rowHeight - 1.5) // the header, and a scroll bar that depends on the rows
+  const before = pageRows
+  pageRows = Math.min(Math.max(fitting, ROWS_MIN), ROWS_MAX)
+  if (pageRows !== before) load(false)
+}
+
+for (const id of ['table', 'columns']) new ResizeObserver(fitRows).observe($(id))
 $('search').addEventListener('input', () => turnTo([]))
 $('search').addEventListener('submit', (/** @type {Event} */ event) => event.preventDefault())
 $('first').addEventListener('click', () => turnTo([]))

@@ -9,6 +9,7 @@ const VIEWS = { service: 'Service', cluster: 'Cluster' }
 const frame = /** @type {HTMLElement} */ (document.querySelector('iframe'))
 const links = Object.entries(VIEWS).map(([view, title]) => make('a', { id: `view-${view}`, href: `#${view}-view` }, title))
 const notice = make('p', { id: 'notice', role: 'status' })
+const projectName = make('b', { id: 'project' }, 'tidelock dev')
 let refusal = { text: '', until: 0 }
 
 // The view is in the address, so it survives a reload, and two tabs can show one each.
@@ -31,9 +32,18 @@ const questionText = make('p')
 const question = make('div', { id: 'question', role: 'alert', hidden: true }, questionText,
   make('button', { type: 'button', click: () => send({ do: 'confirm', id: questionId }) }, 'Deploy anyway'))
 
+/** @param {{ id: string, name: string, directory: string }} project */
+function showProject({ id, name, directory }) {
+  if (id !== frame.dataset.project) return location.reload() // the frame has the nodes, users and rows of the port's previous owner
+  setText(projectName, name)
+  projectName.title = directory
+  document.title = `${name} · tidelock dev`
+}
+
 async function poll() {
   const read = (/** @type {string} */ path) => fetch(path).then(answer => answer.json()).catch(() => undefined)
-  const [open, entries] = await Promise.all([read('question.json'), read('log.json')])
+  const [project, open, entries] = await Promise.all([read('project.json'), read('question.json'), read('log.json')])
+  if (project) showProject(project)
   questionId = open?.id
   question.hidden = !questionId
   setText(questionText, open?.text ?? '')
@@ -44,7 +54,7 @@ async function poll() {
 }
 
 document.body.prepend(make('div', { id: 'top' },
-  make('b', {}, 'tidelock dev'), make('nav', { 'aria-label': 'Views' }, ...links), makeStrip(frame, send), notice, question))
+  projectName, make('nav', { 'aria-label': 'Views' }, ...links), makeStrip(frame, send), notice, question))
 frame.after(log)
 addEventListener('hashchange', showView)
 showView()

@@ -1,11 +1,13 @@
-// The log on dev's page: prints, failures and the results of saves, as lua/cli/dev_journal.lua keeps them.
-import { escapeInvisible, make } from './dom.js'
+// The log on dev's page: prints, failures, findings and the results of saves, as lua/cli/dev_journal.lua keeps them.
+import { escapeInvisible, make, setText } from './dom.js'
 
 /** @typedef {{ number: number, at: number, kind: string, text: string }} Entry */
 
 const PLACE = /((?<![\w./-])[\w./-]+\.lua:\d+)/
 const list = make('ol', { tabindex: 0, 'aria-labelledby': 'log-title' })
-export const log = make('section', { id: 'log', role: 'log' }, make('h2', { id: 'log-title' }, 'Log'), list)
+const filter = make('input', { id: 'log-filter', type: 'search', placeholder: 'Filter by text or kind', 'aria-label': 'Filter the log' })
+const omitted = make('small', { id: 'log-omitted' })
+export const log = make('section', { id: 'log', role: 'log' }, make('div', {}, make('h2', { id: 'log-title' }, 'Log'), filter, omitted), list)
 
 /** @type {Map<string, HTMLElement>} The key has the time, because the next run of dev uses the same numbers. */
 let items = new Map()
@@ -18,9 +20,24 @@ function itemOf({ at, kind, text }) {
     make('time', {}, new Date(at * 1000).toLocaleTimeString('en-GB')), make('span', {}, kind), make('pre', {}, ...parts))
 }
 
+const newestTop = () => [...items.values()].filter(item => !item.hidden).at(-1)?.offsetTop ?? 0
+
 // The newest entry shows from its first line, which names the failure, even if its traceback does not fit.
 function follow() {
-  if (follows) list.scrollTop = list.lastElementChild?.offsetTop ?? 0
+  if (follows) list.scrollTop = newestTop()
+}
+
+// Shows the entries that have every word of the filter, and counts the others, so that a forgotten filter hides no failure unnoticed.
+function applyFilter() {
+  /** @type {string[]} */
+  const words = filter.value.toLowerCase().split(' ')
+  for (const item of items.values()) {
+    const text = `${item.className} ${item.lastChild?.textContent}`.toLowerCase()
+    item.hidden = !words.every(word => text.includes(word))
+  }
+  const count = list.querySelectorAll('[hidden]').length
+  setText(omitted, count > 0 ? `${count} of ${items.size} hidden` : '')
+  follow()
 }
 
 /** Leaves the entries that stay untouched, so that selected text stays selected. @param {Entry[]} entries */
@@ -32,10 +49,11 @@ export function showLog(entries) {
     items.set(key, before.get(key) ?? list.appendChild(itemOf(entry)))
   }
   for (const [key, item] of before) if (!items.has(key)) item.remove()
-  if ([...items.keys()].some(key => !before.has(key))) follow()
+  if ([...items.keys()].some(key => !before.has(key))) applyFilter()
 }
 
+filter.addEventListener('input', applyFilter)
 list.addEventListener('scroll', () => {
-  if (list.clientHeight > 0) follows = list.scrollTop + list.clientHeight > (list.lastElementChild?.offsetTop ?? 0)
+  if (list.clientHeight > 0) follows = list.scrollTop + list.clientHeight > newestTop()
 })
 new ResizeObserver(follow).observe(list)

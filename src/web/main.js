@@ -8,6 +8,7 @@ import { startEvents, offerMounts } from './events.js'
 import { showNotable } from './notable.js'
 import { showServices } from './services.js'
 import { showTasks } from './tasks.js'
+import { showTimers } from './timers.js'
 import { askForToken } from './token.js'
 
 startEvents(document.getElementById('events'))
@@ -24,6 +25,7 @@ async function show(status, membership) {
   offerMounts(Object.keys(status.service.mounts ?? {}))
   await showServices(status)
   await showData(status)
+  await showTimers(status)
   await showTasks(status)
   await showNotable()
   await showDecisions(membership)

@@ -7,6 +7,7 @@ import { escapeInvisible, setText } from './dom.js'
 /** @typedef {{ key: unknown, by?: unknown, value?: unknown, packed?: unknown, expires?: number, older?: boolean }} Row */
 
 const LINE_MAX = 200 // characters
+const TIMES_FROM = Date.UTC(2015, 0), TIMES_UNTIL = Date.UTC(2060, 0) // narrow, so that few ids and amounts look like times
 
 /** @type {WeakMap<HTMLElement, string>} The text of each element of `showText`, before it was shortened. */
 const texts = new WeakMap()
@@ -35,11 +36,22 @@ export const lineOf = value => escapeInvisible(shorten(JSON.stringify(value, rep
 export const highlight = element => element.animate({ backgroundColor: 'var(--changed)', offset: 0 }, { duration: 2000, easing: 'ease-in' })
 
 /**
- * Shows the beginning of a text, and highlights `around` if any of the text has changed.
+ * Returns the local date and time for a number that looks like milliseconds or seconds since 1970, or ''.
+ * @param {string} text
+ */
+export function dateOf(text) {
+  const time = [Number(text), Number(text) * 1000].find(ms => ms >= TIMES_FROM && ms < TIMES_UNTIL)
+  return time ? new Date(time).toLocaleString() : ''
+}
+
+/**
+ * Shows the beginning of a text, and highlights `around` if any of the text has changed. The style sheet adds the date to a time, so that
+ * a copy has only the value.
  * @type {(element: HTMLElement, text: string, around?: HTMLElement) => void}
  */
 export function showText(element, text, around = element) {
   if (texts.has(element) && texts.get(element) !== text) highlight(around)
   texts.set(element, text)
+  element.dataset.date = dateOf(text)
   setText(element, shorten(text))
 }

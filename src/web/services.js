@@ -1,4 +1,4 @@
-// Shows the services, each with a form for every command and query.
+// Shows the services, each with a form for every command and query that a client can call.
 import { chooseDefault, chooser, offerIdentities } from './act_as.js'
 import { db, STALE } from './connection.js'
 import { make, setText } from './dom.js'
@@ -23,7 +23,7 @@ function formOf(mount, name, offer, reads, kept) {
 
 function makeSection(mount, offered, kept) {
   const group = (title, offers, reads) => {
-    const elements = Object.keys(offers).map(name => formOf(mount, name, offers[name], reads, kept))
+    const elements = Object.keys(offers).filter(name => !offers[name].internal).map(name => formOf(mount, name, offers[name], reads, kept))
     return elements.length > 0 ? [make('h3', {}, title), ...elements] : []
   }
   const module = offered.name === mount ? '' : `${offered.name} `

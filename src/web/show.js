@@ -100,8 +100,9 @@ function showMessages() {
 
 function show() {
   frame = 0
-  document.title = textOf(scene.cluster?.title ?? 'tidelock')
-  setText(byId('title'), document.title)
+  const title = textOf(scene.cluster?.title ?? 'tidelock')
+  if (!byId('project')) document.title = title // dev's page is named after its project
+  setText(byId('title'), title)
   setText(byId('world'), worldOf(scene))
   setText(byId('hold'), scene.pace?.paused ? 'Play' : 'Hold')
   byId('save').hidden = !scene.saves
@@ -147,7 +148,7 @@ function connect() {
 /** @param {KeyboardEvent} event */
 function onKey(event) {
   const { key } = event, focused = document.activeElement
-  if (event.defaultPrevented || event.repeat || event.altKey || event.ctrlKey || event.metaKey || focused?.matches('select')) return
+  if (event.defaultPrevented || event.repeat || event.altKey || event.ctrlKey || event.metaKey || focused?.matches('input, select')) return
   if ((key === ' ' || key === 'Enter') && focused?.matches('button, a')) return
   const button = byId([' ', 'Enter'].includes(key) ? 'continue' : { p: 'hold', s: 'step' }[key] ?? '')
   if (!button?.offsetParent) return

@@ -3,7 +3,7 @@
 import { make, setChildren } from './dom.js'
 import { fieldName, partsOf, tableOf, textOf } from './parts.js'
 import { openRow } from './row.js'
-import { highlight, lineOf, shorten, showText } from './rows.js'
+import { dateOf, highlight, lineOf, shorten, showText } from './rows.js'
 
 /** @typedef {import('./parts.js').Part} Part */
 /** @typedef {import('./rows.js').Row} Row */
@@ -39,7 +39,8 @@ function cellsOf(row, parts, fields) {
 /** @type {(map: MapName, row: Row) => Line} */
 function makeLine(map, row) {
   const element = make('tr', { click: () => getSelection()?.isCollapsed && openRow(map, row.key) })
-  const key = make('th', { scope: 'row' }, make('button', { type: 'button' }, make('code', {}, lineOf(row.key))))
+  const text = lineOf(row.key)
+  const key = make('th', { scope: 'row' }, make('button', { type: 'button' }, make('code', { 'data-date': dateOf(text) }, text)))
   return { element, key, cells: new Map() }
 }
 

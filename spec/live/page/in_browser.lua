@@ -329,6 +329,14 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it("runs timers and takes a webhook on dev's page, and follows the next project", function()
+    local p = P.new(2)
+    finally(function() p:close() end)
+    local code, said = P.sh(('node spec/live/page/project.mjs %s %s %d %d %s 2>&1'):format(P.BIN, p.dir, p.ports[1], p.ports[2],
+      os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+  end)
+
   it('hears from an EventSource what all clients are told', function()
     local p = P.new(3)
     finally(function() p:close() end)
