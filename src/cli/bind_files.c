@@ -16,6 +16,7 @@
 #include "library/backup_file.h"
 #include "replica/restore/restore.h"
 #include "replica/shared/formation.h"
+#include "wire/message.h"
 
 static int fail(lua_State *L, enum status status, struct buffer *why)
 {
@@ -447,7 +448,8 @@ static int files_lock(lua_State *L)
     return 1;
 }
 
-/* who(directory) -> { id, address, cluster, half: a recover did not end }. Fails with LOCKED if the directory is in use. */
+/* who(directory) -> { id, address, cluster, formed, half: a recover did not end }.
+ * Fails with LOCKED if the directory is in use. */
 static int files_who(lua_State *L)
 {
     struct disk *disk = NULL;
@@ -469,6 +471,8 @@ static int files_who(lua_State *L)
         return 1;
     bind_set_number(L, "id", identity.id);
     set_id(L, "cluster", identity.cluster_id);
+    lua_pushboolean(L, identity.formation == FORMATION_FORMED);
+    lua_setfield(L, -2, "formed");
     for (size_t i = 0; i < identity.members_count; i++)
         if (identity.members[i].id == identity.id) {
             lua_pushstring(L, identity.members[i].address);
