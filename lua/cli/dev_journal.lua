@@ -5,7 +5,7 @@ local dev_journal = {}
 
 local ENTRIES_MAX, TEXT_MAX = 200, 8000 -- the latest entries are kept, with this many bytes of each
 
----@alias dev_journal.Kind 'print'|'error'|'saved'|'dev'
+---@alias dev_journal.Kind 'print'|'error'|'saved'|'check'|'dev'
 
 --- Returns a `cli` whose messages also go to the page, with the kind 'dev'. Its function `as(kind)` returns one for another kind.
 ---@param files table<string, table> what the page's server answers, by path

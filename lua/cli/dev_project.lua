@@ -3,6 +3,13 @@ local sys, json, files, client = require 'tidelock.sys', require 'tidelock.json'
 local write_atomically, quote = require 'tidelock.cluster_key'.save, require 'internal.shell'.quote
 local node = require 'tidelock.node'
 
+---@class cli.dev_backup the state of the cluster before a service got another version
+---@field mount string
+---@field version integer the new version
+---@field time string
+---@field plain? boolean the code in the backup has no upgrade_row
+---@field file? string nil: it could not be written
+
 ---@class cli.dev_state
 ---@field nodes? integer
 ---@field port? integer of node 1
@@ -10,10 +17,13 @@ local node = require 'tidelock.node'
 ---@field secret? string signs the credentials of --users
 ---@field users? string the last --users
 ---@field seeded? table<string, boolean> by MOUNT.MAP
----@field before? { mount: string, version: integer, time: string, plain: boolean? } the deploy that before.snapshot precedes. plain: the code
---- in that backup has no upgrade_row
+---@field backups? cli.dev_backup[] the latest of each service, oldest first
+---@field pending? cli.dev_backup its deploy may not have happened
+---@field before? cli.dev_backup older releases kept only this one, in before.snapshot
+---@field backups_made? integer the last N of the files before-N.snapshot
 ---@field discarded? integer the number of files discarded-N.snapshot
----@field restoring? boolean the nodes' directories are being replaced by before.snapshot
+---@field restoring? boolean the nodes' directories are being replaced by the last of `backups`
+---@field holds_tasks? boolean the tasks have not been released since that restore
 
 ---@class cli.dev_project
 ---@field dir string without --data, dev sets it to the cluster's temporary directory
@@ -74,13 +84,15 @@ function project:save() self:write(STATE_FILE, json.encode(self.state)) end
 ---@param name string
 function project:remove(name) os.execute('rm -rf -- ' .. quote(self.dir .. '/' .. name)) end
 
---- Replaces the directories of the stopped nodes with before.snapshot. If dev is killed meanwhile, its next start does it again.
+--- Replaces the directories of the stopped nodes with the last backup. If dev is killed meanwhile, its next start does it again.
 function project:restore()
+  local backups = assert(self.state.backups)
   self.state.restoring = true
+  self.state.holds_tasks = true
   self:save()
   for id = 1, self.state.nodes do
     self:remove('n' .. id)
-    local done, why = files.restore(self.dir .. '/before.snapshot', self.dir .. '/n' .. id)
+    local done, why = files.restore(self.dir .. '/' .. backups[#backups].file, self.dir .. '/n' .. id)
     if not done then error({ exit = 1, text = why }, 0) end
   end
   self.state.restoring = nil
@@ -164,6 +176,7 @@ function project.open(options, cli)
   if self.dir and not self.resumed then
     for id = 1, old.nodes or 0 do self:remove('n' .. id) end
     for i = 1, old.discarded or 0 do self:remove(('discarded-%d.snapshot'):format(i)) end
+    for i = 1, old.backups_made or 0 do self:remove(('before-%d.snapshot'):format(i)) end
     self:remove 'before.snapshot'
     self.state = {}
   end
@@ -171,6 +184,12 @@ function project.open(options, cli)
   state.nodes, state.port, state.secret = nodes, self.ports and self.ports[1], state.secret or sys.secret()
   state.users = options.users or old.users
   state.seeded = state.seeded or {}
+  state.backups = state.backups or {}
+  if state.before then
+    state.before.file = 'before.snapshot'
+    state.backups = { state.before }
+    state.before = nil
+  end
   if state.restoring then self:restore() elseif self.dir then self:save() end
   return self
 end

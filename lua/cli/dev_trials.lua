@@ -20,25 +20,45 @@ end
 
 -- Ends the trial of a service, if one is in progress.
 function methods:stop(word)
-  local pid = self.running[word]
-  if pid and not sys.wait(pid, false) then
-    sys.kill(pid, 'KILL')
-    sys.wait(pid, true)
-  end
+  local trial = self.running[word]
+  if not trial then return end
+  if not sys.has_ended(trial.pid) then sys.kill(trial.pid, 'KILL') end
+  sys.wait(trial.pid, true)
+  trial.output:close()
   self.running[word] = nil
 end
 
--- Begins to call the commands of a service, as it is now. The process prints on standard error.
+-- Begins to call the commands of a service, as it is now.
 function methods:begin(word)
   self:stop(word)
   local words = { sys.exe(), 'run', '-e', "require 'cli.dev_trials'.serve(...)", word }
   for _, other in ipairs(self.words) do if other ~= word then words[#words + 1] = other end end
-  self.running[word] = sys.spawn(words) or nil
+  local say = self.report()
+  local output, why = io.open(self.path, 'w+')
+  local pid
+  if output then pid, why = sys.spawn(words, self.path) end
+  os.remove(self.path) -- both processes have it open, and the next trial needs the name
+  if not pid then return say(('the commands of %s were not tried: %s'):format(word, why)) end
+  self.running[word] = { pid = pid, output = output, say = say }
+end
+
+-- Prints the findings of the trials that have ended.
+function methods:poll()
+  for word, trial in pairs(self.running) do
+    if sys.has_ended(trial.pid) then
+      for line in trial.output:lines() do trial.say(line) end
+      self:stop(word)
+    end
+  end
 end
 
 function methods:close() for word in pairs(self.running) do self:stop(word) end end
 
 ---@param words string[] [NAME=]FILE of each service
-function trials.new(words) return setmetatable({ words = words, running = {} }, methods) end
+---@param dir string for temporary files
+---@param report dev_findings.Report
+function trials.new(words, dir, report)
+  return setmetatable({ words = words, path = dir .. '/trial', report = report, running = {} }, methods)
+end
 
 return trials
