@@ -113,7 +113,8 @@ await step('fills the height with rows', async () => {
   }
 })
 
-await step('filters the log', async () => {
+await step('filters the log, which has the findings of check', async () => {
+  await says('#log', /check \S+ rooms\.first\(\) fails on the initial state/, 'document')
   await run('document.getElementById("log-filter").focus()')
   await page.type('print BOB')
   await book('carl', 1)

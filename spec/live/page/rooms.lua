@@ -20,8 +20,8 @@ end }
 
 rooms.commands.release = { internal = true, args = 'id:int', run = function(ctx, id) ctx.state.bookings[id] = nil end }
 
--- Fails without bookings, which check reports.
-rooms.queries.first = { args = '', run = function(ctx) return ctx.state.bookings[1].guest end }
+-- A mistake for check to find.
+rooms.queries.first = { args = '', run = function(ctx) return ctx.state.bookings[0].guest end }
 
 function rooms.timers.remind(ctx, id)
   local booking = ctx.state.bookings[id]
