@@ -37,7 +37,9 @@ describe('pending timers on three nodes', function()
     local bob = output 'call shop.book bob':match '%d+'
     p:says('tasks shop --pending', 0, 'timer ' .. ann, 'due at 20', 'args ["ann",null,1]', 'next at 20')
     p:says('tasks shop --pending --run ' .. ann, 6, 'needs runtime 7', '--runtime')
-    assert.matches('tidelock tasks shop --pending lists', output(deploy), 1, true)
+    local refusal = output(deploy)
+    assert.matches('keep them until they have fired', refusal, 1, true)
+    assert.not_matches('--pending', refusal, 1, true)
 
     restart()
     shows('tasks shop --pending --cancel ' .. bob, 'is cancelled')
