@@ -141,6 +141,16 @@ describe('a schedule', function()
     assert.same(before, list(m))
   end)
 
+  it('keeps an extra run as a failed timer if a deploy has removed its function', function()
+    local m = machine.new { m = module(SCHEDULES) }
+    for _, row in ipairs(list(m).rows) do assert.is_true(change(m, 'run', row.id)) end
+    assert(deploy(m, ''))
+    advance(m, 0)
+    local names = {}
+    for _, row in ipairs(m:query('tidelock.failed_timers', 'm').rows) do names[row.name] = true end
+    assert.same({ tick = true, tock = true }, names)
+  end)
+
   it('keeps failed extra runs as one failed timer', function()
     local m = machine.new { m = module "m.timers.tick = { every = '1h', run = function() error 'a bug' end }" }
     for _ = 1, 2 do assert.is_true(change(m, 'run', list(m).rows[1].id)) end
