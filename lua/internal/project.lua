@@ -116,41 +116,13 @@ function project.look(list)
   return out, others, unseen
 end
 
---- Analyses a service without the others. Both lists are empty if that fails.
+--- Analyses a service without the others. There are no notes if that fails.
 ---@param bundle string
----@return { called: string[], notes: lint.finding[] } result `called`: the other mounts that it calls by literal names
+---@return { notes: lint.finding[] }
 function project.look_alone(bundle)
   local is = loaded(bundle)
-  if not (is and pcall(service.look, is)) then return { called = {}, notes = {} } end
-  return { called = words.sorted(is.wants), notes = is.notes }
-end
-
----@class internal.broken_call
----@field callee string a mount
----@field key string stays the same when lines move
----@field text string
-
---- Lists the literal calls of other services that fail if exactly these bundles are deployed. Raises an error if one cannot be loaded.
----@param bundles table<string, string> by mount
----@param caller string one of the mounts
----@return internal.broken_call[]
-function project.broken_calls(bundles, caller)
-  local is = module.load(bundles[caller])
-  for mount, bundle in pairs(bundles) do
-    if mount ~= caller then is.others[mount] = module.load(bundle) end
-  end
-  local found = service.look(is) --[[@as table]]
-  local broken = {}
-  for _, findings in ipairs { found, found.notes } do
-    for _, finding in ipairs(findings) do
-      local callee = finding.text:match "^ctx%.call: [^']*'([^.']*)"
-      if is.wants[callee] then finding.text = ("ctx.call: the service '%s' is not deployed; deploy it, too"):format(callee) end
-      if is.wants[callee] or is.calls[callee] then
-        broken[#broken + 1] = { callee = callee, key = finding.text:match '^[^;]*', text = service.text(finding) }
-      end
-    end
-  end
-  return broken
+  if not (is and pcall(service.look, is)) then return { notes = {} } end
+  return { notes = is.notes }
 end
 
 return project

@@ -22,14 +22,14 @@ describe('a project of several services', function()
       p:says('status --wait --timeout 20s', 0)
     end)
 
-    it('warns of each way to break a deployed caller, and deploys', function()
+    it('warns of removing a function that a deployed service calls, and deploys', function()
       review(service('pay', 2, (PRICE:gsub("'id'", "'id [more]'"))), 0)
-      review(service('pay', 2, (PRICE:gsub("'id'", "'id more'"))), 6, 'a call in shop will fail: shop.lua:1:', 'wants more')
-      review(service('pay', 2, (PRICE:gsub('queries', 'commands'))), 6, "'pay.price' is a command")
+      review(service('pay', 2, 'queries = { price = function() end }'), 0)
+      review(service('pay', 2, 'apply = function() end'), 0)
       local renamed = service('pay', 2, (PRICE:gsub('price', 'cost')))
       local backup = renamed .. '.snapshot'
       p:says('backup ' .. backup, 0)
-      p:says(('rehearse %s --from %s --seeds none'):format(renamed, backup), 0, 'a call in shop will fail')
+      p:says(('rehearse %s --from %s --seeds none'):format(renamed, backup), 0, 'a call in shop will fail: shop.lua:1:')
       p:says('deploy --strict --json ' .. renamed, 0, '"kind":"call"', "there is no 'pay.price'")
       review(service('pay', 3, (PRICE:gsub('price', 'prices'))), 0)
     end)
@@ -40,6 +40,22 @@ describe('a project of several services', function()
       review(service('shop', 2, asks 'pay.cost'), 6, "there is no 'pay.cost'")
       p:says('deploy ' .. service('shop', 2, asks 'tax.price'), 0, "the service 'tax' is not deployed")
       review(service('shop', 3, '\n' .. asks 'tax.price'), 0)
+    end)
+
+    it('finds calls without running the code, and ignores what is no literal call', function()
+      local script = p:write('find.lua', [=[
+        local source = [[error 'it ran'
+          local function f(ctx, other, x)
+            ctx.call('pay.outer', x and 1 or 2, { ctx.call 'pay.inner' })
+            ctx.call('pay.prefix' .. x) -- ctx.call('pay.comment')
+            ctx.call(x, 'pay.argument')
+            other.call('pay.other')
+            return function(...) return ctx.call('tax.captured', ...) end
+          end]]
+        for _, call in ipairs(require 'internal.literal_calls'.find { files = { { 's', source } } }) do
+          io.write(call.place, ' ', call.mount, '.', call.name, ';')
+        end]=])
+      assert.equal('s.lua:3 pay.outer;s.lua:3 pay.inner;s.lua:7 tax.captured;', p:says('run ' .. script, 0))
     end)
 
     it('skips code that the deployer may not read, with a note', function()
