@@ -56,6 +56,45 @@ describe('tidelock sim with a service', function()
     for _, name in ipairs { 'push', 'pull', 'done', 'failed', 'count' } do assert.is_true((ok[name] or 0) > 0, name .. '\n' .. said) end
   end)
 
+  it('waits for a large snapshot that is still being fetched when the faults have ended', function()
+    local booking = write('booking.lua', [[
+local b = { name='booking', version=1, edition=2, commands={}, queries={}, timers={} }
+b.state = { bookings = { row = 'who room paid:bool reminded:bool' } }
+b.commands.book = { allow='users', args='room', run=function(ctx, room)
+  local id = ctx.id()
+  ctx.state.bookings[id] = { who=ctx.user or 'desk', room=room, paid=false, reminded=false }
+  ctx.call('pay.invoice', id, 50)
+  ctx.after(30*86400*1000, 'remind', id)
+  return id
+end }
+b.commands.paid = { args='id:int', run=function(ctx,id)
+  local r = ctx.state.bookings[id] or ctx.fail('NOT_FOUND','no booking')
+  r.paid = true
+end }
+b.commands.many = { args='n:int', run=function(ctx,n) for i=1,math.min(n,250) do ctx.call('booking.book','r'..i) end end }
+b.timers.remind = function(ctx,id) ctx.state.bookings[id].reminded=true; print('reminder',id) end
+b.queries.get = { args='id:int', run=function(ctx,id) return ctx.state.bookings[id] end }
+return b
+]])
+    local pay = write('pay.lua', [[
+local json, hash = require 'tidelock.json', require 'tidelock.hash'
+local p = { name='pay', version=1, edition=2, commands={}, queries={} }
+p.state = { invoices = { row='amount:int paid:bool' } }
+p.commands.invoice = { args='id:int amount:int', run=function(ctx,id,a) ctx.state.invoices[id]={amount=a,paid=false} end }
+p.commands.hook = { allow='guests', webhook={'X-Sig'}, args='body sig', run=function(ctx,body,sig)
+  if not hash.equal(sig, hash.hmac_sha256('s',body)) then return ctx.fail('UNSIGNED','bad') end
+  local e = json.parse(body)
+  ctx.state.invoices[e.id].paid = true
+  ctx.call('booking.paid', e.id)
+end }
+p.queries.get = { args='id:int', run=function(ctx,id) return ctx.state.invoices[id] end }
+return p
+]])
+    local status, said = sim(('%s %s --call-all --seed 33'):format(booking, pay))
+    assert.equal(0, status, said)
+    assert(tonumber(said:match '1 seed, (%d+) simulated') > 35, 'this seed no longer has a slow transfer: find another')
+  end)
+
   it('finds a mistake that shows when clients interleave, and says how to see it again', function()
     local status, said = sim("'" .. write("it's tickets.lua", read(dir .. '/tickets.lua')):gsub("'", "'\\''") .. "'")
     assert.equal(1, status)

@@ -557,6 +557,17 @@ static void wake_clients(struct swarm *swarm)
             swarm->clients[i].next_at = swarm_now(swarm);
 }
 
+static uint64_t fetched_bytes(const struct swarm *swarm)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        struct replica_world_status status;
+        replica_world_status(swarm->world, i, &status);
+        bytes += status.fetched;
+    }
+    return bytes;
+}
+
 /* With `asks`, clients keep asking until one has a fresh answer, then stop. Everything must come to rest. */
 static void settle(struct swarm *swarm, bool asks)
 {
@@ -564,12 +575,21 @@ static void settle(struct swarm *swarm, bool asks)
         LIVENESS_MS + (uint64_t)LIVENESS_ELECTIONS * swarm->election_ms + swarm->snapshot_ms;
     uint64_t until = swarm_now(swarm) + patience_ms;
     uint64_t before = swarm->answers;
+    /* A user's service may have any size, so the wait is extended while snapshots are being fetched. */
+    enum { EXTENSIONS_MAX = 20 };
+    uint32_t extensions = swarm->options.workload.begun != NULL ? EXTENSIONS_MAX : 0;
+    uint64_t fetched = fetched_bytes(swarm);
     while (swarm->report->broken == NULL) {
         bool fresh = !asks || swarm->answers > before || swarm->options.requests != NULL;
         if (fresh && !swarm_clients_busy(swarm) && is_settled(swarm))
             return;
         if (swarm_now(swarm) >= until && swarm_rescue(swarm))
             until = swarm_now(swarm) + patience_ms;
+        if (swarm_now(swarm) >= until && extensions > 0 && fetched_bytes(swarm) > fetched) {
+            extensions--;
+            fetched = fetched_bytes(swarm);
+            until = swarm_now(swarm) + patience_ms;
+        }
         if (swarm_now(swarm) >= until) {
             say_unsettled(swarm, fresh ? "the cluster does not come to rest after the faults ended"
                                        : "the cluster does not answer after the faults ended");
