@@ -51,7 +51,7 @@ local function print_notes()
     if analysed[bundle] then return end
     analysed[bundle] = true
     local project, service = require 'internal.project', require 'tools.check.service'
-    for _, note in ipairs(project.look_alone(bundle).notes) do test.note(service.text(note)) end
+    for _, note in ipairs(project.notes_of(bundle)) do test.note(service.text(note)) end
   end
 end
 

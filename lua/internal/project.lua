@@ -99,7 +99,7 @@ function project.look(list)
     if not is then unseen[#unseen + 1] = ('%s: the code was not analysed: %s'):format(one.path, why) end
   end
   for i, is in ipairs(all) do
-    out[i] = { notes = {} }
+    out[i] = {}
     if is and is.kind ~= 'format' then
       for _, other in ipairs(all) do if other and other ~= is then is.others[other.mount] = other end end
       is.others[is.mount] = is -- a cycle leads back to this code, and not to another file with its name
@@ -118,11 +118,11 @@ end
 
 --- Analyses a service without the others. There are no notes if that fails.
 ---@param bundle string
----@return { notes: lint.finding[] }
-function project.look_alone(bundle)
+---@return lint.finding[]
+function project.notes_of(bundle)
   local is = loaded(bundle)
-  if not (is and pcall(service.look, is)) then return { notes = {} } end
-  return { notes = is.notes }
+  if not (is and pcall(service.look, is)) then return {} end
+  return is.notes
 end
 
 return project
