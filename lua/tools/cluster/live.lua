@@ -255,6 +255,7 @@ function live.open(cluster, options)
   local addresses, members, doors, taken, given = {}, {}, {}, {}, options.ports or {}
   for _, port in ipairs(given) do taken[port] = true end
   local forming = forming_ports(options.nodes)
+  for _, port in pairs(forming) do taken[port] = true end
   self.held = {} -- sockets: no other program gets the port of a node that is down, or has yet to start
   local function free_port()
     local port, socket
