@@ -74,7 +74,7 @@ local function show_all(c, options, cli)
   if not node then return call.refused(options, err, cli, true) end
   local all = node.work or {}
   if options.json then call.print_answer(options, next(all) and wire.pack(all) or '\128', node.applied) return 0 end
-  if not next(all) then cli.say('no service declares tasks or flows (tidelock help tasks)') end
+  if not next(all) then cli.say('no service declares tasks or flows (tidelock help tasks); tidelock tasks MOUNT --pending lists timers') end
   print_lines(work.counts(all))
   local keeping = {} ---@type table<string, table>
   for _, failure in ipairs(node.service.failures) do
@@ -149,13 +149,20 @@ local function pack_timers(found)
   return packed.map(fields)
 end
 
+---@param filters string the options that narrow the list
+---@param cli table
+local function say_more(filters, cli)
+  io.stdout:flush() -- both streams may go to one pipe
+  cli.say('there are more: narrow the list with ', filters, ', or raise --limit')
+end
+
 ---@param mount string
 ---@param found table from read_rows
 ---@param cli table
 local function print_timers(mount, found, cli)
   print_lines { work.timer_counts(mount, found.kept, found.lost) }
   for _, row in ipairs(found.rows) do print_lines { work.timer(row) } end
-  if found.more then cli.say('there are more: narrow the list with --timers --name, or raise --limit') end
+  if found.more then say_more('--timers --name', cli) end
 end
 
 ---@param c tidelock.client
@@ -173,7 +180,7 @@ local function show_pending(c, mount, options, cli)
   end
   for _, row in ipairs(found.rows) do print_lines { work.pending_timer(row) } end
   if not found.rows[1] then cli.say(mount, ' has no pending timers', options.name and ' of this name' or '') end
-  if found.more then cli.say('there are more: narrow the list with --name, or raise --limit') end
+  if found.more then say_more('--name', cli) end
   return 0
 end
 
@@ -207,7 +214,7 @@ local function show_mount(c, mount, options, cli)
   if options.json then call.print_answer(options, wire.pack(found), index) return 0 end
   print_lines(work.counts { [mount] = found.counts })
   for i, row in ipairs(found.rows) do print_lines(i == 1 and { '', work.row(row) } or { work.row(row) }) end
-  if found.more then cli.say('there are more: narrow the list with --name or --state, or raise --limit') end
+  if found.more then say_more('--name or --state', cli) end
   return 0
 end
 
