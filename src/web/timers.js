@@ -19,7 +19,7 @@ let next
 let shown = new Map()
 let current = '' // the node and entry that the section shows
 let requests = 0 // only the answer to the latest request is shown
-let denied = false // not tried again, because each refusal would be listed among the refused requests
+let refused = false // not tried again, because each refusal would be listed among the refused requests
 
 /** @type {(mount: string, timer: Timer, action: keyof LABELS) => HTMLElement} */
 function makeButton(mount, { id, name, error }, action) {
@@ -37,7 +37,7 @@ function makeButton(mount, { id, name, error }, action) {
 /** @type {(mount: string, timer: Timer) => HTMLElement} */
 function makeRow(mount, timer) {
   const { id, name, args, error, schedule, due, since } = timer
-  let state = schedule ? 'next run' : 'due'
+  let state = schedule ? 'next run' : 'pending until'
   if (error) state = 'failed'
   const cause = error && make('p', {}, `${error.code}: `, make('code', {}, lineOf(error.message ?? '')))
   return make('tr', { class: error && 'failed' },
@@ -73,16 +73,18 @@ async function load() {
     $('next').disabled = !next
   } catch (/** @type {any} */ refusal) {
     if (request !== requests) return
-    denied = refusal.code === 'DENIED'
+    /** @type {Record<string, string>} */
+    const lasting = { DENIED: `Timers need the role deploy for ${mount}.`, UNKNOWN_COMMAND: 'Upgrade this node to list its timers.' }
+    refused = refusal.code in lasting
     current = ''
-    setText($('note'), denied ? `Timers need the role deploy for ${mount}.` : `Not up to date: ${refusal.code}: ${refusal.message}`)
+    setText($('note'), lasting[refusal.code] ?? `Not up to date: ${refusal.code}: ${refusal.message}`)
   }
 }
 
 /** @param {unknown[]} wanted the new `cursors` */
 function turnTo(wanted) {
   cursors = wanted
-  denied = false
+  refused = false
   $('previous').disabled = cursors.length === 0
   $('next').disabled = true
   for (const id of ['rows', 'outcome']) $(id).replaceChildren()
@@ -100,7 +102,7 @@ export async function showTimers({ id, applied, service }) {
   if (mounts.join() !== [...$('mount').options].map(option => option.value).join())
     $('mount').replaceChildren(...mounts.map(mount => make('option', { selected: mount === chosen }, mount)))
   if (!mounts.includes(chosen)) return turnTo([])
-  if (denied || current === `${id} ${applied}`) return
+  if (refused || current === `${id} ${applied}`) return
   current = `${id} ${applied}`
   await load()
 }

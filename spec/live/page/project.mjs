@@ -73,7 +73,7 @@ await step('shows a date beside a time', async () => {
 })
 
 await step('runs the reminder now, which fails', async () => {
-  await says('#timers-rows', /remind due .*\[1,"<img src=x>"\]/)
+  await says('#timers-rows', /remind pending until .*\[1,"<img src=x>"\]/)
   await click('[aria-label^="Run now: rooms.remind"]')
   await says('#timers-rows', /remind failed .*not paid yet/)
   await run(`${find('#timers-section')}.scrollIntoView()`)
