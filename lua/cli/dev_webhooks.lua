@@ -10,6 +10,7 @@ local dev_webhooks = {}
 dev_webhooks.HOST = 'webhooks.localhost'
 
 local LINE_BYTES_MAX, CONNECTIONS_MAX, CONNECTION_MS, RETRY_MS = 2048, 64, 60000, 5
+local LINE_MS = 5000 -- short, so that idle connections soon make room for others
 local NOT_A_WEBHOOK = { status = 404, body = 'this port serves only POST /v1/webhooks/MOUNT/NAME, without a query string' }
 local NO_NODE = { status = 503, body = 'no node is running; try again' }
 
@@ -55,7 +56,7 @@ local function connect(cluster)
 end
 
 local function serve(sender, cluster)
-  local deadline = tasks.now() + CONNECTION_MS
+  local deadline = tasks.now() + LINE_MS
   local input = ''
   repeat
     local bytes = receive(sender, deadline)
@@ -64,6 +65,7 @@ local function serve(sender, cluster)
   until input:find '[^ -~\r]' or #input > LINE_BYTES_MAX -- the end of the line, or a binary protocol
   local line, rest = input:match '^POST (/v1/webhooks/[%w_-]+/[%w_-]+ HTTP/1%.[01]\r\n)(.*)$'
   if not line then return refuse(sender, NOT_A_WEBHOOK, deadline) end
+  deadline = tasks.now() + CONNECTION_MS
   local node = connect(cluster)
   if not node then return refuse(sender, NO_NODE, deadline) end
   local request = 'POST http://' .. dev_webhooks.HOST .. line .. 'Connection: close\r\n' .. rest
