@@ -5,12 +5,15 @@ local backup, deploy, quote = require 'cli.backup', require 'internal.deploy', r
 ---@field cluster table
 ---@field project cli.dev_project
 ---@field cli table
+---@field client table asks for the outcome of a deploy
+---@field announced? cli.dev_backup the user knows that dev waits for the outcome of its deploy
 ---@field is_single boolean dev runs one service
 ---@field requests table<string, string> the path of the file that asks for a return, by mount
 local remigrate = {}
 remigrate.__index = remigrate
 
-local TIMEOUT_MS = 20000
+local TIMEOUT_MS, POLL_TIMEOUT_MS = 20000, 2000
+local IF_HARMED = 'If migrate has harmed the rows, correct it. Then, to migrate the rows'
 
 --- Returns the path of the file that asks for a return, and watches it from now on.
 ---@param mount string
@@ -70,11 +73,8 @@ function remigrate.new(cluster, project, mounts, cli)
   os.remove(project.dir .. '/remigrate')
   for _, mount in ipairs(mounts) do self:watch(mount) end
   for _, one in ipairs(state.backups) do self:watch(one.mount) end
-  if state.pending then
-    local code = deploy.look(cluster.back:client(nil, TIMEOUT_MS), state.pending.mount)
-    local shape = code and code.shape or {}
-    self:settle(shape.version == state.pending.version)
-  end
+  self.client = cluster.back:client(nil, POLL_TIMEOUT_MS)
+  self:resolve()
   if state.holds_tasks then self:release_tasks() end
   return self
 end
@@ -103,14 +103,46 @@ local function offer_return(self, last, purpose)
   if not last.file then return end
   local path = self:watch(last.mount)
   if self.is_single and #self.project.state.backups == 1 then path = self.project.dir .. '/remigrate' end
-  self.cli.say(('%s from before version %.0f again, and discard all writes to all services since %s:'):format(purpose, last.version, last.time))
+  self.cli.say(('%s from before version %.0f of %s again, and discard all writes to all services since %s:')
+    :format(purpose, last.version, last.mount, last.time))
   self.cli.say_verbatim('  touch ', quote(path))
 end
 
---- Takes a backup if the deploy of `built` will change a version.
+---@param client table
+---@param mount string
+---@return table? code as deploy.look returns it; nil while the cluster does not answer, or a migration may still be undone
+local function settled_code(client, mount)
+  if not deploy.list(client, 'linearizable') then return nil end -- the status of a node that lags would miss a migration
+  local status = client:status()
+  if not status or status.service.migration then return nil end
+  return (deploy.look(client, mount, 'linearizable'))
+end
+
+--- Settles the backup of a deploy whose outcome was unknown, if the cluster can tell it now.
+---@return boolean is_settled no backup is pending
+function remigrate:resolve()
+  local pending = self.project.state.pending
+  if not pending then return true end
+  local subject = ('version %.0f of %s'):format(pending.version, pending.mount)
+  local code = settled_code(self.client, pending.mount)
+  if not code then
+    if self.announced ~= pending then
+      self.cli.say('the outcome of ', subject, ' is unknown; saves and remigrate wait until the cluster answers and no migration runs')
+    end
+    self.announced = pending
+    return false
+  end
+  local is_deployed = code.shape ~= nil and code.shape.version == pending.version
+  self:settle(is_deployed)
+  self.cli.say('the deploy of ', subject, is_deployed and ' has succeeded' or ' had no effect')
+  if is_deployed and code.shape.migrate then offer_return(self, pending, IF_HARMED) end
+  return true
+end
+
+--- Takes a backup if the deploy of `built` will change a version. Call it only after `resolve` has returned true.
 ---@param before table the deployed code, as deploy.look returns it
 ---@param built table
----@return fun(deployed: any) finish to call after the deploy; a refused one leaves the previous backup in place
+---@return fun(err: table?) finish to call after the deploy; a refused one leaves the previous backup in place
 function remigrate:prepare(before, built)
   local state, time = self.project.state, os.date '%Y-%m-%d %H:%M:%S' --[[@as string]]
   if not before.shape or before.shape.version == built.shape.version then return function() end end
@@ -120,11 +152,10 @@ function remigrate:prepare(before, built)
   if self:back_up(file) then new.file = file end
   state.pending = new
   self.project:save()
-  return function(deployed)
-    self:settle(deployed ~= nil)
-    if deployed and built.shape.migrate then
-      offer_return(self, new, 'If migrate has harmed the rows, correct it. Then, to migrate the rows')
-    end
+  return function(err)
+    if err and not err.definite then return end -- left to `resolve`
+    self:settle(not err)
+    if not err and built.shape.migrate then offer_return(self, new, IF_HARMED) end
   end
 end
 
@@ -177,6 +208,7 @@ end
 ---@return boolean restored the caller must then deploy the files again
 function remigrate:poll()
   local cluster, project, cli, state = self.cluster, self.project, self.cli, self.project.state
+  if not self:resolve() then return false end
   local position = self:take_requests()
   if not position then return false end
   local name = ('discarded-%d.snapshot'):format((state.discarded or 0) + 1)

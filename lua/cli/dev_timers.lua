@@ -6,12 +6,11 @@ local dev_timers = {}
 local POLL_SECONDS = 1
 
 --- Returns a function that reads at most one page of timers in each call, and returns true once `built` has a function for all of them.
+--- The list has every timer that can block a deploy, so only a new timer can cause another refusal.
 ---@param client table
 ---@param built table the refused service
----@param is_repeated boolean the last attempt was refused alike, perhaps for timers that the list omits; so first wait for one to show
 ---@return fun(): boolean
-function dev_timers.watch(client, built, is_repeated)
-  local may_retry = not is_repeated
+function dev_timers.watch(client, built)
   local next_at = 0
   local page
   return function()
@@ -21,14 +20,11 @@ function dev_timers.watch(client, built, is_repeated)
     if not packed then return false end
     local _, answer = wire.unpack(packed)
     for _, timer in ipairs(answer.rows) do
-      if not timer.schedule and built.shape.timers[timer.name] == nil then
-        may_retry = true
-        return false
-      end
+      if not timer.schedule and built.shape.timers[timer.name] == nil then return false end
     end
     page = answer.next
     if page then next_at = 0 end
-    return may_retry and not page
+    return not page
   end
 end
 

@@ -145,6 +145,16 @@ describe('dev with three services', function()
     assert.equal(1, count 'was not deployed')
   end)
 
+  it('deploys a file whose timers are cancelled right after a second refusal', function()
+    write('shop', 1, 1, "M.timers = { remind = function() end } function M.commands.book(ctx) return ctx.after(1e9, 'remind') end")
+    start()
+    local id = tonumber(run 'call shop.book')
+    after('timers are pending', write, 'shop', 1)
+    local entry = tonumber(save('mail', 1, 2):match 'from entry (%d+)')
+    p:wait('the second refusal', function() return tonumber(run 'status --json':match '"applied": ?(%d+)') > entry end)
+    after('shop deployed again', run, ('tasks shop --pending --cancel %d'):format(id))
+  end)
+
   it("shows findings in the page's log, and each note once", function()
     local faulty = [[return { name = 'shop', version = 1, commands = {
       never = function(ctx) return ctx.fail('NO') end,
