@@ -127,7 +127,8 @@ function remigrate:resolve()
   local code = settled_code(self.client, pending.mount)
   if not code then
     if self.announced ~= pending then
-      self.cli.say('the outcome of ', subject, ' is unknown; saves and remigrate wait until the cluster answers and no migration runs')
+      self.cli.say('the outcome of ', subject, ' is unknown; saves and remigrate wait until the cluster answers and no migration runs. ',
+        'To end a migration: tidelock undeploy ', pending.mount, ' --abort')
     end
     self.announced = pending
     return false
