@@ -99,7 +99,7 @@ function project.look(list)
     if not is then unseen[#unseen + 1] = ('%s: the code was not analysed: %s'):format(one.path, why) end
   end
   for i, is in ipairs(all) do
-    out[i] = {}
+    out[i] = { notes = {} }
     if is and is.kind ~= 'format' then
       for _, other in ipairs(all) do if other and other ~= is then is.others[other.mount] = other end end
       is.others[is.mount] = is -- a cycle leads back to this code, and not to another file with its name
