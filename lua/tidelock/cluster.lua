@@ -448,6 +448,7 @@ function cluster:step(title, f)
 end
 
 cluster.guard = guard.enable
+cluster.display = require 'tools.cluster.display'
 
 function cluster:prompt(text, options)
   tasks.note_wait 'time'

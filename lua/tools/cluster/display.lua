@@ -1,0 +1,65 @@
+-- tools/cluster/display.lua: c:display, which shows a text or a part of a file to the audience.
+local escape, setting = require 'internal.escape', require 'tools.cluster.script_options'
+
+local BYTES_MAX, TITLE_BYTES_MAX = 4096, 200
+
+---@param path string
+---@return string?
+local function read_file(path)
+  if setting.read_file then return setting.read_file(path) end
+  local file = io.open(path, 'rb')
+  if not file then return nil end
+  local text = file:read '*a'
+  file:close()
+  return text
+end
+
+--- Returns the first line that contains `wanted`, the lines indented below it, and the line that closes them.
+---@param text string
+---@param wanted string
+---@return string?
+local function find_block(text, wanted)
+  local lines, depth = {}, nil
+  for indent, rest in (text .. '\n'):gmatch '([ \t]*)([^\n]*)\n' do
+    if depth and #indent <= depth and rest:find '%S' then
+      local is_closing = rest:find '^end%f[^%w_]' or rest:find '^[})]'
+      if is_closing and #indent == depth then lines[#lines + 1] = rest end
+      break
+    end
+    if not depth and rest:find(wanted, 1, true) then depth = #indent end
+    if depth then lines[#lines + 1] = indent:sub(depth + 1) .. rest end
+  end
+  return depth and table.concat(lines, '\n')
+end
+
+---@param text string any bytes
+---@param most integer
+---@return string
+local function printable(text, most)
+  if #text > most then
+    local kept = text:sub(1, most):gsub('[\194-\244][\128-\191]*$', '')
+    text = ('%s... (%d more bytes)'):format(kept, #text - #kept)
+  end
+  return escape.lines(text:gsub('\r\n', '\n'):match '^.*%S' or '')
+end
+
+---@param c table
+---@param text? string|{ file: string, block: string?, title: string? } nil removes the text
+---@param options? { title: string? }
+return function(c, text, options)
+  if text == nil and options == nil then return c.recording:add('display', {}) end
+  local title = type(options) == 'table' and options.title or nil
+  if type(text) == 'table' and type(text.file) == 'string' then
+    local file, block = text.file, text.block
+    title = title or text.title or file
+    text = read_file(file) or error('display: cannot read ' .. file, 2)
+    if block then text = find_block(text, block) or error(('display: no line of %s contains "%s"'):format(file, block), 2) end
+  end
+  if type(text) ~= 'string' or type(options or {}) ~= 'table' then
+    error('display: takes a string and { title = TEXT }, or { file = FILE, block = TEXT }, or nothing', 2)
+  end
+  local line = { title = title and printable(tostring(title), TITLE_BYTES_MAX), text = printable(text, BYTES_MAX) }
+  c.recording:add('display', line)
+  local indented = ('\n' .. line.text):gsub('\n', '\n          | ')
+  c.back.say(('%6.2f s  %s%s\n'):format(c:time() / 1000, line.title or '', indented))
+end

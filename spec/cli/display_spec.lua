@@ -1,0 +1,39 @@
+-- c:display records and prints a text, or a block of a file.
+local P = require 'spec.support.processes'
+
+local SOURCE = 'return {\n  short = 1,\n  close = function()\n    a()\n\n    b()\n  end,\n  last = 2,\n}\n'
+local SCRIPT = [[
+local c = require 'tidelock.cluster' { nodes = 1, machine = 'examples/kv.lua' }
+local last
+c.recording:follow(function(line) if line.kind == 'display' then last = line end end)
+local function shows(expected, ...)
+  c:display(...)
+  assert(last.text == expected, last.text)
+end
+local function refuses(expected, ...)
+  local ok, why = pcall(c.display, c, ...)
+  assert(not ok and why:find(expected, 1, true), why)
+end
+shows('100%\n<b>\\x1b\\xff', '100%\r\n<b>\27\255\n', { title = 'Rows' })
+shows('close = function()\n  a()\n\n  b()\nend,', { file = arg[1], block = 'close =' })
+assert(last.title == arg[1])
+shows('short = 1,', { file = arg[1], block = 'short' })
+shows('last = 2,', { file = arg[1], block = 'last' })
+shows(('x'):rep(4095) .. '... (4 more bytes)', ('x'):rep(4095) .. 'éé')
+shows(nil)
+refuses('contains "open"', { file = arg[1], block = 'open' })
+refuses('cannot read', { file = arg[1] .. '.missing' })
+refuses('titel', 'a', { titel = 'b' })
+refuses('takes a string', nil, { title = 'a snapshot that is missing' })
+refuses('takes a string', 'a', 'b')]]
+
+describe('c:display', function()
+  for _, mode in ipairs { 'sim', 'live' } do
+    it('shows bounded text and blocks of source in mode ' .. mode, function()
+      local p = P.new(0)
+      finally(function() p:close() end)
+      local words = ('run --mode %s %s %s'):format(mode, p:write('talk.lua', SCRIPT), p:write('source.lua', SOURCE))
+      p:says(words, 0, 'Rows\n          | 100%\n          | <b>')
+    end)
+  end
+end)
