@@ -4,7 +4,12 @@
 local c = require 'tidelock.cluster' { title = 'A deploy under load', nodes = 3, machines = { kv = 'examples/kv.lua' } }
 c:guard()
 c:show('kv.count')
-c:show('kv.get', 'colour')
+c:show { 'kv.list', 'colour', label = 'stored row', text = function(rows)
+  if not rows[1] then return nil end
+  local key, stored = unpack(rows[1])
+  if type(stored) ~= 'table' then return { key = key, value = stored, revision = 'none' } end
+  return { key = key, value = stored.value, revision = stored.revision }
+end }
 assert(c:call('kv.set', 'colour', 'teal'))
 
 -- Three clients write new keys throughout. Version 5 returns nothing for a write, and version 6 returns a revision.

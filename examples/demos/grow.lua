@@ -5,6 +5,14 @@ local c = require 'tidelock.cluster' { title = 'Growing by a policy', nodes = 6,
   machines = { kv = 'examples/kv.lua' }, policy = 'examples/policy_autopilot.lua' }
 c:guard()
 c:show('kv.count')
+local SAMPLE = { 'key-1', 'key-50', 'key-150', 'key-250' }
+local function by_key(answers)
+  local values = {}
+  for i, key in ipairs(SAMPLE) do values[key] = answers[i][1] or 'not yet' end
+  return values
+end
+c:show { label = 'some rows', text = by_key, 'kv.mget', unpack(SAMPLE) }
+
 local acknowledged, done = {}, false
 local client = c:go(function()
   for n = 1, math.huge do

@@ -7,6 +7,11 @@ local c = require 'tidelock.cluster' { title = 'A minority partition', nodes = 3
 assert(c:call('kv.set', 'side', 'nobody'))
 c:guard()
 c:show('kv.get', 'side')
+c:show { 'kv.list', label = 'rows', text = function(rows)
+  local values = {}
+  for _, row in ipairs(rows) do values[row[1]] = row[2] end
+  return values
+end }
 
 -- Four clients read, write and swap three keys throughout. The cluster object records every answer.
 local done, clients = false, {}

@@ -6,9 +6,18 @@ local c = require 'tidelock.cluster' { title = 'A snapshot in a Lua format', nod
 local ROWS = 200
 c:guard()
 c:show('kv.count')
+c:show { 'kv.list', '', ROWS, label = 'every 50th row', text = function(rows)
+  local sample = {}
+  for _, row in ipairs(rows) do
+    local key, n = unpack(row)
+    if n % 50 == 0 then sample[key] = n end
+  end
+  return sample
+end }
 
 c:step('We deploy a snapshot format in Lua: one line of JSON for each row', function()
   assert(c:deploy('examples/formats/jsonl.lua', { kind = 'format' }))
+  c:display { file = 'examples/formats/jsonl.lua', block = 'write =' }
   c:wait_equal()
 end)
 
@@ -35,7 +44,7 @@ c:step("Each node runs the format's write function, and verifies the file with i
       c:note('Node %d wrote %d bytes, and its log now starts after entry %d', node.id, snapshot.bytes, node:status().base)
     end
   end
-  c:note('The rows begin: %s', assert(c:snapshot_text(c:leader())):match('^.-\n.-\n'):gsub('\n', ' ') .. '...')
+  c:display(assert(c:snapshot_text(c:leader())):match '^.-\n.-\n.-\n', { title = 'The snapshot begins' })
 end)
 
 c:prompt(('No log has the entries after %d any more. Next, we restart node %d'):format(had, behind.id))
