@@ -404,6 +404,20 @@ describe('report', function()
     return before .. after, lines
   end
 
+  it('has zones and the changed field of a long pin in its SVG', function()
+    local status, said = play(([[
+      c = require 'tidelock.cluster' { machine = 'examples/kv.lua', zones = { 'oslo', 'a<b', 'rome' } }
+      c:show('kv.get', 'a')
+      for n = 1, 2 do
+        assert(c:call('kv.set', 'a', { padding = ('x'):rep(60), seat = n }))
+        c:sleep(500)
+      end
+      c:report { svg = '@/long.svg' }]]):gsub('@', dir), nil)
+    assert.equal(0, status, said)
+    assert.matches('>a&lt;b<', read 'long.svg')
+    assert.matches('>seat=2 padding=', read 'long.svg')
+  end)
+
   it('is one page that needs no other file, and an SVG without scripts; text stays text in both', function()
     local status, said = play(([[
       local n = c:wait_leader()

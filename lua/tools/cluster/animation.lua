@@ -21,7 +21,7 @@ line{stroke:var(--soft);stroke-width:1.5}.cut{stroke:var(--bad);stroke-dasharray
 .leader{--tone:var(--good)}.leader circle{fill:var(--good)}.leader .id,.leader .term{fill:var(--back)}.leader .role{font-weight:700}
 .candidate,.pre-candidate,.paused{--tone:var(--wait)}.down{--tone:var(--bad)}.down circle,.learner circle,.removed circle{stroke-dasharray:5 4}
 .right{text-anchor:end}.right path{fill:var(--link)}.right .open{fill:var(--wait)}.answer{fill:var(--link);font-weight:700}
-.off{opacity:.45}]]
+.long{font-size:12px}.off{opacity:.45}]]
 
 local entities = { ['&'] = '&amp;', ['<'] = '&lt;', ['>'] = '&gt;', ['"'] = '&quot;' }
 
@@ -97,9 +97,13 @@ local function draw_logs(state, count, longest)
     local node, y = state.nodes[id], row_y(id, count)
     if node and node.last then
       local committed, stored = math.ceil(170 * node.commit / longest), math.ceil(170 * node.last / longest)
+      local answer = node.answers[1] and ('<text class="answer" x="740" y="%d">%s</text>'):format(y, xml(node.answers[1], 9))
+      if answer and #node.answers[1] > 9 then
+        answer = ('<text class="answer long" x="740" y="%d">%s</text>'):format(y + 13, xml(node.answers[1], 44))
+      end
       local row = ('<path d="M395 %dh%dv-12H395"/>%s<text x="635" y="%d">%d</text>%s'):format(y, committed,
         stored > committed and ('<path class="open" d="M%d %dH%dv-12H%d"/>'):format(395 + committed, y, 395 + stored, 395 + committed) or '',
-        y, node.commit, node.answers[1] and ('<text class="answer" x="740" y="%d">%s</text>'):format(y, xml(node.answers[1], 9)) or '')
+        y, node.commit, answer or '')
       rows[#rows + 1] = (node.role == 'down' or state.removed[id]) and '<g class="off">' .. row .. '</g>' or row
     end
   end
@@ -176,6 +180,9 @@ function animation.svg(lines)
     ('<g class="soft"><text x="395" y="%d">log</text><text class="right" x="635" y="%d">commit</text>'
       .. '<text class="right" x="740" y="%d">%s</text></g>'):format(top, top, top, xml(label or '', 13)) }
   for id = 1, count do parts[#parts + 1] = ('<text x="330" y="%d">node %d</text>'):format(row_y(id, count), id) end
+  for id, zone in ipairs(lines[1].zones or {}) do
+    parts[#parts + 1] = ('<text class="soft long" x="330" y="%d">%s</text>'):format(row_y(id, count) + 13, xml(zone, 12))
+  end
   for _, shapes in ipairs(layers) do
     for _, shape in ipairs(shapes) do parts[#parts + 1] = animate(shape, times[shape], total) end
   end

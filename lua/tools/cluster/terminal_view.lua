@@ -14,7 +14,7 @@ local PIN_WIDTH = 44 -- characters
 ---@field removed? table<integer, boolean> these three are kept by tools/cluster/animation.lua
 ---@field step? string
 ---@field note? string
----@field nodes table<integer, table> by id: role, term, last, commit, paused, answers
+---@field nodes table<integer, table> by id: role, term, last, commit, paused, answers, values
 ---@field pins table<integer, string> labels by number
 ---@field cut integer[][]
 ---@field members table<integer, string> 'voter' or 'learner' by id
@@ -27,6 +27,23 @@ local function shorten(text)
   return text:match(('[^\128-\191][\128-\191]*'):rep(PIN_WIDTH - 3)) .. '...'
 end
 
+--- Returns an answer in one line. A table that is too long begins with the fields that have changed, so that they stay in view.
+---@param value any
+---@param before any the node's previous answer
+---@return string
+local function summarize(value, before)
+  local function json(part) return wire.pack_json(wire.pack(part)) end
+  if type(value) ~= 'table' or width(json(value)) <= PIN_WIDTH then return json(value) end
+  local changed, others = {}, {}
+  for key, field in pairs(value) do
+    local is_changed = type(before) ~= 'table' or json(before[key]) ~= json(field)
+    table.insert(is_changed and changed or others, ('%s=%s '):format(key, json(field)))
+  end
+  table.sort(changed)
+  table.sort(others)
+  return table.concat(changed) .. table.concat(others)
+end
+
 ---@return TerminalPicture
 function terminal_view.picture() return { nodes = {}, pins = {}, cut = {}, members = {} } end
 
@@ -36,7 +53,7 @@ function terminal_view.picture() return { nodes = {}, pins = {}, cut = {}, membe
 function terminal_view.update(picture, line)
   local kind = line.kind
   if line.node and (kind == 'state' or kind == 'progress' or kind == 'shown') then
-    picture.nodes[line.node] = picture.nodes[line.node] or { answers = {} }
+    picture.nodes[line.node] = picture.nodes[line.node] or { answers = {}, values = {} }
   end
   local node = picture.nodes[line.node]
   if kind == 'state' then node.role, node.term = line.role, line.term
@@ -45,7 +62,8 @@ function terminal_view.update(picture, line)
   elseif kind == 'script' and node and (line.what == 'pause' or line.what == 'resume') then node.paused = line.what == 'pause'
   elseif kind == 'pin' then picture.pins[line.pin] = shorten(line.label)
   elseif kind == 'shown' then
-    node.answers[line.pin] = shorten(line.error and line.error:match '^[^:]*' or wire.pack_json(wire.pack(line.value)))
+    node.answers[line.pin] = shorten(line.error and line.error:match '^[^:]*' or summarize(line.value, node.values[line.pin]))
+    node.values[line.pin] = line.value
   elseif kind == 'links' then picture.cut = line.cut
   elseif kind == 'members' then
     picture.members = {}
