@@ -95,12 +95,13 @@ local function open(options, prepared)
   for key, value in pairs(options) do how[key] = value end
   how.nodes = setting.nodes or options.nodes or 3
   local self = setmetatable({ mode = mode, timeout = options.timeout or 10000, free = {}, single = {}, clients = 0, requests = 0,
-    cuts = {}, marks = {}, open_steps = 0 }, cluster)
+    cuts = {}, marks = {}, warned = {}, open_steps = 0 }, cluster)
   local links, why = link_delays.new(how, mode)
   self.links, self.zones = links or error('cluster: ' .. why, 2), node_facts.zones(how)
   self.back = require(mode == 'sim' and 'tools.cluster.sim' or 'tools.cluster.live').open(self, how)
   running[#running + 1] = self
   self.links:apply(self.back)
+  if next(self.links.latency) then faults.have_no_effect(self, 'the delays of the option latency') end
   known.note_ignored(options, mode, self.back.warn)
   self.list, self.dir, self.to, self.seed = self.back.list, self.back.dir, self.back.to, self.back.seed
   self.calls = calls.new(function() return self:time() end)
@@ -111,7 +112,8 @@ local function open(options, prepared)
   end)
   self.recording:add('cluster', { title = options.title or setting.file or 'A cluster of tidelock', mode = mode, seed = self.seed,
     nodes = #self.list, zones = self.zones })
-  for id = 1, how.founders or #self.list do self.list[id]:start() end
+  self.founders = how.founders or #self.list
+  for id = 1, self.founders do self.list[id]:start() end
   self.started = self.back.now()
   presenter.attach(self)
   return self
@@ -161,12 +163,21 @@ local function is_removed(self, id)
   return self.recording.removed[id]
 end
 
--- Lists the nodes, except removed ones: { id, address, up, role, term }.
+-- True if the node votes in the last committed configuration. Before the first one, the founders do.
+local function is_voter(self, id)
+  local members = self.recording.members
+  if not members then return id <= self.founders end
+  local voters = ' ' .. members:match '^[^,]*' .. ' '
+  return voters:find(' ' .. id .. ' ', 1, true) ~= nil
+end
+
+-- Lists the nodes, except removed ones: { id, address, up, role, term, voter }.
 function cluster:members()
   local list = {}
   for i, s in ipairs(self:status()) do
     if not is_removed(self, i) then
-      list[#list + 1] = { id = s.id, address = self.list[i]:address(), up = not s.down, role = s.role, term = s.term }
+      list[#list + 1] = { id = s.id, address = self.list[i]:address(), up = not s.down, role = s.role, term = s.term,
+        voter = is_voter(self, i) }
     end
   end
   return list
@@ -412,6 +423,8 @@ function cluster:time() return self.back.now() - self.started end
 function cluster:happened(kind, id, text)
   if not self.started then return end -- the first start of all nodes is not recorded
   text = text or ('%s node %d'):format(kind, id)
+  if self.had_no_effect then text = text .. ' (no effect on encrypted links)' end
+  self.had_no_effect = nil
   local acted_at = self.acted_at -- see tools/cluster/live.lua
   self.acted_at = nil
   if self.back.tell then self.back:tell(kind, text, id) end
@@ -558,6 +571,7 @@ end
 local function cut(self, from, to, on)
   local name = from.id * 100 + to.id
   if (self.cuts[name] ~= nil) == on then return true end
+  if faults.have_no_effect(self, 'cuts') then return true end
   local done, why = self.back:cut(from, to, on)
   if done then self.cuts[name], self.cuts_changed = on and { from, to } or nil, true end
   return done, why
@@ -626,8 +640,9 @@ function cluster:reconnect(a, b) set_links(self, 'reconnect', a, b) end
 function cluster:lose(share)
   local all = type(share) == 'table' and share or { lost = share }
   must('lose', self.back:lose(all.lost or 0, all.doubled or 0, all.overtaken or 0))
-  self.losing = true
-  faults.mark(self, 'lossy network', nil, (all.lost or 0) ~= 0 and { share = all.lost })
+  local is_fault = math.max(all.lost or 0, all.doubled or 0, all.overtaken or 0) > 0
+  self.losing = is_fault and not faults.have_no_effect(self, 'losses')
+  faults.mark(self, 'lossy network', nil, self.losing and (all.lost or 0) ~= 0 and { share = all.lost })
   self:happened('lose', nil, ('messages between nodes: %g lost, %g doubled, %g overtaken'):format(all.lost or 0, all.doubled or 0,
     all.overtaken or 0))
 end
@@ -639,6 +654,7 @@ function cluster:slow(which, how)
     local function place(given) return type(given) == 'table' and pick(self, given, 3).id or given end
     local from, to = place(which.from), place(which.to)
     must('slow', self.links:slow(self.back, from, to, which.links))
+    faults.have_no_effect(self, 'delays of single links')
     self:happened('slow', nil, ('links from %s to %s take up to %s'):format(from or 'any node', to or 'any node', duration_text(which.links)))
   elseif type(which) == 'table' and which.links then
     must('slow', self.back:slow(nil, { links = which.links }))
@@ -656,6 +672,7 @@ function cluster:slow(which, how)
     if how.links then
       must('slow', self.links:slow(self.back, one.id, nil, how.links))
       self.links:slow(self.back, nil, one.id, how.links)
+      faults.have_no_effect(self, 'delays of single links')
     end
     self:happened('slow', one.id)
   end

@@ -46,8 +46,8 @@ local function click(verb)
   error(('the control %s applies to no target'):format(verb))
 end
 
-local function present(words)
-  p:background(('run --mode sim --show=%d %s'):format(p.ports[1], words), 'show')
+local function present(words, mode)
+  p:background(('run --mode %s --show=%d %s'):format(mode or 'sim', p.ports[1], words), 'show')
   await('show.said', url)
   P.sh(('curl -sN -m 300 %sevents > %s 2>&1 & true'):format(url, p:write('events', '')))
 end
@@ -122,5 +122,35 @@ describe('Next in a guarded talk on virtual time', function()
     click 'continue'
     await('show.said', 'dead:\t1\tfalse\ttrue\ttrue')
     assert.matches('time has passed:\ttrue', p:read 'show.said')
+  end)
+end)
+
+describe('a guarded talk on real processes', function()
+  it("refuses clicks that would end the script's faults, but lets the presenter repair their own", function()
+    present(p:write('talk.lua', [[
+      local c = require 'tidelock.cluster' { machines = { kv = 'examples/kv.lua' } }
+      c:guard()
+      c:wait_equal()
+      c:lose(0.01)
+      c:prompt('first')
+      c:heal()
+      c:prompt('second')
+      c:pause(2)
+      c:kill(3)
+      c:cut('2->3')
+      c:prompt('third')]]), 'live')
+    local function expect(text, target, verbs)
+      for verb in verbs:gmatch '%S+' do assert.matches(text, post(verb, target)) end
+    end
+    local refusal, own = 'a fault that the script has caused', '"node":1,"a":2,"b":1'
+    await('show.said', 'first')
+    expect(refusal, own, 'heal')
+    click 'continue'
+    await('show.said', 'second')
+    expect('"ok":true', own, 'cut heal continue')
+    await('show.said', 'third')
+    expect(refusal, '"node":2,"a":3,"b":2', 'resume kill cut reconnect heal')
+    expect(refusal, '"node":3', 'start')
+    expect('"ok":true', own, 'pause resume pause kill start cut reconnect')
   end)
 end)

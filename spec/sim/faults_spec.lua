@@ -194,3 +194,16 @@ describe('a script', function()
     it('gives the talk ' .. talk, function() p:says(('sim --seeds 1..5 spec/sim/talks/%s.lua'):format(talk), 0) end)
   end
 end)
+
+describe('c:members', function()
+  it('says who votes, also of a node that is down', function()
+    passes [[
+      assert(c:members()[3].voter)
+      c:wait_equal()
+      assert(c:change_members({ demote = 3 }, { force = true }))
+      c:wait_equal()
+      c:kill(2)
+      local members = c:members()
+      assert(members[2].voter == true and members[3].voter == false and members[3].role == 'follower')]]
+  end)
+end)

@@ -1,4 +1,6 @@
 -- tools/cluster/controls.lua: the faults that a presenter causes by hand. A control that does not apply raises its reason.
+local faults = require 'tools.cluster.faults'
+
 local controls = {}
 
 local function refuse_if(condition, format, ...)
@@ -44,8 +46,23 @@ local function note_fault(c, fault)
   if c.hand_faults then table.insert(c.hand_faults, fault) end
 end
 
+--- Refuses a click that would end a fault of a guarded script on real processes, because Next could not undo that.
+---@param c table
+---@param fault { node: integer?, a: integer?, b: integer? } one that exists; empty for a sort that no click causes
+local function protect(c, fault)
+  if not c.hand_faults or c.mode == 'sim' then return end
+  for _, own in ipairs(c.hand_faults) do
+    local is_same = own.node == fault.node and own.a == fault.a and own.b == fault.b
+    local is_reverse = own.a and own.a == fault.b and own.b == fault.a
+    if is_same or is_reverse then return end
+  end
+  error('that would end a fault that the script has caused; click Next to continue', 0)
+end
+
 function controls.kill(c, control)
-  local node = running(c, control.node):kill()
+  local target = running(c, control.node)
+  if target.paused and target ~= c.announced then protect(c, { node = target.id }) end -- Next would start it without the pause
+  local node = target:kill()
   count_as_done(node, 'kill', false, node)
   count_as_done(node, 'stop', false, 0)
   count_as_done(node, 'pause', false, node)
@@ -63,6 +80,7 @@ end
 function controls.resume(c, control)
   local node = running(c, control.node)
   refuse_if(not node.paused, 'node %d is not paused', node.id)
+  protect(c, { node = node.id })
   node:resume()
 end
 
@@ -72,6 +90,7 @@ function controls.start(c, control)
   node:failed() -- notices a removal
   refuse_if(node.left, 'node %d was removed from the cluster', node.id)
   refuse_if(not node.joined, 'node %d has not joined yet; only the script can add it', node.id)
+  protect(c, { node = node.id })
   node:start()
   count_as_done(node, 'start', true, node)
 end
@@ -79,6 +98,7 @@ end
 function controls.cut(c, control)
   local a, b, there, back = link_of(c, control)
   refuse_if(there and back, 'the link between %d and %d is already cut', a, b)
+  if there or back then protect(c, { a = a, b = b }) end -- Next would reconnect both directions
   c:cut(a, b)
   note_fault(c, { a = a, b = b })
 end
@@ -86,9 +106,14 @@ end
 function controls.reconnect(c, control)
   local a, b, there, back = link_of(c, control)
   refuse_if(not there and not back, 'the link between %d and %d is not cut', a, b)
+  protect(c, { a = a, b = b })
   c:reconnect(a, b)
 end
 
-function controls.heal(c) c:heal() end
+function controls.heal(c)
+  if faults.can_heal(c) then protect(c, {}) end
+  for _, link in pairs(c.cuts) do protect(c, { a = link[1].id, b = link[2].id }) end
+  c:heal()
+end
 
 return controls

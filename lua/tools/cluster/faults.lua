@@ -81,6 +81,21 @@ function faults.steered()
   return methods
 end
 
+--- Returns true if the links are encrypted, so the proxy sees neither senders nor frames. A click is then refused. A script only gets a
+--- warning, because released scripts pass with such faults.
+---@param c table
+---@param sort string the faults, in the plural
+---@return boolean
+function faults.have_no_effect(c, sort)
+  if not c.back.is_encrypted then return false end
+  local why = 'the links between the nodes are encrypted; kill or pause a node instead, or start the nodes without a key'
+  if c.by_hand then error(why, 0) end
+  if not c.warned[sort] then c.back.warn(('warning: %s have no effect, because %s\n'):format(sort, why)) end
+  c.warned[sort] = true
+  c.had_no_effect = c.started ~= nil -- for the next cluster:happened
+  return true
+end
+
 --- Sets or removes a mark. The next cluster:happened records it.
 ---@param c table
 ---@param mark string of a row
@@ -95,6 +110,19 @@ end
 ---@param mark string
 ---@return boolean
 function faults.has(c, mark) return next(c.marks[mark] or {}) ~= nil end
+
+--- Returns true if c:heal would end a fault other than a cut.
+---@param c table
+---@return boolean
+function faults.can_heal(c)
+  for _, row in ipairs(faults.rows) do
+    if row.undo == 'heal' and faults.has(c, row.mark) then return true end
+  end
+  for _, ms in pairs(c.links.slowed) do
+    if ms > 0 then return true end
+  end
+  return c.losing == true
+end
 
 --- Removes the marks of all faults that a method ends.
 ---@param c table
@@ -124,7 +152,7 @@ function faults.record(c, at)
     end
     for to = 1, #c.list do
       local ms = c.links.slowed[id * 100 + to] or 0
-      if ms > 0 then marks[#marks + 1] = { mark = 'slow link', from = id, to = to, ms = ms } end
+      if ms > 0 and not c.back.is_encrypted then marks[#marks + 1] = { mark = 'slow link', from = id, to = to, ms = ms } end
     end
   end
   local text = marks[1] and c.recording.encode { marks = marks }

@@ -282,6 +282,8 @@ function live.open(cluster, options)
       error(got, 0)
     end
     self.proxy = got
+    local words = ' ' .. table.concat(flags, ' ') .. ' '
+    self.is_encrypted = (words:find ' %-%-key[ =]' or words:find ' %-%-tls%-ca[ =]') ~= nil
     allow_pages(flags, self.list)
   end
   opened[self] = true
@@ -383,26 +385,8 @@ local function order(self, ...)
   return true
 end
 
---- Gives an order for which the proxy must read the frames of a link. On encrypted links a click is refused. A script only gets a
---- warning, because released scripts pass with such an order.
----@param self table
-local function order_by_frame(self, ...)
-  local flags = ' ' .. table.concat(self.flags, ' ') .. ' '
-  if flags:find ' %-%-key[ =]' or flags:find ' %-%-tls%-ca[ =]' then
-    local why = 'the links between the nodes are encrypted; kill or pause a node instead, or start the nodes without a key'
-    if self.cluster.by_hand then return nil, why end
-    if not self.has_warned then io.stderr:write('warning: cuts and losses have no effect, because ', why, '\n') end
-    self.has_warned = true
-  end
-  return order(self, ...)
-end
-
-function live:cut(from, to, on) return order_by_frame(self, 'cut %d %d %s', from.id, to.id, on and 'on' or 'off') end
-
-function live:lose(...)
-  local give = math.max(...) > 0 and order_by_frame or order
-  return give(self, 'lose %g %g %g', ...)
-end
+function live:cut(from, to, on) return order(self, 'cut %d %d %s', from.id, to.id, on and 'on' or 'off') end
+function live:lose(...) return order(self, 'lose %g %g %g', ...) end
 
 -- Can only slow down links.
 function live:slow(of, how)
