@@ -70,7 +70,8 @@ export function showFaults(picture, isCut, held, marks) {
     const looks = ['cut', 'held', 'slow-link'].find(one => one === forth?.looks || one === back?.looks)
     picture.showLink(link, looks, signs.filter(Boolean).join(', '), lanes)
   }
-  const corner = { x: Math.min(-60, ...places.map(place => place.x)) - REACH + 2, y: Math.min(...places.map(place => place.y)) - RING - 40 }
+  picture.placeSigns()
+  const corner = { x: Math.min(-60, ...places.map(place => place.x)) - REACH + 2, y: Math.min(...places.map(place => place.y)) - RING - 20 }
   layer.replaceChildren(...places.flatMap((place, i) => drawBadges(marks.filter(mark => mark.node === i + 1), place)),
     ...drawStack(marks.filter(mark => !mark.node && !mark.from), corner, 1, 1))
 }

@@ -1,7 +1,8 @@
 // Draws a cluster as nodes on a circle with links between them. The lab and the viewer share this drawing, and picture.css.
-import { draw, setText } from './dom.js'
+import { draw, setText, widthOf } from './dom.js'
 
 export const NODE = 27, RING = NODE + 5 // radii
+const SIGN_SIZE = 12, SIGN_SHIFTS = [0, 15, -15, 30, -30, 45, -45] // of a link's sign: its font, and how far it may move along the link
 
 /** @typedef {{ x: number, y: number }} Point */
 /** @typedef {{ id: number, role: string, term?: number, voted?: number, quorums: (number[] | undefined)[] }} Shown a node; `voted` is its
@@ -94,7 +95,20 @@ export class Picture {
     const sign = draw('text', { x: middle.x, y: middle.y + 5 }), title = draw('title'), lanes = draw('g')
     const element = this.group({ class: 'link', id: `${this.prefix}link-${a}-${b}` }, () => this.on?.link(a, b),
       title, line('reach'), line('wire'), lanes, sign)
-    return { a, b, element, sign, title, lanes }
+    return { a, b, element, sign, title, lanes, middle }
+  }
+
+  /** Moves each sign along its link to where it covers no other. */
+  placeSigns() {
+    /** @type {(Point & { width: number })[]} */ const taken = []
+    for (const { b, sign, middle } of this.links.filter(link => link.sign.textContent)) {
+      const width = widthOf(sign.textContent, SIGN_SIZE) + 4, choices = SIGN_SHIFTS.map(shift => along(middle, this.places[b - 1], shift))
+      const isFree = (/** @type {Point} */ { x, y }) =>
+        taken.every(other => Math.abs(other.y - y) > SIGN_SIZE + 2 || Math.abs(other.x - x) > (other.width + width) / 2)
+      const place = choices.find(isFree) ?? middle
+      taken.push({ ...place, width })
+      sign.setAttribute('transform', `translate(${place.x - middle.x} ${place.y - middle.y})`)
+    }
   }
 
   /** Shows roles and terms, and the votes for each candidate: as arrows, and as a tally. @param {Shown[]} nodes */

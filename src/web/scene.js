@@ -3,14 +3,19 @@ import { Callers } from './callers.js'
 import { entries } from './lab_words.js'
 import { Commands } from './logs.js'
 import { Messages, sayRefusal } from './messages.js'
+import { cellsOf, needsPanel } from './replica.js'
 
 const NODES_MAX = 32, CLUSTERS_MAX = 32, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
 const REPAIRS = ['start', 'join', 'resume', 'heal', 'reconnect', 'deliver', 'release', 'release_entries', 'release_timeouts', 'release_disk']
 const NOTES_MAX = 200
+export const LISTED = 14 // events
+
+let serial = 0 // orders the events of all clusters, whose clocks may differ
 
 /** @typedef {{ at: number, kind: string, [field: string]: any }} Line */
 /** @typedef {'ok' | 'refused' | 'unknown'} Outcome */
 /** @typedef {{ from: number, to?: number, role: string, term?: number }} Span */
+/** @typedef {{ at: number, sort: string, text: string, count: number, round: number, serial: number }} Event */
 /**
  * @typedef {object} Node
  * @property {number} id
@@ -28,6 +33,7 @@ const NOTES_MAX = 200
  * @property {Line} [timer] the latest report of its election timer
  * @property {Line} [joint] the joint configuration that it has
  * @property {Map<number, Line>} answers by pin
+ * @property {Map<number, Map<string, import('./replica.js').Cell>>} cells of those answers
  * @property {Span[]} spans
  */
 
@@ -44,11 +50,16 @@ export class Scene {
   /** @type {Line | undefined} */ members
   /** @type {Line | undefined} */ pace
   /** @type {Line | undefined} */ prompt
+  /** @type {Line | undefined} the text that the script has put up */ display
   /** @type {Node[]} */ nodes = []
   /** @type {number[][]} */ cut = []
   /** @type {number[][]} */ held = []
   /** @type {import('./faults.js').Mark[]} */ faults = []
   /** @type {Map<number, string>} labels by pin */ pins = new Map()
+  /** @type {Set<number>} the pins that have a panel */ longPins = new Set()
+  /** @type {Map<string, Event[]>} the latest of each sort */ events = new Map()
+  round = 0 // what has happened in this round is new to the audience; a prompt ends it, or a step in a script without prompts
+  hasPrompts = false
   /** @type {string[]} since the last step */ notes = []
   /** @type {string[]} the steps and notes since the last prompt, before the current step */ earlier = []
   prompted = false // since the last step
@@ -70,7 +81,8 @@ export class Scene {
 
   /** @param {number} id @returns {Node | undefined} */
   node(id) {
-    while (id <= NODES_MAX && this.nodes.length < id) this.nodes.push({ id: this.nodes.length + 1, answers: new Map(), spans: [] })
+    while (id <= NODES_MAX && this.nodes.length < id)
+      this.nodes.push({ id: this.nodes.length + 1, answers: new Map(), cells: new Map(), spans: [] })
     return this.nodes[id - 1]
   }
 
@@ -82,6 +94,22 @@ export class Scene {
     if (!running) return running === undefined ? 'not started' : 'down'
     if (paused) return 'paused'
     return role !== 'follower' ? role : learns ? 'learner' : outside ? 'joining' : role
+  }
+
+  /** Tells whether a node's answers are only the last that it gave. @param {Node} node */
+  isStale(node) {
+    return !node.running || this.roleOf(node) === 'removed'
+  }
+
+  /** Returns a prefix that names one of several clusters. @param {Scene} scene */
+  labelOf(scene) {
+    if (this.clusters.length === 1) return ''
+    const title = scene.cluster?.title, isUnique = this.clusters.filter(one => one.cluster?.title === title).length === 1
+    return title && isUnique ? `${textOf(title)}: ` : `cluster ${this.clusters.indexOf(scene) + 1}: `
+  }
+
+  nextRound() {
+    this.clusters.forEach(one => one.round++)
   }
 
   /** The old and the new voters, while a running node has a joint configuration. @returns {number[][] | undefined} */
@@ -99,9 +127,10 @@ export class Scene {
   addToCluster({ cluster, ...line }) {
     if (line.kind === 'cluster' && cluster <= CLUSTERS_MAX) this.clusters[cluster - 1] = new Scene()
     const scene = this.clusters[cluster - 1]
+    if (line.what === 'step' && scene) scene.hasPrompts = this.hasPrompts
     scene?.add(line)
     this.at = Math.max(this.at, line.at)
-    if (['prompt', 'continued', 'step', 'note'].includes(line.what ?? line.kind)) this.add(line)
+    if (['prompt', 'continued', 'step', 'note', 'display'].includes(line.what ?? line.kind)) this.add(line)
     if (scene && line.kind === 'script') this.active = scene
   }
 
@@ -118,9 +147,9 @@ export class Scene {
     switch (line.kind) {
       case 'cluster': this.cluster = line; this.node(line.nodes); break
       case 'members': this.addMembers(line); break
-      case 'deployed':
-        this.mark(line, 'change', textOf(line.mount) + (line.version === undefined ? ' removed' : ` version ${textOf(line.version)} deployed`))
-        break
+      case 'deployed': this.addDeploy(line); break
+      case 'hook': this.list(line, `hook hook-${textOf(line.what)}`, textOf(line.text)); break
+      case 'display': this.display = line.text === undefined ? undefined : line; break
       case 'links': this.cut = Array.from(line.cut ?? []); break
       case 'held': this.held = Array.from(line.links ?? []); break
       case 'marks': this.faults = Array.from(line.marks ?? []); break
@@ -130,8 +159,8 @@ export class Scene {
       case 'reply': this.addReply(line); break
       case 'progress': this.addEarly(this.early.findIndex(reply => this.isEarly(reply))); break
       case 'pin': this.pins.set(line.pin, textOf(line.label)); break
-      case 'prompt': this.prompt = line; this.prompted = true; break
-      case 'continued': this.prompt = undefined; break
+      case 'prompt': this.prompt = line; this.prompted = this.hasPrompts = true; break
+      case 'continued': this.prompt = undefined; this.nextRound(); break
       case 'saving': this.saves = true; break
       case 'pace': this.pace = line; break
       case 'ended':
@@ -150,7 +179,7 @@ export class Scene {
       case 'state':
         if (node.running && node.role === 'leader' && line.role !== 'leader') {
           const reason = line.term > (node.term ?? Infinity) ? `: it has heard of term ${textOf(line.term)}` : ''
-          this.mark(line, 'change', `node ${node.id} steps down${reason}`)
+          this.mark(line, 'change', `node ${node.id} steps down${reason}`, 'role')
         }
         if (line.role !== node.role || line.term !== node.term) this.markElection(line)
         if (node.vote?.term !== line.term) node.vote = undefined
@@ -163,7 +192,7 @@ export class Scene {
         break
       case 'script':
         if (line.what === 'pause' || line.what === 'resume') node.paused = line.what === 'pause'
-        if (line.what === 'wipe') Object.assign(node, { term: undefined, vote: undefined, snapshot: 0, answers: new Map() })
+        if (line.what === 'wipe') Object.assign(node, { term: undefined, vote: undefined, snapshot: 0, answers: new Map(), cells: new Map() })
         break
       case 'unsynced': node.unsynced = line.first; return
       case 'progress': Object.assign(node, { last: line.last, commit: line.commit, progress: line }); return this.commands.add(line)
@@ -173,11 +202,15 @@ export class Scene {
         return this.mark(line, 'change', sayRefusal(line))
       case 'write': node.last = line.last ?? node.last; return
       case 'commit': node.commit = line.index; return
-      case 'shown': node.answers.set(line.pin, line); return
+      case 'shown':
+        node.answers.set(line.pin, line)
+        node.cells.set(line.pin, cellsOf(node.cells.get(line.pin), line, this.round))
+        if (needsPanel(line)) this.longPins.add(line.pin)
+        return
       case 'snapshot': case 'taken': case 'installed':
         node.snapshot = line.index
         return this.mark(line, 'change', `node ${node.id} ${line.installed || line.kind === 'installed' ? 'installs' : 'takes'} `
-          + `a snapshot at ${line.index}`)
+          + `a snapshot at ${line.index}${line.format ? ` in the format ${textOf(line.format)}` : ''}`, 'snapshot')
       default: return
     }
     this.addSpan(node, line.at)
@@ -186,10 +219,11 @@ export class Scene {
   /** A victory takes the place of its campaign, so only open and lost elections stay listed. @param {Line} line of kind `state` */
   markElection(line) {
     const campaign = `node ${line.node} campaigns in term ${line.term}`
-    if (line.role === 'candidate') this.mark(line, 'change', campaign)
+    if (line.role === 'candidate') this.mark(line, 'change', campaign, 'role')
     if (line.role !== 'leader') return
     this.marks = this.marks.filter(mark => mark.text !== campaign)
-    this.mark(line, 'change', `node ${line.node} becomes leader in term ${line.term}`)
+    this.events.set('role', this.events.get('role')?.filter(event => event.text !== campaign) ?? [])
+    this.mark(line, 'change', `node ${line.node} becomes leader in term ${line.term}`, 'role')
   }
 
   /** @param {Node} node @param {number} at */
@@ -208,6 +242,13 @@ export class Scene {
     if (!before && after) this.mark(line, 'change', `joint configuration: voters ${after.map(ids => ids.join(' ')).join(' and ')}`)
     if (before && !after) this.mark(line, 'change', `joint configuration ends: voters ${this.members?.voters.join(' ')}`)
     for (const one of this.nodes) this.addSpan(one, line.at)
+  }
+
+  /** @param {Line} line */
+  addDeploy(line) {
+    const mount = textOf(line.mount), hook = mount.match(/^\((.*)\)$/)?.[1]
+    const what = hook && line.name ? `${hook} ${textOf(line.name)}` : mount
+    this.mark(line, 'change', line.version === undefined ? `${what} removed` : `${what} version ${textOf(line.version)} deployed`, 'deploy')
   }
 
   /** @param {Line} line */
@@ -230,6 +271,7 @@ export class Scene {
     if (line.what === 'step') {
       const earlier = this.prompted ? [] : [...this.earlier, this.step, ...this.notes].filter(Boolean).slice(-NOTES_MAX)
       Object.assign(this, { step: text, notes: [], earlier, prompted: false })
+      if (!this.hasPrompts) this.nextRound()
     }
     const repairs = line.what === 'campaign' || REPAIRS.includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
     this.mark(line, line.what === 'step' ? 'step' : repairs ? 'change' : 'fault', line.by_hand ? `${text} (by hand)` : text)
@@ -248,6 +290,10 @@ export class Scene {
   /** In a thinned recording, one reply stands for `count` of them. @param {Line} reply */
   addReply(reply) {
     const outcome = reply.ok ? 'ok' : reply.definite ? 'refused' : 'unknown', count = reply.count ?? 1
+    if (reply.value?.message && !reply.ok) {
+      const call = [reply.client, reply.name ?? 'a call'].filter(Boolean).map(textOf).join(': ')
+      this.list(reply, 'failed-call', `${call} ${reply.definite ? 'fails' : 'has an unknown outcome'}: ${textOf(reply.value.message)}`)
+    }
     this.callers.add(reply, this.open)
     this.open.delete(reply.request)
     this.totals[outcome] += count
@@ -269,9 +315,24 @@ export class Scene {
     return slot
   }
 
-  /** @param {Line} line @param {'step' | 'fault' | 'change' | 'overwrite'} sort @param {string} text */
-  mark({ at, node }, sort, text) {
+  /**
+   * Adds to the timeline and to the events.
+   * @param {Line} line @param {'step' | 'fault' | 'change' | 'overwrite'} sort @param {string} text @param {string} eventSort
+   */
+  mark({ at, node }, sort, text, eventSort = sort) {
     keep(this.marks, { at, node, sort, text }, HISTORY_MAX)
+    if (sort !== 'step') this.list({ at }, eventSort, text)
+  }
+
+  /**
+   * Adds an event, which absorbs an equal one of this round.
+   * @param {{ at: number, count?: number }} line @param {string} sort @param {string} text
+   */
+  list({ at, count = 1 }, sort, text) {
+    const { round } = this, before = this.events.get(sort) ?? []
+    const same = before.find(event => event.text === text && event.round === round), events = before.filter(event => event !== same)
+    keep(events, { at, sort, text, round, count: count + (same?.count ?? 0), serial: serial++ }, LISTED)
+    this.events.set(sort, events)
   }
 
   /** Counts the requests that never got a reply as unknown, at the time when they began. Call it after the last line. */

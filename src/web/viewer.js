@@ -2,21 +2,21 @@
 import { drawCallers, listCalls } from './calls.js'
 import { Clusters } from './clusters.js'
 import { make, setText, shorten, widthOf } from './dom.js'
+import { listEvents } from './event_list.js'
 import { showFaults } from './faults.js'
 import { drawLogs } from './logs.js'
 import { listMessages, showMessages } from './messages.js'
+import { showPanels, SKEW_MS } from './panels.js'
 import { Picture } from './picture.js'
 import { drawRegions, orderOf } from './regions.js'
 import { textOf } from './scene.js'
 import { showNotes } from './story.js'
-import { secondsOf } from './timeline.js'
 
-const LISTED = 12, ANSWER_MAX = 40 // lines; characters in the picture
+const ANSWER_MAX = 40 // characters in the picture
 const ANSWER_SIZE = 16, ANSWER_WIDTH = 140 // in the picture's units; a wider answer grows away from the other nodes
 const PINS_SHARE = 0.5 // of the table's width, at most
 const WIDTH_STEP = 32 // widths are multiples of this, so that the layout stays put while a counter runs
 const CAPTION_MAX = 64 // characters that fit a line in large type
-const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
 
 /** @typedef {import('./scene.js').Scene} Scene */
 /** @typedef {import('./scene.js').Node} Node */
@@ -34,6 +34,9 @@ const numberOf = count => count?.toLocaleString('en') ?? '–'
 /** @param {Line} [shown] */
 const answerText = shown => !shown ? '' : shown.error ? textOf(shown.error).split(':')[0] : textOf(shown.value ?? undefined)
 
+/** Returns the labels of the pins that have no panel. @param {Scene} scene */
+const shortPins = ({ pins, longPins }) => new Map([...pins].filter(([pin]) => !longPins.has(pin)))
+
 /** Says where a scene runs. @param {Scene} scene */
 export const worldOf = ({ cluster }) => !cluster ? '' : cluster.mode === 'sim' ? `virtual time, seed ${cluster.seed}` : 'real processes'
 
@@ -43,7 +46,7 @@ export const worldOf = ({ cluster }) => !cluster ? '' : cluster.mode === 'sim' ?
  */
 function answerOf(scene, node, pin) {
   const ahead = scene.nodes.reduce((a, b) => b.answers.has(pin) && (b.commit ?? 0) > (a.commit ?? 0) ? b : a, node)
-  const text = answerText(node.answers.get(pin)), old = !node.running || scene.roleOf(node) === 'removed'
+  const text = answerText(node.answers.get(pin)), old = scene.isStale(node)
   const differs = text !== answerText(ahead.answers.get(pin)) && scene.at - (node.answers.get(pin)?.at ?? 0) > SKEW_MS
   return { text, looks: `answer ${old ? 'old' : differs ? 'differs' : ''}` }
 }
@@ -51,7 +54,7 @@ function answerOf(scene, node, pin) {
 /** @param {Scene} scene @param {Node} node @param {HTMLElement[]} cells of its log */
 function rowOf(scene, node, cells) {
   const role = scene.roleOf(node)
-  const answers = [...scene.pins.keys()].map(pin => answerOf(scene, node, pin))
+  const answers = [...shortPins(scene).keys()].map(pin => answerOf(scene, node, pin))
   return make('tr', { id: `row-${node.id}`, class: role.replaceAll(' ', '-') },
     make('th', { scope: 'row' }, make('b', {}, String(node.id)), ' ', make('span', {}, role)),
     make('td', { class: 'vote' }, node.vote ? String(node.vote.voted) : '–'), ...cells,
@@ -59,10 +62,10 @@ function rowOf(scene, node, cells) {
 }
 
 /** Returns the pixels for the column of each pin: what its texts need, unless the logs would get too few. @param {Scene} scene */
-function pinWidths({ pins, nodes }) {
+function pinWidths(scene) {
   const size = parseFloat(getComputedStyle(byId('nodes')).fontSize)
-  const widths = [...pins].map(([pin, label]) => size + Math.max(roomFor([shorten(label)], size * 0.75),
-    roomFor(nodes.map(node => shorten(answerText(node.answers.get(pin)))), size)))
+  const widths = [...shortPins(scene)].map(([pin, label]) => size + Math.max(roomFor([shorten(label)], size * 0.75),
+    roomFor(scene.nodes.map(node => shorten(answerText(node.answers.get(pin)))), size)))
   let left = byId('nodes').parentElement.clientWidth * PINS_SHARE, most = 0
   for (const [i, width] of [...widths].sort((a, b) => a - b).entries()) {
     most = Math.min(width, left / (widths.length - i))
@@ -75,7 +78,7 @@ function pinWidths({ pins, nodes }) {
 function showTable(scene) {
   const widths = pinWidths(scene), { heads, rows } = drawLogs(scene, byId('nodes').clientWidth, widths.reduce((a, b) => a + b, 0))
   const head = (/** @type {string} */ name, /** @type {string} */ text) => make('th', { scope: 'col', class: name, title: text }, text)
-  const pinHeads = [...scene.pins.values()].map(label => head('answer', shorten(label)))
+  const pinHeads = [...shortPins(scene).values()].map(label => head('answer', shorten(label)))
   pinHeads.forEach((cell, i) => { cell.style.width = `${widths[i]}px` })
   byId('nodes').replaceChildren(
     make('thead', {}, make('tr', {}, head('who', 'node'), head('vote', 'vote'), ...heads, ...pinHeads)),
@@ -83,13 +86,10 @@ function showTable(scene) {
 }
 
 /** @param {Scene} scene */
-function showLists(scene) {
-  const { totals, marks } = scene
-  byId('totals').replaceChildren(...Object.entries(totals).map(([outcome, count]) =>
+function showCalls(scene) {
+  byId('totals').replaceChildren(...Object.entries(scene.totals).map(([outcome, count]) =>
     make('span', { class: count > 0 && outcome }, `${numberOf(count)} ${outcome === 'refused' ? 'failed' : outcome}`))) // or timed out
   listCalls(byId('calls'), scene)
-  byId('changes').replaceChildren(...marks.filter(mark => mark.sort !== 'step').slice(-LISTED).reverse().map(({ at, sort, text }) =>
-    make('li', { class: sort }, make('small', {}, secondsOf(at, 1)), make('span', { title: shorten(text) }, shorten(text)))))
 }
 
 export class Viewer {
@@ -97,12 +97,15 @@ export class Viewer {
   constructor(root, on) {
     const list = (/** @type {string} */ id, /** @type {any[]} */ ...title) => make('section', {}, make('h3', {}, ...title), make('ol', { id }))
     root.prepend(make('div', { id: 'story' }, make('h2', { id: 'caption', 'aria-live': 'polite' }), make('ul', { id: 'notes' })),
-      make('figure', { id: 'picture' }),
+      make('figure', { id: 'picture' }), make('div', { id: 'panels', hidden: true }),
       make('div', { id: 'facts' }, make('section', {}, make('table', { id: 'nodes' })),
         make('div', { id: 'lists' }, list('pending', 'Messages'), list('calls', 'Calls', make('span', { id: 'totals' })),
-          list('changes', 'Events')),
+          list('changes', 'Events', make('small', {}, 'newest first'))),
         make('section', {}, make('figure', { id: 'timeline' }))))
     this.clusters = new Clusters(byId('picture'), on)
+    // What fits depends on the window, and on the room that messages take.
+    const observer = new ResizeObserver(() => requestAnimationFrame(() => this.scene && this.show(this.scene)))
+    for (const element of [root, byId('pending')]) observer.observe(element)
   }
 
   /** @param {Scene} scene */
@@ -113,8 +116,12 @@ export class Viewer {
     showNotes(byId('notes'), scene)
     byId('facts').dataset.size = scene.nodes.length > 5 ? 'many' : scene.nodes.length > 3 ? 'some' : 'few'
     this.clusters.show(scene, (one, view) => this.showPicture(one, view))
+    byId('panels').hidden = !scene.display && scene.clusters.every(one => one.longPins.size === 0)
     showTable(scene.active)
-    showLists(scene.active)
+    showCalls(scene.active)
+    showPanels(byId('panels'), scene)
+    listEvents(byId('changes'), scene)
+    this.scene = scene
     dispatchEvent(new CustomEvent('scene', { detail: scene })) // for dev.js
   }
 
@@ -135,7 +142,7 @@ export class Viewer {
 
   /** @param {Scene} scene of one cluster @param {import('./clusters.js').View} view */
   showPicture(scene, view) {
-    const count = scene.nodes.length, radius = Math.max(92, 21 * count), [pin] = scene.pins.keys()
+    const count = scene.nodes.length, radius = Math.max(92, 21 * count), [pin] = shortPins(scene).keys()
     const answers = scene.nodes.map(node => shorten(answerText(node.answers.get(pin)), ANSWER_MAX))
     const excess = Math.max(0, roomFor(answers, ANSWER_SIZE) - ANSWER_WIDTH)
     const frame = (/** @type {import('./picture.js').Point[]} */ places) => {

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { openBrowser } from './browser.mjs'
 
@@ -126,4 +126,62 @@ await step('has room for long texts, and lists each call once', async () => {
 
 await press('ArrowRight')
 await end()
+
+// The texts of the elements that are neither hidden nor scrolled out of view.
+const visible = selector => run(`${all(selector)}.filter(one => {
+  const { x, bottom } = one.getBoundingClientRect()
+  return one.contains(document.elementFromPoint(x + 3, bottom - 3))
+}).map(one => one.textContent)`)
+
+async function next(prompt) {
+  await press('ArrowRight')
+  await says('footer .prompt', prompt)
+  await run('new Promise(requestAnimationFrame)')
+}
+
+async function seeChanges() {
+  assert.deepEqual(await visible('.replicas td.changed'), [...Array(5).fill('100 (removed)'), ...Array(5).fill('100 99')])
+  assert.deepEqual(await visible('.replicas td.differs.old'), ['100', '100'])
+  assert.deepEqual(await texts('#nodes th.answer'), ['kv.get order'])
+  const events = (await visible('#changes span')).join('\n')
+  for (const pattern of [/prints 100/, /<b>not yet<\/b>/, /kv.get fails: there is no such key × 3/, /kill/, /becomes leader/])
+    assert.match(events, pattern)
+}
+
+await step('keeps changed rows and rare events in view', async () => {
+  await present(`${readFileSync('spec/live/page/panels.lua')} c:report { html = '${directory}/panels.html' }`)
+  await says('#status.prompt', /full/)
+  await next(/changed/)
+  await seeChanges()
+})
+
+await step('shows nested fields and a text, and goes back', async () => {
+  await next(/nested/)
+  await press('ArrowLeft')
+  await seeChanges()
+  await next(/nested/)
+  assert.deepEqual(await visible('.replicas td.changed:nth-child(2)'), ['figs, 2', '<i>Ann</i>', 'Oslo'])
+  assert.deepEqual(await visible('#display pre'), ['<b>one</b>\n  two'])
+})
+
+await step('keeps a panel, and names the limit of pins', async () => {
+  await next(/large/)
+  assert.equal((await texts('#panels section')).length, 2)
+  await says('.replicas td', /at most 4096 bytes/)
+})
+
+await step('lists the events of two clusters', async () => {
+  await next(/two/)
+  assert.match((await visible('#changes span')).join('\n'), /kill.*West: node \d becomes leader/s)
+})
+
+await step('has the panels in a report', async () => {
+  await press('ArrowRight')
+  await end()
+  await page.go(pathToFileURL(`${directory}/panels.html`).href)
+  await next(/full/)
+  await next(/changed/)
+  await seeChanges()
+})
+
 await browser.close()

@@ -1,0 +1,104 @@
+// Shows the user's data: a panel for each long pin, with the replicas side by side, and the text that the script has put up.
+import { make, shorten } from './dom.js'
+import { textOf } from './scene.js'
+
+export const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
+const SIZES = [1.5, 1.3, 1.15, 1.05, 0.95] // of the type, in rem
+const ROWS_MAX = 200, WAS_MAX = 24 // rows of a panel; characters of a previous value
+const byName = new Intl.Collator('en', { numeric: true }).compare
+
+/** @typedef {import('./scene.js').Scene} Scene */
+/** @typedef {ReturnType<typeof compare>} Panel */
+
+/** Compares each node's answer to a pin with that of the most advanced node. @param {Scene} scene @param {number} pin */
+function compare(scene, pin, prefix = '') {
+  const nodes = scene.nodes.filter(node => node.running !== undefined)
+  const answering = nodes.filter(node => node.cells.has(pin))
+  const [ahead] = answering.sort((a, b) => (b.commit ?? 0) - (a.commit ?? 0) || Number(b.running) - Number(a.running))
+  const names = new Set(answering.flatMap(node => [...node.cells.get(pin)?.keys() ?? []]))
+  const rows = [...names].sort(byName).map(name => {
+    const cells = nodes.map(node => {
+      const { text, json, was, at = 0, round } = node.cells.get(pin)?.get(name) ?? {}, shown = node.answers.get(pin)
+      const settled = shown !== undefined && (scene.prompt !== undefined || scene.at - shown.at > SKEW_MS)
+      const differs = settled && json !== ahead.cells.get(pin)?.get(name)?.json
+      return { text, was, at, differs, changed: round === scene.round, old: scene.isStale(node) }
+    })
+    const changedAt = Math.max(0, ...cells.filter(cell => cell.changed).map(cell => cell.at))
+    const rank = Number(cells.some(cell => cell.differs)) + 2 * Number(cells.some(cell => cell.changed))
+    return { name, cells, rank, changedAt }
+  })
+  return {
+    title: prefix + scene.pins.get(pin),
+    heads: nodes.map(node => ({ id: node.id, role: scene.roleOf(node), old: scene.isStale(node) && node.cells.has(pin) })),
+    rows: rows.filter(row => row.cells.some(cell => cell.changed || cell.text !== undefined)),
+  }
+}
+
+/** @param {Panel['rows'][0]['cells'][0]} cell */
+function drawCell({ text, was, changed, differs, old }) {
+  const cell = make('td', {}, make('span', {}, text ?? (changed ? '(removed)' : '–')))
+  if (changed && was !== undefined) cell.prepend(make('del', {}, shorten(was, WAS_MAX)), ' ')
+  for (const [name, on] of Object.entries({ changed, differs, old })) cell.classList.toggle(name, on)
+  return cell
+}
+
+/** @param {Panel} panel @param {boolean} [crowded] not all rows fit, so the marked ones come first */
+function drawPanel({ title, heads, rows }, crowded) {
+  const ordered = crowded ? [...rows].sort((a, b) => b.rank - a.rank || b.changedAt - a.changedAt) : rows
+  const count = rows.length > ROWS_MAX ? `${ROWS_MAX} of ${rows.length}` : rows.length
+  const legend = make('small', {}, crowded && rows.length > 1 ? `${count} rows, marked ones first` : '',
+    make('span', { class: 'changed' }, 'just changed'), make('span', { class: 'differs' }, 'differs'))
+  const head = make('tr', {}, make('th'), ...heads.map(({ id, role, old }) =>
+    make('th', { scope: 'col', class: role }, `node ${id} `, make('small', {}, old ? `${role}, last answer` : role))))
+  const body = ordered.slice(0, ROWS_MAX).map(({ name, cells }) =>
+    make('tr', {}, make('th', { scope: 'row' }, make('div', {}, name)), ...cells.map(drawCell)))
+  return make('section', { class: crowded ? 'replicas crowded' : 'replicas' }, make('h3', {}, shorten(title), legend),
+    make('div', {}, make('table', {}, make('thead', {}, head), make('tbody', {}, ...body))))
+}
+
+/** @param {import('./scene.js').Line} display */
+function drawText({ title = '', text }) {
+  const lines = textOf(text).trimEnd().split('\n')
+  return make('section', { id: 'display' }, make('h3', {}, textOf(title), make('small', {}, lines.length > 1 ? `${lines.length} lines` : '')),
+    make('pre', {}, lines.join('\n')))
+}
+
+/** Returns the share of a section's content that is out of view. @param {Element} section */
+function hiddenShare(section) {
+  const { clientWidth, clientHeight, scrollWidth, scrollHeight } = section.children[1]
+  return 1 - clientWidth * clientHeight / Math.max(1, scrollWidth * scrollHeight)
+}
+
+/** Chooses the largest type, and the place for the text, that show the most. @param {HTMLElement} root */
+function fit(root) {
+  const sections = [...root.querySelectorAll('section')]
+  const places = root.querySelector('.replicas + #display') ? ['below', 'beside'] : ['below']
+  const apply = (/** @type {{ size: number, place: string }} */ { size, place }) => {
+    root.style.fontSize = `${size}rem`
+    root.className = place
+  }
+  const tried = []
+  for (const layout of SIZES.flatMap(size => places.map(place => ({ size, place })))) {
+    apply(layout)
+    const hidden = sections.reduce((sum, section) => sum + hiddenShare(section), 0)
+    if (hidden === 0) return
+    tried.push({ ...layout, hidden })
+  }
+  apply(tried.sort((a, b) => a.hidden - b.hidden)[0])
+}
+
+/** @param {HTMLElement} root @param {Scene} scene */
+export function showPanels(root, scene) {
+  const panels = scene.clusters.flatMap(one =>
+    [...one.pins.keys()].filter(pin => one.longPins.has(pin)).map(pin => compare(one, pin, scene.labelOf(one))))
+  const key = JSON.stringify([panels, scene.display, root.clientWidth, root.clientHeight])
+  if (root.dataset.key === key) return // the reader may have scrolled
+  root.dataset.key = key
+  root.style.setProperty('--panels', String(panels.length))
+  root.replaceChildren(...panels.map(panel => drawPanel(panel)))
+  if (scene.display) root.append(drawText(scene.display))
+  fit(root)
+  panels.forEach((panel, i) => {
+    if (hiddenShare(root.children[i]) > 0) root.children[i].replaceWith(drawPanel(panel, true))
+  })
+}
