@@ -6,7 +6,7 @@ local LINES_MAX, BYTES_MAX = 20000, 4 * 1024 * 1024
 
 -- Kinds of lines that grow with the load. They are thinned first.
 backlog.frequent = { request = true, reply = true, progress = true, shown = true, message = true, timer = true, unsynced = true,
-  refusal = true }
+  refusal = true, hook = true }
 
 function backlog.new() return setmetatable({ texts = {}, subjects = {}, dropped = {}, bytes = 0 }, backlog) end
 

@@ -7,6 +7,7 @@
 
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
+#include "replica/event_log.h"
 #include "replica/links/links.h"
 #include "replica/log/compact.h"
 #include "replica/log/log.h"
@@ -195,6 +196,8 @@ static void done_aside(struct replica *replica, struct machine_job *job)
 void replica_machine_done(struct replica *replica, struct machine_job *job, struct replica_time now)
 {
     clock_advance(replica, now);
+    if (job->results.reports != NULL)
+        event_log_reports(replica, job->results.reports);
     apply_job_returned(replica, job);
     gate_returned(replica, job);
     live_hits(replica, job);

@@ -7,6 +7,7 @@
 
 #include "base/checksum.h"
 #include "base/escape.h"
+#include "base/hook_report.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/shared.h"
@@ -119,12 +120,57 @@ static void add_runs(struct buffer *line, const struct raft *raft, raft_index la
     add_pair(line, first, term);
 }
 
+/* Writes a report with its text, or else the number of those that its second has omitted so far. */
+static void log_report(const struct replica *replica, const struct hook_report *report)
+{
+    static const char *const sorts[REPORT_SORTS] = {"timer", "expiry",   "failure", "emit",
+                                                    "print", "decision", "wait"};
+    char text[6 * REPORT_TEXT_BYTES];
+    escape_json(text, sizeof text, report->text, strlen(report->text));
+    TRACE(&replica->event_log.sink,
+          "{\"kind\":\"hook\",\"what\":\"%s\",\"log\":\"%" PRIx64 "\",\"index\":%" PRIu64 ",\"number\":%" PRIu64
+          ",\"second\":%" PRIu64 ",\"omitted\":%" PRIu64 ",\"text\":\"%s\"}",
+          sorts[report->sort], replica->identity.cluster_id, report->index, report->number, report->second,
+          report->omitted, text);
+}
+
+static void log_omitted(struct replica *replica, enum report_sort sort)
+{
+    struct event_tally *tally = &replica->event_log.tallies[sort];
+    if (tally->untold != 0)
+        log_report(replica, &(struct hook_report){.sort = sort,
+                                                  .index = tally->untold,
+                                                  .second = tally->second,
+                                                  .omitted = tally->count - REPORTS_PER_SECOND});
+    tally->untold = 0;
+}
+
+void event_log_reports(struct replica *replica, const struct hook_reports *reports)
+{
+    struct hook_report report;
+    for (size_t at = 0; at < reports->list.size; at += sizeof report) {
+        memcpy(&report, reports->list.data + at, sizeof report);
+        struct event_tally *tally = &replica->event_log.tallies[report.sort];
+        if (report.second != tally->second) {
+            log_omitted(replica, report.sort);
+            *tally = (struct event_tally){.second = report.second};
+        }
+        tally->count += report.omitted > 0 ? report.omitted : 1;
+        if (tally->count > REPORTS_PER_SECOND)
+            tally->untold = report.index;
+        else
+            log_report(replica, &report);
+    }
+}
+
 static void log_progress(struct replica *replica)
 {
     struct event_log *told = &replica->event_log;
     struct buffer line = {0};
     struct raft_status status = {0};
     char text[6 * EVENT_LABEL_BYTES];
+    for (enum report_sort sort = 0; sort < REPORT_SORTS; sort++)
+        log_omitted(replica, sort); /* here, to share the rate limit of progress */
     told->last = replica->log.last_index;
     told->commit = replica->core.effects.commit_index;
     told->applied = replica->applier.applied;
@@ -294,8 +340,15 @@ static void log_snapshot(struct replica *replica)
         return;
     told->installed = snapshots->received;
     told->taken = snapshots->taken;
-    TRACE(&told->sink, "{\"kind\":\"snapshot\",\"index\":%" PRIu64 ",\"installed\":%s}",
-          installed ? snapshots->receive.head.index : snapshots->writer.file.index, installed ? "true" : "false");
+    const char *name = installed ? snapshots->receive.head.format : snapshots->writer.format_name;
+    const char *why = installed || snapshots->writer.failed_format == 0 ? "" : snapshots->writer.format_error;
+    char format[6 * SNAPSHOT_FORMAT_NAME_MAX], error[REPORT_TEXT_BYTES];
+    escape_json(format, sizeof format, name, strlen(name));
+    escape_json(error, sizeof error, why, strlen(why));
+    TRACE(&told->sink,
+          "{\"kind\":\"snapshot\",\"index\":%" PRIu64 ",\"installed\":%s,\"format\":\"%s\",\"error\":\"%s\"}",
+          installed ? snapshots->receive.head.index : snapshots->writer.file.index, installed ? "true" : "false",
+          format, error);
 }
 
 uint64_t replica_log_events(struct replica *replica, uint64_t now_ms)

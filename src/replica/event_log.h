@@ -12,4 +12,7 @@
  * win and lose a term. */
 void event_log_step(struct replica *replica);
 
+/* Reports what the hooks did in the entries of a job. */
+void event_log_reports(struct replica *replica, const struct hook_reports *reports);
+
 #endif

@@ -7,6 +7,7 @@
 #define REPLICA_REPLICA_PRIVATE_H
 
 #include "base/prng.h"
+#include "base/report_sort.h"
 #include "machine/apply/access.h"
 #include "machine/catalog.h"
 #include "replica/disk_space/disk_space.h"
@@ -102,6 +103,10 @@ struct event_log {
         char text[EVENT_LABEL_BYTES];
         char detail[EVENT_LABEL_BYTES]; /* The voters of a configuration, or the session and seq of a command. */
     } labels[EVENT_LABELS];             /* The last entries, each at its index modulo EVENT_LABELS. */
+    struct event_tally {
+        uint64_t second, count; /* The reports of one sort in the latest second that had any. */
+        raft_index untold;      /* The last entry whose omitted reports the recording has not heard of, or 0. */
+    } tallies[REPORT_SORTS];
 };
 
 struct replica {

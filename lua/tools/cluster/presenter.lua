@@ -24,6 +24,7 @@ local function publish(line, count)
   line.count = own
   if count then text = ('{"count":%d,'):format(count) .. text:sub(2) end
   local outcome = line.kind == 'reply' and (line.ok and 'ok' or line.definite and 'failed' or 'unknown')
+  if line.kind == 'hook' then outcome = line.what end
   link('line', text, line.kind .. ' ' .. (line.node or '') .. ' ' .. (outcome or line.pin or line.mount or '')
     .. ' ' .. (line.cluster or ''))
 end

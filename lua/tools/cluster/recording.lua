@@ -11,21 +11,30 @@ recording.__index = recording
 local LINES_MAX = 200000
 local frequent = { request = true, reply = true, progress = true, shown = true, timer = true, unsynced = true, refusal = true }
 local MESSAGES_MAX = 20000
+local HOOKS_MAX = 1000 -- for each `what`, so that prints do not displace a decision
 
-local function class_of(line) return line.kind == 'message' and 'message' or frequent[line.kind] and 'frequent' or 'rare' end
+---@param line table
+---@return string class
+---@return integer most how many lines of the class are kept
+local function class_of(line)
+  if line.kind == 'message' then return 'message', MESSAGES_MAX end
+  if line.kind == 'hook' then return line.what, HOOKS_MAX end
+  return frequent[line.kind] and 'frequent' or 'rare', LINES_MAX
+end
 
 --- Makes an empty recording.
 ---@param now fun(): number ms since the cluster was opened
 ---@param read fun(): string?, number? the lines that the nodes have written since the last call, and what to add to their times
 function recording.new(now, read)
   return setmetatable({ now = now, read = read, lines = {}, calls = {}, followers = {}, counts = { frequent = 0, rare = 0, message = 0 },
-    at = 0, up = {}, logs = logs.new(), code = {}, members_index = -1, service_index = -1, removed = {} }, recording)
+    at = 0, up = {}, logs = logs.new(), code = {}, members_index = -1, service_index = -1, removed = {}, hooks = {} }, recording)
 end
 
 -- Returns the part of the cluster's current state that a line sets. A later line with the same subject replaces it.
 local function subject(line)
   local kind = line.kind == 'stopped' and 'state' or line.kind
   if kind == 'reply' then return ('reply %s %s'):format(line.ok, line.definite) end
+  if kind == 'hook' then return nil end
   if kind == 'request' or kind == 'script' or kind == 'snapshot' or kind == 'overwritten' or kind == 'message' then return nil end
   return ('%s %s %s'):format(kind, line.node or '', line.pin or line.mount or '')
 end
@@ -55,9 +64,8 @@ local function append(self, line, at)
   if self.ended then return end
   self.at = math.max(self.at, math.floor(at)) -- a process can be delayed between reading the clock and writing its line
   line.at, self.ended = self.at, line.kind == 'ended'
-  local class = class_of(line)
-  self.lines[#self.lines + 1], self.counts[class] = line, self.counts[class] + 1
-  local most = class == 'message' and MESSAGES_MAX or LINES_MAX
+  local class, most = class_of(line)
+  self.lines[#self.lines + 1], self.counts[class] = line, (self.counts[class] or 0) + 1
   if self.counts[class] > most then
     drop(self, most / 2, function(one) return class_of(one) == class end)
     self.lines[1].thinned = true
@@ -65,7 +73,7 @@ local function append(self, line, at)
   for _, follower in ipairs(self.followers) do follower(line) end
 end
 
--- Every node reports each configuration and each deploy, and again after a restart. The first report of the highest index counts.
+-- Every node reports each configuration, deploy and hook, and again after a restart. The first report of the highest index counts.
 local merge = {}
 
 function merge.members(self, event, at)
@@ -95,9 +103,55 @@ function merge.service(self, event, at)
   for _, mount in ipairs(mounts) do
     local old, new = before[mount] or {}, code[mount] or {}
     if old.hash ~= new.hash and not (initial and mount:find '^%(') then -- nobody has deployed the defaults
-      append(self, { kind = 'deployed', mount = mount, version = new.version }, at)
+      append(self, { kind = 'deployed', mount = mount, version = new.version, name = new.name }, at)
     end
   end
+end
+
+local PLURALS = { timer = 'timers', expiry = 'expiries', failure = 'failures', emit = 'events', print = 'printed lines',
+  decision = 'decisions', wait = 'waits' }
+
+-- Nodes report a running total for each second, each at its own moments.
+local function add_omitted(self, event, at)
+  local key = event.log .. ' omitted ' .. event.what
+  local last = self.hooks[key] or { index = 0 }
+  local count = event.omitted - (last.second == event.second and last.omitted or 0)
+  if event.index <= last.index or count <= 0 then return end
+  self.hooks[key] = event
+  local text = ('further %s are not shown'):format(PLURALS[event.what])
+  append(self, { kind = 'hook', node = event.node, what = 'omitted', name = event.what, count = count, text = text }, at)
+end
+
+function merge.hook(self, event, at)
+  if not event.log then return append(self, event, at) end -- it does not come from a node
+  if event.omitted > 0 then return add_omitted(self, event, at) end
+  local key = event.log .. ' ' .. event.what
+  local last = self.hooks[key] or { index = 0 }
+  if event.index < last.index then return end
+  if event.index == last.index and event.number <= last.number then return end
+  self.hooks[key] = event
+  append(self, { kind = 'hook', node = event.node, what = event.what, index = event.index, text = event.text }, at)
+end
+
+local REPAIRS = {
+  entries = 'node %d has repaired its damaged log up to entry %d',
+  snapshot = "node %d has repaired its damaged files with a peer's snapshot at entry %d",
+  tail = 'node %d has regained all entries that its log may have lost',
+}
+
+function merge.repaired(self, event, at)
+  local text = REPAIRS[event.how]:format(event.node, event.index)
+  append(self, { kind = 'hook', node = event.node, what = 'repair', index = event.index, text = text }, at)
+end
+
+function merge.snapshot(self, event, at)
+  if event.error and event.error ~= '' then
+    local text = ('node %d uses the default format: %s'):format(event.node, event.error)
+    append(self, { kind = 'hook', node = event.node, what = 'failure', index = event.index, text = text }, at)
+    event.format = 'rows'
+  end
+  event.error = nil
+  append(self, event, at)
 end
 
 function merge.state(self, event, at)
@@ -186,6 +240,7 @@ function recording:wiped(id) self:add('progress', { node = id, last = 0, commit 
 --- Prepares for a restored cluster, whose log can be shorter than the previous one.
 function recording:restored()
   self.members_index, self.service_index, self.members, self.removed, self.logs = -1, 0, nil, {}, logs.new()
+  self.hooks = {}
 end
 
 -- A call is recorded even if its arguments cannot be sent.

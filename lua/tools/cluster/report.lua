@@ -98,7 +98,7 @@ local function bounded_text(all, thinned)
   local parts, bytes = {}, 0
   for i = 1, #lines - 1 do
     parts[i] = encode(lines[i])
-    bytes = bytes + #parts[i] + 1
+    if lines[i].kind ~= 'hook' then bytes = bytes + #parts[i] + 1 end -- these have their own bound, and must not displace a prompt
     if bytes > BYTES_MAX then
       if not thinned then return bounded_text(all, true) end
       parts[i] = encode { at = lines[i].at, kind = 'script', what = 'step', text = 'The report is full: the rest of the run is left out' }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/hook_report.h"
 #include "machine/apply/failed_timers.h"
 #include "machine/apply/pending_timers.h"
 #include "machine/apply/run_entry.h"
@@ -14,6 +15,7 @@
 #include "machine/apply/session.h"
 #include "machine/apply/sweep.h"
 #include "rows/deadlines.h"
+#include "rows/row_text.h"
 #include "state/tree.h"
 #include "wire/pack.h"
 
@@ -46,12 +48,30 @@ static enum vm_outcome call_expire(struct vm *vm, const void *context, struct bu
     return vm_expire(vm, firing->key, firing->value, result);
 }
 
+static void report_timer(const struct firing *firing)
+{
+    struct pack_reader reader = pack_reader_make(firing->args);
+    uint32_t count = 0;
+    STACK_BUFFER(args);
+    if (pack_read_array(&reader, &count) != STATUS_OK)
+        count = 0;
+    for (uint32_t i = 0; i < count && args.size < REPORT_TEXT_BYTES; i++) {
+        buffer_append_text(&args, i > 0 ? ", " : "");
+        row_text_value(&args, pack_own_next(&reader));
+    }
+    hook_report(REPORT_TIMER, "timer %.*s.%.*s(%.*s) fires", REPORT_TEXT(firing->mount), REPORT_TEXT(firing->name),
+                REPORT_TEXT(args));
+    buffer_close(&args);
+}
+
 /* Calls a timer or a schedule, or retries a hook. */
 static enum vm_outcome call_by_kind(struct vm *vm, const void *context, struct buffer *result)
 {
     const struct firing *firing = context;
     const struct failed_timer *timer = firing->timer;
     struct pack_reader args = pack_reader_make(timer->args);
+    if (hook_reports != NULL)
+        report_timer(firing);
     vm_allow_growth(vm, firing->freed);
     if (timer->kind == DEADLINE_TIMER)
         return vm_fire(vm, timer->mount, timer->name, timer->args, result);
@@ -262,6 +282,17 @@ static void keep_expired(struct machine *machine, struct slice owner, const stru
     buffer_close(&args);
 }
 
+static void report_expiry(struct machine *machine, struct slice owner, struct slice key)
+{
+    const char *map = vm_map_name_of_row(machine->vm, key);
+    if (map == NULL || map[0] == INTERNAL_MARK)
+        return;
+    STACK_BUFFER(text);
+    row_text_key(&text, row_key(key));
+    hook_report(REPORT_EXPIRY, "row %.*s of %.*s.%s expires", REPORT_TEXT(text), REPORT_TEXT(owner), map);
+    buffer_close(&text);
+}
+
 static enum vm_outcome expire_row(struct machine *machine, const struct deadline *due, struct slice what,
                                   bool skipped)
 {
@@ -278,6 +309,8 @@ static enum vm_outcome expire_row(struct machine *machine, const struct deadline
         owner = firing.mount = slice_text(mount);
         firing.old_map = map;
     }
+    if (hook_reports != NULL)
+        report_expiry(machine, owner, firing.key);
     if (machine->part_runs != NULL)
         machine->part_runs(machine->part_context, owner, slice_text("on_expire"));
     char text[100];

@@ -146,6 +146,9 @@ static void rewritten(struct replica *replica, const struct log_job *job)
         refuse(replica, "the cluster's first entry is lost: set the directory aside and replace the node");
         return;
     }
+    if (job->status == STATUS_OK)
+        TRACE(&replica->event_log.sink, "{\"kind\":\"repaired\",\"how\":\"entries\",\"index\":%llu}",
+              (unsigned long long)state->last);
     if (job->status == STATUS_OK && state->end_known && state->last >= state->end.index)
         LOG(LOG_INFO, "log", "the log is repaired, and has all entries up to %llu; this node restarts",
             (unsigned long long)state->last);
@@ -219,6 +222,8 @@ static bool adopt_snapshot(struct replica *replica)
 
 static void snapshot_adopted(struct replica *replica, const struct log_job *job)
 {
+    TRACE(&replica->event_log.sink, "{\"kind\":\"repaired\",\"how\":\"snapshot\",\"index\":%llu}",
+          (unsigned long long)job->publish);
     LOG(LOG_INFO, "snapshot", "this node has the snapshot of node %llu at entry %llu, and restarts",
         (unsigned long long)replica->snapshots.receive.from, (unsigned long long)job->publish);
     repair_restart(replica);

@@ -185,6 +185,7 @@ void repair_watch_turn(struct replica *replica)
 {
     if (replica->identity.owed.term != 0 && !raft_owes(replica->core.raft)) {
         LOG(LOG_INFO, "log", "the log has regained all entries that it may have lost: this node may lead");
+        TRACE(&replica->event_log.sink, "{\"kind\":\"repaired\",\"how\":\"%s\"}", "tail");
         log_tail_recovered(replica);
     }
     const uint64_t again_by = replica->removed_files.restart_by;

@@ -2,6 +2,7 @@
  * replica/shared/job_memory.c and replica/jobs.h. */
 #include "replica/shared/shared.h"
 
+#include "base/hook_report.h"
 #include "base/memory.h"
 #include "replica/replica_private.h"
 #include "replica/shared/log_cache.h"
@@ -86,6 +87,10 @@ static void strip(struct machine_job *job)
     buffer_close(&job->access);
     buffer_close(&job->membership);
     buffer_close(&job->live_hits);
+    if (job->results.reports != NULL) {
+        buffer_close(&job->results.reports->list);
+        mem_free(job->results.reports);
+    }
     read_notes_close(&job->notes);
     if (job->built != NULL)
         machine_free(job->built);

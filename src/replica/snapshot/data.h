@@ -58,7 +58,8 @@ struct snapshot_writer {
     uint64_t not_before;    /* boot_ms when the backoff after a failure expires */
     uint64_t format;        /* identifies the snapshot format of the frozen state */
     uint64_t failed_format; /* the same for the last file that was written, if that format failed; otherwise 0 */
-    char format_error[SNAPSHOT_WHY_BYTES]; /* why it failed */
+    char format_name[SNAPSHOT_FORMAT_NAME_MAX]; /* of the format that was in force then */
+    char format_error[SNAPSHOT_WHY_BYTES];      /* why it failed */
 };
 
 enum receive_state {
