@@ -35,12 +35,13 @@ describe('hook lines on virtual time', function()
         assert(c:deploy(DIR .. 'policy.lua', { kind = 'policy' }))
         c:sleep(2000)
         assert((#lines 'hook' > 0) == RECORD)
-        local fits, fails = 0, 2 ^ 24
+        assert(c:call('tidelock.limits', 'budget', 100000))
+        local fits, fails = 0, 2 ^ 17
         while fits + 1 < fails do
           local rounds = (fits + fails) / 2
           if c:call('shop.burn', rounds) then fits = rounds else fails = rounds end
         end
-        assert(fits > 0 and fails < 2 ^ 24, 'the search has not found the end of the budget')]], ([[
+        assert(fits > 0 and fails < 2 ^ 17, 'the search has not found the end of the budget')]], ([[
         local RECORD = %s
         local function open(options)
           options.world = { record = RECORD }
