@@ -71,7 +71,7 @@ export function showFaults(picture, isCut, held, marks) {
     picture.showLink(link, looks, signs.filter(Boolean).join(', '), lanes)
   }
   picture.placeSigns()
-  const corner = { x: Math.min(-60, ...places.map(place => place.x)) - REACH + 2, y: Math.min(...places.map(place => place.y)) - RING - 20 }
+  const corner = { x: Math.min(-60, ...places.map(place => place.x)) - REACH + 2, y: Math.min(...places.map(place => place.y)) - RING - 2 }
   layer.replaceChildren(...places.flatMap((place, i) => drawBadges(marks.filter(mark => mark.node === i + 1), place)),
     ...drawStack(marks.filter(mark => !mark.node && !mark.from), corner, 1, 1))
 }

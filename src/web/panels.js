@@ -24,7 +24,7 @@ function compare(scene, pin, prefix = '') {
       return { text, was, at, differs, changed: round === scene.round, old: scene.isStale(node) }
     })
     const changedAt = Math.max(0, ...cells.filter(cell => cell.changed).map(cell => cell.at))
-    const rank = Number(cells.some(cell => cell.differs)) + 2 * Number(cells.some(cell => cell.changed))
+    const rank = Number(cells.some(cell => cell.differs)) + 2 * cells.filter(cell => cell.changed).length // a restart changes a whole column
     return { name, cells, rank, changedAt }
   })
   return {
@@ -52,7 +52,7 @@ function drawPanel({ title, heads, rows }, crowded) {
     make('th', { scope: 'col', class: role }, `node ${id} `, make('small', {}, old ? `${role}, last answer` : role))))
   const body = ordered.slice(0, ROWS_MAX).map(({ name, cells }) =>
     make('tr', {}, make('th', { scope: 'row' }, make('div', {}, name)), ...cells.map(drawCell)))
-  return make('section', { class: crowded ? 'replicas crowded' : 'replicas' }, make('h3', {}, shorten(title), legend),
+  return make('section', { class: 'replicas' }, make('h3', {}, shorten(title), legend),
     make('div', {}, make('table', {}, make('thead', {}, head), make('tbody', {}, ...body))))
 }
 
@@ -85,6 +85,7 @@ function fit(root) {
     tried.push({ ...layout, hidden })
   }
   apply(tried.sort((a, b) => a.hidden - b.hidden)[0])
+  root.classList.add('crowded')
 }
 
 /** @param {HTMLElement} root @param {Scene} scene */

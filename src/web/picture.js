@@ -2,7 +2,7 @@
 import { draw, setText, widthOf } from './dom.js'
 
 export const NODE = 27, RING = NODE + 5 // radii
-const SIGN_SIZE = 12, SIGN_SHIFTS = [0, 15, -15, 30, -30, 45, -45] // of a link's sign: its font, and how far it may move along the link
+const SIGN_SIZE = 12, SIGN_SHIFTS = [0, 18, -18, 36, -36] // of a link's sign: its font, and how far it may move along the link
 
 /** @typedef {{ x: number, y: number }} Point */
 /** @typedef {{ id: number, role: string, term?: number, voted?: number, quorums: (number[] | undefined)[] }} Shown a node; `voted` is its

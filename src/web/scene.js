@@ -274,7 +274,8 @@ export class Scene {
       if (!this.hasPrompts) this.nextRound()
     }
     const repairs = line.what === 'campaign' || REPAIRS.includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
-    this.mark(line, line.what === 'step' ? 'step' : repairs ? 'change' : 'fault', line.by_hand ? `${text} (by hand)` : text)
+    const sort = line.what === 'step' ? 'step' : repairs ? 'change' : 'fault'
+    this.mark(line, sort, line.by_hand ? `${text} (by hand)` : text, repairs ? 'repair' : sort)
   }
 
   /** Busy nodes report their logs only now and then, so a reply waits until the picture shows its entry as committed. @param {Line} reply */
@@ -329,10 +330,11 @@ export class Scene {
    * @param {{ at: number, count?: number }} line @param {string} sort @param {string} text
    */
   list({ at, count = 1 }, sort, text) {
-    const { round } = this, before = this.events.get(sort) ?? []
+    const group = sort === 'repair' ? 'fault' : sort // a fault must not stay listed without its repair
+    const { round } = this, before = this.events.get(group) ?? []
     const same = before.find(event => event.text === text && event.round === round), events = before.filter(event => event !== same)
     keep(events, { at, sort, text, round, count: count + (same?.count ?? 0), serial: serial++ }, LISTED)
-    this.events.set(sort, events)
+    this.events.set(group, events)
   }
 
   /** Counts the requests that never got a reply as unknown, at the time when they began. Call it after the last line. */
