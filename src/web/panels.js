@@ -19,7 +19,7 @@ function compare(scene, pin, prefix = '') {
   const rows = [...names].sort(byName).map(name => {
     const cells = nodes.map(node => {
       const { text, json, was, at = 0, round } = node.cells.get(pin)?.get(name) ?? {}, shown = node.answers.get(pin)
-      const settled = shown !== undefined && (scene.prompt !== undefined || scene.at - shown.at > SKEW_MS)
+      const settled = shown !== undefined && (shown.at <= (scene.prompt?.at ?? -1) || scene.at - shown.at > SKEW_MS)
       const differs = settled && json !== ahead.cells.get(pin)?.get(name)?.json
       return { text, was, at, differs, changed: round === scene.round, old: scene.isStale(node) }
     })

@@ -97,7 +97,8 @@ await step('goes back to an earlier prompt', async () => {
 })
 
 await step('presents a demo to its end', async () => {
-  await tell(await run(`${find('.node.down')}.id.slice(5)`), 'start', ':not(.down)')
+  await tell(await run(`${find('.node.down')}.id.slice(5)`), 'start', '.down')
+  await says('#status.bad', /Cannot start: that would end a fault/)
   await click('#continue')
   await says('#status.good', /has ended/)
   const answers = await texts('#nodes td.answer')
