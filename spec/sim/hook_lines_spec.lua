@@ -16,6 +16,10 @@ describe('hook lines on virtual time', function()
       list 'print']]))
   end)
 
+  it('outlast the setup of a talk', function()
+    assert.equal('150\n', hook_lines.play('run --mode sim', "c:call('shop.flood', 150) print(#lines 'print')"))
+  end)
+
   it('are thinned by what they tell', function()
     assert.equal('true\t2\n', hook_lines.play('run --mode sim', [[
       c:call('shop.hold', 'B3')
@@ -30,7 +34,7 @@ describe('hook lines on virtual time', function()
     local function play(record)
       return hook_lines.play('sim --trace', [[
         c:call('shop.hold', 'B3')
-        c:call('shop.flood', 50)
+        c:call('shop.flood', 250)
         c:call 'shop.refuse'
         assert(c:deploy(DIR .. 'policy.lua', { kind = 'policy' }))
         c:sleep(2000)

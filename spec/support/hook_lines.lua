@@ -38,7 +38,7 @@ return {
     release = function() end,
     broken = function(ctx)
       ctx.emit('never')
-      error('out of order', 0)
+      error('out of\0\27order', 0)
     end,
   },
 }]]
@@ -123,7 +123,7 @@ hook_lines.cases = {
 timer shop.release("B3", 2) fires
 timer shop.broken() fires
 row "B3" of shop.seats expires
-the timer shop.broken fails: out of order
+the timer shop.broken fails: out of\x00\x1border
 event shop.held for "B3": {"by":"ann"}
 shop prints: holding { seat = "B3" }
 shop prints: refusing
@@ -167,22 +167,26 @@ bad
 ]] },
 
   { title = 'are bounded under load, count the rest once, and keep a rare one', code = [[
+    local told = {} -- the recording itself keeps only the latest
+    c.recording:follow(function(line)
+      if line.kind == 'hook' then told[line.what] = (told[line.what] or 0) + 1 end
+    end)
     local function total(what)
-      local count = #lines(what)
+      local count = told[what] or 0
       for _, line in ipairs(lines 'omitted') do count = count + (line.name == what and line.count or 0) end
       return count
     end
     local began = c:time()
     for i = 1, 200 do
-      c:call('shop.flood', i % 2 == 0 and 47 or 3)
+      c:call('shop.flood', i % 2 == 0 and 247 or 3)
       if i == 100 then c:call('shop.hold', 'B3') end
     end
-    local most = 20 * (math.ceil((c:time() - began) / 1000) + 1)
-    c:wait('all counts', 60000, function() return total 'print' >= 5001 end)
+    local most = 200 * (math.ceil((c:time() - began) / 1000) + 1)
+    c:wait('all counts', 60000, function() return total 'print' >= 25001 end)
     await 'expiry'
     restart()
-    print(total 'print', total 'emit', #lines 'print' <= most, #lines 'emit' <= most, #lines 'timer')]],
-    said = '5001\t5001\ttrue\ttrue\t2\n' },
+    print(total 'print', total 'emit', told.print <= most, told.emit <= most, #lines 'timer')]],
+    said = '25001\t25001\ttrue\ttrue\t2\n' },
 }
 
 return hook_lines

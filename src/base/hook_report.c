@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/escape.h"
+
 _Thread_local struct hook_reports *hook_reports;
 
 void hook_reports_begin(struct hook_reports *reports, uint64_t index, uint64_t stamp_ms)
@@ -30,10 +32,22 @@ static void add(struct hook_report *report)
     buffer_append(&hook_reports->list, report, sizeof *report);
 }
 
+const char *hook_report_escape(char line[2 * REPORT_TEXT_BYTES], const void *text, size_t size)
+{
+    escape_line(line, 2 * (size_t)REPORT_TEXT_BYTES, size > 0 ? text : "", size);
+    return line;
+}
+
+bool hook_reports_have_room(enum report_sort sort)
+{
+    return hook_reports->earlier[sort] + hook_reports->in_entry[sort] < REPORTS_PER_SECOND;
+}
+
 void hook_report(enum report_sort sort, const char *format, ...)
 {
+    const bool has_room = hook_reports_have_room(sort);
     hook_reports->in_entry[sort]++;
-    if (hook_reports->earlier[sort] + hook_reports->in_entry[sort] > REPORTS_PER_SECOND)
+    if (!has_room)
         return;
     struct hook_report report = {.sort = sort};
     va_list arguments;

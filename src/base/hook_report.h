@@ -10,7 +10,7 @@
 #include "base/slice.h"
 
 /* For each sort. The seconds are those of the entries' stamps, so all replicas omit the same reports. */
-enum { REPORTS_PER_SECOND = 20, REPORT_TEXT_BYTES = 300 };
+enum { REPORTS_PER_SECOND = 200, REPORT_TEXT_BYTES = 300 };
 
 struct hook_report {
     enum report_sort sort;
@@ -39,12 +39,18 @@ void hook_reports_end(void);
 /* Forgets the reports of the entry in progress, because it will run again. */
 void hook_reports_undo(void);
 
+/* False if the next report will only be counted, so that its text need not be prepared. */
+bool hook_reports_have_room(enum report_sort sort);
+
 /* Adds a report; a long text ends in "...". Use REPORT, unless hook_reports is known to be set. */
 __attribute__((format(printf, 2, 3))) void hook_report(enum report_sort sort, const char *format, ...);
 
 #define REPORT(...) (hook_reports != NULL ? hook_report(__VA_ARGS__) : (void)0)
 
-/* The arguments of "%.*s" for a slice or a buffer. */
-#define REPORT_TEXT(text) (int)(text).size, (text).size > 0 ? (const char *)(text).data : ""
+/* Returns `line`, which is longer than a report so that hook_report marks the cut. */
+const char *hook_report_escape(char line[2 * REPORT_TEXT_BYTES], const void *text, size_t size);
+
+/* The argument of "%s" for a slice or a buffer of any bytes. */
+#define REPORT_TEXT(text) hook_report_escape((char[2 *REPORT_TEXT_BYTES]){0}, (text).data, (text).size)
 
 #endif

@@ -53,13 +53,13 @@ static void report_timer(const struct firing *firing)
     struct pack_reader reader = pack_reader_make(firing->args);
     uint32_t count = 0;
     STACK_BUFFER(args);
-    if (pack_read_array(&reader, &count) != STATUS_OK)
+    if (!hook_reports_have_room(REPORT_TIMER) || pack_read_array(&reader, &count) != STATUS_OK)
         count = 0;
     for (uint32_t i = 0; i < count && args.size < REPORT_TEXT_BYTES; i++) {
         buffer_append_text(&args, i > 0 ? ", " : "");
         row_text_value(&args, pack_own_next(&reader));
     }
-    hook_report(REPORT_TIMER, "timer %.*s.%.*s(%.*s) fires", REPORT_TEXT(firing->mount), REPORT_TEXT(firing->name),
+    hook_report(REPORT_TIMER, "timer %s.%s(%s) fires", REPORT_TEXT(firing->mount), REPORT_TEXT(firing->name),
                 REPORT_TEXT(args));
     buffer_close(&args);
 }
@@ -289,7 +289,7 @@ static void report_expiry(struct machine *machine, struct slice owner, struct sl
         return;
     STACK_BUFFER(text);
     row_text_key(&text, row_key(key));
-    hook_report(REPORT_EXPIRY, "row %.*s of %.*s.%s expires", REPORT_TEXT(text), REPORT_TEXT(owner), map);
+    hook_report(REPORT_EXPIRY, "row %s of %s.%s expires", REPORT_TEXT(text), REPORT_TEXT(owner), map);
     buffer_close(&text);
 }
 

@@ -157,7 +157,7 @@ static void tell_failure(struct machine *machine, const char *what, struct slice
     CHECK(error_unpack(error, &code, &message, &data) == STATUS_OK);
     host_counter_set(machine->tree, "failed", host_counter(machine->tree, "failed") + 1);
     failures_note(machine, what, code, message);
-    REPORT(REPORT_FAILURE, "%s fails: %.*s", what, REPORT_TEXT(message));
+    REPORT(REPORT_FAILURE, "%s fails: %s", what, REPORT_TEXT(message));
     if (machine->timer_failure[0] == 0)
         snprintf(machine->timer_failure, sizeof machine->timer_failure, "%s failed at entry %llu: %.*s: %.*s", what,
                  (unsigned long long)machine->entry->index, (int)code.size, (const char *)code.data,
