@@ -412,10 +412,37 @@ describe('report', function()
         assert(c:call('kv.set', 'a', { padding = ('x'):rep(60), seat = n }))
         c:sleep(500)
       end
+      assert(c:call('kv.set', 'a', { 'head', ('x'):rep(60) }))
+      c:sleep(500)
       c:report { svg = '@/long.svg' }]]):gsub('@', dir), nil)
     assert.equal(0, status, said)
     assert.matches('>a&lt;b<', read 'long.svg')
     assert.matches('>seat=2 padding=', read 'long.svg')
+    assert.matches('>%[[^<]*head', read 'long.svg')
+  end)
+
+  it('has whole pins and displays, and hook lines within a share of their own', function()
+    local status, said = play(([[
+      c:display(('d'):rep(4000))
+      c.recording:add('shown', { node = 1, pin = 1, value = { ('p'):rep(4000) } })
+      for _ = 1, 9500 do c.recording:add('timer', { node = 1 }) end
+      for _ = 1, 900 do c.recording:add('hook', { what = 'print', text = ('<'):rep(300) }) end
+      c.recording:add('hook', { what = 'decision', text = 'a rare one' })
+      c:report { html = '@/whole.html' }
+      for _ = 1, 400 do
+        c:sleep(100)
+        for id = 1, 3 do c.recording:add('shown', { node = id, pin = 1, value = ('p'):rep(4000) }) end
+      end
+      c:note 'the last note'
+      c:report { html = '@/crowded.html' }]]):gsub('@', dir), nil)
+    assert.equal(0, status, said)
+    local html = read 'whole.html'
+    for _, text in ipairs { ('d'):rep(4000), ('p'):rep(4000), 'a rare one', 'no room for further' } do
+      assert.truthy(html:find(text, 1, true), text:sub(1, 20))
+    end
+    assert.is_true(select(2, html:gsub('"kind":"timer"', '')) >= 9500)
+    assert.is_true(select(2, html:gsub('"what":"print"', '')) < 100)
+    assert.truthy(read 'crowded.html':find 'the last note')
   end)
 
   it('is one page that needs no other file, and an SVG without scripts; text stays text in both', function()

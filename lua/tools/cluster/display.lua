@@ -58,7 +58,7 @@ return function(c, text, options)
   if type(text) ~= 'string' or type(options or {}) ~= 'table' then
     error('display: takes a string and { title = TEXT }, or { file = FILE, block = TEXT }, or nothing', 2)
   end
-  local line = { title = title and printable(tostring(title), TITLE_BYTES_MAX), text = printable(text, BYTES_MAX) }
+  local line = { title = title and escape.line(printable(tostring(title), TITLE_BYTES_MAX)), text = printable(text, BYTES_MAX) }
   c.recording:add('display', line)
   local indented = ('\n' .. line.text):gsub('\n', '\n          | ')
   c.back.say(('%6.2f s  %s%s\n'):format(c:time() / 1000, line.title or '', indented))

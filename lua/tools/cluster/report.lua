@@ -9,6 +9,7 @@ local report = {}
 local UNTHINNED_MAX, SLICES = 10000, 500 -- a recording with more lines is thinned in this many slices of time
 local MESSAGES_MAX, AFTER_MS = 4000, 200 -- of more messages, only those are kept that follow an event within this time
 local LINE_MAX, TEXT_MAX, BYTES_MAX = 2048, 1000, 4 * 1024 * 1024 -- bytes of a line, of a string in a longer line, of all lines
+local HOOK_BYTES_MAX = 128 * 1024 -- for each `what`, in addition to BYTES_MAX, so that hook lines displace nothing
 local POLICY = "default-src 'none'; script-src 'unsafe-inline' data:; style-src 'unsafe-inline'; img-src data:"
 
 ---@param line table
@@ -56,12 +57,14 @@ end
 
 --- Returns a line as JSON that cannot end a script element or begin a comment in it.
 ---@param line table
+---@param is_crowded boolean? also shorten displays and pinned answers, which have limits of their own
 ---@return string
-local function encode(line)
+local function encode(line, is_crowded)
   line = copy(line)
   line.text = line.text and escape.lines(line.text) -- a note with invalid UTF-8 stays readable
   local json = recording.encode(line)
-  if #json > LINE_MAX then
+  local is_panel = line.kind == 'display' or line.kind == 'shown' and not line.error
+  if #json > LINE_MAX and (is_crowded or not is_panel) then
     for name, value in pairs(copy(line)) do
       if type(value) == 'string' and #value > TEXT_MAX then line[name] = escape.lines(value:sub(1, TEXT_MAX)) .. '…'
       elseif name == 'value' and type(value) == 'table' and #value > 1 then line[name] = ('(%d items)'):format(#value)
@@ -74,34 +77,53 @@ end
 
 ---@param lines table[]
 ---@return table[] lines with at most MESSAGES_MAX messages
----@return integer others how many are no messages
+---@return integer others how many are neither messages nor hook lines
 local function few_messages(lines)
   local all, kept, event_at, result = 0, 0, 0, {}
+  local hooks = 0
   for _, line in ipairs(lines) do all = all + (line.kind == 'message' and 1 or 0) end
   for _, line in ipairs(lines) do
     if line.kind == 'state' or line.kind == 'script' then event_at = line.at end
     local wanted = line.kind == 'message' and kept < MESSAGES_MAX and (all <= MESSAGES_MAX or line.at < event_at + AFTER_MS)
+    if line.kind == 'hook' then hooks = hooks + 1 end
     if wanted then kept = kept + 1 end
     if wanted or line.kind ~= 'message' then result[#result + 1] = line end
   end
-  return result, #lines - all
+  return result, #lines - all - hooks
+end
+
+---@param line table a hook line
+---@param used table<string, integer> bytes so far, by `what`
+---@return string? json nil if its share is used up
+local function encode_hook(line, used)
+  local before = used[line.what] or 0
+  if before > HOOK_BYTES_MAX then return nil end
+  local json = encode(line)
+  used[line.what] = before + #json
+  if used[line.what] <= HOOK_BYTES_MAX then return json end
+  return encode { at = line.at, kind = 'hook', what = line.what, text = ('the report has no room for further %s lines'):format(line.what) }
 end
 
 --- The last line is always kept, because it has the verdict.
 ---@param all table[]
 ---@param thinned boolean?
+---@param is_crowded boolean? thinning was not enough
 ---@return string
-local function bounded_text(all, thinned)
+local function bounded_text(all, thinned, is_crowded)
   local lines, others = few_messages(all)
   thinned = thinned or others > UNTHINNED_MAX
   if thinned then lines = report.thin(lines, SLICES) end
-  local parts, bytes = {}, 0
+  local parts, bytes, hook_bytes = {}, 0, {}
   for i = 1, #lines - 1 do
-    parts[i] = encode(lines[i])
-    if lines[i].kind ~= 'hook' then bytes = bytes + #parts[i] + 1 end -- these have their own bound, and must not displace a prompt
+    if lines[i].kind == 'hook' then
+      parts[#parts + 1] = encode_hook(lines[i], hook_bytes)
+    else
+      parts[#parts + 1] = encode(lines[i], is_crowded)
+      bytes = bytes + #parts[#parts] + 1
+    end
     if bytes > BYTES_MAX then
-      if not thinned then return bounded_text(all, true) end
-      parts[i] = encode { at = lines[i].at, kind = 'script', what = 'step', text = 'The report is full: the rest of the run is left out' }
+      if not is_crowded then return bounded_text(all, true, thinned) end
+      parts[#parts] = encode { at = lines[i].at, kind = 'script', what = 'step', text = 'The report is full: the rest of the run is left out' }
       break
     end
   end

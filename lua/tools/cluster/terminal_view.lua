@@ -27,13 +27,13 @@ local function shorten(text)
   return text:match(('[^\128-\191][\128-\191]*'):rep(PIN_WIDTH - 3)) .. '...'
 end
 
---- Returns an answer in one line. A table that is too long begins with the fields that have changed, so that they stay in view.
+--- Returns an answer in one line. A record that is too long begins with the fields that have changed, so that they stay in view.
 ---@param value any
 ---@param before any the node's previous answer
 ---@return string
 local function summarize(value, before)
   local function json(part) return wire.pack_json(wire.pack(part)) end
-  if type(value) ~= 'table' or width(json(value)) <= PIN_WIDTH then return json(value) end
+  if type(value) ~= 'table' or value[1] ~= nil or width(json(value)) <= PIN_WIDTH then return json(value) end
   local changed, others = {}, {}
   for key, field in pairs(value) do
     local is_changed = type(before) ~= 'table' or json(before[key]) ~= json(field)
