@@ -34,6 +34,18 @@ local function take_show(script)
   end
 end
 
+---@param script table
+---@param cli table
+local function warn_of_late_mode(script, cli)
+  if script.source:find '[\'"]%-%-mode[\'"=]' then return end -- the script has such an option itself
+  for _, word in ipairs(script.args) do
+    if word == '--' then return end
+    if word:match '^[^=]*' == '--mode' then
+      return cli.say('warning: this --mode is only an argument of the script; to choose the mode, put it before the file')
+    end
+  end
+end
+
 -- Reads tidelock's options, which come before the script.
 local function read_options(words, cli)
   local read = {}
@@ -164,6 +176,7 @@ function run.run(words, cli)
   local mode, seed, nodes, shown = read_options(words, cli)
   if words[1] == '--help' or words[1] == '-h' then return cli.print_help(run) end
   local script = read_script(words, cli)
+  if not mode then warn_of_late_mode(script, cli) end
   shown = shown or take_show(script)
   script.seed, script.nodes, script.watchers = seed, nodes, audience.new()
   script.audience = (shown or sys.isatty(0) and sys.isatty(1)) and script.watchers.link or nil

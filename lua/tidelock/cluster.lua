@@ -752,6 +752,7 @@ function cluster:close(failure)
   running = kept
   if self.back.catch_up and not failure then self.back:catch_up() end
   self.recording:add('ended', { ok = not failure, text = failure and tostring(failure) or 'the script has ended' })
+  if self.pins and not failure then self.pins:warn_of_broken() end
   presenter.detach(self)
   if setting.html then self:report { html = setting.html } end
   for _, free in pairs(self.free) do for _, c in ipairs(free) do c:close() end end

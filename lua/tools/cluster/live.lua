@@ -305,11 +305,22 @@ function live:events()
   return lines, 0
 end
 
+--- Warns once if a node has ended by itself. The script's calls would only say that there is no leader.
+---@param n table
+local function warn_of_failed_start(n)
+  if not setting.has_acted then return end -- only tidelock run sets it; dev handles such failures itself
+  local warned = n.cluster.warned
+  if warned.start or n.stopping or not n.pid or not sys.has_ended(n.pid) then return end
+  warned.start = true
+  live.warn(('warning: node %d ended before the cluster formed: %s\n'):format(n.id, n:said():match('([^\n]+)\n*$') or n:silence()))
+end
+
 -- Brings the recording up to date.
 function live:watch()
   local recording = self.cluster.recording
   recording:poll()
   for id, n in ipairs(self.list) do
+    if not recording.members then warn_of_failed_start(n) end
     if recording.up[id] and n.pid and sys.has_ended(n.pid) then recording:add('stopped', { node = id }) end
   end
   if self.cluster.pins then self.cluster.pins:refresh(tasks.go) end

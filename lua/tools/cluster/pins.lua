@@ -2,12 +2,14 @@
 --
 -- The nodes are asked together, so that their answers can be compared, and only after one of them has reported something. So an idle cluster
 -- costs nothing. A node that has not answered is left alone until it reports something itself.
-local wire = require 'tidelock.wire'
+local escape, wire = require 'internal.escape', require 'tidelock.wire'
 
 local pins = {}
 pins.__index = pins
 
 local PINS_MAX, VALUE_BYTES_MAX, ROUND_MS = 16, 4096, 40
+-- Other errors, such as NOT_FOUND, can be what a talk wants to show.
+local BROKEN = { UNKNOWN_COMMAND = true, BAD_REQUEST = true, SCRIPT_ERROR = true, BAD_PIN = true, TOO_LARGE = true, DENIED = true }
 
 local in_terminal ---@type table? the cluster whose table is below the output; two would overwrite each other
 
@@ -83,6 +85,8 @@ local function ask(self, node)
       packed, err = nil, { code = 'TOO_LARGE', message = ('a pinned answer can have at most %d bytes'):format(VALUE_BYTES_MAX) }
     end
     local problem = err and ('%s: %s'):format(err.code, err.message)
+    pin.problem = problem
+    if not (err and BROKEN[err.code]) then pin.has_worked = true end
     if not keeps_value and (packed or problem) ~= pin.answers[node.id] then
       pin.answers[node.id] = packed or problem
       local _, value = wire.unpack(wire.rough(packed or '\192'))
@@ -103,6 +107,15 @@ function pins:refresh(run, at_once)
     elseif self.cluster.recording.up[id] and not node.paused and not self.silent[id] then
       self.busy[id] = true
       run(ask, self, node)
+    end
+  end
+end
+
+--- Warns of each pin that has only failed. Call it at the end, because a pin may precede the deploy of its query.
+function pins:warn_of_broken()
+  for _, pin in ipairs(self.list) do
+    if pin.problem and not pin.has_worked then
+      self.cluster.back.warn(escape.line(('warning: the pin %s has shown only errors: %s'):format(pin.name, pin.problem)) .. '\n')
     end
   end
 end
