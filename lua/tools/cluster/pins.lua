@@ -9,7 +9,8 @@ pins.__index = pins
 
 local PINS_MAX, VALUE_BYTES_MAX, ROUND_MS = 16, 4096, 40
 -- Other errors, such as NOT_FOUND, can be what a talk wants to show.
-local BROKEN = { UNKNOWN_COMMAND = true, BAD_REQUEST = true, SCRIPT_ERROR = true, BAD_PIN = true, TOO_LARGE = true, DENIED = true }
+local BROKEN = { UNKNOWN_COMMAND = true, BAD_ARGS = true, BAD_REQUEST = true, SCRIPT_ERROR = true,
+  BAD_PIN = true, TOO_LARGE = true, DENIED = true }
 
 local in_terminal ---@type table? the cluster whose table is below the output; two would overwrite each other
 
