@@ -1,12 +1,12 @@
 // Shows calls: as a list, and in the picture as a card for each client and worker, with an arrow to the node that it called last.
-import { draw, make, shorten } from './dom.js'
+import { draw, make, shorten, widthOf } from './dom.js'
 import { durationText } from './lab_words.js'
 import { along, arrowHead, pointText, RING } from './picture.js'
 import { textOf } from './scene.js'
 
 const LISTED = 8 // rows
 const NAME_FITS = 10, NAME_MAX = 28, LETTER = 9 // characters; beyond the first number, each widens the cards by LETTER
-const CARDS_MAX = 4, WIDTH = 176, HEIGHT = 58, GAP = 8, REACH = 16 // in the picture's units
+const CARDS_MAX = 4, WIDTH = 176, HEIGHT = 58, GAP = 8, REACH = 16, TITLE_SIZE = 15 // in the picture's units
 const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
 
 /** @typedef {import('./callers.js').Call} Call */
@@ -52,7 +52,7 @@ function drawCard({ name, call, task, state }, x, y, more) {
   const text = (/** @type {string} */ looks, /** @type {number} */ left, /** @type {number} */ top, content = '', most = 28) =>
     draw('text', { class: looks, x: left, y: top }, shorten(content, most + more))
   const result = !shown ? state : task && shown.outcome === 'ok' ? state : resultText(shown)
-  const fits = (result?.length ?? 0) <= 17 + more - title.length // a longer result takes the place of the details
+  const fits = widthOf(`${title} ${result ?? ''}`, TITLE_SIZE) <= width - 2 * GAP // a longer result takes the place of the details
   return draw('g', { class: `caller ${gone ? 'gone' : shown?.outcome ?? ''}`, 'data-name': name, transform: `translate(${x} ${y})` },
     draw('rect', { width, height: HEIGHT, rx: task ? 1 : 10 }), text('who', 8, 19, title),
     text('result', width - 8, 19, fits ? result : shown ? SIGNS[shown.outcome] : result),

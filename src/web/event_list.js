@@ -25,4 +25,8 @@ export function listEvents(list, scene) {
     make('small', {}, secondsOf(event.at, 1)), make('span', {}, event.text, event.count > 1 ? make('b', {}, ` × ${event.count}`) : ''))]))
   list.replaceChildren(...events.flatMap(event => items.get(event) ?? []))
   for (const item of [...items.values()].slice(1).reverse()) item.hidden = list.scrollWidth > list.clientWidth
+  for (const [event, item] of items) {
+    const older = events[events.indexOf(event) + 1], isLeftOut = older !== undefined && items.get(older)?.hidden !== false
+    item.classList.toggle('left-out', event.gap ?? isLeftOut)
+  }
 }

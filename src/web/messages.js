@@ -19,6 +19,7 @@ const TYPES = ['VoteReply', 'PreVoteReply', 'RequestVote', 'PreVote', 'TimeoutNo
  * @property {number} count of equal messages in a row
  * @property {number} part of its way that it has travelled
  * @property {boolean} [held]
+ * @property {boolean} [success]
  * @property {number[]} entries their terms; only the last one is known
  */
 
@@ -97,5 +98,7 @@ export function showMessages(scene, { svg, places }, now = NaN) {
 export function listMessages(list, scene, now = NaN) {
   const messages = scene.messages.isStill(now) ? messagesOf(scene, now) : []
   messages.sort((a, b) => TYPES.indexOf(a.type) - TYPES.indexOf(b.type))
+  const isRoutine = (/** @type {Message} */ one) => one.type === 'AppendEntries' ? one.entries.length === 0 : one.success
+  list.classList.toggle('routine', messages.every(message => !message.held && isRoutine(message)))
   update(list, messages.slice(0, LISTED).map(message => make('li', {}, make('span', {}, make('b', {}, titleOf(message)), ' ', message.text))))
 }

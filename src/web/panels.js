@@ -1,5 +1,6 @@
 // Shows the user's data: a panel for each long pin, with the replicas side by side, and the text that the script has put up.
 import { make, shorten } from './dom.js'
+import { EMPTY } from './replica.js'
 import { textOf } from './scene.js'
 
 export const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
@@ -15,30 +16,34 @@ function compare(scene, pin, prefix = '') {
   const nodes = scene.nodes.filter(node => node.running !== undefined)
   const answering = nodes.filter(node => node.cells.has(pin))
   const [ahead] = answering.sort((a, b) => (b.commit ?? 0) - (a.commit ?? 0) || Number(b.running) - Number(a.running))
-  const names = new Set(answering.flatMap(node => [...node.cells.get(pin)?.keys() ?? []]))
+  const errorOf = (/** @type {typeof ahead} */ node) => node.answers.get(pin)?.error
+  const names = new Set(answering.flatMap(node => errorOf(node) ? [''] : [...node.cells.get(pin)?.keys() ?? []]))
   const rows = [...names].sort(byName).map(name => {
     const cells = nodes.map(node => {
-      const { text, json, was, at = 0, round } = node.cells.get(pin)?.get(name) ?? {}, shown = node.answers.get(pin)
+      const { text, json, base, at = 0, round } = node.cells.get(pin)?.get(name) ?? {}, shown = node.answers.get(pin)
       const settled = shown !== undefined && (shown.at <= (scene.prompt?.at ?? -1) || scene.at - shown.at > SKEW_MS)
-      const differs = settled && json !== ahead.cells.get(pin)?.get(name)?.json
-      return { text, was, at, differs, changed: round === scene.round, old: scene.isStale(node) }
+      const error = errorOf(node), old = scene.isStale(node), was = base?.text
+      if (error) return { text: name ? '?' : textOf(error), at, failed: true, old }
+      const differs = settled && !errorOf(ahead) && json !== ahead.cells.get(pin)?.get(name)?.json
+      const hasGrown = text === undefined && (name === '' || was === EMPTY) // into rows of its own, which is no removal
+      return { text, was, at, differs, changed: round === scene.round && !hasGrown, old }
     })
     const changedAt = Math.max(0, ...cells.filter(cell => cell.changed).map(cell => cell.at))
-    const rank = Number(cells.some(cell => cell.differs)) + 2 * cells.filter(cell => cell.changed).length // a restart changes a whole column
-    return { name, cells, rank, changedAt }
+    const rank = Number(cells.some(cell => cell.differs)) + 2 * cells.filter(cell => cell.changed).length
+    return { name, cells, rank: !name && cells.some(cell => cell.failed && !cell.old) ? Infinity : rank, changedAt } // an error stays in view
   })
   return {
     title: prefix + scene.pins.get(pin),
     heads: nodes.map(node => ({ id: node.id, role: scene.roleOf(node), old: scene.isStale(node) && node.cells.has(pin) })),
-    rows: rows.filter(row => row.cells.some(cell => cell.changed || cell.text !== undefined)),
+    rows: rows.filter(row => row.cells.some(cell => cell.failed ? !row.name : cell.changed || cell.text !== undefined)),
   }
 }
 
 /** @param {Panel['rows'][0]['cells'][0]} cell */
-function drawCell({ text, was, changed, differs, old }) {
+function drawCell({ text, was, changed, differs, failed, old }) {
   const cell = make('td', {}, make('span', {}, text ?? (changed ? '(removed)' : '–')))
   if (changed && was !== undefined) cell.prepend(make('del', {}, shorten(was, WAS_MAX)), ' ')
-  for (const [name, on] of Object.entries({ changed, differs, old })) cell.classList.toggle(name, on)
+  for (const [name, on] of Object.entries({ changed, differs, failed, old })) cell.classList.toggle(name, Boolean(on))
   return cell
 }
 

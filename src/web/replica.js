@@ -2,16 +2,17 @@
 
 const SHORT_MAX = 40 // characters of an answer that needs no panel
 const REMOVED_MAX = 200 // cells that are remembered after their removal
-const EMPTY = '(empty)'
+export const EMPTY = '(empty)'
 
 /** @typedef {import('./scene.js').Line} Line */
-/** @typedef {{ text?: string, json?: string, was?: string, at: number, round?: number }} Cell a removed one has no text */
+/** @typedef {{ text?: string, json?: string, base?: Cell, at: number, round?: number }} Cell a removed one has no text */
 
 /** @param {unknown} value */
 const isTable = value => typeof value === 'object' && value !== null
 
 /** @param {any} value @returns {string} */
 function inline(value) {
+  if (typeof value === 'string' && /^(-?\d+(\.\d+)?|true|false|nil)$/.test(value)) return `"${value}"`
   if (!isTable(value)) return String(value ?? 'nil')
   const items = Object.entries(value).map(([key, item]) => {
     const text = isTable(item) ? `{ ${inline(item)} }` : inline(item)
@@ -35,21 +36,24 @@ function rowsOf(value, path = '') {
 export function needsPanel({ value = null, error }) {
   if (error) return String(error).startsWith('TOO_LARGE')
   const text = typeof value === 'string' ? value : JSON.stringify(value)
-  return text.length > SHORT_MAX || text.includes('\n')
+  return [...text].length > SHORT_MAX || text.includes('\n')
 }
 
 /**
- * Returns the cells of a new answer. The first answer is no change, and an error says nothing about what was removed.
+ * Returns the cells of a new answer. The first answer is no change, and an error says nothing about the data.
+ * A change counts from `base`, the cell before this round, so a node that replays its log changes nothing.
  * @param {Map<string, Cell> | undefined} before @param {Line} shown @param {number} round
  */
 export function cellsOf(before, { value = null, error, at }, round) {
   /** @type {Map<string, Cell>} */ const cells = new Map()
-  for (const [name, item] of rowsOf(error ?? value)) {
-    const old = before?.get(name), json = JSON.stringify(item)
-    cells.set(name, old?.json === json ? old : { text: inline(item), json, was: old?.text, at, round: before && round })
+  if (error) return before ?? cells
+  const put = (/** @type {string} */ name, /** @type {string=} */ text, /** @type {string=} */ json) => {
+    const old = before?.get(name) ?? { at }, base = old.round === round ? old.base : old
+    const same = [old, base].find(cell => cell?.json === json)
+    cells.set(name, same ?? { text, json, at, round: before && round, base: { text: base?.text, json: base?.json, at } })
   }
-  if (error || !before) return cells
-  const missing = [...before].filter(([name, old]) => !cells.has(name) && name !== '' && old.text !== EMPTY)
-  for (const [name, old] of missing.slice(0, REMOVED_MAX)) cells.set(name, old.text === undefined ? old : { was: old.text, at, round })
+  for (const [name, item] of rowsOf(value)) put(name, inline(item), JSON.stringify(item))
+  const missing = [...before?.keys() ?? []].filter(name => !cells.has(name))
+  for (const name of missing.slice(0, REMOVED_MAX)) put(name, undefined, undefined)
   return cells
 }

@@ -15,7 +15,7 @@ let serial = 0 // orders the events of all clusters, whose clocks may differ
 /** @typedef {{ at: number, kind: string, [field: string]: any }} Line */
 /** @typedef {'ok' | 'refused' | 'unknown'} Outcome */
 /** @typedef {{ from: number, to?: number, role: string, term?: number }} Span */
-/** @typedef {{ at: number, sort: string, text: string, count: number, round: number, serial: number }} Event */
+/** @typedef {{ at: number, sort: string, text: string, count: number, round: number, serial: number, gap?: boolean }} Event */
 /**
  * @typedef {object} Node
  * @property {number} id
@@ -273,6 +273,7 @@ export class Scene {
       Object.assign(this, { step: text, notes: [], earlier, prompted: false })
       if (!this.hasPrompts) this.nextRound()
     }
+    if (line.what !== 'step' && text.endsWith('(no effect on encrypted links)')) return this.list(line, 'no-effect', text)
     const repairs = line.what === 'campaign' || REPAIRS.includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
     const sort = line.what === 'step' ? 'step' : repairs ? 'change' : 'fault'
     this.mark(line, sort, line.by_hand ? `${text} (by hand)` : text, repairs ? 'repair' : sort)
@@ -333,6 +334,10 @@ export class Scene {
     const group = sort === 'repair' ? 'fault' : sort // a fault must not stay listed without its repair
     const { round } = this, before = this.events.get(group) ?? []
     const same = before.find(event => event.text === text && event.round === round), events = before.filter(event => event !== same)
+    if (events.length === LISTED) { // the oldest is forgotten, which leaves a gap before the next event of any sort
+      const later = [...this.events.values()].flat().filter(event => event.serial > events[0].serial)
+      later.reduce((a, b) => a.serial < b.serial ? a : b).gap = true
+    }
     keep(events, { at, sort, text, round, count: count + (same?.count ?? 0), serial: serial++ }, LISTED)
     this.events.set(group, events)
   }

@@ -48,6 +48,7 @@ function answerOf(scene, node, pin) {
   const ahead = scene.nodes.reduce((a, b) => b.answers.has(pin) && (b.commit ?? 0) > (a.commit ?? 0) ? b : a, node)
   const text = answerText(node.answers.get(pin)), old = scene.isStale(node)
   const differs = text !== answerText(ahead.answers.get(pin)) && scene.at - (node.answers.get(pin)?.at ?? 0) > SKEW_MS
+  if (!old && node.answers.get(pin)?.error) return { text, looks: `answer failed ${differs ? 'differs' : ''}` }
   return { text, looks: `answer ${old ? 'old' : differs ? 'differs' : ''}` }
 }
 
@@ -81,7 +82,7 @@ function showTable(scene) {
   const pinHeads = [...shortPins(scene).values()].map(label => head('answer', shorten(label)))
   pinHeads.forEach((cell, i) => { cell.style.width = `${widths[i]}px` })
   byId('nodes').replaceChildren(
-    make('thead', {}, make('tr', {}, head('who', 'node'), head('vote', 'vote'), ...heads, ...pinHeads)),
+    make('thead', {}, make('tr', {}, head('who', 'node'), head('vote', 'voted for'), ...heads, ...pinHeads)),
     make('tbody', {}, ...scene.nodes.map((node, i) => rowOf(scene, node, rows[i]))))
 }
 
@@ -110,8 +111,9 @@ export class Viewer {
 
   /** @param {Scene} scene */
   show(scene) {
-    const leader = scene.nodes.filter(node => scene.roleOf(node) === 'leader').sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0]
-    setText(byId('caption'), shorten(scene.step || (leader ? `Node ${leader.id} leads term ${leader.term}` : 'No node leads')))
+    const leader = scene.active.nodes.filter(node => scene.active.roleOf(node) === 'leader').sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0]
+    const leads = leader ? `Node ${leader.id} leads term ${leader.term}` : 'No node leads'
+    setText(byId('caption'), shorten(scene.step || scene.labelOf(scene.active) + leads))
     byId('caption').classList.toggle('long', scene.step.length > CAPTION_MAX)
     showNotes(byId('notes'), scene)
     byId('facts').dataset.size = scene.nodes.length > 5 ? 'many' : scene.nodes.length > 3 ? 'some' : 'few'
@@ -160,9 +162,9 @@ export class Viewer {
       ({ id: node.id, role: scene.roleOf(node), term: node.term, voted: node.vote?.voted, quorums })))
     for (const node of scene.nodes) {
       const { answer } = view.picture.nodes[node.id - 1], text = answers[node.id - 1]
-      const outwards = Math.sign(Math.round(view.picture.places[node.id - 1].x))
+      const x = Math.round(view.picture.places[node.id - 1].x), room = Math.min(ANSWER_WIDTH, 2 * Math.abs(x) - ANSWER_SIZE)
       answer.setAttribute('class', answerOf(scene, node, pin).looks)
-      answer.setAttribute('x', String(outwards * Math.max(0, widthOf(text, ANSWER_SIZE) - ANSWER_WIDTH) / 2))
+      answer.setAttribute('x', String(Math.sign(x) * Math.max(0, widthOf(text, ANSWER_SIZE) - room) / 2))
       setText(answer, text)
     }
     drawCallers(view.picture, scene)

@@ -173,7 +173,7 @@ await step('kills and pauses nodes of dev by mouse', async () => {
   started = await start('dev', 'examples/kv.lua', '--show', port)
   await until(`!${find('#save')}.hidden`)
   await send('Page.reload') // until now, the page of the last script has followed dev
-  await until(find('#view-cluster'))
+  await says('#project', /kv\.lua/) // the name moves the links beside it
   await click('#view-cluster')
   await until(`document.body.dataset.view === 'cluster'`)
   killed = await leader()

@@ -143,6 +143,7 @@ async function seeChanges() {
   assert.deepEqual(await visible('.replicas td.changed'), [...Array(5).fill('100 (removed)'), ...Array(5).fill('100 99')])
   assert.deepEqual(await visible('.replicas td.differs.old'), ['100', '100'])
   assert.deepEqual(await texts('#nodes th.answer'), ['kv.get order'])
+  assert.match((await visible('#changes .left-out span')).join(), /kv prints/)
   const events = (await visible('#changes span')).join('\n')
   for (const pattern of [/prints 100/, /<b>not yet<\/b>/, /kv.get fails: there is no such key × 3/, /kill/, /becomes leader/])
     assert.match(events, pattern)
@@ -173,6 +174,64 @@ await step('keeps a panel, and names the limit of pins', async () => {
 await step('lists the events of two clusters', async () => {
   await next(/two/)
   assert.match((await visible('#changes span')).join('\n'), /kill.*West: node \d becomes leader/s)
+})
+
+// Draws five nodes with a pin, and then these lines, in a viewer that replaces the page's.
+const drawLines = (...lines) => run(`(async () => {
+  const { Scene } = await import('./page/scene.js'), { Viewer } = await import('./page/viewer.js'), scene = new Scene()
+  if (!window.drawn) {
+    for (let timer = setTimeout(() => {}); timer > 0; timer--) clearInterval(timer)
+    const root = document.querySelector('#viewer').cloneNode()
+    window.requestAnimationFrame = () => 0
+    document.querySelector('#viewer').replaceWith(root)
+    window.drawn = new Viewer(root)
+  }
+  for (const line of ${JSON.stringify([{ kind: 'pin', pin: 1, label: 'pin' }, ...onAll({ kind: 'start' }), ...lines])})
+    scene.add({ at: 0, ...line })
+  drawn.show(scene)
+  drawn.showMessages(scene, 0)
+  return scene.marks
+})()`)
+const onAll = line => [1, 2, 3, 4, 5].map(node => ({ ...line, node }))
+const shown = (value, error) => ({ kind: 'shown', node: 1, pin: 1, value, error })
+const record = { a: 1, b: 'x'.repeat(40), c: {} }
+const overlap = (left, right) => run(`${all(left)}[0].getBoundingClientRect().right > ${all(right)}[0].getBoundingClientRect().left`)
+
+await step('marks only real changes, and no error as a loss', async () => {
+  for (const between of [shown(null, 'BUSY: later'), shown({}), shown({ a: 0, b: 0, d: 0 })]) {
+    await drawLines(shown(record), { kind: 'continued' }, between, shown({ ...record, a: '1' }))
+    assert.deepEqual(await texts('td.changed'), ['1 "1"'])
+  }
+  await drawLines(...onAll(shown(record)), shown(null, 'TOO_LARGE'), { kind: 'prompt' })
+  assert.deepEqual(await texts('.replicas td:is(.failed, .differs)'), ['TOO_LARGE', '?', '?', '?'])
+})
+
+await step('keeps short texts apart', async () => {
+  await drawLines(shown('😀'.repeat(21)), { ...shown(null, 'UNKNOWN_COMMAND'), node: 2 })
+  assert.deepEqual(await texts('.answer.failed'), ['UNKNOWN_COMMAND', 'UNKNOWN_COMMAND'])
+  const call = { request: 1, client: 'Ann', name: 'shop.order' }
+  await drawLines(...onAll(shown({ total: 1, votes: 1 })), { ...call, kind: 'request' },
+    { ...call, kind: 'reply', value: { code: 'WRONG_COMMAND' } })
+  assert.ok(!await overlap('#node-4 .answer', '#node-3 .answer'))
+  assert.ok(!await overlap('.caller .who', '.caller .result'))
+  assert.deepEqual(await texts('th.vote'), ['voted for'])
+})
+
+await step('prefers calls to a heartbeat', async () => {
+  for (const entries of [0, 1]) {
+    await drawLines(shown(record), { kind: 'still' }, { kind: 'pending', message: 'AppendEntries', node: 1, to: 2, entries })
+    assert.equal(await run(`document.querySelector('#calls').checkVisibility()`), entries === 0)
+  }
+})
+
+await step('draws no fault without effect, and names the active cluster', async () => {
+  assert.deepEqual(await drawLines({ kind: 'script', what: 'cut', text: 'cut 1 2 (no effect on encrypted links)' }), [])
+  await drawLines({ kind: 'state', node: 1, role: 'leader', term: 2 }, { kind: 'cluster', cluster: 2, nodes: 3, title: 'West' },
+    { kind: 'script', cluster: 2, what: 'kill', text: 'kill node 1' })
+  assert.deepEqual(await texts('#caption'), ['West: No node leads'])
+  await page.go('about:blank')
+  await page.go(`http://127.0.0.1:${port}/`)
+  await says('#status.prompt', /two/)
 })
 
 await step('has the panels in a report', async () => {
