@@ -2,7 +2,7 @@
 local sys, wire, client = require 'tidelock.sys', require 'tidelock.wire', require 'tidelock.client'
 local address, escape, interface = require 'tidelock.address', require 'internal.escape', require 'internal.interface'
 local manual, offers, pack_args, words = require 'cli.manual', require 'cli.offers', require 'cli.pack_args', require 'cli.words'
-local reasons = require 'internal.reasons'
+local option_slips, reasons = require 'cli.option_slips', require 'internal.reasons'
 
 -- Time-outs: for a call; for questions about declarations, which another node may answer, and about why nothing is served; and until a waiting
 -- request says why.
@@ -241,8 +241,7 @@ local function ask(line, mount, likely, cli)
   return found, err
 end
 
--- Reads what the command declares from the code in force. -> interface.arguments; nil: it declares nothing; nil, exit status: no node could
--- tell
+-- Reads what the command declares from the code in force. -> tidelock.Offer; nil: it is unknown; nil, exit status: no node could tell
 local function look_up(line, cli)
   local mount, command = line.name:match('^([^.]+)%.(.+)$')
   if not mount or mount == 'tidelock' then return nil end
@@ -252,7 +251,7 @@ local function look_up(line, cli)
   if found == nil and err.code ~= 'BAD_ANSWER' then
     return nil, call.refused(likely, err, cli, true)
   end
-  return found and interface.arguments(found.commands[command] or found.queries[command]) or nil
+  return found and (found.commands[command] or found.queries[command]) or nil
 end
 
 -- Describes the arguments of the named command. nil: no command is named, or no node knows it
@@ -348,11 +347,13 @@ function call.go(list, cli, is_query)
     return 0
   end
   cli.encrypt(words.likely(line))
-  local name, declared, failed = line.name, nil, nil
-  if name and words.asks(line) then declared, failed = look_up(line, cli) end
+  local name, offer, failed = line.name, nil, nil
+  if name and words.asks(line) then offer, failed = look_up(line, cli) end
   if failed then return failed end
+  local declared = interface.arguments(offer)
   local given, wrong = words.place(line, declared, call.near_argument(cli))
   if not given then cli.stop(2, wrong) end
+  option_slips.check(line, given, offer, cli)
   local options, packed = given.options, nil
   if options.as then client.token = require 'cli.dev_users'.credential(options, cli) end
   call.check_read(options, cli)

@@ -25,9 +25,16 @@ local interface = {}
 ---@field vars? table<string, string> by the name of a variable, the Lua type of its initial value, or 'nil'; nil: no variables
 ---@field topics? string[] sorted; nil: they cannot be read from the code
 
-local function offers(declared, help)
+-- How many arguments a command's function can receive; nil: any number, or unknown. It is not a field, because offers are printed as JSON.
+---@type table<tidelock.Offer, integer>
+interface.parameters = setmetatable({}, { __mode = 'k' })
+
+local function offers(declared, help, parameters)
   local out = {}
-  for name, text in pairs(declared or {}) do out[name] = { args = text or nil, help = help[name] or nil } end
+  for name, text in pairs(declared or {}) do
+    out[name] = { args = text or nil, help = help[name] or nil }
+    interface.parameters[out[name]] = parameters[name]
+  end
   return out
 end
 
@@ -95,7 +102,8 @@ function interface.of(client, mount, read)
   local shape, why = deploy.shape(bundle)
   if not shape then return nil, wire.error { code = 'BAD_ANSWER', message = mount .. ': its code cannot be read: ' .. why, definite = true } end
   return { name = shape.name, version = shape.version, open = shape.apply or shape.query,
-    commands = offers(shape.commands, shape.help_of_commands), queries = offers(shape.queries, shape.help_of_queries),
+    commands = offers(shape.commands, shape.help_of_commands, shape.parameters_of_commands),
+    queries = offers(shape.queries, shape.help_of_queries, {}),
     schedule = shape.schedule or {}, rows = rows(shape.state), vars = next(shape.vars) and shape.vars or nil,
     topics = interface.topics(select(2, wire.unpack(bundle))[5]) }
 end

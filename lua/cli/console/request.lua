@@ -2,6 +2,7 @@
 local call, pack_args, words = require 'cli.call', require 'cli.pack_args', require 'cli.words'
 local escape, interface, wire = require 'internal.escape', require 'internal.interface', require 'tidelock.wire'
 local cli, nearest, show = require 'cli.cli', require 'internal.names'.nearest, require 'cli.console.show'
+local option_slips = require 'cli.option_slips'
 
 local request = {}
 
@@ -25,16 +26,18 @@ end
 
 -- Returns the name, the packed arguments and the options of a line.
 local function read(console, line)
-  local declared
+  local offer
   if line.name and not line.name:find '^tidelock%.' and words.asks(line) then
     local likely = words.likely(line) -- or they are the command's own arguments
     console.json = console.json or likely.json
     console:refresh((likely.read == 'stale' or likely.read == 'lease') and likely.read or nil, cli.likely_timeout(likely))
-    declared = interface.arguments((console.catalog:offer(line.name)))
+    offer = console.catalog:offer(line.name)
   end
+  local declared = interface.arguments(offer)
   local given, wrong = words.place(line, declared, call.near_argument(cli))
   if not given then cli.stop(2, wrong) end
   check(given)
+  option_slips.check(line, given, offer, cli)
   local options = given.options
   if options.batch then
     if line.name or line.is_query then cli.stop(2, '--batch goes without the name of a command') end
