@@ -29,7 +29,8 @@ end
 function readers.text(text) return byte(text) == APOSTROPHE and needs_mark(text) and text:sub(2) or text end
 
 -- Returns the decimal mark of digits and marks; nil: there are two readings.
-local function decimal_mark(body, style)
+local function decimal_mark(body, exponent, style)
+  if exponent ~= '' and body:find '^%d[.,]%d+$' then return body:sub(2, 2) end -- scientific notation has no groups of thousands
   if body:find '^[1-9]%d?%d?[.,]%d%d%d$' then return style.commas and body:find '%.%d%d[1-9]$' and '.' or nil end
   local last = body:match '^.*([.,])' or '.'
   return body:find('%' .. last .. '.*%' .. last) and (last == '.' and ',' or '.') or last
@@ -43,7 +44,7 @@ function readers.number(text, style)
   if text:find '[^%d.]' then text = trim(text:gsub('\194\160', ' '):gsub('\226\128\175', ' '):gsub('^%s*\226\136\146', '-')) end
   local sign, body, exponent = text:match "^([+-]?)([%d.,' ]+)(.*)$"
   if not body or exponent ~= '' and not exponent:find '^[eE][+-]?%d+$' then return nil, 'is not a number' end
-  local mark = style.decimal or decimal_mark(body, style)
+  local mark = style.decimal or decimal_mark(body, exponent, style)
   if not mark then return nil, 'has two readings: name the decimal mark with --decimal point or --decimal comma', true end
   local whole, fraction = body:match(mark == '.' and '^([^.]*)%.?(%d*)$' or '^([^,]*),?(%d*)$')
   local group = whole and whole:match '^[1-9]%d?%d?(%D)'

@@ -28,6 +28,8 @@ for text, wanted in pairs { ['1,5'] = '1.5', ['-1.234,50'] = '-1234.5', ['1,234.
   ['9007199254740993'] = 'more digits', [''] = 'is empty' } do
   one(':number', text, wanted)
 end
+one(':number', '1.999E+01', '19.99')
+one(':number', '1,999E+01', '19.99')
 one(':number', '1,234', '1.234', { decimal = 'comma' })
 one(':number', '1,234', '1234', { decimal = 'point' })
 one(':number', '1.5', 'not a number', { decimal = 'comma' })
