@@ -2,6 +2,9 @@
 local wire, client, files = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.files'
 local call, snapshot, start = require 'cli.call', require 'cli.snapshot', require 'cli.start'
 local sys, common = require 'tidelock.sys', require 'cli.common_options'
+local ffi = require 'ffi'
+
+ffi.cdef 'int access(const char *path, int mode);'
 
 local PIECE_BYTES, ATTEMPTS, REPLACE_SECONDS, RECORD_MS = 1024 * 1024, 3, 1, 5000
 
@@ -158,10 +161,8 @@ local function choose_target(path, cli)
     return directory .. '.snapshot'
   end
   if path:match('[^/]*$') == '' then cli.stop(2, path, ': name a file') end
-  local there = io.open(path, 'rb')
-  if there then
-    there:close()
-    cli.stop(6, path, ' is there already: give another name, or remove it')
+  if ffi.C.access(path, 0) == 0 then -- opening a FIFO would wait for a writer
+    cli.stop(6, path, ' is there already: give another name, or remove it. To write to a pipe, use tidelock backup -')
   end
   local target, why = sys.follow_links(path)
   if not target then cli.stop(1, why) end

@@ -178,6 +178,7 @@ function cli.use_token(options)
     local file, why = io.open(options['token-file'], 'rb')
     if not file then cli.stop(78, '--token-file ', why) end
     local text, problem = file:read(2 * TOKEN_BYTES_MAX)
+    problem = problem or text_file.compressed(text or '')
     if problem then cli.stop(78, '--token-file ', options['token-file'], ': ', problem) end
     if (text or ''):find('-----BEGIN', 1, true) then
       local has_key = text:find('PRIVATE KEY-----', 1, true)

@@ -1,11 +1,11 @@
 -- cli/restore.lua: makes a directory for a node of a new cluster from a snapshot's file.
 local files, sys, wire = require 'tidelock.files', require 'tidelock.sys', require 'tidelock.wire'
-local start, token = require 'cli.start', require 'cli.token'
+local backup_input, start, token = require 'cli.backup_input', require 'cli.start', require 'cli.token'
 
 local restore = {
   summary = 'create a data directory for a new cluster from a backup', part = 'Operate',
   pages = 'backups backups#point-in-time-recovery production#back-up-every-day',
-  forms = { { 'tidelock restore FILE --data DIR [OPTION...]' } },
+  forms = { { 'tidelock restore FILE|- --data DIR [OPTION...]' } },
   examples = {
     { 'tidelock restore kv.snapshot --data data1', 'restore node 1 of three, and start it; do the same for the others' },
     { 'tidelock start --id 1 --data data1 --listen 127.0.0.1:7301 --cluster 1=127.0.0.1:7301,2=127.0.0.1:7302,3=127.0.0.1:7303' },
@@ -103,12 +103,13 @@ function restore.run(options, rest, cli)
   if (options.cluster or ''):find ',' then
     cli.stop(2, '--cluster takes one node here; for several, restore each directory without it, and give it to tidelock start')
   end
+  path = backup_input.open(path, 1, cli)
   local found = { kept = {}, dropped = {} }
   local report, why, status = files.restore(path, options.data, start.other('format', options.format, cli), function(list)
     return review(select(2, wire.unpack(list)), found, options, cli)
   end, options.cluster)
   local cluster = report and options.cluster and report.cluster
-  if not report then cli.stop(restore.exit_codes[status] or 1, why) end
+  if not report then cli.stop(restore.exit_codes[status] or 1, backup_input.explain(path, why)) end
   if report.format_failed then
     cli.say('the directory has the default format, because the deployed one failed: ', report.format_failed,
       '. If restore does not say this on every node, they will refuse each other: copy this directory to all before the first start')

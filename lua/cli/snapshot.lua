@@ -1,12 +1,12 @@
 -- cli/snapshot.lua: takes a snapshot now, or inspects a snapshot's file.
 local sys, wire, client, files = require 'tidelock.sys', require 'tidelock.wire', require 'tidelock.client', require 'tidelock.files'
-local call, common = require 'cli.call', require 'cli.common_options'
+local backup_input, call, common = require 'cli.backup_input', require 'cli.call', require 'cli.common_options'
 
 local snapshot = {
   summary = 'take a snapshot now, or inspect a snapshot file', part = 'Operate', pages = 'backups',
   forms = {
     { 'tidelock snapshot [--to H:P]', 'take a snapshot' },
-    { 'tidelock snapshot inspect FILE', 'read the whole file, and summarize it; exit 1 with file and offset if it is damaged' },
+    { 'tidelock snapshot inspect FILE|-', 'read the whole file, and summarize it; exit 1 with file and offset if it is damaged' },
   },
   paragraphs = { [[The first form waits until the node has written the snapshot and read it back, and a majority has the same state. It prints
     {"bytes":n,"index":n,"node":id,"term":n}: node is the one that took it. If the node knows no leader for 5 s, the command exits, and says
@@ -133,14 +133,16 @@ end
 
 local function inspect(options, path, cli)
   if not path then cli.stop(2, 'snapshot inspect which file? like: tidelock snapshot inspect kv.snapshot') end
+  path = backup_input.open(path, 1, cli)
   if options.raw then
     local ok, why = files.raw(path)
-    if not ok then cli.stop(1, why) end
+    if not ok then cli.stop(1, backup_input.explain(path, why)) end
     return 0
   end
   local packed, why, status = files.inspect(path)
-  if not packed then cli.stop(status == 'NOT_FOUND' and 5 or 1, why) end
+  if not packed then cli.stop(status == 'NOT_FOUND' and 5 or 1, backup_input.explain(path, why)) end
   local _, found = wire.unpack(packed)
+  found.verdict = backup_input.explain(path, found.verdict)
   if options.json then io.stdout:write(wire.pack_json(packed), '\n') else print_inspected(found) end
   return found.good and 0 or 1
 end

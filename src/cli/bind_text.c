@@ -21,6 +21,34 @@
 
 enum { PIECE = 1 << 16, TEXT_MAX = 1 << 28 };
 
+/* Returns what to say of a file that begins like a compressed one, or NULL. */
+static const char *compressed(struct slice head)
+{
+    static const struct {
+        const char *magic, *advice;
+    } formats[] = {
+        {"\037\213", "the file is compressed; pipe it through zcat"},
+        {"\050\265\057\375", "the file is compressed; pipe it through zstdcat"},
+        {"\3757zXZ", "the file is compressed; pipe it through xzcat"},
+        {"BZh91AY&SY", "the file is compressed; pipe it through bzcat"},
+    };
+    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
+        const size_t size = strlen(formats[i].magic);
+        if (head.size >= size && memcmp(head.data, formats[i].magic, size) == 0)
+            return formats[i].advice;
+    }
+    return NULL;
+}
+
+/* compressed(the first bytes of a file) -> what to say; nil: it is not compressed */
+static int text_compressed(lua_State *L)
+{
+    struct slice head = {0};
+    head.data = (const uint8_t *)luaL_checklstring(L, 1, &head.size);
+    lua_pushstring(L, compressed(head));
+    return 1;
+}
+
 bool bind_text_read(const char *path, size_t most, enum plain_bytes bytes, struct buffer *text,
                     struct plain_fault *fault)
 {
@@ -32,8 +60,11 @@ bool bind_text_read(const char *path, size_t most, enum plain_bytes bytes, struc
     if (file != NULL && file != stdin)
         fclose(file);
     *fault = (struct plain_fault){0};
+    const char *advice = compressed(buffer_slice(text));
     if (error != 0)
         snprintf(fault->what, sizeof fault->what, "%s", strerror(error));
+    else if (advice != NULL)
+        snprintf(fault->what, sizeof fault->what, "%s", advice);
     else if (text->size > most)
         snprintf(fault->what, sizeof fault->what, "larger than %zu MiB", most >> 20);
     return fault->what[0] == 0 && plain_text(text, bytes, fault);
@@ -340,11 +371,17 @@ static int text_csv_lines(lua_State *L)
 
 int bind_text(struct lua_State *L)
 {
-    static const luaL_Reg functions[] = {{"read", text_read},         {"source", text_source},
-                                         {"script", text_script},     {"load", text_load},
-                                         {"json", text_json},         {"csv_row", text_csv_row},
-                                         {"json_end", text_json_end}, {"csv_lines", text_csv_lines},
-                                         {"csv_pack", text_csv_pack}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"read", text_read},
+                                         {"source", text_source},
+                                         {"script", text_script},
+                                         {"load", text_load},
+                                         {"json", text_json},
+                                         {"csv_row", text_csv_row},
+                                         {"json_end", text_json_end},
+                                         {"csv_lines", text_csv_lines},
+                                         {"csv_pack", text_csv_pack},
+                                         {"compressed", text_compressed},
+                                         {NULL, NULL}};
     lua_newtable(L);
     luaL_register(L, NULL, functions);
     return 1;

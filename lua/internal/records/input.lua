@@ -1,5 +1,5 @@
 -- internal/records/input.lua: a window on a file of any encoding, as UTF-8, with the line and column of each position.
-local ffi, utf8 = require 'ffi', require 'tidelock.utf8'
+local ffi, text_file, utf8 = require 'ffi', require 'tidelock.text_file', require 'tidelock.utf8'
 ffi.cdef [[void *iconv_open(const char *to, const char *from); int iconv_close(void *converter);
   size_t iconv(void *converter, const char **from, size_t *from_left, char **to, size_t *to_left);]]
 
@@ -9,7 +9,7 @@ local ENCODINGS = { { '^\255\254%z%z', 'UTF-32LE' }, { '^%z%z\254\255', 'UTF-32B
   { '^\239\187\191', 'UTF-8' }, { '^%Z%z%Z%z', 'UTF-16LE' }, { '^%z%Z%z%Z', 'UTF-16BE' } }
 local NOT_TEXT = { ['^PK\3\4'] = 'a workbook or a ZIP archive; save the sheet as CSV',
   ['^\208\207\17\224'] = 'a workbook; save the sheet as CSV',
-  ['^\31\139'] = 'compressed; pipe it through zcat', ['^%s*<[?!]'] = 'XML or HTML; save the data as CSV or JSON' }
+  ['^%s*<[?!]'] = 'XML or HTML; save the data as CSV or JSON' }
 
 local function fail(message) error({ message = message }, 0) end
 local function characters(text) return utf8.len(text) or #text end
@@ -59,6 +59,8 @@ return function(path, encoding, progress)
     return chunk
   end
   local head = read(CHUNK)
+  local compressed = text_file.compressed(head or '')
+  if compressed then fail(compressed) end
   for pattern, what in pairs(NOT_TEXT) do if (head or ''):find(pattern) then fail('the file is ' .. what) end end
   for _, one in ipairs(ENCODINGS) do
     if (head or ''):find(one[1]) then
