@@ -95,7 +95,7 @@ local function open(options, prepared)
   for key, value in pairs(options) do how[key] = value end
   how.nodes = setting.nodes or options.nodes or 3
   local self = setmetatable({ mode = mode, timeout = options.timeout or 10000, free = {}, single = {}, clients = 0, requests = 0,
-    cuts = {}, marks = {}, warned = {}, open_steps = 0 }, cluster)
+    cuts = {}, marks = {}, open_steps = 0 }, cluster)
   local links, why = link_delays.new(how, mode)
   self.links, self.zones = links or error('cluster: ' .. why, 2), node_facts.zones(how)
   self.back = require(mode == 'sim' and 'tools.cluster.sim' or 'tools.cluster.live').open(self, how)
@@ -112,8 +112,7 @@ local function open(options, prepared)
   end)
   self.recording:add('cluster', { title = options.title or setting.file or 'A cluster of tidelock', mode = mode, seed = self.seed,
     nodes = #self.list, zones = self.zones })
-  self.founders = how.founders or #self.list
-  for id = 1, self.founders do self.list[id]:start() end
+  for id = 1, self.back.founders do self.list[id]:start() end
   self.started = self.back.now()
   presenter.attach(self)
   return self
@@ -166,7 +165,7 @@ end
 -- True if the node votes in the last committed configuration. Before the first one, the founders do.
 local function is_voter(self, id)
   local members = self.recording.members
-  if not members then return id <= self.founders end
+  if not members then return id <= self.back.founders end
   local voters = ' ' .. members:match '^[^,]*' .. ' '
   return voters:find(' ' .. id .. ' ', 1, true) ~= nil
 end

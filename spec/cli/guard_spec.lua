@@ -119,6 +119,16 @@ describe('a guarded demo', function()
     assert.not_matches('BAD_PIN', said)
   end)
 
+  it('leaves alone the fields that a script keeps on its cluster', function()
+    local script = p:write('own.lua', OPEN .. [[
+      c.founders, c.warned, c.announced = 'ann', true, 'bob'
+      assert(c:members()[3].voter)
+      c:guard()
+      c:prompt 'Next'
+      print(c.founders, c.warned, c.announced)]])
+    assert.matches('ann\ttrue\tbob', p:says('run ' .. script .. ' < /dev/null', 0))
+  end)
+
   it('ends at once when a task exits', function()
     local status, said = p:run('run ' .. p:write('exits.lua', OPEN .. "c:guard() c:show('kv.count') c:go(os.exit, 9) print 'too late'"))
     assert.equal(9, status, said)

@@ -61,7 +61,7 @@ end
 
 function controls.kill(c, control)
   local target = running(c, control.node)
-  if target.paused and target ~= c.announced then protect(c, { node = target.id }) end -- Next would start it without the pause
+  if target.paused and target ~= c.back.announced then protect(c, { node = target.id }) end -- Next would start it without the pause
   local node = target:kill()
   count_as_done(node, 'kill', false, node)
   count_as_done(node, 'stop', false, 0)

@@ -90,8 +90,8 @@ function faults.have_no_effect(c, sort)
   if not c.back.is_encrypted then return false end
   local why = 'the links between the nodes are encrypted; kill or pause a node instead, or start the nodes without a key'
   if c.by_hand then error(why, 0) end
-  if not c.warned[sort] then c.back.warn(('warning: %s have no effect, because %s\n'):format(sort, why)) end
-  c.warned[sort] = true
+  if not c.back.warned[sort] then c.back.warn(('warning: %s have no effect, because %s\n'):format(sort, why)) end
+  c.back.warned[sort] = true
   c.had_no_effect = c.started ~= nil -- for the next cluster:happened
   return true
 end

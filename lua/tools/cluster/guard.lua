@@ -34,7 +34,7 @@ function guard.wake() quiet_since = quiet_since and tasks.now() end
 ---@param spared table?
 ---@return fun()
 local function checkpoint(c, spared)
-  c.hand_faults, c.announced = {}, spared
+  c.hand_faults, c.back.announced = {}, spared
   return function()
     local faults, nodes = c.hand_faults, {}
     c.hand_faults = nil

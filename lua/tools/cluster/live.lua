@@ -242,7 +242,7 @@ function live.open(cluster, options)
     flags[#flags + 1] = number == 0 and name ~= 'keep' and 'off' or ('%d'):format(number)
   end
   for _, word in ipairs(options.flags or {}) do flags[#flags + 1] = word end
-  local self = setmetatable({ flags = flags, options = options, list = {}, cluster = cluster,
+  local self = setmetatable({ flags = flags, options = options, list = {}, cluster = cluster, warned = {},
     machines = options.machines or { options.machine }, founders = options.founders or options.nodes,
     hooks = { policy = options.policy, format = options.format } }, live)
   tasks.drive(driver)
@@ -309,7 +309,7 @@ end
 ---@param n table
 local function warn_of_failed_start(n)
   if not setting.has_acted then return end -- only tidelock run sets it; dev handles such failures itself
-  local warned = n.cluster.warned
+  local warned = n.cluster.back.warned
   if warned.start or n.stopping or not n.pid or not sys.has_ended(n.pid) then return end
   warned.start = true
   live.warn(('warning: node %d ended before the cluster formed: %s\n'):format(n.id, n:said():match('([^\n]+)\n*$') or n:silence()))
