@@ -27,7 +27,9 @@ build_tree() {
 use_released_manual() {
   git read-tree --prefix=spec/help/ -u "$release:lua/help"
   git checkout --quiet "$release" -- README.md
-  git grep -l lua/help -- README.md 'spec/*.lua' 'spec/*.mjs' | xargs sed -i 's|lua/help|spec/help|g'
+  # These two specs read no page: they expect the path in make's messages, and in a repository of their own.
+  git grep -l lua/help -- README.md 'spec/*.lua' 'spec/*.mjs' ':!spec/cli/build_needs_spec.lua' ':!spec/cli/last_release_spec.lua' |
+    xargs sed -i 's|lua/help|spec/help|g'
 }
 
 public_specs() {
