@@ -35,7 +35,7 @@ function proxy.start(p, name, port, config)
     config = ('daemon off; master_process off; pid %s.pid; events {} http { access_log off; %s\n%s}'):format(p:path(id), folders, config)
     words = '-e stderr -c ' .. p:path(id .. '.conf')
   else
-    config = 'global\n  maxconn 100\n' .. config
+    config = 'global\n  maxconn 300\n' .. config
   end
   p:write(id .. '.conf', config)
   local binary = p.binary
