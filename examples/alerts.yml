@@ -38,7 +38,7 @@ groups:
         expr: max by (job) (increase(tidelock_leader_changes_total[10m])) > 3
         labels: { severity: warning }
         annotations:
-          summary: 'leaders changed {{ $value | humanize }} times in 10 minutes'
+          summary: 'leaders changed {{ $value | printf "%.0f" }} times in 10 minutes'
           description: 'Look for slow disks, lost packets, or machines without enough CPU.'
 
       - alert: TidelockSlowDisk
@@ -81,7 +81,7 @@ groups:
           description: '`tidelock status` says why, and what to do.'
 
       - alert: TidelockCertificateEnds
-        expr: tidelock_certificate_end_seconds > 0 and tidelock_certificate_end_seconds - time() < 14 * 86400
+        expr: (tidelock_certificate_end_seconds > 0) - time() < 14 * 86400
         for: 1h
         labels: { severity: warning }
         annotations:

@@ -1,5 +1,5 @@
 -- GET /metrics at real nodes: the text format by its own rules, and that the numbers are true.
--- Needs: 0.6.0
+-- Needs: 0.6.0 promtool
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
 
@@ -106,8 +106,7 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
     assert.equal(1, leads)
   end)
 
-  it('have no fault that promtool finds', function()
-    if P.sh('command -v promtool > /dev/null') ~= 0 then pending("promtool is not installed: Debian's prometheus has it") return end
+  it('have no fault that #promtool finds', function()
     for id = 1, 3 do
       p:write('metrics', (ask(id)))
       assert.same({ 0, '' }, { P.sh('promtool check metrics < ' .. p:path 'metrics' .. ' 2>&1') })

@@ -25,8 +25,9 @@ NEEDS_npm    := npm:npm
 NEEDS_nginx  := /usr/sbin/nginx:nginx
 NEEDS_haproxy := /usr/sbin/haproxy:haproxy
 NEEDS_redis-server := redis-server:redis-server
+NEEDS_promtool := promtool:promtool|prometheus
 TEST_GROUPS := busted lint tools python node npm
-SERVERS     := nginx haproxy redis-server
+SERVERS     := nginx haproxy redis-server promtool
 
 # $(call need,LIST) is the recipe of a stamp, which makes the check free from then on.
 need = @INSTALL='$(INSTALL)' PKG_CONFIG='$(PKG_CONFIG)' $(SHELL) src/package/needs.sh '$(1)' \
