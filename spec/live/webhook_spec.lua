@@ -100,15 +100,6 @@ describe('a webhook', function()
     end
   end)
 
-  it('ends the wait of a sender who is in debt for a forged body, and serves other senders #long', function()
-    finally(function() p:says('limits user_rate 2000000' .. key, 0) end)
-    p:says('limits user_rate 10000 --to 127.0.0.1:' .. p.ports[1] .. key, 0)
-    p:says('status --wait' .. key, 0)
-    assert.equal('{422: 1}', send_together(1, '192.0.2.2', 'forged', 500000, 'a'))
-    assert.equal('{503: 3}', send_together(1, '192.0.2.2', 'forged', 10, 'b c d'))
-    assert.equal('{422: 1}', send_together(1, '192.0.2.3', 'forged', 10, 'e'))
-  end)
-
   it("is reported by doctor if it fails in the service, at whichever node, without changing doctor's exit code", function()
     assert.equal('{422: 1}', send_together(2, '192.0.2.4', 'forged', 10, 'a'))
     assert.not_matches('webhook', (select(2, p:run('doctor' .. key))))
@@ -125,6 +116,16 @@ describe('a webhook', function()
       local code, answer = post('status', '', '-X GET --oauth2-bearer ' .. reader, 2)
       assert.same({ 200, sees }, { code, answer:find('inbox.take', 1, true) ~= nil })
     end
+  end)
+
+  it('ends the wait of a sender who is in debt for a forged body, and serves other senders #long', function()
+    finally(function() p:says('limits user_rate 2000000' .. key, 0) end)
+    p:says('limits user_rate 10000 --to 127.0.0.1:' .. p.ports[1] .. key, 0)
+    p:says('status --wait' .. key, 0)
+    assert.equal('{422: 1}', send_together(1, '192.0.2.2', 'forged', 500000, 'a'))
+    assert.equal('{503: 3}', send_together(1, '192.0.2.2', 'forged', 10, 'b c d'))
+    assert.equal('{422: 1}', send_together(1, '192.0.2.3', 'forged', 10, 'e'))
+    assert.matches('inbox.take: 3 failed, the last with BUSY', (select(2, p:run('doctor --json' .. key))))
   end)
 
   it('says what is wrong with its address, and logs a refused origin or host', function()
@@ -187,9 +188,12 @@ describe('a webhook', function()
   it("from the manual is verified and applied once behind a proxy, also across the leader's death #nginx", function()
     local port = closed_port()
     proxy.start(p, 'nginx', port, proxy.of_manual(p, 'nginx', port))
+    local events = 0 -- one charge may come in several
     -- Like a provider, it repeats a delivery after an error of the server.
-    local function deliver(id, secret, time)
-      local object = '{"amount": 250, "of": [820000000000000001, null]}'
+    local function deliver(charge, secret, time)
+      events = events + 1
+      local id = 'evt_' .. events
+      local object = ('{"id": "%s", "amount": 250, "of": [820000000000000001, null]}'):format(charge)
       local body = ('{\n  "id": "%s",\n  "type": "charge.succeeded",\n  "data": {"object": %s}\n}'):format(id, object)
       local status
       time = time or os.time()
@@ -203,12 +207,12 @@ describe('a webhook', function()
     end
     local function total() return tonumber(p:says('query payments.total' .. key, 0)) end
 
-    assert.same({ 200, 200, 422, 422 }, { deliver('evt_1', SECRET), deliver('evt_1', SECRET), deliver('evt_2', 'wrong'),
-      deliver('evt_2', SECRET, os.time() - 3600) })
+    assert.same({ 200, 200, 422, 422 }, { deliver('ch_1', SECRET), deliver('ch_1', SECRET), deliver('ch_2', 'wrong'),
+      deliver('ch_2', SECRET, os.time() - 3600) })
     assert.equal(250, total())
     p:stop(tonumber(p:says('query tidelock.ping --json' .. key, 0):match '"leader":(%d)'), 'KILL')
-    assert.same({ 200, 422, 200, 200 }, { deliver('evt_1', SECRET), deliver('evt_3', 'wrong'),
-      deliver('evt_2', SECRET), deliver('evt_2', SECRET) })
+    assert.same({ 200, 422, 200, 200 }, { deliver('ch_1', SECRET), deliver('ch_3', 'wrong'),
+      deliver('ch_2', SECRET), deliver('ch_2', SECRET) })
     assert.equal(500, total())
   end)
 end)

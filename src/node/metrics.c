@@ -247,7 +247,8 @@ static void count_error(struct metrics *metrics, const struct client_mark *mark,
                                       ? error_row_named((const char *)code.data, code.size)
                                       : NULL;
     metrics->errors[row != NULL ? (size_t)(row - error_row((enum error_code)0)) : ERROR_CODES]++;
-    if (mark->webhook && (row == error_row(ERROR_SCRIPT_ERROR) || row == error_row(ERROR_BUDGET)))
+    const bool service_failed = row == error_row(ERROR_SCRIPT_ERROR) || row == error_row(ERROR_BUDGET);
+    if (mark->webhook && (service_failed || row == error_row(ERROR_BUSY)))
         count_failed_delivery(metrics, command, row->name);
     /* An error with an index comes from a service or a policy. A refused token has its line already. */
     if (row == error_row(ERROR_DENIED) && answer->index == 0 &&

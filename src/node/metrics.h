@@ -51,7 +51,7 @@ void metrics_note_live_failure(struct metrics *metrics, struct slice name, struc
 /* Appends the last requests that were refused or slow (tidelock.notable). */
 void metrics_pack_notable(const struct metrics *metrics, struct buffer *out);
 
-/* Appends a list of {mount, command, count, code}: the webhooks that have failed with SCRIPT_ERROR or BUDGET in the last day. */
+/* Appends a list of {mount, command, count, code}: the webhooks that got SCRIPT_ERROR, BUDGET or BUSY in the last day. */
 void metrics_pack_failed_webhooks(struct metrics *metrics, struct buffer *out);
 
 /* Append metrics in the text format of Prometheus. Those of requests are separate: they are many, and no problem depends on them. */
