@@ -21,7 +21,7 @@ local CHECKS = {
     call('remove', call('post', 'a'))
     assert.is_nil(only_post())]],
   ['Delete old rows'] = [[
-    call('story', 1, 'a')
+    call('story', 'a')
     h:advance(24 * 3600 * 1000 - 1)
     assert.equal('a', only_post().text)
     h:advance(1)
@@ -38,20 +38,24 @@ local CHECKS = {
     call('post', 'owl')
     assert.same({ { text = 'red fox', tags = {} } }, query('search', 'fox'))]],
   ['Relate rows'] = [[
-    call('put', 'accounts', 7, { email = 'a' })
-    call('put', 'posts', 1, { author = 7 })
-    assert.equal('a', query('author', 1).email)]],
+    call('put', 'accounts', 'ann', { email = 'a' })
+    call('put', 'posts', 1, { author = 'ann' })
+    assert.equal('a', query('author', 1).email)
+    assert.is_nil(query('author', call('post', 'anonymous')))]],
   ['Keep several rooms'] = [[
     call('say', 'red', 'a')
     call('say', 'redder', 'b')
     call('say', 'red', 'c')
+    assert.is_nil(only_post())
     assert.same({ { text = 'c' }, { text = 'a' } }, query('chat', 'red'))]],
   ['Keep a queue'] = [[
+    call('post', 'kept')
     call('push', 2, 'a')
     call('push', 1, 'b')
     call('push', 1, 'c')
     for _, text in ipairs { 'b', 'c', 'a' } do assert.equal(text, call 'pop'.text) end
-    assert.is_nil(call 'pop')]],
+    assert.is_nil(call 'pop')
+    assert.equal('kept', only_post().text)]],
   ['Make a field unique'] = [[
     call('put', 'accounts', 1, { email = 'a' })
     assert.equal('EXISTS', refusal('put', 'accounts', 2, { email = 'a' }))]],
@@ -163,7 +167,10 @@ end
 
 describe('the how-tos', function()
   local p
-  before_each(function() p = P.new(1) end)
+  before_each(function()
+    p = P.new(1)
+    p:write('prices.lua', 'return { gross = function(net) return net * 1.2 end }\n')
+  end)
   after_each(function() p:close() end)
 
   it('have Lua that does what they say', function()
@@ -172,10 +179,24 @@ describe('the how-tos', function()
       if one.code:find 'app%.migrate' then migrations[one.heading:match '%a+'] = one.code else service = service .. one.code end
       spec = spec .. ('it(%q, function()\n%s\nend)\n'):format(one.heading, check_of(one.heading))
     end
-    p:write('prices.lua', 'return { gross = function(net) return net * 1.2 end }\n')
     for name, migration in pairs(migrations) do p:write(name .. '.lua', service .. migration .. 'return app\n') end
     p:says('check ' .. p:write('app.lua', service .. 'return app\n'), 0)
     p:says('test ' .. p:write('app_spec.lua', spec), 0, 'text = "printed"')
+  end)
+
+  it('declare the arguments of each command and query, so that a mistyped option is refused', function()
+    local source = SERVICE
+    for _, one in ipairs(snippets 'lua') do source = source .. one.code end
+    local app = assert(load(source .. 'return app', 'howto', 't', { require = function() end }))()
+    for _, functions in ipairs { app.commands, app.queries } do
+      for name, declared in pairs(functions) do assert.truthy(type(declared) == 'table' and declared.args, name) end
+    end
+    p:start(1, 'n1', ('--cluster %s --machine %s'):format(p.line, p:write('app.lua', source .. 'return app')))
+    p:ready()
+    local id = p:says('call app.post 007', 0):match '%d+'
+    p:says('call --dry_run app.reset', 2)
+    p:says('call app.tag ' .. id .. ' hot', 0)
+    p:says('query app.search 007', 0, 'hot')
   end)
 
   it('have a worker that posts its input to a webhook', function()
