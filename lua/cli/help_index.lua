@@ -420,7 +420,7 @@ index.terms = {
   ['objects#share-an-object-between-owners'] = [[shared object, several owners, reference counting, orphan]],
   ['objects#limits-of-one-variable'] = [[large variable, variable size]],
 
-  ['old-versions#editions'] = [[edition, edition 2]],
+  ['api#editions'] = [[edition, edition 2]],
 
   ['policies'] = [[autopilot, automatic replace, self healing, spare, standby, zones, availability zones, rack, automatic membership,
     autoscaling, membership policy, automatic promote, automatic delete node, failure domains]],
