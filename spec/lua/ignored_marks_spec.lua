@@ -1,5 +1,6 @@
--- What worked with the marks of `next` and pcall under runtime 6 still works, or its error names a remedy.
+-- What worked with the marks of `next` and pcall under runtime 6 still works.
 local machine = require 'spec.support.machine'
+require('spec.support.core').load 'machine/code/deploy_private.h'
 
 local SERVICE = [[
 local m = { name = 'x', version = 1, edition = %d, vars = { 'v' }, state = { rows = 'map' }, commands = {}, flows = {} }
@@ -61,12 +62,76 @@ describe('a value that is not plain after a table with the mark of next', functi
     local body = 'local t = {} for _ = 1, 16 do t = { t, t } end ctx.copy { marked(40), t, { [5] = 1 } }'
     assert.is_true(cost(7, 2, body) > 2 ^ 16)
   end)
+end)
 
-  it('is refused by put with a remedy', function()
-    local function refusal(runtime, body) return select(2, service(runtime, 2, body):call 'x.run').message end
-    local cycle = 'local t = {} t.successor = t ctx.db.rows:put(1, t)'
-    assert.matches('or a cycle.*declare `constants`$', refusal(7, 'ctx.copy(marked(40)) ' .. cycle))
-    assert.matches('at most 31 levels$', refusal(6, cycle))
-    assert.matches('if its keys are ids, write', refusal(7, 'ctx.copy(marked(40)) ctx.db.rows:put(1, { [5] = 1 })'))
+describe('a caught refusal of put', function()
+  for _, value in ipairs { 'cycle', '{ [5] = 1 }', '{ 0 / 0 }' } do
+    it('has the text and the charge of runtime 6: ' .. value, function()
+      local body = 'local cycle = {} cycle[1] = cycle return tostring(select(2, pcall(ctx.db.rows.put, ctx.db.rows, 1, ' .. value .. ')))'
+      assert.same({ service(6, 2, body):cost 'x.run' }, { service(7, 2, body):cost 'x.run' })
+    end)
+  end
+end)
+
+describe('a service of edition 2 that was deployed before runtime 7', function()
+  local HOLES = 'ctx.db.rows:put(1, { [5] = 1 })'
+  local BODIES = {
+    holes = 'ctx.copy(marked(40)) ' .. HOLES,
+    ['a cycle'] = 'local t = ctx.copy(marked(40)) t.successor = t ctx.db.rows:put(1, t)',
+    ['a row of an earlier call'] = 'if ctx.state.v then ' .. HOLES .. ' end ctx.state.v = marked(40 + ctx.index)',
+    ['a repeated table'] = 'local s = {} local copy = ctx.copy { marked(40), s, s } return copy[2] == copy[3]',
+    ['a table that repeats often'] = 'local t = {} for _ = 1, 16 do t = { t, t } end ctx.copy { marked(40), t }',
+  }
+
+  local function switch(m, runtime)
+    assert(m:entry(machine.C.ENTRY_RUNTIME, machine.pack(runtime)))
+    return m
+  end
+
+  local function deploy(m, text)
+    text = text:gsub('version = 1', 'version = 2')
+    local order = machine.pack { kind = 'machine', mount = 'x', expect = m:code_hash 'x' }
+    assert(m:entry(machine.C.ENTRY_DEPLOY, order .. assert(machine.bundle('x', text))))
+  end
+
+  for name, body in pairs(BODIES) do
+    it('keeps its results and charges with ' .. name, function()
+      local held = switch(service(6, 2, body), 6)
+      local upgraded = switch(service(6, 2, body), 7)
+      for _ = 1, 3 do assert.same({ held:cost 'x.run' }, { upgraded:cost 'x.run' }) end
+    end)
+  end
+
+  it('still has holes refused without a mark', function()
+    local _, err = switch(service(6, 2, HOLES), 7):call 'x.run'
+    assert.matches('holes', err.message)
+  end)
+
+  it('can put a marked table', function()
+    assert.same({}, { switch(service(6, 2, 'ctx.db.rows:put(1, marked(40))'), 7):call 'x.run' })
+  end)
+
+  it('ignores marks from its next deploy on', function()
+    local body = BODIES['a repeated table']
+    local m = switch(service(5, 2, body), 7)
+    assert.is_true(m:call 'x.run')
+    deploy(m, SERVICE:format(2, body))
+    assert.is_false(m:call 'x.run')
+  end)
+
+  it('includes a version that waits for its index during the switch', function()
+    finally(function() machine.C.machine_sweep_rows = machine.C.MACHINE_SWEEP_ROWS end)
+    machine.C.machine_sweep_rows = 2
+    local m = service(6, 2, 'for i = 1, 20 do ctx.db.rows:put(i, { n = i }) end')
+    m:cost 'x.run'
+    local text = SERVICE:format(2, BODIES['a repeated table'])
+    deploy(m, (text:gsub("rows = 'map'", "rows = { row = 'n:int', index = { n = 'n' } }")))
+    local old_hash = m:code_hash 'x'
+    switch(m, 7)
+    for _ = 1, 100 do m:entry(machine.C.ENTRY_MIGRATE, machine.pack '') end
+    assert.not_equal(old_hash, m:code_hash 'x')
+    assert.is_true(m:call 'x.run')
+    local restarted = machine.of(assert(m.own:through()), m.index, m.now)
+    assert.is_true(restarted:call 'x.run')
   end)
 end)

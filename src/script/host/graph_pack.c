@@ -376,12 +376,23 @@ const char *graph_check(lua_State *L, const struct graph *graph, int at)
     return NULL;
 }
 
+/* Whether the mark of `next` still causes a conversion. Code that was deployed before runtime 7 may rely on that, because a conversion
+ * keeps repeated tables, and lets `put` store holes and cycles (graph_note_met). */
+static bool counts_marks(const struct graph *graph)
+{
+    const uint64_t deployed_in = graph->mount->deployed_in;
+    return is_strict(graph) && deployed_in != 0 && !runtime_has(deployed_in, RULE_MARKS_IGNORED);
+}
+
 /* Appends the value if it is plain, and cannot be taken for a marked one. For `unpaid`, see value_pack_charged. */
-static bool pack_plain(lua_State *L, int at, struct buffer *out, size_t most, size_t *size, uint64_t *unpaid)
+static bool pack_plain(lua_State *L, const struct graph *graph, int at, struct buffer *out, size_t most,
+                       size_t *size, uint64_t *unpaid)
 {
     const size_t start = out->size;
+    vm_of(L)->frame.counts_marks = counts_marks(graph);
     const char *why = lua_istable(L, at) ? value_pack_charged(L, vm_of(L), at, out, most, size, unpaid)
                                          : value_pack_within(L, at, out, most, size);
+    vm_of(L)->frame.counts_marks = false;
     if (why == NULL && !row_is_marked(slice_make(out->data + start, out->size - start)))
         return true;
     lua_pop(L, why != NULL);
@@ -394,7 +405,7 @@ const char *graph_pack(lua_State *L, const struct graph *graph, int at, struct b
 {
     const bool is_tree = graph->is_tree || !lua_istable(L, at);
     uint64_t unpaid = 0;
-    if (is_tree && pack_plain(L, at, out, most, size, &unpaid))
+    if (is_tree && pack_plain(L, graph, at, out, most, size, &unpaid))
         return NULL;
     const int top = lua_gettop(L);
     struct packing packing = survey(L, graph, at);
@@ -404,7 +415,8 @@ const char *graph_pack(lua_State *L, const struct graph *graph, int at, struct b
     if (packing.has_fault)
         return push_fault(L, &packing);
     const char *why = NULL;
-    if (is_tree || packing.has_identity || graph->stays_converted || !pack_plain(L, at, out, most, size, NULL)) {
+    if (is_tree || packing.has_identity || graph->stays_converted ||
+        !pack_plain(L, graph, at, out, most, size, NULL)) {
         if (packing.has_foreign)
             return push_fault(L, &packing);
         graph_note_met(vm_of(L), graph->mount);

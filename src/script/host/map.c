@@ -52,15 +52,6 @@ int map_has(lua_State *L)
     return 1;
 }
 
-/* Before runtime 7, a mark of `next` elsewhere in the call could make edition 2 accept a cycle. */
-__attribute__((cold)) static const char *remedy_for_cycle(const struct use *use, const char *why)
-{
-    const struct vm *vm = use->vm;
-    if (!vm_has_rule(vm, RULE_MARKS_IGNORED) || !vm_runs_edition_2(vm) || use->map->name[0] == INTERNAL_MARK)
-        return "";
-    return strstr(why, "or a cycle") != NULL ? "; to store it, declare `constants`" : "";
-}
-
 void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, uint64_t row_bytes)
 {
     struct vm *vm = use->vm;
@@ -87,7 +78,7 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     if (why != NULL && use->member != NULL)
         vm->map_hooks->refuse_value(L, use->member, buffer_slice(&vm->key), why);
     if (why != NULL)
-        map_refuse(L, use, "%s%s", why, converts ? "" : remedy_for_cycle(use, why));
+        map_refuse(L, use, "%s", why);
     if (row_is_marked(slice_make(vm->value.data + start, vm->value.size - start)) && vm->format == NULL &&
         !converts)
         map_refuse(L, use, "a list that begins with the text '\\1v' is the host's own mark");

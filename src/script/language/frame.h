@@ -34,6 +34,7 @@ struct frame {
     uint16_t depth;          /* the number of open calls; 0 also hides them from the function of an index */
     uint8_t scopes;
     bool keeps_metatables; /* edition 2 packs a row or a copy, so a metatable must not be dropped */
+    bool counts_marks;     /* the mark of `next` is such a metatable (script/host/graph_pack.c) */
     bool defers_schemas;   /* migrate may write rows that do not fit yet, except inside a pcall */
 };
 

@@ -229,7 +229,7 @@ static bool pack_table(struct packer *packer, int at, int depth)
                                   : "nested too deep, or a cycle; at most 31 levels");
     if (stack_metatable(table) != 0 && !value_has_class(L, at) && !value_is_map(L, at) && !value_is_frozen(L, at) &&
         !value_is_error(L, at)) {
-        if (value_has_ignored_mark(L, at)) {
+        if (value_has_ignored_mark(L, at) && !vm_of(L)->frame.counts_marks) {
             packer->passed_mark = true;
         } else {
             /* Without __index, the fields are all that the table has. */
