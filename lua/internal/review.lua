@@ -8,7 +8,7 @@ local review_calls = require 'internal.review_calls'
 local wire, sorted = require 'tidelock.wire', require 'internal.names'.sorted
 
 local CHANGES_PRINTED, LINE_BYTES = 8, 300
-local NAMES_KEPT, CLASSES_EVERYWHERE = 6, 6 -- the runtimes of these rules
+local NAMES_KEPT, CLASSES_EVERYWHERE, MARKS_IGNORED = 6, 6, 7 -- the runtimes of these rules
 
 ---@alias internal.warning { kind: string, text: string }
 
@@ -124,13 +124,25 @@ local function check_class_rule(self)
 end
 
 ---@param self internal.review
+local function check_next_rule(self)
+  local old, new = self.before.shape, self.built.shape
+  if not (old and new) or (self.runtime or 1) < MARKS_IGNORED then return end
+  if old.edition ~= 2 or next(new.constants) then return end
+  local packed = self:ask 'runtime'
+  local deployed_under = packed and select(2, wire.unpack(packed)) or 0
+  if deployed_under == 0 or deployed_under >= MARKS_IGNORED or not runtime_needs.used(self.before).next then return end
+  self:warn('next_rule', 'from this deploy on, a table of 32 or more keys that next has seen behaves like a small one: in a call that uses it, '
+    .. 'put refuses holes and cycles, and put and ctx.copy separate a repeated table. If the service needs such values, declare `constants`')
+end
+
+---@param self internal.review
 local function check_conversions(self)
   local dropped = self.declared and self.declared.first_dropped
   self:warn('skipped', deploy.skipped_versions(self.client, self.before, self.built))
   self:warn('arguments', deploy.kept_arguments(self.client, self.before, self.built, dropped))
 end
 
-local CHECKS = { check_runtime, check_constants, check_class_rule, check_conversions, review_calls.check }
+local CHECKS = { check_runtime, check_constants, check_class_rule, check_next_rule, check_conversions, review_calls.check }
 
 --- Reviews a deploy, and changes nothing.
 ---@param client table

@@ -18,7 +18,7 @@ end
 
 ---@param f lint.function
 ---@param upvalues table<integer, string> what each is known to hold
----@param used table<string, true> receives names such as 'ctx.copy'
+---@param used table<string, true> receives names such as 'ctx.copy' and 'next'
 local function scan(f, upvalues, used)
   local holds = {} -- by register
   for register = 0, f.params - 1 do holds[register] = bytecode.variable(f, register, 1) end
@@ -34,8 +34,21 @@ local function scan(f, upvalues, used)
       for i, upvalue in pairs(inner.upvalues) do captured[i] = (upvalue.is_local and holds or upvalues)[upvalue.index] end
       scan(inner, captured, used)
     end
+    if op == 'GGET' then used[f.constants[instruction.d]] = true end
     if value or not bytecode.variable(f, instruction.a, at) then holds[instruction.a] = value end
   end
+end
+
+--- Returns the globals and the fields of libraries that a module reads.
+---@param built table as deploy.build returns it
+---@return table<string, true>
+function runtime_needs.used(built)
+  local used = {}
+  for _, file in ipairs(built.files) do
+    local chunk = bytecode.load(file[2])
+    if chunk then scan(bytecode.read(chunk), {}, used) end
+  end
+  return used
 end
 
 --- Lists what a module uses and a runtime lacks.
@@ -44,15 +57,12 @@ end
 ---@return string[] names
 ---@return integer needed the first runtime that has them all
 function runtime_needs.find(built, runtime)
-  local lacking, used, names, needed = {}, {}, {}, runtime
+  local lacking, names, needed = {}, {}, runtime
   for name, since in pairs(SINCE) do
     if since > runtime then lacking[#lacking + 1] = name end
   end
   if not lacking[1] then return names, needed end
-  for _, file in ipairs(built.files) do
-    local chunk = bytecode.load(file[2])
-    if chunk then scan(bytecode.read(chunk), {}, used) end
-  end
+  local used = runtime_needs.used(built)
   table.sort(lacking)
   for _, name in ipairs(lacking) do
     if used[name] then

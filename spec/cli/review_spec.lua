@@ -149,6 +149,26 @@ describe('the review of a deploy', function()
     assert.equal('', warnings { more = 'local json = { parse = tonumber } ' .. uses:format 'json.parse' })
   end)
 
+  it('warns once when next stops converting the rows of a service', function()
+    local version = 0
+    local function write(name, edition, body)
+      version = version + 1
+      local text = "return { name = '%s', version = %d, edition = %d, commands = { run = function(_, t) return %s end } }"
+      return p:write(name .. '.lua', text:format(name, version, edition, body))
+    end
+    local files = { write('walks', 2, 'next(t)'), write('first', 1, 'next(t)'), write('links', 2, 't.next') }
+    start('--runtime 6 --machine ' .. table.concat(files, ' --machine '))
+    assert.equal('', kinds('deploy ' .. write('walks', 2, 'next(t)'), 0))
+    p:stop(1)
+    p:start(1, 'n1')
+    p:says('status --wait --timeout 20s', 0)
+    p:wait('the runtime has risen', function() return tonumber(p:says('limits runtime', 0):match '%d+') > 6 end)
+    assert.equal('', kinds('deploy ' .. write('first', 1, 'next(t)'), 0))
+    assert.equal('', kinds('deploy ' .. write('links', 2, 't.next'), 0))
+    assert.equal('next_rule', kinds('deploy ' .. write('walks', 2, 'next(t)'), 0))
+    assert.equal('', kinds('deploy ' .. write('walks', 2, 'next(t)'), 0))
+  end)
+
   it('warns once when filters and on_expire begin to see the class', function()
     start '--runtime 5'
     local with_default = { defaults = "owner = 'nobody'" }
