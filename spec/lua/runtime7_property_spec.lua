@@ -19,11 +19,21 @@ return { name = 'x', version = 1, state = { rows = 'map' }, commands = { run = f
   return tostring(err)
 end } }]]
 
-local function has_advice(case)
-  for _, bytes in pairs(case.old.rows) do
-    if bytes:find(ADVICE) then return true end
+local SHARING = 'ctx%.state[^:]*: it shares a table with .*'
+
+local SHARES_A_TABLE = [[
+return { name = 'x', version = 1, state = { rows = 'map' }, commands = { run = function(ctx)
+  local shared = {}
+  ctx.state.rows[1], ctx.state.rows[2] = { shared }, { shared }
+end } }]]
+
+local function mentions(pattern)
+  return function(case)
+    for _, bytes in pairs(case.old.rows) do
+      if bytes:find(pattern) then return true end
+    end
+    return case.old.answer:find(pattern)
   end
-  return case.old.answer:find(ADVICE)
 end
 
 -- Returns the payload of the deploy that an entry begins or continues.
@@ -59,8 +69,14 @@ local EXCEPTIONS = {
   {
     name = 'an error that names check --constants',
     example = { service = STORES_AN_UNDECLARED_FUNCTION },
-    applies = has_advice,
+    applies = mentions(ADVICE),
     synonyms = { [ADVICE] = '(tidelock check' },
+  },
+  {
+    name = 'an error that names the fields of a shared table',
+    example = { service = SHARES_A_TABLE },
+    applies = mentions(SHARING),
+    synonyms = { [SHARING] = 'it shares a table' },
   },
 }
 
