@@ -51,7 +51,7 @@ local EXIT_CODES = [[
 Results go to stdout, messages to stderr. Exit codes:
   0 done, 1 the service refused, 2 usage, 3 no leader (not done),
   4 outcome unknown, 5 not found, 6 conflict or exists, 7 not allowed, 70 bug,
-  75 try again later (start: port or directory in use),
+  75 try again later (start: port or directory in use, address not ready),
   78 configuration (restore, recover: directory in use), 130 interrupted
 ]]
 

@@ -36,7 +36,8 @@ enum {
     NODE_EXIT_FAILED = 1, /* the log failed */
     NODE_EXIT_USAGE = 2,
     NODE_EXIT_UNAVAILABLE = 3, /* --join reached no leader; a refusal has the exit code of its error */
-    NODE_EXIT_LATER = 75,      /* a temporary obstacle: another process has the port, or the data directory */
+    NODE_EXIT_LATER =
+        75, /* a temporary obstacle: the port or the directory is in use, or the address is not ready */
     NODE_EXIT_CONFIG = REPLICA_EXIT_CONFIG, /* the flags, the data directory and the cluster do not fit together */
     NODE_EXIT_INTERRUPTED = 130
 };

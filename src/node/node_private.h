@@ -89,7 +89,8 @@ struct node {
     uint64_t arrival;                 /* clients_arrival of the latest request; 0: none */
     struct replica_time arrival_time; /* when the first request of that arrival was taken */
     struct listener *listener;
-    struct tls_context *tls; /* NULL: without TLS */
+    bool address_may_be_late; /* as after a boot; at a first start, a missing address is more likely mistyped */
+    struct tls_context *tls;  /* NULL: without TLS */
     struct keys_state keys;
     struct door door;
     char address[MEMBER_ADDRESS_BYTES]; /* where the others look for this node, as far as it knows; "": unknown */

@@ -93,6 +93,15 @@ static int look_up(const char *host, unsigned port, int flags, struct addrinfo *
     return getaddrinfo(host, service, &hints, list);
 }
 
+bool address_resolves(const char *host)
+{
+    struct addrinfo *list = NULL;
+    if (look_up(host, 0, 0, &list) != 0)
+        return false;
+    freeaddrinfo(list);
+    return true;
+}
+
 bool address_is_loopback(const char *host)
 {
     struct addrinfo *list = NULL;
@@ -210,7 +219,7 @@ enum status listener_open(struct net *net, const char *address, bool (*accepted)
     int error = look_up(host, port, AI_PASSIVE, &list);
     if (error != 0) {
         say(why, address, gai_strerror(error), "");
-        return STATUS_INVALID;
+        return STATUS_NOT_FOUND;
     }
     int fd = open_socket_soon(list);
     for (const struct addrinfo *at = list->ai_next; at != NULL && fd < 0 && is_elsewhere(errno); at = at->ai_next)
@@ -220,6 +229,8 @@ enum status listener_open(struct net *net, const char *address, bool (*accepted)
     if (fd < 0) {
         say(why, address, strerror(saved),
             saved == EADDRINUSE ? "; another process has this port: stop it, or give --listen another" : "");
+        if (is_elsewhere(saved))
+            return STATUS_NOT_FOUND;
         return saved == EADDRINUSE ? STATUS_LOCKED : STATUS_IO;
     }
     struct listener *made = mem_zalloc(1, sizeof *made);

@@ -19,6 +19,9 @@ enum { DIAL_REFUSED = -2 }; /* in place of a socket: the last address that was t
 /* Splits "HOST:PORT", "[V6]:PORT" or "HOST". `host` holds NET_HOST_MAX bytes. OK, INVALID. */
 enum status address_split(const char *address, char *host, unsigned *port) MUST_USE;
 
+/* Blocks during the lookup. */
+bool address_resolves(const char *host);
+
 /* True if every address of `host` is a loopback address: 127.0.0.0/8, ::1. Blocks during the lookup. */
 bool address_is_loopback(const char *host);
 
@@ -29,7 +32,8 @@ bool address_is_hidden_loopback(const char *host, char digits[NET_HOST_MAX]);
 
 /* Binds and listens. Calls `accepted` with the non-blocking socket of each new connection; if that returns false, no more are
  * accepted in this turn of the loop. Returns OK; or LOCKED
- * (another process has the port, also after half a second), IO or INVALID, with a sentence in `why`. */
+ * (another process has the port, also after half a second), NOT_FOUND (the name is unknown, or this machine lacks the address),
+ * IO or INVALID, with a sentence in `why`. */
 enum status listener_open(struct net *net, const char *address, bool (*accepted)(void *context, int fd),
                           void *context, struct listener **listener, struct buffer *why) MUST_USE;
 
