@@ -52,8 +52,11 @@ static void on_stopped(void *context, int exit_code, const char *sentence)
     pthread_mutex_lock(&handle->lock);
     handle->stopping = handle->stopped = true;
     handle->stop_due_ms = 0;
-    handle->reason.code = exit_code;
-    snprintf(handle->reason.message, sizeof handle->reason.message, "%s", sentence);
+    const bool lost_disk_at_exit = handle->program.disk != NULL && process_program_is_gone();
+    if (!lost_disk_at_exit) {
+        handle->reason.code = exit_code;
+        snprintf(handle->reason.message, sizeof handle->reason.message, "%s", sentence);
+    }
     calls_review_held(handle);
     signal_raise(&handle->ready);
     pthread_mutex_unlock(&handle->lock);
@@ -70,8 +73,18 @@ static void on_log(void *context, enum log_level level, const char *component, c
 {
     const struct tidelock *handle = context;
     char line[LOG_LINE_BYTES];
+    if (process_program_is_gone())
+        return;
     snprintf(line, sizeof line, "%s: %s", component, message);
     handle->program.log(handle->program.context, (int)level - LOG_ERROR + TIDELOCK_LOG_ERROR, line);
+}
+
+static int on_dial(void *context, uint64_t id, const char *address)
+{
+    const struct tidelock *handle = context;
+    if (process_program_is_gone())
+        return -ENETDOWN;
+    return handle->program.dial(handle->program.context, id, address);
 }
 
 /* --- opening -------------------------------------------------------------------------------------------------- */
@@ -112,6 +125,8 @@ int handle_open(struct node_options *options, const struct tidelock_options *pro
     options->stopped = on_stopped;
     options->changed = program->on_change != NULL ? on_changed : NULL;
     options->log = program->log != NULL ? on_log : NULL;
+    options->dial = program->dial != NULL ? on_dial : NULL;
+    options->dial_context = handle;
     int exit_code = NODE_EXIT_FAILED;
     if (platform_pipe(handle->ready.fds) == 0 && platform_pipe(handle->helper_wake.fds) == 0)
         exit_code = node_start(options, &handle->node, why);

@@ -93,7 +93,7 @@ struct tidelock {
 };
 
 /* Starts a node, like node_start, and makes its handle. `options` is borrowed until tidelock_close; this function sets its
- * callbacks and their context. Of `program`, it uses on_stop, on_change, log and context. */
+ * callbacks and their context. Of `program`, it uses on_stop, on_change, log, dial and context. */
 int handle_open(struct node_options *options, const struct tidelock_options *program, struct tidelock **handle,
                 struct buffer *why);
 

@@ -2,6 +2,8 @@
 #include "library/process.h"
 
 #include <poll.h>
+#include <stdatomic.h>
+#include <stdlib.h>
 
 #include "base/descriptor.h"
 #include "base/openssl_exit.h"
@@ -12,6 +14,18 @@ enum { EXIT_WAIT_MS = 2 * NODE_DRAIN_MS };
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct tidelock *handles;
 static const char *objection;
+static atomic_bool is_exiting;
+static atomic_bool program_is_gone;
+
+static void note_exit(void)
+{
+    is_exiting = true;
+}
+
+bool process_program_is_gone(void)
+{
+    return program_is_gone;
+}
 
 static void lock_handles(void)
 {
@@ -43,6 +57,7 @@ static bool has_stopped(struct tidelock *handle)
 static void stop_nodes(void)
 {
     int waited_ms = 0;
+    program_is_gone = is_exiting; /* otherwise the program has called OPENSSL_cleanup itself */
     lock_handles();
     for (struct tidelock *handle = handles; handle != NULL; handle = handle->next)
         node_stop(handle->node, 0);
@@ -58,7 +73,8 @@ static void prepare(void)
     if (!behaviour_bind_luajit())
         objection =
             "the program's Lua replaces functions of LuaJIT; link libtidelock.so, which keeps the two apart";
-    else if (!openssl_exit_prepare(stop_nodes) || pthread_atfork(lock_handles, unlock_handles, forget_handles) != 0)
+    else if (!openssl_exit_prepare(stop_nodes) || atexit(note_exit) != 0 ||
+             pthread_atfork(lock_handles, unlock_handles, forget_handles) != 0)
         objection = "OpenSSL cannot start; open the node before the program exits or calls OPENSSL_cleanup";
 }
 

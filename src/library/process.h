@@ -11,4 +11,8 @@ const char *process_prepare(void);
 void process_add(struct tidelock *handle);
 void process_remove(struct tidelock *handle);
 
+/* True once the exit stops the nodes. Exit handlers may use a node, so that happens late, when static objects may already be
+ * destroyed. From then on, a node must not call the program. Its disk is left as after a crash. */
+bool process_program_is_gone(void);
+
 #endif

@@ -11,6 +11,9 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "library/process.h"
+
+#define UNLESS_GONE(call) (process_program_is_gone() ? EIO : (call))
 
 static const uint64_t UNLIMITED_BYTES = (uint64_t)1 << 50;
 
@@ -66,9 +69,10 @@ static enum status id_of_name(struct disk *disk, const char *name, uint64_t *id)
 {
     const struct tidelock_disk *table = table_of(disk);
     void *handle = NULL;
-    const int error = table->open(table->context, name, false, &handle);
+    const int error = UNLESS_GONE(table->open(table->context, name, false, &handle));
     if (error == 0) {
-        table->close(table->context, handle);
+        if (!process_program_is_gone())
+            table->close(table->context, handle);
         *id = 1;
     }
     return name_result(disk, name, "open", error);
@@ -93,8 +97,8 @@ static enum status open_file(struct disk *disk, const char *name, unsigned flags
         return STATUS_EXISTS;
     }
     if (status == STATUS_NOT_FOUND)
-        status =
-            name_result(disk, name, "open", table->open(table->context, name, (flags & DISK_CREATE) != 0, &handle));
+        status = name_result(disk, name, "open",
+                             UNLESS_GONE(table->open(table->context, name, (flags & DISK_CREATE) != 0, &handle)));
     if (status != STATUS_OK)
         return status;
     struct program_file **files = &((struct program_disk *)disk)->files;
@@ -112,7 +116,8 @@ static void close_file(struct disk *disk, struct disk_file *file)
     while (*at != file_of(file))
         at = &(*at)->next;
     *at = file_of(file)->next;
-    table_of(disk)->close(table_of(disk)->context, file_of(file)->handle);
+    if (!process_program_is_gone())
+        table_of(disk)->close(table_of(disk)->context, file_of(file)->handle);
     mem_free(file);
 }
 
@@ -122,13 +127,14 @@ static enum status read_at(struct disk *disk, struct disk_file *file, uint64_t o
     const struct tidelock_disk *table = table_of(disk);
     *got = 0;
     return result(disk, file_of(file)->name, "read",
-                  table->read(table->context, file_of(file)->handle, offset, data, size, got));
+                  UNLESS_GONE(table->read(table->context, file_of(file)->handle, offset, data, size, got)));
 }
 
 static enum status sync_file(struct disk *disk, struct disk_file *opened)
 {
     struct program_file *file = file_of(opened);
-    const int error = file->error != 0 ? file->error : table_of(disk)->sync(table_of(disk)->context, file->handle);
+    const int error =
+        file->error != 0 ? file->error : UNLESS_GONE(table_of(disk)->sync(table_of(disk)->context, file->handle));
     return change_result(disk, file, "sync", error);
 }
 
@@ -137,30 +143,31 @@ static enum status write_at(struct disk *disk, struct disk_file *opened, uint64_
 {
     const struct tidelock_disk *table = table_of(disk);
     struct program_file *file = file_of(opened);
-    const enum status status =
-        change_result(disk, file, "write", table->write(table->context, file->handle, offset, data, size));
+    const enum status status = change_result(
+        disk, file, "write", UNLESS_GONE(table->write(table->context, file->handle, offset, data, size)));
     if (status != STATUS_OK || !file->direct)
         return status;
     /* As with O_DSYNC, an earlier failure does not fail this write: the log continues once a full disk has space again. */
-    return change_result(disk, file, "sync", table->sync(table->context, file->handle));
+    return change_result(disk, file, "sync", UNLESS_GONE(table->sync(table->context, file->handle)));
 }
 
 static enum status file_size(struct disk *disk, struct disk_file *file, uint64_t *bytes)
 {
     const struct tidelock_disk *table = table_of(disk);
-    return result(disk, file_of(file)->name, "length", table->length(table->context, file_of(file)->handle, bytes));
+    return result(disk, file_of(file)->name, "length",
+                  UNLESS_GONE(table->length(table->context, file_of(file)->handle, bytes)));
 }
 
 static enum status resize(struct disk *disk, struct disk_file *file, uint64_t bytes)
 {
     const struct tidelock_disk *table = table_of(disk);
     return change_result(disk, file_of(file), "truncate",
-                         table->truncate(table->context, file_of(file)->handle, bytes));
+                         UNLESS_GONE(table->truncate(table->context, file_of(file)->handle, bytes)));
 }
 
 static enum status rename_file(struct disk *disk, const char *from, const char *to)
 {
-    const int error = table_of(disk)->rename(table_of(disk)->context, from, to);
+    const int error = UNLESS_GONE(table_of(disk)->rename(table_of(disk)->context, from, to));
     for (struct program_file *file = ((struct program_disk *)disk)->files; file != NULL; file = file->next)
         if (error == 0 && strcmp(file->name, from) == 0)
             snprintf(file->name, sizeof file->name, "%s", to);
@@ -177,7 +184,7 @@ static enum status exchange(struct disk *disk, const char *one, const char *othe
 
 static enum status remove_file(struct disk *disk, const char *name)
 {
-    return name_result(disk, name, "remove", table_of(disk)->remove(table_of(disk)->context, name));
+    return name_result(disk, name, "remove", UNLESS_GONE(table_of(disk)->remove(table_of(disk)->context, name)));
 }
 
 static bool is_private(struct disk *disk, const char *name)
@@ -202,7 +209,7 @@ static int compare_names(const void *left, const void *right)
 static enum status list(struct disk *disk, void (*each)(void *context, const char *name), void *context)
 {
     struct buffer names = {0};
-    const int error = table_of(disk)->list(table_of(disk)->context, collect_name, &names);
+    const int error = UNLESS_GONE(table_of(disk)->list(table_of(disk)->context, collect_name, &names));
     if (names.size > 0)
         qsort(names.data, names.size / DISK_NAME_MAX, DISK_NAME_MAX, compare_names);
     for (size_t at = 0; error == 0 && at < names.size; at += DISK_NAME_MAX)
@@ -215,14 +222,15 @@ static enum status sync_directory(struct disk *disk)
 {
     const struct tidelock_disk *table = table_of(disk);
     return result(disk, "the disk", "sync_directory",
-                  table->sync_directory != NULL ? table->sync_directory(table->context) : 0);
+                  table->sync_directory != NULL ? UNLESS_GONE(table->sync_directory(table->context)) : 0);
 }
 
 static enum status space(struct disk *disk, uint64_t *free, uint64_t *total)
 {
     const struct tidelock_disk *table = table_of(disk);
     *free = *total = UNLIMITED_BYTES;
-    return result(disk, "the disk", "space", table->space != NULL ? table->space(table->context, free, total) : 0);
+    return result(disk, "the disk", "space",
+                  table->space != NULL ? UNLESS_GONE(table->space(table->context, free, total)) : 0);
 }
 
 static enum status room(struct disk *disk, uint64_t bytes)

@@ -178,7 +178,7 @@ static int complete_addresses(struct settings *settings, struct buffer *why)
     }
     if (formation_parse_line(node->cluster, members, &count, why) != STATUS_OK)
         return NODE_EXIT_USAGE;
-    const char **address = node->dial != NULL ? &node->advertise : &node->listen;
+    const char **address = settings->program.dial != NULL ? &node->advertise : &node->listen;
     for (size_t i = 0; i < count && *address == NULL; i++)
         if (members[i].id == node->id)
             *address = copy(settings, members[i].address);
@@ -260,8 +260,6 @@ int settings_make(const struct tidelock_options *options, struct settings **made
     node->http_origins = copy(settings, given->http_origin);
     node->open_disk = given->disk != NULL ? program_disk_open : NULL;
     node->disk_context = &settings->disk;
-    node->dial = given->dial;
-    node->dial_context = given->context;
     if (!set_options(settings, given, why))
         return NODE_EXIT_USAGE;
     const char *wrong = objection(settings, given);
