@@ -340,7 +340,7 @@ static void tls_context_expect(const struct tls_context *context, struct ssl_st 
     if (is_address)
         CHECK(X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1);
     else
-        CHECK(SSL_set1_host(ssl, host) == 1);
+        CHECK(X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), host, 0) == 1);
 }
 
 /* --- sessions ------------------------------------------------------------------------------------------------- */
