@@ -12,6 +12,7 @@ describe('--http-files', function()
     p:write('shown/main.js', 'export {}\n')
     p:write('shown/deep er/a.png', image)
     p:write('shown/.git/config', 'secret')
+    for _, name in ipairs { 'a.JPG', 'a.mp4', 'a.Pdf', 'a.bin' } do p:write('shown/' .. name, 'bytes') end
     p:write('secret.txt', 'secret')
     P.sh(('ln -s ../secret.txt %s'):format(p:path 'shown/link.txt'))
     p:write('shown/app.html', '<!DOCTYPE html><script src=main.js></script>')
@@ -68,6 +69,13 @@ describe('--http-files', function()
     assert.truthy(body:find('start it with --http-files', 1, true), body)
   end)
 
+  it('knows the types of media, in either case', function()
+    for ending, expected in pairs { JPG = 'image/jpeg', mp4 = 'video/mp4', Pdf = 'application/pdf', bin = 'application/octet-stream' } do
+      local _, _, head = get('/files/a.' .. ending)
+      assert.equal(expected, head:match 'Content%-Type: (%S+)')
+    end
+  end)
+
   it('answers deep links with the page of --http-fallback, but not missing assets', function()
     local other = P.new(1)
     finally(function() other:close() end)
@@ -81,7 +89,7 @@ describe('--http-files', function()
     for path, base in pairs { board = '', ['board/7?a=b/c'] = '<base href="../">', ['v1.2/users/'] = '<base href="../../">' } do
       assert.equal('<!DOCTYPE html>' .. base .. '<script src=main.js></script>', open(path, '*/*'))
     end
-    assert.matches('<script', open('users/ann.lee', 'text/html'))
+    for _, path in ipairs { 'users/ann.lee', 'preview/b.pdf', 'preview/b.JPG' } do assert.matches('<script', open(path, 'text/html')) end
     assert.same({ '', '', '', 'export {}\n' },
       { open('gone.js', 'text/html'), open('board/a.png', '*/*'), open('font.ttf', '*/*'), open('main.js', 'text/html') })
   end)

@@ -30,35 +30,54 @@ static const char lab_policy[] = POLICY("'self' 'wasm-unsafe-eval'");
 /* The operator's files do as they like, but no other site can lay them under its own page, and have its visitor click. */
 static const char operators_policy[] = "frame-ancestors 'self'";
 
-static bool ends_with(struct slice name, const char *ending)
+struct file_type {
+    const char *ending;
+    const char *type;
+};
+
+static bool ends_with(struct slice name, const char *ending, int (*compare)(const char *, const char *, size_t))
 {
     const size_t size = strlen(ending);
-    return name.size > size && memcmp(name.data + name.size - size, ending, size) == 0;
+    return name.size > size && compare((const char *)name.data + name.size - size, ending, size) == 0;
+}
+
+static const struct file_type assets[] = {{".html", "text/html; charset=utf-8"},
+                                          {".css", "text/css; charset=utf-8"},
+                                          {".js", "text/javascript; charset=utf-8"},
+                                          {".mjs", "text/javascript; charset=utf-8"},
+                                          {".json", "application/json"},
+                                          {".txt", "text/plain; charset=utf-8"},
+                                          {".svg", "image/svg+xml"},
+                                          {".png", "image/png"},
+                                          {".jpg", "image/jpeg"},
+                                          {".jpeg", "image/jpeg"},
+                                          {".gif", "image/gif"},
+                                          {".webp", "image/webp"},
+                                          {".ico", "image/x-icon"},
+                                          {".woff2", "font/woff2"},
+                                          {".wasm", "application/wasm"}};
+
+/* A deep link may end like one of these, as in "preview/report.pdf". */
+static const struct file_type media[] = {
+    {".avif", "image/avif"}, {".mp3", "audio/mpeg"},  {".ogg", "audio/ogg"},      {".wav", "audio/wav"},
+    {".mp4", "video/mp4"},   {".webm", "video/webm"}, {".pdf", "application/pdf"}};
+
+static bool is_asset(struct slice name)
+{
+    for (size_t i = 0; i < sizeof assets / sizeof assets[0]; i++)
+        if (ends_with(name, assets[i].ending, strncmp))
+            return true;
+    return false;
 }
 
 static const char *type_of(struct slice name)
 {
-    static const struct {
-        const char *ending;
-        const char *type;
-    } types[] = {{".html", "text/html; charset=utf-8"},
-                 {".css", "text/css; charset=utf-8"},
-                 {".js", "text/javascript; charset=utf-8"},
-                 {".mjs", "text/javascript; charset=utf-8"},
-                 {".json", "application/json"},
-                 {".txt", "text/plain; charset=utf-8"},
-                 {".svg", "image/svg+xml"},
-                 {".png", "image/png"},
-                 {".jpg", "image/jpeg"},
-                 {".jpeg", "image/jpeg"},
-                 {".gif", "image/gif"},
-                 {".webp", "image/webp"},
-                 {".ico", "image/x-icon"},
-                 {".woff2", "font/woff2"},
-                 {".wasm", "application/wasm"}};
-    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
-        if (ends_with(name, types[i].ending))
-            return types[i].type;
+    for (size_t i = 0; i < sizeof assets / sizeof assets[0]; i++)
+        if (ends_with(name, assets[i].ending, strncasecmp))
+            return assets[i].type;
+    for (size_t i = 0; i < sizeof media / sizeof media[0]; i++)
+        if (ends_with(name, media[i].ending, strncasecmp))
+            return media[i].type;
     return unknown_type;
 }
 
@@ -101,7 +120,7 @@ static bool is_deep_link(struct slice path, struct slice accept, size_t *depth)
         *depth += path.data[i] == '/';
         has_dot = path.data[i] == '.' || (has_dot && path.data[i] != '/');
     }
-    return !has_dot || (type_of(path) == unknown_type && http_prefers_html(accept));
+    return !has_dot || (!is_asset(path) && http_prefers_html(accept));
 }
 
 static enum page_found find_operators(const struct operator_files *files, struct slice path, struct slice accept,
