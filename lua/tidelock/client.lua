@@ -392,6 +392,7 @@ function client:connect(seconds)
   self.absent_since = not socket and reason ~= 'timeout' and (self.absent_since or self.now()) or nil
   if not socket then return nil, reason == 'lookup' and why or address.name .. ': ' .. why end
   self.socket, self.input, self.sign_at, self.left, self.reached = socket, '', nil, nil, true
+  self.partial = nil
   local ok, problem, err = admit(self, seconds, began)
   if ok and identify(self, seconds) then return discover(self, seconds) end
   self:close()
@@ -428,6 +429,55 @@ local function read_until(self, deadline)
   return self.await(self.socket, math.max(1, deadline - self.now()))
 end
 
+-- MessagePack items by their first byte. An item has `count` units, or `width` bytes that hold this number. A unit is one byte, or as many
+-- nested items as `items` says.
+local FORMS = { [0xC0] = {}, [0xC2] = {}, [0xC3] = {}, [0xCA] = { count = 4 }, [0xCB] = { count = 8 },
+  [0xC4] = { width = 1 }, [0xC5] = { width = 2 }, [0xC6] = { width = 4 },
+  [0xD9] = { width = 1 }, [0xDA] = { width = 2 }, [0xDB] = { width = 4 },
+  [0xDC] = { width = 2, items = 1 }, [0xDD] = { width = 4, items = 1 }, [0xDE] = { width = 2, items = 2 }, [0xDF] = { width = 4, items = 2 } }
+for number = -32, 127 do FORMS[number % 256] = FORMS[0xC0] end
+for head = 0x80, 0x8F do FORMS[head] = { count = head - 0x80, items = 2 } end
+for head = 0x90, 0x9F do FORMS[head] = { count = head - 0x90, items = 1 } end
+for head = 0xA0, 0xBF do FORMS[head] = { count = head - 0xA0 } end
+for head = 0xCC, 0xD3 do FORMS[head] = { count = 2 ^ (head % 4) } end
+
+-- Scans the next piece of a message. `left` items are still to come, after `skip` bytes; `head` has the bytes not yet scanned.
+---@param partial { left: number, skip: number, head: string }
+---@param piece string
+---@return boolean ended also if the message is invalid
+local function scan(partial, piece)
+  local bytes = partial.head .. piece
+  local at = partial.skip + 1
+  while partial.left > 0 and at <= #bytes do
+    local form = FORMS[bytes:byte(at)]
+    if not form then return true end
+    local head_end = at + (form.width or 0)
+    if head_end > #bytes then break end
+    local count = form.count or 0
+    for i = at + 1, head_end do count = count * 256 + bytes:byte(i) end
+    partial.left = partial.left - 1 + count * (form.items or 0)
+    at = head_end + 1
+    if not form.items then at = at + count end
+  end
+  partial.skip = math.max(0, at - 1 - #bytes)
+  partial.head = bytes:sub(math.min(at, #bytes + 1))
+  return partial.left == 0 and partial.skip == 0
+end
+
+-- Joins the pieces of a message only at its end, because joining and parsing after each read would take quadratic time.
+---@param bytes string
+local function add_input(self, bytes)
+  if self.input == '' then
+    self.input = bytes
+    return
+  end
+  self.partial = self.partial or { pieces = { self.input }, left = 1, skip = 0, head = self.input }
+  table.insert(self.partial.pieces, bytes)
+  if not scan(self.partial, bytes) then return end
+  self.input = table.concat(self.partial.pieces)
+  self.partial = nil
+end
+
 -- Waits for the answer to request `id`, until the deadline (ms). Keeps an answer to self.awaited that comes meanwhile. After the server's
 -- goodbye, self.left is true: no unanswered request was accepted.
 function client:receive(id, deadline)
@@ -437,7 +487,7 @@ function client:receive(id, deadline)
     return true, early.err, early.value, early.index
   end
   while true do
-    local used, got, err, value, index = wire.response(self.input)
+    local used, got, err, value, index = wire.response(self.partial and '' or self.input)
     if used == nil and got then return nil, got end
     if used then
       self.input = self.input:sub(used + 1)
@@ -469,7 +519,8 @@ function client:receive(id, deadline)
       if (bytes or '') == '' and not self.silent and self.shut_out then return true, self.shut_out end
       if not bytes then return nil, why end
       if bytes == '' then return nil, 'the connection was closed' end
-      self.input, self.sign_at = self.input .. bytes, self.now()
+      add_input(self, bytes)
+      self.sign_at = self.now()
     end
   end
 end

@@ -285,12 +285,11 @@ function wire.unpack(bytes)
   return nil, after and 'not a MessagePack value' or value
 end
 
--- Passes by `left` values from `at` on. -> the place after them; nil, where it stopped, how many are left: more bytes are needed; false: this
--- is no MessagePack
+-- Passes by `left` values from `at` on. -> the place after them; nil: more bytes are needed; false: this is no MessagePack
 local function skip(bytes, at, left)
   while left > 0 do
     local kind, value, after = item(bytes, at)
-    if kind == nil then return nil, at, left end
+    if kind == nil then return nil end
     if kind == false then return false end
     left = left - 1 + (kind == 'list' and value or kind == 'map' and 2 * value or 0)
     at = after
@@ -340,20 +339,6 @@ function wire.request(id, name, args, options)
   return '\149\0' .. pack_number(id) .. pack_text(name) .. args .. options
 end
 
--- The message that was incomplete at last, and where reading it stopped. So an answer that arrives in many pieces is read once.
-local partial, partial_at, partial_left = '', 1, 1
-
--- Returns the place after the first message; nil: more bytes are needed; false: this is no MessagePack.
-local function message_end(bytes)
-  local at, left = 1, 1
-  if partial ~= '' and #bytes >= #partial and sub(bytes, 1, #partial) == partial then at, left = partial_at, partial_left end
-  local after
-  after, at, left = skip(bytes, at, left)
-  partial = ''
-  if after == nil and #bytes >= 4096 then partial, partial_at, partial_left = bytes, at, left end
-  return after
-end
-
 local function unpacked(part)
   if part then return (select(2, wire.unpack(part))) end
 end
@@ -366,7 +351,7 @@ end
 ---@return string? value packed; of a notification: its parameters
 ---@return integer? index
 function wire.response(bytes)
-  local after = message_end(bytes)
+  local after = skip(bytes, 1, 1)
   if after == nil then return end
   local parts = after and wire.parts(sub(bytes, 1, after - 1)) or {}
   local kind, id, index = unpacked(parts[1]), unpacked(parts[2]), unpacked(parts[5]) or 0
