@@ -61,7 +61,7 @@ function recover.run(options, rest, cli)
     if not foreseen then cli.stop(restore.exit_codes[code] or 1, why) end
     cli.say(('node %.0f of cluster %s becomes a cluster of its own at %s. Entries that only other '
       .. 'nodes had are lost, and none of those nodes may start again. The old files stay, as %s/before-recover.*'):format(who.id, who.cluster,
-      options.listen or who.address or '?', options.data))
+      foreseen.address, options.data))
     if foreseen.drops_to then tell_dropped(foreseen, cli) end
     if options['ignore-seals'] then cli.say('THE REPLAY IS NOT CHECKED: acknowledged writes may be lost or changed') end
     if foreseen.owes_after then

@@ -335,6 +335,8 @@ static int push_report(lua_State *L, const struct restore_report *report)
         lua_pushstring(L, report->format_failure.why);
         lua_setfield(L, -2, "format_failed");
     }
+    lua_pushstring(L, report->address);
+    lua_setfield(L, -2, "address");
     set_hex(L, "digest", report->digest);
     set_hex(L, "hash", report->hash);
     set_id(L, "old_cluster", report->old_cluster);
@@ -448,7 +450,7 @@ static int files_lock(lua_State *L)
     return 1;
 }
 
-/* who(directory) -> { id, address, cluster, formed, half: a recover did not end }.
+/* who(directory) -> { id, cluster, formed, half: a recover did not end }.
  * Fails with LOCKED if the directory is in use. */
 static int files_who(lua_State *L)
 {
@@ -473,11 +475,6 @@ static int files_who(lua_State *L)
     set_id(L, "cluster", identity.cluster_id);
     lua_pushboolean(L, identity.formation == FORMATION_FORMED);
     lua_setfield(L, -2, "formed");
-    for (size_t i = 0; i < identity.members_count; i++)
-        if (identity.members[i].id == identity.id) {
-            lua_pushstring(L, identity.members[i].address);
-            lua_setfield(L, -2, "address");
-        }
     return 1;
 }
 

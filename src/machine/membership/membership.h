@@ -37,6 +37,9 @@ enum { RUNTIME_POLICY_LIMITS = 4 };
  */
 void machine_pack_membership(const struct machine *machine, struct buffer *out);
 
+/* Returns the configuration that was applied last. */
+const struct members *machine_members(const struct machine *machine);
+
 /* Appends the history, oldest first: a MessagePack list of {index, configuration, by, force, why, changes, observed,
  * done}. index: of the entry that decided; configuration: the id that it became (0: none, or not yet); observed: the
  * members' facts at that time, a list of {id, role, is_leader, silent_ms, lag, caught_up, steady_ms, parked}, with

@@ -535,6 +535,11 @@ static void pack_members(const struct machine *machine, struct buffer *out)
         membership_pack_member(machine, &members->list[i], &facts[i], members->list[i].id == leader, out);
 }
 
+const struct members *machine_members(const struct machine *machine)
+{
+    return &machine->membership->members;
+}
+
 void machine_pack_membership(const struct machine *machine, struct buffer *out)
 {
     struct slice handing;

@@ -31,7 +31,8 @@ static void add_moved(struct membership_state *all, const struct moved *moved)
 }
 
 /* Takes what the line says, if it has this node at another address than the log. */
-static bool read_line(struct replica *replica, const struct member *self, const char *address, const char *text)
+static bool read_line(struct replica *replica, const struct members *now, const struct member *self,
+                      const char *address, const char *text)
 {
     struct identity_member *line = mem_zalloc(RAFT_MEMBERS_MAX, sizeof *line);
     struct buffer ignored = {0};
@@ -43,7 +44,7 @@ static bool read_line(struct replica *replica, const struct member *self, const 
         named |= line[i].id == self->id && strcmp(line[i].address, address) == 0;
     named = named && strcmp(self->address, address) != 0;
     for (size_t i = 0; i < count && named; i++) {
-        const struct member *member = members_find(members_now(replica), line[i].id);
+        const struct member *member = members_find(now, line[i].id);
         if (member == NULL || strcmp(member->address, line[i].address) == 0)
             continue;
         struct moved moved = {.id = member->id};
@@ -104,10 +105,14 @@ bool replica_moved(struct replica *replica, struct disk *disk, const char *addre
 {
     struct membership_state *all = &replica->membership;
     const struct members *now = members_now(replica);
+    struct members founders; /* a recovered node has no configuration before its first start */
+    if (now == NULL && replica->identity.formation == FORMATION_PINNED &&
+        members_unpack(buffer_slice(&replica->formation.set), &founders) == STATUS_OK)
+        now = &founders;
     const struct member *self = now != NULL ? members_find(now, replica->identity.id) : NULL;
     if (self == NULL)
         return false;
-    if (read_line(replica, self, address, line))
+    if (read_line(replica, now, self, address, line))
         save(all, disk);
     else
         load(all, disk, self, address);

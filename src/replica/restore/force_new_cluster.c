@@ -6,11 +6,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "machine/membership/membership.h"
 #include "replica/log/replay.h"
 #include "replica/repair/open.h"
 #include "replica/restore/restore.h"
 #include "replica/restore/restore_private.h"
 #include "replica/shared/formation.h"
+#include "wire/members.h"
 #include "wire/pack.h"
 
 enum { PLAN_VERSION = 1 };
@@ -310,14 +312,23 @@ static enum status make_sole_identity(node_id id, const char *line, uint64_t see
     return STATUS_OK;
 }
 
+/* The identity keeps the address of the first start, so it counts only if the configuration lacks this node. */
+static const char *last_address(const struct identity *old, const struct machine *machine)
+{
+    const struct member *self = members_find(machine_members(machine), old->id);
+    if (self != NULL && self->incarnation == old->incarnation)
+        return self->address;
+    for (size_t i = 0; i < old->members_count; i++)
+        if (old->members[i].id == old->id)
+            return old->members[i].address;
+    return "";
+}
+
 static enum status make_identity(const struct identity *old, const char *address, uint64_t seed,
                                  struct hash128 file, struct identity *identity, struct buffer *why)
 {
     char line[300];
-    for (size_t i = 0; i < old->members_count && address == NULL; i++)
-        if (old->members[i].id == old->id)
-            address = old->members[i].address;
-    snprintf(line, sizeof line, "%llu=%s", (unsigned long long)old->id, address != NULL ? address : "");
+    snprintf(line, sizeof line, "%llu=%s", (unsigned long long)old->id, address);
     return make_sole_identity(old->id, line, seed, file, identity, why);
 }
 
@@ -359,9 +370,14 @@ static enum status read_old(struct disk *disk, const char *address, const struct
         return status;
     report->old_cluster = old->cluster_id;
     report->owes = old->owed.term != 0;
-    status =
-        make_identity(old, address, seed, (struct hash128){0}, &identity, why); /* a bad address, before all work */
-    return status == STATUS_OK ? rebuild(disk, old, options, seed, drop, progress, machine, report, why) : status;
+    if (address != NULL) /* refuses a bad address before all work */
+        status = make_identity(old, address, seed, (struct hash128){0}, &identity, why);
+    if (status == STATUS_OK)
+        status = rebuild(disk, old, options, seed, drop, progress, machine, report, why);
+    if (status == STATUS_OK)
+        snprintf(report->address, sizeof report->address, "%s",
+                 address != NULL ? address : last_address(old, *machine));
+    return status;
 }
 
 enum status restore_foresee(struct disk *disk, const char *address, const struct machine_options *options,
@@ -390,7 +406,7 @@ static enum status prepare(struct disk *disk, const char *address, const struct 
     if (machine != NULL)
         machine_free(machine);
     if (status == STATUS_OK)
-        status = make_identity(&old, address, seed, report->hash, &identity, why);
+        status = make_identity(&old, report->address, seed, report->hash, &identity, why);
     if (status == STATUS_OK)
         status = restore_io(disk, identity_save_next(disk, &identity), why);
     return status == STATUS_OK ? put_plan(disk, report->index, why) : status;

@@ -47,6 +47,7 @@ struct restore_report {
     bool drops;            /* restore_alone: the log is damaged, and its entries after `from` are dropped */
     bool owes;             /* restore_alone: the log was mended by shortening it, and has not got the rest back */
     raft_index drops_to;   /* the last of those; 0: the end of the log is lost */
+    char address[256];     /* restore_alone: where the node is registered in the new cluster */
     /* If the deployed format fails on only some machines, their files and `hash` differ. */
     struct format_failure format_failure;
 };
@@ -75,15 +76,15 @@ enum status restore_file_near(struct disk *source, const char *name, const struc
 enum status restore_read_mark(struct disk *disk, struct hash128 *hash, struct buffer *why) MUST_USE;
 
 /* Makes the directory of a stopped node, whose lock the caller holds, that of a cluster of one at `address` (NULL:
- * where it was). `seed` is true randomness. With `drop`, a damaged log counts up to its first damaged entry; without, it
+ * where its log has it). `seed` is true randomness. With `drop`, a damaged log counts up to its first damaged entry; without, it
  * is CORRUPT. EXISTS: files of an earlier recover are still aside. Others as above. After an error the directory is as
  * it was, or the next call finishes the work. */
 enum status restore_alone(struct disk *disk, const char *address, const struct machine_options *options,
                           uint64_t seed, bool drop, struct snapshot_progress *progress,
                           struct restore_report *report, struct buffer *why) MUST_USE;
 
-/* Refuses what restore_alone would refuse, and does not begin it. Fills in `from`, `drops`, `drops_to` and `owes` of the report.
- * It opens the log as a start does. */
+/* Refuses what restore_alone would refuse, and does not begin it. Fills in `from`, `drops`, `drops_to`, `owes` and `address`
+ * of the report. It opens the log as a start does. */
 enum status restore_foresee(struct disk *disk, const char *address, const struct machine_options *options,
                             uint64_t seed, bool drop, struct snapshot_progress *progress,
                             struct restore_report *report, struct buffer *why) MUST_USE;

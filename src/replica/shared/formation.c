@@ -179,6 +179,11 @@ enum status formation_check(struct identity *identity, node_id id, const char *l
     enum status status = formation_parse_line(line, members, &count, why);
     if (status != STATUS_OK)
         return status;
+    /* A recovered node keeps its set, because the cluster's id has been printed. It moves as a member does. */
+    const bool is_recovered =
+        identity->formation == FORMATION_PINNED && identity->restored != 0 && identity->members_count == 1;
+    if (is_recovered && count == 1 && members[0].id == id)
+        return STATUS_OK;
     if (hash_line(members, count) != identity->line_hash && identity->formation != FORMATION_NEW)
         return say(
             why, STATUS_MISMATCH,
