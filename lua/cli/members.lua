@@ -111,6 +111,16 @@ local function see_through(options, c, index, deadline, cli)
   return 0
 end
 
+--- A hold is not stored, so a new member needs the option too.
+---@param c table a client of the cluster
+---@return string option after a space; empty if no member is held
+local function hold_option(c)
+  local node = c:query 'tidelock.status' or {}
+  local hold = node.runtime_hold
+  if not hold or hold.lowest == 0 then return '' end
+  return (' --runtime %.0f'):format(hold.lowest)
+end
+
 local function change(options, words, c, deadline, cli)
   local changes, why = text.read(words)
   if not changes then cli.stop(2, why) end
@@ -125,6 +135,7 @@ local function change(options, words, c, deadline, cli)
   elseif answer.invited then
     local line, address = text.join_line(changes, answer.invited, all, call.addresses(options))
     local words_needed, notes = join_options(wide:query 'tidelock.metrics' or '', address, options)
+    words_needed = words_needed .. hold_option(wide)
     table.insert(notes, 1, ('Start it where %s leads to it'):format(address))
     cli.say(('node %.0f may join. %s:'):format(answer.invited, table.concat(notes, '; ')))
     io.stdout:write(line, words_needed, '\n')

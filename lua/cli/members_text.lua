@@ -10,6 +10,7 @@ local verbs = { add = 'place', promote = 'id', demote = 'id', remove = 'id', add
 local function read_id(word)
   local id = word and word:match('^%d+$') and tonumber(word)
   if id and id >= 1 and id < 2^53 then return id end
+  if id and id >= 2^53 then return nil, ('the largest id is %.0f, not %s'):format(2^53 - 1, word) end
   return nil, ('a node is named by its id, a whole number from 1, not %s'):format(word or 'nothing')
 end
 
@@ -228,6 +229,18 @@ local function advice_on_learner(id, all)
   return 'see what it lacks: tidelock members; --force lets it vote all the same'
 end
 
+---@param changes { address: string? }[]
+---@return string? advice
+local function advice_on_wildcard(changes)
+  for _, change in ipairs(changes) do
+    local host = (change.address or ''):match '^(.*):'
+    if host == '0.0.0.0' or host == '[::]' then
+      return host .. ' is a wildcard address: give the address at which the other nodes reach this one'
+    end
+  end
+  return nil
+end
+
 -- Says how a node that is no member can take part in the changes; nil: it was only to leave.
 local function advice_on_stranger(stranger, changes)
   for _, change in ipairs(changes or {}) do
@@ -247,6 +260,7 @@ function text.advice(err, all, changes)
   if err.code == 'CONFIG_PENDING' then
     return 'see what is under way: tidelock members; --force puts this in its place, if that only waits'
   elseif stranger then return advice_on_stranger(tonumber(stranger), changes)
+  elseif err.code == 'BAD_ARGS' then return advice_on_wildcard(changes or {})
   elseif err.code == 'STALE_CONFIG' then return 'see who is a member now: tidelock members'
   elseif err.code == 'DENIED' and err.index ~= 0 then return 'the policy refused; --force skips it, and the history records that'
   elseif err.code == 'CONFLICT' and lagging then return advice_on_learner(tonumber(lagging), all)

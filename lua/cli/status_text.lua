@@ -70,6 +70,8 @@ local function add_service(lines, node)
   if policy.name ~= 'manual' then
     lines[#lines + 1] = ('policy %s version %d, code %s'):format(policy.name, policy.version, policy.hash)
   end
+  local hold = node.runtime_hold
+  if hold and hold.lowest > 0 then lines[#lines + 1] = ('runtime hold: node %.0f has --runtime %.0f'):format(hold.by, hold.lowest) end
   local migration = service.migration
   if migration and migration.version then -- not of the one in force
     lines[#lines + 1] = ('mount %s: version %.0f waits until its indexes are built: %d %% so far; version %.0f serves until then'):format(

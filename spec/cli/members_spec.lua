@@ -47,7 +47,8 @@ describe('the words of members', function()
   it('are refused with what is meant', function()
     for said, why in pairs { ['frob 4'] = 'not frob', ['promote'] = 'promote: a node is named by its id, a whole number from 1, not nothing',
       ['promote x'] = 'not x', ['promote 0'] = 'not 0', ['promote -1'] = 'not -1', ['promote 1.5'] = 'not 1.5',
-      ['promote 9007199254740992'] = 'not 9007199254740992', ['add 4'] = 'write ID=HOST:PORT, like 4=127.0.0.1:7304, not 4',
+      ['promote 9007199254740992'] = 'the largest id is 9007199254740991, not 9007199254740992',
+      ['add 4'] = 'write ID=HOST:PORT, like 4=127.0.0.1:7304, not 4',
       ['add'] = 'not nothing', ['add 0=h:1'] = 'not 0', ['add 4=h'] = 'not 4=h',
       ['add 4=$(id):1'] = 'an address is HOST:PORT, not $(id):1', ['replace 3'] = 'replace 3 by whom?',
       ['replace 3 x=h:1'] = 'not x=h:1', ['promote 4 demote'] = 'demote: a node is named' } do
@@ -194,6 +195,13 @@ describe('what comes next', function()
     stranger = { code = 'BAD_ARGS', message = 'node 9 is no member, and can join if its address is said' }
     assert.equal('name its address, too: tidelock members replace 1 9=HOST:PORT',
       text.advice(stranger, nil, { { op = 'replace', id = 1, with = 9 } }))
+  end)
+
+  it('names a wildcard address', function()
+    local function advice(typed) return text.advice({ code = 'BAD_ARGS' }, nil, text.read(words(typed))) end
+    assert.matches('0.0.0.0 is a wildcard address', advice 'add 2=0.0.0.0:7302', 1, true)
+    assert.matches('[::] is a wildcard address', advice 'demote 3 replace 1 2=[::]:7302', 1, true)
+    assert.is_nil(advice 'add 2=10.0.0.0:7302')
   end)
 
   it('is what a change waits for', function()
