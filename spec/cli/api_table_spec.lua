@@ -136,10 +136,10 @@ describe('the service API', function()
     for object, prefix in pairs { ctx = 'ctx.', map = 'map:', flow = 'flow.' } do
       for _, member in ipairs(api[object]) do wanted[prefix .. member.name] = member.runtime > 1 and member.runtime or nil end
     end
-    for runtime, members in read 'lua/help/old-versions.md':gmatch '\n| (%d+) | [%d.]+ | ([^\n]*)' do
+    for runtime, members in read 'lua/help/upgrading.md':gmatch '\n| (%d+) | [%d.]+ | ([^\n]*)' do
       for name in members:gmatch '`(.-)`' do found[name] = tonumber(runtime) end
     end
-    assert.same(wanted, found, 'lua/help/old-versions.md must list each member in the row of its first runtime')
+    assert.same(wanted, found, 'lua/help/upgrading.md must list each member in the row of its first runtime')
   end)
 
   it('has the members that a flow gets', function()
