@@ -13,7 +13,7 @@ for word in FILLER_WORDS:gmatch '%S+' do FILLERS[word] = true end
 local IN_PHRASE, IN_TERM, IN_HEADING, IN_PAGE_NAME, IN_TEXT = 4, 3, 1.75, 1.25, 1.25
 
 -- These are not forms of a shorter word.
-local UNINFLECTED = { https = true, logging = true, hosting = true, logs = true }
+local UNINFLECTED = { https = true, logging = true, hosting = true, logs = true, cors = true }
 
 -- Reduces the forms of a word to one, so that "locks" finds "lock", and "pagination" finds "paginate".
 local function stem(word)

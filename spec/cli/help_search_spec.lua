@@ -121,6 +121,10 @@ describe('a search of the manual', function()
     p:says('help send email python worker', 0, 'tidelock work app.send', "db.work('mail.send'")
   end)
 
+  it('does not take CORS for a form of "core"', function()
+    assert.is_nil(p:says('help cors', 0):find('tidelock help lab', 1, true))
+  end)
+
   it('prints a clear winner alone, and close matches together', function()
     assert.same({ 'Share a run (tidelock help demos)' }, headings(p:says('help screencast', 0)))
     p:says('help rollback', 0, 'Roll back (tidelock help deploy)\n', 'Run a transaction, or roll it back (tidelock help howto)\n')
