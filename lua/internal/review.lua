@@ -130,7 +130,7 @@ local function check_next_rule(self)
   if old.edition ~= 2 or next(new.constants) then return end
   local packed = self:ask 'runtime'
   local deployed_under = packed and select(2, wire.unpack(packed)) or 0
-  if deployed_under == 0 or deployed_under >= MARKS_IGNORED or not runtime_needs.used(self.before).next then return end
+  if deployed_under >= MARKS_IGNORED or not runtime_needs.used(self.before).next then return end
   self:warn('next_rule', 'from this deploy on, a table of 32 or more keys that next has seen behaves like a small one: in a call that uses it, '
     .. 'put refuses holes and cycles, and put and ctx.copy separate a repeated table. If the service needs such values, declare `constants`')
 end

@@ -119,19 +119,41 @@ describe('a service of edition 2 that was deployed before runtime 7', function()
     assert.is_false(m:call 'x.run')
   end)
 
-  it('includes a version that waits for its index during the switch', function()
-    finally(function() machine.C.machine_sweep_rows = machine.C.MACHINE_SWEEP_ROWS end)
-    machine.C.machine_sweep_rows = 2
-    local m = service(6, 2, 'for i = 1, 20 do ctx.db.rows:put(i, { n = i }) end')
-    m:cost 'x.run'
-    local text = SERVICE:format(2, BODIES['a repeated table'])
-    deploy(m, (text:gsub("rows = 'map'", "rows = { row = 'n:int', index = { n = 'n' } }")))
-    local old_hash = m:code_hash 'x'
-    switch(m, 7)
-    for _ = 1, 100 do m:entry(machine.C.ENTRY_MIGRATE, machine.pack '') end
-    assert.not_equal(old_hash, m:code_hash 'x')
-    assert.is_true(m:call 'x.run')
+  local function finish_deploy(m)
+    for _ = 1, 100 do m:entry(machine.C.ENTRY_MIGRATE, machine.pack 'x') end
+  end
+
+  local function assert_counts_marks(expected, m)
     local restarted = machine.of(assert(m.own:through()), m.index, m.now)
-    assert.is_true(restarted:call 'x.run')
-  end)
+    assert.equal(expected, (m:call 'x.run'))
+    assert.equal(expected, (restarted:call 'x.run'))
+    assert.equal(m:digest(), restarted:digest())
+  end
+
+  for runtime = 5, 7 do
+    it('keeps the rule of a deploy that began to wait for its index under runtime ' .. runtime, function()
+      finally(function() machine.C.machine_sweep_rows = machine.C.MACHINE_SWEEP_ROWS end)
+      machine.C.machine_sweep_rows = 2
+      local m = service(runtime, 2, 'for i = 1, 20 do ctx.db.rows:put(i, { n = i }) end')
+      m:cost 'x.run'
+      local text = SERVICE:format(2, BODIES['a repeated table'])
+      deploy(m, (text:gsub("rows = 'map'", "rows = { row = 'n:int', index = { n = 'n' } }")))
+      local old_hash = m:code_hash 'x'
+      finish_deploy(switch(m, 7))
+      assert.not_equal(old_hash, m:code_hash 'x')
+      assert_counts_marks(runtime < 7, m)
+    end)
+
+    for _, fields in ipairs { 'edition = 2', 'edition = 2, constants = { K = { a = 1 } }' } do
+      it(('is unchanged by an undone migration of runtime %d to %s'):format(runtime, fields), function()
+        local migrate = ', migrate = function(ctx) assert(not ctx.state.v) ctx.state.v = 1 return "more" end'
+        local m = service(runtime, 2, BODIES['a repeated table'])
+        local old_hash = m:code_hash 'x'
+        deploy(m, (SERVICE:format(2, ''):gsub('edition = 2', fields .. migrate)))
+        finish_deploy(switch(m, 7))
+        assert.equal(old_hash, m:code_hash 'x')
+        assert_counts_marks(runtime < 7, m)
+      end)
+    end
+  end
 end)

@@ -24,53 +24,24 @@ static bool has_constants_or_defaults(const struct machine *machine, struct slic
     return vm_has_constants(machine->vm, mount);
 }
 
-static void put_row(struct machine *machine, struct slice mount, uint64_t runtime)
-{
-    struct buffer value = {0};
-    pack_u64(&value, runtime);
-    host_put(machine->tree, HOST_MEMBERSHIP, slice_text("runtime"), mount, buffer_slice(&value));
-    buffer_close(&value);
-    vm_set_deployed_in(machine->vm, mount, runtime);
-}
-
-static bool has_begun_to_ignore_marks(const struct machine *machine, uint64_t since)
-{
-    return !runtime_has(since, RULE_MARKS_IGNORED) && runtime_has(machine->limits.runtime, RULE_MARKS_IGNORED);
-}
-
 static bool needs_row(const struct machine *machine, struct slice mount, uint64_t runtime)
 {
-    if (!runtime_has(runtime, RULE_CLASSES_EVERYWHERE))
-        return false;
-    if (has_constants_or_defaults(machine, mount))
+    if (runtime_has(runtime, RULE_MARKS_IGNORED) && vm_has_edition_2(machine->vm, mount))
         return true;
-    return has_begun_to_ignore_marks(machine, runtime) && vm_has_edition_2(machine->vm, mount);
+    return runtime_has(runtime, RULE_CLASSES_EVERYWHERE) && has_constants_or_defaults(machine, mount);
 }
 
 void deployed_runtime_put(struct machine *machine, struct slice mount, uint64_t runtime)
 {
-    if (needs_row(machine, mount, runtime))
-        put_row(machine, mount, runtime);
-    else
+    struct buffer value = {0};
+    if (!needs_row(machine, mount, runtime)) {
         (void)host_del(machine->tree, HOST_MEMBERSHIP, slice_text("runtime"), mount);
-}
-
-static void note_older_mount(void *context, const char *name, const char *module, double version,
-                             struct hash128 hash)
-{
-    struct machine *machine = context;
-    const struct slice mount = slice_text(name);
-    (void)module;
-    (void)version;
-    (void)hash;
-    if (vm_has_edition_2(machine->vm, mount) && deployed_runtime_get(machine, mount) == 0)
-        put_row(machine, mount, RUNTIME_FIRST);
-}
-
-void deployed_runtime_note_switch(struct machine *machine, uint64_t previous)
-{
-    if (has_begun_to_ignore_marks(machine, previous))
-        vm_mounts(machine->vm, note_older_mount, machine);
+        return;
+    }
+    pack_u64(&value, runtime);
+    host_put(machine->tree, HOST_MEMBERSHIP, slice_text("runtime"), mount, buffer_slice(&value));
+    buffer_close(&value);
+    vm_set_deployed_in(machine->vm, mount, runtime);
 }
 
 uint64_t deployed_runtime_get(const struct machine *machine, struct slice mount)

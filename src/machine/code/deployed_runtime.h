@@ -7,8 +7,8 @@
  *     HOST_MEMBERSHIP {"runtime", mount} -> number    for a service with constants or defaults, from that rule on
  *     HOST_MIGRATION {"runtime"} -> number            of the version that waits, from that rule on
  *
- * Likewise, the mark of `next` still converts the values of a service of edition 2 that was deployed before RULE_MARKS_IGNORED. The switch
- * to that rule gives each such service a row, with RUNTIME_FIRST if its runtime is unknown, so that new services need none.
+ * Likewise, the mark of `next` still converts the values of a service of edition 2 that was deployed before RULE_MARKS_IGNORED. From that
+ * rule on, every deploy of edition 2 writes the row, so a service without one is older.
  *
  * Private to machine/.
  */
@@ -19,9 +19,6 @@
 
 /* Records the runtime of the module that has just taken the mount. 0 removes the row. */
 void deployed_runtime_put(struct machine *machine, struct slice mount, uint64_t runtime);
-
-/* Adds the rows that are needed now that the state has left the runtime `previous`. */
-void deployed_runtime_note_switch(struct machine *machine, uint64_t previous);
 
 /* Returns what the row says, or 0. */
 uint64_t deployed_runtime_get(const struct machine *machine, struct slice mount);

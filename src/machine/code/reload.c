@@ -6,7 +6,6 @@
 #include "base/memory.h"
 #include "machine/apply/limits.h"
 #include "machine/code/deploy_private.h"
-#include "machine/code/deployed_runtime.h"
 #include "machine/membership/membership_private.h"
 #include "rows/host_rows.h"
 #include "wire/pack.h"
@@ -104,9 +103,7 @@ enum vm_outcome machine_raise_runtime(struct machine *machine, struct slice payl
         limits_set_call_bytes(machine, call_bytes);
     if (!raises)
         return VM_OK;
-    const uint64_t previous = machine->limits.runtime;
     limits_set_runtime(machine, number);
-    deployed_runtime_note_switch(machine, previous);
     membership_begin_steady(machine);
     return VM_OK;
 }

@@ -380,8 +380,7 @@ const char *graph_check(lua_State *L, const struct graph *graph, int at)
  * keeps repeated tables, and lets `put` store holes and cycles (graph_note_met). */
 static bool counts_marks(const struct graph *graph)
 {
-    const uint64_t deployed_in = graph->mount->deployed_in;
-    return is_strict(graph) && deployed_in != 0 && !runtime_has(deployed_in, RULE_MARKS_IGNORED);
+    return is_strict(graph) && !runtime_has(graph->mount->deployed_in, RULE_MARKS_IGNORED);
 }
 
 /* Appends the value if it is plain, and cannot be taken for a marked one. For `unpaid`, see value_pack_charged. */
