@@ -13,15 +13,18 @@ return { name = 'inbox', version = 1, edition = 2, vars = { count = 0 },
 -- `deliver` and `watch` print how many requests got each status. Connections stay open until the program ends.
 local CLIENT = [[
 import collections, http.client, ssl, sys
-port, certificate, token = sys.argv[1:]
+port, webhook_port, certificate, token = sys.argv[1:]
 context = ssl.create_default_context(cafile=certificate)
 context.check_hostname = False
 kept = []
 
-def send_together(count, *request):
+def send_together(port, count, *request):
     connections = [http.client.HTTPSConnection('127.0.0.1', int(port), timeout=60, context=context) for _ in range(count)]
-    for connection in connections:
-        connection.connect()
+    try:
+        for connection in connections:
+            connection.connect()
+    except OSError:
+        return ['closed']
     for connection in connections:
         connection.request(*request)
     responses = [connection.getresponse() for connection in connections]
@@ -29,26 +32,27 @@ def send_together(count, *request):
     return [response.status for response in responses]
 
 def deliver(count):
-    print(dict(collections.Counter(send_together(count, 'POST', '/db/v1/webhooks/inbox/take', b'{}'))))
+    print(dict(collections.Counter(send_together(webhook_port, count, 'POST', '/db/v1/webhooks/inbox/take', b'{}'))))
 
-def watch(count, path):
+def watch(count, path, port=port):
     request = ('GET', path + '?mount=inbox', None, {'Authorization': 'Bearer ' + token})
-    print(dict(collections.Counter(send_together(1, *request)[0] for _ in range(count))))
+    print(dict(collections.Counter(send_together(port, 1, *request)[0] for _ in range(count))))
 ]]
 
 for _, name in ipairs { 'nginx', 'haproxy' } do
   describe('the shipped configuration of #' .. name, function()
-    local p, port, key, token
+    local p, port, webhook_port, key, token
 
     local function run(code)
       local client = p:write('client.py', CLIENT .. code)
-      local _, said = P.sh(('/usr/bin/python3 %s %d %s %s 2>&1'):format(client, port, p:path 'site.pem.crt', token))
+      local _, said = P.sh(('/usr/bin/python3 %s %d %d %s %s 2>&1'):format(client, port, webhook_port, p:path 'site.pem.crt', token))
       return said
     end
 
     before_each(function()
       p = P.new(1)
       port = closed_port()
+      webhook_port = name == 'haproxy' and closed_port() or port
       key = ' --timeout 60000 --cluster-key ' .. p:path 'key'
       p:says('key new ' .. p:path 'key', 0)
       p:write('cluster.crt', p:says('key cert ' .. p:path 'key', 0))
@@ -56,7 +60,7 @@ for _, name in ipairs { 'nginx', 'haproxy' } do
       p:start(1, 'n1', ('--machine %s --cluster %s --key %s --http-host db.example'):format(service, p.line, p:path 'key'))
       p:says('status --wait' .. key, 0)
       token = p:says('token add anna --role read' .. key, 0):match '%S+'
-      local config = proxy.of_manual(p, name, port):gsub('(server [^\n]-127%.0%.0%.1:)%d+', '%1' .. p.ports[1])
+      local config = proxy.of_manual(p, name, port, webhook_port):gsub('(server [^\n]-127%.0%.0%.1:)%d+', '%1' .. p.ports[1])
       config = config:gsub(' 5s', ' 60s') -- a busy machine takes long to open all connections of a burst
       if name == 'nginx' then config = 'error_log stderr warn;\n' .. config end -- the level at which it logs a delay
       proxy.start(p, name, port, config)
@@ -70,11 +74,14 @@ for _, name in ipairs { 'nginx', 'haproxy' } do
     end)
 
     it('allows 32 open requests on other routes, and webhooks beside them', function()
-      assert.equal('{200: 32, 429: 2}\n{200: 5}\n', run 'watch(34, "/db/v1/watch")\ndeliver(5)')
+      local refusal = name == 'haproxy' and "'closed'" or '429' -- HAProxy refuses before the TLS handshake
+      assert.equal('{200: 32, ' .. refusal .. ': 2}\n{200: 5}\n', run 'watch(34, "/db/v1/watch")\ndeliver(5)')
     end)
 
-    it("does not give the webhooks' limits to a path that only begins like theirs", function()
-      assert.matches('^{200: 32}\n{4%d%d: 1}\n$', run 'watch(32, "/db/v1/watch")\nwatch(1, "/db/v1/webhooks/../watch")')
-    end)
+    for _, path in ipairs { '/db/v1/watch', '/db/v1/webhooks/../watch' } do
+      it("does not give the webhooks' limits to " .. path, function()
+        assert.matches('^{200: 32}\n{4%d%d: 1}\n$', run(('watch(32, "/db/v1/watch")\nwatch(1, %q, webhook_port)'):format(path)))
+      end)
+    end
   end)
 end

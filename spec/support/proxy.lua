@@ -8,8 +8,9 @@ local proxy = {}
 ---@param p table its directory has cluster.crt
 ---@param name 'nginx'|'haproxy'
 ---@param port integer
+---@param webhook_port? integer HAProxy's second port
 ---@return string
-function proxy.of_manual(p, name, port)
+function proxy.of_manual(p, name, port, webhook_port)
   local site = p:path 'site.pem'
   assert(p.sh(('test -e %s || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=db.example '
     .. '-addext subjectAltName=DNS:db.example -keyout %s.key -out %s.crt 2> /dev/null && cat %s.crt %s.key > %s'):gsub('%%s', site)) == 0)
@@ -17,6 +18,7 @@ function proxy.of_manual(p, name, port)
   local ports = { p.ports[1], p.ports[2] or closed_port(), p.ports[3] or closed_port() }
   return (text:gsub('10%.0%.0%.(%d):7301', function(id) return '127.0.0.1:' .. ports[tonumber(id)] end)
     :gsub(':?%f[%d]443%f[%D]', '127.0.0.1:' .. port, 1)
+    :gsub('bind :8443', function() return 'bind 127.0.0.1:' .. (webhook_port or closed_port()) end)
     :gsub('/etc/ssl/private/db%.example%.pem', site)
     :gsub('/etc/tidelock/cluster%.crt', p:path 'cluster.crt'))
 end
