@@ -6,11 +6,15 @@ local option_slips = {}
 
 local OWN = declaration.index(words.OPTIONS)
 local DRY_RUN = { dry_run = true, dryrun = true }
+local YES = { ['true'] = true, ['1'] = true, yes = true }
+local ORDINARY = { ask = true, head = true, match = true, next = true, patch = true, ready = true, set = true, test = true, top = true,
+  watch = true }
 
 --- Returns the option of tidelock that a name nearly spells. It is stricter than a hint in an error, because the call may be right.
 ---@param name string
 ---@return string?
 local function intended(name)
+  if ORDINARY[name] then return nil end
   local best = nil
   local least = math.min(2, math.floor(#name / 3)) + 1
   for own in pairs(OWN) do
@@ -40,11 +44,12 @@ end
 function option_slips.check(line, given, offer, cli)
   if not line.name and not given.options.batch then return end
   local receiver = line.name or 'a batch'
+  if line.stray then cli.say(('warning: --%s is not an option of tidelock, so %s gets it as a text argument'):format(line.stray, receiver)) end
   for _, option in ipairs(given.named) do
     local is_known = option.place or OWN[option.name]
     local own = not is_known and intended(option.name)
     if own then
-      local asks_dry_run = DRY_RUN[option.name] and option.value ~= 'false' and not line.is_query
+      local asks_dry_run = DRY_RUN[option.name] and YES[tostring(option.value)] and not line.is_query
       if asks_dry_run and writes_without_options(given, offer) then
         cli.stop(2, receiver, ' cannot receive --', option.name, ', so nothing was run; for a dry run, write --dry-run')
       end

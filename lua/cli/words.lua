@@ -36,6 +36,7 @@ own.help = 'flag'
 ---@field name? string MOUNT.NAME
 ---@field rest string[] the words after the name
 ---@field plain? boolean `--` came before the name, so the rest has no options
+---@field stray? string the first unknown option before that `--`, which therefore becomes an argument
 ---@field help? boolean
 ---@field is_query? boolean the line is one of `tidelock query`
 
@@ -73,6 +74,7 @@ function words.read(list, is_query)
     if list[at] == '--' then
       line.plain, at = true, at + 1
       line.name = list[at]
+      line.stray = line.rest[1] and split(line.rest[1])
     elseif list[at] == '-h' then line.help = true
     elseif is_query and list[at] == '--live' then line.options.live = true
     elseif name == 'file' then return nil, '--file stands where its value goes: tidelock call kv.set KEY --file NAME'

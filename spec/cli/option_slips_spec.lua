@@ -42,6 +42,17 @@ describe('a mistyped option of call', function()
     end
   end)
 
+  it('is refused with a value only if that means yes', function()
+    for _, value in ipairs { 'true', '1', 'yes' } do p:says('call app.reset --dry_run=' .. value, 2, 'cannot receive') end
+    for _, value in ipairs { '0', 'no', '' } do p:says('call app.reset --dry_run=' .. value, 0, 'warning: ') end
+  end)
+
+  it('is noticed before --, where it becomes an argument, but not after it', function()
+    p:says('call --dry_run -- app.reset', 0, 'warning: --dry_run ')
+    p:says('call --dry_run -- app.echo 1', 0, 'warning: ', '--dry_run=true')
+    assert.not_matches('warning', p:says('call -- app.reset --dry_run', 0))
+  end)
+
   it('warns of a near miss of each option, on standard error', function()
     for name in pairs((declaration.index(words.OPTIONS))) do
       local slip = name .. name:sub(-1)
@@ -56,7 +67,8 @@ describe('a mistyped option of call', function()
   end)
 
   it('is not suspected in a declared option, another word, or a map', function()
-    for _, line in ipairs { 'declared --dry_run', 'echo --title a --size 1 --at 2 --as ann', [[echo '{"dry_run":true}']] } do
+    for _, line in ipairs { 'declared --dry_run', 'echo --title a --size 1 --at 2 --as ann', [[echo '{"dry_run":true}']],
+      'echo --top --set --next --test --head --match --ask' } do
       assert.not_matches('warning', p:says('call app.' .. line, 0))
     end
   end)
