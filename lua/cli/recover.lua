@@ -91,6 +91,9 @@ function recover.run(options, rest, cli)
   end
   restore.tell_hold(report, cli)
   cli.say('start the node as before, but without --cluster and --join; if it uses --config, remove both keys from that file')
+  if not who.half then
+    cli.say(('if its address is no longer %s, start it once with --cluster %.0f=NEW_ADDRESS'):format(report.address, who.id))
+  end
   cli.say('pin nodes and clients to the new id: --cluster-id ', report.cluster)
   return 0
 end

@@ -1,5 +1,6 @@
 -- The manual's procedures work after each other, in every order, and so do the remedies that they print.
 -- Each procedure takes the node that the one before it has changed, and leaves three voters.
+local closed_port = require 'spec.support.closed_port'
 local Operator = require 'spec.support.operator'
 local P = require 'spec.support.processes'
 
@@ -190,4 +191,24 @@ describe('procedures:', function()
       check()
     end)
   end
+end)
+
+describe('recover after a move that was never committed', function()
+  it('prints how to start at the new address', function()
+    local p = P.new(2)
+    finally(function() p:close() end)
+    for id = 1, 2 do p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
+    p:ready()
+    p:says('call kv.set colour teal --timeout 60s', 0)
+    for id = 1, 2 do p:stop(id, 'KILL') end
+    p.ports[1] = closed_port()
+    local address = '127.0.0.1:' .. p.ports[1]
+    p:start(1, 'n1', ('--cluster 1=%s,2=127.0.0.1:%d'):format(address, closed_port()))
+    p:wait('the node has noted the move', function() return P.sh('test -e ' .. p:path 'n1/moved') == 0 end)
+    p:stop(1, 'KILL')
+    local printed = p:says('recover --force-new-cluster --data ' .. p:path 'n1', 0)
+    p:start(1, 'n1', assert(printed:match 'start it once with (.-)NEW_ADDRESS', printed) .. address)
+    p:says('status --wait --timeout 60s --to ' .. address, 0)
+    p:says('query kv.get colour --timeout 60s --to ' .. address, 0, 'teal')
+  end)
 end)
