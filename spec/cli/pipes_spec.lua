@@ -11,7 +11,7 @@ local PIPES = {
 }
 
 -- The first bytes of a compressed file, by the program that unpacks it.
-local COMPRESSED = { zcat = '\31\139\8\0', zstdcat = '\40\181\47\253', xzcat = '\2537zXZ\0', bzcat = 'BZh91AY&SY' }
+local COMPRESSED = { zcat = '\31\139\8\0', zstdcat = '\40\181\47\253', xzcat = '\2537zXZ\0', bzcat = 'BZh11AY&SY' }
 
 local READERS = {
   { file = 'backup', words = 'restore %s --data restored', says = 'holds the state', refusal = 1 },

@@ -30,13 +30,15 @@ static const char *compressed(struct slice head)
         {"\037\213", "the file is compressed; pipe it through zcat"},
         {"\050\265\057\375", "the file is compressed; pipe it through zstdcat"},
         {"\3757zXZ", "the file is compressed; pipe it through xzcat"},
-        {"BZh91AY&SY", "the file is compressed; pipe it through bzcat"},
     };
     for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
         const size_t size = strlen(formats[i].magic);
         if (head.size >= size && memcmp(head.data, formats[i].magic, size) == 0)
             return formats[i].advice;
     }
+    /* The fourth byte of bzip2 is its level. */
+    if (head.size >= 10 && memcmp(head.data, "BZh", 3) == 0 && memcmp(head.data + 4, "1AY&SY", 6) == 0)
+        return "the file is compressed; pipe it through bzcat";
     return NULL;
 }
 
