@@ -100,6 +100,39 @@ static void exits_after_openssl()
     open_node();
 }
 
+static int lines;
+
+static int count_lines(int more) { return __atomic_add_fetch(&lines, more, __ATOMIC_SEQ_CST); }
+
+static void open_with_log()
+{
+    options.log = [](void *, int, const char *) { count_lines(1); };
+    open_node();
+}
+
+/* The handler stands for the destructor of a static logger. Another thread makes the node log. */
+static void ends_log()
+{
+    atexit([] {
+        const int before = count_lines(0);
+        pthread_t thread;
+        auto close_node = [](void *) -> void * { return tidelock_close(node), nullptr; };
+        EXPECT(pthread_create(&thread, NULL, close_node, NULL) == 0 && pthread_join(thread, NULL) == 0);
+        EXPECT(before > 0 && count_lines(0) == before);
+    });
+    open_with_log();
+}
+
+static void resumes_log()
+{
+    atexit([] {
+        const int before = count_lines(0);
+        tidelock_close(node);
+        EXPECT(count_lines(0) > before);
+    });
+    open_with_log();
+}
+
 static void throws()
 {
     auto fail = [](void *, const tidelock_answer *) { throw 1; };
@@ -187,7 +220,7 @@ int main(int, char **words)
 {
     const struct { const char *name; void (*run)(); } cases[] = {
         {"forks", forks}, {"exits", exits}, {"exits_after_openssl", exits_after_openssl}, {"throws", throws}, {"threads", threads}, {"lua", lua},
-        {"closes_early", closes_early}, {"loads", loads}};
+        {"closes_early", closes_early}, {"loads", loads}, {"ends_log", ends_log}, {"resumes_log", resumes_log}};
     options.size = sizeof options, options.data = "data", options.service = "n.lua", options.listen = words[2];
     options.on_stop = [](void *, const tidelock_error *) { stops++; };
     for (const auto &one : cases)

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/platform.h"
+#include "library/process.h"
 #include "library/settings.h"
 #include "node/thread.h"
 #include "wire/request.h"
@@ -283,6 +284,7 @@ static uint64_t submit(struct tidelock *handle, enum call_kind kind, bool contin
 {
     if (handle_is_inherited(handle))
         return 0;
+    process_note_use();
     struct tidelock_request_options options = {0};
     struct call *call = mem_alloc(sizeof *call);
     bool valid = given == NULL || settings_copy_sized(&options, sizeof options, given);

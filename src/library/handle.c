@@ -73,10 +73,8 @@ static void on_log(void *context, enum log_level level, const char *component, c
 {
     const struct tidelock *handle = context;
     char line[LOG_LINE_BYTES];
-    if (process_program_is_gone())
-        return;
     snprintf(line, sizeof line, "%s: %s", component, message);
-    handle->program.log(handle->program.context, (int)level - LOG_ERROR + TIDELOCK_LOG_ERROR, line);
+    process_log(handle, (int)level - LOG_ERROR + TIDELOCK_LOG_ERROR, line);
 }
 
 static int on_dial(void *context, uint64_t id, const char *address)
@@ -378,6 +376,7 @@ int tidelock_poll(struct tidelock *node, int timeout_ms)
     int count = 0;
     if (handle_is_inherited(node))
         return -1;
+    process_note_use();
     pthread_mutex_lock(&node->lock);
     if (node->depth == 0 || calls_is_poller(node))
         count = run_callbacks(node, timeout_ms);
@@ -409,6 +408,7 @@ void tidelock_stop(struct tidelock *node)
 {
     if (handle_is_inherited(node))
         return;
+    process_note_use();
     pthread_mutex_lock(&node->lock);
     if (!node->stopping) {
         node->stopping = true;

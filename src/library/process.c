@@ -9,17 +9,39 @@
 #include "base/openssl_exit.h"
 #include "script/host/behaviour.h"
 
-enum { EXIT_WAIT_MS = 2 * NODE_DRAIN_MS };
+enum { EXIT_WAIT_MS = 2 * NODE_DRAIN_MS, LOG_WAIT_MS = 1000 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct tidelock *handles;
 static const char *objection;
 static atomic_bool is_exiting;
 static atomic_bool program_is_gone;
+static atomic_bool log_has_ended;
+static atomic_int log_calls;
+static pthread_t exiting_thread;
 
+/* Runs before the destructors of objects that are older than the first node. `log` itself may have called exit. */
 static void note_exit(void)
 {
+    exiting_thread = pthread_self();
     is_exiting = true;
+    log_has_ended = true;
+    for (int waited_ms = 0; log_calls > 0 && waited_ms < LOG_WAIT_MS; waited_ms++)
+        (void)poll(NULL, 0, 1);
+}
+
+void process_note_use(void)
+{
+    if (is_exiting && pthread_equal(exiting_thread, pthread_self()))
+        log_has_ended = false;
+}
+
+void process_log(const struct tidelock *handle, int level, const char *line)
+{
+    log_calls++; /* before the test, so that note_exit misses no call */
+    if (!log_has_ended && !program_is_gone)
+        handle->program.log(handle->program.context, level, line);
+    log_calls--;
 }
 
 bool process_program_is_gone(void)
@@ -40,6 +62,7 @@ static void unlock_handles(void)
 static void forget_handles(void)
 {
     handles = NULL;
+    log_calls = 0;
     unlock_handles();
 }
 
@@ -82,6 +105,7 @@ const char *process_prepare(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, prepare);
+    process_note_use();
     return objection;
 }
 

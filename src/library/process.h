@@ -15,4 +15,8 @@ void process_remove(struct tidelock *handle);
  * destroyed. From then on, a node must not call the program. Its disk is left as after a crash. */
 bool process_program_is_gone(void);
 
+/* Calls `log`, until the exit ends that. An exit handler that uses a node gets its log again, by process_note_use. */
+void process_log(const struct tidelock *handle, int level, const char *line);
+void process_note_use(void);
+
 #endif

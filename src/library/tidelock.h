@@ -6,7 +6,8 @@
  * holder of the cluster's key. The library handles no signals and writes nothing to stderr, with one exception: a broken
  * invariant or a failed allocation prints a line and aborts the process. The only setting of the process that it changes is
  * OpenSSL's cleanup at exit, which it declines if it can. The program may exit while nodes are open. The exit itself
- * causes no call of `log`, `disk` or `dial`, but a busy node still calls them while exit handlers and static destructors run.
+ * causes no call of `log`, `disk` or `dial`, and ends `log` before it destroys objects that are older than the first open.
+ * An exit handler or static destructor that uses a node resumes `log`. A busy node calls `disk` and `dial` throughout.
  *
  * Every function may be called from any thread, and from a callback. No function keeps a pointer to a string or to
  * options after it has returned. Zero or NULL selects the default of an option.
