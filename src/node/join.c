@@ -254,7 +254,7 @@ static int give_up(struct ask *ask, const struct identity *identity)
     const bool is_heard = outcome == ASK_DENIED || outcome >= ASK_BUSY;
     if (!is_heard && identity->cluster_id != 0) {
         LOG(LOG_WARN, "node",
-            "%s could not be told that node %llu starts (%s); it starts all the same, as a member",
+            "no leader was told through %s that node %llu starts (%s); it starts as a member, unless it has moved",
             node->options->join, (unsigned long long)identity->id, ask->failure.why);
         return NODE_EXIT_OK;
     }

@@ -116,6 +116,11 @@ bool replica_moved(struct replica *replica, struct disk *disk, const char *addre
         save(all, disk);
     else
         load(all, disk, self, address);
+    if (all->moved_count == 1 && now->count > 1 && strcmp(self->address, address) != 0)
+        LOG(LOG_WARN, "members",
+            "--cluster moves only this node, so the others may not find it; once they have a leader, run: "
+            "tidelock members address %llu=%s",
+            (unsigned long long)self->id, address);
     if (all->moved_count > 0)
         snprintf(replica->membership.address, sizeof replica->membership.address, "%s", address);
     return all->moved_count > 0;
