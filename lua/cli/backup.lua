@@ -7,6 +7,7 @@ local ffi = require 'ffi'
 ffi.cdef 'int access(const char *path, int mode);'
 
 local PIECE_BYTES, ATTEMPTS, REPLACE_SECONDS, RECORD_MS = 1024 * 1024, 3, 1, 5000
+local COMPRESSORS = { gz = 'gzip', zst = 'zstd', xz = 'xz', bz2 = 'bzip2' }
 
 local backup = {
   summary = 'copy the state of a live cluster into a file', part = 'Operate',
@@ -186,6 +187,10 @@ function backup.run(options, rest, cli)
     if file then
       facts.format = files.format(target)
       if facts.format_failed and not format then cli.say('tidelock: the backup has the default format, because the deployed one failed') end
+      local compressor = COMPRESSORS[path:lower():match '%.(%w+)$']
+      if compressor then
+        cli.say('warning: ', path, ' is not in the format of ', compressor, '; rename it, or use tidelock backup - | ', compressor, ' > FILE')
+      end
       if path == '-' then
         os.remove(target)
         write_out(file, cli)

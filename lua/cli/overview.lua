@@ -154,7 +154,7 @@ function overview.why_down(node)
   end
   if node.why then return 'is refused: ' .. node.why end
   if node.refuses then return 'runs, and cannot be asked: ' .. node.refuses end
-  return 'does not answer', 'start it again, or see its log'
+  return 'does not answer', 'start it again; if it runs, check its process, address and log'
 end
 
 local function lost_snapshot(node) return node.parked_for == 'snapshot' end
@@ -334,7 +334,8 @@ local function no_leader(list, absent)
   if up + #begins >= needed then
     return ('NOBODY LEADS: writes wait until enough nodes have started, of %s'):format(join(begins, 'and'))
   end
-  return ('NOBODY LEADS: writes stop. %d of %d voters %s up, and %d are needed: start %s'):format(up, voters, up == 1 and 'is' or 'are',
+  return ('NOBODY LEADS: writes stop. %d of %d voters %s up, and %d are needed: start %s. Only if a majority is lost for good, the last '
+    .. 'resort is tidelock recover, which can lose acknowledged writes (tidelock help repair)'):format(up, voters, up == 1 and 'is' or 'are',
     needed, join(absent, needed - up == #absent and 'and' or 'or'))
 end
 

@@ -76,7 +76,8 @@ describe('the first line of status', function()
     local new = node(2, { role = 'leader', leader = 2, term = 4 })
     assert.same({ 'node 2 leads; all 3 nodes are up' }, says { node(1, { role = 'follower' }), new, node(3) })
     local sum = overview.of { node(1), node(2), node(3), node(4), down(5) }
-    assert.same({ 'node 1 leads; 4 of 5 nodes are up', 'node 5 (h:5) does not answer: start it again, or see its log' }, sum.says)
+    assert.same({ 'node 1 leads; 4 of 5 nodes are up',
+      'node 5 (h:5) does not answer: start it again; if it runs, check its process, address and log' }, sum.says)
     assert.same({ 1, true, { { id = 5, address = 'h:5', why = 'does not answer' } } }, { sum.leader, sum.writes, sum.missing })
   end)
 
@@ -138,7 +139,7 @@ describe('the first line of status', function()
     assert.is_false(sum.writes)
     assert.same({ 'node 1 leads, and WRITES STOP: 1 of 3 voters takes entries, and 2 are needed; 2 of 3 nodes are up',
       'node 2 (h:2): ' .. FULL .. '; ' .. FREE,
-      'node 3 (h:3) does not answer: start it again, or see its log' }, sum.says)
+      'node 3 (h:3) does not answer: start it again; if it runs, check its process, address and log' }, sum.says)
     assert.is_false(overview.of({ node(1), node(2, full), node(3, full) }).writes)
     local seen = { nearly_full = true } -- others have filled the disk of an idle node
     assert.is_false(overview.of({ node(1, seen), node(2, seen), node(3, seen) }).writes)
@@ -162,7 +163,8 @@ describe('the first line of status', function()
 
   it('says that writes stop, and whom to start', function()
     local sum = overview.of { lost(1), down(2), down(3) }
-    assert.equal('NOBODY LEADS: writes stop. 1 of 3 voters is up, and 2 are needed: start node 2 (h:2) or node 3 (h:3)', sum.says[1])
+    assert.equal('NOBODY LEADS: writes stop. 1 of 3 voters is up, and 2 are needed: start node 2 (h:2) or node 3 (h:3). Only if a majority '
+      .. 'is lost for good, the last resort is tidelock recover, which can lose acknowledged writes (tidelock help repair)', sum.says[1])
     assert.same({ 0, false, 2 }, { sum.leader, sum.writes, #sum.missing })
     assert.truthy(says { lost(1), down(2) }[1]:find('start node 2 (h:2)', 1, true))
     assert.truthy(says { lost(1), down(2), down(3), down(4) }[1]:find('3 are needed: start node 2 (h:2), node 3 (h:3) or node 4', 1, true))
@@ -183,7 +185,8 @@ describe('the first line of status', function()
     local how_far = { starting = 'has read 1 of 9 files of its log' }
     assert.same({ 'NOBODY LEADS: writes wait until enough nodes have started, of node 2 (h:2)',
       'node 2 (h:2) is starting: it has read 1 of 9 files of its log',
-      'node 3 (h:3) does not answer: start it again, or see its log' }, says { lost(1), down(2, how_far), down(3) })
+      'node 3 (h:3) does not answer: start it again; if it runs, check its process, address and log' },
+      says { lost(1), down(2, how_far), down(3) })
     assert.truthy(says { lost(1), down(2, how_far), down(3), down(4), down(5) }[1]:find('start node 3 (h:3), node 4 (h:4) or node 5', 1, true))
   end)
 

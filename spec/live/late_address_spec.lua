@@ -23,6 +23,7 @@ describe('an address that is absent or unresolved', function()
       local status, said = start('--listen ' .. listen)
       assert.equal(75, status, said)
       assert.matches('cannot listen on', said)
+      if listen:find '^%d' then assert.matches('lacks that address: bring it up', said) end
       assert.equal(78, start '--listen 192.0.2.1:7301') -- it lacks a key, so waiting does not help
 
       local _, unit = P.sh 'cat src/package/tidelock.service'

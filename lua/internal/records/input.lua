@@ -9,6 +9,7 @@ local ENCODINGS = { { '^\255\254%z%z', 'UTF-32LE' }, { '^%z%z\254\255', 'UTF-32B
   { '^\239\187\191', 'UTF-8' }, { '^%Z%z%Z%z', 'UTF-16LE' }, { '^%z%Z%z%Z', 'UTF-16BE' } }
 local NOT_TEXT = { ['^PK\3\4'] = 'a workbook or a ZIP archive; save the sheet as CSV',
   ['^\208\207\17\224'] = 'a workbook; save the sheet as CSV',
+  ['^....SNP1.%z%z%z'] = 'a backup; make a cluster from it with tidelock restore',
   ['^%s*<[?!]'] = 'XML or HTML; save the data as CSV or JSON' }
 
 local function fail(message) error({ message = message }, 0) end

@@ -226,11 +226,13 @@ enum status listener_open(struct net *net, const char *address, bool (*accepted)
         fd = open_socket_soon(at);
     int saved = errno;
     freeaddrinfo(list);
+    if (fd < 0 && is_elsewhere(saved)) {
+        say(why, address, strerror(saved), "; this machine lacks that address: bring it up, or correct --listen");
+        return STATUS_NOT_FOUND;
+    }
     if (fd < 0) {
         say(why, address, strerror(saved),
             saved == EADDRINUSE ? "; another process has this port: stop it, or give --listen another" : "");
-        if (is_elsewhere(saved))
-            return STATUS_NOT_FOUND;
         return saved == EADDRINUSE ? STATUS_LOCKED : STATUS_IO;
     }
     struct listener *made = mem_zalloc(1, sizeof *made);

@@ -51,7 +51,9 @@ static void refuse(struct replica *replica, struct pending *request, enum catalo
     if (may_lack_code(replica)) {
         request_wait(replica, request);
     } else if (kind == CATALOG_COMMAND) {
-        request_fail(replica, request, ERROR_BAD_REQUEST, "this is a command, not a query: use call");
+        request_fail(replica, request, ERROR_BAD_REQUEST,
+                     request->stale ? "this is a command, not a query: use call, without --read stale"
+                                    : "this is a command, not a query: use call");
     } else if (migrating_has(replica, request)) {
         request_fail(replica, request, ERROR_BUSY, "this mount is being migrated; try again");
     } else if (once) {
