@@ -6,6 +6,7 @@ local option_slips = {}
 
 local OWN = declaration.index(words.OPTIONS)
 local DRY_RUN = { dry_run = true, dryrun = true }
+local DASHES = { ['-'] = true, ['–'] = true, ['—'] = true }
 local YES = { ['true'] = true, ['1'] = true, yes = true }
 local ORDINARY = { ask = true, head = true, match = true, next = true, patch = true, ready = true, set = true, test = true, top = true,
   watch = true }
@@ -45,6 +46,12 @@ function option_slips.check(line, given, offer, cli)
   if not line.name and not given.options.batch then return end
   local receiver = line.name or 'a batch'
   if line.stray then cli.say(('warning: --%s is not an option of tidelock, so %s gets it as a text argument'):format(line.stray, receiver)) end
+  for _, word in ipairs(line.rest) do
+    if line.plain or word == '--' then break end
+    if DASHES[word:match '^(.-)dry[-_]?run$'] then
+      cli.say(('warning: %s gets %s as text; for a dry run, write --dry-run, with two hyphens'):format(receiver, word))
+    end
+  end
   for _, option in ipairs(given.named) do
     local is_known = option.place or OWN[option.name]
     local own = not is_known and intended(option.name)

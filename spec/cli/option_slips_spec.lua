@@ -53,6 +53,13 @@ describe('a mistyped option of call', function()
     assert.not_matches('warning', p:says('call -- app.reset --dry_run', 0))
   end)
 
+  it('warns of --dry-run with another dash, and passes it on as text', function()
+    for _, word in ipairs { '-dry-run', '–dry-run', '—dry-run' } do
+      p:says('call app.echo ' .. word, 0, 'with two hyphens\n' .. word)
+      for _, form in ipairs { 'call app.echo -- ', 'call -- app.echo ' } do assert.equal(word .. '\n', p:says(form .. word, 0)) end
+    end
+  end)
+
   it('warns of a near miss of each option, on standard error', function()
     for name in pairs((declaration.index(words.OPTIONS))) do
       local slip = name .. name:sub(-1)
