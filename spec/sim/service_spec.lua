@@ -22,7 +22,7 @@ local function new_trial()
   w:start(0)
   w:until_true('the service answers', function() return w:wait(w:ask(0, { timeout = 400, query = true }, 'till.now')).ok end)
   local why = core.buffer()
-  local service = ffi.gc(C.service_new(core.slice(bundle), why), C.service_free)
+  local service = ffi.gc(C.service_new(core.slice(bundle), C.RUNTIME_NEWEST, why), C.service_free)
   local t = { w = w, workload = C.service_workload(service), service = service }
 
   function t.begin(client, query, name, ...)
@@ -152,7 +152,7 @@ describe('a service', function()
   local function refusal(text)
     local why = core.buffer()
     local bytes = machine.bundle('m', text)
-    assert.is_true(C.service_new(core.slice(bytes), why) == nil)
+    assert.is_true(C.service_new(core.slice(bytes), C.RUNTIME_NEWEST, why) == nil)
     return core.buffer_text(why)
   end
 
@@ -170,7 +170,7 @@ describe('a seed of a service', function()
   local function run(seed, traced, text)
     text = text or assert(io.open('examples/bank.lua')):read('*a')
     local bytes, why = assert(machine.bundle(text:match("name = '(%w+)'"), text)), core.buffer()
-    local service = ffi.gc(C.service_new(core.slice(bytes), why), C.service_free)
+    local service = ffi.gc(C.service_new(core.slice(bytes), C.RUNTIME_NEWEST, why), C.service_free)
     local bundles, transcript = machine.pack { bytes }, core.buffer()
     local how = ffi.new('struct swarm_options', { seed = seed, clients = 8, commands_per_second = 100, fault_ms = 5000, faults = -1ULL,
       bundles = core.slice(bundles), invariants = true, workload = C.service_workload(service) })

@@ -107,7 +107,7 @@ local function run(seed, seen)
   local is_small = seed % 3 == 0
   local bundle, record = variant(1, 'close', is_small), { deploys = {} }
   local bundles = machine.pack { bundle }
-  local service = ffi.gc(C.service_new(core.slice(bundle), core.buffer()), C.service_free)
+  local service = ffi.gc(C.service_new(core.slice(bundle), C.RUNTIME_NEWEST, core.buffer()), C.service_free)
   C.service_add_workers(service, core.slice(bundles), seed)
   local options = ffi.new('struct swarm_options', { seed = seed, clients = 4, commands_per_second = 30, fault_ms = 10000, faults = -1ULL,
     invariants = true, bundles = core.slice(bundles), workload = C.service_workload(service) })

@@ -41,7 +41,8 @@ static enum vm_outcome end_migration(struct machine *machine, const struct entry
 bool machine_put_code(struct machine *machine, struct slice bundle, struct buffer *answer)
 {
     const struct entry entry = {.index = machine->applied, .term = machine->term};
-    struct deploy deploy = {.kind = BUNDLE_MACHINE, .any_version = true, .bundle = bundle};
+    struct deploy deploy = {
+        .kind = BUNDLE_MACHINE, .any_version = true, .bundle = bundle, .runtime = machine->limits.runtime};
     if (bundle_mount(bundle, &deploy.mount) != STATUS_OK || deploy.mount.size == 0) {
         error_pack(answer, ERROR_BAD_REQUEST, "not a bundle of a service");
         return false;

@@ -116,18 +116,20 @@ static bool try_init(struct service *service, struct slice mount, struct buffer 
     return outcome == VM_OK;
 }
 
-struct service *service_new(struct slice bundle, struct buffer *why)
+struct service *service_new(struct slice bundle, uint64_t runtime, struct buffer *why)
 {
     struct service *service = mem_zalloc(1, sizeof *service);
     struct slice mount = {0};
     traceback_keep();
     service->bundle = bundle;
+    service->runtime = runtime;
     service->tree = tree_new();
     service->vm = vm_new(service->tree, SWARM_LUA_BYTES_MAX);
     bool good = vm_mount_scratch(service->vm, bundle, why) == STATUS_OK;
     if (good) {
         CHECK(bundle_mount(bundle, &mount) == STATUS_OK);
         snprintf(service->mount, sizeof service->mount, "%.*s", (int)mount.size, (const char *)mount.data);
+        vm_set_deployed_in(service->vm, mount, runtime);
         const struct service_target target = add_target(service, mount);
         good = try_init(service, mount, why) && (target.commands > 0 || target.has_workload);
     }
@@ -152,6 +154,7 @@ bool service_add_other(struct service *service, struct slice bundle, bool is_tar
         return true;
     if (vm_mount_scratch(service->vm, bundle, why) != STATUS_OK)
         return false;
+    vm_set_deployed_in(service->vm, mount, service->runtime);
     if (is_target)
         (void)add_target(service, mount);
     return true;

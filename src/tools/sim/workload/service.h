@@ -35,8 +35,9 @@ struct service_count {
  * missing or the arguments do not suit, which hides all that would come after. */
 uint32_t service_refusal_weight(struct slice code, struct slice message);
 
-/* `bundle` is borrowed. NULL: `why` gets a sentence (it cannot be loaded, or there is no way to think of commands). */
-struct service *service_new(struct slice bundle, struct buffer *why);
+/* `bundle` is borrowed. NULL: `why` gets a sentence (it cannot be loaded, or there is no way to think of commands).
+ * Modules count as deployed under `runtime`. */
+struct service *service_new(struct slice bundle, uint64_t runtime, struct buffer *why);
 void service_free(struct service *service);
 
 /* Adds another service of the seed, whose functions a workload may name. If `is_target`, clients also call it as they call the

@@ -46,6 +46,7 @@ struct service_target {
 
 struct service {
     struct slice bundle;
+    uint64_t runtime; /* under which its modules count as deployed */
     char mount[64];
     struct tree *tree; /* of the host below, which has to have one */
     struct vm *vm;

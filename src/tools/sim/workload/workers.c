@@ -93,6 +93,7 @@ static void add_service(struct workers *workers, struct slice bundle, struct sli
     if (count + read_names(shape, "flows", &flows) == 0 || vm_mount_scratch(workers->vm, bundle, why) != STATUS_OK)
         return;
     CHECK(bundle_mount(bundle, &mount) == STATUS_OK);
+    vm_set_deployed_in(workers->vm, mount, ledger->service->runtime);
     pack_text(&workers->mounts, mount);
     for (uint32_t i = read_names(shape, "cancel_of_flows", &flows); i > 0; i--) {
         CHECK(pack_read_text(&flows, &name) == STATUS_OK);
