@@ -450,7 +450,7 @@ static int files_lock(lua_State *L)
     return 1;
 }
 
-/* who(directory) -> { id, cluster, formed, half: a recover did not end }.
+/* who(directory) -> { id, address: of its first start, cluster, formed, half: a recover did not end }.
  * Fails with LOCKED if the directory is in use. */
 static int files_who(lua_State *L)
 {
@@ -475,6 +475,11 @@ static int files_who(lua_State *L)
     set_id(L, "cluster", identity.cluster_id);
     lua_pushboolean(L, identity.formation == FORMATION_FORMED);
     lua_setfield(L, -2, "formed");
+    for (size_t i = 0; i < identity.members_count; i++)
+        if (identity.members[i].id == identity.id) {
+            lua_pushstring(L, identity.members[i].address);
+            lua_setfield(L, -2, "address");
+        }
     return 1;
 }
 
