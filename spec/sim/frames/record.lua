@@ -26,7 +26,9 @@ local function isolate_leader()
     c:partition({ leader, c:node(leader.id % 5 + 1) }, 'rest')
     c:sleep(100)
     local before = assert(leader:status()).last
-    c:with { node = leader, timeout = 100 }:call('kv.set', 'k1', 'lost')
+    local patient = c:with { node = leader, timeout = 5000 } -- a leader with stalled entries refuses a call that has little time
+    c:go(function() patient:call('kv.set', 'k1', 'lost') end)
+    c:sleep(100)
     if assert(leader:status()).last > before then return leader end
     c:heal()
   end
