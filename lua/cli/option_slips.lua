@@ -7,7 +7,7 @@ local option_slips = {}
 local OWN = declaration.index(words.OPTIONS)
 local DRY_RUN = { dry_run = true, dryrun = true }
 local DASHES = { ['-'] = true, ['–'] = true, ['—'] = true }
-local YES = { ['true'] = true, ['1'] = true, yes = true }
+local YES = { ['true'] = true, ['1'] = true, yes = true, on = true }
 local ORDINARY = { ask = true, head = true, match = true, next = true, patch = true, ready = true, set = true, test = true, top = true,
   watch = true }
 
@@ -56,7 +56,7 @@ function option_slips.check(line, given, offer, cli)
     local is_known = option.place or OWN[option.name]
     local own = not is_known and intended(option.name)
     if own then
-      local asks_dry_run = DRY_RUN[option.name] and YES[tostring(option.value)] and not line.is_query
+      local asks_dry_run = DRY_RUN[option.name] and YES[tostring(option.value):lower()] and not line.is_query
       if asks_dry_run and writes_without_options(given, offer) then
         cli.stop(2, receiver, ' cannot receive --', option.name, ', so nothing was run; for a dry run, write --dry-run')
       end

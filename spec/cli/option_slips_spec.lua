@@ -43,7 +43,7 @@ describe('a mistyped option of call', function()
   end)
 
   it('is refused with a value only if that means yes', function()
-    for _, value in ipairs { 'true', '1', 'yes' } do p:says('call app.reset --dry_run=' .. value, 2, 'cannot receive') end
+    for _, value in ipairs { 'true', 'True', '1', 'yes', 'on' } do p:says('call app.reset --dry_run=' .. value, 2, 'cannot receive') end
     for _, value in ipairs { '0', 'no', '' } do p:says('call app.reset --dry_run=' .. value, 0, 'warning: ') end
   end)
 
