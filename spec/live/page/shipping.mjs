@@ -93,6 +93,7 @@ for (const section of sections) {
   const title = section.slice(0, section.indexOf('\n'))
   await browser.step(title, async () => {
     for (const [, kind, block] of section.matchAll(/^```(\w+)\n([^]*?)^```/gm)) {
+      if (kind === 'text') continue // a step that the board does not need
       if (kind !== 'sh') edit(block)
       else for (const n of block.startsWith('N=1 ') ? [1, 2, 3] : [1])
         for (const line of block.replace(/^N=1 /, `N=${n} `).trim().split('\n')) await type(line)
