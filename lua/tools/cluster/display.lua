@@ -14,10 +14,23 @@ local function read_file(path)
   return text
 end
 
---- Returns the first line that contains `wanted`, the lines indented below it, and the line that closes them.
+--- Returns the numbers of the lines that contain `wanted`.
 ---@param text string
 ---@param wanted string
----@return string?
+---@return integer[]
+local function matching_lines(text, wanted)
+  local numbers, number = {}, 0
+  for line in (text .. '\n'):gmatch '[ \t]*([^\n]*)\n' do
+    number = number + 1
+    if line:find(wanted, 1, true) then numbers[#numbers + 1] = number end
+  end
+  return numbers
+end
+
+--- Returns the line that contains `wanted`, the lines indented below it, and the line that closes them.
+---@param text string
+---@param wanted string
+---@return string
 local function find_block(text, wanted)
   local lines, depth = {}, nil
   for indent, rest in (text .. '\n'):gmatch '([ \t]*)([^\n]*)\n' do
@@ -29,7 +42,7 @@ local function find_block(text, wanted)
     if not depth and rest:find(wanted, 1, true) then depth = #indent end
     if depth then lines[#lines + 1] = indent:sub(depth + 1) .. rest end
   end
-  return depth and table.concat(lines, '\n')
+  return table.concat(lines, '\n')
 end
 
 ---@param text string any bytes
@@ -53,7 +66,15 @@ return function(c, text, options)
     local file, block = text.file, text.block
     title = title or text.title or file
     text = read_file(file) or error('display: cannot read ' .. file, 2)
-    if block then text = find_block(text, block) or error(('display: no line of %s contains "%s"'):format(file, block), 2) end
+    if block then
+      local found = matching_lines(text, block)
+      if #found == 0 then error(('display: no line of %s contains "%s"'):format(file, block), 2) end
+      if #found > 1 then
+        error(('display: lines %d and %d of %s both contain "%s"; set block to a text that only one line contains')
+          :format(found[1], found[2], file, block), 2)
+      end
+      text = find_block(text, block)
+    end
   end
   if type(text) ~= 'string' or type(options or {}) ~= 'table' then
     error('display: takes a string and { title = TEXT }, or { file = FILE, block = TEXT }, or nothing', 2)
