@@ -241,7 +241,7 @@ local function ask(line, mount, likely, cli)
   return found, err
 end
 
--- Reads what the command declares from the code in force. -> tidelock.Offer; nil: it is unknown; nil, exit status: no node could tell
+-- Reads what the command declares from the deployed code. -> tidelock.Offer; nil: it is unknown; nil, exit status: no node could tell
 local function look_up(line, cli)
   local mount, command = line.name:match('^([^.]+)%.(.+)$')
   if not mount or mount == 'tidelock' then return nil end

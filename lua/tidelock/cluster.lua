@@ -422,12 +422,13 @@ function cluster:time() return self.back.now() - self.started end
 function cluster:happened(kind, id, text)
   if not self.started then return end -- the first start of all nodes is not recorded
   text = text or ('%s node %d'):format(kind, id)
-  if self.had_no_effect then text = text .. ' (no effect on encrypted links)' end
+  local no_effect = self.had_no_effect or nil
+  if no_effect then text = text .. ' (no effect on encrypted links)' end
   self.had_no_effect = nil
   local acted_at = self.acted_at -- see tools/cluster/live.lua
   self.acted_at = nil
   if self.back.tell then self.back:tell(kind, text, id) end
-  self.recording:add('script', { what = kind, node = id, text = text, by_hand = self.by_hand or nil }, acted_at)
+  self.recording:add('script', { what = kind, node = id, text = text, by_hand = self.by_hand or nil, no_effect = no_effect }, acted_at)
   faults.record(self, acted_at)
   if not self.cuts_changed then return end
   local links = {}

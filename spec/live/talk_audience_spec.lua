@@ -22,10 +22,10 @@ describe('a talk with a key', function()
       assert(c:call('kv.set', 'a', 1))
       local arguments = { cut = { 1, 2 }, partition = { { 1 }, 'rest' }, ['lossy network'] = { 0.5 },
         ['slow link'] = { 1, { links = 5 } }, ['slow network'] = { { links = 5 } } }
-      local drawn, text
+      local drawn, action
       c.recording:follow(function(line)
         drawn = drawn or (line.cut or line.marks or {})[1] ~= nil
-        text = line.kind == 'script' and line.text or text
+        action = line.kind == 'script' and line or action
       end)
       local simulated = { ['slow script'] = true, ['slow disk'] = true, ['slow snapshots'] = true, ['disk full'] = true }
       for _, row in ipairs(require 'tools.cluster.faults'.rows) do
@@ -34,7 +34,8 @@ describe('a talk with a key', function()
           drawn = false
           c[row.method](c, unpack(arguments[row.method] or arguments[row.mark]))
           assert(drawn == (row.mark == 'slow network'), row.mark)
-          assert(drawn == not text:find 'no effect', text)
+          assert(drawn == not action.text:find 'no effect', action.text)
+          assert(drawn == not action.no_effect, action.text)
         end
       end
       c.by_hand = true

@@ -273,7 +273,7 @@ export class Scene {
       Object.assign(this, { step: text, notes: [], earlier, prompted: false })
       if (!this.hasPrompts) this.nextRound()
     }
-    if (line.what !== 'step' && text.endsWith('(no effect on encrypted links)')) return this.list(line, 'no-effect', text)
+    if (line.no_effect) return this.list(line, 'no-effect', text)
     const repairs = line.what === 'campaign' || REPAIRS.includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
     const sort = line.what === 'step' ? 'step' : repairs ? 'change' : 'fault'
     this.mark(line, sort, line.by_hand ? `${text} (by hand)` : text, repairs ? 'repair' : sort)
