@@ -26,7 +26,8 @@ build_tree() {
 # The specs run the examples of the release's manual. It goes to spec/help, because make would embed a changed lua/help in the binary.
 use_released_manual() {
   git read-tree --prefix=spec/help/ -u "$release:lua/help"
-  git checkout --quiet "$release" -- README.md
+  # A spec compares the README's figures with the page of benchmarks, so both must be of one version.
+  git ls-tree --name-only "$release" README.md spec/bench/README.md | xargs git checkout --quiet "$release" --
   # These two specs read no page: they expect the path in make's messages, and in a repository of their own.
   git grep -l lua/help -- README.md 'spec/*.lua' 'spec/*.mjs' ':!spec/cli/build_needs_spec.lua' ':!spec/cli/last_release_spec.lua' |
     xargs sed -i 's|lua/help|spec/help|g'
