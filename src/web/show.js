@@ -63,6 +63,7 @@ function visit(stop) {
 }
 
 function showStatus() {
+  if (frame) return // the pending frame shows the status together with its picture
   const { verdict, prompt } = scene, status = byId('status')
   if (past) say(status, 'past', textOf(past.scene.prompt?.text ?? ''))
   else if (verdict) say(status, verdict.ok ? 'good' : 'bad', verdict.ok ? 'The script has ended.' : `The script has failed: ${verdict.text}`)

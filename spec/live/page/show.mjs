@@ -126,8 +126,11 @@ await step('shows messages in slow motion', async () => {
   await until(find('#picture .message'))
   if (folder) await page.shoot(`${folder}/show-message.png`)
   await choose(1)
+  // A busy browser draws late, and the status must not get ahead of the picture.
+  await run('window.onTime = requestAnimationFrame; window.requestAnimationFrame = draw => setTimeout(draw, 2000); true')
   await click('#continue')
   await says('#status.good', /has ended/)
+  await run('window.requestAnimationFrame = onTime; true')
   assert.doesNotMatch(await text('#nodes'), /lost/)
   assert.equal(await run(`document.querySelectorAll('#changes .overwrite').length`), 2)
   await until(find('#timeline .overwrite'))
