@@ -19,6 +19,10 @@ shows('close = function()\n  a()\n\n  b()\nend,', { file = arg[1], block = 'clos
 assert(last.title == arg[1])
 shows('short = 1,', { file = arg[1], block = 'short' })
 shows('last = 2,', { file = arg[1], block = 'last' })
+c:display { file = arg[0], block = 'function vote' }
+local function vote() return 1 end
+assert(last.text:find 'return 1 end$', last.text)
+c:display { file = arg[0], block="function vote" }
 shows(('x'):rep(4095) .. '... (4 more bytes)', ('x'):rep(4095) .. 'éé')
 shows('a', 'a', { title = 'two\nlines' })
 assert(not last.title:find '\n')

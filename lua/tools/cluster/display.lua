@@ -14,7 +14,7 @@ local function read_file(path)
   return text
 end
 
---- Returns the numbers of the lines that contain `wanted`.
+--- Returns the numbers of the lines that contain `wanted`. The value of a `block` option does not count, so that a script can display itself.
 ---@param text string
 ---@param wanted string
 ---@return integer[]
@@ -22,24 +22,26 @@ local function matching_lines(text, wanted)
   local numbers, number = {}, 0
   for line in (text .. '\n'):gmatch '[ \t]*([^\n]*)\n' do
     number = number + 1
-    if line:find(wanted, 1, true) then numbers[#numbers + 1] = number end
+    local code = line:gsub([[%f[%w_]block%s*=%s*(['"]).-%1]], '')
+    if code:find(wanted, 1, true) then numbers[#numbers + 1] = number end
   end
   return numbers
 end
 
---- Returns the line that contains `wanted`, the lines indented below it, and the line that closes them.
+--- Returns line `first`, the lines indented below it, and the line that closes them.
 ---@param text string
----@param wanted string
+---@param first integer
 ---@return string
-local function find_block(text, wanted)
-  local lines, depth = {}, nil
+local function block_at(text, first)
+  local lines, depth, number = {}, nil, 0
   for indent, rest in (text .. '\n'):gmatch '([ \t]*)([^\n]*)\n' do
     if depth and #indent <= depth and rest:find '%S' then
       local is_closing = rest:find '^end%f[^%w_]' or rest:find '^[})]'
       if is_closing and #indent == depth then lines[#lines + 1] = rest end
       break
     end
-    if not depth and rest:find(wanted, 1, true) then depth = #indent end
+    number = number + 1
+    if number == first then depth = #indent end
     if depth then lines[#lines + 1] = indent:sub(depth + 1) .. rest end
   end
   return table.concat(lines, '\n')
@@ -73,7 +75,7 @@ return function(c, text, options)
         error(('display: lines %d and %d of %s both contain "%s"; set block to a text that only one line contains')
           :format(found[1], found[2], file, block), 2)
       end
-      text = find_block(text, block)
+      text = block_at(text, found[1])
     end
   end
   if type(text) ~= 'string' or type(options or {}) ~= 'table' then
