@@ -13,6 +13,7 @@ return { name = 't', version = 1, state = { rows = 'map' }, commands = {
   encode = function(_, list) return csv.encode(list) end,
   json = function(_, list) return json.encode(list) end,
   decode = function(_, line, separator) return (csv.decode(line, separator)) end,
+  recode = function(_, line) return csv.encode((csv.decode(line))) end,
   decode_to_json = function(_, line) return json.encode((csv.decode(line))) end,
 } }]]
 
@@ -92,10 +93,9 @@ describe('csv.decode', function()
       local random = core.random(seed)
       local cell = pieces[({ 1, 2, 3, 5, 29, 30, 31 })[random(7)]] .. draw_string(random)
       local value = assert(m:call('t.decode', quoted(cell)))[1]
-      if type(value) == 'table' and cell == '{}' then value.map = true end
       if value ~= cell then
-        local line = m:call('t.encode', { value })
-        assert.is_true(line == cell or line == quoted(cell), 'seed ' .. seed)
+        local line = m:call('t.recode', quoted(cell)) -- `value` has lost the difference between {} and []
+        assert.is_true(line == cell or line == quoted(cell), ('seed %d: %q is written as %q'):format(seed, cell, line))
       end
     end
   end)
