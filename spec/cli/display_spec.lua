@@ -1,7 +1,7 @@
 -- c:display records and prints a text, or a block of a file.
 local P = require 'spec.support.processes'
 
-local SOURCE = 'return {\n  short = 1,\n  close = function()\n    a()\n\n    b()\n  end,\n  last = 2,\n}\n'
+local SOURCE = 'return {\n  short = 1,\n  close = function()\n    a()\n\n    b()\n  end,\n  last = 2,\n  block = "genesis",\n}\n'
 local SCRIPT = [[
 local c = require 'tidelock.cluster' { nodes = 1, machine = 'examples/kv.lua' }
 local last
@@ -18,11 +18,12 @@ shows('100%\n<b>\\x1b\\xff', '100%\r\n<b>\27\255\n', { title = 'Rows' })
 shows('close = function()\n  a()\n\n  b()\nend,', { file = arg[1], block = 'close =' })
 assert(last.title == arg[1])
 shows('short = 1,', { file = arg[1], block = 'short' })
+shows('block = "genesis",', { file = arg[1], block = 'block =' })
 shows('last = 2,', { file = arg[1], block = 'last' })
 c:display { file = arg[0], block = 'function vote' }
 local function vote() return 1 end
 assert(last.text:find 'return 1 end$', last.text)
-c:display { file = arg[0], block="function vote" }
+c:display { file = arg[0], block="function vote", title = 'function vote' }
 shows(('x'):rep(4095) .. '... (4 more bytes)', ('x'):rep(4095) .. 'éé')
 shows('a', 'a', { title = 'two\nlines' })
 assert(not last.title:find '\n')

@@ -14,7 +14,7 @@ local function read_file(path)
   return text
 end
 
---- Returns the numbers of the lines that contain `wanted`. The value of a `block` option does not count, so that a script can display itself.
+--- Returns the numbers of the lines that contain `wanted`. A line that sets `block` to it does not count, so that a script can display itself.
 ---@param text string
 ---@param wanted string
 ---@return integer[]
@@ -22,8 +22,8 @@ local function matching_lines(text, wanted)
   local numbers, number = {}, 0
   for line in (text .. '\n'):gmatch '[ \t]*([^\n]*)\n' do
     number = number + 1
-    local code = line:gsub([[%f[%w_]block%s*=%s*(['"]).-%1]], '')
-    if code:find(wanted, 1, true) then numbers[#numbers + 1] = number end
+    local _, option = line:match [[%f[%w_]block%s*=%s*(['"])(.-)%1]]
+    if option ~= wanted and line:find(wanted, 1, true) then numbers[#numbers + 1] = number end
   end
   return numbers
 end
