@@ -1,5 +1,6 @@
 -- A call leaves nothing behind: between two calls, the Lua host is as if it had just loaded its modules. history_spec.lua tests the effect.
 local core = require 'spec.support.core'
+local pack = require 'spec.support.machine'.pack
 local random_log = require 'spec.support.random_log'
 local residue = require 'spec.support.residue'
 local seeds = require 'spec.support.seeds'
@@ -73,6 +74,19 @@ describe('the Lua host', function()
       end
       for _, one in ipairs { warm, m } do one.own:close() end
     end
+  end)
+
+  it('keeps nothing of a module that is refused late in its load', function()
+    local m = random_log.new_machine()
+    for _, entry in ipairs(random_log.make(1, 0)) do random_log.apply(m, entry) end
+    local source = [[return { name = 'late', version = 1, was = { A = {} }, commands = { get = function() end },
+      state = { rows = { index = { by = function(_, row) return row.n end } } } }]]
+    local payload = pack { kind = 'machine', mount = 'late', expect = '' } .. pack { 1, 'machine', 'late', 'module', { { 'module', source } } }
+    local _, answer = random_log.apply(m, { index = m.index + 1, term = 1, now = m.now + 1, kind = C.ENTRY_DEPLOY, payload = payload })
+    assert.matches('was renames constants', answer)
+    local fresh = random_log.reloaded(m)
+    assert_no_residue(describe_host(fresh), m, 'after the refusal')
+    for _, one in ipairs { fresh, m } do one.own:close() end
   end)
 
   it('is the same after a log as when it is loaded from the snapshot', function()

@@ -293,6 +293,12 @@ void pristine_begin(lua_State *L)
     lua_setfield(L, LUA_REGISTRYINDEX, PRISTINE_ROOTS);
 }
 
+void pristine_end(lua_State *L)
+{
+    lua_pushboolean(L, 0); /* unlike nil, it keeps the key in the registry */
+    lua_setfield(L, LUA_REGISTRYINDEX, PRISTINE_ROOTS);
+}
+
 /* Records what Lua may call without a mention in the code. */
 static void reach_implicit(struct walk *walk, int env)
 {

@@ -23,6 +23,9 @@ void pristine_begin(struct lua_State *L);
 /* Adds the function at the top to that list, and returns a reference to it in the registry [-1, +0]. */
 int pristine_ref(struct lua_State *L);
 
+/* Drops that list, which would keep a refused module in memory. Only the first call on a Lua state allocates. */
+void pristine_end(struct lua_State *L);
+
 /* Copies what those functions can change. `env` is their environment. Raises if memory runs out; the caller frees
  * *pristine in either case [-0, +0]. */
 void pristine_take(struct lua_State *L, int env, struct pristine **pristine);
