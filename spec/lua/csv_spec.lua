@@ -83,8 +83,9 @@ describe('csv.decode', function()
       local first = machines[1]:call('t.encode', list)
       local before = machines[2]:call('t.decode_to_json', first) -- runtime 1 did not protect a leading byte-order mark
       if not first:find '^\239\187\191' then assert.equal(before, m:call('t.decode_to_json', first), 'seed ' .. seed) end
-      local is_slow = line:find 'e[+-]%d%d%d' -- runtime 3 charges the time that such a number takes
-      assert.is_true(is_slow ~= nil or m:cost('t.decode', line) <= machines[2]:cost('t.decode', line), 'seed ' .. seed)
+      -- Runtime 3 charges the time of a large exponent, and in JSON also of any exponent and of -0.
+      local is_slow = line:find 'e[+-]%d%d%d' or line:find 'e[+-]%d%d[%]},]' or line:find '%-0[%]},]'
+      assert.is_true(is_slow ~= nil or m:cost('t.decode', line) <= machines[2]:cost('t.decode', line), ('seed %d: %q'):format(seed, line))
     end
   end)
 
