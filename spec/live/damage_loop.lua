@@ -180,17 +180,28 @@ local function erase_tails()
   for _, node in ipairs(down) do node:start() end
 end
 
--- -> the newest entry that all logs have before their last two frames, if no snapshot includes it; the frames of each node's log
+-- Lists the frames with entries in all segments of a node, each with the path of its file.
+local function appends_of(node)
+  local appends = {}
+  for _, path in ipairs(files(node, 'log-0')) do
+    for _, frame in ipairs(frames_of(read(path))) do
+      frame.path = path
+      if frame.last > 0 then table.insert(appends, frame) end
+    end
+  end
+  return appends
+end
+
+-- Returns the newest entry that all logs have before their last two appends, if no snapshot includes it, and the appends of each node.
+-- Those two tell a node which entry it lacks. A segment that was being created when the node was killed does not.
 local function common_entry(nodes)
   local index, included, logs = math.huge, 0, {}
   for i, node in ipairs(nodes) do
-    local all, last = {}, 0
-    for _, path in ipairs(files(node, 'log-0')) do
-      for _, frame in ipairs(frames_of(read(path))) do all[#all + 1], frame.path = frame, path end
-    end
-    for k = 1, #all - 2 do last = all[k].last > 0 and all[k].last or last end
+    local appends = appends_of(node)
+    local target = appends[#appends - 2]
     for _, path in ipairs(files(node, 'snapshot-0')) do included = math.max(included, tonumber(path:match '%x+$', 16)) end
-    index, logs[i] = math.min(index, last), all
+    index = math.min(index, target and target.last or 0)
+    logs[i] = appends
   end
   return index > included and index, logs
 end
