@@ -94,6 +94,8 @@ void snapshot_check_turn(struct replica *replica)
 static void pass_failed(struct replica *replica, const struct snapshot_job *job)
 {
     struct snapshot_check *check = &replica->snapshots.check;
+    /* A routine pass is throttled, so its duration does not show what another read costs. */
+    const uint64_t cost_ms = check->failed ? replica->now.boot_ms - check->began_at : 0;
     if (!check->failed) {
         LOG(LOG_ERROR, "snapshot", "%s; this node takes a new snapshot to replace the damaged one", job->why);
         check->found++;
@@ -101,8 +103,7 @@ static void pass_failed(struct replica *replica, const struct snapshot_job *job)
     replica->snapshots.damaged = job->file.index;
     check->failed = check->suspects = true;
     check->trusted_until = 0;
-    check->next_at =
-        after_elections(replica, RETRY_ELECTIONS) + RETRY_RESTS * (replica->now.boot_ms - check->began_at);
+    check->next_at = after_elections(replica, RETRY_ELECTIONS) + RETRY_RESTS * cost_ms;
 }
 
 static void pass_succeeded(struct replica *replica, const struct snapshot_job *job)

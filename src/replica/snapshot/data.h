@@ -93,6 +93,7 @@ struct snapshot_receiver {
     bool removed;                /* no partial file is on the disk */
     raft_index commit_before;    /* the commit index at the start of this run */
     uint32_t failures;           /* failed attempts in a row */
+    uint32_t doublings;          /* of the next pause */
     uint64_t not_before;         /* boot_ms until which offers are ignored after a failure */
     bool lacks_space;            /* the file of the last failure does not fit on the disk */
 };

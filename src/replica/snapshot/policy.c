@@ -110,12 +110,17 @@ bool snapshot_policy_is_newer(const struct replica *replica, raft_index index)
 }
 
 /* A newer snapshot from the leader did not fit on disk, and a local snapshot would use the space that it needs. But the
- * log may be what fills the disk, and only a local snapshot shortens it. So the two take turns. */
+ * log may be what fills the disk, and only a local snapshot shortens it. So the two take turns, for as long as offers come. */
 static bool yields_to_transfer(const struct replica *replica)
 {
     const struct snapshots *snapshots = &replica->snapshots;
-    return replica->rebuild.borrows ||
-           (snapshots_receive_failed(snapshots, replica->applier.applied) && snapshots->receive.failures % 2 == 1);
+    const struct snapshot_receiver *receive = &snapshots->receive;
+    if (replica->rebuild.borrows)
+        return true;
+    if (!snapshots_receive_failed(snapshots, replica->applier.applied) || receive->failures % 2 == 0)
+        return false;
+    return receive->state != RECEIVE_IDLE ||
+           replica->now.boot_ms < receive->not_before + replica->core.options.election_timeout_ms;
 }
 
 /* No trigger counts unless the node has a sound state with something new in it, which is not about to be replaced. */

@@ -54,13 +54,16 @@ static void remove_file(struct replica *replica)
     snapshot_submit(replica, job);
 }
 
-/* The next offer is not looked at for a while, which doubles. */
+/* The next offer is not looked at for a while, which doubles. A node that repairs its log does not measure its space, so only
+ * another attempt can show that the file fits. */
 static void fail(struct replica *replica, const char *why)
 {
     struct snapshots *snapshots = &replica->snapshots;
     struct snapshot_receiver *receive = &snapshots->receive;
-    uint64_t wait =
-        (uint64_t)RETRY_MS << (receive->failures < RETRIES_DOUBLED ? receive->failures : RETRIES_DOUBLED);
+    const uint64_t wait = (uint64_t)RETRY_MS << receive->doublings;
+    const bool polls_for_space = receive->lacks_space && replica->repair.log != NULL;
+    if (!polls_for_space && receive->doublings < RETRIES_DOUBLED)
+        receive->doublings++;
     receive->failures++;
     receive->not_before = replica->now.boot_ms + wait + random_below(replica, wait / 4 + 1);
     receive->state = RECEIVE_IDLE;
@@ -329,7 +332,7 @@ void snapshot_receive_swapped(struct replica *replica, struct machine *old)
     struct snapshot_receiver *receive = &replica->snapshots.receive;
     free_machine(replica, old);
     receive->state = RECEIVE_IDLE;
-    receive->failures = 0;
+    receive->failures = receive->doublings = 0;
     receive->not_before = 0;
     replica->snapshots.received++;
     replica->snapshots.why[0] = 0;
@@ -361,8 +364,10 @@ void snapshot_receive_measured(struct replica *replica, uint64_t free_for_snapsh
     if (receive->state != RECEIVE_IDLE || receive->failures == 0)
         return;
     const bool fits = receive->file.bytes <= free_for_snapshot;
-    if (fits && receive->lacks_space)
-        receive->not_before = 0;
+    if (fits && receive->lacks_space) {
+        receive->not_before = replica->now.boot_ms;
+        receive->doublings = 0;
+    }
     receive->lacks_space = !fits;
 }
 
