@@ -177,6 +177,18 @@ bool ballot_was_granted(const struct raft *raft, node_id voter)
     return answer != NULL && answer->granted;
 }
 
+bool ballot_has_all_answers(const struct raft *raft)
+{
+    const struct raft_configuration *members = &raft->configuration;
+    for (size_t i = 0; i < members->voters_count; i++)
+        if (answer_of(raft, members->voters[i]) == NULL && standing_may_answer(raft, members->voters[i]))
+            return false;
+    for (size_t i = 0; i < members->old_voters_count; i++)
+        if (answer_of(raft, members->old_voters[i]) == NULL && standing_may_answer(raft, members->old_voters[i]))
+            return false;
+    return true;
+}
+
 static uint64_t granted(const struct raft *raft, node_id voter)
 {
     return ballot_was_granted(raft, voter) ? 1 : 0;

@@ -1,15 +1,17 @@
 /* raft/election.c - leader election (§5.2), its restriction (§5.4.1), pre-vote and stickiness (thesis §9.6, §4.2.3). */
 #include "raft/state.h"
 
-enum { PATIENCE_MAX = 2, SLOW_TERMS_MAX = 6, PRIORITIES_WAITED = 3 };
+enum { PATIENCE_MAX = 2, SLOW_TERMS_MAX = 6, PRIORITIES_WAITED = 3, PARKED_TIMEOUTS = 3 };
 enum { SOON_PARTS = 4 }; /* pre_vote_soon waits for at most one of so many parts of an election time-out */
 
 /* How many times the wait is doubled: once for each term that went by without a leader, as far as this server saw. The
  * paper asks for time-outs far above the time of a round of votes (§5.6). If disks are busy, each vote waits for two
  * syncs at each of two servers. Candidates that wait too little then end each other's elections for ever. Only slow
- * votes raise the limit, so that other faults leave no long waits behind. */
+ * votes raise the limit, so that other faults leave no long waits behind. A pre-candidate has waited already. */
 static uint32_t patience(const struct raft *raft)
 {
+    if (raft->role == RAFT_PRE_CANDIDATE)
+        return 0;
     raft_term lost = raft->current_term > raft->led_term + 1 ? raft->current_term - raft->led_term - 1 : 0;
     const uint32_t limit = PATIENCE_MAX + (raft->slow_term > raft->led_term ? raft->slow_terms : 0);
     return lost < limit ? (uint32_t)lost : limit;
@@ -37,17 +39,40 @@ static uint32_t priorities_to_wait_for(const struct raft *raft)
     return above < PRIORITIES_WAITED ? above : PRIORITIES_WAITED;
 }
 
-void election_reset_deadline(struct raft *raft)
+static void draw_deadline(struct raft *raft, uint32_t doublings)
 {
     uint64_t timeout = raft->options.election_timeout_ms;
     uint64_t wait = timeout + prng_below(&raft->prng, timeout); /* §5.2: randomised, drawn anew each time */
-    wait <<= patience(raft);
+    wait <<= doublings;
     raft->just_started = false;
     raft->priorities_waited = priorities_to_wait_for(raft);
     wait += raft->priorities_waited * timeout;
     if (raft->delay_campaign)
-        wait += 3 * timeout; /* leads only when no other server will: four time-outs without a leader */
+        wait += PARKED_TIMEOUTS * timeout; /* leads only when no other server will */
     raft->election_deadline = raft->now + wait;
+}
+
+void election_reset_deadline(struct raft *raft)
+{
+    draw_deadline(raft, patience(raft));
+}
+
+/* A voter answers a request for its vote once it has stored that vote, whoever got it. So when all that run have answered a
+ * candidate, the term has a winner or never will. A voter knows less: only that its own candidate is gone. */
+static bool election_is_over(const struct raft *raft)
+{
+    if (raft->role == RAFT_FOLLOWER)
+        return raft->leader == 0 && raft->voted_for != 0 && !standing_is_linked(raft, raft->voted_for);
+    return raft->role == RAFT_CANDIDATE && ballot_has_all_answers(raft);
+}
+
+/* The longer waits protect an election on slow disks, so they end with it. */
+static void end_patience(struct raft *raft)
+{
+    const uint64_t usual_timeouts = 2 + raft->priorities_waited + (raft->delay_campaign ? PARKED_TIMEOUTS : 0);
+    const raft_time usual_end = raft->now + usual_timeouts * raft->options.election_timeout_ms;
+    if (raft->election_deadline > usual_end && election_is_over(raft))
+        draw_deadline(raft, 0);
 }
 
 /* No voter waits for one that is gone. */
@@ -73,19 +98,39 @@ static bool has_promised(const struct raft *raft, node_id candidate)
     return raft->now < promise_end(raft, candidate);
 }
 
-/* The promises of several voters end together, so each still takes its turn, or waits for a random time (§5.2). */
+/* Several voters may end a wait at the same moment, so each then takes its turn, or waits for a random time (§5.2). */
+static raft_time turn_within(struct raft *raft, raft_time span_ms)
+{
+    if (failover_is_active(raft))
+        return failover_turn(raft, priorities_to_wait_for(raft));
+    return prng_below(&raft->prng, span_ms);
+}
+
 bool election_keep_promise(struct raft *raft)
 {
     const raft_time end = promise_end(raft, raft->options.id);
     if (raft->now >= end)
         return false;
-    if (raft->election_deadline >= end)
-        return true;
-    if (failover_is_active(raft))
-        raft->election_deadline = end + failover_turn(raft, priorities_to_wait_for(raft));
-    else
-        raft->election_deadline = end + prng_below(&raft->prng, raft->options.election_timeout_ms);
+    if (raft->election_deadline < end)
+        raft->election_deadline = end + turn_within(raft, raft->options.election_timeout_ms);
     return true;
+}
+
+/* A leader answers nothing until it has applied its log, so a follower that is far behind lets the others go first. */
+raft_time election_due_at(const struct raft *raft)
+{
+    const bool yields = raft->role == RAFT_FOLLOWER && standing_of(raft, raft->options.id) == RAFT_FAR_BEHIND;
+    return raft->election_deadline + (yields ? raft->options.election_timeout_ms : 0);
+}
+
+void election_set_standing(struct raft *raft, node_id id, enum raft_standing standing)
+{
+    const raft_time was_due_at = election_due_at(raft);
+    standing_set(raft, id, standing);
+    if (was_due_at <= election_due_at(raft) || raft->election_deadline >= raft->now)
+        return;
+    const raft_time soon = raft->now + turn_within(raft, raft->options.election_timeout_ms / SOON_PARTS + 1);
+    raft->election_deadline = soon < was_due_at ? soon : was_due_at;
 }
 
 bool election_sticks_to_leader(const struct raft *raft, node_id candidate)
@@ -128,6 +173,8 @@ static void ask(struct raft *raft, node_id voter, bool pre_vote, bool transfer)
 {
     if (voter == raft->options.id)
         return;
+    if (pre_vote)
+        standing_set_silent(raft, voter, true);
     struct raft_message *message = raft_message_new(raft, RAFT_REQUEST_VOTE, voter);
     message->term = pre_vote ? raft->current_term + 1 : raft->current_term;
     message->request_vote.last_log_index = raft->trail.last;
@@ -178,8 +225,10 @@ void election_link(struct raft *raft, node_id id, bool up)
 {
     standing_link(raft, id, up);
     wait_for_fewer(raft);
-    if (!up)
+    if (!up) {
+        end_patience(raft);
         return;
+    }
     /* After a start of all servers there is no leader to wait for. If there is one, its followers refuse. */
     if (raft->just_started && membership_votes(&raft->configuration, id))
         pre_vote_soon(raft);
@@ -224,8 +273,11 @@ void election_count_votes(struct raft *raft)
 void election_vote_stored(struct raft *raft)
 {
     const raft_time took_ms = raft->now - raft->vote_since;
-    if (took_ms < raft->options.election_timeout_ms / 2)
+    if (took_ms < raft->options.election_timeout_ms / 2) {
+        if (raft->late_vote_term <= raft->led_term) /* only this disk was slow, and it has recovered */
+            raft->slow_terms = 0;
         return;
+    }
     note_slow_vote(raft);
     ballot_wait_for_answers(raft);
     election_reset_deadline(raft);
@@ -234,6 +286,7 @@ void election_vote_stored(struct raft *raft)
     /* One stall says nothing about the next write, so the shorter of two counts. The first write has none before it. */
     const raft_time before_ms = raft->persisted_write > 0 ? raft->sync_latency.last_ms : took_ms;
     raft->election_deadline += 2 * (before_ms < took_ms ? before_ms : took_ms);
+    end_patience(raft);
 }
 
 /* Every campaign begins here, except one that the leader has ordered. */
@@ -374,7 +427,8 @@ void election_recv_request_vote(struct raft *raft, const struct raft_message *me
     response->vote_response.cover = cover;
     if (why_not == NULL && pre_vote)
         response->term = message->term; /* the term it asked about */
-    if (why_not == NULL && !pre_vote)
+    /* A refusal waits too (election_is_over), unless it says that the log is behind: silence would count against safety. */
+    if (!pre_vote && message->term == raft->current_term && raft->voted_for != 0 && cover != RAFT_COVERS_NOT)
         response->after_write = raft->vote_write;
 }
 
@@ -394,8 +448,11 @@ void election_recv_vote_response(struct raft *raft, const struct raft_message *m
 {
     const struct raft_vote_response *response = &message->vote_response;
     const bool pre_vote = response->pre_vote;
-    if (!pre_vote && response->granted && (raft->role != RAFT_CANDIDATE || message->term < raft->current_term))
+    standing_set_silent(raft, message->from, false);
+    if (!pre_vote && response->granted && (raft->role != RAFT_CANDIDATE || message->term < raft->current_term)) {
         note_slow_vote(raft);
+        raft->late_vote_term = raft->current_term;
+    }
     if (raft->role != (pre_vote ? RAFT_PRE_CANDIDATE : RAFT_CANDIDATE) ||
         !membership_votes(&raft->configuration, message->from))
         return;
@@ -406,4 +463,5 @@ void election_recv_vote_response(struct raft *raft, const struct raft_message *m
     if (response->granted)
         RAFT_TRACE(raft, "recv %s from %llu", pre_vote ? "pre-vote" : "vote", (unsigned long long)message->from);
     election_count_votes(raft);
+    end_patience(raft);
 }

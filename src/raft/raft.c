@@ -88,13 +88,13 @@ static void end(struct raft *raft)
     effects->leader = raft->leader;
     effects->commit_index = raft->commit_index;
     effects->configuration_id = raft->configuration.id;
-    effects->wakes_to_count = raft->role != RAFT_LEADER && ballot_wake_at(raft) < raft->election_deadline;
+    effects->wakes_to_count = raft->role != RAFT_LEADER && ballot_wake_at(raft) < election_due_at(raft);
     if (raft->role == RAFT_LEADER)
         effects->wake_at = replication_wake_at(raft);
     else if (effects->wakes_to_count)
         effects->wake_at = ballot_wake_at(raft);
     else
-        effects->wake_at = membership_may_campaign(raft) ? raft->election_deadline : UINT64_MAX;
+        effects->wake_at = membership_may_campaign(raft) ? election_due_at(raft) : UINT64_MAX;
     raft->effects = NULL;
 }
 
@@ -387,7 +387,7 @@ static void take_rare_event(struct raft *raft, const struct raft_event *event)
         note_log_full(raft, event->log_full.on);
         break;
     case RAFT_EVENT_STANDING:
-        standing_set(raft, event->standing.id, event->standing.standing);
+        election_set_standing(raft, event->standing.id, event->standing.standing);
         break;
     case RAFT_EVENT_COMMITTED:
         replication_told_commit(raft, event->committed.index);
@@ -426,7 +426,7 @@ void raft_step(struct raft *raft, const struct raft_event *event, struct raft_ef
     case RAFT_EVENT_TIMEOUT:
         if (raft->role == RAFT_LEADER)
             replication_timeout(raft);
-        else if (raft->now >= raft->election_deadline)
+        else if (raft->now >= election_due_at(raft))
             election_timeout(raft);
         else
             election_count_votes(raft);

@@ -59,6 +59,7 @@ void standing_link(struct raft *raft, node_id id, bool up)
         return;
     of->unlinked = !up;
     of->reached = up;
+    of->silent = false;
     of->unreached_limit = 0;
 }
 
@@ -66,6 +67,19 @@ bool standing_is_linked(const struct raft *raft, node_id id)
 {
     const struct acquaintance *of = look(raft, id);
     return of == NULL || !of->unlinked;
+}
+
+void standing_set_silent(struct raft *raft, node_id id, bool silent)
+{
+    struct acquaintance *of = standing_find(raft, id);
+    if (of != NULL)
+        of->silent = silent;
+}
+
+bool standing_may_answer(const struct raft *raft, node_id id)
+{
+    const struct acquaintance *of = look(raft, id);
+    return of == NULL || (!of->unlinked && !of->silent);
 }
 
 static uint64_t linked(const struct raft *raft, node_id voter)
@@ -96,6 +110,12 @@ void standing_told(struct raft *raft, node_id id)
 {
     raft->told_to_lead = id;
     raft->told_at = raft->now;
+}
+
+void standing_did_not_take_over(struct raft *raft, node_id id)
+{
+    raft->told_to_lead = 0;
+    note_failure(raft, id);
 }
 
 void standing_leads_again(struct raft *raft)

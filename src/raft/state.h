@@ -38,6 +38,7 @@ struct acquaintance {
     node_id id;
     enum raft_standing standing;
     bool unlinked;             /* the link to it is gone */
+    bool silent;               /* it has not answered the last pre-vote, which needs no disk */
     uint32_t failures;         /* it was to take over, and did not lead for long, so often in a row; */
     raft_time again_at;        /* it is handed leadership rather than others no earlier */
     raft_time starting_until;  /* it counts as starting until then (ballot.c); 0: it has started */
@@ -129,6 +130,7 @@ struct raft {
     raft_term led_term;       /* the last that is known to have had a leader; at a start: the one it begins in */
     uint32_t slow_terms;      /* terms since then in which a vote was slow */
     raft_term slow_term;      /* the last of them */
+    raft_term late_vote_term; /* the last in which a vote came after this server had given up */
     bool delay_campaign;
     bool log_full;              /* RAFT_EVENT_LOG_FULL */
     bool just_started;          /* since its start it has heard no leader, given no vote, and not campaigned */
@@ -254,10 +256,15 @@ void standing_set(struct raft *raft, node_id id, enum raft_standing standing);
 enum raft_standing standing_of(const struct raft *raft, node_id id);
 void standing_link(struct raft *raft, node_id id, bool up);
 bool standing_is_linked(const struct raft *raft, node_id id);
+void standing_set_silent(struct raft *raft, node_id id, bool silent);
+/* False if the link to it is gone, or it is silent. */
+bool standing_may_answer(const struct raft *raft, node_id id);
 bool standing_reaches_majority(const struct raft *raft);
 /* TIMEOUT_NOW went to it. */
 void standing_told(struct raft *raft, node_id id);
-/* This server leads, still or again: notes whether the server that it told to lead has led for long. */
+/* A transfer to it has run out of time, perhaps before it had caught up. */
+void standing_did_not_take_over(struct raft *raft, node_id id);
+/* This server leads again: notes whether the server that it told to lead has led for long. */
 void standing_leads_again(struct raft *raft);
 bool standing_failed_lately(const struct raft *raft, node_id id);
 /* When standing_failed_lately ends. */
@@ -279,6 +286,8 @@ void ballot_wait_for_answers(struct raft *raft);
 void ballot_begin(struct raft *raft);
 void ballot_add(struct raft *raft, struct answer answer);
 bool ballot_was_granted(const struct raft *raft, node_id voter);
+/* Whether each voter that may answer has done so. */
+bool ballot_has_all_answers(const struct raft *raft);
 bool ballot_is_won(const struct raft *raft);
 /* Returns when the ballot may be won without another answer; UINT64_MAX: never. */
 raft_time ballot_wake_at(const struct raft *raft);
@@ -305,6 +314,10 @@ void failover_postpone(struct raft *raft);
 /* election.c */
 void election_peer_starts(struct raft *raft, node_id id, uint32_t for_ms);
 void election_reset_deadline(struct raft *raft);
+/* Returns when this server campaigns, unless it hears of a leader before. */
+raft_time election_due_at(const struct raft *raft);
+/* RAFT_EVENT_STANDING */
+void election_set_standing(struct raft *raft, node_id id, enum raft_standing standing);
 void election_link(struct raft *raft, node_id id, bool up);
 /* There is evidence that the leader `gone` has ended; 0: that the cluster has had no leader yet. */
 void election_on_evidence(struct raft *raft, node_id gone);

@@ -2,6 +2,8 @@
 #include "raft/state.h"
 
 enum { HEARTBEATS_FRESH = 3 };
+/* Election time-outs between two attempts of transfer_prefer. A parked leader serves nobody meanwhile. */
+enum { PREFER_PAUSE = 10, PARKED_PAUSE = 2 };
 
 const char *raft_why_no_transfer(const struct raft *raft, node_id id)
 {
@@ -28,8 +30,9 @@ static bool may_take_over(const struct raft *raft, node_id id)
 static int grade(const struct raft *raft, const struct progress *peer)
 {
     bool fresh = raft->now - peer->contact <= HEARTBEATS_FRESH * (raft_time)raft->options.heartbeat_ms;
-    return (peer->heard ? 8 : 0) + (standing_of(raft, peer->id) == RAFT_ABLE ? 4 : 0) +
-           (standing_failed_lately(raft, peer->id) ? 0 : 2) + (fresh ? 1 : 0);
+    const enum raft_standing standing = standing_of(raft, peer->id);
+    const int ability = standing == RAFT_ABLE ? 8 : standing == RAFT_FAR_BEHIND ? 4 : 0;
+    return (peer->heard ? 16 : 0) + ability + (standing_failed_lately(raft, peer->id) ? 0 : 2) + (fresh ? 1 : 0);
 }
 
 /* Of the voters that can take over the best; then the one whose log lacks least; among equals the one of highest
@@ -113,7 +116,7 @@ void transfer_timeout(struct raft *raft)
     if (raft->transfer_to == 0 || raft->now < raft->transfer_deadline)
         return;
     RAFT_TRACE(raft, "%llu did not take over in time", (unsigned long long)raft->transfer_to);
-    standing_leads_again(raft);
+    standing_did_not_take_over(raft, raft->transfer_to);
     raft->transfer_to = 0;
     raft->effects->transfer = RAFT_TRANSFER_FAILED;
     if (!raft_is_voter(raft) && raft->configuration.id <= raft->commit_index)
@@ -173,6 +176,7 @@ void transfer_prefer(struct raft *raft)
         to = last_resort;
     if (to == 0)
         return;
-    raft->prefer_from = raft->now + 10 * (raft_time)raft->options.election_timeout_ms;
+    raft->prefer_from =
+        raft->now + (parked ? PARKED_PAUSE : PREFER_PAUSE) * (raft_time)raft->options.election_timeout_ms;
     transfer_begin(raft, to);
 }

@@ -38,7 +38,8 @@ enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER 
 enum raft_standing {
     RAFT_ABLE,        /* also where nothing is known */
     RAFT_LAST_CHOICE, /* it waits for something: leads only if no server is able */
-    RAFT_UNABLE
+    RAFT_UNABLE,
+    RAFT_FAR_BEHIND /* it needs long to apply its log: it comes after the able servers, and before the last choice */
 };
 
 /* The voters, and the members that only listen (§6, thesis §4). Each list is sorted by id and names no member twice. In

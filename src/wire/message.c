@@ -189,6 +189,8 @@ static uint32_t append_fields(const struct message *message)
 /* Counts the fields that follow the first ones of an answer to AppendEntries. */
 static uint32_t response_fields(const struct message *message)
 {
+    if (message->applies_next != 0)
+        return DIGESTS_FIELDS + 6;
     if (message->disk.slow)
         return DIGESTS_FIELDS + 5;
     if (message->disk.hung)
@@ -263,8 +265,10 @@ static void encode_raft(struct buffer *out, const struct message *message)
             pack_boolean(out, raft->append_response.wants_commits);
         if (response_fields(message) > DIGESTS_FIELDS + 3)
             pack_boolean(out, message->disk.hung);
-        if (message->disk.slow)
-            pack_boolean(out, true);
+        if (response_fields(message) > DIGESTS_FIELDS + 4)
+            pack_boolean(out, message->disk.slow);
+        if (message->applies_next != 0)
+            pack_u64(out, message->applies_next);
         break;
     case RAFT_INSTALL_SNAPSHOT:
         encode_raft_head(out, 3 + SNAPSHOT_FIELDS, message);
@@ -274,7 +278,9 @@ static void encode_raft(struct buffer *out, const struct message *message)
         encode_snapshot(out, &message->snapshot);
         break;
     case RAFT_TIMEOUT_NOW:
-        encode_raft_head(out, 0, message);
+        encode_raft_head(out, message->is_automatic ? 1 : 0, message);
+        if (message->is_automatic)
+            pack_boolean(out, true);
         break;
     default:
         UNREACHABLE();
@@ -530,11 +536,13 @@ static void decode_raft(struct fields *fields, struct message *message)
         raft->append_response.wants_commits = fields->left > 0 && field_boolean(fields);
         message->disk.hung = fields->left > 0 && field_boolean(fields);
         message->disk.slow = fields->left > 0 && field_boolean(fields);
+        message->applies_next = fields->left > 0 ? field_number(fields) : 0;
         break;
     case RAFT_INSTALL_SNAPSHOT:
         decode_install(fields, message);
         break;
     case RAFT_TIMEOUT_NOW:
+        message->is_automatic = fields->left > 0 && field_boolean(fields);
         break;
     default:
         fields->bad = true;
@@ -662,6 +670,8 @@ enum status message_decode(struct slice bytes, struct message *message, size_t *
     message->prev_chain = 0;
     message->closing = false;
     message->disk = (struct message_disk){0};
+    message->applies_next = 0;
+    message->is_automatic = false;
     message->snapshot = (struct message_snapshot){0};
     if (!decode_body(slice_make(at + MESSAGE_HEADER_BYTES, body), message))
         return STATUS_INVALID;

@@ -11,6 +11,14 @@
 
 enum { ATTACH_PARTS_MAX = 48 };
 
+static bool operator_awaits_transfer(const struct replica *replica)
+{
+    for (uint32_t i = 0; i < replica->requests.capacity; i++)
+        if (replica->requests.slots[i].state == REQUEST_TRANSFER)
+            return true;
+    return replica->change.transferring && !replica->change.by_policy;
+}
+
 bool log_send_raft(struct replica *replica, struct message *message, const struct slice *records, size_t count)
 {
     const struct raft_append_entries *append = &message->raft.append_entries;
@@ -23,7 +31,10 @@ bool log_send_raft(struct replica *replica, struct message *message, const struc
         message->raft.append_response.wants_commits = replica_has_streams(replica);
         message->disk.hung = health_own(replica) == DOWN_DISK;
         message->disk.slow = health_is_slow(replica);
+        message->applies_next = replica->applier.applied + 1;
     }
+    if (message->raft.type == RAFT_TIMEOUT_NOW)
+        message->is_automatic = !operator_awaits_transfer(replica);
     if (message->raft.type == RAFT_APPEND_ENTRIES)
         (void)log_find_chain(replica, append->prev_log_index, append->prev_log_term, &message->prev_chain);
     return link_send_message(replica, message->raft.to, message, records, count);

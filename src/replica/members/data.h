@@ -98,11 +98,13 @@ struct member_observer {
 struct handover {
     uint64_t handed_at;    /* boot_ms of the last handover because of the disk; 0: none counts */
     raft_term handed_term; /* its term */
-    uint32_t
-        elections; /* how many handovers since the disk had space have led to another term, and back to this node */
-    uint64_t
-        stranded_since;  /* boot_ms since when a peer waits for entries that only another voter has; 0: none does */
-    uint32_t steps_down; /* how often this run has stepped down for such a peer; each time doubles the wait */
+    /* How many handovers since the disk had space have led to another term, and back to this node. */
+    uint32_t elections;
+    raft_term ordered_term;   /* the last term that an operator wanted this node to lead */
+    uint64_t replay_retry_at; /* boot_ms before which a leader that is far behind tries no further handover */
+    /* The boot_ms since which a peer waits for entries that only another voter has; 0: none does. */
+    uint64_t stranded_since;
+    uint32_t steps_down; /* how often it has stepped down for such a peer since it had an intact snapshot */
     bool tried_at_stop;  /* the node is stopping, and has tried a transfer */
     raft_term slow_term; /* the last term in which this leader began a transfer because its disk was slow */
     /* A leader times one entry at a time, on its own disk and on those of the others. */

@@ -18,6 +18,7 @@
 #include "replica/disk_space/disk_space.h"
 #include "replica/log/log.h"
 #include "replica/replica_private.h"
+#include "replica/shared/health.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/shared.h"
@@ -73,7 +74,11 @@ static enum raft_standing standing_of(struct replica *replica, const struct peer
     if (waits) /* and then it says that it is parked */
         return is_common(replica, peer->hello.fingerprint, peer->hello.runtime_newest) ? RAFT_LAST_CHOICE
                                                                                        : RAFT_UNABLE;
-    return peer->digests.parked ? RAFT_UNABLE : give_way_would_follow(replica, peer) ? RAFT_LAST_CHOICE : RAFT_ABLE;
+    if (peer->digests.parked)
+        return RAFT_UNABLE;
+    if (give_way_would_follow(replica, peer))
+        return RAFT_LAST_CHOICE;
+    return health_peer_is_far_behind(peer) ? RAFT_FAR_BEHIND : RAFT_ABLE;
 }
 
 static enum raft_standing own_standing(struct replica *replica)
@@ -82,8 +87,10 @@ static enum raft_standing own_standing(struct replica *replica)
         return RAFT_UNABLE; /* it refuses all commands */
     if (!replica_is_parked(replica) && give_way_has_yielded(replica))
         return RAFT_UNABLE; /* the leader does not know, and may prefer it */
+    if (!replica_is_parked(replica) && disk_space_was_full(replica))
+        return RAFT_LAST_CHOICE; /* it would refuse commands */
     if (!replica_is_parked(replica))
-        return disk_space_was_full(replica) ? RAFT_LAST_CHOICE : RAFT_ABLE; /* it would refuse commands */
+        return replica->applier.catching_up.is_far_behind ? RAFT_FAR_BEHIND : RAFT_ABLE;
     const bool waits = replica->machine.parked_at == 0 && replica->divergence.state == DIVERGE_NONE;
     return waits && is_common(replica, replica->config.fingerprint, replica->runtime.newest) ? RAFT_LAST_CHOICE
                                                                                              : RAFT_UNABLE;

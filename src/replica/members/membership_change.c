@@ -261,6 +261,10 @@ static void transfer(struct replica *replica)
         give_back(replica, "that node is down");
         return;
     }
+    if (all->by_policy && successor != NULL && health_peer_is_far_behind(successor)) {
+        again_later(replica, "that node has yet to apply its log");
+        return;
+    }
     struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .transfer = {.to = all->transfer_to}};
     replica_step(replica, &event);
     if (replica->core.effects.transfer == RAFT_TRANSFER_BEGUN)

@@ -9,6 +9,7 @@
 #include "replica/replica_private.h"
 
 enum { MOMENT_MS = 1000, SAY_MS = 5000 };
+enum { PACE_PARTS = 10 }; /* the pace is known after one of so many parts of an election timeout */
 
 raft_index catching_up_at(const struct replica *replica)
 {
@@ -20,6 +21,22 @@ raft_index catching_up_to(const struct replica *replica)
 {
     const struct catching_up *now = &replica->applier.catching_up;
     return now->goal != 0 && replica->now.boot_ms >= now->since + MOMENT_MS ? now->goal : 0;
+}
+
+void catching_up_estimate(struct replica *replica)
+{
+    struct catching_up *now = &replica->applier.catching_up;
+    const uint64_t timeout_ms = replica->core.options.election_timeout_ms;
+    const uint64_t elapsed_ms = replica->now.boot_ms - now->since;
+    now->is_far_behind = false;
+    if (now->goal == 0 || elapsed_ms < timeout_ms / PACE_PARTS)
+        return;
+    const raft_index at = catching_up_at(replica);
+    if (at >= now->goal)
+        return;
+    const uint64_t done = at > now->from ? at - now->from : 0;
+    const uint64_t left = replica->core.effects.commit_index - at;
+    now->is_far_behind = elapsed_ms * left > done * (timeout_ms / 2);
 }
 
 void catching_up_turn(struct replica *replica)
@@ -36,5 +53,6 @@ void catching_up_turn(struct replica *replica)
         return;
     }
     now->goal = applies && at < replica->core.effects.commit_index ? replica->core.effects.commit_index : 0;
+    now->from = at;
     now->since = now->said = replica->now.boot_ms;
 }

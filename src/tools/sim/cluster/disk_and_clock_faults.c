@@ -268,6 +268,12 @@ void replica_world_slow(struct replica_world *world, uint32_t node, uint32_t wri
     world->nodes[node].apply_ms_max = apply_ms_max;
 }
 
+void replica_world_slow_replay(struct replica_world *world, uint32_t node, uint32_t entry_ms)
+{
+    world->nodes[node].replay_entry_ms = entry_ms;
+    world->nodes[node].replay_until = replica_world_committed(world);
+}
+
 void replica_world_throttle(struct replica_world *world, uint32_t node, uint32_t ms)
 {
     world->nodes[node].throttle_ms = ms;

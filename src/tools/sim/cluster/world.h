@@ -280,6 +280,8 @@ void replica_world_hang(struct replica_world *world, uint32_t node, uint64_t ms)
 /* Has the machine of a node do nothing for `ms`, but for the work that it has begun. */
 void replica_world_hang_machine(struct replica_world *world, uint32_t node, uint64_t ms);
 void replica_world_slow(struct replica_world *world, uint32_t node, uint32_t write_ms_max, uint32_t apply_ms_max);
+/* Whenever the node applies an entry that is committed by now, as after a restart, that takes `entry_ms` longer. */
+void replica_world_slow_replay(struct replica_world *world, uint32_t node, uint32_t entry_ms);
 /* Each job of the node's log thread takes `ms` longer. */
 void replica_world_throttle(struct replica_world *world, uint32_t node, uint32_t ms);
 void replica_world_slow_snapshots(struct replica_world *world, uint32_t node, uint32_t snapshot_ms_max);

@@ -117,7 +117,9 @@ struct world_node {
     struct machine_job *machine_jobs[WORLD_JOBS_MAX];
     size_t machine_count;
     uint64_t machine_until;
-    bool machine_tries; /* the node's loop tries the job: replica_world_options.at_once */
+    uint32_t replay_entry_ms; /* replica_world_slow_replay: so long for each entry */
+    raft_index replay_until;  /* up to this one */
+    bool machine_tries;       /* the node's loop tries the job: replica_world_options.at_once */
     struct world_thread snapshots, transfers;
     struct world_reader {
         struct reader *reader; /* NULL: it had no job yet */
