@@ -1,5 +1,9 @@
--- A wait ends when its cause ends: scripts on virtual time, whose election timeout is one second.
+-- A wait ends when its cause ends: seeds of long faults (spec/support/recovery.lua), and scripts on virtual time, whose election timeout
+-- is one second. SEEDS=A..B runs other seeds, and lists all that fail.
 local P = require 'spec.support.processes'
+local recovery = require 'spec.support.recovery'
+local seeds = require 'spec.support.seeds'
+local FIRST, LAST = seeds.range(100)
 
 local SERVICE = [[return { name = 'n', version = 1, edition = 2, vars = { n = 0 },
   commands = { add = function(ctx) ctx.state.n = ctx.state.n + 1 end } }]]
@@ -39,6 +43,15 @@ local function play(script, policy)
 end
 
 describe('writes resume within seconds', function()
+  it(('after faults of up to ten minutes, seeds %s to %s'):format(FIRST, LAST), function()
+    local failures = {}
+    for seed in seeds.each(FIRST, LAST) do
+      local broken = recovery(seed)
+      if broken then failures[#failures + 1] = ('seed %d: %s'):format(seed, broken) end
+    end
+    if #failures > 0 then error(table.concat(failures, '\n'), 0) end
+  end)
+
   it('through a follower that has space again, although it has long refused a snapshot', function()
     play [[
       local c = open { priorities = { 10 }, snapshots = { entries = 20, keep = 0 } }
@@ -81,6 +94,40 @@ describe('writes resume within seconds', function()
         writes_within(c, 8000)
         c:close()
       end]]
+  end)
+
+  it('after all nodes have voted for themselves during a stall of their first write', function()
+    play [[
+      for _, nodes in ipairs { 3, 5 } do
+        local c = open { nodes = nodes }
+        local running = nodes == 3 and 3 or 4
+        for id = 1, nodes do c:kill(id) end
+        c:hold '*'
+        for id = 1, running do c:start(id) end
+        for id = 1, running do c:hold_disk(id) end
+        c:sleep(3000)
+        c:release '*'
+        c:sleep(20000)
+        for id = 1, running do c:release_disk(id) end
+        writes_within(c, 5000)
+        c:close()
+      end]]
+  end)
+
+  it('after a full leader has chosen a voter whose disk hangs', function()
+    play [[
+      local c = open { nodes = 5, priorities = { 10 } }
+      c:sleep(3000)
+      for to = 2, 4 do -- each loses the leadership again by priority, and is a later choice from then on
+        c:with { node = 1, timeout = 3000 }:call('tidelock.transfer', to)
+        c:wait('node 1 leads', 20000, function() return c:leader() and c:leader().id == 1 end)
+        c:sleep(300)
+      end
+      c:hold_disk(5)
+      write_for(c, 1000, 100)
+      c:fill_disk(1)
+      write_for(c, 2000, 50)
+      writes_within(c, 5000)]]
   end)
 
   it('through a spare, if one voter is full and another is frozen', function()
@@ -152,6 +199,24 @@ describe('a new leader', function()
       c:start(other)
       c:sleep(3000)
       assert(c:leader().id == other)]]
+  end)
+
+  it('reviews after a withdrawal, although no majority has space', function()
+    play([[
+      local c = open { priorities = { 10 } }
+      c:sleep(3000)
+      c:fill_disk(2)
+      write_for(c, 3000, 100)
+      c:kill(3)
+      c:sleep(5000)
+      local waiting = c:with { node = 1, read = 'stale' }:query('tidelock.members').waiting
+      assert(waiting and waiting.why == 'REVIEWED')]], [[
+      return { name = 'p', state = { tried = 'map' }, admit = function() return true end, review = function(ctx, view)
+        if view.voters_up == #view.members then return nil end
+        if ctx.db.tried:get(3) then return { wait = 3600000, why = 'REVIEWED' } end
+        ctx.db.tried:put(3, true)
+        return { op = 'transfer', id = 3 }
+      end }]])
   end)
 
   it("withdraws a policy's transfer to a member that is down at once", function()
