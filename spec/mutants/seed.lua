@@ -1,5 +1,5 @@
--- spec/mutants/seed.lua SEED [wear|alarms|recovery]: runs a seed of the simulator, first with fixed members and then with changing ones, or once as
--- that workload's spec in spec/sim/ does. Fails if a check does.
+-- spec/mutants/seed.lua SEED [wear|alarms|recovery]: runs a seed of the simulator, first with fixed members and then with changing ones,
+-- or once as that workload's spec in spec/sim/ does. Fails if a check does.
 local seed = assert(tonumber(arg[1]))
 
 local function run_swarm(options)
