@@ -155,6 +155,49 @@ describe('a full leader', function()
       local term = c:wait_leader { within = 60000 }:status().term
       assert(term < 35, term)]]
   end)
+
+  it('lets voters with slow disks elect each other', function()
+    play [[
+      local c, leader = open {}
+      c:slow(leader % 3 + 1, { disk = 2500 })
+      c:slow((leader + 1) % 3 + 1, { disk = 2500 })
+      c:fill_disk(leader)
+      write_for(c, 240000, 4000)
+      local now = c:wait_leader { within = 60000 }
+      assert(now.id ~= leader and now:status().term < 20, now:status().term)]]
+  end)
+
+  it('says in its list of members that it is full', function()
+    play [[
+      local c, leader = open { nodes = 1 }
+      c:fill_disk(leader)
+      write_for(c, 3000, 100)
+      assert(c:node(leader):status().members[1].full)]]
+  end)
+end)
+
+describe('a voter with the highest priority', function()
+  it('keeps the leadership although each of its entries takes a few heartbeats', function()
+    play [[
+      local c = open { priorities = { 10 } }
+      c:sleep(3000)
+      c:slow(1, { script = 300 })
+      c:with { node = 1, timeout = 3000 }:call('tidelock.transfer', 2)
+      write_for(c, 20000, 1000)
+      assert(c:leader().id == 1)]]
+  end)
+
+  it('leads soon after its disk has recovered, although transfers to it have failed', function()
+    play [[
+      local c = open { priorities = { 10 } }
+      c:sleep(3000)
+      assert(c:with { node = 1, timeout = 3000 }:call('tidelock.transfer', 2))
+      c:hold_disk(1)
+      c:call 'n.add'
+      for _ = 1, 3 do assert(not c:with { node = 2, timeout = 3000 }:call('tidelock.transfer', 1)) end
+      c:release_disk(1)
+      c:wait('node 1 leads', 12000, function() return c:leader() and c:leader().id == 1 end)]]
+  end)
 end)
 
 describe('a new leader', function()

@@ -88,7 +88,7 @@ describe('a node that replays its log', function()
     assert.is_true(w:call(1, 'counter.add', 'n').ok)
     w:crash(1)
     w:until_true('node 0 leads', function() return w:leader() == 0 end, TIMEOUT_MS + 100)
-    w:until_true('node 2 leads', function() return w:leader() == 2 end, TIMEOUT_MS)
+    w:until_true('node 2 leads', function() return w:leader() == 2 end, 1.5 * TIMEOUT_MS)
     assert.is_true(w:call(2, 'counter.add', 'n').ok)
   end)
 

@@ -275,6 +275,20 @@ describe('a peer frame', function()
     end
   end)
 
+  it('tells of the progress in applying, and of who wants a transfer; 0 and false stand for older versions', function()
+    for _, is_new in ipairs { false, true } do
+      local answer = there_and_back(function(m)
+        m.type, m.raft.type, m.raft.from, m.raft.to = 3, C.RAFT_APPEND_RESPONSE, 1, 2
+        m.applies_next, m.disk.slow = is_new and 77 or 0, not is_new
+      end)
+      assert.same({ is_new and 77 or 0, not is_new }, { tonumber(answer.applies_next), answer.disk.slow })
+      local order = there_and_back(function(m)
+        m.type, m.raft.type, m.raft.from, m.raft.to, m.is_automatic = 3, C.RAFT_TIMEOUT_NOW, 1, 2, is_new
+      end)
+      assert.equal(is_new, order.is_automatic)
+    end
+  end)
+
   it('offers a snapshot, asks for it, and brings it piece by piece', function()
     local offer = there_and_back(function(m)
       m.type, m.raft.type, m.raft.from, m.raft.to = 3, C.RAFT_INSTALL_SNAPSHOT, 1, 2

@@ -112,12 +112,6 @@ void standing_told(struct raft *raft, node_id id)
     raft->told_at = raft->now;
 }
 
-void standing_did_not_take_over(struct raft *raft, node_id id)
-{
-    raft->told_to_lead = 0;
-    note_failure(raft, id);
-}
-
 void standing_leads_again(struct raft *raft)
 {
     const node_id id = raft->told_to_lead;

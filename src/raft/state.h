@@ -262,9 +262,7 @@ bool standing_may_answer(const struct raft *raft, node_id id);
 bool standing_reaches_majority(const struct raft *raft);
 /* TIMEOUT_NOW went to it. */
 void standing_told(struct raft *raft, node_id id);
-/* A transfer to it has run out of time, perhaps before it had caught up. */
-void standing_did_not_take_over(struct raft *raft, node_id id);
-/* This server leads again: notes whether the server that it told to lead has led for long. */
+/* This server leads, still or again: notes whether the server that it told to lead has led for long. */
 void standing_leads_again(struct raft *raft);
 bool standing_failed_lately(const struct raft *raft, node_id id);
 /* When standing_failed_lately ends. */

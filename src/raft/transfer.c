@@ -25,14 +25,15 @@ static bool may_take_over(const struct raft *raft, node_id id)
     return raft_why_no_transfer(raft, id) == NULL;
 }
 
-/* Grades a voter: it has said whether it is able, it is able, it did not fail lately, it was heard just now. These
- * matter more than the entries that it lacks, which can be sent. */
+/* Grades a voter: it has said whether it is able, it is able, it keeps up with the log, it did not fail lately, it
+ * was heard just now. These matter more than the number of entries that it lacks, which can be sent. */
 static int grade(const struct raft *raft, const struct progress *peer)
 {
     bool fresh = raft->now - peer->contact <= HEARTBEATS_FRESH * (raft_time)raft->options.heartbeat_ms;
     const enum raft_standing standing = standing_of(raft, peer->id);
-    const int ability = standing == RAFT_ABLE ? 8 : standing == RAFT_FAR_BEHIND ? 4 : 0;
-    return (peer->heard ? 16 : 0) + ability + (standing_failed_lately(raft, peer->id) ? 0 : 2) + (fresh ? 1 : 0);
+    const int ability = standing == RAFT_ABLE ? 16 : standing == RAFT_FAR_BEHIND ? 8 : 0;
+    return (peer->heard ? 32 : 0) + ability + (peers_caught_up(raft, peer->id) ? 4 : 0) +
+           (standing_failed_lately(raft, peer->id) ? 0 : 2) + (fresh ? 1 : 0);
 }
 
 /* Of the voters that can take over the best; then the one whose log lacks least; among equals the one of highest
@@ -116,7 +117,7 @@ void transfer_timeout(struct raft *raft)
     if (raft->transfer_to == 0 || raft->now < raft->transfer_deadline)
         return;
     RAFT_TRACE(raft, "%llu did not take over in time", (unsigned long long)raft->transfer_to);
-    standing_did_not_take_over(raft, raft->transfer_to);
+    standing_leads_again(raft);
     raft->transfer_to = 0;
     raft->effects->transfer = RAFT_TRANSFER_FAILED;
     if (!raft_is_voter(raft) && raft->configuration.id <= raft->commit_index)

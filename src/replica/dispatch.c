@@ -47,10 +47,8 @@ static void written(struct replica *replica, const struct log_job *job)
 static void measured(struct replica *replica, const struct log_job *job)
 {
     const struct disk_space_change change = disk_space_measured(replica, job);
-    if (change.log_full_changed) { /* at once: the vote of a lone voter may be durable before the next turn */
-        struct raft_event event = {.type = RAFT_EVENT_LOG_FULL, .log_full = {.on = replica->disk_space.log_full}};
-        replica_step(replica, &event);
-    }
+    if (change.log_full_changed) /* at once: the vote of a lone voter may be durable before the next turn */
+        give_way_tell_core(replica);
     disk_space_log_change(replica, change);
     if (change.no_longer_full)
         give_way_disk_recovered(replica);

@@ -248,8 +248,9 @@ struct message {
      * entries. */
     bool closing;
     struct message_disk disk; /* in the answer to AppendEntries */
-    bool is_automatic;       /* in TimeoutNow: no operator has asked for this transfer; older versions do not say */
-    raft_index applies_next; /* there too: the first entry that the sender has not applied; 0: an older version */
+    bool is_automatic; /* in TimeoutNow: no operator has asked for this transfer; older versions do not say */
+    /* In the answer to AppendEntries: the first entry that the sender has not applied; 0: an older version. */
+    raft_index applies_next;
     struct message_snapshot snapshot; /* in INSTALL_SNAPSHOT and FETCH: the file that is offered */
     /* In AppendEntries and FETCH: whole records, which the receiver checks. In a piece: its bytes. */
     struct slice records;

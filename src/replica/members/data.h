@@ -78,6 +78,7 @@ struct member_observer {
     uint64_t look_at;        /* boot_ms before which nothing is proposed */
     node_id source;          /* the node whose observations the state machine has */
     bool wanted;             /* a policy, an invitation or a transfer needs observations */
+    bool handing;            /* the state machine waits to hear who leads after a transfer */
     uint64_t wait_until;     /* cluster time at which the policy's `wait` ends; 0: there is none */
     uint32_t changes_logged; /* observations of this leader for a new term or configuration, since space ran out */
     uint32_t waits_logged;   /* likewise for a `wait` */
@@ -100,6 +101,8 @@ struct handover {
     raft_term handed_term; /* its term */
     /* How many handovers since the disk had space have led to another term, and back to this node. */
     uint32_t elections;
+    uint64_t rest_until;      /* boot_ms before which this full node does not campaign */
+    bool rests;               /* the core knows that */
     raft_term ordered_term;   /* the last term that an operator wanted this node to lead */
     uint64_t replay_retry_at; /* boot_ms before which a leader that is far behind tries no further handover */
     /* The boot_ms since which a peer waits for entries that only another voter has; 0: none does. */

@@ -89,6 +89,9 @@ void give_way_turn(struct replica *replica);
 /* The disk has space again, so the next full disk causes a handover at once. */
 void give_way_disk_recovered(struct replica *replica);
 
+/* Tells the core whether a full disk keeps this node from campaigning. */
+void give_way_tell_core(struct replica *replica);
+
 /* An operator wants this node to lead that term, so it does so even while it is far behind. */
 void give_way_note_order(struct replica *replica, raft_term term);
 

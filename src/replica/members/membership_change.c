@@ -154,6 +154,7 @@ void change_heard(struct replica *replica, struct slice packed)
         else if (slice_is(name, "handing"))
             CHECK(pack_read_boolean(&inside, &handing) == STATUS_OK);
     }
+    observer->handing = handing;
     observer->wanted = !manual || invited || handing;
 }
 
