@@ -204,6 +204,7 @@ describe('the first line of status', function()
     local parked = overview.of { node(1, { parked_at = 7 }), node(2) }
     assert.same({ false, 'node 1 leads, and cannot take writes: THEY STOP; all 2 nodes are up' }, { parked.writes, parked.says[1] })
     assert.is_false(overview.of({ node(1, { full = true }) }).writes)
+    assert.is_false(overview.of({ node(1, { catching_up_blocks_writes = true }) }).writes)
     local forming = node(1, { role = 'forming', leader = 0 })
     assert.equal('the cluster has not formed yet: nothing is served; it waits for node 2 (h:2)', says { forming, down(2) }[1])
     assert.same({ false, true }, { overview.will_pass { forming, forming, down(3) }, overview.will_pass { forming, forming } })
