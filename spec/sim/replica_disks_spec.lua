@@ -16,6 +16,14 @@ local function noted()
   return w, leader, (leader + 1) % 3, (leader + 2) % 3
 end
 
+-- Takes a snapshot that covers an entry 'after' whose file stays. Compaction removes that file if the next one has just begun.
+local function cover_note(w, node)
+  S.take(w, node)
+  if files.find(S.disk(w, node), 'after') then return end
+  note(w, 'after')
+  S.take(w, node)
+end
+
 local function crash_all(w) for node = 0, 2 do w:crash(node) end end
 local function all_heal(w) for node = 0, 2 do S.heals(w, node) end end
 
@@ -101,7 +109,7 @@ describe('a node with a damaged log and a damaged snapshot', function()
 
   it('changes no file while no peer has all that its snapshot had, is refused by recover, and heals when one has', function()
     local w, leader, node, other = noted()
-    S.take(w, node)
+    cover_note(w, node)
     crash_all(w)
     S.put(w, node, 'snapshot.new', select(2, spoil_both(w, node, 'body')))
     for _, name in ipairs(files.segments(S.disk(w, node))) do -- no record is left, and the end is known
@@ -134,7 +142,7 @@ describe('a node with a damaged log and a damaged snapshot', function()
   it('heals, at whichever step of mending the power fails', function()
     for step = 1, 100 do
       local w, _, node = noted()
-      S.take(w, node)
+      cover_note(w, node)
       S.stop(w, node)
       local name, at = files.find(S.disk(w, node), 'after') -- only the note of commits shows this loss
       at = at - at % 4096
