@@ -1,5 +1,7 @@
--- Runtime 8 changes no result that was right. It keeps the messages of errors, and every charge to the unit.
+-- Runtime 8 changes no result that was right. It keeps the messages of errors, and every charge to the unit. Its state also
+-- has the histories of flows that have ended with an error; reopen_spec.lua compares the runtimes while those gather in a full state.
 local comparison = require 'spec.support.runtime_comparison'
+local reached = require 'spec.support.reached'
 local seeds = require 'spec.support.seeds'
 local C = require 'spec.support.vm_internals'
 
@@ -10,7 +12,9 @@ local LOGS = 30
 ---@type comparison.exception[]
 local EXCEPTIONS = {}
 
-local RULES = { old = 7, exceptions = EXCEPTIONS }
+local function without_histories(key, bytes) return not reached.is_history(key) and bytes or nil end
+
+local RULES = { old = 7, exceptions = EXCEPTIONS, comparable_row = without_histories }
 
 describe('runtime 8', function()
   after_each(function() C.machine_sweep_rows = C.MACHINE_SWEEP_ROWS end)

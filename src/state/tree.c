@@ -627,7 +627,7 @@ static struct row *replace_row(struct tree *tree, struct row *row)
 
 /* --- changing: put, delete, undo --------------------------------------------------------------------------------------- */
 
-/* `footprint` is row_footprint(after). */
+/* `footprint` is row_footprint(tree, after). */
 static inline void remember(struct tree *tree, struct row *before, struct row *after, uint64_t footprint)
 {
     MEM_RESERVE(tree->changes, tree->changes_capacity, tree->changes_count + 1);
@@ -692,16 +692,19 @@ bool tree_replace(struct tree *tree, struct slice key, struct slice value, struc
         row = put_row(tree, key, value, &before);
     }
     const bool had = give_old(before, old);
+    const bool is_uncounted = tree_is_uncounted_key(tree, key);
     if (had) { /* the rows have the same key, so the counts change only by the sizes of their values */
         const uint64_t growth = value.size - old->size;
         tree_add_hash(tree, before, false);
         tree_add_hash(tree, row, true);
         tree->bytes += growth;
         tree->user_bytes += tree_is_user_key(tree, key) ? growth : 0;
+        if (is_uncounted)
+            tree->uncounted += growth;
     } else {
         tree_account(tree, row, true);
     }
-    remember(tree, before, row, key.size + value.size + ROW_OVERHEAD_BYTES);
+    remember(tree, before, row, is_uncounted ? 0 : key.size + value.size + ROW_OVERHEAD_BYTES);
     return had;
 }
 
@@ -753,7 +756,7 @@ void tree_rollback(struct tree *tree, tree_mark mark)
     tree->steps += tree->changes_count - mark;
     while (tree->changes_count > mark) {
         struct change *change = &tree->changes[--tree->changes_count];
-        tree->written -= row_footprint(change->after);
+        tree->written -= row_footprint(tree, change->after);
         if (change->after == NULL) {
             struct way way;
             CHECK(find_way(tree, row_key(change->before), &way).leaf == NULL);
@@ -788,7 +791,21 @@ void tree_commit(struct tree *tree)
 
 uint64_t tree_footprint(const struct tree *tree)
 {
-    return tree->bytes + tree->rows * ROW_OVERHEAD_BYTES;
+    return tree->bytes + tree->rows * ROW_OVERHEAD_BYTES - tree->uncounted;
+}
+
+void tree_set_uncounted(struct tree *tree, struct slice head)
+{
+    CHECK_EQ(tree->rows, 0);
+    CHECK_EQ(head.size, TREE_UNCOUNTED_HEAD_BYTES);
+    CHECK(!tree_is_user_key(tree, head));
+    memcpy(tree->uncounted_head, head.data, head.size);
+    tree->has_uncounted = true;
+}
+
+uint64_t tree_uncounted_footprint(const struct tree *tree)
+{
+    return tree->uncounted;
 }
 
 uint64_t tree_written(const struct tree *tree)

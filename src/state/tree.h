@@ -174,6 +174,12 @@ uint64_t tree_footprint(const struct tree *tree);
  * even if it was replaced or removed since. */
 uint64_t tree_written(const struct tree *tree);
 
+/* Leaves the rows whose keys begin with `head` out of both figures; their owner bounds them by tree_uncounted_footprint. The tree must be
+ * empty, and these are no rows of a user map (tree_set_first_user_map). */
+enum { TREE_UNCOUNTED_HEAD_BYTES = 8 };
+void tree_set_uncounted(struct tree *tree, struct slice head);
+uint64_t tree_uncounted_footprint(const struct tree *tree);
+
 /* Returns the bytes that a cursor holds to remember the rows that were changed since it was opened. */
 uint64_t tree_cursor_footprint(const struct tree_cursor *cursor);
 

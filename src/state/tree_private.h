@@ -63,6 +63,9 @@ struct tree {
     uint64_t user_bytes;
     uint64_t written; /* the result of tree_written */
     uint32_t first_user_map;
+    bool has_uncounted; /* tree_set_uncounted */
+    uint8_t uncounted_head[TREE_UNCOUNTED_HEAD_BYTES];
+    uint64_t uncounted;    /* the result of tree_uncounted_footprint */
     uint64_t epoch;        /* grows with each view and each cursor */
     uint64_t version;      /* grows when a node changes; a cursor's path is valid while the version is the same */
     uint64_t dropped;      /* nodes that have left the tree; while none does, the leaf of a hint is in it */
@@ -91,10 +94,18 @@ static inline bool tree_is_user_key(const struct tree *tree, struct slice key)
            ((uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3]) >= tree->first_user_map;
 }
 
-/* Returns what a row counts for in tree_written; NULL counts for nothing. */
-static inline uint64_t row_footprint(const struct row *row)
+static inline bool tree_is_uncounted_key(const struct tree *tree, struct slice key)
 {
-    return row != NULL ? row_key(row).size + row_value(row).size + ROW_OVERHEAD_BYTES : 0;
+    return key.size >= TREE_UNCOUNTED_HEAD_BYTES &&
+           memcmp(key.data, tree->uncounted_head, TREE_UNCOUNTED_HEAD_BYTES) == 0 && tree->has_uncounted;
+}
+
+/* Returns what a row counts for in tree_written; NULL counts for nothing. */
+static inline uint64_t row_footprint(const struct tree *tree, const struct row *row)
+{
+    if (row == NULL || tree_is_uncounted_key(tree, row_key(row)))
+        return 0;
+    return row_key(row).size + row_value(row).size + ROW_OVERHEAD_BYTES;
 }
 
 /* Adds a row to the digest, or takes it out. */
@@ -117,6 +128,8 @@ __attribute__((always_inline)) static inline void tree_account(struct tree *tree
     if (is_user_row) {
         tree->user_rows += in ? 1 : (uint64_t)-1;
         tree->user_bytes += in ? bytes : (uint64_t)0 - bytes;
+    } else if (tree_is_uncounted_key(tree, row_key(row))) {
+        tree->uncounted += in ? bytes + ROW_OVERHEAD_BYTES : (uint64_t)0 - bytes - ROW_OVERHEAD_BYTES;
     }
 }
 

@@ -120,6 +120,7 @@ struct sums {
     uint64_t bytes;
     uint64_t user_rows;
     uint64_t user_bytes;
+    uint64_t uncounted;
     const struct tree *tree; /* NULL: user rows are not counted separately */
     const struct row *last;
     const char *broken;
@@ -135,6 +136,8 @@ static void add_row(struct sums *sums, const struct row *row)
         sums->user_rows++;
         sums->user_bytes += row_key(row).size + row_value(row).size;
     }
+    if (sums->tree != NULL && tree_is_uncounted_key(sums->tree, row_key(row)))
+        sums->uncounted += row_key(row).size + row_value(row).size + ROW_OVERHEAD_BYTES;
     if (hash.lo != row->hash.lo || hash.hi != row->hash.hi)
         sums->broken = "a row's hash is not its row's";
     if (sums->last != NULL && slice_compare(row_key(sums->last), row_key(row)) >= 0)
@@ -203,7 +206,8 @@ const char *tree_invariants(const struct tree *tree)
         return "the number of rows is wrong";
     if (sums.bytes != tree->bytes)
         return "the number of bytes is wrong";
-    if (sums.user_rows != tree->user_rows || sums.user_bytes != tree->user_bytes)
+    if (sums.user_rows != tree->user_rows || sums.user_bytes != tree->user_bytes ||
+        sums.uncounted != tree->uncounted)
         return "the number of rows or bytes that are counted apart is wrong";
     if ((uint64_t)sums.digest != tree->digest.lo || (uint64_t)(sums.digest >> 64) != tree->digest.hi)
         return "the digest is not the sum of its rows";

@@ -45,6 +45,7 @@ checkers['lua-language-server'] = {
   -- Older versions exit with 0 whatever they find.
   script = [[
     cp -r lua "$scratch/library"
+    [ ! -d src/script/work ] || cp --parents src/script/work/*.lua "$scratch/library"
     mkdir "$scratch/new"
     cp --parents "$@" "$scratch/new"
     for file; do rm -f "$scratch/library/${file#lua/}"; done

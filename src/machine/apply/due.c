@@ -15,6 +15,7 @@
 #include "machine/apply/session.h"
 #include "machine/apply/sweep.h"
 #include "rows/deadlines.h"
+#include "rows/flow_histories.h"
 #include "rows/row_text.h"
 #include "state/tree.h"
 #include "wire/pack.h"
@@ -300,8 +301,10 @@ static enum vm_outcome expire_row(struct machine *machine, const struct deadline
     struct buffer value = {0};
     const bool there = deadline_take_row(machine->tree, due, what, &key, &value);
     struct firing firing = {.key = buffer_slice(&key), .value = buffer_slice(&value)};
-    if (there)
+    if (there) {
         vm_forget_row(machine->vm, firing.key, firing.value);
+        flow_history_expire(machine->tree, firing.key);
+    }
     char mount[HOST_TEXT_BYTES];
     char map[HOST_TEXT_BYTES];
     struct slice owner = vm_mount_of_row(machine->vm, firing.key);

@@ -18,6 +18,7 @@
 #include "machine/code/fitting.h"
 #include "machine/code/indexes.h"
 #include "machine/code/open_work.h"
+#include "rows/flow_histories.h"
 #include "rows/host_rows.h"
 #include "machine/apply/schedule.h"
 #include "machine/apply/sweep.h"
@@ -145,6 +146,7 @@ void migration_drop_maps(struct machine *machine, struct slice mount, bool told)
     struct old_maps maps = {0};
     find_old(machine, mount, true, &maps);
     for (size_t i = 0; i < maps.count; i++) {
+        flow_histories_forget(machine->tree, maps.list[i].number);
         if (machine->limits.runtime >= 2) {
             sweep_map(machine, mount, slice_text(maps.list[i].name), maps.list[i].number,
                       told ? machine->now_ms : 0);

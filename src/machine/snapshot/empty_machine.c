@@ -6,6 +6,7 @@
 #include "machine/apply/limits.h"
 #include "machine/apply/live.h"
 #include "machine/membership/membership_private.h"
+#include "rows/flow_histories.h"
 #include "rows/host_rows.h"
 #include "script/language/runtime.h"
 
@@ -24,6 +25,7 @@ struct machine *machine_new_empty(const struct machine_options *options)
     struct machine *machine = mem_zalloc(1, sizeof *machine);
     machine->tree = tree_new();
     tree_set_first_user_map(machine->tree, USER_MAPS_FIRST);
+    flow_histories_begin(machine->tree);
     machine->vm = vm_new(machine->tree, machine_lua_bytes(options));
     if (options->instruments != 0)
         options->hooks->set_instruments(machine->vm, options->instruments);

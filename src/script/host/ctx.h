@@ -62,8 +62,9 @@ enum ctx_place {
     X(start, FUNCTION, 3, CTX_COMMAND, "fun(name: string, id: string, input?: tidelock.value, options?: { replace?: boolean })", \
       "flow flow_id value start_options", \
       "Starts one of the module's flows under an id that no other flow of the mount has.") \
-    X(signal, FUNCTION, 3, CTX_COMMAND, "fun(id: string, name: string, value?: tidelock.value): boolean", "flow_id name value", \
-      "Sends a signal to a flow, and returns whether the flow is open.") \
+    X(signal, FUNCTION, 3, CTX_COMMAND, "fun(id: string, name: string, value?: tidelock.value, options?: { buffer?: boolean }): boolean", \
+      "flow_id name value", \
+      "Sends a signal to a flow, and returns whether it was delivered or buffered. From runtime 8, buffer = false only delivers.") \
     X(flow, FUNCTION, 3, CTX_SERVICE, "fun(id: string): tidelock.flow_status?", "flow_id", \
       "Returns { name, state, step, result, error, unhandled } of a flow, or nil.") \
     X(map, FUNCTION, 1, CTX_SERVICE | CTX_WORKLOAD, "fun(): table", "", "Returns an empty map value; {} is a list.") \

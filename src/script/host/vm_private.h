@@ -112,6 +112,7 @@ struct vm_mount {
     uint32_t
         tasks_map; /* the numbers of the maps whose rows reserve space (script/host/state_limit.h); 0: none do */
     uint32_t flows_map;
+    uint32_t steps_map, signals_map; /* with flows_map, those whose rows make up a flow (rows/flow_histories.h) */
     char work_step
         [104]; /* host.step: the step that the last internal timer has begun, for the hook that follows its failure */
     struct buffer error_codes; /* error_codes_pack */

@@ -25,7 +25,8 @@ static inline struct slice work_string(lua_State *L, int at)
     return slice_make(text != NULL ? text : luaL_checkstring(L, at), size);
 }
 
-/* task_rows.c: further functions of the library's table `host`. */
+/* task_rows.c and history_rows.c: further functions of the library's table `host`. */
 extern const luaL_Reg task_row_functions[];
+extern const luaL_Reg history_functions[];
 
 #endif

@@ -18,10 +18,11 @@ local UNCERTAIN = 0 -- differs from every host.restored()
 
 -- { state, id } -> { name, since, step }, and further fields by state:
 --   open, failed  version, key, restored, steps (their number), traceparent (of ctx.start), restarts,
---                 cancelled (the number of steps before `cancel` took over), for_user (an end user has caused it)
+--                 cancelled (the number of steps before `cancel` took over), for_user (an end user has caused it),
+--                 reopened (the code with which it had ended, until it has dealt with its last step; see reopen.lua)
 --   open          timer and due, tasks (for the last steps, the ids of their tasks, or false once they have ended),
 --                 awaits (names of signals), careful (the next steps get an advance each)
---   failed        error (packed)
+--   failed        error (packed), public (as below, if it was reopened)
 --   ended         result or error (packed), public (end users may see that error),
 --                 unhandled (a list of { name, value }, each value packed or its size)
 -- { 'error', id } and { 'unhandled', id } -> true, as long as an ended flow with that trouble is kept.
@@ -139,6 +140,7 @@ end
 ---@param packed string the result, or else the error
 ---@param public? boolean
 local function finish(id, row, state, how, packed, public)
+  if how == 'error' then host.keep_history(id) else host.forget_history(id) end
   local kept = { ttl = declared[row.name].keep }
   local ended = { name = row.name, since = now(), step = row.step, unhandled = take_unhandled(id), public = public }
   ended[how == 'ok' and 'result' or 'error'] = packed
@@ -247,6 +249,7 @@ end
 function begin.restart(_, id, row, step)
   if row.steps == 0 then fail('SCRIPT_ERROR', 'flow.restart: the flow has made no step since it started, so it would loop forever') end
   steps:clear({ id })
+  host.forget_history(id)
   steps:put({ id, 0 }, pack(step.argument, 'flow.restart: the input'))
   row.key, row.version, row.restarts = host.derive_key(row.key .. ' restart'), host.version, (row.restarts or 0) + 1
   row.steps, row.step = 0, nil
@@ -276,12 +279,70 @@ local function conclude(id, row, ok, result, err)
   finish(id, row, 'open', 'ok', pack(result, 'the result of the flow'))
 end
 
+---Whether a step's error is the one with which its reopened flow had ended. A flow that has caught it may have ended for another reason.
+local function has_ended_flow(saved, row) return saved.error ~= nil and unpack(saved.error).code == row.reopened end
+
+---Predicts for an operator whether a reopened flow will repeat something. The tasks of one flow.tasks were ordered at one time, but only a
+---replay knows for sure which they are.
+---@param id string
+---@param row table
+---@return boolean
+function flow_life.will_repeat(id, row)
+  local last = steps:get({ id, row.steps })
+  for position = row.steps, (row.cancelled or 0) + 1, -1 do
+    local saved = steps:get({ id, position })
+    if position < row.steps and (saved.kind ~= 'task' or last.kind ~= 'task' or saved.at ~= last.at) then break end
+    if has_ended_flow(saved, row) and (saved.kind == 'step' or task_life.may_repeat(saved.name)) then return true end
+  end
+  return false
+end
+
+---Gives a failed task of a reopened flow its late result, or orders it again. Returns its id if it runs again, and otherwise false.
+local function repeat_task(id, row, position, order)
+  local saved = steps:get({ id, position })
+  if not saved.error then return false end
+  host.charge(COST.order)
+  local late = saved.task and task_life.take_late(order.name, saved.task)
+  if not late and not task_life.may_repeat(order.name) then return false end
+  local before = { id = saved.task, key = work.task_key(row, position, order.name), unsure = not unpack(saved.error).definite }
+  saved.result, saved.error, saved.task = late, nil, nil
+  steps:put({ id, position }, saved)
+  return not late and task_life.order_again(order.name, order.input, id, before, is_uncertain(row))
+end
+
+---Repeats the failed ones among the last tasks, if one of them has ended the flow. Their inputs are not saved, so a replay finds them.
+local function repeat_tasks(id, row)
+  local step = replay(id, row)
+  local first, has_cause, runs, tasks = row.steps - step.more + 1, false, false, {}
+  for position = first, row.steps do has_cause = has_cause or has_ended_flow(steps:get({ id, position }), row) end
+  for i = 1, has_cause and step.more or 0 do
+    tasks[i] = repeat_task(id, row, first + i - 1, step.argument[i])
+    runs = runs or tasks[i]
+  end
+  row.tasks = runs and tasks or nil
+end
+
+---The first advance of a reopened flow. A step that has failed has had no effect, so without its row it simply runs again.
+local function continue_reopened(id, row)
+  local last = row.steps > (row.cancelled or 0) and steps:get({ id, row.steps })
+  if last and last.kind == 'step' and has_ended_flow(last, row) then
+    steps:del({ id, row.steps })
+    row.steps = row.steps - 1
+  elseif last and last.kind == 'task' then
+    repeat_tasks(id, row)
+  end
+  row.reopened = nil
+  store(id, row, not row.tasks and 0)
+  host.fit()
+end
+
 local function advance(ctx, id)
   local row = assert(find(id))
   local before, watch = row.steps, carried.new()
   local most = before >= LONG_FROM and not row.careful and before + STEPS_AT_ONCE or 0
   row.timer, row.due, row.awaits = nil, nil, nil
   if row.traceparent then host.continue_trace(row.traceparent) end
+  if row.reopened then return continue_reopened(id, row) end
   local step, ok, result, err = replay(id, row, function(name, f)
     local copy = row.steps < most and host.enter_step(f)
     if not copy then return nil end
@@ -320,13 +381,27 @@ for _, name in ipairs(names) do
   work.failed[declared[name].timer] = keep_failed
 end
 
-local function reopen(id, row)
+local function resume(id, row)
   flows:del({ 'failed', id })
   row.error = nil
+  if row.public then row.public = nil end
   store(id, row, 0)
 end
 
 -- ctx.start, ctx.signal, ctx.flow ----------------------------------------------------------------------------------------------------
+
+local function check_room()
+  if flows:len({ 'open' }) + flows:len({ 'failed' }) >= OPEN_MAX then
+    fail('QUOTA', 'the service has 1,000,000 open flows, which is the limit; wait until some end, or cancel them (tidelock tasks)')
+  end
+end
+
+---Counts a flow that is about to be stored as open or failed.
+---@param name string
+function flow_life.count_new(name)
+  check_room()
+  unfinished:add(name, 1)
+end
 
 work.on('start', function(_, name, id, input, options)
   if not declared[name] then
@@ -341,9 +416,8 @@ work.on('start', function(_, name, id, input, options)
     end
     for _, state in ipairs({ 'ended', 'error', 'unhandled' }) do flows:del({ state, id }) end
   end
-  if flows:len({ 'open' }) + flows:len({ 'failed' }) >= OPEN_MAX then
-    fail('QUOTA', 'the service has 1,000,000 open flows, which is the limit; wait until some end, or cancel them (tidelock tasks)')
-  end
+  check_room()
+  host.forget_history(id)
   steps:put({ id, 0 }, pack(input, 'ctx.start: the input'))
   unfinished:add(name, 1)
   local key, uncertain = host.key(id)
@@ -352,7 +426,7 @@ work.on('start', function(_, name, id, input, options)
   host.admit(true)
 end, COST.order)
 
-work.on('signal', function(_, id, name, value)
+work.on('signal', function(_, id, name, value, options)
   check_string(id, ID_BYTES, 'ctx.signal: the id', 'BAD_ARGS')
   check_string(name, NAME_BYTES, 'ctx.signal: the name', 'BAD_ARGS')
   local packed, row = pack(value == nil or value, 'ctx.signal: the value'), find(id)
@@ -364,6 +438,7 @@ work.on('signal', function(_, id, name, value)
       return true
     end
   end
+  if host.has_unbuffered_signals and type(options) == 'table' and rawget(options, 'buffer') == false then return false end
   if signals:len({ id }) >= SIGNALS_MAX then
     fail('QUOTA', ("ctx.signal: the flow '%s' has %d signals that it has not waited for, which is the limit"):format(id, SIGNALS_MAX))
   end
@@ -403,6 +478,7 @@ function flow_life.task_ended(id, task, result, err)
     if one == task then
       row.tasks[i], found = false, true
       save_outcome(id, row.steps - #row.tasks + i, result or nil, err and pack(err, 'the error'))
+      if err and not err.definite then host.note_task(id, row.steps - #row.tasks + i, task) end
     end
     is_waiting = is_waiting or row.tasks[i]
   end
@@ -421,7 +497,7 @@ end
 ---@return boolean retried
 function flow_life.retry(id)
   local row, state = need(id)
-  if state == 'failed' then reopen(id, row) end
+  if state == 'failed' then resume(id, row) end
   return state == 'failed'
 end
 
@@ -432,11 +508,12 @@ end
 function flow_life.cancel(id, force)
   local row, state = need(id)
   local compensates = (declared[row.name].cancel or row.cancelled) and not force
-  if compensates and row.cancelled then return false end
+  if compensates and row.cancelled then return row.reopened ~= nil and flow_life.retry(id) end
   if compensates then
     stop_waiting(row)
     flows:del({ state, id })
     row.cancelled, row.error = row.steps, nil
+    if row.reopened then row.reopened, row.public = nil, nil end
     store(id, row, not row.tasks and 0)
   else
     finish_cancelled(id, row, state)
@@ -444,6 +521,25 @@ function flow_life.cancel(id, force)
   for _, task in ipairs(row.tasks or {}) do
     if task then task_life.cancel(task, compensates) end
   end
+  return true
+end
+
+---Ends a sleep or the timeout of a wait. The position and the number of restarts name it, so a repeated request ends no later one.
+---@param id string
+---@param position integer
+---@param restarts integer
+---@return boolean ended false if that step is over
+function flow_life.end_wait(id, position, restarts)
+  local row = need(id)
+  local now_restarts = row.restarts or 0
+  if restarts < now_restarts or restarts == now_restarts and position < row.steps then return false end
+  local saved = restarts == now_restarts and position == row.steps and steps:get({ id, position })
+  if not saved or saved.kind ~= 'sleep' and saved.kind ~= 'wait' or row.awaits and not row.timer then
+    fail('CONFLICT', ("step %d of the flow '%s' is no sleep, and no wait with a timeout"):format(position, id))
+  end
+  if not row.timer or row.due <= now() or row.cancelled == position then return false end
+  stop_waiting(row)
+  store(id, row, 0)
   return true
 end
 
@@ -477,7 +573,7 @@ work.on('reopen', function(_, after, code)
   local last
   for key, row in flows:pairs({ 'failed' }, { after = { 'failed', after }, limit = work.may_rerun(code) and PORTION or 0 }) do
     last = key[2]
-    if not code or unpack(row.error).code == code then reopen(last, row) end
+    if not code or unpack(row.error).code == code and row.reopened ~= code then resume(last, row) end
   end
   if last then at(now(), 'reopen', last, code) end
 end)

@@ -1,4 +1,4 @@
--- What operators call: MOUNT.tasks.counts, list, show, retry, cancel and release. common.lua has the rules for this code.
+-- What operators call: MOUNT.tasks.counts, list, show, retry, cancel, reopen, run and release. common.lua has the rules for this code.
 local host, _, work = ...
 local fail, preview = host.fail, work.preview
 local COST, task_life, flow_life = work.COST, work.tasks, work.flows
@@ -104,6 +104,11 @@ local function describe_flow(state, id, row, bytes)
     shown.tasks[#shown.tasks + 1] = task or nil
   end
   if row.result then shown.result = preview(row.result, bytes) end
+  if not host.keeps_histories then return shown end
+  local open = state ~= 'ended' and row or row.error and host.kept_flow(id)
+  if open then shown.version, shown.restarts, shown.steps = open.version, open.restarts, open.steps end
+  if state == 'ended' and flows:has({ 'error', id }) then shown.kept = open ~= nil end
+  shown.reopened = state == 'failed' and row.reopened ~= nil or nil
   return shown
 end
 
@@ -149,8 +154,7 @@ local function show_task(id, bytes)
   fail('NOT_FOUND', ('there is no task %s'):format(id))
 end
 
-local function describe_step(id, row, position)
-  local saved = steps:get({ id, position })
+local function describe_step(saved, row, position)
   local shown = { position = position, kind = saved.kind, name = saved.name, at = saved.at, signal = saved.signal,
     error = describe_error(saved.error, SMALL_BYTES), compensates = row.cancelled and position > row.cancelled or nil }
   if shown.error and shown.error.message then shown.error.message = work.shorten(shown.error.message, SMALL_BYTES) end
@@ -160,17 +164,34 @@ local function describe_step(id, row, position)
   return shown
 end
 
+local function get_step(id, position) return steps:get({ id, position }) end
+
+---@param read_step fun(id: string, position: integer): any
+local function add_history(shown, row, limit, read_step)
+  shown.version, shown.restarts, shown.steps, shown.input = row.version, row.restarts, row.steps, preview(read_step(shown.id, 0))
+  shown.history = {}
+  for position = math.max(1, row.steps - limit + 1), row.steps do
+    table.insert(shown.history, describe_step(read_step(shown.id, position), row, position))
+  end
+end
+
+local function show_ended(id, limit)
+  local ended = #id <= flow_life.ID_BYTES and flows:get({ 'ended', id })
+  if not ended then fail('NOT_FOUND', ("there is no flow '%s'"):format(work.shorten(id, 200))) end
+  local shown = describe_flow('ended', id, ended, WHOLE_BYTES)
+  if not shown.kept then return shown end
+  add_history(shown, host.kept_flow(id), limit, host.kept_step)
+  host.charge(COST.item * #shown.history)
+  return shown
+end
+
 local function show_flow(id, limit)
   local row, state
   if #id <= flow_life.ID_BYTES then row, state = flow_life.find(id) end
-  if not row then
-    local ended = #id <= flow_life.ID_BYTES and flows:get({ 'ended', id })
-    return ended and describe_flow('ended', id, ended, WHOLE_BYTES) or fail('NOT_FOUND', ("there is no flow '%s'"):format(work.shorten(id, 200)))
-  end
+  if not row then return show_ended(id, limit) end
   local shown = describe_flow(state, id, row)
-  shown.version, shown.restarts, shown.steps, shown.input = row.version, row.restarts, row.steps, preview(steps:get({ id, 0 }))
-  shown.history, shown.signals = {}, {}
-  for position = math.max(1, row.steps - limit + 1), row.steps do table.insert(shown.history, describe_step(id, row, position)) end
+  add_history(shown, row, limit, get_step)
+  shown.signals = {}
   for key, packed in flow_life.signals:pairs({ id }) do table.insert(shown.signals, { name = key[2], value = preview(packed, SMALL_BYTES) }) end
   host.charge(COST.item * (#shown.history + #shown.signals))
   return shown
@@ -202,6 +223,13 @@ work.command('tasks.cancel', 'id:any [force:bool]', function(_, id, force)
   if check_id(id) then return flow_life.cancel(id, force) end
   return found(id, task_life.cancel(id))
 end)
+
+if host.keeps_histories then
+  work.command('tasks.reopen', 'id:text', function(_, id) return flow_life.reopen(id) end)
+  work.command('tasks.run', 'id:text position:int restarts:int=0', function(_, id, position, restarts)
+    return flow_life.end_wait(id, position, restarts)
+  end)
+end
 
 work.command('tasks.release', '', function()
   if not task_life.is_held() then return false end

@@ -7,8 +7,8 @@ local NAME_BYTES, SIGNALS_MAX, TASKS_MAX = 100, 16, 100
 
 -- { state, id } -> a flow; flows.lua lists the fields.
 work.flows_map = host.map('flows')
--- { id, 0 } -> the packed input. { id, position } -> { kind, name, at[, signal][, public][, result][, error][, marks] }. `result` and
--- `error` are packed, and carried.lua explains `marks`.
+-- { id, 0 } -> the packed input. { id, position } -> { kind, name, at[, signal][, public][, result][, error][, marks][, task] }. `result`
+-- and `error` are packed. carried.lua explains `marks`, and reopen.lua `task`.
 local steps = host.map('steps')
 work.steps = steps
 

@@ -258,6 +258,36 @@ function task_life.order(name, input, flow, key, restored)
   return id
 end
 
+---Whether a reopened flow may order this task again. Its `done` has already had its one effect, and one try means at most once.
+---@param name string
+---@return boolean
+function task_life.may_repeat(name) return declared[name] ~= nil and not declared[name].done and declared[name].tries > 1 end
+
+---Removes the late result of a task, and returns it packed.
+---@param name string
+---@param id integer
+---@return string?
+function task_life.take_late(name, id)
+  local record = counters:take({ name, 'late', id })
+  return record and record[RESULT]
+end
+
+---Orders a flow's failed task again, with new tries. While an earlier attempt can still report a result, the task also keeps its id.
+---@param name string
+---@param input any
+---@param flow string
+---@param before { id: integer?, key: string, unsure: boolean }
+---@param restored boolean
+---@return integer id
+function task_life.order_again(name, input, flow, before, restored)
+  local packed, serial = host.pack(input, declared[name].input), counters:add('serial', 1)
+  local record = before.id and counters:take({ name, 'unknown', before.id })
+  local id, attempts = record and before.id or serial, record and record[ATTEMPTS] or 0
+  local notes = { flow = flow, restored = restored or nil, traceparent = host.traceparent(), unsure = before.unsure or nil, spent = attempts }
+  put_row(tasks, name, 'ready', id, before.key, store(id, INPUT, packed), now(), attempts, false, notes)
+  return id
+end
+
 work.on('task', function(_, name, input, extra)
   if extra ~= nil then fail('SCRIPT_ERROR', 'ctx.task: takes a name and one input; put several values into a table') end
   local id = task_life.order(name, input)

@@ -1,0 +1,58 @@
+-- Reopens a flow that has ended with an error, from its kept history (rows/flow_histories.h). common.lua has the rules for this code.
+--
+-- Reopening only makes the flow `failed`, so its `cancel` sees the steps as they were. When the function continues, flows.lua repeats
+-- what has ended it.
+local host, _, work = ...
+local fail = host.fail
+local COST, flow_life, flows, steps = work.COST, work.flows, work.flows_map, work.steps
+
+---Returns the rows of a flow that may be reopened: as it has ended, and as it was before.
+local function need_history(id)
+  if flow_life.find(id) then fail('CONFLICT', ("the flow '%s' has not ended"):format(id)) end
+  local ended = flows:get({ 'ended', id })
+  if not ended then fail('NOT_FOUND', ("there is no ended flow '%s'"):format(id)) end
+  if not flows:has({ 'error', id }) then
+    fail('CONFLICT', ("the flow '%s' %s, so it cannot be reopened"):format(id, ended.error and 'was cancelled to its end' or 'has succeeded'))
+  end
+  if not flow_life.declared[ended.name] then
+    fail('CONFLICT', ("the service no longer declares the flow '%s'; deploy a version that does"):format(ended.name))
+  end
+  local row = host.kept_flow(id)
+  if not row then
+    fail('CONFLICT', ("the history of the flow '%s' is gone: it ended before runtime 8, was too large, or made room for newer ones"):format(id))
+  end
+  return ended, row
+end
+
+---Puts the steps and signals back. A task whose outcome is unknown gets its id, by which a late result is found.
+local function restore_steps(id, row)
+  host.charge(COST.item * row.steps)
+  host.restore_history(id)
+  for position = 1, row.steps do
+    local task = host.kept_task(id, position)
+    if task then
+      local saved = steps:get({ id, position })
+      saved.task = task
+      steps:put({ id, position }, saved)
+    end
+  end
+  host.forget_history(id)
+end
+
+---@param id string
+---@return { compensates: boolean, cancelled: boolean, repeats: boolean } facts for the operator: whether the flow declares `cancel`,
+---whether that has taken over, and whether continuing will run the last step or tasks again
+function flow_life.reopen(id)
+  work.check_string(id, flow_life.ID_BYTES, 'the id', 'BAD_ARGS')
+  local ended, row = need_history(id)
+  flow_life.count_new(row.name)
+  restore_steps(id, row)
+  for _, state in ipairs({ 'ended', 'error', 'unhandled' }) do flows:del({ state, id }) end
+  row.timer, row.due, row.awaits, row.careful, row.tasks = nil, nil, nil, nil, nil
+  row.since, row.error, row.public = host.now(), ended.error, ended.public
+  row.reopened = host.unpack(ended.error).code
+  flows:put({ 'failed', id }, row)
+  host.admit(true)
+  return { compensates = flow_life.declared[row.name].cancel ~= nil, cancelled = row.cancelled ~= nil,
+    repeats = flow_life.will_repeat(id, row) }
+end
