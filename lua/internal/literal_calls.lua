@@ -7,6 +7,13 @@ local literal_calls = {}
 ---@field mount string of the callee
 ---@field name string a command or query
 ---@field place string FILE:LINE
+---@field count integer? of the arguments after the name; nil: they end in a call, `...` or nil
+---@field last 'scalar'|'table'|'unknown'|nil what the last argument is, if there is a count
+
+local SCALAR = { KSTR = true, KSHORT = true, KNUM = true, KPRI = true, CAT = true, NOT = true, LEN = true, UNM = true }
+for _, operator in ipairs { 'ADD', 'SUB', 'MUL', 'DIV', 'MOD' } do
+  for _, operands in ipairs { 'VN', 'NV', 'VV' } do SCALAR[operator .. operands] = true end
+end
 
 --- Whether an instruction reads the field `call` of a local or an upvalue named `ctx`.
 ---@param f lint.function
@@ -24,14 +31,31 @@ end
 ---@param f lint.function
 ---@param at integer
 ---@return string?
+---@return integer? called_at
 local function literal_argument(f, at)
   local callee, argument = f.code[at], f.code[at + 1]
-  if argument.op ~= 'KSTR' then return nil end
+  if argument.op ~= 'KSTR' or argument.a ~= callee.a + 2 then return nil end
   for later = at + 2, #f.code do
-    local instruction = f.code[later]
-    if instruction.a == argument.a then return nil end -- the literal only begins an expression
-    if instruction.a == callee.a and instruction.op:find '^CALL' then return f.constants[argument.d] end
+    local call = bytecode.call(f, later)
+    if call and call.a == callee.a then return f.constants[argument.d], later end
+    if f.code[later].a == argument.a then return nil end -- the literal only begins an expression
   end
+end
+
+--- Says what the last argument of a call is, from the instruction that completes it. Returns nil for a call, `...` or nil.
+---@param f lint.function
+---@param at integer where the function is read
+---@param called_at integer
+---@return 'scalar'|'table'|'unknown'|nil
+local function last_argument(f, at, called_at)
+  local last = f.code[called_at - 1]
+  local is_nil = last.op == 'KNIL' or last.op == 'KPRI' and last.d == 0
+  if is_nil or last.op == 'VARG' or last.op:find '^CALL' then return nil end
+  if last.op == 'TNEW' or last.op == 'TDUP' or last.op:find '^TSET' then return 'table' end
+  for earlier = at, called_at - 1 do -- `x or 1` jumps over its last operand
+    if f.code[earlier].op == 'JMP' and bytecode.target(f, earlier) == called_at then return 'unknown' end
+  end
+  return SCALAR[last.op] and 'scalar' or 'unknown'
 end
 
 ---@param f lint.function
@@ -41,8 +65,13 @@ local function scan(f, calls)
     if instruction.op == 'FNEW' then
       scan(f.constants[instruction.d], calls)
     elseif reads_ctx_call(f, at) then
-      local mount, name = (literal_argument(f, at) or ''):match '^([%w_]+)%.(%g+)$'
-      if mount then calls[#calls + 1] = { mount = mount, name = name, place = ('%s:%d'):format(f.file, f.lines[at]) } end
+      local literal, called_at = literal_argument(f, at)
+      local mount, name = (literal or ''):match '^([%w_]+)%.(%g+)$'
+      if mount and called_at then
+        local last = last_argument(f, at, called_at)
+        local count = last and bytecode.call(f, called_at).c - 2 -- the operand is one more than all arguments
+        calls[#calls + 1] = { mount = mount, name = name, place = ('%s:%d'):format(f.file, f.lines[at]), count = count, last = last }
+      end
     end
   end
 end
