@@ -16,7 +16,7 @@ local NAMES_KEPT, CLASSES_EVERYWHERE, MARKS_IGNORED = 6, 6, 7 -- the runtimes of
 ---@field changes string[]
 ---@field names string[] the names and classes that lead to a change
 ---@field warnings internal.warning[]
----@field notes string[] what could not be checked
+---@field notes string[] what could not be checked, or is only worth knowing
 ---@field has_read_rows boolean? otherwise, the changes are those of all declared constants
 ---@field client table only its methods `raw` and `status` are used
 ---@field before table the deployed code, as deploy.look returns it
@@ -44,8 +44,10 @@ local function check_runtime(self)
   if not self.runtime then return end
   local names, needed = runtime_needs.find(self.built, self.runtime)
   if not names[1] then return end
-  self:warn('runtime', ('this module needs runtime %d for %s, and such calls fail while the cluster is on runtime %d; %s'):format(needed,
-    table.concat(names, ', '), self.runtime, deploy.runtime_advice(self.client, needed)))
+  local lacking = table.concat(names, ', ')
+  local effect = lacking == runtime_needs.UNBUFFERED_SIGNAL and 'that option is ignored' or 'such calls fail'
+  self:warn('runtime', ('this module needs runtime %d for %s, and %s while the cluster is on runtime %d; %s'):format(needed,
+    lacking, effect, self.runtime, deploy.runtime_advice(self.client, needed)))
 end
 
 ---@param self internal.review
@@ -142,7 +144,31 @@ local function check_conversions(self)
   self:warn('arguments', deploy.kept_arguments(self.client, self.before, self.built, dropped))
 end
 
-local CHECKS = { check_runtime, check_constants, check_class_rule, check_next_rule, check_conversions, review_calls.check }
+--- Describes a mount's unfinished flows and tasks, such as '2 open flows and 1 task'. Failed ones count, because they can continue.
+---@param counts table the answer of MOUNT.tasks.counts
+---@return string? text nil: there are none
+local function describe_open_work(counts)
+  local flows, tasks, parts = counts.flows.open + counts.flows.failed, 0, {}
+  for _, by_state in pairs(counts.tasks) do
+    for _, count in pairs(by_state) do tasks = tasks + count end
+  end
+  if flows > 0 then table.insert(parts, ('%.0f open %s'):format(flows, flows == 1 and 'flow' or 'flows')) end
+  if tasks > 0 then table.insert(parts, ('%.0f %s'):format(tasks, tasks == 1 and 'task' or 'tasks')) end
+  return parts[1] and table.concat(parts, ' and ')
+end
+
+---@param self internal.review
+local function check_open_work(self)
+  if not deploy.runs_migrate(self.before, self.built) then return end
+  if not (next(self.before.shape.flows) or next(self.before.shape.tasks)) then return end
+  local packed = self.client:raw(self.built.mount .. '.tasks.counts', wire.pack {}, { query = true, read = 'linearizable' }, true)
+  local open = not packed and 'open flows and tasks' or describe_open_work(select(2, wire.unpack(packed)))
+  if not open then return end
+  table.insert(self.notes, ('migrate does not convert the inputs of %s, so the new code and its workers must still understand them '
+    .. '(tidelock help flows)'):format(open))
+end
+
+local CHECKS = { check_runtime, check_constants, check_class_rule, check_next_rule, check_conversions, check_open_work, review_calls.check }
 
 --- Reviews a deploy, and changes nothing.
 ---@param client table
