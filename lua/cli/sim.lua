@@ -216,6 +216,7 @@ local function print_result(file, called, sums, seconds, wrong, notes, report, l
     local prefix = called[2] and shape.name .. ': ' or ''
     for _, text in ipairs(calls.idle_timers(shape, sums)) do notes[#notes + 1] = prefix .. text end
   end
+  for _, text in ipairs(sums.work and require 'tools.sim.work_summary'.notes(sums.work) or {}) do notes[#notes + 1] = text end
   for _, text in ipairs(wrong) do io.stdout:write(text, '\n') end
   for _, text in ipairs(notes) do io.stdout:write('note: ', text, '\n') end
   if not report and #wrong > 0 and sums.ok > 0 then io.stdout:write(file, ': no seed failed, but the service cannot work as it is\n') end

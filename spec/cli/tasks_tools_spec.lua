@@ -29,6 +29,15 @@ return m]]
 local MISSPELT = WAITING:gsub("n, 'left'", "n, 'leftt'")
 local BAD_CANCEL = MISSPELT:gsub('#flow.id', '#flow.id / 11')
 
+-- Each command starts four flows, which end in one entry: one well, one with LATE and two with NO. A later one replaces them.
+local MIXED = [[
+local m = { name = 'm', version = 1, commands = {}, flows = {} }
+m.flows.pay = { keep = 1, run = function(_, code) return nil, code and { code = code } or nil end }
+m.commands.buy = { args = 'n:int(1..3)', run = function(ctx, n)
+  for i, code in ipairs { 'NO', 'LATE', false, 'NO' } do ctx.start('pay', n .. ' ' .. i, code, { replace = true }) end
+end }
+return m]]
+
 local function run(words) return checker.sh(('timeout 600 %s %s 2>&1'):format(checker.BIN, words)) end
 
 -- Writes the service with one change. -> its path, the line of the change
@@ -124,6 +133,20 @@ describe('tidelock sim', function()
     local status, said = sim_text(REFUSING, '--strict')
     expect(1, '\n' .. NEVER_OK, status, said)
     expect(1, '0         3         0  m.pay (NO: never)\nflows: 0 still open, 0 failed, 0 ended with unhandled signals', status, said)
+  end)
+
+  it('notes the endings by error code, also of flows that end together, expire at once, or are replaced', function()
+    local status, said = run(('sim %s --seeds 1..2 --nodes 3 --faults crash'):format(checker.write('m.lua', MIXED)))
+    local errors = tonumber(said:match '(%d+) +0  m%.pay')
+    local total, late, no = said:match '\nnote: (%d+) flows of m%.pay ended with an error: (%d+) LATE, (%d+) NO\n'
+    assert.equal(0, status, said)
+    assert.same({ errors, errors / 3, 2 * errors / 3 }, { tonumber(total), tonumber(late), tonumber(no) }, said)
+  end)
+
+  it('has the endings by error code in --json, and no note if no flow ends with an error', function()
+    expect(0, '"codes":{"NO":3}', sim_text(REFUSING, '--json'))
+    expect(0, '"codes":{"\\\\xff":3}', sim_text(REFUSING:gsub("code = 'NO'", "definite = true, code = '\\255'"), '--json'))
+    assert.falsy(select(2, sim_text(WAITING)):find 'ended with an error')
   end)
 
   it('fails a seed whose flow breaks a schema', function() expect(1, 'the flow m.pay failed: BAD_ARGS', sim_text(BREAKING)) end)

@@ -116,3 +116,11 @@ enum vm_outcome vm_simulate(struct vm *vm, struct slice mount, const char *task,
     buffer_close(&args);
     return outcome;
 }
+
+void vm_tell_flow_errors(struct vm *vm,
+                         void (*tell)(void *context, const char *mount, struct slice flow, struct slice code),
+                         void *context)
+{
+    vm->upcalls.flow_error = tell;
+    vm->upcalls.flow_error_context = context;
+}

@@ -18,6 +18,11 @@ enum vm_outcome vm_workload(struct vm *vm, struct slice mount, struct buffer *re
 enum vm_outcome vm_simulate(struct vm *vm, struct slice mount, const char *task, struct slice input,
                             struct buffer *result);
 
+/* From now on `tell` gets the code of each error that ends a flow or makes it fail, borrowed. The call may still be undone. */
+void vm_tell_flow_errors(struct vm *vm,
+                         void (*tell)(void *context, const char *mount, struct slice flow, struct slice code),
+                         void *context);
+
 /* The arguments and answers of commands that succeeded: ids, tokens and keys that a service knows. Holds the latest few
  * of each command. */
 enum { VM_KNOWN_COMMANDS = 16, VM_KNOWN_CALLS = 4, VM_KNOWN_VALUES = 6, VM_KNOWN_BYTES = 64, VM_KNOWN_WORDS = 64 };

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "machine/machine_private.h"
 #include "machine/work_counts.h"
 #include "tools/sim/workload/service_private.h"
 #include "tools/sim/workload/workers.h"
@@ -13,7 +14,7 @@
 #include "wire/json_write.h"
 #include "wire/pack.h"
 
-enum { SHOWN_BYTES = 300, NOBODY = 0 };
+enum { SHOWN_BYTES = 300, CODE_BYTES = 64, NOBODY = 0 };
 
 /* The result that the log gives for one entry. */
 struct given {
@@ -42,7 +43,9 @@ struct judging {
     size_t queries_count, queries_done;
     struct tally *tallies; /* open addressing */
     size_t tallies_capacity;
-    uint64_t footprint; /* after the previous entry */
+    uint64_t footprint;        /* after the previous entry */
+    struct buffer flow_errors; /* since the last sample of work: see service_work_samples */
+    uint32_t flow_errors_count;
 };
 
 static const char *shown(struct slice packed, char *room)
@@ -152,6 +155,28 @@ static bool is_worker_call(const struct entry *entry)
     return dots > 1;
 }
 
+static void note_flow_error(void *context, const char *mount, struct slice flow, struct slice code)
+{
+    struct judging *judging = context;
+    const struct pack_fields fields = pack_fields(&judging->flow_errors);
+    pack_put_string(fields, "mount", mount);
+    pack_put_text(fields, "flow", flow);
+    pack_put_text(fields, "code", slice_make(code.data, code.size < CODE_BYTES ? code.size : CODE_BYTES));
+    judging->flow_errors_count++;
+}
+
+static void sample_work(struct judging *judging, uint64_t now_ms)
+{
+    struct buffer *samples = &judging->service->work_samples;
+    judging->service->work_samples_count++;
+    pack_u64(samples, now_ms);
+    machine_pack_work(judging->machine, samples);
+    pack_array(samples, judging->flow_errors_count);
+    buffer_append(samples, judging->flow_errors.data, judging->flow_errors.size);
+    buffer_clear(&judging->flow_errors);
+    judging->flow_errors_count = 0;
+}
+
 /* Checks and samples the state after an entry of open work. A failed timer, which is a finding anyway, changes the course of tasks, so
  * the ledger does not follow from then on. */
 static void follow_tasks(struct judging *judging, const struct entry *entry)
@@ -169,9 +194,7 @@ static void follow_tasks(struct judging *judging, const struct entry *entry)
     if (status.state_bytes > 0 && status.footprint > status.state_bytes && status.footprint > before)
         service_wrong(judging->service,
                       "at index %" PRIu64 ", open work takes the state past the limit state_bytes", entry->index);
-    judging->service->work_samples_count++;
-    pack_u64(&judging->service->work_samples, status.now_ms);
-    machine_pack_work(judging->machine, &judging->service->work_samples);
+    sample_work(judging, status.now_ms);
     if (machine_timer_failure(judging->machine) == NULL)
         task_ledger_follow(workers_ledger(judging->service->workers), judging->machine,
                            counts ? given->call : (struct slice){0},
@@ -353,6 +376,7 @@ void service_judge(struct service *service, struct replica_world *world, uint32_
     const struct machine_options how = {
         .lua_bytes_max = SWARM_LUA_BYTES_MAX, .part_runs = service_timer_runs, .context = service};
     struct judging judging = {.service = service, .machine = machine_new(&how)};
+    vm_tell_flow_errors(judging.machine->vm, note_flow_error, &judging);
     list_queries(&judging);
     apply_log(&judging, replica_world_log(world));
     for (size_t i = 0; i < service->count; i++) {
@@ -378,6 +402,7 @@ void service_judge(struct service *service, struct replica_world *world, uint32_
     if (service->workers != NULL)
         task_ledger_close(workers_ledger(service->workers), judging.machine, WORKERS_STUCK_MS);
     machine_free(judging.machine);
+    buffer_close(&judging.flow_errors);
     buffer_close(&judging.results.bytes);
     mem_free(judging.results.list);
     mem_free(judging.given);

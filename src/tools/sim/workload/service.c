@@ -257,7 +257,7 @@ void service_add_workers(struct service *service, struct slice bundles, uint64_t
 
 void service_work_samples(const struct service *service, struct buffer *out)
 {
-    pack_array(out, 2 * service->work_samples_count + 1);
+    pack_array(out, 3 * service->work_samples_count + 1);
     buffer_append(out, service->work_samples.data, service->work_samples.size);
     pack_array(out, service->unhandled_samples_count);
     buffer_append(out, service->unhandled_samples.data, service->unhandled_samples.size);

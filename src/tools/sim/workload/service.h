@@ -67,8 +67,9 @@ const char *service_timer(const struct service *service, size_t at);
 void service_add_workers(struct service *service, struct slice bundles, uint64_t seed);
 
 /* Appends a MessagePack list that shows what became of tasks and flows in a seed that came to its end. For each entry that may have
- * advanced them, it has two elements: the cluster time, and the map of machine_pack_work. Its last element is a list of lists of
- * flows that ended with unhandled signals, as MOUNT.tasks.list shows them. */
+ * advanced them, it has three elements: the cluster time, the map of machine_pack_work, and a list of { mount, flow, code } with what
+ * vm_tell_flow_errors has told since the previous such entry. Its last element is a list of lists of flows that ended with unhandled signals,
+ * as MOUNT.tasks.list shows them. */
 void service_work_samples(const struct service *service, struct buffer *out);
 
 /* For struct swarm_options; valid as long as the service, for one run. */
