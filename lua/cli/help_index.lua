@@ -560,7 +560,7 @@ index.terms = {
 
   ['simulator'] = [[simulator, fuzz, fuzzing, simulate faults, simulate crash, deterministic simulation, fault testing, chaos, test crashes,
     test faults, random testing, simulate partition, simulate service, deterministic testing]],
-  ['simulator#add-a-workload-and-an-invariant'] = [[invariant, workload, property test, assertions]],
+  ['simulator#add-a-workload-and-an-invariant'] = [[invariant, workload, property test, assertions, workload picks an existing row or id]],
   ['simulator#reproduce-a-failure'] = [[reproduce, replay seed, failing seed, shrink, simulator seed, regression test]],
   ['simulator#try-every-order'] = [[model checking, exhaustive, interleavings]],
 

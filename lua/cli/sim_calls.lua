@@ -53,10 +53,12 @@ function calls.judge(list, found)
     end
   end
   for _, call in ipairs(list) do
+    local has_workload = is and is.table.workload and call.name:match '^[^.]*' == is.mount
     if call.ok == 0 and call.refusal and not reported[call.name] then
-      notes[#notes + 1] = ('%s never succeeded in %d calls: %s; show a successful call in a spec or in workload(ctx)'):format(call.name,
-        call.begun, (call.refusal:gsub(': $', '')))
-    elseif call.begun == 0 and is and is.table.workload and call.name:match '^[^.]*' == is.mount then
+      local advice = has_workload and 'workload(ctx) can take ids from ctx.results'
+        or 'show a successful call in a spec or in workload(ctx), which can take ids from ctx.results'
+      notes[#notes + 1] = ('%s never succeeded in %d calls: %s; %s'):format(call.name, call.begun, call.refusal:gsub(': $', ''), advice)
+    elseif call.begun == 0 and has_workload then
       notes[#notes + 1] = call.name .. ' was never called: workload(ctx) leaves it out'
     end
   end

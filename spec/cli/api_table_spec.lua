@@ -35,6 +35,8 @@ describe('the table of ctx', function()
       for _, place in ipairs { 'command', 'query', 'policy', 'workload' } do row = member.places[place] and row .. ' ' .. place or row end
       found[member.name] = member.runtime <= 2 and row or nil
     end
+    assert.equal('1 workload', found.results) -- no entry can see it
+    found.results = nil
     assert.same(RELEASED, found)
   end)
 

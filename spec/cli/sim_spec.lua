@@ -274,7 +274,7 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
     assert.equal(0, status, said)
     assert.truthy(said:find 'note: m.store never succeeded in %d+ calls: SCRIPT_ERROR: [^\n]*; show a successful call', said)
     has('calls: SHUT; show a successful call', said)
-    has('calls: CLOSED: another word; show a successful call in a spec or in workload(ctx)\n', said)
+    has('calls: CLOSED: another word; show a successful call in a spec or in workload(ctx), which can take ids from ctx.results\n', said)
   end)
 
   it('notes the commands that a workload leaves out', function()

@@ -78,6 +78,7 @@ end
 value.number, value.text, value.boolean = value.typed 'number', value.typed 'string', value.typed 'boolean'
 value.time, value.table, value.func = value.typed 'time', value.typed 'table', value.typed 'function'
 
+local other_facts = { session = true, user = true, claims = true, results = true } -- the fields of ctx that are no numbers
 local host_types = { map = 'map', db = 'db', state = 'state', ctx = 'ctx', flow = 'flow', method = 'function', ['function'] = 'function',
   flow_function = 'function', loop = 'function' }
 
@@ -95,7 +96,7 @@ function value.type_of(one)
   if one.kind == 'closure' then return 'function' end
   if one.kind ~= 'host' then return nil end
   if one.what == 'fact' then
-    return one.name == 'now' and 'time' or one.name ~= 'session' and one.name ~= 'user' and one.name ~= 'claims' and 'number' or nil
+    return one.name == 'now' and 'time' or not other_facts[one.name] and 'number' or nil
   end
   return host_types[one.what]
 end

@@ -6,6 +6,8 @@ if jit then jit.off(true, true) end
 
 local LEHMER = 2 ^ 31 - 1
 local WORD_MAX = 32 -- bytes of a string literal that may become an argument
+local NO_CLIENT = 0
+local OUTCOMES = { ok = C.SWARM_OK, refused = C.SWARM_REFUSED, unknown = C.SWARM_UNKNOWN }
 
 local random_calls, methods = {}, {}
 methods.__index = methods
@@ -126,13 +128,19 @@ end
 --- Returns whether a command can only be called in a session.
 function methods:demands_session(name) return self.clients.demands_session(self.clients.context, native.slice(name)) end
 
+--- Tells how the call ended that `next` has returned last for this client, which its workload then finds in ctx.results.
+---@param client integer
+---@param outcome 'ok'|'refused'|'unknown'
+---@param answer string packed: the value, or the error map; empty: no reply came
+function methods:add_result(client, outcome, answer) C.service_add_result(self.service, client, OUTCOMES[outcome], native.slice(answer)) end
+
 --- Keeps the arguments and the answer of a command that succeeded: later calls use them again.
 ---@param unchecked? boolean another version may have answered, so `returns` does not apply
 function methods:learn(name, args, answer, unchecked)
   local clients = self.clients
-  clients.begun(clients.context, 1, native.slice(name), native.slice(args), native.slice '', false)
+  clients.begun(clients.context, NO_CLIENT, native.slice(name), native.slice(args), native.slice '', false)
   local reply = ffi.new('struct replica_world_reply', { index = unchecked and 0 or 1, value = native.slice(answer) })
-  clients.ended(clients.context, 1, 0, C.SWARM_OK, reply)
+  clients.ended(clients.context, NO_CLIENT, 0, C.SWARM_OK, reply)
 end
 
 --- Tells how a call ended. Returns a sentence if the service must not answer so: with SCRIPT_ERROR to a call as its author means it.

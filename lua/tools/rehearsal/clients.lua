@@ -69,6 +69,7 @@ local function finish(self, client, kind, value, index, definite)
   end
   local outcome = kind == 'ok' and 'ok' or kind == 'error' and definite and 'refused' or 'unknown'
   self[outcome] = self[outcome] + 1
+  version.calls:add_result(client.id, outcome, value)
   if outcome == 'refused' and unpacked(value).code == 'SESSION_EXPIRED' then client.session = nil end
   if outcome == 'unknown' then return nil end
   if not version.judged then return outcome == 'ok' and not call.query and version.calls:learn(call.name, call.args, value, true) or nil end

@@ -60,17 +60,20 @@ local function unpack_list(bytes)
   return list
 end
 
--- Returns a step with the next call of some client; nil: it pauses. asked: by a workload.
+-- Returns a step with the next call of some client; nil: it pauses. asked: by a workload. If it is, also returns the client.
 local function next_call(draw, maker, now_ms)
-  local name, args, query, ticket
+  local name, args, query, ticket, client
   local random = draw(3) == 1
   if random then name, args, query, ticket = maker:make_up() end
-  if not name then name, args, query, ticket = maker:next(draw(4), now_ms) end
+  if not name then
+    client = draw(4)
+    name, args, query, ticket = maker:next(client, now_ms)
+  end
   if not name then return nil end
   local list = unpack_list(args)
   if random and draw(2) == 1 then to_the_edge(draw, list) end
   return { op = query and 'query' or 'call', name = name, args = test.pack_list(list.n, list), list = list, asked = not random,
-    ticket = ticket }
+    ticket = ticket }, client
 end
 
 local function pass_time(draw, h, pauses)
@@ -148,11 +151,12 @@ function made_up.steps(bundles, seed, count, how)
     local maker = pick(draw, makers)
     if maker.tasks[1] and draw(3) == 1 then work(draw, h, maker, h.clock - began) end
     if maker.cancellable[1] and draw(10) == 1 then cancel_flows(draw, h, maker) end
-    local step = next_call(draw, maker, h.clock - began)
+    local step, client = next_call(draw, maker, h.clock - began)
     if step and (spins[step.name] or 0) < made_up.SPINS_MAX then
       local repeats = step.op == 'call' and add_ticket(draw, h, session, step, maker:demands_session(step.name))
       local ok, answer = h:step(step)
       if not repeats then note_outcome(spins, step, ok, answer) end
+      if client and not repeats then maker:add_result(client, ok and 'ok' or 'refused', answer) end
       if ok and step.op == 'call' and not repeats then maker:learn(step.name, step.args, answer) end
     end
     if how.most and h.machine:spent() > how.most then break end

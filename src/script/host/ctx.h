@@ -3,6 +3,7 @@
  *
  * To add a function NAME:
  *   1. Add a row below, with RUNTIME_NEWEST's number as its runtime. Released runtimes are frozen (script/language/runtime.h).
+ *      A member that only workloads have takes runtime 1, because no entry can see it.
  *   2. Write `int ctx_NAME(lua_State *L)` in script/host/ctx.c. Its result may depend on the entry and the state alone, and it charges
  *      the budget for its work (script/language/budget.h). The host has already checked that it may be called.
  *   3. Run `make types`, which rewrites the class tidelock.ctx in lua/tidelock/types.lua, and describe it in lua/help/api.md.
@@ -74,7 +75,9 @@ enum ctx_place {
     X(copy, FUNCTION, 4, CTX_SERVICE, "fun(value: any): any", "value", \
       "Returns a deep copy, which keeps the metatables that `constants` declares.") \
     X(all, FIELD, 5, CTX_SERVICE | CTX_POLICY, "tidelock.all", "", "In a selector: all rows, any further elements of a key, or no bound.") \
-    X(client, FIELD, 1, CTX_WORKLOAD, "integer?", "", "The number of the simulated client.")
+    X(client, FIELD, 1, CTX_WORKLOAD, "integer?", "", "The number of the simulated client.") \
+    X(results, FIELD, 1, CTX_WORKLOAD, "tidelock.call_result[]", "", \
+      "In a workload: the client's last 20 calls with their outcomes, oldest first.")
 
 /* What a flow gets instead of ctx. script/work/replay.lua builds that object, so these rows only describe it. */
 #define FLOW_MEMBERS(X) \

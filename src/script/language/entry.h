@@ -46,6 +46,7 @@ struct vm_entry {
     struct slice user;        /* the name of the client's token or of an end user, borrowed likewise; empty: none */
     struct slice claims;      /* of an end user, a MessagePack map, borrowed likewise; empty: none */
     struct slice traceparent; /* of a sampled command, borrowed likewise; tasks and flows keep it */
+    struct slice results; /* for a workload, the MessagePack list of ctx.results, borrowed likewise; empty: none */
 };
 
 /* What the node needs to know of an end user's call. All zero for other callers. */

@@ -139,7 +139,7 @@ bool service_make_up(struct service *service, struct prng *prng, struct buffer *
 bool service_simulate(struct service *service, const char *task, struct slice input, uint64_t now_ms, uint64_t seed,
                       struct buffer *result)
 {
-    service_begin_call(service->vm, now_ms, seed, 1);
+    service_begin_call(service->vm, now_ms, seed, 1, (struct slice){0});
     const enum vm_outcome outcome = vm_simulate(service->vm, slice_text(service->mount), task, input, result);
     vm_end(service->vm);
     if (outcome == VM_PARK)
@@ -208,9 +208,12 @@ static bool ask_workload(struct service *service, const char *mount, uint32_t cl
                          struct prng *prng, struct buffer *name, struct buffer *args)
 {
     struct buffer result = {0};
-    service_begin_call(service->vm, now_ms, prng_next(prng), client);
+    struct buffer earlier = {0};
+    call_results_pack(&service->results[client], slice_text(mount), &earlier);
+    service_begin_call(service->vm, now_ms, prng_next(prng), client, buffer_slice(&earlier));
     enum vm_outcome outcome = vm_workload(service->vm, slice_text(mount), &result);
     vm_end(service->vm);
+    buffer_close(&earlier);
     bool asks =
         outcome == VM_OK && read_call(service, mount, read_caller(service, buffer_slice(&result)), name, args);
     if (outcome == VM_REFUSED) {
@@ -278,5 +281,8 @@ bool service_next_call(void *context, uint32_t client, uint64_t now_ms, struct p
             keep_session_user(service, client);
     }
     *query = asks && vm_find(service->vm, buffer_slice(name)) == VM_QUERY;
+    if (asks)
+        call_results_begin(&service->results[client], buffer_slice(name), buffer_slice(args),
+                           caller_of(&service->caller).user);
     return asks;
 }

@@ -84,10 +84,14 @@ static struct service_target add_target(struct service *service, struct slice mo
     return target;
 }
 
-void service_begin_call(struct vm *vm, uint64_t now_ms, uint64_t seed, uint32_t client)
+void service_begin_call(struct vm *vm, uint64_t now_ms, uint64_t seed, uint32_t client, struct slice results)
 {
-    const struct vm_entry facts = {
-        .index = 1, .term = 1, .now_ms = SERVICE_CLOCK_START_MS + now_ms, .seed = seed, .client = client};
+    const struct vm_entry facts = {.index = 1,
+                                   .term = 1,
+                                   .now_ms = SERVICE_CLOCK_START_MS + now_ms,
+                                   .seed = seed,
+                                   .client = client,
+                                   .results = results};
     struct vm_limits limits;
     limits_standard(&limits);
     limits.runtime = RUNTIME_NEWEST;
@@ -101,7 +105,7 @@ static bool try_init(struct service *service, struct slice mount, struct buffer 
     struct slice code = {0};
     struct slice message = {0};
     struct slice data = {0};
-    service_begin_call(service->vm, 0, 1, 0);
+    service_begin_call(service->vm, 0, 1, 0, (struct slice){0});
     enum vm_outcome outcome = vm_init(service->vm, mount, &result);
     vm_end(service->vm);
     if (outcome == VM_REFUSED)
@@ -177,6 +181,8 @@ void service_free(struct service *service)
         mem_free(service->calls[i].examples);
     }
     mem_free(service->calls);
+    for (size_t i = 0; i <= SWARM_CLIENTS_MAX; i++)
+        call_results_close(&service->results[i]);
     buffer_close(&service->caller);
     mem_free(service->timers);
     buffer_close(&service->bytes);
@@ -212,6 +218,11 @@ static void begun(void *context, uint32_t client, struct slice name, struct slic
     service_count_begun(service, op);
 }
 
+void service_add_result(struct service *service, uint32_t client, enum swarm_outcome outcome, struct slice answer)
+{
+    call_results_end(&service->results[client], outcome, answer);
+}
+
 static void ended(void *context, uint32_t client, uint64_t began, enum swarm_outcome outcome,
                   const struct replica_world_reply *reply)
 {
@@ -224,6 +235,7 @@ static void ended(void *context, uint32_t client, uint64_t began, enum swarm_out
     buffer_append(&service->bytes, reply->value.data, reply->value.size);
     op->index = outcome == SWARM_UNKNOWN ? 0 : reply->index;
     service_count_ended(service, op);
+    service_add_result(service, client, outcome, reply->value);
     if (outcome == SWARM_UNKNOWN)
         return;
     if (op->index > service->told)

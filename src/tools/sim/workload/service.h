@@ -75,6 +75,10 @@ void service_work_samples(const struct service *service, struct buffer *out);
 /* For struct swarm_options; valid as long as the service, for one run. */
 struct workload service_workload(struct service *service);
 
+/* Tells the outcome of the call that `next` has chosen last for the client, for its ctx.results; `ended` does so too. Only the first
+ * outcome counts. `answer` is the result or the error map; empty: no reply came. */
+void service_add_result(struct service *service, uint32_t client, enum swarm_outcome outcome, struct slice answer);
+
 /* Asks a task's `simulate` for a result, and appends it. False: it appends the error map. `input`: MessagePack, or empty for nil. */
 bool service_simulate(struct service *service, const char *task, struct slice input, uint64_t now_ms, uint64_t seed,
                       struct buffer *result);

@@ -2,6 +2,7 @@
 #ifndef TOOLS_SIM_WORKLOAD_SERVICE_PRIVATE_H
 #define TOOLS_SIM_WORKLOAD_SERVICE_PRIVATE_H
 
+#include "tools/sim/workload/call_results.h"
 #include "tools/sim/workload/service.h"
 #include "tools/test/sim_hooks.h"
 #include "wire/request.h"
@@ -64,7 +65,8 @@ struct service {
     char (*timers)[VM_NAME_MAX]; /* that ran */
     size_t timers_count;
     struct vm_known known;
-    struct buffer caller; /* of the request that was chosen last */
+    struct call_results results[SWARM_CLIENTS_MAX + 1]; /* of each client */
+    struct buffer caller;                               /* of the request that was chosen last */
     struct service_owner {
         bool chosen;
         size_t size;
@@ -86,8 +88,8 @@ __attribute__((format(printf, 2, 3))) void service_wrong(struct service *service
 /* Whether MOUNT.NAME belongs to the target. */
 bool service_target_has(const struct service_target *target, const char *name);
 
-/* Begins a call of a simulator's function in `vm`, at virtual time now_ms. */
-void service_begin_call(struct vm *vm, uint64_t now_ms, uint64_t seed, uint32_t client);
+/* Begins a call of a simulator's function in `vm`, at virtual time now_ms. `results` is that of struct vm_entry. */
+void service_begin_call(struct vm *vm, uint64_t now_ms, uint64_t seed, uint32_t client, struct slice results);
 
 /* call_counts.c */
 

@@ -246,7 +246,7 @@ static bool perform(struct workers *workers, const struct task_kind *kind, struc
         buffer_append(answer, earlier.data, earlier.size);
         return true;
     }
-    service_begin_call(workers->vm, workers->now, prng_next(&workers->prng), 1);
+    service_begin_call(workers->vm, workers->now, prng_next(&workers->prng), 1, (struct slice){0});
     const enum vm_outcome outcome =
         vm_simulate(workers->vm, slice_text(kind->mount), kind->name, pack_own_field(task, "input"), answer);
     vm_end(workers->vm);
