@@ -1,11 +1,11 @@
--- cli/tasks.lua: lists and shows the tasks, flows and timers of services, and runs, retries, cancels or releases them.
+-- cli/tasks.lua: lists and shows the tasks, flows and timers of services, and runs, retries, reopens, cancels or releases them.
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local call, escape, work, common = require 'cli.call', require 'internal.escape', require 'cli.work_text', require 'cli.common_options'
 local failed_timers, packed = require 'internal.failed_timers', require 'tools.packed'
-local pending_timers = require 'internal.pending_timers'
+local flow_actions, pending_timers = require 'cli.flow_actions', require 'internal.pending_timers'
 
 local tasks = {
-  summary = 'show tasks, flows and timers; run, retry, cancel or release them', part = 'Operate', pages = 'tasks flows',
+  summary = 'show tasks, flows and timers; run, retry, reopen, cancel or release them', part = 'Operate', pages = 'tasks flows',
   forms = { { 'tidelock tasks [MOUNT [ID]]' } },
   examples = {
     { 'tidelock tasks', 'counts for all services' },
@@ -15,14 +15,17 @@ local tasks = {
     { 'tidelock tasks shop 17', 'one task, with its whole input and result' },
     { 'tidelock tasks shop --retry 17', 'retry one task' },
     { 'tidelock tasks shop --name mail --state failed --retry all', 'retry all failed tasks of one name' },
+    { 'tidelock tasks shop --reopen order-5', 'reopen a flow that ended with an error' },
+    { 'tidelock tasks shop --flows --run order-5', "end a flow's sleep or timeout now" },
     { 'tidelock tasks shop --timers --retry all', 'retry its failed timers and hooks' },
     { 'tidelock tasks shop --pending', 'its pending timers and schedules' },
     { 'tidelock tasks shop --pending --run 17', 'run a pending timer now' },
     { 'tidelock tasks shop --pending --name remind --cancel all', 'cancel all pending timers of one name' },
   },
-  paragraphs = { [[With a MOUNT, the command needs the role deploy for it. An ID of digits names a task, unless you add --flows. Any other ID
-    names a flow. With --name, --state, --timers or --pending, the ID `all` selects what the list holds at that moment, except schedules;
-    the command shows the count, and asks first.]] },
+  paragraphs = { [[With a MOUNT, the command needs the role deploy for it. An ID of digits names a task, unless you add --flows or --reopen. Any
+    other ID names a flow. With --name, --state, --timers, --pending or --reopen, the ID `all` selects what the list holds at that moment,
+    except schedules; the command shows the count, and asks first. --reopen all continues after a flow that it cannot reopen, and then
+    exits with the code of that refusal.]] },
   options = {
     { '--flows', 'list flows instead of tasks' },
     { '--timers', 'list failed timers and hooks instead of tasks; an ID names one of them' },
@@ -32,12 +35,14 @@ local tasks = {
       select among the ended]] },
     { '--limit N', 'at most this many rows, or last steps of a flow (100); for `all`, no limit' },
     { '--retry ID', 'run a failed done, flow or timer again, give a failed task new tries, or end a backoff' },
-    { '--run ID', 'with --pending: run a timer now, or add one run of a schedule' },
+    { '--reopen ID', 'turn a flow that ended with an error into a failed one, which you can retry or cancel' },
+    { '--run ID', "with --pending: run a timer now, or add one run of a schedule. With --flows: end one flow's sleep or timeout" },
     { '--cancel ID', 'end a task or flow with the error CANCELLED, or discard a failed or pending timer, or a failed or late task' },
     { '--force', 'with --cancel: end a flow at once, without running its function cancel' },
     { '--yes', 'do not ask for confirmation; `all` needs it without a terminal' },
     { '--release', 'let workers take tasks again after a restore' },
-    common.to(), common.timeout '5s', common.json 'for a list, value has counts, rows and more; for `all`, selected and changed',
+    common.to(), common.timeout '5s',
+    common.json 'for a list, value has counts, rows and more; for `all`, selected, changed and, with --reopen, refused',
   },
 }
 
@@ -49,7 +54,7 @@ local OUTCOMES = {
   retry = { 'runs again', 'has not failed and waits for no backoff; nothing was changed' },
   cancel = { 'is cancelled', 'has ended already; nothing was changed', flow = 'is being cancelled already; --force ends it at once' },
   release = { 'hands out its tasks again', 'was not held; nothing was changed' },
-  run = { 'runs now' },
+  run = { 'runs now; if it is a schedule, its next run stays due' },
 }
 local PAST_TENSE = { retry = 'retried', cancel = 'cancelled', run = 'started' }
 
@@ -263,23 +268,56 @@ local function request(mount, action, id, options)
   return ('%s.tasks.%s'):format(mount, action), wire.pack { id, options.force }, {}
 end
 
---- Runs, retries or cancels a selection. It reads all ids first, so work that fails again is not repeated.
+--- Whether a listed flow has ended with an error. Before runtime 8 no row has `kept`; the request then explains what is missing.
+---@param row table<string, any>
+---@return boolean
+local function ended_with_error(row)
+  if row.kept ~= nil then return true end
+  return row.state == 'ended' and row.error ~= nil and row.error.code ~= 'CANCELLED'
+end
+
+--- Reads the ids that `all` selects.
 ---@param c tidelock.client
 ---@param mount string
----@param action 'run'|'retry'|'cancel'
 ---@param options table<string, any>
 ---@param cli table
----@return integer status
-local function change_all(c, mount, action, options, cli)
-  local seen, noun = {}, timer_flag(options) and 'timer' or options.flows and 'flow' or 'task' ---@type table<any, true>, string
+---@return table? found from read_rows, and `schedules` if it has omitted one
+---@return tidelock.error? error
+local function select_all(c, mount, options, cli)
   local filter = { timers = options.timers, pending = options.pending, flows = options.flows, state = options.state, name = options.name }
+  if options.reopen then filter.flows, filter.state = true, options.state or 'error' end
+  local seen, schedules = {}, false ---@type table<any, true>, boolean
   local found, err = read_rows(c, mount, filter, cli.number(options, 'limit', 1, 1000000) or math.huge, function(row)
-    if options.pending and row.schedule then return nil end
+    if options.reopen then return ended_with_error(row) and row.id or nil end
+    if options.pending and row.schedule then
+      schedules = true
+      return nil
+    end
     -- A row that changes its state may be on two pages. Late results are discarded only on request.
     if seen[row.id] or row.state == 'ended' or row.state == 'late' and not options.state then return nil end
     seen[row.id] = true
     return row.id
   end)
+  if not found then return nil, err end
+  if options.reopen and not (options.state or options.name) then
+    for _, id in ipairs(found.rows) do
+      if id == 'all' then cli.stop(2, '`all` is also the ID of a flow; to reopen the whole list, add --state error') end
+    end
+  end
+  found.schedules = schedules
+  return found
+end
+
+--- Changes a selection. It reads all ids first, so work that fails again is not repeated.
+---@param c tidelock.client
+---@param mount string
+---@param action 'run'|'retry'|'reopen'|'cancel'
+---@param options table<string, any>
+---@param cli table
+---@return integer status
+local function change_all(c, mount, action, options, cli)
+  local noun = timer_flag(options) and 'timer' or (options.flows or options.reopen) and 'flow' or 'task'
+  local found, err = select_all(c, mount, options, cli)
   if not found then return call.refused(options, explain(assert(err), mount, options), cli, true) end
   local selected, changed, last_index = cli.count(#found.rows, noun), 0, 0
   if found.rows[1] and not options.yes then
@@ -287,6 +325,7 @@ local function change_all(c, mount, action, options, cli)
     if not require 'cli.deploy'.agreed(options, cli, ('%s %s of %s?'):format(action, selected, mount)) then return 1 end
   end
   c.notice = nil -- a long run is no sign of trouble
+  if action == 'reopen' then return flow_actions.reopen_all(c, mount, found, options, cli) end
   for _, id in ipairs(found.rows) do
     local value, refusal, index = c:raw(request(mount, action, id, options))
     if refusal and refusal.code ~= 'NOT_FOUND' then -- otherwise it has ended meanwhile
@@ -302,6 +341,9 @@ local function change_all(c, mount, action, options, cli)
   end
   if options.json then call.print_answer(options, wire.pack { selected = #found.rows, changed = changed }, last_index) return 0 end
   cli.say(PAST_TENSE[action], ' ', changed, ' of ', selected, found.more and '; --limit has left more' or '')
+  if changed < #found.rows and options.pending then cli.say('the others fired or were cancelled meanwhile; a timer set again has a new ID') end
+  if found.schedules and action == 'run' then cli.say('`all` omits schedules; add a run of one with --run ID') end
+  if not found.rows[1] and noun ~= 'timer' then flow_actions.offer_reopen(c, mount, options.name, cli) end
   if action == 'retry' and changed > 0 then
     cli.say('they may fail again; to see those that do: tidelock tasks ', mount,
       options.timers and ' --timers' or options.flows and ' --flows --state failed' or ' --state failed')
@@ -311,14 +353,17 @@ end
 
 ---@param c tidelock.client
 ---@param mount string
----@param action 'run'|'retry'|'cancel'|'release'
+---@param action 'run'|'retry'|'reopen'|'cancel'|'release'
 ---@param options table<string, any>
 ---@param cli table
 ---@return integer status
 local function change(c, mount, action, options, cli)
   local word = action ~= 'release' and options[action] or nil ---@type string?
+  if action == 'reopen' then return flow_actions.reopen(c, mount, options.reopen, options, cli) end
+  if action == 'run' and options.flows then return flow_actions.run(c, mount, options.run, options, cli) end
   local id = word and read_id(word, options, cli)
   local value, err, index = c:raw(request(mount, action, id, options))
+  if word and err and err.code == 'NOT_FOUND' and not timer_flag(options) then flow_actions.explain_not_found(c, mount, word, err) end
   if not value then return call.refused(options, explain(assert(err), mount, options), cli) end
   if options.json then call.print_answer(options, value, index) return 0 end
   local kind, outcomes = timer_flag(options) and 'timer' or type(id) == 'string' and 'flow' or 'task', OUTCOMES[action]
@@ -334,10 +379,13 @@ function tasks.run(options, words, cli)
   local mount, id, action = words[1], words[2], nil
   local selection = options.state and 'state' or options.name and 'name'
   local flag = timer_flag(options)
-  local is_bulk = (selection or flag) and (options.run or options.retry or options.cancel) == 'all'
+  local is_bulk = (selection or flag or options.reopen) and (options.run or options.retry or options.reopen or options.cancel) == 'all'
   local of_list = not is_bulk and (selection or options.limit and 'limit')
   if words[3] or mount and not mount:find '^[%w_]+$' then cli.stop(2, 'tasks takes at most a mount and an ID, like: tidelock tasks shop 17') end
-  for _, name in ipairs { 'run', 'retry', 'cancel', 'release' } do
+  if options.flows and not flag and options.run and (options.run == 'all' or selection) then
+    cli.stop(2, '--flows --run takes no `all`, --name or --state; name one flow, like: tidelock tasks shop --flows --run order-5')
+  end
+  for _, name in ipairs { 'run', 'retry', 'reopen', 'cancel', 'release' } do
     if options[name] and (action or of_list) then
       cli.stop(2, '--', name, ' cannot be combined with --', action or of_list, not action and selection and name ~= 'release'
         and ('; for the whole selection, write --%s all'):format(name) or '')
@@ -345,13 +393,16 @@ function tasks.run(options, words, cli)
     action = options[name] and name or action
   end
   if id and (action or selection) then cli.stop(2, 'an ID after the mount shows it, and cannot be combined with --', action or selection) end
-  for _, name in ipairs { 'flows', 'state', 'force', 'release' } do
+  for _, name in ipairs { 'flows', 'state', 'force', 'reopen', 'release' } do
     if flag and options[name] then cli.stop(2, flag, ' cannot be combined with --', name) end
   end
   if options.pending and (options.timers or options.retry or id) then
     cli.stop(2, '--pending cannot be combined with --timers, --retry or a plain ID; use --run ID or --cancel ID')
   end
-  if options.run and not options.pending then cli.stop(2, '--run needs --pending') end
+  if options.run and not (options.pending or options.flows) then cli.stop(2, '--run needs --pending for a timer, or --flows for a flow') end
+  if options.reopen and (options.state == 'open' or options.state == 'failed') then
+    cli.stop(2, options.state, ' flows have not ended, so they cannot be reopened; use --state error')
+  end
   if flag and not mount then cli.stop(2, 'name the mount, like: tidelock tasks shop ', flag) end
   if options.force and not options.cancel then cli.stop(2, '--force needs --cancel') end
   if not mount and (action or options.flows or of_list) then

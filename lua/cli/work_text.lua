@@ -78,8 +78,12 @@ end
 ---@param row table<string, any>
 ---@return string
 function work.row(row)
-  local parts = { (type(row.id) == 'string' and 'flow ' or 'task ') .. json(row.id), row.name,
-    row.state .. (row.cancelled and ', being cancelled' or ''), 'since ' .. date(row.since), waiting(row) }
+  local state = row.state
+  if row.reopened then state = state .. ', reopened' end
+  if row.cancelled then state = state .. ', being cancelled' end
+  if row.kept == false then state = state .. ', history gone' end
+  local kind = type(row.id) == 'string' and 'flow ' or 'task '
+  local parts = { kind .. json(row.id), row.name, state, 'since ' .. date(row.since), waiting(row) }
   for _, signal in ipairs(row.unhandled or {}) do parts[#parts + 1] = ('unhandled signal %s %s'):format(signal.name, json(signal.value)) end
   return join(parts, row, { 'attempts', 'key', 'flow', 'version', 'restarts', 'input', 'result' })
 end
@@ -119,6 +123,13 @@ function work.details(shown)
     lines[#lines + 1] = join(parts, step, { 'task', 'key', 'signal', 'result' })
   end
   for _, signal in ipairs(shown.signals or {}) do lines[#lines + 1] = ('buffered signal %s %s'):format(signal.name, json(signal.value)) end
+  if shown.kept then
+    lines[#lines + 1] = 'after --reopen, you can retry or cancel it'
+  elseif shown.kept == false then
+    lines[#lines + 1] = 'its input and history are gone: it ended before runtime 8, was too large, or made room for newer ones'
+  elseif shown.state == 'ended' then
+    lines[#lines + 1] = 'its input and history are gone: only a flow that ends with an error keeps them, from runtime 8 on'
+  end
   return lines
 end
 

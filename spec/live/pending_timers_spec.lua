@@ -48,8 +48,8 @@ describe('pending timers on three nodes', function()
     p:says('tasks shop --timers --cancel ' .. ann, 5, 'NOT_FOUND')
     local report = output 'tasks shop --pending':match 'schedule (%d+)'
     p:says('tasks shop --pending --cancel ' .. report, 6, 'cannot be cancelled')
-    p:says('tasks shop --pending --run ' .. report, 0, 'runs now')
-    p:says('tasks shop --pending --run all --yes', 0, 'started 1 of 1 timer')
+    p:says('tasks shop --pending --run ' .. report, 0, 'runs now', 'stays due')
+    p:says('tasks shop --pending --run all --yes', 0, 'started 1 of 1 timer', 'omits schedules')
 
     restart()
     shows('query shop.sent', '2 names, 2 times')

@@ -1,0 +1,153 @@
+-- cli/flow_actions.lua: the parts of `tidelock tasks` that reopen flows, and end their sleeps and timeouts.
+local call, shell, wire = require 'cli.call', require 'internal.shell', require 'tidelock.wire'
+
+local flow_actions = {}
+
+---@class cli.reopened the answer of MOUNT.tasks.reopen
+---@field compensates boolean the flow declares `cancel`
+---@field cancelled boolean `cancel` had already taken over
+---@field repeats boolean continuing will run the last step or tasks again
+
+-- The refusals that concern one flow, so that others may still be reopened.
+local OF_ONE_FLOW = { BUDGET = true, CONFLICT = true, NOT_FOUND = true, QUOTA = true }
+local COMPENSATION_WARNING = 'warning: `cancel` may repeat a compensation that `run` has made; read the history before you cancel'
+
+---@param mount string
+---@param action string
+---@param id string
+---@return string
+local function command_for(mount, action, id)
+  local flag = action ~= 'reopen' and id:find '^%d+$' and ' --flows' or ''
+  return ('tidelock tasks %s%s --%s %s'):format(mount, flag, action, shell.quote(id))
+end
+
+--- Prints a refusal. An unknown command has two causes, which the older query tasks.counts tells apart.
+---@param c tidelock.client
+---@param mount string
+---@param err tidelock.error
+---@param options table<string, any>
+---@param cli table
+---@param is_query? boolean
+---@return integer status
+local function refused(c, mount, err, options, cli, is_query)
+  if err.code == 'UNKNOWN_COMMAND' and c:query(mount .. '.tasks.counts') then
+    err.message = ('%s needs runtime 8; upgrade all members to version 0.8.0 or later, and end any hold of --runtime (tidelock help upgrading)')
+      :format(options.reopen and '--reopen' or '--flows --run')
+  elseif err.code == 'UNKNOWN_COMMAND' then
+    err.message = ('no service with tasks or flows runs as %s; see tidelock tasks'):format(mount)
+  end
+  return call.refused(options, err, cli, is_query)
+end
+
+--- Adds to the NOT_FOUND of a retry or cancellation how to reopen the flow, if that is possible.
+---@param c tidelock.client
+---@param mount string
+---@param id string
+---@param err tidelock.error
+function flow_actions.explain_not_found(c, mount, id, err)
+  local shown = c:query(mount .. '.tasks.show', id, 1)
+  if not (shown and shown.kept) then return end
+  err.message = ('%s; the flow of this ID has ended with an error, so first run: %s'):format(err.message, command_for(mount, 'reopen', id))
+end
+
+--- Says how to reopen flows, if the first page of those that ended with an error has one with a history.
+---@param c tidelock.client
+---@param mount string
+---@param name? string
+---@param cli table
+function flow_actions.offer_reopen(c, mount, name, cli)
+  local page = c:query(mount .. '.tasks.list', { flows = true, state = 'error', name = name, limit = 1000 })
+  for _, row in ipairs(page and page.rows or {}) do
+    if row.kept then
+      return cli.say('flows that have ended with an error must be reopened first: tidelock tasks ', mount, ' --flows --state error',
+        name and ' --name ' .. name or '', ' --reopen all')
+    end
+  end
+end
+
+---@param c tidelock.client
+---@param mount string
+---@param id string
+---@param options table<string, any>
+---@param cli table
+---@return integer status
+function flow_actions.reopen(c, mount, id, options, cli)
+  local value, err, index = c:raw(mount .. '.tasks.reopen', wire.pack { id }, {})
+  if not value then return refused(c, mount, assert(err), options, cli) end
+  if options.json then
+    call.print_answer(options, value, index)
+    return 0
+  end
+  local facts = select(2, wire.unpack(value)) --[[@as cli.reopened]]
+  local continued = facts.cancelled and 'its `cancel`' or 'it'
+  cli.say_verbatim('flow ', id, ' is reopened, and now failed; a retry or the next deploy continues ', continued)
+  cli.say(facts.repeats and 'its last step or failed tasks will run again'
+    or 'no step will run again, so it will end as before unless a deploy or a late result has changed something')
+  cli.say('to continue it: ', command_for(mount, 'retry', id))
+  if not facts.cancelled then cli.say('to cancel it: ', command_for(mount, 'cancel', id)) end
+  if facts.compensates then cli.say(COMPENSATION_WARNING) end
+  return 0
+end
+
+--- Reopens the selected flows. It continues after one that is refused, and then ends with the status of that refusal.
+---@param c tidelock.client
+---@param mount string
+---@param found { rows: string[], more: boolean }
+---@param options table<string, any>
+---@param cli table
+---@return integer status
+function flow_actions.reopen_all(c, mount, found, options, cli)
+  local selected = cli.count(#found.rows, 'flow')
+  local changed, last_index, status, compensates = 0, 0, 0, false
+  local refusals = {} ---@type { id: string, code: string, message: string? }[]
+  for _, id in ipairs(found.rows) do
+    local value, err, index = c:raw(mount .. '.tasks.reopen', wire.pack { id }, {})
+    last_index = index or last_index
+    if not err then
+      changed = changed + 1
+      compensates = compensates or select(2, wire.unpack(value)).compensates
+    elseif OF_ONE_FLOW[err.code] then
+      refusals[#refusals + 1] = { id = id, code = err.code, message = err.message }
+      status = call.exit_code(err)
+      if not options.json then cli.say_verbatim('flow ', id, ' was not reopened: ', err.code, ': ', err.message or '') end
+    else
+      cli.say('stopped after reopening ', changed, ' of ', selected)
+      return refused(c, mount, err, options, cli)
+    end
+  end
+  if options.json then
+    call.print_answer(options, wire.pack { selected = #found.rows, changed = changed, refused = refusals }, last_index)
+    return status
+  end
+  cli.say('reopened ', changed, ' of ', selected, found.more and '; --limit has left more' or '')
+  if changed > 0 then
+    cli.say('they are now failed, and the next deploy continues them; to continue all failed flows now: tidelock tasks ', mount,
+      ' --flows --state failed', options.name and ' --name ' .. options.name or '', ' --retry all')
+  end
+  if compensates then cli.say(COMPENSATION_WARNING) end
+  return status
+end
+
+--- Ends a flow's present sleep or timeout. The request names that step, so it ends no later wait if the flow moves on meanwhile.
+---@param c tidelock.client
+---@param mount string
+---@param id string
+---@param options table<string, any>
+---@param cli table
+---@return integer status
+function flow_actions.run(c, mount, id, options, cli)
+  local shown, problem = c:query(mount .. '.tasks.show', id, 1)
+  if not shown then return refused(c, mount, assert(problem), options, cli, true) end
+  local value, err, index = c:raw(mount .. '.tasks.run', wire.pack { id, shown.steps or 0, shown.restarts or 0 }, {})
+  if not value then return refused(c, mount, assert(err), options, cli) end
+  if options.json then
+    call.print_answer(options, value, index)
+  elseif value == wire.pack(false) then
+    cli.say_verbatim('flow ', id, ' no longer waits at step ', shown.steps, '; nothing was changed')
+  else
+    cli.say_verbatim('flow ', id, ' continues: its ', shown.awaits and 'wait has timed out' or 'sleep has ended', ' at step ', shown.steps)
+  end
+  return 0
+end
+
+return flow_actions

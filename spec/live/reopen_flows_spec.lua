@@ -1,0 +1,133 @@
+-- tidelock tasks on flows that have ended with an error, and on flows that sleep.
+local P = require 'spec.support.processes'
+local json = require 'dkjson'
+
+-- The step `book` refuses until the command `open` has run.
+local SHOP = [[
+local shop = { name = 'shop', version = 3, state = { rows = 'map' }, commands = {}, queries = {}, flows = {} }
+local function count(name) return function(ctx) return ctx.db.rows:add(name, 1) end end
+local function checkout(flow)
+  flow.step('charge', count 'charged')
+  flow.step('book', function(ctx) return ctx.db.rows:get 'open' and ctx.db.rows:add('booked', 1) or ctx.fail('CLOSED', 'not yet') end)
+end
+shop.flows.order = { run = checkout, cancel = function(flow) flow.step('refund', count 'refunded') end }
+function shop.flows.plain() return nil, 'never' end
+function shop.flows.trial(flow, again)
+  flow.sleep '3d'
+  flow.wait('paid', '3d')
+  if not again then flow.restart(true) end
+  flow.wait 'paid'
+end
+function shop.commands.start(ctx, name, id, input) ctx.start(name, id, input) end
+function shop.commands.open(ctx) ctx.db.rows:put('open', true) end
+function shop.queries.totals(ctx)
+  local rows = ctx.db.rows
+  return ('%d charged, %d booked, %d refunded'):format(rows:get 'charged' or 0, rows:get 'booked' or 0, rows:get 'refunded' or 0)
+end
+return shop]]
+
+describe('tidelock tasks', function()
+  local p
+
+  local function start(flags, directory)
+    p:start(1, directory or 'n1', ('--machine %s --cluster %s %s'):format(p:write('shop.lua', SHOP), p.line, flags or ''))
+    p:ready()
+  end
+
+  local function await(words, text)
+    p:wait(words .. ' says ' .. text, function() return select(2, p:run(words)):find(text, 1, true) end)
+  end
+
+  local function end_with_error(name, id)
+    p:says(([[call shop.start %s '"%s"' tea]]):format(name, id), 0)
+    await(("tasks shop --flows '%s'"):format(id), 'ended')
+  end
+
+  before_each(function() p = P.new(1) end)
+  after_each(function() p:close() end)
+
+  for _, way in ipairs { 'kill -9', 'a restore' } do
+    it('shows, reopens, continues and cancels flows after ' .. way, function()
+      start()
+      end_with_error('order', 'a b')
+      end_with_error('order', '7')
+      if way == 'a restore' then p:says('backup ' .. p:path 'backup', 0) end
+      p:stop(1, 'KILL')
+      if way == 'a restore' then p:says(('restore %s --data %s'):format(p:path 'backup', p:path 'n2'), 0) end
+      start('', way == 'a restore' and 'n2' or 'n1')
+
+      p:says("tasks shop 'a b'", 0, 'input "tea"', 'step charge  result 1', 'step book  CLOSED', '--reopen')
+      p:says('tasks shop --flows', 0, 'version 3')
+      await('doctor', '--reopen ID')
+      p:says("tasks shop --retry 'a b'", 5, 'NOT_FOUND', "tidelock tasks shop --reopen 'a b'")
+      p:says('tasks shop --cancel 7', 5, 'tidelock tasks shop --reopen 7')
+      p:says('tasks shop --flows --state error --retry all', 0, 'retried 0 of 0', '--reopen all')
+
+      p:says('tasks shop --reopen 7 --yes', 0, 'will run again', 'tidelock tasks shop --flows --cancel 7', 'may repeat a compensation')
+      p:says('tasks shop --reopen 7', 6, 'has not ended')
+      p:says('tasks shop --flows --state failed', 0, 'failed, reopened')
+      p:says('tasks shop --flows --cancel 7', 0)
+      assert.same({ compensates = true, cancelled = false, repeats = true }, json.decode(p:says("tasks shop --reopen 'a b' --json", 0)).ok)
+      p:says('call shop.open', 0)
+      p:says("tasks shop --retry 'a b'", 0)
+      await('query shop.totals', '2 charged, 1 booked, 1 refunded')
+      await("tasks shop 'a b'", 'input and history are gone')
+      assert.not_matches('reopen', p:says("tasks shop --retry 'a b'", 5))
+    end)
+  end
+
+  it('names the runtime that it needs, and later reopens all flows that have a history', function()
+    start '--runtime 7'
+    end_with_error('order', 'early')
+    p:says('call shop.start trial t', 0)
+    p:says('tasks shop early', 0, 'input and history are gone')
+    for _, words in ipairs { '--reopen early', '--reopen all --yes', '--flows --run t' } do
+      assert.matches('needs runtime 8', (select(2, p:run('tasks shop ' .. words))))
+    end
+    assert.matches('no service with tasks or flows runs as other', (select(2, p:run 'tasks other --reopen early')))
+    p:stop(1)
+    start()
+    await('tasks shop --flows', 'ended, history gone')
+    end_with_error('order', 'late')
+    end_with_error('plain', 'other')
+    p:says('tasks shop early', 0, 'input and history are gone')
+
+    p:says('tasks shop --reopen all </dev/null', 2, 'would reopen 3 flows of shop; add --yes')
+    p:says('tasks shop --name order --reopen all --yes', 6, 'flow early was not reopened', 'reopened 1 of 2 flows',
+      '--state failed --name order --retry all', 'may repeat a compensation')
+    local answer = json.decode(p:says('tasks shop --state ended --reopen all --yes --json', 6)).ok
+    assert.same({ 2, 1, 'early', 'CONFLICT' }, { answer.selected, answer.changed, answer.refused[1].id, answer.refused[1].code })
+    p:says('tasks shop --retry other', 0)
+    await('tasks shop other', 'ended')
+    assert.not_matches('compensation', p:says('tasks shop --reopen other', 0, 'will end as before'))
+
+    end_with_error('plain', 'all')
+    p:says('tasks shop --reopen all --yes', 2, 'also the ID of a flow')
+    p:says('tasks shop --name plain --reopen all --yes --json', 0, '"changed":1', '"refused":[]')
+  end)
+
+  it('ends a sleep and a timeout, also after the flow has restarted, but no other wait', function()
+    start()
+    p:says([[call shop.start trial '"7"']], 0)
+    for _ = 1, 2 do
+      await('tasks shop --flows 7', 'sleeps until')
+      p:says('tasks shop --flows --run 7', 0, 'sleep has ended at step 1')
+      await('tasks shop --flows 7', 'signal paid until')
+      p:says('tasks shop --flows --run 7', 0, 'wait has timed out at step 2')
+    end
+    await('tasks shop --flows 7', '   3  ')
+    p:says('tasks shop --flows --run 7', 6, 'no wait with a timeout')
+    p:says('tasks shop --flows --run nobody', 5, 'NOT_FOUND')
+  end)
+
+  it('refuses options that do not fit --reopen or --flows --run', function()
+    for _, words in ipairs { '--timers', '--pending', '--retry a', '--name order', '--limit 1', 'a' } do
+      p:says('tasks shop --reopen a ' .. words, 2, 'cannot be combined')
+    end
+    p:says('tasks shop --state failed --reopen all', 2, 'use --state error')
+    p:says('tasks --reopen all', 2, 'name the mount')
+    for _, words in ipairs { 'all', 'all --state open', 'a --name trial' } do
+      p:says('tasks shop --flows --run ' .. words, 2, 'name one flow')
+    end
+  end)
+end)
