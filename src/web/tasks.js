@@ -1,7 +1,8 @@
-// Shows the tasks and flows of one service at a time, with retry, cancel and release. Like the data browser, it reads one page again
+// Shows the tasks and flows of one service at a time, with the actions of an operator. Like the data browser, it reads one page again
 // whenever the node has applied an entry.
 import { db, STALE } from './connection.js'
 import { make, setChildren, setText } from './dom.js'
+import { makeFields, makeHistory } from './flow_history.js'
 import { lineOf } from './rows.js'
 import { askForToken } from './token.js'
 
@@ -13,8 +14,10 @@ import { askForToken } from './token.js'
 const PAGE_ROWS = 10
 const TASK_STATES = ['ready', 'delayed', 'running', 'finishing', 'failed', 'late', 'unknown']
 const FLOW_STATES = ['open', 'failed', 'error', 'unhandled']
+const DETAILS = ['tasks', 'unhandled', 'attempts', 'flow', 'version', 'input', 'result', 'key']
 /** @type {Record<string, string>} The states that exist from runtime 4 on. */
 const NEWER_LABELS = { late: 'late results', unknown: 'unknown outcomes', error: 'ended with an error', unhandled: 'unhandled signals' }
+const COMPENSATION_WARNING = 'A function "cancel" may repeat a compensation that "run" has made, so read the history before you cancel.'
 
 /** @type {(id: string) => any} */
 const $ = id => document.getElementById(`tasks-${id}`)
@@ -45,29 +48,64 @@ const filters = [undefined, ...TASK_STATES, ...FLOW_STATES].map((state, i) => {
  * @param {string} action
  * @param {string} question
  * @param {unknown[]} args
+ * @returns {Promise<any>} the answer, if there is one
  */
 async function act(mount, action, question, ...args) {
   if (!confirm(question)) return
-  setText($('outcome'), await db.call(`${mount}.tasks.${action}`, args).then(() => '', ({ code, message, definite }) =>
-    `The ${action} ${definite ? 'was refused' : 'has an unknown outcome'}: ${code}: ${message}`))
+  for (const id of ['outcome', 'advice']) setText($(id), '')
+  const answer = await db.call(`${mount}.tasks.${action}`, args).catch(({ code, message, definite }) =>
+    setText($('outcome'), `The ${action} ${definite ? 'was refused' : 'has an unknown outcome'}: ${code}: ${message}`))
   await load()
+  return answer
+}
+
+/** @type {(mount: string, row: Row) => HTMLElement} */
+function makeReopenButton(mount, { id, name }) {
+  async function click() {
+    const question = `Reopen the flow ${lineOf(id)} (${name}) of ${mount}? A retry or the next deploy then continues it.`
+    const facts = await act(mount, 'reopen', question, id)
+    if (!facts) return
+    const advice = [`The flow ${lineOf(id)} is now among the failed flows, where you can retry or cancel it.`]
+    if (!facts.repeats) advice.push('No step will run again, so it will end as before unless a deploy or a late result has changed something.')
+    if (facts.compensates) advice.push(COMPENSATION_WARNING)
+    setText($('advice'), advice.join(' '))
+  }
+  return make('button', { type: 'button', 'aria-label': `Reopen flow ${lineOf(id)}`, click }, 'Reopen')
+}
+
+/**
+ * The request names the step that the row shows, so it ends no later wait.
+ * @type {(mount: string, row: Row) => HTMLElement}
+ */
+function makeEndWaitButton(mount, { id, name, awaits, steps, restarts }) {
+  const wait = awaits ? 'timeout' : 'sleep'
+  async function click() {
+    const ended = await act(mount, 'run', `End the ${wait} of the flow ${lineOf(id)} (${name}) of ${mount} now?`, id, steps, restarts ?? 0)
+    if (ended === false) setText($('advice'), `That ${wait} was already over, so nothing was changed.`)
+  }
+  return make('button', { type: 'button', 'aria-label': `End ${wait} of flow ${lineOf(id)}`, click }, `End ${wait}`)
 }
 
 /** @type {(mount: string, row: Row) => HTMLElement} */
 function makeRow(mount, row) {
-  const what = `${typeof row.id === 'string' ? 'flow' : 'task'} ${lineOf(row.id)}`
+  const isFlow = typeof row.id === 'string'
+  const what = `${isFlow ? 'flow' : 'task'} ${lineOf(row.id)}`
   /** @type {(action: string, label: string) => HTMLElement} */
-  const button = (action, label) => make('button', { type: 'button', 'aria-label': `${label} ${what}`,
-    click: () => act(mount, action, `${label} the ${what} (${row.name}) of ${mount}?`, row.id) }, label)
-  const details = [row.awaits ? 'awaits' : 'step', 'tasks', 'unhandled', 'attempts', 'flow', 'input', 'result', 'key']
-    .filter(name => row[name] !== undefined)
-    .map(name => make('span', {}, make('small', {}, name), ' ', make('code', {}, lineOf(row[name])), ' '))
+  function button(action, label) {
+    const warning = action === 'cancel' && row.reopened ? ` ${COMPENSATION_WARNING}` : ''
+    const click = () => act(mount, action, `${label} the ${what} (${row.name}) of ${mount}?${warning}`, row.id)
+    return make('button', { type: 'button', 'aria-label': `${label} ${what}`, click }, label)
+  }
+  const details = makeFields(row, [row.awaits ? 'awaits' : 'step', ...DETAILS])
   if (row.due > row.since) details.push(make('span', {}, make('small', {}, 'until'), ` ${new Date(row.due).toLocaleString()}`))
+  if (isFlow) details.push(makeHistory(mount, row))
+  const canEndWait = isFlow && row.due > row.since && row.steps !== undefined // rows have `steps` from runtime 8 on
   return make('tr', { class: row.state },
     make('th', { scope: 'row' }, make('code', {}, lineOf(row.id))), make('td', {}, row.name),
     make('td', {}, make('b', {}, row.state), make('small', {}, new Date(row.since).toLocaleString())),
     make('td', {}, row.error && make('p', {}, `${row.error.code}: `, make('code', {}, lineOf(row.error.message ?? ''))), ...details),
-    make('td', {}, ['failed', 'delayed'].includes(row.state) ? button('retry', 'Retry') : undefined, ' ',
+    make('td', {}, ['failed', 'delayed'].includes(row.state) ? button('retry', 'Retry') : undefined,
+      row.kept ? makeReopenButton(mount, row) : undefined, canEndWait ? makeEndWaitButton(mount, row) : undefined, ' ',
       ['finishing', 'ended', 'unknown'].includes(row.state) ? undefined : button('cancel', row.state === 'late' ? 'Discard' : 'Cancel')))
 }
 
@@ -114,7 +152,7 @@ function turnTo(wanted) {
   cursors = wanted
   showCounts()
   $('next').disabled = true
-  setText($('outcome'), '')
+  for (const id of ['outcome', 'advice']) setText($(id), '')
   return load()
 }
 

@@ -22,10 +22,10 @@ let requests = 0 // only the answer to the latest request is shown
 let refused = false // not tried again, because each refusal would be listed among the refused requests
 
 /** @type {(mount: string, timer: Timer, action: keyof LABELS) => HTMLElement} */
-function makeButton(mount, { id, name, error }, action) {
+function makeButton(mount, { id, name, error, schedule }, action) {
   const label = `${LABELS[action]}: ${mount}.${name}, timer ${id}`
   async function click() {
-    if (!confirm(`${label}?`)) return
+    if (!confirm(`${label}?${schedule ? ' This adds a run; the next one stays due.' : ''}`)) return
     const change = db.call(error ? 'tidelock.failed_timer_change' : 'tidelock.pending_timer_change', [mount, action, id])
     setText($('outcome'), await change.then(() => '', ({ code, message, definite }) =>
       `The ${action} ${definite ? 'was refused' : 'has an unknown outcome'}: ${code}: ${message}`))

@@ -11,12 +11,14 @@ const shows = pattern => page.until(`${pattern}.test(document.getElementById("ta
 const click = label => page.until(`(button => button && !button.click())([...document.querySelectorAll("#tasks-section button")]
   .find(one => !one.disabled && (one.ariaLabel ?? one.textContent).startsWith(${JSON.stringify(label)})))`)
 
-async function work(action, ...args) {
-  const response = await fetch(`http://127.0.0.1:${port}/v1/shop/charge.${action}`,
+async function call(name, ...args) {
+  const response = await fetch(`http://127.0.0.1:${port}/v1/shop/${name}`,
     { method: 'POST', body: JSON.stringify(args), headers: { 'Content-Type': 'application/json' } })
   assert.ok(response.ok)
   return response.json()
 }
+
+const work = (action, ...args) => call(`charge.${action}`, ...args)
 
 await browser.step('a reader sees the counts, the hold, and which role it lacks', async () => {
   await page.run(`document.cookie = "tidelock_token=${reader}"; location.reload()`)
@@ -88,6 +90,39 @@ await browser.step('it lists open and failed flows', async () => {
 await browser.step('it cancels a flow whose id looks like the id of a task', async () => {
   await click('Cancel flow "8"')
   await shows(/all tasks 12 .*failed flows 0 .*No flows to show/)
+})
+
+await browser.step('it opens a history, which stays open while a sleep and a timeout are ended', async () => {
+  await call('try')
+  await click('open flows')
+  await shows(/"ann" trial open .*version 1.*End sleep/)
+  await page.run('document.querySelector("#tasks-rows summary").click()')
+  await shows(/input {"plan":"gold"}.*step <i>greet<.i> ?result "<img src=x>".*sleep.*End sleep/)
+  assert.equal(await page.run('document.querySelector("#tasks-section :is(img, i)")'), null)
+  await click('End sleep of flow "ann"')
+  await shows(/greet.*sleep.*wait paid.*End timeout.*"order-7"(?!.*End)/)
+  await page.run('document.getElementById("tasks-section").scrollIntoView()')
+}, page)
+
+await browser.step('it shows the history of a flow that has ended with an error', async () => {
+  await click('End timeout of flow "ann"')
+  await click('ended with an error')
+  await shows(/"ann" trial ended .*input {"plan":"gold"}.*step book ?CLOSED: "the books are closed".*Reopen/)
+}, page)
+
+await browser.step('it reopens that flow, and warns of a second compensation', async () => {
+  await click('Reopen flow "ann"')
+  await shows(/failed flows 1 .*among the failed flows.*may repeat a compensation/)
+}, page)
+
+await browser.step('it warns again before it cancels that flow, whose history is then gone', async () => {
+  await call('tell')
+  await click('failed flows')
+  await page.run('window.confirm = question => Boolean(window.asked = question)')
+  await click('Cancel flow "ann"')
+  assert.match(await page.run('window.asked'), /may repeat a compensation/)
+  await click('unhandled signals')
+  await shows(/"ann" trial ended .*input and history are gone(?!.*Reopen)/)
   assert.deepEqual(browser.said, [])
 })
 
