@@ -20,6 +20,7 @@ options.OF = {
   ['h:advance'] = 'due:boolean may_fail:boolean',
   ['h:cancel'] = 'force:boolean service:text',
   ['h:deploy'] = 'budget:number keep_rows:boolean strict:boolean',
+  ['h:reopen'] = 'service:text',
   ['h:retry'] = 'service:text',
   ['h:session'] = 'ttl:ms',
   ['h:show'] = 'service:text',

@@ -49,6 +49,16 @@ describe('a spec', function()
     assert.same({ 'ended', 'P1' }, { h:flows()[1].state, h:flows('deliver')[1].result })
   end)
 
+  it('reopens a flow that has ended with an error', function()
+    h = test.host 'mailer.lua'
+    h:call 'greet'
+    local first = h:take 'mail'
+    first:refuse 'CLOSED'
+    assert.is_true(h:reopen 'ann'.repeats)
+    assert.is_true(h:retry 'ann')
+    assert.equal(first.key, h:take 'mail'.key)
+  end)
+
   it('fails with the line of a done or flow that fails', function()
     h:call('pay', 'a')
     h:call('buy', 'b')

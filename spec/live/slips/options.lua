@@ -31,6 +31,12 @@ local function try_all(_, task)
     ['h:deploy'] = function(o) succeeds(test.host(BOX):deploy('examples/counter.lua', o)) end,
     ['h:session'] = function(o) test.host(BOX):session(o) end,
     ['h:cancel'] = on_task 'cancel', ['h:retry'] = on_task 'retry', ['h:show'] = on_task 'show',
+    ['h:reopen'] = function(o)
+      local h = test.host 'spec/cli/tester/mailer.lua'
+      h:call 'greet'
+      h:take 'mail':refuse 'CLOSED'
+      h:reopen('ann', o)
+    end,
     ['h:with'] = function(o)
       if o.session == nil then o.session = 'any' end
       test.host(BOX):with(o)
