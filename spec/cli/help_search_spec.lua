@@ -15,6 +15,7 @@ local ANSWERS = {
   ['how to delete old rows'] = 'Delete old rows',
   ['"delete old rows"'] = 'Delete old rows',
   ['call an API'] = 'Call an external',
+  ['remove a field'] = 'Rename or remove a field',
   ['sorting'] = 'Sort rows',
   ['https'] = 'Put nginx in front',
   ['jwks'] = "Keep a provider's keys",
@@ -73,6 +74,20 @@ local FIRST_ANSWERS = {
   ['provider keys'] = "Keep a provider's keys",
   ['auth0 keys'] = "Keep a provider's keys",
   ['rotate keys'] = 'Rotate keys and certificates',
+  ['"skip ahead in time under dev so a flow\'s timeout fires"'] = 'Skip a sleep or timeout',
+  ['send a signal to a flow from the command line'] = 'Send a signal',
+  ['see what a finished flow did'] = 'Inspect a flow',
+  ['add a step to a flow that is already running'] = 'Change a flow',
+  ['rename a field that running flows have in their input'] = 'Convert the input of open flows',
+  ['deploy two services together atomically'] = "Change a call's arguments",
+  ['restart a flow that ended with an error'] = 'Reopen a flow',
+  ['redo a migration I got wrong'] = 'Run a migration again',
+  ['cancel all pending reminders'] = 'Pending timers',
+  ['which flows still run the old version'] = 'Inspect a flow',
+  ['one token for a worker with several tasks'] = 'Create tokens',
+  ['alert when no worker takes tasks'] = 'Metrics and alerts',
+  ['charge timed out, did it go through'] = 'Check a charge that timed out',
+  ['"move the prototype\'s users to the real login provider"'] = 'Trust a login provider',
 }
 
 local function headings(text)

@@ -105,14 +105,41 @@ local CHECKS = {
     assert.equal('DENIED', refusal 'purge')
     h.claims = { role = 'staff' }
     call 'purge']],
-  ['Rename a field'] = [[
+  ['Check a charge'] = [[
+    for _, id in ipairs { 'paid', 'declined', 'unknown' } do call('start', 'pay', id) end
+    h:take 'charge':succeed 'receipt'
+    h:take 'charge':refuse 'DECLINED'
+    local charge = h:take 'charge'
+    charge:fail { code = 'TIMED_OUT', retry = false }
+    assert.same({ 'receipt', 'DECLINED' }, { h:show 'paid'.result, h:show 'declined'.error.code })
+    h:take 'find_charge':refuse 'NOT_FOUND'
+    call('app.tasks.reopen', 'unknown')
+    h:retry 'unknown'
+    local question = h:take 'find_charge'
+    question:succeed 'found'
+    assert.same({ charge.key, 'found', {} }, { question.input, h:show 'unknown'.result, h:tasks 'find_charge' })
+    assert.is_nil(h:take 'charge')]],
+  ['Rename or remove'] = [[
     call('post', 'a')
     assert(h:deploy 'app=Rename.lua')
     assert.same({ body = 'a', tags = {} }, only_post())]],
-  ['Remove a field'] = [[
-    call('post', 'a')
-    assert(h:deploy 'app=Remove.lua')
-    assert.same({ text = 'a' }, only_post())]],
+  ['Convert the input'] = [[
+    call('start', 'refund', 'old', { amount = 2500 })
+    h:advance(0)
+    assert(h:deploy 'app=Rename.lua')
+    call('start', 'refund', 'new', { cents = 700 })
+    h:advance(0)
+    h:advance(24 * 3600 * 1000)
+    assert.same({ { cents = 2500 }, { cents = 700 } }, { h:take 'refund'.input, h:take 'refund'.input })]],
+  ["Change a call's arguments"] = [[
+    h = require 'tidelock.test'.host { app = 'app.lua', shop = 'shop1.lua' }
+    call 'shop.sell'
+    assert(h:deploy 'shop=shop2.lua')
+    call 'shop.sell'
+    assert(h:deploy 'app=required.lua')
+    call 'shop.sell'
+    assert.holds(h, 'app.totals', { EUR = 5, USD = 10 })
+    assert.equal('BAD_ARGS', refusal('app.book', 5))]],
   ['Run a game loop'] = [[
     call 'play'
     for _ = 1, 10 do h:advance(100) end
@@ -147,7 +174,12 @@ local function refusal(name, ...) return select(2, h:call(name, ...)).code end
 local function only_post() return select(2, next(h:state 'app.posts')) end
 ]]
 
-local PUT = 'function app.commands.put(ctx, map, key, row) ctx.db[map]:put(key, row) end\n'
+local HELPERS = [[
+function app.commands.put(ctx, map, key, row) ctx.db[map]:put(key, row) end
+function app.commands.start(ctx, name, id, input) ctx.start(name, id, input) end
+]]
+
+local CALLER = "return { name = 'shop', version = %d, commands = { sell = function(ctx) ctx.call('app.book', %s) end } }"
 
 -- Returns the page's snippets in one language: a list of { heading, code }.
 local function snippets(language)
@@ -174,12 +206,15 @@ describe('the how-tos', function()
   after_each(function() p:close() end)
 
   it('have Lua that does what they say', function()
-    local service, migrations, spec = SERVICE .. PUT, {}, PRELUDE
+    local service, migrations, spec = SERVICE .. HELPERS, {}, PRELUDE
     for _, one in ipairs(snippets 'lua') do
       if one.code:find 'app%.migrate' then migrations[one.heading:match '%a+'] = one.code else service = service .. one.code end
       spec = spec .. ('it(%q, function()\n%s\nend)\n'):format(one.heading, check_of(one.heading))
     end
     for name, migration in pairs(migrations) do p:write(name .. '.lua', service .. migration .. 'return app\n') end
+    p:write('shop1.lua', CALLER:format(1, '5'))
+    p:write('shop2.lua', CALLER:format(2, "5, 'USD'"))
+    p:write('required.lua', service:gsub('=EUR', '') .. 'app.version = 2\nreturn app\n')
     p:says('check ' .. p:write('app.lua', service .. 'return app\n'), 0)
     p:says('test ' .. p:write('app_spec.lua', spec), 0, 'text = "printed"')
   end)
