@@ -82,10 +82,11 @@ function flow_actions.reopen(c, mount, id, options, cli)
   local continued = facts.cancelled and 'its `cancel`' or 'it'
   cli.say_verbatim('flow ', id, ' is reopened, and now failed; a retry or the next deploy continues ', continued)
   cli.say(facts.repeats and 'its last step or failed tasks will run again'
-    or 'no step will run again, so it will end as before unless a deploy or a late result has changed something')
+    or 'no step will run again: it has ended with an error of its own, or its task may not be repeated')
   cli.say('to continue it: ', command_for(mount, 'retry', id))
   if not facts.cancelled then cli.say('to cancel it: ', command_for(mount, 'cancel', id)) end
   if facts.compensates then cli.say(COMPENSATION_WARNING) end
+  if facts.compensates and facts.repeats and not facts.cancelled then cli.say("if a task's outcome is unknown, retry before you cancel") end
   return 0
 end
 

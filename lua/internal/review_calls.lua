@@ -49,8 +49,10 @@ local function warn_of_count(review, caller, call, arity, mismatch)
   local passed = call.count == 1 and '1 argument' or call.count .. ' arguments'
   local allowed = mismatch == 'few' and 'needs ' .. arity.least or 'takes at most ' .. arity.most
   local declared = arity.fields[1] and (' (%s)'):format(arity.text) or ''
-  review:warn('call', ("a call in %s will fail: %s: ctx.call passes %s, and '%s.%s' %s%s; %s"):format(caller, call.place, passed, call.mount,
-    call.name, allowed, declared, advice))
+  local may_be_nil = mismatch == 'many' and call.last == 'unknown' and call.count == arity.most + 1
+  local condition = may_be_nil and ' unless its last argument is nil' or ''
+  review:warn('call', ("a call in %s will fail%s: %s: ctx.call passes %s, and '%s.%s' %s%s; %s"):format(caller, condition, call.place, passed,
+    call.mount, call.name, allowed, declared, advice))
 end
 
 --- Returns what deploy.look does; or nil, after a note.

@@ -99,7 +99,7 @@ describe('tidelock tasks', function()
     assert.same({ 2, 1, 'early', 'CONFLICT' }, { answer.selected, answer.changed, answer.refused[1].id, answer.refused[1].code })
     p:says('tasks shop --retry other', 0)
     await('tasks shop other', 'ended')
-    assert.not_matches('compensation', p:says('tasks shop --reopen other', 0, 'will end as before'))
+    assert.not_matches('compensation', p:says('tasks shop --reopen other', 0, 'no step will run again'))
 
     end_with_error('plain', 'all')
     p:says('tasks shop --reopen all --yes', 2, 'also the ID of a flow')

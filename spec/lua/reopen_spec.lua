@@ -71,6 +71,31 @@ describe('the history of a flow that has ended with an error', function()
     assert.same({ 0, 0, 0 }, { history_bytes(replaced), history_bytes(undeployed), history_bytes(plain) })
   end)
 
+  it('stays if a migration replaces the flow, and then fails', function()
+    local m = started(GATED)
+    local migrate = [[function m.migrate(ctx)
+      if ctx.flow('a').state == 'open' then error 'second step' end
+      ctx.start('f', 'a', nil, { replace = true })
+      return 'more'
+    end]]
+    assert.equal('SCRIPT_ERROR', deploy(m, module(GATED, 2, migrate)).code)
+    assert.is_true(show(m).kept)
+  end)
+
+  it('is not mixed with that of the flow that it has replaced', function()
+    local m = started("if input then return nil, 'at once' end " .. GATED, nil,
+      "function m.commands.replace(ctx) ctx.start('f', 'a', 1, { replace = true }) end")
+    local before = history_bytes(m)
+    call(m, 'replace')
+    assert.is_true(show(m).kept and history_bytes(m) < before - 200)
+  end)
+
+  it('is not displaced by the unknown outcomes of flows that have gone on', function()
+    local m = started "flow.task 'job' flow.wait 'never'"
+    report(m, take(m)[1], nil, UNKNOWN)
+    assert.equal(0, history_bytes(m))
+  end)
+
   it('makes room for newer ones, and is not kept if it exceeds the bound alone', function()
     local m = machine.new { m = module "return nil, 'no'" }
     local bound = 64 * 1024
@@ -211,6 +236,7 @@ describe('a reopened flow', function()
       report(m, task, 'late')
       reopen_and_retry(m)
       assert.same({ 'late', declaration:find 'done' and 1 }, { flow(m).result, (m:query('m.row', 'count')) })
+      assert.equal(declaration:find 'done' and 1 or 0, m:query('m.tasks.counts').outcomes.job.late)
     end)
   end
 
@@ -229,6 +255,17 @@ describe('a reopened flow', function()
     assert.is_true(call(m, 'tasks.cancel', 'a'))
     assert.same({ 'CANCELLED', 1 }, { flow(m).error.code, m:query('m.row', 'count') })
     assert.equal('CONFLICT', code(m:call('m.tasks.reopen', 'a')))
+  end)
+
+  it('gives `cancel` a late result', function()
+    local m = started("return flow.task 'job'", nil,
+      "m.flows.f = { run = m.flows.f, cancel = function(flow, _, steps) flow.task('job', steps[1].result) end }")
+    local task = take(m)[1]
+    report(m, task, nil, UNKNOWN)
+    report(m, task, 'late')
+    call(m, 'tasks.reopen', 'a')
+    call(m, 'tasks.cancel', 'a')
+    assert.equal('late', take(m)[1].input)
   end)
 
   it('has no definite errors after a restore', function()

@@ -38,7 +38,7 @@ return {
     file = 'script/work/tasks.lua', find = "counters:put({ name, 'late', id }, row, { ttl = declared[name].keep })", replace = '',
     spec = 'sim/tasks', case = SIMULATED },
   { name = 'unhandled_signals_vanish', fault = 'A flow that ends does not show the signals that it has left.',
-    file = 'script/work/flows.lua', find = 'return list end ---@param how', replace = 'return nil end ---@param how',
+    file = 'script/work/flows.lua', find = 'signals:clear({ id }) end return list', replace = 'signals:clear({ id }) end return nil',
     spec = 'sim/tasks', case = SIMULATED },
   { name = 'restart_drops_signals', fault = 'A flow that starts over loses its buffered signals.',
     file = 'script/work/flows.lua', find = 'row.steps, row.step = 0, nil', replace = 'row.steps, row.step = 0, nil signals:clear({ id })',

@@ -16,7 +16,7 @@ function reached.rows(m)
 end
 
 --- Whether a row belongs to the kept history of a flow (src/rows/flow_histories.h).
-function reached.is_history(row_key) return row_key:find('\0\0\0\11\4history\0', 1, true) == 1 end
+function reached.is_history(row_key) return row_key:find('\0\0\0\11\4history', 1, true) == 1 end
 
 -- Returns the number of a row's map, or its kind if it is a row of the host.
 function reached.map_of(row_key) return C.row_number(core.slice(row_key)) end

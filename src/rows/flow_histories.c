@@ -8,7 +8,6 @@
 
 /* These amounts are part of runtime 8. */
 enum { BOUND_BYTES = 64 * 1024 * 1024, BOUND_SHARE = 16 /* of the limit state_bytes */ };
-enum { ORDER = 0 }; /* takes the place of a map's number in the rows that order the histories */
 
 /* --- keys --- */
 
@@ -29,9 +28,14 @@ static void key_of_part(struct buffer *key, const struct flow_place *flow, enum 
     key_append_number(key, part);
 }
 
+static void key_of_order(struct buffer *key)
+{
+    host_key(key, HOST_COUNTERS, slice_text("history_order"), (struct slice){0});
+}
+
 static void key_of_age(struct buffer *key, uint64_t age)
 {
-    key_of_map(key, ORDER);
+    key_of_order(key);
     key_append_number(key, (double)age);
 }
 
@@ -170,7 +174,7 @@ static bool forget_oldest(struct tree *tree)
     struct buffer order = {0};
     struct buffer key = {0};
     struct slice value;
-    key_of_map(&order, ORDER);
+    key_of_order(&order);
     const bool found = find_end(tree, buffer_slice(&order), false, &key, &value);
     if (found) {
         CHECK(tree_remove(tree, buffer_slice(&key), &value));
@@ -178,8 +182,7 @@ static bool forget_oldest(struct tree *tree)
         uint64_t flows = 0;
         struct slice id;
         CHECK(pack_read_u64(&reader, &flows) == STATUS_OK && pack_read_text(&reader, &id) == STATUS_OK);
-        if (flows >= USER_MAPS_FIRST && flows <= UINT32_MAX) /* a snapshot may hold any number here */
-            flow_history_forget(tree, (uint32_t)flows, id);
+        flow_history_forget(tree, (uint32_t)flows, id);
     }
     buffer_close(&order);
     buffer_close(&key);
@@ -191,7 +194,7 @@ static bool forget_oldest(struct tree *tree)
 void flow_histories_begin(struct tree *tree)
 {
     STACK_BUFFER(key);
-    key_of_map(&key, ORDER);
+    key_of_order(&key);
     tree_set_uncounted(tree, slice_make(key.data, TREE_UNCOUNTED_HEAD_BYTES));
     buffer_close(&key);
 }
@@ -207,7 +210,7 @@ static uint64_t next_age(const struct tree *tree)
     struct buffer key = {0};
     struct slice value;
     struct key_element newest = {0};
-    key_of_map(&order, ORDER);
+    key_of_order(&order);
     if (find_end(tree, buffer_slice(&order), true, &key, &value)) {
         struct key_reader reader = {.rest = slice_make(key.data + order.size, key.size - order.size)};
         CHECK(key_read(&reader, &newest) == STATUS_OK);

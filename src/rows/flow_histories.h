@@ -2,7 +2,7 @@
  * (RULE_HISTORIES_KEPT). script/work/flows.lua describes those rows.
  *
  *     HOST_COUNTERS {"history", map, id, part, ...} -> a copy of a row; `map` is the number of the service's map of flows
- *     HOST_COUNTERS {"history", 0, age} -> map, id       orders the histories, the oldest first
+ *     HOST_COUNTERS {"history_order", age} -> map, id    orders the histories, the oldest first
  *
  * Keeping them must change nothing that a service can notice. So the tree leaves these rows out of its footprint, they take no id of
  * a deadline, and nothing here is charged. A history goes with the row of its ended flow, or earlier if newer ones need the space.
@@ -17,7 +17,7 @@ enum history_part {
     HISTORY_FLOW,    /* -> the row of the open flow */
     HISTORY_STEPS,   /* position -> the input, or a step */
     HISTORY_SIGNALS, /* name, serial -> a buffered signal */
-    /* position -> the id of a task whose outcome is unknown. These are written while the flow is open, because its steps lack them. */
+    /* position -> the id of a task whose outcome is unknown. An open flow has these for its last tasks, because its steps lack them. */
     HISTORY_TASKS
 };
 

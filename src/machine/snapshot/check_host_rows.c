@@ -52,8 +52,8 @@ static const struct form forms[] = {
     {HOST_COUNTERS, "failed_timer", "ttn", "uUUuet*"}, /* is_failed_timer */
     {HOST_COUNTERS, "failure", "tt", "3UUe"},
     {HOST_COUNTERS, "grant", "t", "u"},
-    {HOST_COUNTERS, "history", "tnn", "ut"},
     {HOST_COUNTERS, "history", "tntn*", "l"},
+    {HOST_COUNTERS, "history_order", "tn", "ut"},
     {HOST_COUNTERS, "maps", "t", "u"},
     {HOST_COUNTERS, "bundles", "t", "u"},
     {HOST_COUNTERS, "restored", "t", "u"},

@@ -107,6 +107,7 @@ local function add_step(id, row, kind, name)
   end
   host.charge(COST.item)
   host.step(work.shorten(name, NAME_BYTES))
+  host.forget_history(id) -- only the last tasks can be repeated
   row.steps, row.step = row.steps + 1, name
   local saved = { kind = kind, name = name, at = now() }
   steps:put({ id, row.steps }, saved)
@@ -136,11 +137,21 @@ local function take_unhandled(id)
   return list
 end
 
+---Removes the history of the flow that had this id before. ctx.start cannot, because a migration that fails would not bring it back.
+local function forget_replaced(id, row)
+  if row.steps == 0 then host.forget_history(id) end
+end
+
 ---@param how 'ok'|'error'|'cancelled'
 ---@param packed string the result, or else the error
 ---@param public? boolean
 local function finish(id, row, state, how, packed, public)
-  if how == 'error' then host.keep_history(id) else host.forget_history(id) end
+  if how == 'error' then
+    forget_replaced(id, row)
+    host.keep_history(id)
+  else
+    host.forget_history(id)
+  end
   local kept = { ttl = declared[row.name].keep }
   local ended = { name = row.name, since = now(), step = row.step, unhandled = take_unhandled(id), public = public }
   ended[how == 'ok' and 'result' or 'error'] = packed
@@ -164,6 +175,7 @@ local function finish_cancelled(id, row, state)
 end
 
 local function put_failed(id, row, err)
+  forget_replaced(id, row)
   flows:del({ 'open', id })
   row.timer, row.due, row.awaits, row.careful, row.since, row.error = nil, nil, nil, nil, now(), pack(err, 'the error')
   flows:put({ 'failed', id }, row)
@@ -249,7 +261,6 @@ end
 function begin.restart(_, id, row, step)
   if row.steps == 0 then fail('SCRIPT_ERROR', 'flow.restart: the flow has made no step since it started, so it would loop forever') end
   steps:clear({ id })
-  host.forget_history(id)
   steps:put({ id, 0 }, pack(step.argument, 'flow.restart: the input'))
   row.key, row.version, row.restarts = host.derive_key(row.key .. ' restart'), host.version, (row.restarts or 0) + 1
   row.steps, row.step = 0, nil
@@ -297,17 +308,25 @@ function flow_life.will_repeat(id, row)
   return false
 end
 
----Gives a failed task of a reopened flow its late result, or orders it again. Returns its id if it runs again, and otherwise false.
+---Gives a task of a reopened flow its late result, and returns whether there is one.
+local function use_late_result(id, position, saved)
+  local late = saved.task and task_life.take_late(saved.name, saved.task)
+  if not late then return false end
+  saved.result, saved.error, saved.task = late, nil, nil
+  steps:put({ id, position }, saved)
+  return true
+end
+
+---Orders a failed task of a reopened flow again, unless it has a late result. Returns its id if it runs again, and otherwise false.
 local function repeat_task(id, row, position, order)
   local saved = steps:get({ id, position })
   if not saved.error then return false end
   host.charge(COST.order)
-  local late = saved.task and task_life.take_late(order.name, saved.task)
-  if not late and not task_life.may_repeat(order.name) then return false end
+  if use_late_result(id, position, saved) or not task_life.may_repeat(order.name) then return false end
   local before = { id = saved.task, key = work.task_key(row, position, order.name), unsure = not unpack(saved.error).definite }
-  saved.result, saved.error, saved.task = late, nil, nil
+  saved.error, saved.task = nil, nil
   steps:put({ id, position }, saved)
-  return not late and task_life.order_again(order.name, order.input, id, before, is_uncertain(row))
+  return task_life.order_again(order.name, order.input, id, before, is_uncertain(row))
 end
 
 ---Repeats the failed ones among the last tasks, if one of them has ended the flow. Their inputs are not saved, so a replay finds them.
@@ -417,7 +436,6 @@ work.on('start', function(_, name, id, input, options)
     for _, state in ipairs({ 'ended', 'error', 'unhandled' }) do flows:del({ state, id }) end
   end
   check_room()
-  host.forget_history(id)
   steps:put({ id, 0 }, pack(input, 'ctx.start: the input'))
   unfinished:add(name, 1)
   local key, uncertain = host.key(id)
@@ -501,6 +519,13 @@ function flow_life.retry(id)
   return state == 'failed'
 end
 
+---Nothing of a reopened flow runs again when `cancel` takes over, but that must know of late results.
+local function hand_to_cancel(id, row)
+  row.reopened, row.public = nil, nil
+  host.charge(COST.call * row.steps)
+  for position = 1, row.steps do use_late_result(id, position, steps:get({ id, position })) end
+end
+
 ---Ends a flow. If it declares `cancel`, that runs first, once the outcomes of its tasks are known.
 ---@param id string
 ---@param force? boolean end it without `cancel`
@@ -513,7 +538,7 @@ function flow_life.cancel(id, force)
     stop_waiting(row)
     flows:del({ state, id })
     row.cancelled, row.error = row.steps, nil
-    if row.reopened then row.reopened, row.public = nil, nil end
+    if row.reopened then hand_to_cancel(id, row) end
     store(id, row, not row.tasks and 0)
   else
     finish_cancelled(id, row, state)

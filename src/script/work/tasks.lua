@@ -263,12 +263,14 @@ end
 ---@return boolean
 function task_life.may_repeat(name) return declared[name] ~= nil and not declared[name].done and declared[name].tries > 1 end
 
----Removes the late result of a task, and returns it packed.
+---Returns the late result of a task, packed. It stays listed if the task has a `done`, which was given the error and is not told.
 ---@param name string
 ---@param id integer
 ---@return string?
 function task_life.take_late(name, id)
-  local record = counters:take({ name, 'late', id })
+  local record = counters:get({ name, 'late', id })
+  local has_done = declared[name] and declared[name].done
+  if record and not has_done then counters:del({ name, 'late', id }) end
   return record and record[RESULT]
 end
 
