@@ -46,6 +46,7 @@ end
 ---@param err tidelock.error
 function flow_actions.explain_not_found(c, mount, id, err)
   local shown = c:query(mount .. '.tasks.show', id, 1)
+  if not shown and id == 'all' then err.message = err.message .. '; to select many, add --flows and --state or --name' end
   if not (shown and shown.kept) then return end
   err.message = ('%s; the flow of this ID has ended with an error, so first run: %s'):format(err.message, command_for(mount, 'reopen', id))
 end
@@ -112,7 +113,7 @@ function flow_actions.reopen_all(c, mount, found, options, cli)
       status = call.exit_code(err)
       if not options.json then cli.say_verbatim('flow ', id, ' was not reopened: ', err.code, ': ', err.message or '') end
     else
-      cli.say('stopped after reopening ', changed, ' of ', selected)
+      cli.say('stopped after reopening ', changed, ' of ', selected, '; it is safe to repeat the command')
       return refused(c, mount, err, options, cli)
     end
   end

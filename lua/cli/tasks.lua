@@ -329,7 +329,7 @@ local function change_all(c, mount, action, options, cli)
   for _, id in ipairs(found.rows) do
     local value, refusal, index = c:raw(request(mount, action, id, options))
     if refusal and refusal.code ~= 'NOT_FOUND' then -- otherwise it has ended meanwhile
-      cli.say('stopped after changing ', changed, ' of ', selected)
+      cli.say('stopped after changing ', changed, ' of ', selected, '; it is safe to repeat the command')
       return call.refused(options, explain(refusal, mount, options), cli)
     end
     changed, last_index = changed + (value == wire.pack(true) and 1 or 0), index or last_index

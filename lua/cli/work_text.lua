@@ -60,6 +60,7 @@ local function date(ms) return os.date('!%Y-%m-%d %H:%M:%S UTC', ms / 1000) --[[
 local function join(parts, row, fields)
   for _, field in ipairs(fields) do parts[#parts + 1] = row[field] ~= nil and field .. ' ' .. json(row[field]) or nil end
   if row.error then parts[#parts + 1] = ('%s: %s'):format(row.error.code, row.error.message or '') end
+  if row.kind == 'task' and row.error and row.error.definite == false then parts[#parts + 1] = '(the outcome is unknown)' end
   return table.concat(parts, '  ')
 end
 

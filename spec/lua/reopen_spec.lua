@@ -279,6 +279,19 @@ describe('a reopened flow', function()
     assert.is_false(flow(m).error.definite)
   end)
 
+  it('gives `cancel` no definite error after a restore, because the old cluster may have repeated the task', function()
+    local m = started("return flow.task 'job'", nil,
+      "m.flows.f = { run = m.flows.f, cancel = function(_, _, steps) return nil, tostring(steps[1].error.definite) end }")
+    report(m, take(m)[1], nil, DECLINED)
+    local restored = flows.through_snapshot(m)
+    C.machine_hold_work(restored.m)
+    for _, one in ipairs { m, restored } do
+      call(one, 'tasks.reopen', 'a')
+      call(one, 'tasks.cancel', 'a')
+    end
+    assert.same({ 'true', 'false' }, { flow(m).error.message, flow(restored).error.message })
+  end)
+
   it('is refused if it is unknown, open, has succeeded or is no longer declared; and blocks a deploy only once it is reopened', function()
     local OTHER = "m.flows.g = function() return nil, 'no' end"
     local m = started("if input then flow.wait 'never' end", nil, OTHER)

@@ -519,11 +519,25 @@ function flow_life.retry(id)
   return state == 'failed'
 end
 
----Nothing of a reopened flow runs again when `cancel` takes over, but that must know of late results.
+---After a restore, the old cluster may have reopened the flow too, and repeated its last tasks with success.
+local function doubt_last_tasks(id, row)
+  for position = row.steps, 1, -1 do
+    local saved = steps:get({ id, position })
+    if saved.kind ~= 'task' then return end
+    local err = task_life.may_repeat(saved.name) and work.unpack(saved.error)
+    if err then
+      err.definite = false
+      save_outcome(id, position, nil, pack(err, 'the error'))
+    end
+  end
+end
+
+---Nothing of a reopened flow runs again when `cancel` takes over, but that must know what has become of its tasks.
 local function hand_to_cancel(id, row)
   row.reopened, row.public = nil, nil
   host.charge(COST.call * row.steps)
   for position = 1, row.steps do use_late_result(id, position, steps:get({ id, position })) end
+  if is_uncertain(row) then doubt_last_tasks(id, row) end
 end
 
 ---Ends a flow. If it declares `cancel`, that runs first, once the outcomes of its tasks are known.
