@@ -10,7 +10,7 @@ local STRICT_RUNTIME = 4 -- the first that checks stored rows at a deploy
 
 -- The kinds of warning that need a confirmation. A script cannot answer, so ASKED_ALWAYS must not grow.
 local ASKED_ALWAYS = { moved = true, shifted = true }
-local ASKED_ON_TERMINAL = { replaced = true, class = true }
+local ASKED_ON_TERMINAL = { replaced = true, class = true, numbers_moved = true, left_over = true, renamed = true }
 
 ---@class cli.dev_guard
 ---@field audience table of cli/audience.lua

@@ -4,10 +4,10 @@
 -- deployer lacks a role.
 local constant_changes, deploy, escape = require 'internal.constant_changes', require 'internal.deploy', require 'internal.escape'
 local runtime_needs, stored_names = require 'internal.runtime_needs', require 'internal.stored_names'
-local review_calls = require 'internal.review_calls'
+local review_calls, row_changes = require 'internal.review_calls', require 'internal.row_changes'
 local wire, sorted = require 'tidelock.wire', require 'internal.names'.sorted
 
-local CHANGES_PRINTED, LINE_BYTES = 8, 300
+local ABOUT_ROWS = { moved = true, dropped = true, class = true, class_rule = true, unknown = true } -- beyond the listed changes
 local NAMES_KEPT, CLASSES_EVERYWHERE, MARKS_IGNORED = 6, 6, 7 -- the runtimes of these rules
 
 ---@alias internal.warning { kind: string, text: string }
@@ -17,7 +17,12 @@ local NAMES_KEPT, CLASSES_EVERYWHERE, MARKS_IGNORED = 6, 6, 7 -- the runtimes of
 ---@field names string[] the names and classes that lead to a change
 ---@field warnings internal.warning[]
 ---@field notes string[] what could not be checked, or is only worth knowing
----@field has_read_rows boolean? otherwise, the changes are those of all declared constants
+---@field has_read_rows boolean?
+---@field rows internal.row_change[] what stored rows will see
+---@field other_changes internal.change[] those that no row sees, or all that rows might see if they were not read
+---@field may_change_rows boolean? rows were not read, and other_changes are all there is to go by
+---@field drops_variables boolean?
+---@field item table? see review:listed
 ---@field client table only its methods `raw` and `status` are used
 ---@field before table the deployed code, as deploy.look returns it
 ---@field built table
@@ -50,34 +55,92 @@ local function check_runtime(self)
     lacking, effect, self.runtime, deploy.runtime_advice(self.client, needed)))
 end
 
+--- Returns the service's item of tidelock.code: `rows`, and from version 0.8.0 on `variables`. It is empty if no node says.
+---@return { rows: table<string, integer>?, variables: table<string, integer>? }
+function review:listed()
+  self.item = self.item or deploy.listed(self.client, self.built.mount) or {}
+  return self.item
+end
+
+--- Reads which names the rows store. An older node makes other clients wait for that, so it is only asked if a warning depends on them.
 ---@param self internal.review
-local function check_constants(self)
-  local old, new = self.before.shape, self.built.shape
-  if not (old and new) then return end
-  if not (next(old.constants) or next(old.classes) or next(new.classes)) then return end
-  local kept = deploy.kept_members(self.before, self.built, deploy.count_rows(self.client, self.built.mount))
-  local plan = { before = self.before, built = self.built, runtime = self.runtime or 1, kept = kept,
-    converts = deploy.converts_rows(self.before, self.built), migrates = deploy.runs_migrate(self.before, self.built) }
-  self.declared = stored_names.compare(plan)
-  local compared = self.declared
-  if compared and compared.depends_on_rows then -- other clients wait while the node reads the rows
-    local names = self:ask 'names'
-    self.has_read_rows = names ~= nil
-    if names then compared = stored_names.compare(plan, names) end
+---@return string? names a packed list; nil: the rows were not read
+---@return table<string, table<string, integer>>? uses the number of rows, by map and name; an older node does not count them
+local function read_rows(self)
+  if not self:listed().variables then return self.declared.depends_on_rows and self:ask 'names' or nil end
+  local packed = (self.declared.names[1] or self.declared.depends_on_rows) and self:ask 'uses'
+  if not packed then return nil end
+  local uses, names = select(2, wire.unpack(packed)), {}
+  for _, counts in pairs(uses) do
+    for name in pairs(counts) do names[name] = true end
   end
-  if not compared then
-    return self:warn('unknown', 'the constants and classes of the two versions could not be compared; check their changes by hand')
-  end
-  self.changes = compared.changes
-  self.names = compared.names
-  for _, warning in ipairs(compared.warnings) do
+  return wire.pack(sorted(names)), uses
+end
+
+---@param self internal.review
+---@param warnings internal.warning[]
+---@param migrates boolean
+local function warn_of_names(self, warnings, migrates)
+  for _, warning in ipairs(warnings) do
     local text = self.has_read_rows and warning.text or warning.text:gsub('^rows store', 'rows may store')
-    if warning.kind == 'dropped' and plan.migrates then -- the cluster refuses the deploy if such a row remains
+    if warning.kind == 'dropped' and migrates then -- the cluster refuses the deploy if such a row remains
       table.insert(self.notes, text)
     else
       self:warn(warning.kind, text)
     end
   end
+end
+
+---@param self internal.review
+local function check_constants(self)
+  local old, new = self.before.shape, self.built.shape
+  if not (old and new) then return end
+  if not (next(old.constants) or next(old.classes) or next(new.classes)) then return end
+  local kept = deploy.kept_members(self.before, self.built, self:listed().rows)
+  local plan = { before = self.before, built = self.built, runtime = self.runtime or 1, kept = kept,
+    converts = deploy.converts_rows(self.before, self.built), migrates = deploy.runs_migrate(self.before, self.built) }
+  local declared = stored_names.compare(plan)
+  local stored, names, uses = declared, nil, nil
+  self.declared = declared
+  if declared then names, uses = read_rows(self) end
+  if names then stored = stored_names.compare(plan, names) end
+  if not (declared and stored) then
+    return self:warn('unknown', 'the constants and classes of the two versions could not be compared; check their changes by hand')
+  end
+  self.has_read_rows = names ~= nil
+  self.may_change_rows = not names and declared.changes[1] ~= nil
+  self.rows = names and row_changes.find(stored, uses, self:listed().rows or {}) or {}
+  self.other_changes = row_changes.unseen(declared.changes, self.rows)
+  local judged = declared.depends_on_rows and stored or declared
+  local lines, additions = constant_changes.lines(judged.changes)
+  for _, addition in ipairs(additions) do table.insert(lines, addition.text) end
+  self.changes = lines
+  self.names = judged.names
+  warn_of_names(self, judged.warnings, plan.migrates)
+  warn_of_names(self, stored.hidden_moves, plan.migrates)
+end
+
+--- A variable under a new name begins with its initial value, so a counter would give its numbers again.
+---@param self internal.review
+local function check_variables(self)
+  local old, new = self.before.shape, self.built.shape
+  if not (old and new) or deploy.runs_migrate(self.before, self.built) then return end
+  if new.state.vars ~= nil and not next(new.vars) then return end -- the service now reads those rows as a map
+  local dropped, added = {}, {}
+  for _, name in ipairs(sorted(new.vars)) do
+    if old.vars[name] == nil then table.insert(added, name) end
+  end
+  for _, name in ipairs(sorted(old.vars)) do
+    local stored = new.vars[name] == nil and self:listed().variables -- an older node does not say, so the variable may have a row
+    if new.vars[name] == nil and (not stored or stored[name]) then table.insert(dropped, name) end
+  end
+  if not dropped[1] then return end
+  self.drops_variables = true
+  local loss = ('this version drops the %s %s, so nothing reads what is stored there'):format(dropped[2] and 'variables' or 'variable',
+    table.concat(dropped, ', '))
+  if not added[1] then return table.insert(self.notes, loss) end
+  self:warn('renamed', ('%s, and adds %s. A renamed variable begins with its initial value: keep the old name, or declare both and copy the '
+    .. 'value in a migrate'):format(loss, table.concat(added, ', ')))
 end
 
 --- Whether a class gives its rows more than methods.
@@ -168,7 +231,8 @@ local function check_open_work(self)
     .. '(tidelock help flows)'):format(open))
 end
 
-local CHECKS = { check_runtime, check_constants, check_class_rule, check_next_rule, check_conversions, check_open_work, review_calls.check }
+local CHECKS = { check_runtime, check_constants, check_variables, check_class_rule, check_next_rule, check_conversions, check_open_work,
+  review_calls.check }
 
 --- Reviews a deploy, and changes nothing.
 ---@param client table
@@ -176,7 +240,8 @@ local CHECKS = { check_runtime, check_constants, check_class_rule, check_next_ru
 ---@param built table
 ---@return internal.review
 function review.of(client, before, built)
-  local self = setmetatable({ client = client, before = before, built = built, changes = {}, names = {}, warnings = {}, notes = {} }, review)
+  local self = setmetatable({ client = client, before = before, built = built, changes = {}, names = {}, warnings = {}, notes = {},
+    rows = {}, other_changes = {} }, review)
   if before.hash == built.hash then return self end
   self.runtime = deploy.runtime(client)
   for _, check in ipairs(CHECKS) do
@@ -193,12 +258,19 @@ function review:is_refusal(warning)
   return warning.kind == 'moved' and (self.runtime or 1) >= NAMES_KEPT and not deploy.runs_migrate(self.before, self.built)
 end
 
+--- Whether the deploy is known to leave the stored rows as they are, apart from its migrate.
+---@return boolean
+function review:leaves_rows()
+  for _, warning in ipairs(self.warnings) do
+    if ABOUT_ROWS[warning.kind] then return false end
+  end
+  return not (self.rows[1] or self.may_change_rows or self.drops_variables)
+end
+
 ---@param say fun(...: string)
 ---@param is_omitted? fun(self: internal.review, warning: internal.warning): boolean for warnings that the user gets in another way
 function review:print(say, is_omitted)
-  if self.changes[1] then say(self.has_read_rows and 'changes in stored rows:' or 'changes in constants and classes:') end
-  for i = 1, math.min(#self.changes, CHANGES_PRINTED) do say('  ~ ', constant_changes.shorten(self.changes[i], LINE_BYTES)) end
-  if #self.changes > CHANGES_PRINTED then say(('  and %d more, which deploy --json lists'):format(#self.changes - CHANGES_PRINTED)) end
+  row_changes.print(say, self.rows, self.other_changes, self.has_read_rows)
   for _, warning in ipairs(self.warnings) do
     if not (is_omitted and is_omitted(self, warning)) then say('warning: ', warning.text) end
   end
@@ -208,11 +280,14 @@ end
 --- Returns the field `review` of --json, or nil if the review is empty. Its strings are escaped, because constants may hold any bytes.
 ---@return table?
 function review:value()
-  if not (self.changes[1] or self.warnings[1] or self.notes[1]) then return nil end
+  if not (self.changes[1] or self.rows[1] or self.other_changes[1] or self.warnings[1] or self.notes[1]) then return nil end
   local value = { changes = {}, names = {}, notes = {} }
   for field, list in pairs(value) do
     for i, text in ipairs(self[field]) do list[i] = escape.line(text) end
   end
+  value.rows_read, value.rows = self.has_read_rows or false, row_changes.value(self.rows)
+  value.other_changes = {}
+  for i, change in ipairs(self.other_changes) do value.other_changes[i] = escape.line(change.text) end
   value.warnings = {}
   for i, warning in ipairs(self.warnings) do value.warnings[i] = { kind = warning.kind, text = escape.line(warning.text) } end
   return value

@@ -3,12 +3,13 @@
 local P = require 'spec.support.processes'
 
 local SERVICE = [[
-local Hero, CELLS = {}, {}
+local Hero, CELLS, TEA = {}, {}, { price = VERSION }
 Hero.__index = Hero
 function Hero.power() return VERSION end
 for i = 1, COUNT do CELLS[i] = { number = i, board = CELLS } end
-local M = { name = 'mCOUNT', version = VERSION, state = { heroes = 'map' }, constants = { Hero = Hero, CELLS = CELLS }, commands = {} }
-function M.commands.fill(ctx, from) for id = from, from + 499 do ctx.db.heroes:put(id, setmetatable({ xp = id }, Hero)) end end
+local M = { name = 'mCOUNT', version = VERSION, state = { heroes = 'map' }, constants = { Hero = Hero, CELLS = CELLS, TEA = TEA },
+  commands = {} }
+function M.commands.fill(ctx, from) for id = from, from + 499 do ctx.db.heroes:put(id, setmetatable({ xp = id, drink = TEA }, Hero)) end end
 return M]]
 local CONNECT = "local sys, client = require 'tidelock.sys', require 'tidelock.client'.new(os.getenv 'TIDELOCK_TO') "
 local FILL = "for from = 1, 1e6, 500 do assert(not select(2, client:call('m1.fill', from))) end"

@@ -1,4 +1,5 @@
 -- The review of a deploy: what it lists and warns of, and how that reaches people and scripts.
+-- Needs: 0.7.0
 local P, json, seeds = require 'spec.support.processes', require 'dkjson', require 'spec.support.seeds'
 local progress = require 'spec.support.progress'
 
@@ -41,12 +42,17 @@ describe('the review of a deploy', function()
 
   it('names what changes the answers of untouched rows, in generated edits', function()
     local first, last = seeds.range(600)
+    local harmless = { ['not warned'] = 0, warned = 0, refused = 0 }
     for from = first, last, 200 do
       progress.step('seed ' .. from)
       local said = p:says(('run spec/cli/tester/random_edits.lua %d %d'):format(from, math.min(from + 199, last)), 0)
       assert.not_matches('FAILED', said)
       assert.matches('^%d+\t', said)
+      for count, outcome in said:gmatch '(%d+)\tharmless, by key: ([%a ]+)' do harmless[outcome] = harmless[outcome] + count end
     end
+    local alarms = harmless.warned + harmless.refused
+    -- A share of a small or arbitrary sample varies too much, so only the usual seeds have the limit.
+    if first == 1 and last >= 500 then assert.is_true(alarms <= 0.03 * (alarms + harmless['not warned']), alarms) end
   end)
 
   it('reaches every command, and changes exit codes only with --fail-on-warning', function()
@@ -56,18 +62,64 @@ describe('the review of a deploy', function()
     local rehearse = 'rehearse --seeds none --from ' .. p:path 'backup'
     for _, command in ipairs { rehearse, 'deploy --dry-run', 'deploy --shadow 1ms --eager', 'deploy' } do
       local words, failed = command .. ' ' .. edited, command == rehearse and 1 or 6
-      p:says(words .. ' --fail-on-warning', failed, '~ PLANS[2].id: "trial" -> "pro"', 'warning: rows store PLANS[2]',
-        '["PLANS[4]"] = PLANS[3] }')
+      p:says(words .. ' --fail-on-warning', failed, '~ PLANS[2], in 1 row of users: PLANS[2].id: "trial" -> "pro"',
+        'warning: rows store PLANS[2]', '["PLANS[4]"] = PLANS[3] }')
       assert.equal('shifted replaced', kinds(words .. ' --fail-on-warning', failed))
       assert.equal('shifted replaced', kinds(words, 0))
     end
     p:says('deploy --fail-on-warning ' .. edited, 0, 'this very code')
   end)
 
-  it('lists edited methods in one line, without reading the rows', function()
+  it('begins with what rows will see, and then lists other changes, and additions in one line', function()
     start()
-    p:says('deploy --fail-on-warning ' .. file { greeting = 2, more = 'function User.wave() end' }, 0,
-      'changes in constants and classes:\n  ~ User: greet() edited, part() edited, wave() added\n')
+    p:says('call app.join', 0)
+    local more = 'function User.wave() end PLANS[1].price, PLANS[3].price = 1, 3'
+    local edited = file { greeting = 2, plans = 'gratis trial pro team max', more = more }
+    local said = p:says('deploy --dry-run --fail-on-warning ' .. edited, 0, 'stored rows will see these changes:\n'
+      .. '  ~ User, in 1 row of users: User: greet() edited, part() edited, wave() added\n'
+      .. '  ~ class of users, in 1 row of users: User: greet() edited, part() edited, wave() added\n'
+      .. 'other changes in constants and classes:\n  ~ PLANS[1].id: "free" -> "gratis"\n  + PLANS[1].price, PLANS[3].price\n')
+    assert.not_matches('rows stay', said)
+    local review = json.decode(p:says('deploy --dry-run --json ' .. edited, 0):match '%f[^\n%z]{[^\n]*').review
+    assert.same({ true, 'User', { { map = 'users', rows = 1 } } }, { review.rows_read, review.rows[1].name, review.rows[1].maps })
+    p:says('deploy --dry-run ' .. file { plans = 'gratis trial pro team max' }, 0, 'which no stored row uses', 'rows stay as version 1')
+  end)
+
+  it('warns if the numbers of a stored table are now under another key', function()
+    local function plans(text)
+      return ('local P = { %s } M.constants.P = P function M.commands.buy(ctx) ctx.db.users:put(2, { P.a }) end'):format(text)
+    end
+    start('', { version = 1, more = plans 'a = { price = { cents = 1 } }, b = { price = { cents = 2 } }' })
+    p:says('call app.buy', 0)
+    assert.equal('', warnings { more = plans 'a = { price = { cents = 2 } }, b = { price = { cents = 2 } }' })
+    local moved = plans 'a = { price = { cents = 3 } }, b = { price = { cents = 2 } }, old = { price = { cents = 1 } }'
+    assert.equal('numbers_moved', warnings { more = moved })
+    local was = p:says('deploy --dry-run ' .. file { more = moved }, 0):match 'was = %b{}'
+    assert.equal('', warnings { more = moved .. ' M.' .. was })
+  end)
+
+  it('warns of a shift behind a `was` that is left over', function()
+    local was = 'M.was = { PLANS = PLANS }'
+    start('', { version = 1, more = was })
+    assert.equal('', warnings { plans = 'free test pro team max', more = was })
+    assert.equal('left_over', warnings { plans = 'new free trial pro team max', more = was })
+  end)
+
+  it('warns if a variable with a row is dropped while another is added, and notes a plain removal', function()
+    start('', { version = 1, more = "M.vars = { 'unset', last = 0 }" })
+    assert.equal('renamed', warnings { more = "M.vars = { 'unset', serial = 0 }" })
+    assert.equal('', warnings { more = 'M.vars = { last = 0, serial = 0 }' })
+    assert.not_matches('renamed', warnings { more = 'M.vars = { serial = 0 } function M.migrate() end' })
+    p:says('deploy --dry-run --fail-on-warning ' .. file { more = "M.vars = { 'unset' }" }, 0, 'note: this version drops the variable last')
+  end)
+
+  it('has a node of 0.7.0 read its rows only if a warning depends on them #0.7.0', function()
+    local binary = p.binary
+    p.binary = P.released '0.7.0'
+    start()
+    p.binary = binary
+    assert.not_matches('rows stay', p:says('deploy --dry-run ' .. file { greeting = 2 }, 0, 'stored rows were not read, and may change'))
+    p:says('deploy --dry-run ' .. file { plans = 'free test pro team max' }, 0, 'stored rows will see these changes:\n  ~ PLANS[2]: ')
   end)
 
   it('warns only of names that rows store, and that `was` does not explain', function()
@@ -117,7 +169,7 @@ describe('the review of a deploy', function()
     start('', { version = 1, more = rate })
     p:says('deploy --dry-run ' .. file { more = rate:gsub('0%.1', '0.2'):gsub('6$', '7') }, 0,
       'User.fee.(upvalue rate): 0.1 -> 0.2\n', 'User.id: 1234567890123456 -> 1234567890123457')
-    assert.not_matches('changes in', p:says('deploy --dry-run ' .. file { more = rate:gsub('rate', 'share') }, 0))
+    assert.not_matches('changes', p:says('deploy --dry-run ' .. file { more = rate:gsub('rate', 'share') }, 0))
   end)
 
   it('turns an error in one check into a warning, and runs the others', function()

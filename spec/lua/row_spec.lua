@@ -452,7 +452,7 @@ describe('the interface of a mount', function()
     assert.equal('NOT_FOUND', select(2, of("return { name = 'm', version = 1, apply = function() end }", 'x')).code)
     local _, err = machine.new { m = module 'x' }:query('tidelock.code', 'm', 'shape')
     assert.same({ 'BAD_ARGS',
-      "tidelock.code takes nothing, or a mount, or a mount and 'interface', 'removed', 'misfits', 'names' or 'runtime'" },
+      "tidelock.code takes nothing, or a mount, or a mount and 'interface', 'removed', 'misfits', 'names', 'uses' or 'runtime'" },
       { err.code, err.message })
   end)
 end)

@@ -12,6 +12,7 @@ local KINDS = {
   literal = 'function() return "$label$price" end', closure = 'make("$label", $price)',
   class = 'class { run = function() return "$label$price" end$more }', nested = '{ label = "$label", part = { price = $price$more } }',
   object = 'setmetatable({ label = "$label", price = $price$more }, Base)',
+  money = '{ label = "$label", part = setmetatable({ price = $price$more }, Base) }',
 }
 local SHAPES = { -- what is declared, and what only code uses
   list = { 'LIST = LIST', '' }, keys = { 'KEYS = KEYS', '' }, both_by_key = { 'KEYS = KEYS, LIST = LIST', '' },
@@ -30,8 +31,11 @@ local function add(id, label, x) LIST[#LIST + 1], KEYS[id], LABELS[label], TRUTH
 $elements
 local MENU, ALIAS = { $menu }, { first = KEYS.$default }
 local M = { name = 'm', version = $version, edition = 2, state = { rows = 'map' }, commands = {}, queries = {}, $classes
+  vars = { $counter = 0 }, $was
   constants = { A = A, B = B, Base = Base, $declared } }
 function M.commands.set(ctx, id) for x, its in pairs(TRUTH) do if its == id then ctx.state.rows[id] = { x = x } end end end
+function M.commands.count(ctx) ctx.state.$counter = ctx.state.$counter + 1 end
+function M.queries.counted(ctx) return ctx.state.$counter end
 function M.queries.other() return #{ $used } end
 function M.queries.which(ctx, id) return TRUTH[ctx.state.rows[id].x] end
 function M.queries.mood(ctx, id) return ctx.state.rows[id].mood end
@@ -49,6 +53,16 @@ local function fresh(p) p.made = p.made + 1 return { id = 'e' .. p.made, label =
 local EDITS = {
   comment = function(p) p.comment = '-- a comment\nlocal unused = {}' end,
   append = function(p) table.insert(p, fresh(p)) end,
+  items = function(p)
+    pick(p).price = 7
+    for _ = 1, 12 do table.insert(p, fresh(p)) end
+  end,
+  old_price = function(p) -- the old numbers stay, under a new key
+    local e = pick(p)
+    table.insert(p, { id = e.id .. '_old', label = e.label, price = e.price })
+    e.price, p.superseded = e.price + 1, e.id
+  end,
+  rename = function(p) p.counter = 'serial' end,
   price = function(p) pick(p).price = 10 * random(6) + random(9) end,
   label = function(p) local e = pick(p) e.label = e.label .. 'x' end,
   field = function(p) p.more = ', more = true' end,
@@ -99,10 +113,11 @@ local function start(runtime, before, ids)
   end
   function node.answers(id)
     local answers = {}
-    for _, query in ipairs { 'which', 'show', 'mood' } do answers[query] = node.client:raw('m.' .. query, wire.pack { id }) end
+    for _, query in ipairs { 'which', 'show', 'mood', 'counted' } do answers[query] = node.client:raw('m.' .. query, wire.pack { id }) end
     return answers
   end
   assert(node.deploy(before, ''))
+  assert(apply('command', wire.pack 'm.count' .. wire.pack {}))
   for i, id in ipairs(ids) do
     assert(apply('command', wire.pack 'm.set' .. wire.pack { id }))
     node.names[i] = node.names[1]
@@ -113,10 +128,20 @@ local function start(runtime, before, ids)
   return node
 end
 
+-- Functions have no fields to find elsewhere, and the number of an element differs at its new place.
+local UNTOLD_BY_NUMBERS = { literal = true, closure = true, class = true, ordinal = true }
+
+local function is_shift_evident(p, id, edits)
+  for _, e in ipairs(p) do
+    if e.id == id then return edits == 1 and not UNTOLD_BY_NUMBERS[p.kind] and p.kind ~= 'shared' end
+  end
+end
+
 local function try(seed)
   math.randomseed(seed)
   local p = { kind = pick(sorted(KINDS)), shape = pick(sorted(SHAPES)), alias = pick { false, 'DEFAULTS', 'Settings' }, made = 0,
-    class = pick { false, false, 'A' }, comment = '', more = '', migrate = '', tax = 1, method = 1, mood = 1 }
+    class = pick { false, false, 'A' }, comment = '', more = '', migrate = '', tax = 1, method = 1, mood = 1, counter = 'last' }
+  p.was = SHAPES[p.shape][1]:find 'LIST' and random(4) == 1 and 'was = { LIST = LIST },' or '' -- left over in both versions
   local function expect(holds, what)
     if not holds then count(('FAILED: seed %d (%s, %s): %s'):format(seed, p.kind, p.shape, what)) end
   end
@@ -125,14 +150,22 @@ local function try(seed)
   local before, ids, class = build(p, 1), { p.default, pick(p).id }, p.class
   local node = start(7, before, ids)
   local answers = { node.answers(ids[1]), node.answers(ids[2]) }
-  for _ = 1, pick { 1, 1, 2 } do EDITS[pick(sorted(EDITS))](p) end
+  local edits = pick { 1, 1, 2 }
+  for _ = 1, edits do EDITS[pick(sorted(EDITS))](p) end
   local built = build(p, 2)
   local reviewed = review.of(node.client, before, built)
   local outcome, named, kinds = reviewed.warnings[1] and 'warned' or 'not warned', {}, {}
   for _, name in ipairs(reviewed.names) do named[name] = true end
   for _, warning in ipairs(reviewed.warnings) do kinds[warning.kind] = true end
-  local harms = class ~= p.class
-  expect(harms == (kinds.class == true), 'the warning about the class is wrong')
+  local lines = {}
+  reviewed:print(function(...) table.insert(lines, table.concat { ... }) end)
+  local function expect_at_top(text)
+    expect(edits > 1 or table.concat(lines, '\n', 1, math.min(10, #lines)):find(text, 1, true), 'the first ten lines lack ' .. text)
+    expect(not reviewed:leaves_rows(), 'the rows are said to stay')
+  end
+  local harms = class ~= p.class or p.counter ~= 'last'
+  expect((class ~= p.class) == (kinds.class == true), 'the warning about the class is wrong')
+  expect((p.counter ~= 'last') == (kinds.renamed == true), 'the warning about the variable is wrong')
   if not node.deploy(built, before.hash) then
     outcome = 'refused'
     expect(kinds.moved or kinds.dropped, 'the review did not predict the refusal')
@@ -145,13 +178,26 @@ local function try(seed)
   for i, name in ipairs(node.names) do
     local was, is = answers[i], node.answers(ids[i])
     assert(was.which and was.show and was.mood)
-    if was.show ~= is.show then count 'changed answers' end
-    expect(was.show == is.show or named[name], name .. ' has changed, and is not named')
+    if was.show ~= is.show then
+      count 'changed answers'
+      expect(named[name], name .. ' has changed, and is not named')
+      expect_at_top(name)
+    end
+    if was.mood ~= is.mood then expect_at_top 'class of rows' end
+    if was.counted ~= is.counted then expect_at_top 'variable last' end
+    if p.superseded == ids[i] and was.show ~= is.show then
+      harms = true
+      local is_told = reviewed.warnings[1] or edits > 1 or UNTOLD_BY_NUMBERS[p.kind]
+      expect(is_told, name .. ' has left its numbers to another key, without a warning')
+    end
     expect(was.mood == is.mood or named['class of rows'] or kinds.class, 'the class has changed, and is not named')
     if was.which ~= is.which then
       harms = true
       -- Nothing tells the empty tables of a list apart.
-      expect(kinds.moved or kinds.shifted or kinds.replaced or p.kind == 'empty', name .. ' is another value, without a warning')
+      local is_warned = kinds.moved or kinds.shifted or kinds.replaced or kinds.left_over
+      -- A `was` for the list says that rows mean its positions, so only fields that are found elsewhere can contradict it.
+      local is_excused = p.kind == 'empty' or p.was ~= '' and not is_shift_evident(p, ids[i], edits)
+      expect(is_warned or is_excused, name .. ' is another value, without a warning')
     end
   end
   local harmless = table.concat(node.names):find '%[' and 'harmless, by position' or 'harmless, by key'

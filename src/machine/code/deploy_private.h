@@ -40,6 +40,11 @@ enum vm_outcome deploy_put_machine(struct machine *machine, const struct entry *
  * the format "" or "(format)", for the policy "(policy)"), its bundle. */
 enum vm_outcome deploy_tell_code(const struct machine *machine, struct slice args, struct buffer *result);
 
+/* Whether a query is a form of tidelock.code that reads all rows of a service. A reader then answers it with deploy_tell_stored_names, so
+ * that no entry waits (machine/reader.h). */
+bool deploy_reads_all_rows(struct slice name, struct slice args);
+void deploy_tell_stored_names(const struct vm *vm, struct slice args, struct buffer *result);
+
 /* Appends a map: vm_interface of each mount. */
 enum vm_outcome deploy_list_commands(const struct machine *machine, struct buffer *result);
 

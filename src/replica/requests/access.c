@@ -96,7 +96,7 @@ static bool asks_about_rows(struct slice args)
     uint32_t count = 0;
     return pack_read_array(&reader, &count) == STATUS_OK && pack_read_text(&reader, &text) == STATUS_OK &&
            pack_read_text(&reader, &text) == STATUS_OK &&
-           (slice_equal(text, slice_text("misfits")) || slice_equal(text, slice_text("names")));
+           (slice_is(text, "misfits") || slice_is(text, "names") || slice_is(text, "uses"));
 }
 
 static struct need of_host(const struct request *request)
