@@ -2,7 +2,8 @@
 --
 -- This is abstract interpretation of LuaJIT's bytecode. For each instruction it computes the possible values of each register, until nothing
 -- changes any more. Then one more pass reports errors. Only certain errors are reported. A write to the module, which the host undoes
--- after the call, is no error, and becomes a note. Third-party code is followed, but nothing is reported in it.
+-- after the call, is no error, and becomes a note. Third-party code is followed, but nothing is reported in it: its writes
+-- only tell tools/check/trial.lua which commands to examine.
 local bytecode, flow_object, host = require 'tools.check.bytecode', require 'tools.check.flow_object', require 'tools.check.host'
 local module_of, value = require 'tools.check.module', require 'tools.check.value'
 local library, parameters = require 'tools.check.library', require 'tools.check.parameters'
@@ -27,6 +28,7 @@ local any, known, holds = value.any, value.known, module_of.holds
 ---@field changed integer? the line that changes the first argument
 ---@field calls table<string, true> the names that it may give to ctx.call; '?': one that is computed
 ---@field writes table<table, true> the tables of the module that it may change
+---@field library_writes lint.finding[] the writes to the module that it may make in third-party code
 
 local function file_of(f) return debug.getinfo(f, 'S').source:sub(2) end
 
@@ -61,8 +63,12 @@ end
 
 -- Notes a write that the host undoes. Each variable or table gets one note, at the first line that was found.
 function walk:note_write(at, target, what)
-  if not self.final or self.run.module.third_party[self.code.file] then return end
-  add(self.run.notes, { key = target, kind = 'write', file = self.code.file, line = self.code.lines[at] or 0,
+  if not self.final then return end
+  local file, line = self.code.file, self.code.lines[at] or 0
+  if self.run.module.third_party[file] then
+    return add(self.result.library_writes, { key = target, file = file, line = line, text = what })
+  end
+  add(self.run.notes, { key = target, kind = 'write', file = file, line = line,
     text = ('%s, which is restored when the call ends; keep what later calls need in ctx.state (tidelock help services)'):format(what) })
 end
 
@@ -78,6 +84,7 @@ function walk:adopt(result)
   if not self.final then return end
   for _, report in ipairs(result.reports) do self:tell(report) end
   for _, one in ipairs(result.made) do add(self.result.made, one) end
+  for _, write in ipairs(result.library_writes) do add(self.result.library_writes, write) end
   for t in pairs(result.writes) do self.result.writes[t] = true end
   for name in pairs(result.calls) do self.result.calls[name] = true end
 end
@@ -512,7 +519,7 @@ local function widened(args)
   return out
 end
 
-local unseen = { returns = {}, open = true, reports = {}, made = {}, writes = {}, calls = {}, gives = true }
+local unseen = { returns = {}, open = true, reports = {}, made = {}, writes = {}, library_writes = {}, calls = {}, gives = true }
 
 --- True if the whole module was followed.
 function flow.is_whole(run) return run.work < WORK_MAX end
@@ -533,7 +540,7 @@ function flow.call(run, f, args, open, depth)
   end
   run.results[key] = unseen -- for recursive calls
   local self = setmetatable({ run = run, code = code, upvalues = upvalues, states = { {} }, depth = depth, shared = changed_inside(code),
-    args = args, result = { open = false, reports = {}, made = {}, writes = {}, calls = {}, file = code.file } }, walk)
+    args = args, result = { open = false, reports = {}, made = {}, writes = {}, library_writes = {}, calls = {}, file = code.file } }, walk)
   for i = 0, code.params - 1 do
     self.states[1][i] = args[i + 1] or (open and any or value.missing 'this argument is never given; give it, or leave it out')
     if self.shared[i] then self.states[1][i] = any end

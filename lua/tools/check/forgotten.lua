@@ -43,12 +43,13 @@ end
 ---@param run { seed: integer, steps: table[] }
 ---@param is_valid fun(step: table): boolean
 ---@param found fun(command: table, later: table) called for each pair of steps that shows a forgotten write
-return function(bundles, run, is_valid, found)
+---@param is_suspect? fun(command: table): boolean selects the commands to examine; nil: all
+return function(bundles, run, is_valid, found, is_suspect)
   local h = test.host_of(bundles, { seed = run.seed })
   for at, step in ipairs(run.steps) do
     if h.machine:spent() > SPENT_MAX then break end
     h.clock = step.at
-    if step.op == 'call' and step.ok and is_valid(step) then
+    if step.op == 'call' and step.ok and is_valid(step) and (not is_suspect or is_suspect(step)) then
       local later = witness(h, run.steps, at, is_valid)
       if later then found(step, later) end
     elseif not step.err then

@@ -23,6 +23,7 @@ local module = {}
 ---@field others table<string, lint.module> services that it may call
 ---@field calls table<string, true> services that it calls and that are there
 ---@field callees table<string, table<string, true>> by function, as 'commands.pay', what it gives to ctx.call
+---@field library_writes table<string, lint.finding[]> by function, its writes to the module in third-party code
 ---@field wants table<string, true> services that it calls and that are not there
 ---@field bundle string
 ---@field sources table<string, string> by file name
@@ -107,7 +108,8 @@ function module.load(bundle)
   return { mount = opened[3], kind = opened[2], version = is.version or 1, table = is, env = env, maps = maps, members = members,
     timers = field 'timers', commands = field 'commands', queries = field 'queries', dispatches = is.apply ~= nil, others = {}, calls = {},
     wants = {}, callees = {}, bundle = bundle, sources = files, main = opened[4] .. '.lua', standard = standard,
-    written = {}, tasks = field 'tasks', flows = field 'flows', third_party = find_third_party(files, opened[4] .. '.lua') }
+    written = {}, library_writes = {}, tasks = field 'tasks', flows = field 'flows',
+    third_party = find_third_party(files, opened[4] .. '.lua') }
 end
 
 -- True if a table of the module contains a table or function at any depth.

@@ -173,6 +173,7 @@ function service.look(is)
   for _, entry in ipairs(entries(is)) do
     local result = flow.call(run, value.known(entry.run), entry.args, entry.open, 0)
     is.callees[entry.where] = result.calls
+    is.library_writes[entry.where] = result.library_writes
     local short, second = entry.where:match '^commands%.(.*)' or entry.where:match '^queries%.(.*)', debug.getlocal(entry.run, 2)
     if HOOKS[short] and not is.table[short] then
       table.insert(run.notes, at_definition(result, ('%s never runs as the hook %s; for that, move it out of the table %s')
