@@ -39,3 +39,17 @@ describe('a write in a library', function()
     assert.same({ 0, '' }, { check('--strict', COUNTER .. ' -- check: as it is', service 'return lib.take()') })
   end)
 end)
+
+describe('a harmless write', function()
+  local CLASS = 'local A = {} function A:new() self.__index = self return setmetatable({}, self) end function A:one() return 1 end'
+
+  it('is no note', function()
+    assert.same({ 0, '' }, { check('--strict', '', service('return A:new():one()', CLASS)) })
+    assert.same({ 0, '' }, { check('--strict', '', service('S = ctx.state S.rows[key] = 1', 'local S')) })
+    assert.same({ 0, '' }, { check('--strict', '', service('S = ctx.state S.rows[key] = 1', '')) })
+  end)
+
+  it('hides no other write to the same table', function()
+    assert.matches("writes to the table 'A'", select(2, check('', '', service('A:new() A.last = key', CLASS))))
+  end)
+end)
