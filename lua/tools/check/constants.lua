@@ -6,7 +6,7 @@ local declarable, module, service = require 'tools.check.declarable', require 't
 local machine, test, wire = require 'tools.native.machine', require 'tidelock.test', require 'tidelock.wire'
 local clients, generated = require 'tools.native.random_calls', require 'tools.test.random_calls'
 local escape, sorted, trial = require 'internal.escape', require 'internal.names'.sorted, require 'tools.check.trial'
-local forgotten, literal, node = require 'tools.check.forgotten', require 'tidelock.determinism'.literal, require 'tidelock.node'
+local forgotten, node, private = require 'tools.check.forgotten', require 'tidelock.node', require 'tools.check.private'
 
 local constants = {}
 
@@ -20,7 +20,7 @@ local OF_HOST = { SCRIPT_ERROR = true, BAD_ARGS = true }
 ---@field holder string? the variable that the file returns
 ---@field variables table<string, lint.declarable> by name
 ---@field initials table the `vars` that belong to these variables
----@field declared table<string, string> the code of each constant that the module has
+---@field declared table<string, true> the names of the constants that the module has
 ---@field added table<string, boolean> by name; false: the host has objected
 ---@field singletons table<string, lint.declarable> by the variable of ctx.state that begins as a copy of it
 ---@field inherits boolean such a copy also gets the methods of later versions
@@ -28,13 +28,15 @@ local OF_HOST = { SCRIPT_ERROR = true, BAD_ARGS = true }
 ---@param plan lint.plan
 ---@return string[] statements that precede the file's `return`
 local function lines_of(plan)
-  local holder, codes, fields, copies = plan.holder or 'service', {}, {}, {}
-  for name, code in pairs(plan.declared) do codes[name] = code end
-  for name, is_added in pairs(plan.added) do codes[name] = is_added and plan.variables[name].code or codes[name] end
-  for i, name in ipairs(sorted(codes)) do
-    fields[i] = ('%s = %s'):format(name:find '^[%a_][%w_]*$' and name or '[' .. literal(name) .. ']', codes[name])
+  local holder, fields, lines, copies = plan.holder or 'service', {}, {}, {}
+  for _, name in ipairs(sorted(plan.added)) do
+    if plan.added[name] then table.insert(fields, ('%s = %s'):format(name, plan.variables[name].code)) end
   end
-  local lines = { ('%s.constants = { %s }'):format(holder, table.concat(fields, ', ')) }
+  if next(plan.declared) then
+    for i, field in ipairs(fields) do lines[i] = ('%s.constants.%s'):format(holder, field) end
+  else
+    lines[1] = ('%s.constants = { %s }'):format(holder, table.concat(fields, ', '))
+  end
   for i, name in ipairs(sorted(plan.singletons)) do
     local singleton = plan.singletons[name]
     local form = plan.inherits and not getmetatable(singleton.value) and 'setmetatable(ctx.copy(%s), { __index = %s })' or 'ctx.copy(%s)'
@@ -163,7 +165,7 @@ local function first_plan(bundle, is, ending)
   for name, value in next, loaded.constants or {} do
     local variable = plan.variables[name]
     local has_variable = variable and rawequal(variable.value, value)
-    plan.declared[name] = has_variable and variable.code or ('%s.constants[%s]'):format(plan.holder or 'service', literal(name))
+    plan.declared[name] = true
     plan.variables[name] = has_variable and variable or nil
     is_declared[value] = true
   end
@@ -249,20 +251,55 @@ local function evidence(plan, runs, bundles)
   return step and trial.about(is, step, "has another outcome if rows keep the module's tables and functions, as in plain Lua")
 end
 
-local function advice(bundle, is, is_asked)
-  local ending = declarable.ending_of(bundle)
-  if not ending and is_asked then error('the file must run to a `return` that is outside any block', 0) end
-  if not ending then return nil end
-  is = is or module.load(bundle)
-  local plan = first_plan(bundle, is, ending)
-  if not (is_asked or next(plan.added) or next(plan.declared)) then return nil end
+-- Revises the plan until the host has no objection that it can meet. Returns the plan's bundles, and the results of `try` for them.
+---@param plan lint.plan
+---@param preamble string statements that precede those of the plan
+local function settle(plan, preamble)
   local bundles, runs, objections
   repeat
-    bundles = pasted(plan, lines_of(plan))
-    runs, objections = try(is, bundles)
+    bundles = pasted(plan, { preamble, unpack(lines_of(plan)) })
+    runs, objections = try(plan.is, bundles)
     local is_revised = false
     for _, objection in ipairs(objections) do is_revised = is_revised or revise(plan, objection) end
   until not is_revised
+  return bundles, runs, objections
+end
+
+-- Adds the private values of libraries that rows need, if an expression leads to them.
+---@param plan lint.plan
+local function add_private(plan)
+  local expressions = private.expressions(plan.is, plan.ending, plan.variables)
+  for _, one in ipairs(expressions) do
+    plan.variables[one.name] = { name = one.name, code = one.code, value = {}, owns = {}, is_likely = false }
+  end
+  settle(plan, private.exposure(expressions))
+end
+
+-- Says where a library makes the first private value that rows need and the plan lacks; nil: no file-level local holds one.
+---@param plan lint.plan
+---@return string?
+local function locate_private(plan)
+  local bundles = pasted(plan, lines_of(plan))
+  local exposed, origins = private.with_locals_exposed(bundles[plan.is.mount])
+  bundles[plan.is.mount] = exposed
+  local _, objections = try(plan.is, bundles)
+  for _, objection in ipairs(objections) do
+    local origin = origins[objection:match 'constants = { ([%w_]+)']
+    if origin then return ('a row needs %s; declare an expression that has this value, or let that file export it'):format(origin) end
+  end
+end
+
+-- Settles the plan, and returns what to print.
+---@param plan lint.plan
+---@param is_asked boolean?
+---@return string? lines, boolean? is_needed, string? objection the first one that remains
+local function conclude(plan, is_asked)
+  local is = plan.is
+  plan.inherits = true
+  local bundles, runs, objections = settle(plan, '')
+  local objection = objections[1]
+  local origin = is_asked and objection and locate_private(plan)
+  objections[1] = origin or objection
   local is_changed = next(plan.singletons) ~= nil
   for _, is_added in pairs(plan.added) do is_changed = is_changed or is_added end
   if runs and next(plan.singletons) then -- a copy that inherits finds the initial value of a field that was set to nil
@@ -272,13 +309,25 @@ local function advice(bundle, is, is_asked)
   local proof = is_changed and runs and evidence(plan, runs, bundles)
   local finding = proof or at_ending(plan, 'no generated call has needed more constants, but other calls may')
   local is_excused = service.is_excused(is, finding)
-  if proof and not is_excused then return text_of(plan, finding, runs, bundles, objections), true end
+  if proof and not is_excused then return text_of(plan, finding, runs, bundles, objections), true, objection end
   if not is_asked and (is_excused or not adds_class(plan)) then return nil end
   if not is_changed then
-    finding.text = 'found nothing to add to `constants`'
-    return service.text(finding) .. (next(plan.declared) and ':\n    ' .. escape.line(lines_of(plan)[1]) or '')
+    finding.text = origin or 'found nothing to add to `constants`'
+    return service.text(finding), false, objection
   end
-  return text_of(plan, finding, runs or {}, bundles, objections)
+  return text_of(plan, finding, runs or {}, bundles, objections), false, objection
+end
+
+local function advice(bundle, is, is_asked)
+  local ending = declarable.ending_of(bundle)
+  if not ending and is_asked then error('the file must run to a `return` that is outside any block', 0) end
+  if not ending then return nil end
+  local plan = first_plan(bundle, is or module.load(bundle), ending)
+  if not (is_asked or next(plan.added) or next(plan.declared)) then return nil end
+  local lines, is_needed, objection = conclude(plan, is_asked)
+  if not (is_asked and objection) then return lines, is_needed end
+  add_private(plan)
+  return conclude(plan, is_asked), is_needed -- what only a library's private value adds fails nothing
 end
 
 --- Returns a finding with the lines to paste, if the service needs them or has an undeclared class.

@@ -14,7 +14,7 @@ local declarable = {}
 ---@field owns table<string, true> the types of the tables and functions in it that no earlier variable reaches
 ---@field is_likely boolean rows are expected to use it
 
----@class lint.ending the main file, split at its last `return`
+---@class lint.ending a file, split at its last `return`
 ---@field head string
 ---@field result string the rest of the file
 
@@ -33,30 +33,43 @@ function declarable.with_ending(bundle, ending, text)
   return wire.pack(opened)
 end
 
+---@param source string
+---@return lint.ending? nil: the file has no `return` outside a block
+function declarable.split(source)
+  for from_end in source:reverse():gmatch '%f[%w_]nruter()%f[^%w_]' do
+    local head = source:sub(1, #source + 1 - from_end)
+    local is_top_level = bytecode.load(head) and not bytecode.load(head .. ')') -- a comment would hide the parenthesis
+    if is_top_level then return { head = head, result = source:sub(#head + #'return' + 1):gsub(';%s*$', '') } end
+  end
+end
+
 ---@param bundle string
 ---@return lint.ending? nil: the file returns from inside a block, or fails before it returns
 function declarable.ending_of(bundle)
   local _, opened = wire.unpack(bundle)
   for _, file in ipairs(opened[5]) do
-    local source = file[1] == opened[4] and file[2] or ''
-    for from_end in source:reverse():gmatch '%f[%w_]nruter()%f[^%w_]' do
-      local head = source:sub(1, #source + 1 - from_end)
-      local is_top_level = bytecode.load(head) and not bytecode.load(head .. ')') -- a comment would hide the parenthesis
-      if is_top_level then
-        local ending = { head = head, result = source:sub(#head + #'return' + 1):gsub(';%s*$', '') }
-        -- Only code that has run to its end in the sandbox may be loaded into this process.
-        local emptied = ("local _ = %s\nreturn { name = 'empty', version = 1, commands = { f = function() end } }"):format(ending.result)
-        return not node.refusal(declarable.with_ending(bundle, ending, emptied)) and ending or nil
-      end
+    local ending = file[1] == opened[4] and declarable.split(file[2])
+    if ending then
+      -- Only code that has run to its end in the sandbox may be loaded into this process.
+      local emptied = ("local _ = %s\nreturn { name = 'empty', version = 1, commands = { f = function() end } }"):format(ending.result)
+      return not node.refusal(declarable.with_ending(bundle, ending, emptied)) and ending or nil
     end
   end
+end
+
+--- Returns the names of the locals that a file has at its `return`, in their order.
+---@param ending lint.ending
+---@return string[]
+function declarable.locals_of(ending)
+  local chunk, names = bytecode.read(assert(bytecode.load(ending.head .. 'return 0'))), {}
+  for register = 0, chunk.frame - 1 do names[#names + 1] = bytecode.variable(chunk, register, #chunk.code) end
+  return names
 end
 
 -- Loads the module. Returns its service, and its variables: the main file's locals in their order, globals, and required files.
 ---@return table service, lint.declarable[] variables, table<any, string> standard
 local function load_variables(bundle, ending)
-  local chunk, names = bytecode.read(assert(bytecode.load(ending.head .. 'return 0'))), {}
-  for register = 0, chunk.frame - 1 do names[#names + 1] = bytecode.variable(chunk, register, #chunk.code) end
+  local names = declarable.locals_of(ending)
   local spy = ('return { locals = { %s }, service = %s\n}'):format(table.concat(names, ', '), ending.result)
   local is, variables = module.load(declarable.with_ending(bundle, ending, spy)), {}
   local function add(name, code, value)

@@ -1,0 +1,116 @@
+-- tools/check/private.lua: finds the tables and functions that a required file keeps private, and that rows may still need as constants.
+--
+-- The host names an undeclared value only if a variable of the main file or a global holds it. So each candidate is put into a global,
+-- and the host's objection then tells which one a row needs.
+local declarable, source_names = require 'tools.check.declarable', require 'internal.source_names'
+local sorted, test, wire = require 'internal.names'.sorted, require 'tidelock.test', require 'tidelock.wire'
+
+local private = {}
+
+local PREFIX = 'private_of_library_'
+local EXPOSURE = 'do local seen_by_check = {} local function expose_for_check(name, value) '
+  .. 'rawset(_G, name, not seen_by_check[value] and value or nil) seen_by_check[value] = true end %s end'
+
+-- A service that calls the exported functions of a library twice, and lists the expressions for what both results share. It runs in the
+-- sandbox, whose budget ends a function that does not return.
+local PROBE = [[
+local function is_object(value) return type(value) == 'table' or type(value) == 'function' end
+local function index(code, key)
+  local is_name = type(key) == 'string' and key:find '^[%a_][%w_]*$' and loadstring('local ' .. key)
+  return (is_name and '%s.%s' or type(key) == 'string' and '%s[%q]' or '%s[%s]'):format(code, type(key) == 'string' and key or tostring(key))
+end
+local function compare(one, other, code, name, depth, found)
+  if is_object(one) and rawequal(one, other) then return table.insert(found, { name = name, code = code }) end
+  if type(one) ~= 'table' or type(other) ~= 'table' or depth == 0 then return end
+  compare(getmetatable(one), getmetatable(other), ('getmetatable(%s)'):format(code), name .. '_metatable', depth - 1, found)
+  local next_key = ('next(%s)'):format(code)
+  for key, inner in next, one do
+    if is_object(key) and rawget(other, key) == nil then break end
+    if is_object(key) then table.insert(found, { name = name .. '_key', code = next_key }) end
+    if not is_object(key) then compare(inner, rawget(other, key), index(code, key), name .. '_' .. tostring(key), depth - 1, found) end
+    local key_code = is_object(key) and next_key or type(key) == 'string' and ('%q'):format(key) or tostring(key)
+    next_key = ('next(%s, %s)'):format(code, key_code)
+  end
+end
+local function list_exports(_, path)
+  local keys = {}
+  for key in pairs(type(require(path)) == 'table' and require(path) or {}) do
+    if type(key) == 'string' and is_object(rawget(require(path), key)) then table.insert(keys, key) end
+  end
+  return keys
+end
+local function list_shared(_, path, code, key)
+  local export, found = key and require(path)[key] or require(path), {}
+  local name = path:match '[^./]*$' .. (key and '_' .. key or '')
+  compare(export(), export(), (key and index(code, key) or code) .. '()', name, 4, found)
+  return found
+end
+return { name = 'probe', version = 1, commands = { idle = function() end }, queries = { exports = list_exports, shared = list_shared } }]]
+
+--- Lists the expressions that lead from an exported function without arguments to a value that outlives the call.
+---@param is lint.module
+---@param ending lint.ending
+---@param variables table<string, lint.declarable> of the main file; their names are avoided
+---@return { name: string, code: string }[] the shortest first, each with a name of its own
+function private.expressions(is, ending, variables)
+  local sources, found, is_taken = {}, {}, {}
+  for _, file in ipairs(select(2, wire.unpack(is.bundle))[5]) do sources[file[1]] = true end
+  local probe = declarable.with_ending(is.bundle, ending, ('local _ = %s\n%s'):format(ending.result, PROBE))
+  local has_started, h = pcall(test.host_of, { [is.mount] = probe }, {})
+  if not has_started then return found end -- the main file may have no room for more locals
+  local function add_shared(path, code, key)
+    for _, one in ipairs(h:query(is.mount .. '.shared', path, code, key) or {}) do
+      local name = one.name:gsub('[^%w]+', '_'):gsub('^%d', '_%0')
+      while is_taken[name] or variables[name] or rawget(is.env, name) or rawget(is.table.constants or {}, name) do name = name .. '_' end
+      is_taken[name] = true
+      table.insert(found, { name = name, code = one.code })
+    end
+  end
+  for _, path in ipairs(sorted(is.env.package.loaded)) do
+    local source = source_names.find(path, sources)
+    if source and source .. '.lua' ~= is.main then
+      local variable = ending.head:match('%f[%w_]local ([%w_]+) = require ?%(?[\'"]' .. path:gsub('%p', '%%%0') .. '[\'"]%)?\r?\n')
+      local code = variables[variable] and variable or ("require('%s')"):format(path)
+      add_shared(path, code, false)
+      for _, key in ipairs(h:query(is.mount .. '.exports', path) or {}) do add_shared(path, code, key) end
+    end
+  end
+  h:close()
+  table.sort(found, function(a, b) return #a.code < #b.code or #a.code == #b.code and a.code < b.code end)
+  return found
+end
+
+--- Returns one line of code that puts the values of expressions into globals. Of several with one value, it takes the first.
+---@param expressions { name: string, code: string }[] one that fails is left out
+---@return string
+function private.exposure(expressions)
+  local statements = {}
+  for i, one in ipairs(expressions) do
+    statements[i] = ("pcall(function() expose_for_check('%s', %s) end)"):format(one.name, one.code)
+  end
+  return EXPOSURE:format(table.concat(statements, ' '))
+end
+
+--- Returns a bundle whose required files put their file-level locals into globals.
+---@param bundle string
+---@return string bundle
+---@return table<string, string> origins by global, the local's name and line, as part of a sentence
+function private.with_locals_exposed(bundle)
+  local _, opened = wire.unpack(bundle)
+  local origins, count = {}, 0
+  for _, file in ipairs(opened[5]) do
+    local ending = file[1] ~= opened[4] and declarable.split(file[2])
+    local locals = {}
+    for i, name in ipairs(ending and declarable.locals_of(ending) or {}) do
+      local position = file[2]:find('%f[%w_]local%f[%s][%w_, ]-%f[%w_]' .. name .. '%f[^%w_]') or 1
+      local _, newlines = file[2]:sub(1, position):gsub('\n', '')
+      count = count + 1
+      origins[PREFIX .. count] = ("'%s', which %s:%d makes"):format(name, source_names.shown(file[1]), newlines + 1)
+      locals[i] = { name = PREFIX .. count, code = name }
+    end
+    if ending then file[2] = ('%s %s return %s'):format(ending.head, private.exposure(locals), ending.result) end
+  end
+  return wire.pack(opened), origins
+end
+
+return private
