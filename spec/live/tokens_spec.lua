@@ -37,6 +37,7 @@ local REQUESTS = {
   { 'kv.a.b', '[]', 'write' }, { 'other.a.b', '[]', 'admin' },
   { 'tidelock.audit', '[]', 'admin' }, { 'tidelock.backup_done', '[]', 'admin' },
   { 'tidelock.ping', '[]', 'read' }, { 'tidelock.live_sync', '[1]', 'read' }, { 'tidelock.code', '["kv","misfits"]', 'deploy' },
+  { 'tidelock.code', '["kv","names"]', 'deploy' }, { 'tidelock.code', '["kv","uses"]', 'deploy' },
 }
 -- spec/live/isolation_spec.lua tries these: they begin a stream, or change a node whatever their arguments are.
 -- tidelock.guest depends on the deployed code: spec/live/login_spec.lua.
