@@ -40,20 +40,6 @@ describe('a write in a library', function()
   end)
 end)
 
-describe('a harmless write', function()
-  local CLASS = 'local A = {} function A:new() self.__index = self return setmetatable({}, self) end function A:one() return 1 end'
-
-  it('is no note', function()
-    assert.same({ 0, '' }, { check('--strict', '', service('return A:new():one()', CLASS)) })
-    assert.same({ 0, '' }, { check('--strict', '', service('S = ctx.state S.rows[key] = 1', 'local S')) })
-    assert.same({ 0, '' }, { check('--strict', '', service('S = ctx.state S.rows[key] = 1', '')) })
-  end)
-
-  it('hides no other write to the same table', function()
-    assert.matches("writes to the table 'A'", select(2, check('', '', service('A:new() A.last = key', CLASS))))
-  end)
-end)
-
 describe('a private value of a library', function()
   local STORE = 'ctx.state.rows[key] = ctx.state.rows[key] or lib.new(key) return lib.works(ctx.state.rows[key])'
   local CLASS = 'local Stack = {}\nStack.__index = Stack\nfunction Stack:works() return true end\n'

@@ -62,15 +62,13 @@ function walk:say(at, text, kind)
 end
 
 -- Notes a write that the host undoes. Each variable or table gets one note, at the first line that was found.
--- is_harmless: every call repeats the write before it relies on it. The note is then not shown, and must not displace another.
-function walk:note_write(at, target, what, is_harmless)
+function walk:note_write(at, target, what)
   if not self.final then return end
   local file, line = self.code.file, self.code.lines[at] or 0
   if self.run.module.third_party[file] then
-    if not is_harmless then add(self.result.library_writes, { key = target, file = file, line = line, text = what }) end
-    return
+    return add(self.result.library_writes, { key = target, file = file, line = line, text = what })
   end
-  add(self.run.notes, { key = is_harmless and file .. line or target, kind = 'write', file = file, line = line, is_harmless = is_harmless,
+  add(self.run.notes, { key = target, kind = 'write', file = file, line = line,
     text = ('%s, which is restored when the call ends; keep what later calls need in ctx.state (tidelock help services)'):format(what) })
 end
 
@@ -230,14 +228,14 @@ end
 function walk:name_table(t) return self.run.names[t] and "the table '" .. self.run.names[t] .. "'" or 'a table of the module' end
 
 -- Handles a write to a table of the module (kind known), or to any table in it (kind inside).
-function walk:write_module(at, one, sure, is_harmless)
+function walk:write_module(at, one, sure)
   local inside = one.kind == 'inside'
   for t in pairs(inside and collect_tables(one.is, {}) or { [one.is] = true }) do
     self.run.has_new_writes = self.run.has_new_writes or not self.run.module.written[t]
     self.run.module.written[t], self.result.writes[t] = true, true
   end
   self:note_write(at, one.is, ('this %s to %s%s'):format(sure and not inside and 'writes' or 'may write', inside and 'what is in ' or '',
-    self:name_table(one.is)), is_harmless)
+    self:name_table(one.is)))
 end
 
 -- Notes a call with which a library changes an object that the author keeps in the module: `queue:push(job)`.
@@ -254,11 +252,11 @@ function walk:look_at_library_writes(at, result, args)
 end
 
 -- Handles a write to a table.
-function walk:write(at, object, register, is_harmless)
+function walk:write(at, object, register)
   for _, one in value.each(object) do
     local t = (one.kind == 'known' or one.kind == 'inside') and type(one.is) == 'table' and one.is
     if t and (one.kind == 'known' or holds(t, 'table')) then
-      self:write_module(at, one, one == object, is_harmless)
+      self:write_module(at, one, one == object)
     elseif one.kind == 'copy' then
       self.result.changed = self.result.changed or self.code.lines[at]
     elseif one == object and one.kind == 'host' then

@@ -175,16 +175,14 @@ end
 
 function ops.GSET(walk, state, i, at)
   local name = walk.code.constants[i.d]
-  local is_state = get(state, i.a).what == 'state'
   let_go(state, get(state, i.a))
-  walk:note_write(at, name, ("this assigns the global '%s'"):format(name), is_state)
+  walk:note_write(at, name, ("this assigns the global '%s'"):format(name))
 end
 
 local function assign_upvalue(walk, state, i, at)
-  local is_state = i.op == 'USETV' and get(state, i.d).what == 'state'
   if i.op == 'USETV' then let_go(state, get(state, i.d)) end
   local variable = walk.upvalues.of_module[i.a]
-  if variable then walk:note_write(at, variable, ("this assigns the variable '%s'"):format(walk.code.upvalues[i.a].name), is_state) end
+  if variable then walk:note_write(at, variable, ("this assigns the variable '%s'"):format(walk.code.upvalues[i.a].name)) end
 end
 ops.USETV, ops.USETS, ops.USETN, ops.USETP = assign_upvalue, assign_upvalue, assign_upvalue, assign_upvalue
 
@@ -294,8 +292,7 @@ ops.TGETR = ops.TGETV
 
 local function store(walk, state, i, at)
   local object = get(state, i.b)
-  local indexes_itself = i.op == 'TSETS' and i.a == i.b and walk.code.constants[i.c] == '__index'
-  if object.what ~= 'state' then walk:write(at, object, i.b, indexes_itself)
+  if object.what ~= 'state' then walk:write(at, object, i.b)
   elseif i.op == 'TSETS' then host.check_state(walk.run.module, walk:sayer(at), object.of, walk.code.constants[i.c], true) end
   let_go(state, get(state, i.a))
 end

@@ -17,7 +17,6 @@ local PLAIN_MAX = 4 -- arguments for which all combinations of types are tried
 ---@field text string the error, and what to do
 ---@field kind string? 'elsewhere': with other files it may be right; 'index': the line works, and an index stays empty; 'write': a note
 --- of a write to the module; 'hook': a note that fails --strict; 'tolerated': a note of a script error in a trial
----@field is_harmless boolean? of a write, such as `S = ctx.state`: it is not shown, but the trial still examines the commands
 ---@field branch string? names the instruction, if a condition may skip it
 ---@field call string? of a trial: the command or query of which no call succeeded
 ---@field doubt boolean? of a trial: a note, which does not fail the service
@@ -201,13 +200,12 @@ function service.look(is)
   for i = #found, 1, -1 do
     if run.works[found[i].branch] then table.insert(run.notes, table.remove(found, i)) end
   end
-  found.notes, is.notes = {}, {}
-  table.sort(run.notes, is_before)
+  found.notes = {}
   for _, note in ipairs(run.notes) do
-    local counts = not service.is_excused(is, note)
-    if counts then table.insert(is.notes, note) end
-    if counts and not note.is_harmless then table.insert(found.notes, note) end
+    if not service.is_excused(is, note) then table.insert(found.notes, note) end
   end
+  is.notes = found.notes
+  table.sort(found.notes, is_before)
   table.sort(found, is_before)
   return found, flow.is_whole(run)
 end
