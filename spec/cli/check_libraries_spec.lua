@@ -69,7 +69,7 @@ describe('a private value of a library', function()
     indirect = { METATABLE, service(STORE, "local lib = require 'model'"), "getmetatable(require('lib').new())" },
     initial = { METATABLE, (service 'return ctx.state.s:works()':gsub('commands = {}', '%0, vars = { s = lib.new() }')), 'getmetatable' },
     added = { METATABLE, (service(STORE):gsub('commands = {}', '%0, constants = { Other = {} }')),
-      'before `return M`:\n    M.constants.lib_new_metatable = getmetatable(lib.new())\n' },
+      "M.constants = { Other = M.constants['Other'], lib_new_metatable = getmetatable(lib.new()) }" },
   } do
     it('gets an expression that works when it is pasted and deployed: ' .. name, function()
       local source = case[2]:gsub("name = 'm'", ("name = '%s'"):format(name))
@@ -83,6 +83,14 @@ describe('a private value of a library', function()
       for _ = 1, 2 do p:says(('call %s.go a'):format(name), 0, 'true') end
     end)
   end
+
+  it('is suggested if no generated call stores it, until it is declared', function()
+    local source = service('if ctx.now ~= 5 then return end ' .. STORE)
+    local _, said = check('--constants', METATABLE, source)
+    local entry = assert(said:match 'add `(.-)`', said)
+    local declared = source:gsub('commands = {}', ('%%0, constants = { %s }'):format(entry))
+    assert.matches('found nothing', select(2, check('--constants', METATABLE, declared)))
+  end)
 
   it('is located if only a call with arguments leads to it', function()
     local library = CLASS .. 'return { new = function(n) return setmetatable({ n + 1 }, Stack) end }'

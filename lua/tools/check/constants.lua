@@ -6,7 +6,8 @@ local declarable, module, service = require 'tools.check.declarable', require 't
 local machine, test, wire = require 'tools.native.machine', require 'tidelock.test', require 'tidelock.wire'
 local clients, generated = require 'tools.native.random_calls', require 'tools.test.random_calls'
 local escape, sorted, trial = require 'internal.escape', require 'internal.names'.sorted, require 'tools.check.trial'
-local forgotten, node, private = require 'tools.check.forgotten', require 'tidelock.node', require 'tools.check.private'
+local forgotten, literal, node = require 'tools.check.forgotten', require 'tidelock.determinism'.literal, require 'tidelock.node'
+local private = require 'tools.check.private'
 
 local constants = {}
 
@@ -20,7 +21,7 @@ local OF_HOST = { SCRIPT_ERROR = true, BAD_ARGS = true }
 ---@field holder string? the variable that the file returns
 ---@field variables table<string, lint.declarable> by name
 ---@field initials table the `vars` that belong to these variables
----@field declared table<string, true> the names of the constants that the module has
+---@field declared table<string, string> the code of each constant that the module has
 ---@field added table<string, boolean> by name; false: the host has objected
 ---@field singletons table<string, lint.declarable> by the variable of ctx.state that begins as a copy of it
 ---@field inherits boolean such a copy also gets the methods of later versions
@@ -28,15 +29,13 @@ local OF_HOST = { SCRIPT_ERROR = true, BAD_ARGS = true }
 ---@param plan lint.plan
 ---@return string[] statements that precede the file's `return`
 local function lines_of(plan)
-  local holder, fields, lines, copies = plan.holder or 'service', {}, {}, {}
-  for _, name in ipairs(sorted(plan.added)) do
-    if plan.added[name] then table.insert(fields, ('%s = %s'):format(name, plan.variables[name].code)) end
+  local holder, codes, fields, copies = plan.holder or 'service', {}, {}, {}
+  for name, code in pairs(plan.declared) do codes[name] = code end
+  for name, is_added in pairs(plan.added) do codes[name] = is_added and plan.variables[name].code or codes[name] end
+  for i, name in ipairs(sorted(codes)) do
+    fields[i] = ('%s = %s'):format(name:find '^[%a_][%w_]*$' and name or '[' .. literal(name) .. ']', codes[name])
   end
-  if next(plan.declared) then
-    for i, field in ipairs(fields) do lines[i] = ('%s.constants.%s'):format(holder, field) end
-  else
-    lines[1] = ('%s.constants = { %s }'):format(holder, table.concat(fields, ', '))
-  end
+  local lines = { ('%s.constants = { %s }'):format(holder, table.concat(fields, ', ')) }
   for i, name in ipairs(sorted(plan.singletons)) do
     local singleton = plan.singletons[name]
     local form = plan.inherits and not getmetatable(singleton.value) and 'setmetatable(ctx.copy(%s), { __index = %s })' or 'ctx.copy(%s)'
@@ -165,7 +164,7 @@ local function first_plan(bundle, is, ending)
   for name, value in next, loaded.constants or {} do
     local variable = plan.variables[name]
     local has_variable = variable and rawequal(variable.value, value)
-    plan.declared[name] = true
+    plan.declared[name] = has_variable and variable.code or ('%s.constants[%s]'):format(plan.holder or 'service', literal(name))
     plan.variables[name] = has_variable and variable or nil
     is_declared[value] = true
   end
@@ -289,6 +288,17 @@ local function locate_private(plan)
   end
 end
 
+-- Generated calls may never reach the code that stores an object, so this names a library's metatable that is not declared.
+---@param plan lint.plan
+---@return string?
+local function suggest_private(plan)
+  for _, one in ipairs(private.expressions(plan.is, plan.ending, plan.variables)) do
+    if one.code:find '^getmetatable' and not one.is_declared then
+      return ('no generated call has needed more constants; if rows store objects of this library, add `%s = %s`'):format(one.name, one.code)
+    end
+  end
+end
+
 -- Settles the plan, and returns what to print.
 ---@param plan lint.plan
 ---@param is_asked boolean?
@@ -312,8 +322,10 @@ local function conclude(plan, is_asked)
   if proof and not is_excused then return text_of(plan, finding, runs, bundles, objections), true, objection end
   if not is_asked and (is_excused or not adds_class(plan)) then return nil end
   if not is_changed then
-    finding.text = origin or 'found nothing to add to `constants`'
-    return service.text(finding), false, objection
+    local about_library = origin or suggest_private(plan)
+    finding.text = about_library or 'found nothing to add to `constants`'
+    local declaration = not about_library and next(plan.declared) and ':\n    ' .. escape.line(lines_of(plan)[1])
+    return service.text(finding) .. (declaration or ''), false, objection
   end
   return text_of(plan, finding, runs or {}, bundles, objections), false, objection
 end

@@ -15,12 +15,19 @@ local EXPOSURE = 'do local seen_by_check = {} local function expose_for_check(na
 -- sandbox, whose budget ends a function that does not return.
 local PROBE = [[
 local function is_object(value) return type(value) == 'table' or type(value) == 'function' end
+local declared = {}
+local function mark_declared(value)
+  if type(value) ~= 'table' or declared[value] then return end
+  declared[value] = true
+  for _, inner in next, value do mark_declared(inner) end
+end
+mark_declared(_.constants)
 local function index(code, key)
   local is_name = type(key) == 'string' and key:find '^[%a_][%w_]*$' and loadstring('local ' .. key)
   return (is_name and '%s.%s' or type(key) == 'string' and '%s[%q]' or '%s[%s]'):format(code, type(key) == 'string' and key or tostring(key))
 end
 local function compare(one, other, code, name, depth, found)
-  if is_object(one) and rawequal(one, other) then return table.insert(found, { name = name, code = code }) end
+  if is_object(one) and rawequal(one, other) then return table.insert(found, { name = name, code = code, is_declared = declared[one] }) end
   if type(one) ~= 'table' or type(other) ~= 'table' or depth == 0 then return end
   compare(getmetatable(one), getmetatable(other), ('getmetatable(%s)'):format(code), name .. '_metatable', depth - 1, found)
   local next_key = ('next(%s)'):format(code)
@@ -51,7 +58,7 @@ return { name = 'probe', version = 1, commands = { idle = function() end }, quer
 ---@param is lint.module
 ---@param ending lint.ending
 ---@param variables table<string, lint.declarable> of the main file; their names are avoided
----@return { name: string, code: string }[] the shortest first, each with a name of its own
+---@return { name: string, code: string, is_declared: boolean? }[] the shortest first, each with a name of its own
 function private.expressions(is, ending, variables)
   local sources, found, is_taken = {}, {}, {}
   for _, file in ipairs(select(2, wire.unpack(is.bundle))[5]) do sources[file[1]] = true end
@@ -63,7 +70,7 @@ function private.expressions(is, ending, variables)
       local name = one.name:gsub('[^%w]+', '_'):gsub('^%d', '_%0')
       while is_taken[name] or variables[name] or rawget(is.env, name) or rawget(is.table.constants or {}, name) do name = name .. '_' end
       is_taken[name] = true
-      table.insert(found, { name = name, code = one.code })
+      table.insert(found, { name = name, code = one.code, is_declared = one.is_declared })
     end
   end
   for _, path in ipairs(sorted(is.env.package.loaded)) do
