@@ -11,6 +11,7 @@ local ABOUT_ROWS = { moved = true, dropped = true, class = true, class_rule = tr
 local NAMES_KEPT, CLASSES_EVERYWHERE, MARKS_IGNORED = 6, 6, 7 -- the runtimes of these rules
 
 ---@alias internal.warning { kind: string, text: string }
+---@alias internal.listed { rows: table<string, integer>?, variables: table<string, integer>? }
 
 ---@class internal.review
 ---@field changes string[]
@@ -56,7 +57,7 @@ local function check_runtime(self)
 end
 
 --- Returns the service's item of tidelock.code: `rows`, and from version 0.8.0 on `variables`. It is empty if no node says.
----@return { rows: table<string, integer>?, variables: table<string, integer>? }
+---@return internal.listed
 function review:listed()
   self.item = self.item or deploy.listed(self.client, self.built.mount) or {}
   return self.item
@@ -67,9 +68,8 @@ end
 ---@return string? names a packed list; nil: the rows were not read
 ---@return table<string, table<string, integer>>? uses the number of rows, by map and name; an older node does not count them
 local function read_rows(self)
-  if not self:listed().variables then return self.declared.depends_on_rows and self:ask 'names' or nil end
-  local packed = (self.declared.names[1] or self.declared.depends_on_rows) and self:ask 'uses'
-  if not packed then return nil end
+  local packed = self:listed().variables and (self.declared.names[1] or self.declared.depends_on_rows) and self:ask 'uses'
+  if not packed then return self.declared.depends_on_rows and self:ask 'names' or nil end
   local uses, names = select(2, wire.unpack(packed)), {}
   for _, counts in pairs(uses) do
     for name in pairs(counts) do names[name] = true end
@@ -109,7 +109,7 @@ local function check_constants(self)
   end
   self.has_read_rows = names ~= nil
   self.may_change_rows = not names and declared.changes[1] ~= nil
-  self.rows = names and row_changes.find(stored, uses, self:listed().rows or {}) or {}
+  self.rows = names and row_changes.find(stored, uses, self:listed()) or {}
   self.other_changes = row_changes.unseen(declared.changes, self.rows)
   local judged = declared.depends_on_rows and stored or declared
   local lines, additions = constant_changes.lines(judged.changes)
@@ -136,7 +136,7 @@ local function check_variables(self)
   end
   if not dropped[1] then return end
   self.drops_variables = true
-  local loss = ('this version drops the %s %s, so nothing reads what is stored there'):format(dropped[2] and 'variables' or 'variable',
+  local loss = ('this version drops the %s %s, so nothing reads what may be stored there'):format(dropped[2] and 'variables' or 'variable',
     table.concat(dropped, ', '))
   if not added[1] then return table.insert(self.notes, loss) end
   self:warn('renamed', ('%s, and adds %s. A renamed variable begins with its initial value: keep the old name, or declare both and copy the '
@@ -258,19 +258,25 @@ function review:is_refusal(warning)
   return warning.kind == 'moved' and (self.runtime or 1) >= NAMES_KEPT and not deploy.runs_migrate(self.before, self.built)
 end
 
+--- Whether a warning says that rows change in a way that the lists of changes do not show.
+---@return boolean
+function review:warns_of_rows()
+  for _, warning in ipairs(self.warnings) do
+    if ABOUT_ROWS[warning.kind] then return true end
+  end
+  return false
+end
+
 --- Whether the deploy is known to leave the stored rows as they are, apart from its migrate.
 ---@return boolean
 function review:leaves_rows()
-  for _, warning in ipairs(self.warnings) do
-    if ABOUT_ROWS[warning.kind] then return false end
-  end
-  return not (self.rows[1] or self.may_change_rows or self.drops_variables)
+  return not (self:warns_of_rows() or self.rows[1] or self.may_change_rows or self.drops_variables)
 end
 
 ---@param say fun(...: string)
 ---@param is_omitted? fun(self: internal.review, warning: internal.warning): boolean for warnings that the user gets in another way
 function review:print(say, is_omitted)
-  row_changes.print(say, self.rows, self.other_changes, self.has_read_rows)
+  row_changes.print(say, self)
   for _, warning in ipairs(self.warnings) do
     if not (is_omitted and is_omitted(self, warning)) then say('warning: ', warning.text) end
   end

@@ -6,12 +6,15 @@ local constant_changes, escape, sorted = require 'internal.constant_changes', re
 local row_changes = {}
 
 local LINES_PRINTED, LINE_BYTES = 8, 300
+local DROPPED = 'this version does not declare it'
+local FURTHER = 'what these refer to' -- the name of the changes for which the line of a stored name has no room
 
 ---@class internal.row_change
----@field name string a stored name, or 'class of MAP'
+---@field name string a stored name, 'class of MAP', or FURTHER
 ---@field maps table<string, integer> the rows that use it; empty if the node does not count them
 ---@field changes internal.change[]
----@field rank integer lower for what matters more
+---@field is_at_most boolean? the numbers include rows that store a class of their own
+---@field rank integer? lower for what matters more
 
 --- A change in the value itself comes before one in something that it refers to, and that before a mere addition.
 ---@param pair internal.pair
@@ -22,22 +25,6 @@ local function rank_of(pair)
     if not change.added then rank = math.min(rank, change.text == pair.change and 1 or 2) end
   end
   return rank
-end
-
----@param compared internal.compared for the names that rows store
----@param uses table<string, table<string, integer>>? by map and name
----@param rows table<string, integer> by map
----@return internal.row_change[]
-function row_changes.find(compared, uses, rows)
-  local found = {}
-  for _, name in ipairs(compared.names) do
-    local maps, member = {}, not compared.old.names[name] and name:match '^class of (.*)'
-    if member then maps[rows[member] and member or 'vars'] = rows[member] or 1 end
-    for map, counts in pairs(uses or {}) do maps[map] = maps[map] or counts[name] end
-    table.insert(found, { name = name, maps = maps, changes = compared.found[name].sees, rank = rank_of(compared.found[name]) })
-  end
-  table.sort(found, function(a, b) return a.rank < b.rank or a.rank == b.rank and a.name < b.name end)
-  return found
 end
 
 ---@param changes internal.change[]
@@ -54,12 +41,54 @@ function row_changes.unseen(changes, found)
   return unseen
 end
 
+---@param uses table<string, table<string, integer>>?
+---@param name string
+---@return table<string, integer> rows by map
+local function count_uses(uses, name)
+  local maps = {}
+  for map, counts in pairs(uses or {}) do maps[map] = counts[name] end
+  return maps
+end
+
+---@param listed internal.listed
+---@param member string a map or variable
+---@return table<string, integer>? rows by map; nil: it has none
+local function count_rows(listed, member)
+  if listed.rows and listed.rows[member] then return { [member] = listed.rows[member] } end
+  if not listed.variables then return {} end
+  return listed.variables[member] and { vars = 1 } or nil
+end
+
+---@param compared internal.compared for the names that rows store
+---@param uses table<string, table<string, integer>>? by map and name
+---@param listed internal.listed
+---@return internal.row_change[]
+function row_changes.find(compared, uses, listed)
+  local found, listed_changes = {}, {}
+  for name in pairs(compared.old.names) do
+    local is_dropped = not compared.new.names[name]
+    if is_dropped then table.insert(found, { name = name, maps = count_uses(uses, name), changes = { { text = DROPPED } }, rank = 0 }) end
+  end
+  for _, name in ipairs(compared.names) do
+    local pair, member = compared.found[name], not compared.old.names[name] and name:match '^class of (.*)'
+    local one = { name = name, changes = pair.sees, rank = rank_of(pair) }
+    if member then one.maps = count_rows(listed, member) else one.maps = count_uses(uses, name) end
+    one.is_at_most = member and true or nil
+    table.insert(listed_changes, one)
+    if one.maps then table.insert(found, one) end
+  end
+  table.sort(found, function(a, b) return a.rank < b.rank or a.rank == b.rank and a.name < b.name end)
+  local further = row_changes.unseen(compared.changes, listed_changes)
+  if further[1] then table.insert(found, { name = FURTHER, maps = {}, changes = further }) end
+  return found
+end
+
 ---@param one internal.row_change
 ---@return string
 local function line_of(one)
-  local places = {}
+  local places, bound = {}, one.is_at_most and 'up to ' or ''
   for _, map in ipairs(sorted(one.maps)) do
-    table.insert(places, ('%.0f %s of %s'):format(one.maps[map], one.maps[map] == 1 and 'row' or 'rows', map))
+    table.insert(places, ('%s%.0f %s of %s'):format(bound, one.maps[map], one.maps[map] == 1 and 'row' or 'rows', map))
   end
   local texts, additions = constant_changes.lines(one.changes)
   for _, addition in ipairs(additions) do table.insert(texts, addition.text) end
@@ -71,18 +100,23 @@ local function print_lines(say, lines)
   if #lines > LINES_PRINTED then say(('  and %d more, which deploy --json lists'):format(#lines - LINES_PRINTED)) end
 end
 
+---@param review internal.review
+---@return string
+local function heading_of_others(review)
+  if not review.has_read_rows then return 'stored rows were not read, and may change with these constants and classes:' end
+  if review.rows[1] then return 'other changes in constants and classes:' end
+  return review:warns_of_rows() and 'changes in constants and classes:' or 'changes in constants and classes, which no stored row uses:'
+end
+
 ---@param say fun(...: string)
----@param found internal.row_change[]
----@param others internal.change[]
----@param has_read_rows boolean?
-function row_changes.print(say, found, others, has_read_rows)
-  local seen, added = {}, {}
+---@param review internal.review
+function row_changes.print(say, review)
+  local found, others, seen, added = review.rows, review.other_changes, {}, {}
   for i, one in ipairs(found) do seen[i] = line_of(one) end
   if found[1] then say 'stored rows will see these changes:' end
   print_lines(say, seen)
   if not others[1] then return end
-  say(not has_read_rows and 'stored rows were not read, and may change with these constants and classes:'
-    or found[1] and 'other changes in constants and classes:' or 'changes in constants and classes, which no stored row uses:')
+  say(heading_of_others(review))
   local lines, additions = constant_changes.lines(others)
   print_lines(say, lines)
   for i, addition in ipairs(additions) do added[i] = addition.added end

@@ -77,7 +77,7 @@ describe('the review of a deploy', function()
     local edited = file { greeting = 2, plans = 'gratis trial pro team max', more = more }
     local said = p:says('deploy --dry-run --fail-on-warning ' .. edited, 0, 'stored rows will see these changes:\n'
       .. '  ~ User, in 1 row of users: User: greet() edited, part() edited, wave() added\n'
-      .. '  ~ class of users, in 1 row of users: User: greet() edited, part() edited, wave() added\n'
+      .. '  ~ class of users, in up to 1 row of users: User: greet() edited, part() edited, wave() added\n'
       .. 'other changes in constants and classes:\n  ~ PLANS[1].id: "free" -> "gratis"\n  + PLANS[1].price, PLANS[3].price\n')
     assert.not_matches('rows stay', said)
     local review = json.decode(p:says('deploy --dry-run --json ' .. edited, 0):match '%f[^\n%z]{[^\n]*').review
@@ -103,6 +103,30 @@ describe('the review of a deploy', function()
     start('', { version = 1, more = was })
     assert.equal('', warnings { plans = 'free test pro team max', more = was })
     assert.equal('left_over', warnings { plans = 'new free trial pro team max', more = was })
+    p:says('deploy --dry-run --fail-on-warning ' .. file { plans = 'free trial pro max', more = was }, 6, 'the former PLANS[5] has taken')
+  end)
+
+  it('counts the rows that store a name which is gone', function()
+    start()
+    p:says('deploy --dry-run ' .. file { plans = 'free trial' }, 0, 'PLANS[4], in 1 row of users: this version does not declare it')
+  end)
+
+  it('lists what rows see among the changes of rows, however many there are', function()
+    local function price(n) return ('PLANS[2].price = { a = #, b = #, c = #, d = #, e = #, net = # }'):gsub('#', n) end
+    start('', { version = 1, more = price(1) })
+    local said = p:says('deploy --dry-run ' .. file { more = price(2) }, 0, 'net: 1 -> 2')
+    assert.not_matches('other changes', said)
+  end)
+
+  it('compares the class of a variable, and counts it only if it has a row', function()
+    local function variable(k)
+      return ([[local A = { k = %d } A.__index = A M.constants.A, M.classes.object, M.vars = A, A, { 'object' }
+        function M.commands.set(ctx) ctx.state.object = setmetatable({}, A) end]]):format(k)
+    end
+    start('', { version = 1, more = variable(1) })
+    p:says('deploy --dry-run --fail-on-warning ' .. file { more = variable(2) }, 0, 'which no stored row uses', 'A.k: 1 -> 2')
+    p:says('call app.set', 0)
+    p:says('deploy --dry-run --fail-on-warning ' .. file { more = variable(2) }, 0, 'class of object, in up to 1 row of vars: A.k: 1 -> 2')
   end)
 
   it('warns if a variable with a row is dropped while another is added, and notes a plain removal', function()
