@@ -92,7 +92,8 @@ void vm_pack_variable_sizes(const struct vm *vm, struct slice mount_name, struct
 {
     const struct vm_mount *mount = vm_mount_find(vm, mount_name);
     struct buffer pairs = {0};
-    const uint32_t count = mount != NULL && mount->variables_ref != LUA_NOREF ? pack_of_mount(vm, mount, 0, &pairs) : 0;
+    const uint32_t count =
+        mount != NULL && mount->variables_ref != LUA_NOREF ? pack_of_mount(vm, mount, 0, &pairs) : 0;
     pack_map(out, count);
     buffer_append(out, pairs.data, pairs.size);
     buffer_close(&pairs);
