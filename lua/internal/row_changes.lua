@@ -79,7 +79,7 @@ function row_changes.find(compared, uses, listed)
   end
   table.sort(found, function(a, b) return a.rank < b.rank or a.rank == b.rank and a.name < b.name end)
   local further = row_changes.unseen(compared.changes, listed_changes)
-  if further[1] then table.insert(found, { name = FURTHER, maps = {}, changes = further }) end
+  if further[1] and found[1] then table.insert(found, { name = FURTHER, maps = {}, changes = further }) end
   return found
 end
 

@@ -106,6 +106,16 @@ describe('the review of a deploy', function()
     p:says('deploy --dry-run --fail-on-warning ' .. file { plans = 'free trial pro max', more = was }, 6, 'the former PLANS[5] has taken')
   end)
 
+  it('does not warn of an edit in place that gives a value the strings of another', function()
+    local function stages(stage)
+      return ([[local L = { a = { n = 1, stage = '%s' }, b = { n = 2, stage = 'live' } } M.constants.L, M.was = L, { L = L }
+        function M.commands.use(ctx) ctx.db.users:put(2, { L.a }) end]]):format(stage)
+    end
+    start('', { version = 1, more = stages 'beta' })
+    p:says('call app.use', 0)
+    assert.equal('', warnings { more = stages 'live' })
+  end)
+
   it('counts the rows that store a name which is gone', function()
     start()
     p:says('deploy --dry-run ' .. file { plans = 'free trial' }, 0, 'PLANS[4], in 1 row of users: this version does not declare it')
