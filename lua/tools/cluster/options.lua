@@ -15,7 +15,7 @@ local KEYS = {
   crash = { [2] = 'keep:boolean' },
   cut = { [3] = 'one_way:boolean' },
   deploy = { [2] = 'any_version:boolean budget:number keep_rows:boolean kind:text strict:boolean' },
-  display = { 'block:string file:string title:string', 'title:string' },
+  display = { 'block:string file:string mark:any title:string', 'title:string' },
   hold_entries = { [2] = 'from:any' },
   lose = { 'doubled:number lost:number overtaken:number' },
   prompt = { [2] = 'kill:any' },
