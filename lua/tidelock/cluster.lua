@@ -419,7 +419,8 @@ function cluster.go(_, f, ...) return tasks.background(f, ...) end
 function cluster:time() return self.back.now() - self.started end
 
 -- Records an action of the script on node `id`, or nil, and the links that it has changed. The presenter's controls set `by_hand` meanwhile.
-function cluster:happened(kind, id, text)
+-- `step` has the focus and the speed of a step.
+function cluster:happened(kind, id, text, step)
   if not self.started then return end -- the first start of all nodes is not recorded
   text = text or ('%s node %d'):format(kind, id)
   local no_effect = self.had_no_effect or nil
@@ -428,7 +429,8 @@ function cluster:happened(kind, id, text)
   local acted_at = self.acted_at -- see tools/cluster/live.lua
   self.acted_at = nil
   if self.back.tell then self.back:tell(kind, text, id) end
-  self.recording:add('script', { what = kind, node = id, text = text, by_hand = self.by_hand or nil, no_effect = no_effect }, acted_at)
+  self.recording:add('script', { what = kind, node = id, text = text, by_hand = self.by_hand or nil, no_effect = no_effect,
+    focus = step and step.focus, speed = step and step.speed }, acted_at)
   faults.record(self, acted_at)
   if not self.cuts_changed then return end
   local links = {}
@@ -438,28 +440,13 @@ function cluster:happened(kind, id, text)
   self.recording:add('links', { cut = links }, acted_at)
 end
 
-local function say(self, kind, text)
-  self:happened(kind, nil, text)
+function cluster:note(format, ...)
+  local text = select('#', ...) > 0 and format:format(...) or format
+  self:happened('note', nil, text)
   self.back.say(('%6.2f s  %s\n'):format(self:time() / 1000, text))
 end
 
-function cluster:note(format, ...)
-  say(self, 'note', select('#', ...) > 0 and format:format(...) or format)
-end
-
-local function end_step(self, ...)
-  self.open_steps = self.open_steps - 1
-  return ...
-end
-
-function cluster:step(title, f)
-  say(self, 'step', title)
-  if not f then return end
-  if not setting.audience then return f() end -- a tail call keeps this function out of tracebacks
-  self.open_steps = self.open_steps + 1
-  return end_step(self, f())
-end
-
+cluster.step = require 'tools.cluster.step'
 cluster.guard = guard.enable
 cluster.display = require 'tools.cluster.display'
 

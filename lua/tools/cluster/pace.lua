@@ -10,7 +10,7 @@ local SPEED_MIN, SLOW, SPEED_MAX = 0.001, 0.25, 100
 local routine = { request = true, reply = true, progress = true, message = true, timer = true, unsynced = true }
 
 ---@param changed fun(speed: number, paused: boolean)
-function pace.new(changed) return setmetatable({ speed = 1, paused = false, now = 0, due = 0, changed = changed }, pace) end
+function pace.new(changed) return setmetatable({ speed = 1, paused = false, now = 0, due = 0, changed = changed, wishes = {} }, pace) end
 
 local function set(self, speed, paused)
   self.speed, self.paused, self.step_end, self.due = speed, paused, nil, 0
@@ -45,7 +45,28 @@ function controls.speed(self, control)
   if type(speed) ~= 'number' or not (speed >= SPEED_MIN and speed <= SPEED_MAX) then
     error(('speed is a number from %g to %g'):format(SPEED_MIN, SPEED_MAX), 0)
   end
+  self.is_chosen = true
   set(self, speed, self.paused)
+end
+
+local function follow_wishes(self)
+  local newest = self.wishes[#self.wishes]
+  if not self.is_chosen then set(self, newest and newest.speed or 1, self.paused) end
+end
+
+--- Sets the speed of a script's step, unless the presenter has chosen one. Steps of several tasks can end in any order.
+---@param speed number
+---@return fun() restore
+function pace:slow(speed)
+  local wish = { speed = speed }
+  table.insert(self.wishes, wish)
+  follow_wishes(self)
+  return function()
+    for i = #self.wishes, 1, -1 do
+      if self.wishes[i] == wish then table.remove(self.wishes, i) end
+    end
+    follow_wishes(self)
+  end
 end
 
 -- Starts pacing at this virtual time, so that the wall clock need not catch up with time that has passed unpaced.

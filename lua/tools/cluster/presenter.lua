@@ -46,7 +46,7 @@ end
 -- Nobody can read thousands of calls a second, and publishing them would slow the script down. Beyond CALLS_MAX, requests are left out,
 -- and a reply with a count stands for those that succeeded.
 local function forward(self, line)
-  if line.kind == 'message' and not self.pace:is_slow() then return end
+  if line.kind == 'message' and not self.pace:is_slow() and not self.pace.wishes[1] then return end
   if line.kind == 'request' then
     if line.at >= self.window + POLL_MS then self.window, self.calls = line.at, 0 end
     self.calls = self.calls + 1
@@ -230,6 +230,15 @@ function presenter.detach(c)
   local _, place = find('c', c)
   if place then table.remove(stages, place) end
   stage = stages[1]
+end
+
+--- Slows virtual time for a step, if a page shows it.
+---@param c table
+---@param speed number
+---@return fun()? restore
+function presenter.slow(c, speed)
+  local self = find('c', c)
+  return self and self.shown and self.pace and self.pace:slow(speed) or nil
 end
 
 -- c:prompt(text): waits for Enter or the page while background tasks go on. Without an audience it returns at once.

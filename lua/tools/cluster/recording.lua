@@ -34,7 +34,7 @@ end
 local function subject(line)
   local kind = line.kind == 'stopped' and 'state' or line.kind
   if kind == 'reply' then return ('reply %s %s'):format(line.ok, line.definite) end
-  if kind == 'hook' then return nil end
+  if kind == 'hook' or kind == 'step_end' then return nil end
   if kind == 'request' or kind == 'script' or kind == 'snapshot' or kind == 'overwritten' or kind == 'message' then return nil end
   return ('%s %s %s'):format(kind, line.node or '', line.pin or line.mount or '')
 end

@@ -68,7 +68,7 @@ local function encode(line, is_crowded)
     for name, value in pairs(copy(line)) do
       if type(value) == 'string' and #value > TEXT_MAX then line[name] = escape.lines(value:sub(1, TEXT_MAX)) .. '…'
       elseif name == 'value' and type(value) == 'table' and #value > 1 then line[name] = ('(%d items)'):format(#value)
-      elseif type(value) == 'table' then line[name] = name == 'args' and { '…' } or '…' end
+      elseif type(value) == 'table' and name ~= 'focus' then line[name] = name == 'args' and { '…' } or '…' end
     end
     json = recording.encode(line)
   end
@@ -76,18 +76,21 @@ local function encode(line, is_crowded)
 end
 
 ---@param lines table[]
----@return table[] lines with at most MESSAGES_MAX messages
+---@return table[] lines with at most MESSAGES_MAX messages in slow steps, and as many outside them
 ---@return integer others how many are neither messages nor hook lines
 local function few_messages(lines)
   local all, kept, event_at, result = 0, 0, 0, {}
-  local hooks = 0
+  local hooks, slow_steps, kept_slow = 0, 0, 0
   for _, line in ipairs(lines) do all = all + (line.kind == 'message' and 1 or 0) end
   for _, line in ipairs(lines) do
     if line.kind == 'state' or line.kind == 'script' then event_at = line.at end
+    if line.kind == 'script' and line.speed then slow_steps = slow_steps + 1 end
+    if line.kind == 'step_end' then slow_steps = slow_steps - 1 end
+    local is_slow = line.kind == 'message' and slow_steps > 0 and kept_slow < MESSAGES_MAX
     local wanted = line.kind == 'message' and kept < MESSAGES_MAX and (all <= MESSAGES_MAX or line.at < event_at + AFTER_MS)
     if line.kind == 'hook' then hooks = hooks + 1 end
-    if wanted then kept = kept + 1 end
-    if wanted or line.kind ~= 'message' then result[#result + 1] = line end
+    if is_slow then kept_slow = kept_slow + 1 elseif wanted then kept = kept + 1 end
+    if is_slow or wanted or line.kind ~= 'message' then result[#result + 1] = line end
   end
   return result, #lines - all - hooks
 end
