@@ -137,6 +137,11 @@ describe('the recording', function()
     end)
   end
 
+  it('marks only what was removed from an answer as removed #node', function()
+    local status, said = P.sh 'node spec/sim/frames/cells.mjs 2>&1'
+    assert.equal(0, status, said)
+  end)
+
   it('has the terms and commands at the end of each log, and the entries that were overwritten', function()
     assert.equal('kv.set a <b>\\"1 | kv.set b ... | kv.set c {"d":[1]}\n2\ntrue\t(noop)\n', play [[
       local old, logs = c:leader(), {}
