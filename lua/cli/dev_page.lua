@@ -1,7 +1,7 @@
 -- cli/dev_page.lua: the page of `tidelock dev`: a frame with a node's page, the log, and the live show (src/web/dev.js).
 --
 -- dev serves both, so the page does not depend on any node. The frame calls the chosen node directly, with the rights of any other client.
-local json, pages = require 'tidelock.json', require 'tidelock.pages'
+local deploy, json, pages = require 'internal.deploy', require 'tidelock.json', require 'tidelock.pages'
 local escape, hash, sys = require 'internal.escape', require 'tidelock.hash', require 'tidelock.sys'
 
 local dev_page = {}
@@ -20,11 +20,14 @@ end
 
 --- Returns what the audience's server answers in place of its own files, by path.
 ---@param cluster table
+---@param first string [MOUNT=]FILE of the service that the page opens on
 ---@return table<string, table>
-function dev_page.files(cluster)
+function dev_page.files(cluster, first)
   local show, type, policy = assert(pages.web '/page/show.html')
   local project = describe_project(cluster)
-  local frame = ('<iframe title="Services and data" src="node" data-nodes="%s" data-project="%s"></iframe>'):format(cluster.to, project.id)
+  local built = deploy.build(first, 'machine', true)
+  local frame = ('<iframe title="Services and data" src="node" data-nodes="%s" data-project="%s" data-mount="%s"></iframe>')
+    :format(cluster.to, project.id, built and built.mount or '')
   local node = assert(pages.web '/page/index.html'):gsub('<body', '%0 class="framed"')
     :gsub('</head>', '<link rel="stylesheet" href="page/framed.css">%0')
     :gsub('(<aside>.*</aside>)(.*)</main>', '%2%1</main>') -- the service comes first, also for the Tab key

@@ -21,6 +21,12 @@ export function clientWith(token) {
   return /** @type {import('./client.js').Client} */ (clients.get(key))
 }
 
+/** The service that was named first on dev's command line. A node's own page has none. */
+export const firstMount = frameElement?.getAttribute('data-mount')
+
+/** Orders services by name, after that first one. @type {(a: string, b: string) => number} */
+export const byMount = (a, b) => Number(b === firstMount) - Number(a === firstMount) || a.localeCompare(b)
+
 export let db = clientWith(storedToken())
 
 // The window gets the event `clientchange` when another node or another caller (act_as.js) is chosen.

@@ -1,7 +1,7 @@
 // The data browser: the maps with their counts, the variables, and one page of rows. Each second it reads them again if the node has
 // applied an entry, so its cost does not depend on the size of a map, and it needs none of the browser's few streams.
 import { reviver } from './client.js'
-import { db, STALE } from './connection.js'
+import { byMount, db, firstMount, STALE } from './connection.js'
 import { make, setChildren, setText } from './dom.js'
 import { partsOf, textOf } from './parts.js'
 import { openRow, refreshRow } from './row.js'
@@ -149,6 +149,17 @@ function choose(map) {
   return turnTo([])
 }
 
+/**
+ * Returns the map that the page opens on. An empty map is better than `vars`, because the variables are shown above every map.
+ * @param {MapInfo[]} all
+ */
+function openingMap(all) {
+  const ofFirst = all.filter(map => map.mount === firstMount)
+  const candidates = ofFirst.length > 0 ? ofFirst : all
+  const maps = candidates.filter(map => map.map !== 'vars')
+  return maps.find(map => map.count > 0) ?? maps[0] ?? candidates[0]
+}
+
 /** @param {MapInfo[]} maps */
 function showMaps(maps) {
   buttons = new Map(maps.map(map => {
@@ -161,7 +172,7 @@ function showMaps(maps) {
   setChildren($('maps'), [...buttons.values()])
   $('section').hidden = maps.length === 0
   const same = maps.find(map => map.mount === chosen?.mount && map.map === chosen.map)
-  if (!same) return choose(maps.find(map => map.count > 0 && map.map !== 'vars') ?? maps[0])
+  if (!same) return choose(openingMap(maps))
   chosen = same
   return load(true)
 }
@@ -183,7 +194,7 @@ export async function showData({ id, applied }) {
   const code = await db.call('tidelock.code', [], STALE).catch(showDataSilence)
   if (!code) return
   await showMaps(code.flatMap(({ mount, hash, rows }) => Object.entries(rows ?? {}).map(([map, count]) => ({ mount, map, count, hash })))
-    .sort((a, b) => a.mount.localeCompare(b.mount)))
+    .sort((a, b) => byMount(a.mount, b.mount)))
   await refreshRow()
 }
 

@@ -1,6 +1,6 @@
 // Shows the services, each with a form for every command and query that a client can call.
 import { chooseDefault, chooser, offerIdentities } from './act_as.js'
-import { db, STALE } from './connection.js'
+import { byMount, db, STALE } from './connection.js'
 import { make, setText } from './dom.js'
 import { makeForm } from './form.js'
 import { readUsage } from './usage.js'
@@ -37,7 +37,7 @@ function showAll(services) {
   const kept = new Map()
   const focused = document.activeElement
   const list = document.getElementById('services'), { scrollTop } = list
-  const mounts = Object.keys(services)
+  const mounts = Object.keys(services).sort(byMount)
   const sections = mounts.map(mount => makeSection(mount, services[mount], kept))
   for (const [key, { form }] of forms) if (kept.get(key)?.form !== form) form.close()
   forms = kept
