@@ -1,5 +1,5 @@
 // Shows the failed and pending timers of one service at a time, and retries, runs or cancels them.
-import { db, STALE } from './connection.js'
+import { byMount, db, STALE } from './connection.js'
 import { make, setChildren, setText } from './dom.js'
 import { lineOf } from './rows.js'
 
@@ -20,6 +20,7 @@ let shown = new Map()
 let current = '' // the node and entry that the section shows
 let requests = 0 // only the answer to the latest request is shown
 let refused = false // not tried again, because each refusal would be listed among the refused requests
+let schedules = { code: '', found: false }
 
 /** @type {(mount: string, timer: Timer, action: keyof LABELS) => HTMLElement} */
 function makeButton(mount, { id, name, error, schedule }, action) {
@@ -91,14 +92,28 @@ function turnTo(wanted) {
   return load()
 }
 
+/** The status does not count schedules. They change only with the code, so one answer lasts until a deploy. @param {object} mounts */
+async function hasSchedule(mounts) {
+  const code = JSON.stringify(mounts)
+  if (schedules.code === code) return schedules.found
+  try {
+    const pages = await Promise.all(Object.keys(mounts).map(mount => db.call('tidelock.pending_timers', [mount], STALE)))
+    schedules = { code, found: pages.some(page => page.rows.some((/** @type {Timer} */ timer) => timer.schedule)) }
+  } catch (/** @type {any} */ refusal) {
+    if (refusal.code === 'DENIED') schedules = { code, found: true } // the section explains it
+  }
+  return schedules.found
+}
+
 /**
  * Call it once a second.
- * @param {{ id: number, applied: number, service: { mounts?: object } }} status
+ * @param {{ id: number, applied: number, timers: number, timers_failed: number, service: { mounts?: object } }} status
  */
-export async function showTimers({ id, applied, service }) {
-  const mounts = Object.keys(service.mounts ?? {}).sort(), chosen = $('mount').value
-  $('section').hidden = mounts.length === 0
-  if (mounts.length === 0) return
+export async function showTimers({ id, applied, timers, timers_failed, service }) {
+  const mounts = Object.keys(service.mounts ?? {}).sort(byMount), chosen = $('mount').value
+  const isIdle = frameElement && timers + timers_failed === 0 && !await hasSchedule(service.mounts ?? {})
+  $('section').hidden = mounts.length === 0 || isIdle // on dev's page, the forms need the space
+  if ($('section').hidden) return
   if (mounts.join() !== [...$('mount').options].map(option => option.value).join())
     $('mount').replaceChildren(...mounts.map(mount => make('option', { selected: mount === chosen }, mount)))
   if (!mounts.includes(chosen)) return turnTo([])

@@ -37,6 +37,7 @@ await step('begins with the service, and changes the view by keyboard', async ()
 await step('calls the service, and shows the calls of others', async () => {
   await until(inFrame('[aria-label="kv.set"]'))
   await set('colour', 'teal')
+  assert.equal(await run(`${inFrame('#timers-section')}.checkVisibility()`), false)
   await says(find('#calls .ok'), /kv\.set.*node 1/)
   assert.throws(() => execFileSync(binary, ['query', 'kv.get', 'missing', '--to', nodes.split(',')[1]], { stdio: 'ignore' }))
   await says(find('#calls .refused'), /kv\.get.*node 2.*NOT_FOUND/)

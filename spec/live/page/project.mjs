@@ -58,6 +58,8 @@ await step('has a name, and no form for an internal command', async () => {
   await page.go(`http://127.0.0.1:${port}/`)
   await says('#project', /: rooms\.lua$/, 'document')
   await says('#service-rooms', /book/)
+  await says('#timers-rows', /^\S+ sweep next run/) // a schedule is enough for the box to appear
+  assert.ok(await run(`${find('#timers-section')}.checkVisibility()`))
   assert.match(await run('document.title'), /rooms\.lua/)
   assert.equal(await run(find('[aria-label="rooms.release"]')), null)
   await run('frames[0].confirm = () => true')
@@ -127,6 +129,29 @@ await step('gives way to another on its port', async () => {
   await startDev('examples/kv.lua')
   await says('#project', /: kv\.lua$/, 'document')
   await says('#data-maps', /^kv\./)
+})
+
+await step('opens on a map of the first service, with its form on the screen', async () => {
+  await stopDev()
+  await startDev('examples/poll.lua', 'examples/kv.lua')
+  await resize(1280, 720)
+  await says('#data-maps [aria-pressed=true]', /^poll\.votes 0$/)
+  await says('#data-variables', /total = 0/)
+  assert.equal(await run(`${find('#timers-section')}.checkVisibility()`), false)
+  for (const view of ['service', 'cluster']) {
+    await run(`document.getElementById('view-${view}').click()`)
+    await until(`document.body.dataset.view === '${view}'`)
+    await until(`${find('[aria-label="poll.vote"]')}.getBoundingClientRect().bottom <= frames[0].innerHeight`)
+  }
+})
+
+await step("prefers the first service's empty map to the rows of another", async () => {
+  await run(`{ const form = ${find('[aria-label="kv.set"]')}
+    for (const field of [...form.querySelectorAll('input, textarea')].slice(0, 2)) field.value = 'tea'
+    form.requestSubmit() }`)
+  await says('#data-maps', /kv\.rows 1/)
+  await page.go(`http://127.0.0.1:${port}/`)
+  await says('#data-maps [aria-pressed=true]', /^poll\.votes 0$/)
 })
 
 await browser.close()
