@@ -3,16 +3,20 @@
 --   tidelock demo failover        (or: tidelock run examples/demos/failover.lua [WRITES])
 local c = require 'tidelock.cluster' { title = 'A failover', nodes = 3, machines = { kv = 'examples/kv.lua' } }
 local WRITES = tonumber(arg[1]) or 1000
+local VIEW = { focus = 'nodes logs' }
 c:guard()
 c:show('kv.count')
 
--- One client writes new keys throughout, and remembers those that the cluster acknowledged.
-local acknowledged, done = {}, false
+-- One client writes new keys throughout, and remembers those that the cluster acknowledged. A write whose answer is lost with the
+-- leader has an unknown outcome: the nodes may have it or not.
+local acknowledged, unknown, done = {}, 0, false
 local client = c:go(function()
   local n = 0
   while not done do
     n = n + 1
-    if c:call('kv.set', 'key-' .. n, n) then acknowledged[#acknowledged + 1] = n end
+    local ok, err = c:call('kv.set', 'key-' .. n, n)
+    if ok then acknowledged[#acknowledged + 1] = n end
+    if err and not err.definite then unknown = unknown + 1 end
     c:sleep(3)
   end
 end)
@@ -22,26 +26,28 @@ local function wait_for_writes()
   c:wait('more writes', 60000 + WRITES * 20, function() return #acknowledged >= goal end)
 end
 
-c:note('Node %d leads three nodes, and a client writes', c:wait_leader().id)
-wait_for_writes()
+c:step('Three nodes store what a client writes', function()
+  c:note('Node %d leads', c:wait_leader().id)
+  wait_for_writes()
+end, VIEW)
 
 local old = c:prompt('Next, we kill the leader', { kill = c:leader() }) or c:leader()
-c:step(('kill -9 of node %d, after %d writes'):format(old.id, #acknowledged), function()
+c:step(('kill -9 of node %d, the leader'):format(old.id), function()
   old:kill()
   c:note('The other two elect node %d, and the client continues', c:wait_leader { not_node = old }.id)
   wait_for_writes()
-end)
+end, VIEW)
 
-c:prompt('The dead node is behind. Next, we restart it')
-c:step(('Node %d restarts and catches up'):format(old.id), function() old:start() end)
+c:prompt('The dead node is behind. Next, we restart it', { start = old })
+c:step(('Node %d restarts and catches up'):format(old.id), function() old:start() end, VIEW)
 done = true
 client:wait()
-local _, digest = c:wait_equal()
+c:wait_equal()
 
 for _, node in ipairs(c:nodes()) do
   local replica, found = c:with { node = node, read = 'stale' }, {} -- reads this node's own state
   for _, row in ipairs(assert(replica:query('kv.list', 'key-', 1e6))) do found[row[1]] = row[2] end
   for _, n in ipairs(acknowledged) do assert(found['key-' .. n] == n, ('node %d lost write %d'):format(node.id, n)) end
 end
-c:note('Verdict: %d acknowledged writes, %d found on every node (all); digests of all nodes are equal: %s',
-  #acknowledged, #acknowledged, digest)
+local others = unknown > 0 and ('; %d more with an unknown outcome'):format(unknown) or ''
+c:note('Verdict: %d acknowledged writes, %d found on every node (all)%s', #acknowledged, #acknowledged, others)

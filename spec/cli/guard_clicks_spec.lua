@@ -125,6 +125,30 @@ describe('Next in a guarded talk on virtual time', function()
   end)
 end)
 
+describe('a prompt that announces a start', function()
+  for _, case in ipairs { { 'sim', 'c:guard()' }, { 'live', 'c:guard()' }, { 'sim', '' }, { 'live', '' } } do
+    it(('accepts the click, and keeps the node running (%s)'):format(table.concat(case, ' ')), function()
+      present(p:write('talk.lua', "local c = require 'tidelock.cluster' { machines = { kv = 'examples/kv.lua' } }\n" .. case[2] .. [[
+
+        c:wait_equal()
+        c:kill(3)
+        print('without a click:', c:prompt('first', { start = 3 }), c:node(3):alive())
+        local started = c:prompt('second', { start = 3 })
+        print('with a click:', started.id, started:alive())
+        c:start(3)
+        c:wait_equal()
+        c:note('Verdict')]]), case[1])
+      await('show.said', 'first')
+      click 'continue'
+      await('show.said', 'second')
+      for _, verb in ipairs { 'start', 'kill', 'start' } do assert.matches('"ok":true', post(verb, '"node":3')) end
+      click 'continue'
+      await('show.said', 'Verdict')
+      assert.matches('without a click:\tnil\tfalse.*with a click:\t3\ttrue', p:read 'show.said')
+    end)
+  end
+end)
+
 describe('a guarded talk on real processes', function()
   it("refuses clicks that would end the script's faults, but lets the presenter repair their own", function()
     present(p:write('talk.lua', [[

@@ -46,6 +46,8 @@ local function note_fault(c, fault)
   if c.hand_faults then table.insert(c.hand_faults, fault) end
 end
 
+local function is_announced(c, verb, node) return c.hand_faults and c.back.announced[verb] == node end
+
 --- Refuses a click that would end a fault of a guarded script on real processes, because Next could not undo that.
 ---@param c table
 ---@param fault { node: integer?, a: integer?, b: integer? } one that exists; empty for a sort that no click causes
@@ -61,7 +63,7 @@ end
 
 function controls.kill(c, control)
   local target = running(c, control.node)
-  if target.paused and target ~= c.back.announced then protect(c, { node = target.id }) end -- Next would start it without the pause
+  if target.paused and not is_announced(c, 'kill', target) then protect(c, { node = target.id }) end -- Next would start it without the pause
   local node = target:kill()
   count_as_done(node, 'kill', false, node)
   count_as_done(node, 'stop', false, 0)
@@ -90,7 +92,7 @@ function controls.start(c, control)
   node:failed() -- notices a removal
   refuse_if(node.left, 'node %d was removed from the cluster', node.id)
   refuse_if(not node.joined, 'node %d has not joined yet; only the script can add it', node.id)
-  protect(c, { node = node.id })
+  if not is_announced(c, 'start', node) then protect(c, { node = node.id }) end
   node:start()
   count_as_done(node, 'start', true, node)
 end

@@ -9,6 +9,8 @@ local guard = { on = false }
 
 local QUIET_MS, SLEEP_MS, SETTLE_MS, RECOVER_MS, POLL_MS = 20000, 1000, 250, 20000, 20
 
+---@alias tools.announcement { verb: 'kill'|'start', node: table } what the script does next, unless the presenter does it first
+
 local rehearsal_ms = 0
 local quiet_since ---@type number? set during a prompt
 
@@ -29,12 +31,13 @@ function guard.stretch(ms) return quiet_since and tasks.now() - quiet_since > QU
 --- Brings the tasks back to full speed, so that the audience sees what a control does to them.
 function guard.wake() quiet_since = quiet_since and tasks.now() end
 
---- Returns a function that repairs what the mouse breaks from now on. It leaves the node `spared` down.
+--- Returns a function that repairs what the mouse breaks from now on. It leaves a node down whose kill was announced.
 ---@param c table
----@param spared table?
+---@param announced tools.announcement?
 ---@return fun()
-local function checkpoint(c, spared)
-  c.hand_faults, c.back.announced = {}, spared
+local function checkpoint(c, announced)
+  local spared = announced and announced.verb == 'kill' and announced.node
+  c.hand_faults, c.back.announced = {}, announced and { [announced.verb] = announced.node } or {}
   return function()
     local faults, nodes = c.hand_faults, {}
     c.hand_faults = nil
@@ -66,12 +69,12 @@ end
 --- Runs a prompt.
 ---@param clusters table[] the open ones
 ---@param wait fun()? waits for the audience, if there is one
----@param victim table? the node that the script is about to kill
+---@param announced tools.announcement?
 ---@param continued fun() is called before the repairs
----@return table? victim if the presenter has killed it
-function guard.prompt(clusters, wait, victim, continued)
+---@return table? node the announced one, if the presenter has killed or started it
+function guard.prompt(clusters, wait, announced, continued)
   local repairs = {}
-  for i, c in ipairs(guard.on and clusters or {}) do repairs[i] = checkpoint(c, victim) end
+  for i, c in ipairs(guard.on and clusters or {}) do repairs[i] = checkpoint(c, announced) end
   quiet_since = guard.on and tasks.now() or nil
   if wait then wait() end
   local since, is_virtual = tasks.now(), clusters[1] and clusters[1].mode == 'sim'
@@ -82,7 +85,9 @@ function guard.prompt(clusters, wait, victim, continued)
   quiet_since = nil
   continued()
   for _, repair in ipairs(repairs) do repair() end
-  return victim and not victim:alive() and victim or nil
+  if not announced then return nil end
+  local is_down = not announced.node:alive()
+  return is_down == (announced.verb == 'kill') and announced.node or nil
 end
 
 return guard

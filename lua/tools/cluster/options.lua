@@ -18,7 +18,7 @@ local KEYS = {
   display = { 'block:string file:string mark:any title:string', 'title:string' },
   hold_entries = { [2] = 'from:any' },
   lose = { 'doubled:number lost:number overtaken:number' },
-  prompt = { [2] = 'kill:any' },
+  prompt = { [2] = 'kill:any start:any' },
   report = { 'html:any svg:any title:string trace:any' },
   session = { 'keep:boolean renew:boolean ttl:ms' },
   slow = { 'from:any links:number to:any', 'disk:number links:number script:number snapshots:number' },

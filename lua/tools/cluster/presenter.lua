@@ -84,6 +84,15 @@ local function find(field, value)
   for i, one in ipairs(stages) do if one[field] == value then return one, i end end
 end
 
+--- Returns true if the control is the kill or the start that a prompt has announced.
+---@param prompt table?
+---@param control table
+---@return boolean
+local function is_announced(prompt, control)
+  local announced, target = prompt and prompt.announced, find('number', control.cluster or 1)
+  return announced ~= nil and target ~= nil and announced.verb == control['do'] and target.c.list[control.node] == announced.node
+end
+
 local function apply(self, control)
   local verb = control['do']
   if control.speed_of_copy and self.pace and control.speed_of_copy ~= self.pace.speed then
@@ -110,6 +119,7 @@ local function apply(self, control)
     end
     c.by_hand = true
     controls[verb](c, control)
+    if is_announced(self.prompts[1], control) then self.prompts[1].announced = nil end -- a repetition is an ordinary click
     if self.prompts[1] then self.prompts[1].may_stand = false end -- the audience wants to see the effect
     if setting.on_control then setting.on_control(control) end
   else
@@ -130,7 +140,7 @@ local function is_undone(verb)
   return false
 end
 
---- At a guarded prompt on virtual time, clicks change only a copy of the script (cli/script_copy.lua). Next and the announced kill end the
+--- At a guarded prompt on virtual time, clicks change only a copy of the script (cli/script_copy.lua). Next and the announced click end the
 --- copy, and apply to the original.
 ---@param prompt table
 ---@param text string a control as JSON
@@ -138,9 +148,8 @@ end
 ---@return string? text the control that this process must apply
 local function divert(prompt, text, speed)
   local control = json.decode(text) --[[@as table]]
-  local verb, target = control['do'], find('number', control.cluster or 1)
-  local is_announced = verb == 'kill' and prompt.victim and target and target.c.list[control.node] == prompt.victim
-  if verb == 'continue' or is_announced then
+  local verb = control['do']
+  if verb == 'continue' or is_announced(prompt, control) then
     control.speed_of_copy = speed
     link('rejoin', json.encode(control))
   elseif is_undone(verb) then
@@ -244,24 +253,28 @@ end
 -- c:prompt(text): waits for Enter or the page while background tasks go on. Without an audience it returns at once.
 ---@param c table
 ---@param text string
----@param options? { kill: table|integer } the node that the script kills next
+---@param options? { kill: (table|integer)?, start: (table|integer)? } the node that the script kills or starts next
 ---@param clusters table[] all that are open
----@return table? node that node, if the presenter has killed it
+---@return table? node that node, if the presenter has done so
 function presenter.prompt(c, text, options, clusters)
   if type(text) ~= 'string' then error("prompt: give a string, like c:prompt('Now we kill the leader')", 2) end
-  local victim = type(options) == 'table' and options.kill and c:node(options.kill) or nil
-  if type(options) == 'table' and not victim then error('prompt: the only option is { kill = NODE }', 2) end
+  local announced ---@type tools.announcement?
+  if type(options) == 'table' then
+    local node = c:node(options.kill or options.start)
+    if not node or options.kill and options.start then error('prompt: give either { kill = NODE } or { start = NODE }', 2) end
+    announced = { verb = options.kill and 'kill' or 'start', node = node }
+  end
   local self = find('c', c) and link 'attended' and stage
   c.recording:add('prompt', { text = text })
   c.back.say(('%6.2f s  %s%s\n'):format(c:time() / 1000, text, self and '  [Enter]' or ''))
-  local killed = guard.prompt(clusters, self and function()
+  local done = guard.prompt(clusters, self and function()
     if self.pace and not self.shown then self.pace:restart(self.c:time()) end
-    local ticket = { since = tasks.now(), may_stand = true, victim = victim }
+    local ticket = { since = tasks.now(), may_stand = true, announced = announced }
     self.prompts[#self.prompts + 1] = ticket
     if stand(self) then keep_pace(self) end -- tasks.wait would give the tasks a turn that they do not get without an audience
     while not ticket.done do tasks.wait(tasks.now() + PROMPT_MS, function() return ticket.done end) end
-  end, victim, function() c.recording:add('continued', {}) end)
-  return killed
+  end, announced, function() c.recording:add('continued', {}) end)
+  return done
 end
 
 return presenter
