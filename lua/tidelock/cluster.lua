@@ -15,7 +15,7 @@ local recording, pins, presenter = require 'tools.cluster.recording', require 't
 local node_facts, known = require 'tools.cluster.node_facts', require 'tools.cluster.options'
 local link_delays, users = require 'tools.cluster.links', require 'tools.cluster.users'
 local call_lines, duration_text = require 'tools.cluster.call_lines', require 'internal.duration_text'
-local faults = require 'tools.cluster.faults'
+local faults, terminal_view = require 'tools.cluster.faults', require 'tools.cluster.terminal_view'
 local guard, steering = require 'tools.cluster.guard', require 'tools.cluster.steering'
 
 local cluster, handle = {}, {}
@@ -244,6 +244,7 @@ function cluster:query(name, ...) return ask(self, none, 'query', name, ...) end
 -- Pins a query: the recording gets its answer at each node, whenever that changes. -> the number of the pin
 function cluster:show(name, ...)
   self.pins = self.pins or pins.new(self)
+  terminal_view.start(self)
   return (self.pins:add(name, ...))
 end
 

@@ -124,6 +124,31 @@ describe('in a terminal', function()
     assert.truthy(shown:find '\27%[J[^\n]*exit 0%.$', 'the view is erased at the end')
   end)
 
+  it('the table fits the width', function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
+    local script = p:write('wide.lua', [[local c = require 'tidelock.cluster' { machine = 'examples/kv.lua' }
+      for _ = 1, 3 do c:show('kv.get', 'a') end
+      c:sleep(1000) assert(c:call('kv.set', 'a', ('x'):rep(60))) c:cut(1, 2) c:sleep(500)]])
+    t = pty.start(p, ("sh -c 'stty cols 100; %s run --mode sim %s'"):format(BIN, script))
+    local shown = t:expect('', 'exit 0.')
+    for row in shown:gsub('\27%[[%d;]*m', ''):gmatch '\n(  [^\r\n\27]*)' do assert.is_true(#row <= 100, row) end
+    assert.matches('\n[^\n]*  1 [^\n]*"x+%.%.%.  "x+%.%.%.  "x+%.%.%.  2', shown)
+    assert.falsy(shown:find 'UNKNOWN')
+  end)
+
+  it('the table appears at the first prompt without a pin, and leaves the recording as it is', function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
+    local script = p:write('bare.lua', [[local c = require 'tidelock.cluster' { machine = 'examples/kv.lua' }
+      c:wait_equal() c:prompt('first')
+      assert(c:call('kv.set', 'a', 1)) c:kill(c:leader()) c:sleep(3000) c:report { trace = arg[1] }]])
+    p:says(('run --mode sim %s %s < /dev/null'):format(script, p:path 'piped'), 0)
+    t = pty.start(p, ('%s run --mode sim %s %s'):format(BIN, script, p:path 'shown'))
+    assert.falsy(t:expect('', 'first'):find 'log end')
+    t:expect('', 'log end')
+    t:expect('\r', 'down', 'exit 0.')
+    assert.equal(p:read 'piped', p:read 'shown')
+  end)
+
   it('virtual time passes at a prompt, however much has passed before', function()
     if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
     local script = p:write('late.lua', [[local c = require 'tidelock.cluster' { nodes = 1, machine = 'examples/kv.lua' }

@@ -12,8 +12,6 @@ local PINS_MAX, VALUE_BYTES_MAX, ROUND_MS = 16, 4096, 40
 local BROKEN = { UNKNOWN_COMMAND = true, BAD_ARGS = true, BAD_REQUEST = true, SCRIPT_ERROR = true,
   BAD_PIN = true, TOO_LARGE = true, DENIED = true }
 
-local in_terminal ---@type table? the cluster whose table is below the output; two would overwrite each other
-
 --- Starts to follow the recording of a cluster.
 ---@param cluster table
 function pins.new(cluster)
@@ -21,10 +19,6 @@ function pins.new(cluster)
   cluster.recording:follow(function(line)
     if line.kind == 'progress' or line.kind == 'state' or line.what == 'resume' then self.due, self.silent[line.node] = true, nil end
   end)
-  if not in_terminal or in_terminal.recording.ended then
-    in_terminal = cluster
-    require 'tools.cluster.terminal_view'.start(cluster)
-  end
   return self
 end
 

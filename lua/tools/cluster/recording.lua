@@ -27,7 +27,7 @@ end
 ---@param read fun(): string?, number? the lines that the nodes have written since the last call, and what to add to their times
 function recording.new(now, read)
   return setmetatable({ now = now, read = read, lines = {}, calls = {}, followers = {}, counts = { frequent = 0, rare = 0, message = 0 },
-    at = 0, up = {}, logs = logs.new(), code = {}, members_index = -1, service_index = -1, removed = {}, hooks = {} }, recording)
+    at = 0, up = {}, logs = logs.new(), code = {}, members_index = -1, service_index = -1, removed = {}, hooks = {}, views = {} }, recording)
 end
 
 -- Returns the part of the cluster's current state that a line sets. A later line with the same subject replaces it.
@@ -71,6 +71,7 @@ local function append(self, line, at)
     self.lines[1].thinned = true
   end
   for _, follower in ipairs(self.followers) do follower(line) end
+  for _, view in ipairs(self.views) do view(line) end
 end
 
 -- Every node reports each configuration, deploy and hook, and again after a restart. The first report of the highest index counts.
@@ -225,6 +226,10 @@ function recording:follow(f)
     self.followers = others
   end
 end
+
+--- Calls f for each new line. Unlike a follower, it does not make a simulation record its messages.
+---@param f fun(line: table)
+function recording:add_view(f) self.views[#self.views + 1] = f end
 
 --- Keeps only the current state, and moves it to time 0. Call it after poll(), when the cluster's time starts again.
 function recording:rewind()

@@ -3,12 +3,19 @@
 -- Between frames the cursor stays where the script's next output belongs, above the view, and no terminal mode stays changed. So a key's
 -- echo or a sudden end of the process cannot leave the terminal in a bad state.
 local escape, wire, setting = require 'internal.escape', require 'tidelock.wire', require 'tools.cluster.script_options'
+local ffi = require 'ffi' -- a script on virtual time has neither tidelock.sys, tidelock.terminal nor os.getenv
+
+ffi.cdef 'int isatty(int fd); int fflush(void *file); char *getenv(const char *name); int ioctl(int fd, unsigned long request, ...);'
 
 local terminal_view = {}
 
+local TIOCGWINSZ = ffi.os == 'Linux' and 0x5413 or 0x40087468
 local ERASE_BELOW, SAVE, RESTORE, CLIP, WRAP = '\27[J', '\0277', '\0278', '\27[?7l', '\27[?7h'
 local COLOURS = { leader = '1;32', candidate = '33', ['pre-candidate'] = '33', paused = '33', down = '31' }
-local PIN_WIDTH = 44 -- characters
+local PIN_WIDTH, PIN_WIDTH_MIN, USUAL_COLUMNS = 44, 8, 80 -- characters
+local FIRST_PIN = 6 -- its column in the table
+
+local current ---@type { cluster: table, stop: fun() }? the view below the output; two would overwrite each other
 
 ---@class TerminalPicture
 ---@field removed? table<integer, boolean> these three are kept by tools/cluster/animation.lua
@@ -21,11 +28,12 @@ local PIN_WIDTH = 44 -- characters
 
 local function width(text) return select(2, text:gsub('[^\128-\191]', '')) end
 
-local function shorten(text)
-  text = escape.line(text)
-  if width(text) <= PIN_WIDTH then return text end
-  return text:match(('[^\128-\191][\128-\191]*'):rep(PIN_WIDTH - 3)) .. '...'
+local function clip(text, most)
+  if width(text) <= most then return text end
+  return text:match(('[^\128-\191][\128-\191]*'):rep(most - 3)) .. '...'
 end
+
+local function shorten(text) return clip(escape.line(text), PIN_WIDTH) end
 
 --- Returns an answer in one line. A record that is too long begins with the fields that have changed, so that they stay in view.
 ---@param value any
@@ -82,36 +90,62 @@ local function cells_of(picture, id, node)
   return cells
 end
 
+--- Narrows the widest pins until a row fits, or they are all as narrow as they can be.
+---@param widths integer[] of the columns; the last one follows the pins
+---@param columns integer of the terminal
+local function narrow(widths, columns)
+  local total = 0
+  for _, one in ipairs(widths) do total = total + (one > 0 and 2 + one or 0) end
+  for _ = 1, total - columns do
+    local widest = FIRST_PIN
+    for i = FIRST_PIN, #widths - 1 do
+      if widths[i] > widths[widest] then widest = i end
+    end
+    if widest == #widths or widths[widest] <= PIN_WIDTH_MIN then return end
+    widths[widest] = widths[widest] - 1
+  end
+end
+
 -- Returns a table with a heading and a row for each node that has run.
 ---@param picture TerminalPicture
 ---@param coloured boolean?
+---@param columns integer the most characters in a line
 ---@return string[] lines
-function terminal_view.lines(picture, coloured)
+function terminal_view.lines(picture, coloured, columns)
   local rows, widths, lines = { { 'node', 'role', 'term', 'log end', 'commit', unpack(picture.pins) } }, { [2] = #'pre-candidate' }, {}
   table.insert(rows[1], picture.cut[1] and 'cut from' or '')
   for id = 1, 9 do rows[#rows + 1] = picture.nodes[id] and cells_of(picture, id, picture.nodes[id]) end
   for _, row in ipairs(rows) do
     for i, cell in ipairs(row) do widths[i] = math.max(widths[i] or 0, width(tostring(cell))) end
   end
+  narrow(widths, columns)
   for at, row in ipairs(rows) do
     local colour = coloured and (at == 1 and '2' or COLOURS[row[2]])
-    for i, cell in ipairs(row) do row[i] = cell .. (' '):rep(widths[i] - width(tostring(cell))) end
-    local text = '  ' .. table.concat(row, '  '):gsub(' +$', '')
+    for i, cell in ipairs(row) do row[i] = clip(tostring(cell), widths[i]) .. (' '):rep(widths[i] - width(tostring(cell))) end
+    local text = clip('  ' .. table.concat(row, '  '):gsub(' +$', ''), columns)
     lines[at] = colour and ('\27[%sm%s\27[m'):format(colour, text) or text
   end
   return lines
 end
 
--- Starts the view if standard output is a terminal. It ends, and is erased, with the recording.
+---@return integer columns the terminal's width at this moment
+local function terminal_columns()
+  local size = ffi.new 'unsigned short[4]' -- a struct winsize: rows, columns, and two sizes in pixels
+  return ffi.C.ioctl(1, TIOCGWINSZ, size) == 0 and size[1] >= PIN_WIDTH_MIN and size[1] or USUAL_COLUMNS
+end
+
+-- Starts the view if standard output is a terminal. It ends, and is erased, with the recording. The view of another open cluster gives way
+-- only if that has no pins, and this one has.
 ---@param cluster table
 function terminal_view.start(cluster)
-  local ffi = require 'ffi' -- a script on virtual time has neither tidelock.sys nor os.getenv
-  ffi.cdef 'int isatty(int fd); int fflush(void *file); char *getenv(const char *name);'
+  local is_taken = current and not current.cluster.recording.ended
+  if cluster.recording.ended or is_taken and (current.cluster.pins or not cluster.pins) then return end
+  if is_taken then current.stop() end
   local term = ffi.C.getenv 'TERM'
   if ffi.C.isatty(1) == 0 or term ~= nil and ffi.string(term) == 'dumb' or setting.trace then return end
   local picture, coloured, say, drawn, ended = terminal_view.picture(), ffi.C.getenv 'NO_COLOR' == nil, cluster.back.say, nil, false
   local function draw()
-    local lines = terminal_view.lines(picture, coloured)
+    local lines = terminal_view.lines(picture, coloured, terminal_columns())
     local text = ended and '' or '\n' .. table.concat(lines, '\n')
     if text == drawn then return end
     drawn = text
@@ -121,7 +155,8 @@ function terminal_view.start(cluster)
     ffi.C.fflush(nil)
   end
   local globals = setting.globals or _G
-  for name, owner in pairs { say = cluster.back, print = globals, write = globals.io } do
+  -- All clusters of a mode share `say`, so the lines of the others stay above the view too.
+  for name, owner in pairs { say = getmetatable(cluster.back), print = globals, write = globals.io } do
     local output = owner[name]
     rawset(owner, name, function(...)
       if ended then return output(...) end
@@ -132,9 +167,16 @@ function terminal_view.start(cluster)
       return result
     end)
   end
-  cluster.recording:follow(function(line)
-    ended = ended or line.kind == 'ended'
-    if terminal_view.update(picture, line) and not line.partial or ended then draw() end
+  local function stop()
+    ended = true
+    draw()
+  end
+  current = { cluster = cluster, stop = stop }
+  for _, line in ipairs(cluster.recording.lines) do terminal_view.update(picture, line) end
+  draw()
+  cluster.recording:add_view(function(line)
+    if line.kind == 'ended' then return stop() end
+    if not ended and terminal_view.update(picture, line) and not line.partial then draw() end
   end)
 end
 
