@@ -8,6 +8,10 @@ local animation = {}
 local WIDTH, HEIGHT, RADIUS = 760, 360, 27 -- pixels; the radius is that of a node
 local FRAMES, FRAME_MS = 40, 150 -- evenly spaced frames, and how long each is shown
 local CAPTIONS_MAX, CAPTION_MS, END_MS = 20, 1500, 3000 -- steps and notes that get a frame of their own, and the time to read them
+-- Characters that fit in a line, also in a wide font, and the pixels between lines.
+local CAPTION = { attributes = ' class="caption"', columns = 50, height = 28 }
+local NOTE = { attributes = '', columns = 80, height = 22 }
+local ROWS_MAX = 6 -- of a caption, and of a note
 
 local STYLE = [[
 svg{--back:#fff;--text:#1b1f24;--soft:#59636e;--line:#d5dae0;--link:#0a5bb5;--good:#1a6e34;--bad:#b3261e;--wait:#a3620a;
@@ -36,6 +40,41 @@ local function xml(value, most)
     if count == most and text:find('[^\128-\191]', at + 1) then text = text:sub(1, at - 1) .. '…' break end
   end
   return (text:gsub('[&<>"]', entities))
+end
+
+--- Breaks a text into lines of XML, between words if it can.
+---@param value any
+---@param columns integer
+---@return string[]
+local function wrap(value, columns)
+  local rest, rows = escape.line(value), {}
+  while #rows < ROWS_MAX - 1 do
+    local longer = rest:match('^' .. ('[^\128-\191][\128-\191]*'):rep(columns + 1))
+    if not longer then break end
+    local row = longer:match '^(.*%S) ' or longer:match '^(.*)[^\128-\191]'
+    rows[#rows + 1] = xml(row, columns)
+    rest = rest:sub(#row + 1):gsub('^ +', '')
+  end
+  rows[#rows + 1] = xml(rest, columns)
+  return rows
+end
+
+--- Returns the caption and the note as shapes.
+---@param state table
+---@param top integer the picture's upper edge
+---@return string[] shapes
+---@return integer extra how many pixels they need beyond one line each
+local function draw_heading(state, top)
+  local shapes, y = {}, top + 36
+  for _, part in ipairs { { state.step, CAPTION }, { state.note, NOTE } } do
+    local style, texts = part[2], {}
+    for i, row in ipairs(wrap(part[1], style.columns)) do
+      texts[i] = ('<text%s x="20" y="%d">%s</text>'):format(style.attributes, y, row)
+      y = y + style.height
+    end
+    shapes[#shapes + 1] = table.concat(texts)
+  end
+  return shapes, y - top - 36 - CAPTION.height - NOTE.height
 end
 
 --- Places the nodes on a circle, like src/web/picture.js.
@@ -157,12 +196,13 @@ function animation.svg(lines)
   for _, line in ipairs(lines) do
     if line.kind == 'progress' then longest = math.max(longest, line.last) elseif line.kind == 'pin' then label = label or line.label end
   end
+  local extra = 0 -- the picture grows upwards, to fit its tallest heading
+  sample(lines, function(state) extra = math.max(extra, (select(2, draw_heading(state, 0)))) end)
   local places, layers, times, total = places_of(count), { {}, {}, {} }, {}, 0
   sample(lines, function(state, at, ms)
     local links, nodes = draw_cluster(state, places)
-    local texts = { ('<text class="caption" x="20" y="36">%s</text>'):format(xml(state.step, 54)),
-      ('<text x="20" y="60">%s</text>'):format(xml(state.note, 84)),
-      draw_logs(state, count, longest) .. ('<text class="soft right" x="740" y="345">%.1f s</text>'):format(at / 1000) }
+    local texts = draw_heading(state, -extra)
+    texts[#texts + 1] = draw_logs(state, count, longest) .. ('<text class="soft right" x="740" y="345">%.1f s</text>'):format(at / 1000)
     for layer, shapes in ipairs { links, nodes, texts } do
       for _, shape in ipairs(shapes) do
         if not times[shape] then times[shape] = {} table.insert(layers[layer], shape) end
@@ -174,9 +214,9 @@ function animation.svg(lines)
     total = total + ms
   end)
   local top = row_y(0, count) + 6
-  local parts = { ('<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %d %d" role="img"><title>%s</title>')
-      :format(WIDTH, HEIGHT, WIDTH, HEIGHT, xml(lines[1].title, 200)), '<style>' .. STYLE .. '</style>',
-    ('<rect class="back" x=".5" y=".5" width="%d" height="%d" rx="8"/>'):format(WIDTH - 1, HEIGHT - 1),
+  local parts = { ('<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 %d %d %d" role="img"><title>%s</title>')
+      :format(WIDTH, HEIGHT + extra, -extra, WIDTH, HEIGHT + extra, xml(lines[1].title, 200)), '<style>' .. STYLE .. '</style>',
+    ('<rect class="back" x=".5" y="%g" width="%d" height="%d" rx="8"/>'):format(0.5 - extra, WIDTH - 1, HEIGHT + extra - 1),
     ('<g class="soft"><text x="395" y="%d">log</text><text class="right" x="635" y="%d">commit</text>'
       .. '<text class="right" x="740" y="%d">%s</text></g>'):format(top, top, top, xml(label or '', 13)) }
   for id = 1, count do parts[#parts + 1] = ('<text x="330" y="%d">node %d</text>'):format(row_y(id, count), id) end

@@ -21,7 +21,7 @@ local current ---@type { cluster: table, stop: fun() }? the view below the outpu
 ---@field removed? table<integer, boolean> these three are kept by tools/cluster/animation.lua
 ---@field step? string
 ---@field note? string
----@field nodes table<integer, table> by id: role, term, last, commit, paused, answers, values
+---@field nodes table<integer, table> by id: role, term, last, commit, paused, answers, values, has_answered
 ---@field pins table<integer, string> labels by number
 ---@field cut integer[][]
 ---@field members table<integer, string> 'voter' or 'learner' by id
@@ -52,6 +52,16 @@ local function summarize(value, before)
   return table.concat(changed) .. table.concat(others)
 end
 
+--- A node lacks the service until it has applied the deploy, also after a restart. That is no error, so its answer is blank until then.
+---@param node table
+---@param line table a `shown` line
+local function take_answer(node, line)
+  local pin, code = line.pin, line.error and line.error:match '^[^:]*'
+  node.has_answered[pin] = node.has_answered[pin] or code ~= 'UNKNOWN_COMMAND'
+  node.answers[pin] = node.has_answered[pin] and shorten(code or summarize(line.value, node.values[pin])) or nil
+  node.values[pin] = line.value
+end
+
 ---@return TerminalPicture
 function terminal_view.picture() return { nodes = {}, pins = {}, cut = {}, members = {} } end
 
@@ -61,17 +71,15 @@ function terminal_view.picture() return { nodes = {}, pins = {}, cut = {}, membe
 function terminal_view.update(picture, line)
   local kind = line.kind
   if line.node and (kind == 'state' or kind == 'progress' or kind == 'shown') then
-    picture.nodes[line.node] = picture.nodes[line.node] or { answers = {}, values = {} }
+    picture.nodes[line.node] = picture.nodes[line.node] or { answers = {}, values = {}, has_answered = {} }
   end
   local node = picture.nodes[line.node]
   if kind == 'state' then node.role, node.term = line.role, line.term
   elseif kind == 'progress' then node.last, node.commit = line.last, line.commit
-  elseif kind == 'stopped' and node then node.role, node.paused = 'down', nil
+  elseif kind == 'stopped' and node then node.role, node.paused, node.has_answered = 'down', nil, {}
   elseif kind == 'script' and node and (line.what == 'pause' or line.what == 'resume') then node.paused = line.what == 'pause'
   elseif kind == 'pin' then picture.pins[line.pin] = shorten(line.label)
-  elseif kind == 'shown' then
-    node.answers[line.pin] = shorten(line.error and line.error:match '^[^:]*' or summarize(line.value, node.values[line.pin]))
-    node.values[line.pin] = line.value
+  elseif kind == 'shown' then take_answer(node, line)
   elseif kind == 'links' then picture.cut = line.cut
   elseif kind == 'members' then
     picture.members = {}
