@@ -5,7 +5,9 @@
 local escape, wire, setting = require 'internal.escape', require 'tidelock.wire', require 'tools.cluster.script_options'
 local ffi = require 'ffi' -- a script on virtual time has neither tidelock.sys, tidelock.terminal nor os.getenv
 
-ffi.cdef 'int isatty(int fd); int fflush(void *file); char *getenv(const char *name); int ioctl(int fd, unsigned long request, ...);'
+-- The first declaration of a name wins, so ioctl gets another one here: a script may declare it with other types.
+ffi.cdef [[int isatty(int fd); int fflush(void *file); char *getenv(const char *name);
+  int terminal_ioctl(int fd, unsigned long request, ...) asm("ioctl");]]
 
 local terminal_view = {}
 
@@ -139,7 +141,7 @@ end
 ---@return integer columns the terminal's width at this moment
 local function terminal_columns()
   local size = ffi.new 'unsigned short[4]' -- a struct winsize: rows, columns, and two sizes in pixels
-  return ffi.C.ioctl(1, TIOCGWINSZ, size) == 0 and size[1] >= PIN_WIDTH_MIN and size[1] or USUAL_COLUMNS
+  return ffi.C.terminal_ioctl(1, TIOCGWINSZ, size) == 0 and size[1] >= PIN_WIDTH_MIN and size[1] or USUAL_COLUMNS
 end
 
 -- Starts the view if standard output is a terminal. It ends, and is erased, with the recording. The view of another open cluster gives way
