@@ -223,7 +223,8 @@ describe('a shown script', function()
     local file, said = p:write('key.lua', OPEN .. "c:prompt('Ready') print('went on')"), p:write('said', '')
     sh(([[(sh spec/support/await.sh grep -q Enter %s; cp %s %s; echo) |
       timeout 100 script -qefc '%s run --mode sim %s' %s]]):format(said, said, p:path 'before', P.BIN, file, said))
-    assert.matches('Ready  %[Enter%]%s*$', p:read 'before')
+    assert.matches('Ready  %[Enter%]', p:read 'before')
+    assert.falsy(p:read 'before':find 'went on')
     assert.matches('went on', p:read 'said')
   end)
 
