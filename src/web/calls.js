@@ -1,20 +1,21 @@
 // Shows calls: as a list, and in the picture as a card for each client and worker, with an arrow to the node that it called last.
-import { draw, make, shorten, widthOf } from './dom.js'
+import { draw, make, shorten, shortenTo, widthOf } from './dom.js'
 import { durationText } from './lab_words.js'
 import { along, arrowHead, pointText, RING } from './picture.js'
 import { textOf } from './scene.js'
+import { LINE, TEXT } from './stage.js'
 
 const LISTED = 8 // rows
-const NAME_FITS = 10, NAME_MAX = 28, LETTER = 9 // characters; beyond the first number, each widens the cards by LETTER
-const CARDS_MAX = 4, WIDTH = 176, HEIGHT = 58, GAP = 8, REACH = 16, TITLE_SIZE = 15 // in the picture's units
+const CARDS_MAX = 4, WIDTH_MIN = 256, WIDTH_MAX = 384, WIDTH_STEP = 32, GAP = 8 // in the picture's units
 const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
 
 /** @typedef {import('./callers.js').Call} Call */
+/** @typedef {import('./callers.js').Caller} Caller */
 /** @typedef {import('./picture.js').Picture} Picture */
 /** @typedef {import('./picture.js').Point} Point */
 /** @typedef {import('./scene.js').Scene} Scene */
 
-/** @type {WeakMap<Picture, { box: number[], arrows: SVGElement, cards: SVGElement }>} `box` is the viewBox without cards */
+/** @type {WeakMap<Picture, { arrows: SVGElement, cards: SVGElement }>} */
 const layers = new WeakMap()
 
 /** In recordings of 0.3.0, a reply whose request was left out has no name. @param {Call} call */
@@ -45,25 +46,42 @@ export function listCalls(list, { open, callers }) {
   }))
 }
 
-/** @param {import('./callers.js').Caller} caller @param {number} x @param {number} y @param {number} more characters */
-function drawCard({ name, call, task, state }, x, y, more) {
-  const width = WIDTH + more * LETTER
-  const gone = state !== undefined && state !== 'running', shown = gone ? undefined : call, title = shorten(name || 'clients', NAME_MAX)
-  const text = (/** @type {string} */ looks, /** @type {number} */ left, /** @type {number} */ top, content = '', most = 28) =>
-    draw('text', { class: looks, x: left, y: top }, shorten(content, most + more))
-  const result = !shown ? state : task && shown.outcome === 'ok' ? state : resultText(shown)
-  const fits = widthOf(`${title} ${result ?? ''}`, TITLE_SIZE) <= width - 2 * GAP // a longer result takes the place of the details
+/** @param {number} lines */
+const heightOf = lines => lines * LINE + GAP
+
+/** Returns the room that the cards want. They are wide enough for the names of callers and commands. @param {Scene} scene */
+export function cardsSize({ callers }) {
+  const shown = callers.recent(CARDS_MAX)
+  const names = shown.flatMap(({ name, call, task }) => [`${name} ✓`, `${textOf(call?.name ?? task ?? '')} …`])
+  const needed = Math.min(WIDTH_MAX, Math.max(WIDTH_MIN, ...names.map(name => widthOf(name, TEXT) + 3 * GAP)))
+  return { x: shown.length > 0 ? Math.ceil(needed / WIDTH_STEP) * WIDTH_STEP : 0, y: shown.length * (heightOf(3) + GAP) }
+}
+
+/** Returns as many of a call's details as fit. @param {Call} call @param {number} room */
+function detailsOf(call, room) {
+  const details = howText(call.seq ? { ...call, ms: undefined } : call).split(' · ')
+  while (details.length > 1 && widthOf(details.join(' · '), TEXT) > room) details.pop()
+  return details.join(' · ')
+}
+
+/** @param {Caller} caller @param {Point} place @param {number} width @param {number} lines 3, or 2 without details */
+function drawCard({ name, call, task, state }, { x, y }, width, lines) {
+  const gone = state !== undefined && state !== 'running', shown = gone ? undefined : call, room = width - 2 * GAP
+  const text = (/** @type {string} */ looks, /** @type {number} */ line, content = '', most = room) => line > lines ? undefined
+    : draw('text', { class: looks, x: looks === 'result' ? width - GAP : GAP, y: line * LINE - 1 }, shortenTo(content, TEXT, most))
+  const title = shortenTo(name || 'clients', TEXT, room - TEXT), beside = room - widthOf(title, TEXT) - GAP
+  const result = (!shown ? state : task && shown.outcome === 'ok' ? state : resultText(shown)) ?? ''
+  const isBelow = shown !== undefined && lines > 2 && widthOf(result, TEXT) > beside // a longer result takes the place of the details
   return draw('g', { class: `caller ${gone ? 'gone' : shown?.outcome ?? ''}`, 'data-name': name, transform: `translate(${x} ${y})` },
-    draw('rect', { width, height: HEIGHT, rx: task ? 1 : 10 }), text('who', 8, 19, title),
-    text('result', width - 8, 19, fits ? result : shown ? SIGNS[shown.outcome] : result),
-    text('what', 8, 36, shown && !task ? callText(shown) : shown?.name ?? task, 24),
-    fits || !shown ? text('how', 8, 51, shown && howText(shown.seq ? { ...shown, ms: undefined } : shown), 32)
-      : text('long', 8, 51, result, 25))
+    draw('rect', { width, height: heightOf(lines), rx: task ? 1 : 10 }), text('who', 1, title),
+    isBelow ? text('result', 1, SIGNS[shown.outcome]) : text('result', 1, result, beside),
+    text('what', 2, shown && !task ? callText(shown) : shown?.name ?? task),
+    isBelow ? text('long', 3, result) : text('how', 3, shown && detailsOf(shown, room)))
 }
 
 /** Finds the control point of the flattest curve around nodes and labels. @param {Point} from @param {Point} to @param {Point[]} places */
 function bendOf(from, to, places) {
-  const labels = places.flatMap(({ x, y }) => [-18, 18].map(dx => ({ x: x + dx, y: y + (y < -1 ? -1 : 1) * (RING + 24) })))
+  const labels = places.flatMap(({ x, y }) => [-70, -25, 25, 70].map(dx => ({ x: x + dx, y: y + (y < -1 ? -1 : 1) * (RING + 24) })))
   const obstacles = [...places.filter(place => place !== to), ...labels]
   const hits = (/** @type {Point} */ bend) => Array.from({ length: 24 }, (_, i) => i / 24).filter(t => {
     const on = (/** @type {'x' | 'y'} */ axis) => (1 - t) ** 2 * from[axis] + 2 * t * (1 - t) * bend[axis] + t * t * to[axis]
@@ -81,25 +99,20 @@ function drawArrow(from, node, call, places) {
 }
 
 /**
- * Draws the callers that were active last at the left of the nodes, and widens the picture for them.
- * @param {Picture} picture @param {Scene} scene
+ * Draws the callers that were active last at the left of the nodes. If the picture is low, their cards lose the details, and then are fewer.
+ * @param {Picture} picture @param {Scene} scene @param {import('./stage.js').Layout} layout
  */
-export function drawCallers(picture, { callers, nodes }) {
-  let layer = layers.get(picture)
-  if (!layer) {
-    layer = { box: picture.svg.getAttribute('viewBox').split(' ').map(Number), arrows: draw('g'), cards: draw('g', { class: 'callers' }) }
-    picture.nodes[0].element.before(layer.arrows, layer.cards)
-    layers.set(picture, layer)
-  }
-  const { box: [left, top, width, height], arrows, cards } = layer, shown = callers.recent(CARDS_MAX)
-  const more = Math.max(0, ...shown.map(({ name }) => Math.min(name.length, NAME_MAX) - NAME_FITS)), card = WIDTH + more * LETTER
-  const added = shown.length > 0 ? card + GAP + REACH : 0, needed = shown.length * (HEIGHT + GAP), tall = Math.max(height, needed)
-  const x = left - added + GAP, yOf = (/** @type {number} */ i) => top + (height - needed + GAP) / 2 + i * (HEIGHT + GAP)
-  picture.svg.setAttribute('viewBox', [left - added, top - (tall - height) / 2, width + added, tall].join(' '))
-  cards.replaceChildren(...shown.map((caller, i) => drawCard(caller, x, yOf(i), more)))
-  arrows.replaceChildren(...shown.flatMap(({ call, state = 'running' }, i) => {
+export function drawCallers(picture, scene, { frame: [, , , room], cardsLeft }) {
+  const layer = layers.get(picture) ?? { arrows: draw('g'), cards: draw('g', { class: 'callers' }) }
+  if (!layers.has(picture)) picture.nodes[0].element.before(layer.arrows, layer.cards)
+  layers.set(picture, layer)
+  const wanted = cardsSize(scene), width = wanted.x - GAP, lines = wanted.y <= room + 1 ? 3 : 2, pitch = heightOf(lines) + GAP
+  const shown = cardsLeft === undefined ? [] : scene.callers.recent(Math.min(CARDS_MAX, Math.floor((room + 1) / pitch)))
+  const places = shown.map((_, i) => ({ x: (cardsLeft ?? 0) + GAP / 2, y: (i - shown.length / 2) * pitch + GAP / 2 }))
+  layer.cards.replaceChildren(...shown.map((caller, i) => drawCard(caller, places[i], width, lines)))
+  layer.arrows.replaceChildren(...shown.flatMap(({ call, state = 'running' }, i) => {
     if (!call) return []
-    const node = state === 'running' && (call.outcome !== 'ok' || nodes[call.to - 1]?.running) && picture.places[call.to - 1]
-    return node ? [drawArrow({ x: x + card, y: yOf(i) + HEIGHT / 2 }, node, call, picture.places)] : []
+    const node = state === 'running' && (call.outcome !== 'ok' || scene.nodes[call.to - 1]?.running) && picture.places[call.to - 1]
+    return node ? [drawArrow({ x: places[i].x + width, y: places[i].y + heightOf(lines) / 2 }, node, call, picture.places)] : []
   }))
 }

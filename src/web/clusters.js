@@ -12,7 +12,7 @@ import { textOf } from './scene.js'
  * @property {string} prefix
  * @property {Handlers} [on]
  * @property {import('./picture.js').Picture} picture from the first showPicture on
- * @property {string} [shape] the nodes and zones for which the picture was made
+ * @property {string} [shape] the zones and layout for which the picture was made
  */
 
 /** Returns what the ids of a cluster's elements begin with. @param {number} cluster */
@@ -38,8 +38,9 @@ export class Clusters {
   /** @param {Scene} scene @param {(scene: Scene, view: View) => void} showPicture */
   show({ clusters, active }, showPicture) {
     for (const { box } of this.views.splice(clusters.length)) box.remove()
+    while (this.views.length < clusters.length) this.views.push(this.addView(this.views.length + 1))
     clusters.forEach((one, i) => {
-      const view = this.views[i] ??= this.addView(i + 1)
+      const view = this.views[i]
       view.box.classList.toggle('active', one === active)
       setText(view.title, textOf(one.cluster?.title ?? ''))
       if (one.nodes.length > 0) showPicture(one, view)

@@ -59,3 +59,13 @@ export function widthOf(text, size) {
   ruler.font = `700 ${size}px system-ui, sans-serif`
   return ruler.measureText(text.replace(/\d/g, '0')).width // the page gives all digits one width
 }
+
+/** Returns the longest beginning of a text that fits a width, with an ellipsis if it is not the whole.
+ * @param {string} text @param {number} size of the font @param {number} width */
+export function shortenTo(text, size, width) {
+  let most = Math.min(text.length, TEXT_MAX)
+  while (most > 1 && widthOf(shorten(text, most), size) > width) most = Math.min(most - 1, Math.floor(most * 0.95))
+  return shorten(text, most)
+}
+
+export const remPixels = () => parseFloat(getComputedStyle(document.documentElement).fontSize)

@@ -1,10 +1,9 @@
 // Draws lasting faults into a picture: badges beside nodes, and the direction of a fault on a link. lua/tools/cluster/faults.lua names them.
-import { draw } from './dom.js'
+import { draw, widthOf } from './dom.js'
 import { durationText } from './lab_words.js'
-import { along, arrowHead, NODE, pointText, RING } from './picture.js'
+import { along, arrowHead, pointText, RING } from './picture.js'
 
-const LINE = 12, CHARACTER = 6.6 // the height and the width of a badge's letters
-const REACH = 64 // how far a badge extends outwards from the centre of its node
+const LINE = 12 // the height of a badge's letters
 
 /** @typedef {import('./picture.js').Picture} Picture */
 /** @typedef {import('./picture.js').Point} Point */
@@ -18,25 +17,18 @@ const amountOf = ({ ms, share }) => ms ? durationText(ms) : share ? `${Number((1
 
 /**
  * Draws badges in a stack. An amount has its own line, so that a badge fits beside a link.
- * @param {Mark[]} marks @param {Point} corner where the stack begins
- * @param {number} right 1, or -1 to extend left @param {number} down likewise
+ * @param {Mark[]} marks @param {number} zoom
+ * @param {{ corner: Point, right: number, down: number }} side where the stack begins; `right` is 1, or -1 to extend left; `down` likewise
  */
-function drawStack(marks, corner, right, down) {
+function drawStack(marks, zoom, { corner, right, down }) {
   let used = 0
   return marks.map(mark => {
-    const lines = [String(mark.mark), amountOf(mark)].filter(Boolean), width = lines[0].length * CHARACTER + 8, height = lines.length * LINE + 4
-    const x = corner.x + right * width / 2, y = corner.y + down * (used + height / 2) - height / 2
+    const lines = [String(mark.mark), amountOf(mark)].filter(Boolean), width = widthOf(lines[0], LINE) + 8, height = lines.length * LINE + 4
+    const x = corner.x + zoom * right * width / 2, y = corner.y + zoom * (down * (used + height / 2) - height / 2)
     used += height + 2
-    return draw('g', { class: `badge ${lines[0].replaceAll(' ', '-')}`, transform: `translate(${x} ${y})` },
+    return draw('g', { class: `badge ${lines[0].replaceAll(' ', '-')}`, transform: `translate(${x} ${y}) scale(${zoom})` },
       draw('rect', { x: -width / 2, width, height, rx: 4 }), ...lines.map((line, i) => draw('text', { y: LINE * (i + 1) }, line)))
   })
-}
-
-/** Puts a node's badges where it has neither labels nor links. @param {Mark[]} marks @param {Point} place */
-function drawBadges(marks, { x, y }) {
-  if (Math.abs(x) < 1) return drawStack(marks, { x: x + RING + 6, y: y + NODE }, 1, -1)
-  const outwards = Math.sign(x), down = y < -1 ? 1 : -1
-  return drawStack(marks, { x: x + outwards * REACH, y: y + down * RING }, -outwards, down)
 }
 
 /** Draws one direction of a link as an arrow, which ends early at a bar if nothing arrives. @param {Point} from @param {Point} to */
@@ -71,7 +63,7 @@ export function showFaults(picture, isCut, held, marks) {
     picture.showLink(link, looks, signs.filter(Boolean).join(', '), lanes)
   }
   picture.placeSigns()
-  const corner = { x: Math.min(-60, ...places.map(place => place.x)) - REACH + 2, y: Math.min(...places.map(place => place.y)) - RING - 2 }
-  layer.replaceChildren(...places.flatMap((place, i) => drawBadges(marks.filter(mark => mark.node === i + 1), place)),
-    ...drawStack(marks.filter(mark => !mark.node && !mark.from), corner, 1, 1))
+  const { zoom, corner } = picture
+  layer.replaceChildren(...places.flatMap((place, i) => drawStack(marks.filter(mark => mark.node === i + 1), zoom, picture.sideOf(place))),
+    ...drawStack(marks.filter(mark => !mark.node && !mark.from), zoom, { corner, right: 1, down: 1 }))
 }

@@ -5,7 +5,7 @@ import { roleOf, sayMessage, termClass } from './lab_words.js'
 import { along, button, NODE, Picture, RING } from './picture.js'
 
 const WIDTH = 440, HEIGHT = 384, CIRCLE = 150
-export const SHOWN_MAX = 4 // messages that are drawn in one direction of a link
+const SHOWN_MAX = 4 // messages that are drawn in one direction of a link
 const GAP = 21 // between them
 const LEAVE_MS = 350
 
@@ -39,16 +39,16 @@ export function drawMessage(message, from, to, label, use) {
  * @param {SVGElement} element @param {import('./picture.js').Point} from @param {import('./picture.js').Point} to
  * @param {number} place @param {number} count @param {number} part
  */
-export function placeMessage(element, from, to, place, count, part, aside = 10) {
+export function placeMessage(element, from, to, place, count, part, aside = 10, zoom = 1) {
   const length = Math.hypot(to.x - from.x, to.y - from.y), margin = RING + Math.min(22, length / 12)
-  const room = length - 2 * margin, gap = Math.min(GAP, room / count)
+  const room = length - 2 * margin, gap = Math.min(GAP * zoom, room / count)
   moveTo(element, along(from, to, margin + (count - place) * gap + part * (room - (count - 1) * gap), aside))
 }
 
 export class LabPicture extends Picture {
   // on: { node(id, byKey), link(a, b), message(id, byKey) }
   constructor(figure, count, on) {
-    super(figure, count, CIRCLE, frame, on)
+    super(figure, count, { x: CIRCLE, y: CIRCLE }, frame, on)
     this.messages = new Map()
     this.flying = this.svg.appendChild(draw('g'))
   }

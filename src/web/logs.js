@@ -1,14 +1,11 @@
 // Draws the end of each node's log as a row of cells, aligned by index, in the way of the lab.
-import { make } from './dom.js'
+import { make, widthOf } from './dom.js'
 import { columnsOf, entryOf, indexesOf, termAt } from './lab_logs.js'
 
 const SINGLE = 12, SINGLE_MAX = 32 // the last entries have a column each, if there is room: without and with routine entries
-const PIXELS = { // of a column
-  oneLine: { thin: 7, brief: 64, full: 104 }, twoLines: { thin: 7, brief: 64, full: 68 }, small: { thin: 5, brief: 36, full: 52 },
-}
-const WHO_SHARE = 0.21 // of the table's width; on a small screen the logs have lines of their own
-const BRIEF_MAX = 5 // characters
-const ROUTINE = /^\((?!(batch|configuration|deploy|import)\))/ // the cluster's own entries
+const THIN = 0.45, ARGUMENTS_MAX = 7 // widths, in em of the table's type, like all widths here
+const PADDING = 0.8, BADGE_PADDING = 0.8 // of a cell and of its term
+const NAMED = { '(batch)': 'batch', '(deploy)': 'deploy', '(import)': 'import', '(due)': 'timer' } // the cluster's other entries are routine
 const BEFORE_MAX = 50 // entries that are searched for a retry's first attempt
 const COMMANDS_MAX = 2000
 
@@ -56,7 +53,7 @@ function wordsOf(log, index, commands) {
   const { text = '', detail } = commands.at(log, index) ?? {}
   if (index === 1) return 'conf' // the founding members, which no node reports
   if (text === '(noop)') return termAt(log, index - 1) === termAt(log, index) ? undefined : 'no-op' // later ones are seals
-  if (ROUTINE.test(text)) return undefined
+  if (text.startsWith('(') && text !== '(configuration)') return NAMED[/** @type {keyof NAMED} */ (text)]
   const earlier = detail ? commands.before(log, index) : []
   if (text === '(configuration)' && detail?.includes('+')) return 'joint'
   if (text === '(configuration)') return detail !== earlier.filter(one => one.text === text).at(-1)?.detail ? detail : 'conf' // the same voters
@@ -64,47 +61,92 @@ function wordsOf(log, index, commands) {
   return first ? `retry of #${first.index}` : text.replace(/^[^ .(]+\./, '') // the service's name is the same in most cells
 }
 
-/** @param {Log[]} logs @param {number} index @param {Commands} commands @returns {'thin' | 'brief' | 'full'} */
-function sizeAt(logs, index, commands) {
-  const words = logs.filter(log => index <= log.last).map(log => wordsOf(log, index, commands))
-  if (words.length > 0 && words.every(one => one === undefined)) return 'thin'
-  return words.some((one = '') => one.length > BRIEF_MAX) ? 'full' : 'brief'
+/** @param {string} text */
+export const emsOf = text => widthOf(text, 100) / 100
+
+/** Splits a cell's words into what must be read, and the arguments of a command, which may be cut. @param {string} words */
+function split(words) {
+  const isCommand = !/^(retry of #|voters |× )/.test(words), name = isCommand ? words.split(' ')[0] : words
+  return [name, words.slice(name.length)]
 }
 
-/** @param {Log} log @param {number[]} column @param {string} size @param {Commands} commands */
-function cellOf(log, [first, last], size, commands) {
-  const term = termAt(log, first), cell = make('td', { class: `log ${size}` })
-  if (term === undefined) return cell
-  const state = first <= log.base ? 'snapshot' : first <= log.commit ? 'committed' : 'open'
-  const { text, detail } = first < last ? { text: `× ${(last - first + 1).toLocaleString('en')}` } : commands.at(log, first) ?? {}
-  const words = (state === 'snapshot' ? state : first < last ? text : wordsOf(log, first, commands) ?? text) ?? ''
-  const unwritten = first > (log.durable ?? Infinity), place = unwritten && (log.down ? 'lost' : 'in memory')
-  cell.append(entryOf(indexesOf(first, last), state === 'snapshot' ? '' : term, state, [text, detail, place],
-    [words.startsWith('retry of #') && 'retry', unwritten && 'unwritten', place === 'lost' && place], make('span', {}, words)))
-  if (place && size !== 'thin') cell.append(make('small', { class: 'unsynced' }, place))
+/** @param {Log} log @param {number[]} column @param {Commands} commands */
+const textAt = (log, [first, last], commands) => first < last ? `× ${(last - first + 1).toLocaleString('en')}` : wordsOf(log, first, commands)
+
+/** @param {Log[]} logs @param {number[]} column @param {Commands} commands @param {boolean} hasTwoLines */
+function widthAt(logs, column, commands, hasTwoLines) {
+  const [first, last] = column, holders = logs.filter(log => first <= log.last)
+  const texts = holders.map(log => textAt(log, column, commands))
+  if (texts.length > 0 && texts.every(text => text === undefined)) return THIN
+  const widths = holders.map((log, i) => {
+    if (first <= log.base) return emsOf('snapshot')
+    const [name, args] = split(texts[i] ?? ''), head = emsOf(`${termAt(log, first)}${name}`) + BADGE_PADDING
+    const tail = Math.min(emsOf(args), ARGUMENTS_MAX)
+    return hasTwoLines ? Math.max(head, Math.min(tail, ARGUMENTS_MAX - 2)) : head + tail
+  })
+  return Math.ceil(2 * (Math.max(emsOf(`…${last}`), ...widths) + PADDING)) / 2
+}
+
+/** @param {'th' | 'td'} tag @param {number} width @param {Record<string, unknown>} properties @param {...string} children */
+function makeCell(tag, width, properties = {}, ...children) {
+  const cell = make(tag, { class: width === THIN ? 'log thin' : 'log', ...properties }, ...children)
+  cell.style.setProperty('--ems', String(width))
   return cell
 }
 
+/** @param {Log} log @param {number[]} column @param {number} width @param {Commands} commands */
+function cellOf(log, [first, last], width, commands) {
+  const term = termAt(log, first), cell = makeCell('td', width)
+  if (term === undefined) return cell
+  const { text, detail } = first < last ? {} : commands.at(log, first) ?? {}
+  const words = width === THIN ? '' : textAt(log, [first, last], commands) ?? '', [name, args] = split(words)
+  const unwritten = first > (log.durable ?? Infinity), place = unwritten && (log.down ? 'lost' : 'in memory')
+  const entry = entryOf(indexesOf(first, last), term, first <= log.commit ? 'committed' : 'open', [text, detail, place],
+    [words.startsWith('retry of #') && 'retry', unwritten && 'unwritten', place === 'lost' && place],
+    make('span', {}, name, args ? make('small', { class: 'args' }, args) : ''))
+  entry.firstChild.replaceWith(width === THIN || term === '' ? '' : make('b', {}, String(term)))
+  cell.append(entry)
+  if (place && width !== THIN) cell.append(make('small', { class: 'unsynced' }, place))
+  return cell
+}
+
+/** Draws one bar for the columns that a snapshot covers. @param {Log} log @param {number[][]} columns @param {number[]} widths */
+function snapshotOf(log, columns, widths) {
+  const width = widths.reduce((a, b) => a + b), cell = makeCell('td', width, { colspan: columns.length })
+  cell.append(entryOf(indexesOf(1, log.base), '', 'snapshot', [], [], make('span', {}, width >= emsOf('snapshot') + PADDING ? 'snapshot' : '')))
+  return cell
+}
+
+/** @param {Log} log @param {number[][]} columns @param {number[]} widths @param {Commands} commands */
+function cellsOf(log, columns, widths, commands) {
+  const covered = columns.filter(([first]) => first <= log.base).length
+  const entries = columns.slice(covered).map((column, i) => cellOf(log, column, widths[covered + i], commands))
+  return covered > 0 ? [snapshotOf(log, columns.slice(0, covered), widths.slice(0, covered)), ...entries] : entries
+}
+
+export function drawLegend() {
+  const sample = (/** @type {string} */ state, /** @type {any[]} */ ...content) => make('span', { class: `entry term-1 ${state}` }, ...content)
+  return make('span', { id: 'legend' }, sample('committed', make('b', {}, 'term'), make('span', {}, 'committed')),
+    sample('open', make('b', {}, 'term'), make('span', {}, 'not known to be committed')))
+}
+
 /**
- * Returns the headings of the columns that fit into a table of `table` pixels beside its `pins`, and the cells of each node.
- * @param {import('./scene.js').Scene} scene @param {number} table @param {number} pins
+ * Returns the headings of the columns that fit into `room` em, and the cells of each node.
+ * @param {import('./scene.js').Scene} scene @param {number} room @param {boolean} hasTwoLines the arguments stand below the command
  */
-export function drawLogs({ nodes, commands }, table, pins) {
+export function drawLogs({ nodes, commands }, room, hasTwoLines) {
   for (const { progress } of nodes) if (progress) commands.add(progress) // the last entries of a node that stands still may be forgotten
-  const logs = nodes.map(logOf), ends = logs.map(log => log.last), small = matchMedia('(max-width: 56rem)').matches
-  const width = small ? table : table * (1 - WHO_SHARE) - pins
+  const logs = nodes.map(logOf), ends = logs.map(log => log.last)
   const agreed = Math.min(...logs.filter(log => log.last > 0).map(log => log.commit))
-  /** @type {Map<number, 'thin' | 'brief' | 'full'>} */ const known = new Map()
-  const sizeOf = (/** @type {number[]} */ [first, last]) => {
-    if (first < last) return 'brief'
-    const size = known.get(first) ?? sizeAt(logs, first, commands)
-    known.set(first, size)
-    return size
+  /** @type {Map<string, number>} */ const known = new Map()
+  const widthOfColumn = (/** @type {number[]} */ column) => {
+    const width = known.get(String(column)) ?? widthAt(logs, column, commands, hasTwoLines)
+    known.set(String(column), width)
+    return width
   }
-  const pixels = small ? PIXELS.small : nodes.length > 3 ? PIXELS.oneLine : PIXELS.twoLines
-  const fit = (/** @type {number[][]} */ some) => some.reduce((sum, one) => sum + pixels[sizeOf(one)], 0) <= width
+  const fit = (/** @type {number[][]} */ some) => some.reduce((sum, one) => sum + widthOfColumn(one), 0) <= room
   let most = 0
-  for (let cells = 0; cells < SINGLE && most < SINGLE_MAX; most++) if (sizeOf(Array(2).fill(Math.max(...ends) - most)) !== 'thin') cells++
+  for (let cells = 0; cells < SINGLE && most < SINGLE_MAX; most++) if (widthOfColumn(Array(2).fill(Math.max(...ends) - most)) !== THIN) cells++
   // What all nodes have committed gives way first, then the single entries, so that the place where logs differ stays in sight.
   /** @type {number[][]} */ let columns = []
   for (let single = most; single > 0 && !(columns.length > 0 && fit(columns)); single--) {
@@ -112,10 +154,10 @@ export function drawLogs({ nodes, commands }, table, pins) {
     while (columns[1]?.[1] <= agreed && !fit(columns)) columns.shift()
   }
   while (columns.length > 1 && !fit(columns)) columns.shift()
-  const sizes = columns.map(sizeOf)
+  const widths = columns.map(widthOfColumn)
   return {
-    heads: columns.map(([first, last], i) => make('th', { scope: 'col', class: `log ${sizes[i]}`, title: indexesOf(first, last) },
-      sizes[i] === 'thin' ? '' : first === last ? `#${first}` : `…${last}`)),
-    rows: logs.map(log => columns.map((column, i) => cellOf(log, column, sizes[i], commands))),
+    heads: columns.map(([first, last], i) => makeCell('th', widths[i], { scope: 'col', title: indexesOf(first, last) },
+      widths[i] === THIN ? '' : first === last ? `#${first}` : `…${last}`)),
+    rows: logs.map(log => cellsOf(log, columns, widths, commands)),
   }
 }

@@ -1,11 +1,13 @@
 // Shows the messages between the nodes of a simulated cluster at one moment, with the signs and sentences of the lab.
 import { draw, make } from './dom.js'
-import { drawMessage, placeMessage, SHOWN_MAX } from './lab_picture.js'
+import { drawMessage, placeMessage } from './lab_picture.js'
 import { sayMessage, sayReason } from './lab_words.js'
+import { hideOverlaps } from './overlaps.js'
 
 export const SLOW = 0.25 // at higher speeds, messages would only flicker
 const KEPT_MAX = 5000, SENT_MAX = 500, LISTED = 8
-const ASIDE = 19 // from a link, which leaves its label readable
+const DRAWN_MAX = 2 // in one direction of a link
+const ASIDE = 22, WAITING = 0.2 // a message keeps off a link's label: to its side, and at this part of its way while time stands still
 const TYPES = ['VoteReply', 'PreVoteReply', 'RequestVote', 'PreVote', 'TimeoutNow', 'InstallSnapshot', 'AppendEntries', 'AppendReply']
 
 /** @typedef {import('./scene.js').Line} Line */
@@ -22,6 +24,9 @@ const TYPES = ['VoteReply', 'PreVoteReply', 'RequestVote', 'PreVote', 'TimeoutNo
  * @property {boolean} [success]
  * @property {number[]} entries their terms; only the last one is known
  */
+
+/** @type {WeakMap<Element, Node[]>} copies of what was drawn last, before hideOverlaps has changed it */
+const drawn = new WeakMap()
 
 /** @param {Line} line of kind `refusal` */
 export const sayRefusal = ({ node, candidate, message, why }) =>
@@ -51,7 +56,7 @@ export class Messages {
     const text = `“${sayMessage({ ...line, type, entries })}”${reason ? ` Reason: ${reason}.` : ''}`
     const last = this.pending.at(-1)
     if (last && last.from === from && last.to === to && last.held === held && last.text === text) last.count++
-    else this.pending.push({ ...line, type, from, to, entries, text, count: 1, part: 0.5 })
+    else this.pending.push({ ...line, type, from, to, entries, text, count: 1, part: WAITING })
   }
 
   /** Whether the recording has all messages of this moment. The clocks of two clusters can differ by 1 ms. @param {number} now */
@@ -76,22 +81,26 @@ const titleOf = ({ type, from, to, count, held }) => `${from} → ${to} ${type}$
 
 /** Replaces children only after a change, so that a tooltip can open. @param {Element} parent @param {Element[]} children */
 function update(parent, children) {
-  const isSame = children.length === parent.children.length && children.every((child, i) => child.isEqualNode(parent.children[i]))
-  if (!isSame) parent.replaceChildren(...children)
+  const before = drawn.get(parent) ?? []
+  if (children.length === before.length && children.every((child, i) => child.isEqualNode(before[i]))) return false
+  drawn.set(parent, children.map(child => child.cloneNode(true)))
+  parent.replaceChildren(...children)
+  return true
 }
 
 /** @param {Scene} scene @param {import('./picture.js').Picture} picture @param {number} [now] without it, none */
-export function showMessages(scene, { svg, places }, now = NaN) {
+export function showMessages(scene, { svg, places, zoom }, now = NaN) {
   const layer = svg.querySelector('.flying') ?? svg.appendChild(draw('g', { class: 'flying' }))
   const messages = messagesOf(scene, now).filter(({ from, to }) => places[from - 1] && places[to - 1])
-  update(layer, messages.flatMap(message => {
-    const link = messages.filter(one => one.from === message.from && one.to === message.to).slice(0, SHOWN_MAX)
+  const hasChanged = update(layer, messages.flatMap(message => {
+    const link = messages.filter(one => one.from === message.from && one.to === message.to).slice(0, DRAWN_MAX)
     if (!link.includes(message)) return []
     const from = places[message.from - 1], to = places[message.to - 1]
     const element = drawMessage(message, from, to, `${titleOf(message)} ${message.text}`, undefined)
-    placeMessage(element, from, to, link.indexOf(message) + 1, link.length, message.part, ASIDE)
+    placeMessage(element, from, to, link.indexOf(message) + 1, link.length, message.part, ASIDE, zoom)
     return [element]
   }))
+  if (hasChanged) hideOverlaps(svg)
 }
 
 /** Lists what the messages say while time stands still, those of elections first. @param {HTMLElement} list @param {Scene} scene */

@@ -1,10 +1,10 @@
 // Shows the user's data: a panel for each long pin, with the replicas side by side, and the text that the script has put up.
-import { make, shorten } from './dom.js'
+import { escapeInvisible, make, shorten } from './dom.js'
 import { EMPTY } from './replica.js'
 import { textOf } from './scene.js'
 
 export const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
-const SIZES = [1.5, 1.3, 1.15, 1.05, 0.95] // of the type, in rem
+const SIZES = { shared: [0.95, 1.05, 1.15, 1.3], focused: [1.25, 1.4], alone: [1.25, 1.4, 1.6, 1.8, 2] } // of the type, in rem
 const ROWS_MAX = 200, WAS_MAX = 24 // rows of a panel; characters of a previous value
 const byName = new Intl.Collator('en', { numeric: true }).compare
 
@@ -41,8 +41,8 @@ function compare(scene, pin, prefix = '') {
 
 /** @param {Panel['rows'][0]['cells'][0]} cell */
 function drawCell({ text, was, changed, differs, failed, old }) {
-  const cell = make('td', {}, make('span', {}, text ?? (changed ? '(removed)' : '–')))
-  if (changed && was !== undefined) cell.prepend(make('del', {}, shorten(was, WAS_MAX)), ' ')
+  const cell = make('td', {}, make('span', {}, escapeInvisible(text ?? (changed ? '(removed)' : '–'))))
+  if (changed && was !== undefined) cell.prepend(make('del', {}, escapeInvisible(shorten(was, WAS_MAX))), ' ')
   for (const [name, on] of Object.entries({ changed, differs, failed, old })) cell.classList.toggle(name, Boolean(on))
   return cell
 }
@@ -56,16 +56,18 @@ function drawPanel({ title, heads, rows }, crowded) {
   const head = make('tr', {}, make('th'), ...heads.map(({ id, role, old }) =>
     make('th', { scope: 'col', class: role }, `node ${id} `, make('small', {}, old ? `${role}, last answer` : role))))
   const body = ordered.slice(0, ROWS_MAX).map(({ name, cells }) =>
-    make('tr', {}, make('th', { scope: 'row' }, make('div', {}, name)), ...cells.map(drawCell)))
+    make('tr', {}, make('th', { scope: 'row' }, make('div', {}, escapeInvisible(name))), ...cells.map(drawCell)))
   return make('section', { class: 'replicas' }, make('h3', {}, shorten(title), legend),
     make('div', {}, make('table', {}, make('thead', {}, head), make('tbody', {}, ...body))))
 }
 
-/** @param {import('./scene.js').Line} display */
-function drawText({ title = '', text }) {
-  const lines = textOf(text).trimEnd().split('\n')
+/** The lines of a file have their numbers, which are not part of the text. @param {import('./scene.js').Line} display */
+function drawText({ title = '', text, first, mark }) {
+  const lines = escapeInvisible(textOf(text)).trimEnd().split('\n')
+  const rows = lines.map((line, i) => make(first + i === mark ? 'mark' : 'span', { 'data-line': first && first + i },
+    i < lines.length - 1 ? `${line}\n` : line))
   return make('section', { id: 'display' }, make('h3', {}, textOf(title), make('small', {}, lines.length > 1 ? `${lines.length} lines` : '')),
-    make('pre', {}, lines.join('\n')))
+    make('pre', { class: first && 'numbered' }, ...rows))
 }
 
 /** Returns the share of a section's content that is out of view. @param {Element} section */
@@ -74,37 +76,57 @@ function hiddenShare(section) {
   return 1 - clientWidth * clientHeight / Math.max(1, scrollWidth * scrollHeight)
 }
 
-/** Chooses the largest type, and the place for the text, that show the most. @param {HTMLElement} root */
-function fit(root) {
+/**
+ * Chooses the first place that shows everything in the smallest type, if possible without wrapping lines, or else the one that shows
+ * the most. Then each section's type grows as long as that hides nothing.
+ * @param {HTMLElement} root @param {string[]} places classes of the root @param {number[]} sizes
+ */
+function fit(root, places, sizes) {
   const sections = [...root.querySelectorAll('section')]
-  const places = root.querySelector('.replicas + #display') ? ['below', 'beside'] : ['below']
-  const apply = (/** @type {{ size: number, place: string }} */ { size, place }) => {
-    root.style.fontSize = `${size}rem`
+  const hiddenWith = (/** @type {string} */ place) => {
     root.className = place
+    return sections.reduce((sum, section) => sum + hiddenShare(section), 0)
   }
-  const tried = []
-  for (const layout of SIZES.flatMap(size => places.map(place => ({ size, place })))) {
-    apply(layout)
-    const hidden = sections.reduce((sum, section) => sum + hiddenShare(section), 0)
-    if (hidden === 0) return
-    tried.push({ ...layout, hidden })
+  for (const section of sections) section.style.fontSize = `${sizes[0]}rem`
+  const unwrapped = places.find(place => hiddenWith(place) === 0)
+  if (!unwrapped) {
+    const tried = places.map(place => ({ place: `${place} crowded`, hidden: hiddenWith(`${place} crowded`) }))
+    root.className = tried.sort((a, b) => a.hidden - b.hidden)[0].place
+    return
   }
-  apply(tried.sort((a, b) => a.hidden - b.hidden)[0])
-  root.classList.add('crowded')
+  for (const [i, size] of sizes.slice(1).entries()) {
+    for (const section of sections.filter(one => one.style.fontSize === `${sizes[i]}rem`)) {
+      section.style.fontSize = `${size}rem`
+      if (hiddenWith(unwrapped) > 0) section.style.fontSize = `${sizes[i]}rem`
+    }
+  }
 }
 
-/** @param {HTMLElement} root @param {Scene} scene */
-export function showPanels(root, scene) {
+/** Scrolls a text that does not fit to its marked line. @param {HTMLElement} root */
+function revealMark(root) {
+  const mark = root.querySelector('mark'), text = mark?.parentElement
+  if (mark && text) text.scrollTop += mark.getBoundingClientRect().top - text.getBoundingClientRect().top - text.clientHeight / 2
+}
+
+/** @param {HTMLElement} root @param {Scene} scene @param {string[]} focus the parts in focus */
+export function showPanels(root, scene, focus) {
+  const isFocused = focus.length > 0, hasPanel = (/** @type {Scene} */ one, /** @type {number} */ pin) =>
+    isFocused ? focus.includes('replicas') : one.longPins.has(pin)
   const panels = scene.clusters.flatMap(one =>
-    [...one.pins.keys()].filter(pin => one.longPins.has(pin)).map(pin => compare(one, pin, scene.labelOf(one))))
-  const key = JSON.stringify([panels, scene.display, root.clientWidth, root.clientHeight])
-  if (root.dataset.key === key) return // the reader may have scrolled
-  root.dataset.key = key
+    [...one.pins.keys()].filter(pin => hasPanel(one, pin)).map(pin => compare(one, pin, scene.labelOf(one))))
+  const display = isFocused && !focus.includes('code') ? undefined : scene.display
+  const keyNow = () => JSON.stringify([panels, display, focus, root.clientWidth, root.clientHeight, root.parentElement?.clientWidth])
+  root.hidden = !display && panels.length === 0
+  if (root.dataset.key === keyNow()) return // the reader may have scrolled
   root.style.setProperty('--panels', String(panels.length))
-  root.replaceChildren(...panels.map(panel => drawPanel(panel)))
-  if (scene.display) root.append(drawText(scene.display))
-  fit(root)
+  root.replaceChildren(...panels.map(panel => drawPanel(panel)), ...display ? [drawText(display)] : [])
+  const arrangements = display && panels.length > 0 ? ['below', 'beside'] : ['below']
+  const sizes = !isFocused ? SIZES.shared : focus.includes('nodes') ? SIZES.focused : SIZES.alone
+  fit(root, isFocused ? arrangements : ['small', ...arrangements], sizes)
   panels.forEach((panel, i) => {
-    if (hiddenShare(root.children[i]) > 0) root.children[i].replaceWith(drawPanel(panel, true))
+    const section = root.children[i]
+    if (hiddenShare(section) > 0) section.replaceChildren(...drawPanel(panel, true).children)
   })
+  revealMark(root)
+  root.dataset.key = keyNow()
 }

@@ -1,7 +1,8 @@
-// Draws a cluster as nodes on a circle with links between them. The lab and the viewer share this drawing, and picture.css.
+// Draws a cluster as nodes on an ellipse with links between them. The lab and the viewer share this drawing, and picture.css.
 import { draw, setText, widthOf } from './dom.js'
 
 export const NODE = 27, RING = NODE + 5 // radii
+const REACH = 64 // how far a badge extends outwards from the centre of its node
 const SIGN_SIZE = 12, SIGN_SHIFTS = [0, 18, -18, 36, -36] // of a link's sign: its font, and how far it may move along the link
 
 /** @typedef {{ x: number, y: number }} Point */
@@ -49,17 +50,17 @@ export class Picture {
   /**
    * @param {HTMLElement} figure
    * @param {number} count of nodes
-   * @param {number} radius of the circle
+   * @param {Point} radii of the ellipse
    * @param {(places: Point[]) => number[]} frame returns the viewBox; the nodes are centred on the origin
    * @param {Handlers} [on] without handlers, nodes and links are not buttons
    * @param {{ prefix?: string, order?: number[] }} [options] of the elements' ids; the nodes' ids, clockwise from the top
    */
-  constructor(figure, count, radius, frame, on, { prefix = '', order } = {}) {
+  constructor(figure, count, radii, frame, on, { prefix = '', order } = {}) {
     const angles = Array.from({ length: count }, (_, i) => 2 * Math.PI * (order?.indexOf(i + 1) ?? i) / count)
     const lowest = Math.max(...angles.map(one => -Math.cos(one)))
     this.on = on
     this.prefix = prefix
-    this.places = angles.map(angle => ({ x: radius * Math.sin(angle), y: radius * ((1 - lowest) / 2 - Math.cos(angle)) }))
+    this.places = angles.map(angle => ({ x: radii.x * Math.sin(angle), y: radii.y * ((1 - lowest) / 2 - Math.cos(angle)) }))
     this.nodes = this.places.map((place, i) => this.drawNode(i + 1, place))
     this.links = this.places.flatMap((_, a) => this.places.slice(a + 1).map((__, i) => this.drawLink(a + 1, a + i + 2)))
     this.sets = draw('g', { class: 'sets' })
@@ -69,20 +70,41 @@ export class Picture {
     figure.replaceChildren(this.svg)
   }
 
+  /** How much larger than in the lab the small texts are. */
+  get zoom() { return 1 }
+
+  /** Where the badges of the whole cluster begin. */
+  get corner() {
+    return { x: Math.min(-60, ...this.places.map(place => place.x)) - REACH + 2, y: Math.min(...this.places.map(place => place.y)) - RING - 2 }
+  }
+
+  /** Returns where a node has neither labels nor links, and in which directions that room extends. @param {Point} place */
+  sideOf({ x, y }) {
+    if (Math.abs(x) < 1) return { corner: { x: x + RING + 6, y: y + NODE }, right: 1, down: -1 }
+    const outwards = Math.sign(x), down = y < -1 ? 1 : -1
+    return { corner: { x: x + outwards * REACH, y: y + down * RING }, right: -outwards, down }
+  }
+
   /** @type {typeof button} */
   group(properties, use, ...children) {
     return this.on ? button(properties, use, ...children) : draw('g', properties, ...children)
   }
 
   /** @param {number} id @param {Point} place */
-  drawNode(id, { x, y }) {
+  drawLabels(id, { y }) {
     const above = y < -1 // labels point away from the links
     const term = draw('text', { class: 'term', y: 15 }), role = draw('text', { class: 'role', y: above ? -RING - 8 : RING + 17 })
     const answer = draw('text', { class: 'answer', y: above ? -RING - 26 : RING + 38 })
+    return { term, role, answer, texts: [draw('text', { class: 'id', y: 1 }, String(id)), term, role, answer] }
+  }
+
+  /** @param {number} id @param {Point} place */
+  drawNode(id, { x, y }) {
+    const { term, role, answer, texts } = this.drawLabels(id, { x, y })
     const timer = draw('circle', { class: 'timer', r: RING, pathLength: 100, transform: 'rotate(-90)', 'stroke-dasharray': '0 100' })
     const element = this.group({ class: 'node', id: `${this.prefix}node-${id}`, transform: `translate(${x} ${y})` },
       byKey => this.on?.node(id, byKey), draw('circle', { class: 'halo', r: RING + 4 }), draw('circle', { class: 'body', r: NODE }),
-      timer, draw('text', { class: 'id', y: 1 }, String(id)), term, role, answer)
+      timer, ...texts)
     return { element, term, role, answer, timer }
   }
 
@@ -92,7 +114,7 @@ export class Picture {
     const line = (/** @type {string} */ name) => draw('line', { class: name, x1: start.x, y1: start.y, x2: end.x, y2: end.y })
     // Links across the circle may meet in its middle.
     const middle = along(from, to, Math.hypot(to.x - from.x, to.y - from.y) * (Math.hypot(from.x + to.x, from.y + to.y) < 1 ? 0.4 : 0.5))
-    const sign = draw('text', { x: middle.x, y: middle.y + 5 }), title = draw('title'), lanes = draw('g')
+    const sign = draw('text', { x: middle.x, y: middle.y + 5 * this.zoom }), title = draw('title'), lanes = draw('g')
     const element = this.group({ class: 'link', id: `${this.prefix}link-${a}-${b}` }, () => this.on?.link(a, b),
       title, line('reach'), line('wire'), lanes, sign)
     return { a, b, element, sign, title, lanes, middle }
@@ -102,9 +124,10 @@ export class Picture {
   placeSigns() {
     /** @type {(Point & { width: number })[]} */ const taken = []
     for (const { b, sign, middle } of this.links.filter(link => link.sign.textContent)) {
-      const width = widthOf(sign.textContent, SIGN_SIZE) + 4, choices = SIGN_SHIFTS.map(shift => along(middle, this.places[b - 1], shift))
+      const size = SIGN_SIZE * this.zoom, width = widthOf(sign.textContent, size) + 4
+      const choices = SIGN_SHIFTS.map(shift => along(middle, this.places[b - 1], shift * this.zoom))
       const isFree = (/** @type {Point} */ { x, y }) =>
-        taken.every(other => Math.abs(other.y - y) > SIGN_SIZE + 2 || Math.abs(other.x - x) > (other.width + width) / 2)
+        taken.every(other => Math.abs(other.y - y) > 1.2 * size || Math.abs(other.x - x) > (other.width + width) / 2)
       const place = choices.find(isFree) ?? middle
       taken.push({ ...place, width })
       sign.setAttribute('transform', `translate(${place.x - middle.x} ${place.y - middle.y})`)
@@ -136,7 +159,7 @@ export class Picture {
     this.sets.replaceChildren(...sets.map((ids, i) => {
       const around = ids.flatMap(id => this.places[id - 1] ?? []).sort((a, b) => Math.atan2(a.y, a.x) - Math.atan2(b.y, b.x))
       return draw('g', { class: i ? 'new' : 'old' }, draw('path', { d: around.length > 0 && `M${around.map(pointText).join('L')}Z` }),
-        draw('text', { x: left + width - 2, y: top + 15 + 16 * i }, `${i ? 'new' : 'old'} voters ${ids.join(' ')}`))
+        draw('text', { x: left + width - 2, y: top + (15 + 16 * i) * this.zoom }, `${i ? 'new' : 'old'} voters ${ids.join(' ')}`))
     }))
   }
 
@@ -162,7 +185,7 @@ export class Picture {
     if (sign.textContent !== text) lanes.replaceChildren(...arrows)
     setText(sign, text)
     const isLevel = Math.abs(this.places[a - 1].y - this.places[b - 1].y) < 1 // its sign would hide both arrows
-    sign.setAttribute('dy', arrows.length > 0 && isLevel ? '22' : '0')
+    sign.setAttribute('dy', arrows.length > 0 && isLevel ? String(22 * this.zoom) : '0')
     setText(title, `${!this.on ? 'The' : looks === 'cut' ? 'Reconnect the' : 'Cut the'} link between ${a} and ${b}`)
   }
 }

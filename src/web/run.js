@@ -22,9 +22,10 @@ const GROUPS = {
 
 const viewer = new Viewer(byId('viewer'))
 const boxes = Object.keys(GROUPS).map(name => make('input', { type: 'checkbox', name, checked: name === 'requests', change: filterLines }))
-let run // { lines, whole: the scene after all lines, begin, end, stops, summary: looks and text of the headline }
+let run // { lines, whole: the scene after all lines, begin, end, stops, speedChanges, summary: looks and text of the headline }
 let moment // { at, scene, count: of the lines in that scene }
 let listed, mark, timer
+let chosenSpeed // the reader's, to which that of a step yields
 
 // Texts, and what has the name of its kind, say enough without their names.
 function fieldText([name, value], kind) {
@@ -54,6 +55,8 @@ function filterLines() {
   showLines()
 }
 
+const speedNow = () => chosenSpeed ?? moment.scene.speeds.at(-1) ?? 1
+
 // Several prompts can have one time, so a stop is a number of lines. Shows the scene at a time, but after at most `most` lines.
 function seek(at, most = Infinity) {
   at = Math.min(at, run.lines[most - 1]?.at ?? at)
@@ -61,11 +64,12 @@ function seek(at, most = Infinity) {
   moment.at = Math.min(at, run.end)
   moment.scene.node(run.whole.nodes.length)
   while (moment.count < most && run.lines[moment.count]?.at <= moment.at) moment.scene.add(run.lines[moment.count++])
-  viewer.show(moment.scene)
-  viewer.showMessages(moment.scene, !timer || byId('speed').value <= SLOW ? moment.at : undefined)
-  viewer.showTimers(moment.scene, moment.at)
   const { prompt } = moment.scene
   say(byId('headline'), ...prompt ? ['prompt', textOf(prompt.text ?? '')] : run.summary)
+  viewer.show(moment.scene)
+  viewer.showMessages(moment.scene, !timer || speedNow() <= SLOW ? moment.at : undefined)
+  viewer.showTimers(moment.scene, moment.at)
+  if (document.activeElement !== byId('speed')) showSpeed(speedNow())
   byId('back').disabled = moment.at <= run.begin && !(moment.count > run.stops[0])
   byId('continue').disabled = moment.count === run.lines.length
   mark(moment.at)
@@ -89,10 +93,11 @@ function playOrPause() {
   if (run.stops.includes(moment.count)) seek(resumeAt(run.lines, moment.count), stop)
   let last = performance.now()
   timer = setInterval(() => {
-    const at = moment.at + (performance.now() - last) * byId('speed').value
+    const at = moment.at + (performance.now() - last) * speedNow()
+    const change = run.speedChanges.find(count => count > moment.count && count < (stop ?? Infinity)) // one frame could skip a slow step
     last = performance.now()
-    if (at >= (run.lines[stop - 1]?.at ?? run.end)) pause()
-    seek(at, stop)
+    if (!change && at >= (run.lines[stop - 1]?.at ?? run.end)) pause()
+    seek(at, change ?? stop)
   }, FRAME_MS)
   setText(byId('play'), 'Pause')
 }
@@ -133,7 +138,8 @@ function showRun(text, name) {
   for (const line of lines) whole.add(line)
   whole.finish()
   const { verdict, totals, nodes } = whole, failed = verdict?.ok === false
-  run = { lines, whole, begin, end: Math.max(begin + 1, whole.at), stops: stopsOf(lines) }
+  const speedChanges = lines.flatMap((line, i) => line.what === 'step' && line.speed || line.kind === 'step_end' ? [i + 1] : [])
+  run = { lines, whole, begin, end: Math.max(begin + 1, whole.at), stops: stopsOf(lines), speedChanges }
   moment = undefined
   listed = []
   document.title = textOf(name ?? whole.cluster?.title ?? 'A recorded run')
@@ -165,6 +171,7 @@ showSpeed(1)
 byId('kinds').append(...boxes.map(box => make('label', {}, box, ' ', box.name)))
 byId('file').addEventListener('change', event => event.target.files[0] && open(event.target.files[0]))
 byId('moment').addEventListener('input', event => choose(event.target.valueAsNumber))
+byId('speed').addEventListener('change', event => { chosenSpeed = Number(event.target.value) })
 byId('play').addEventListener('click', playOrPause)
 byId('back').addEventListener('click', goBack)
 byId('continue').addEventListener('click', goNext)
@@ -179,7 +186,7 @@ addEventListener('drop', event => {
   event.preventDefault()
   if (event.dataTransfer.files[0]) open(event.dataTransfer.files[0])
 })
-addEventListener('resize', showTimeline)
+new ResizeObserver(() => requestAnimationFrame(showTimeline)).observe(byId('history'))
 
 if (byId('recording')) {
   byId('open').hidden = true

@@ -33,6 +33,7 @@ let serial = 0 // orders the events of all clusters, whose clocks may differ
  * @property {Line} [timer] the latest report of its election timer
  * @property {Line} [joint] the joint configuration that it has
  * @property {Map<number, Line>} answers by pin
+ * @property {Set<number>} answered the pins that it has answered since its start
  * @property {Map<number, Map<string, import('./replica.js').Cell>>} cells of those answers
  * @property {Span[]} spans
  */
@@ -77,12 +78,14 @@ export class Scene {
   saves = false // the server offers what the presenter did as a script
   slotMs = 1
   step = ''
+  /** @type {string[]} the parts that the step wants the audience to look at; none: all */ focus = []
+  /** @type {number[]} of the slow steps whose functions run, the innermost last */ speeds = []
   at = 0
 
   /** @param {number} id @returns {Node | undefined} */
   node(id) {
     while (id <= NODES_MAX && this.nodes.length < id)
-      this.nodes.push({ id: this.nodes.length + 1, answers: new Map(), cells: new Map(), spans: [] })
+      this.nodes.push({ id: this.nodes.length + 1, answers: new Map(), answered: new Set(), cells: new Map(), spans: [] })
     return this.nodes[id - 1]
   }
 
@@ -108,6 +111,12 @@ export class Scene {
     return title && isUnique ? `${textOf(title)}: ` : `cluster ${this.clusters.indexOf(scene) + 1}: `
   }
 
+  /** The titles of all clusters. @returns {string | undefined} */
+  get title() {
+    const titles = this.clusters.flatMap(({ cluster }) => cluster?.title === undefined ? [] : textOf(cluster.title))
+    return [...new Set(titles)].join(' · ') || undefined
+  }
+
   nextRound() {
     this.clusters.forEach(one => one.round++)
   }
@@ -130,7 +139,7 @@ export class Scene {
     if (line.what === 'step' && scene) scene.hasPrompts = this.hasPrompts
     scene?.add(line)
     this.at = Math.max(this.at, line.at)
-    if (['prompt', 'continued', 'step', 'note', 'display'].includes(line.what ?? line.kind)) this.add(line)
+    if (['prompt', 'continued', 'step', 'step_end', 'note', 'display'].includes(line.what ?? line.kind)) this.add(line)
     if (scene && line.kind === 'script') this.active = scene
   }
 
@@ -161,6 +170,7 @@ export class Scene {
       case 'pin': this.pins.set(line.pin, textOf(line.label)); break
       case 'prompt': this.prompt = line; this.prompted = this.hasPrompts = true; break
       case 'continued': this.prompt = undefined; this.nextRound(); break
+      case 'step_end': this.speeds.pop(); break
       case 'saving': this.saves = true; break
       case 'pace': this.pace = line; break
       case 'ended':
@@ -188,7 +198,7 @@ export class Scene {
       case 'vote': case 'timer': node[line.kind] = line; return
       case 'joint': return this.addJoint(node, line)
       case 'stopped': case 'crash': case 'fatal': case 'refuse':
-        Object.assign(node, { running: false, paused: false, timer: undefined, joint: undefined })
+        Object.assign(node, { running: false, paused: false, timer: undefined, joint: undefined, answered: new Set() })
         break
       case 'script':
         if (line.what === 'pause' || line.what === 'resume') node.paused = line.what === 'pause'
@@ -202,11 +212,7 @@ export class Scene {
         return this.mark(line, 'change', sayRefusal(line))
       case 'write': node.last = line.last ?? node.last; return
       case 'commit': node.commit = line.index; return
-      case 'shown':
-        node.answers.set(line.pin, line)
-        node.cells.set(line.pin, cellsOf(node.cells.get(line.pin), line, this.round))
-        if (needsPanel(line)) this.longPins.add(line.pin)
-        return
+      case 'shown': return this.addAnswer(node, line)
       case 'snapshot': case 'taken': case 'installed':
         node.snapshot = line.index
         return this.mark(line, 'change', `node ${node.id} ${line.installed || line.kind === 'installed' ? 'installs' : 'takes'} `
@@ -214,6 +220,15 @@ export class Scene {
       default: return
     }
     this.addSpan(node, line.at)
+  }
+
+  /** A node that has not applied the service's deploy yet has no answer, which is no error. @param {Node} node @param {Line} line */
+  addAnswer(node, line) {
+    if (!node.answered.has(line.pin) && String(line.error).startsWith('UNKNOWN_COMMAND')) return void node.answers.delete(line.pin)
+    node.answered.add(line.pin)
+    node.answers.set(line.pin, line)
+    node.cells.set(line.pin, cellsOf(node.cells.get(line.pin), line, this.round))
+    if (needsPanel(line)) this.longPins.add(line.pin)
   }
 
   /** A victory takes the place of its campaign, so only open and lost elections stay listed. @param {Line} line of kind `state` */
@@ -270,7 +285,9 @@ export class Scene {
     if (line.what === 'note') return keep(this.notes, text, NOTES_MAX)
     if (line.what === 'step') {
       const earlier = this.prompted ? [] : [...this.earlier, this.step, ...this.notes].filter(Boolean).slice(-NOTES_MAX)
-      Object.assign(this, { step: text, notes: [], earlier, prompted: false })
+      const focus = Array.from(line.focus ?? [], textOf)
+      Object.assign(this, { step: text, notes: [], earlier, prompted: false, focus })
+      if (line.speed > 0) this.speeds.push(line.speed)
       if (!this.hasPrompts) this.nextRound()
     }
     if (line.no_effect) return this.list(line, 'no-effect', text)

@@ -101,7 +101,7 @@ function showMessages() {
 
 function show() {
   frame = 0
-  const title = textOf(scene.cluster?.title ?? 'tidelock')
+  const title = scene.title ?? 'tidelock'
   if (!byId('project')) document.title = title // dev's page is named after its project
   setText(byId('title'), title)
   setText(byId('world'), worldOf(scene))

@@ -2,7 +2,7 @@
 import { make } from './dom.js'
 
 const NOTE_MAX = 1000 // characters
-const KEYS = { ArrowLeft: 'back', PageUp: 'back', ArrowRight: 'continue', PageDown: 'continue' }
+const KEYS = { ArrowLeft: 'back', PageUp: 'back', ArrowRight: 'continue', PageDown: 'continue', a: 'parts', A: 'parts' }
 
 /** @typedef {import('./scene.js').Line} Line */
 
@@ -12,12 +12,22 @@ const KEYS = { ArrowLeft: 'back', PageUp: 'back', ArrowRight: 'continue', PageDo
  * @param {{ earlier: string[], notes: string[] }} scene
  */
 export function showNotes(list, { earlier, notes }) {
-  const key = JSON.stringify([earlier, notes])
+  const key = JSON.stringify([earlier, notes, list.parentElement?.clientWidth, getComputedStyle(list).fontSize])
   if (list.dataset.key === key) return // the reader may have scrolled
   const items = (/** @type {string[]} */ texts, /** @type {string} */ looks) => texts.map(text =>
     make('li', { class: looks }, text.length > NOTE_MAX ? `${text.slice(0, NOTE_MAX)}…` : text))
   list.dataset.key = key
   list.replaceChildren(...items(earlier, 'earlier'), ...items(notes, 'note'))
+  showLastWhole(list)
+}
+
+/** Scrolls to the last items, and shortens the list so that none is cut in half. @param {HTMLElement} list */
+function showLastWhole(list) {
+  list.style.removeProperty('height')
+  list.scrollTop = list.scrollHeight
+  const { top, bottom } = list.getBoundingClientRect()
+  const firstWhole = [...list.children].map(item => item.getBoundingClientRect().top).find(itemTop => itemTop >= top - 1)
+  if (list.scrollTop > 0 && firstWhole !== undefined) list.style.height = `${bottom - firstWhole}px`
   list.scrollTop = list.scrollHeight
 }
 
@@ -31,7 +41,7 @@ export function resumeAt(lines, stop) {
   return (line ?? lines[stop - 1]).at
 }
 
-/** Lets the arrow keys and a presenter's remote control press Back and Next. */
+/** Lets the arrow keys and a presenter's remote control press Back and Next, and A press All parts. */
 export function listenToKeys() {
   addEventListener('keydown', event => {
     const button = document.getElementById(KEYS[/** @type {keyof KEYS} */ (event.key)] ?? '')

@@ -1,7 +1,7 @@
 // Draws the history of a scene: each node's roles over time, steps, faults, changes, and the outcomes of calls.
-import { draw } from './dom.js'
+import { draw, widthOf } from './dom.js'
 
-const LEFT = 58, TOP = 22, CALLS = 36, COLUMN = 4, TICK = 64 // pixels
+const TEXT = 14, LEFT = 58, TOP = 22, CALLS = 36, COLUMN = 4, TICK = 64 // in the figure's units, which grow with its type
 
 export const secondsOf = (ms, digits = 3) => `${(ms / 1000).toFixed(digits)} s`
 
@@ -13,7 +13,7 @@ function drawAxis({ begin, end, x, bottom }) {
   const step = [1, 2, 5, 10].map(times => times * unit).find(one => one >= least), first = Math.ceil(begin / step)
   return Array.from({ length: Math.floor(end / step) - first + 1 }, (_, i) => (first + i) * step).flatMap(at => [
     draw('line', { x1: x(at), x2: x(at), y1: TOP - 4, y2: bottom, class: 'axis' }),
-    draw('text', { x: x(at), y: 13, class: 'tick', 'text-anchor': x(end) - x(at) < TICK / 3 ? 'end' : 'middle' },
+    draw('text', { x: x(at), y: 14, class: 'tick', 'text-anchor': x(end) - x(at) < TICK / 3 ? 'end' : 'middle' },
       `${Number((at / 1000).toFixed(4))} s`)])
 }
 
@@ -25,7 +25,7 @@ function drawNode({ begin, now, x, lane }, { id, spans }) {
     const bar = titled('rect', { x: x(from), y, width, height: lane - 3, class: role },
       `node ${id}: ${role}${term === undefined ? '' : `, term ${term}`}, ${secondsOf(from)} to ${secondsOf(to)}`)
     const label = role === 'leader' ? `leader, term ${term}` : role === 'follower' ? '' : role
-    const fitting = [label, role === 'leader' ? `term ${term}` : ''].find(one => one && width > 8 * one.length + 8)
+    const fitting = [label, role === 'leader' ? `term ${term}` : ''].find(one => one && width > widthOf(one, TEXT) + 8)
     return fitting ? [bar, draw('text', { x: x(from) + 6, y: baseline, class: `label ${role}` }, fitting)] : [bar]
   })]
 }
@@ -58,11 +58,12 @@ function drawMark({ x, lane, bottom }, { at, node, sort, text }) {
 // Draws the time from `begin` to `end` into a figure, at its width. Open spans last until `now`. A click calls choose(ms), if given.
 // Returns a function that marks a moment.
 export function drawTimeline(figure, scene, { begin, now, end }, choose) {
-  const width = Math.max(280, figure.clientWidth), lane = scene.nodes.length > 5 ? 15 : 21
+  const scale = parseFloat(getComputedStyle(figure).fontSize) / TEXT
+  const width = Math.max(280, figure.getBoundingClientRect().width / scale), lane = scene.nodes.length > 5 ? 17 : 21
   const x = at => LEFT + Math.max(0, at - begin) / (end - begin) * (width - LEFT - 1)
   const frame = { begin, now, end, x, lane, bottom: TOP + scene.nodes.length * lane + CALLS }
   const moment = draw('line', { y1: TOP - 4, y2: frame.bottom, class: 'moment' })
-  const click = event => choose?.(begin + Math.max(0, event.offsetX - LEFT) / (width - LEFT - 1) * (end - begin))
+  const click = event => choose?.(begin + Math.max(0, event.offsetX / scale - LEFT) / (width - LEFT - 1) * (end - begin))
   const svg = draw('svg', { viewBox: `0 0 ${width} ${frame.bottom + 1}`, role: 'img', 'aria-label': 'The run over time', click })
   const parts = [drawAxis(frame), ...scene.nodes.map(node => drawNode(frame, node)), drawCalls(frame, scene.slots),
     scene.marks.filter(mark => mark.at >= begin).map(mark => drawMark(frame, mark)), [moment]]

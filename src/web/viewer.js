@@ -1,21 +1,23 @@
 // Shows a scene: the caption, the picture, each node's log and answers, calls, and changes. show.js and run.js add their own controls.
-import { drawCallers, listCalls } from './calls.js'
+import { cardsSize, drawCallers, listCalls } from './calls.js'
 import { Clusters } from './clusters.js'
-import { make, setText, shorten, widthOf } from './dom.js'
+import { make, setText, shorten, shortenTo } from './dom.js'
 import { listEvents } from './event_list.js'
 import { showFaults } from './faults.js'
-import { drawLogs } from './logs.js'
+import { listenToFocus, showFocus } from './focus.js'
+import { drawLegend, drawLogs, emsOf } from './logs.js'
 import { listMessages, showMessages } from './messages.js'
+import { hideOverlaps } from './overlaps.js'
 import { showPanels, SKEW_MS } from './panels.js'
-import { Picture } from './picture.js'
 import { drawRegions, orderOf } from './regions.js'
 import { textOf } from './scene.js'
+import { layOut, Stage, TEXT } from './stage.js'
 import { showNotes } from './story.js'
 
-const ANSWER_MAX = 40 // characters in the picture
-const ANSWER_SIZE = 16, ANSWER_WIDTH = 140 // in the picture's units; a wider answer grows away from the other nodes
+const ANSWER_WIDTH = 360 // in the picture's units
 const PINS_SHARE = 0.5 // of the table's width, at most
-const WIDTH_STEP = 32 // widths are multiples of this, so that the layout stays put while a counter runs
+const VOTE_EMS = 5.5
+const WIDTH_STEP = 2 // widths in em are multiples of this, so that the layout stays put while a counter runs
 const CAPTION_MAX = 64 // characters that fit a line in large type
 
 /** @typedef {import('./scene.js').Scene} Scene */
@@ -25,8 +27,8 @@ const CAPTION_MAX = 64 // characters that fit a line in large type
 /** @param {string} id @returns {any} */
 export const byId = id => document.getElementById(id)
 
-/** @param {string[]} texts @param {number} size of the font */
-const roomFor = (texts, size) => Math.ceil(Math.max(0, ...texts.map(text => widthOf(text, size))) / WIDTH_STEP) * WIDTH_STEP
+/** Returns the em that the longest text needs. @param {string[]} texts */
+const roomFor = texts => Math.ceil(Math.max(0, ...texts.map(emsOf)) / WIDTH_STEP) * WIDTH_STEP
 
 /** @param {number} [count] */
 const numberOf = count => count?.toLocaleString('en') ?? '–'
@@ -52,22 +54,24 @@ function answerOf(scene, node, pin) {
   return { text, looks: `answer ${old ? 'old' : differs ? 'differs' : ''}` }
 }
 
-/** @param {Scene} scene @param {Node} node @param {HTMLElement[]} cells of its log */
-function rowOf(scene, node, cells) {
+/** @param {Scene} scene @param {Node} node @param {HTMLElement[]} cells of its log @param {number[]} pins */
+function rowOf(scene, node, cells, pins) {
   const role = scene.roleOf(node)
-  const answers = [...shortPins(scene).keys()].map(pin => answerOf(scene, node, pin))
+  const answers = pins.map(pin => answerOf(scene, node, pin))
   return make('tr', { id: `row-${node.id}`, class: role.replaceAll(' ', '-') },
     make('th', { scope: 'row' }, make('b', {}, String(node.id)), ' ', make('span', {}, role)),
     make('td', { class: 'vote' }, node.vote ? String(node.vote.voted) : '–'), ...cells,
     ...answers.map(({ text, looks }) => make('td', { class: looks, title: shorten(text) }, shorten(text))))
 }
 
-/** Returns the pixels for the column of each pin: what its texts need, unless the logs would get too few. @param {Scene} scene */
-function pinWidths(scene) {
-  const size = parseFloat(getComputedStyle(byId('nodes')).fontSize)
-  const widths = [...shortPins(scene)].map(([pin, label]) => size + Math.max(roomFor([shorten(label)], size * 0.75),
-    roomFor(scene.nodes.map(node => shorten(answerText(node.answers.get(pin)))), size)))
-  let left = byId('nodes').parentElement.clientWidth * PINS_SHARE, most = 0
+/**
+ * Returns the em for the column of each pin: what its texts need, unless the logs would get too few.
+ * @param {Scene} scene @param {Map<number, string>} pins @param {number} room
+ */
+function pinWidths(scene, pins, room) {
+  const widths = [...pins].map(([pin, label]) =>
+    1 + roomFor([label, ...scene.nodes.map(node => answerText(node.answers.get(pin)))].map(text => shorten(text))))
+  let left = room * PINS_SHARE, most = 0
   for (const [i, width] of [...widths].sort((a, b) => a - b).entries()) {
     most = Math.min(width, left / (widths.length - i))
     left -= most
@@ -75,15 +79,27 @@ function pinWidths(scene) {
   return widths.map(width => Math.min(width, most))
 }
 
-/** @param {Scene} scene */
-function showTable(scene) {
-  const widths = pinWidths(scene), { heads, rows } = drawLogs(scene, byId('nodes').clientWidth, widths.reduce((a, b) => a + b, 0))
-  const head = (/** @type {string} */ name, /** @type {string} */ text) => make('th', { scope: 'col', class: name, title: text }, text)
-  const pinHeads = [...shortPins(scene).values()].map(label => head('answer', shorten(label)))
-  pinHeads.forEach((cell, i) => { cell.style.width = `${widths[i]}px` })
-  byId('nodes').replaceChildren(
-    make('thead', {}, make('tr', {}, head('who', 'node'), head('vote', 'voted for'), ...heads, ...pinHeads)),
-    make('tbody', {}, ...scene.nodes.map((node, i) => rowOf(scene, node, rows[i]))))
+/** @param {Scene} whole @param {string[]} focus the parts in focus */
+function showTable(whole, focus) {
+  const scene = whole.active, table = byId('nodes'), isFocused = focus.length > 0, isPhone = matchMedia('(max-width: 56rem)').matches
+  const room = Math.round(table.getBoundingClientRect().width / parseFloat(getComputedStyle(table).fontSize))
+  const pins = focus.includes('replicas') ? new Map() : shortPins(scene), widths = pinWidths(scene, pins, room)
+  const who = roomFor(['9 follower', ...scene.nodes.map(node => `9 ${scene.roleOf(node)}`)]) + 0.5
+  const beside = isPhone ? 0 : widths.reduce((a, b) => a + b, who + (isFocused ? 0 : VOTE_EMS)) // on a phone, a log has a line of its own
+  const hasTwoLines = isPhone || scene.nodes.length <= 3 && !isFocused
+  const { heads, rows } = drawLogs(scene, room - beside - 0.5, hasTwoLines)
+  const head = (/** @type {string} */ name, /** @type {string} */ text, /** @type {number} */ width) => {
+    const cell = make('th', { scope: 'col', class: name, title: text }, text)
+    cell.style.setProperty('--ems', String(width))
+    return cell
+  }
+  const pinHeads = [...pins.values()].map((label, i) => head('answer', shorten(label), widths[i]))
+  const name = whole.labelOf(scene).replace(/: $/, '')
+  table.classList.toggle('two-lines', hasTwoLines)
+  table.replaceChildren(
+    make('caption', { hidden: !name && !isFocused }, make('div', {}, make('b', {}, name || 'Logs'), isFocused ? drawLegend() : '')),
+    make('thead', {}, make('tr', {}, head('who', 'node', who), head('vote', 'voted for', VOTE_EMS), ...heads, ...pinHeads)),
+    make('tbody', {}, ...scene.nodes.map((node, i) => rowOf(scene, node, rows[i], [...pins.keys()]))))
 }
 
 /** @param {Scene} scene */
@@ -99,14 +115,24 @@ export class Viewer {
     const list = (/** @type {string} */ id, /** @type {any[]} */ ...title) => make('section', {}, make('h3', {}, ...title), make('ol', { id }))
     root.prepend(make('div', { id: 'story' }, make('h2', { id: 'caption', 'aria-live': 'polite' }), make('ul', { id: 'notes' })),
       make('figure', { id: 'picture' }), make('div', { id: 'panels', hidden: true }),
-      make('div', { id: 'facts' }, make('section', {}, make('table', { id: 'nodes' })),
+      make('div', { id: 'facts' }, make('section', { id: 'logs' }, make('table', { id: 'nodes' })),
         make('div', { id: 'lists' }, list('pending', 'Messages'), list('calls', 'Calls', make('span', { id: 'totals' })),
           list('changes', 'Events', make('small', {}, 'newest first'))),
-        make('section', {}, make('figure', { id: 'timeline' }))))
+        make('section', { id: 'history' }, make('figure', { id: 'timeline' }))))
     this.clusters = new Clusters(byId('picture'), on)
-    // What fits depends on the window, and on the room that messages take.
-    const observer = new ResizeObserver(() => requestAnimationFrame(() => this.scene && this.show(this.scene)))
-    for (const element of [root, byId('pending')]) observer.observe(element)
+    this.root = root
+    const redraw = () => this.redraw()
+    // What fits depends on the window, and on the room that messages and the timeline take.
+    const observer = new ResizeObserver(() => requestAnimationFrame(redraw))
+    for (const element of [root, byId('pending'), byId('history')]) observer.observe(element)
+    listenToFocus(redraw)
+  }
+
+  redraw() {
+    if (!this.scene) return
+    this.show(this.scene)
+    this.showMessages(this.scene, this.messagesAt)
+    this.showTimers(this.scene, this.timersAt ?? this.scene.at)
   }
 
   /** @param {Scene} scene */
@@ -115,14 +141,15 @@ export class Viewer {
     const leads = leader ? `Node ${leader.id} leads term ${leader.term}` : 'No node leads'
     setText(byId('caption'), shorten(scene.step || scene.labelOf(scene.active) + leads))
     byId('caption').classList.toggle('long', scene.step.length > CAPTION_MAX)
+    const focus = showFocus(this.root, scene)
     showNotes(byId('notes'), scene)
     byId('facts').dataset.size = scene.nodes.length > 5 ? 'many' : scene.nodes.length > 3 ? 'some' : 'few'
-    this.clusters.show(scene, (one, view) => this.showPicture(one, view))
-    byId('panels').hidden = !scene.display && scene.clusters.every(one => one.longPins.size === 0)
-    showTable(scene.active)
+    showTable(scene, focus)
     showCalls(scene.active)
-    showPanels(byId('panels'), scene)
+    showPanels(byId('panels'), scene, focus)
+    if (!byId('panels').hidden) showTable(scene, focus) // the panels have got the height that the logs leave, and may have changed their width
     listEvents(byId('changes'), scene)
+    this.clusters.show(scene, (one, view) => this.showPicture(one, view, focus)) // last, because it gets the rest of the screen
     this.scene = scene
     dispatchEvent(new CustomEvent('scene', { detail: scene })) // for dev.js
   }
@@ -131,10 +158,12 @@ export class Viewer {
   showMessages({ clusters, active }, now) {
     listMessages(byId('pending'), active, now)
     this.clusters.views.forEach(({ picture }, i) => picture && clusters[i] && showMessages(clusters[i], picture, now))
+    this.messagesAt = now
   }
 
   /** A timer that a leader keeps resetting is a thin, full ring. @param {Scene} scene @param {number} now */
   showTimers({ clusters }, now) {
+    this.timersAt = now
     this.clusters.views.forEach(({ picture }, i) => picture?.nodes.forEach((drawn, place) => {
       const node = clusters[i]?.nodes[place], timer = node?.paused ? undefined : node?.timer, reset = timer?.reset === true
       drawn.timer.classList.toggle('reset', reset)
@@ -142,36 +171,33 @@ export class Viewer {
     }))
   }
 
-  /** @param {Scene} scene of one cluster @param {import('./clusters.js').View} view */
-  showPicture(scene, view) {
-    const count = scene.nodes.length, radius = Math.max(92, 21 * count), [pin] = shortPins(scene).keys()
-    const answers = scene.nodes.map(node => shorten(answerText(node.answers.get(pin)), ANSWER_MAX))
-    const excess = Math.max(0, roomFor(answers, ANSWER_SIZE) - ANSWER_WIDTH)
-    const frame = (/** @type {import('./picture.js').Point[]} */ places) => {
-      const x = Math.max(60, ...places.map(place => place.x)) + 70 + excess, y = Math.max(40, -places[0].y) + 78
-      return [-x, -y, 2 * x, 2 * y]
-    }
+  /** @param {Scene} scene of one cluster @param {import('./clusters.js').View} view @param {string[]} focus */
+  showPicture(scene, view, focus) {
+    const count = scene.nodes.length, [pin] = focus.includes('replicas') ? [] : shortPins(scene).keys()
+    const answers = scene.nodes.map(node => shortenTo(answerText(node.answers.get(pin)), TEXT, ANSWER_WIDTH))
     const zones = scene.nodes.map((_, i) => textOf(scene.cluster?.zones?.[i] ?? ''))
-    if (view.shape !== JSON.stringify([zones, excess])) {
-      view.shape = JSON.stringify([zones, excess])
-      view.picture = new Picture(view.figure, count, radius, frame, view.on, { prefix: view.prefix, order: orderOf(zones) })
-      if (zones.some(Boolean)) drawRegions(view.picture, zones, radius)
+    const layout = layOut(view.figure, { count, cards: cardsSize(scene), least: focus.length > 0 ? 1.25 : 0.875,
+      answerWidth: pin === undefined ? 0 : TEXT * roomFor(['0', ...answers]),
+      hasSides: zones.some(Boolean) || scene.faults.some(mark => mark.node) })
+    if (view.shape !== JSON.stringify([zones, layout])) {
+      view.shape = JSON.stringify([zones, layout])
+      view.picture = new Stage(view.figure, count, layout.radii, () => layout.frame, view.on, { prefix: view.prefix, order: orderOf(zones) })
+      if (zones.some(Boolean)) drawRegions(view.picture, zones, layout.radii)
     }
     const quorums = scene.joint ?? [undefined, scene.members?.voters]
     view.picture.showNodes(scene.nodes.map(node =>
       ({ id: node.id, role: scene.roleOf(node), term: node.term, voted: node.vote?.voted, quorums })))
     for (const node of scene.nodes) {
-      const { answer } = view.picture.nodes[node.id - 1], text = answers[node.id - 1]
-      const x = Math.round(view.picture.places[node.id - 1].x), room = Math.min(ANSWER_WIDTH, 2 * Math.abs(x) - ANSWER_SIZE)
+      const { answer } = view.picture.nodes[node.id - 1]
       answer.setAttribute('class', answerOf(scene, node, pin).looks)
-      answer.setAttribute('x', String(Math.sign(x) * Math.max(0, widthOf(text, ANSWER_SIZE) - room) / 2))
-      setText(answer, text)
+      setText(answer, layout.hasAnswers ? answers[node.id - 1] : '')
     }
-    drawCallers(view.picture, scene)
+    drawCallers(view.picture, scene, layout)
     view.picture.showJoint(scene.joint)
     showFaults(view.picture, (from, to) => scene.isCut(from, to), scene.held, scene.faults)
     const absent = scene.nodes.map(node => ['removed', 'not started'].includes(scene.roleOf(node)))
     for (const { a, b, element } of view.picture.links) element.classList.toggle('unused', absent[a - 1] || absent[b - 1])
+    hideOverlaps(view.picture.svg)
   }
 }
 

@@ -279,6 +279,17 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it('can be read from the back of the room at each prompt of every demo', function()
+    local p = P.new(0)
+    finally(function() p:close() end)
+    for name in select(2, P.sh 'ls examples/demos'):gmatch '(%w+)%.lua' do
+      p:says(('sim examples/demos/%s.lua --seed 1 --html %s'):format(name, p:path(name .. '.html')), 0)
+    end
+    local code, said = P.sh(('node spec/live/page/legible.mjs %s %s/*.html 2>&1'):format(os.getenv('SHOTS') or '-', p.dir))
+    assert.equal(0, code, said)
+    assert.truthy(said:find 'visited failover', said)
+  end)
+
   it('draws each mark of the table of faults', function()
     local p = P.new(0)
     finally(function() p:close() end)

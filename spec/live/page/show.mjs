@@ -82,6 +82,9 @@ await step('presents a demo up to a prompt', async () => {
   assert.notEqual(await leader(), old)
   assert.equal(await text(`#node-${old} .role`), 'down')
   await until(`Number(${find('.node.leader .answer')}.textContent) > Number(${find('.node.down .answer')}.textContent)`)
+  assert.equal(await run(`${find('#calls')}.checkVisibility()`), false)
+  await press('a')
+  await until(`${find('#calls')}.checkVisibility()`)
   assert.match(await text('#calls .ok'), /kv\.set key-\d+/)
   assert.match(await text('#changes'), /becomes leader in term/)
 })
@@ -97,8 +100,7 @@ await step('goes back to an earlier prompt', async () => {
 })
 
 await step('presents a demo to its end', async () => {
-  await tell(await run(`${find('.node.down')}.id.slice(5)`), 'start', '.down')
-  await says('#status.bad', /Cannot start: that would end a fault/)
+  await tell(await run(`${find('.node.down')}.id.slice(5)`), 'start', ':not(.down)')
   await click('#continue')
   await says('#status.good', /has ended/)
   const answers = await texts('#nodes td.answer')

@@ -207,14 +207,34 @@ await step('marks only real changes, and no error as a loss', async () => {
 })
 
 await step('keeps short texts apart', async () => {
-  await drawLines(shown('😀'.repeat(21)), { ...shown(null, 'UNKNOWN_COMMAND'), node: 2 })
-  assert.deepEqual(await texts('.answer.failed'), ['UNKNOWN_COMMAND', 'UNKNOWN_COMMAND'])
+  await drawLines(shown('😀'.repeat(21)), { ...shown(null, 'SCRIPT_ERROR'), node: 2 })
+  assert.deepEqual(await texts('.answer.failed'), ['SCRIPT_ERROR', 'SCRIPT_ERROR'])
   const call = { request: 1, client: 'Ann', name: 'shop.order' }
   await drawLines(...onAll(shown({ total: 1, votes: 1 })), { ...call, kind: 'request' },
     { ...call, kind: 'reply', value: { code: 'WRONG_COMMAND' } })
   assert.ok(!await overlap('#node-4 .answer', '#node-3 .answer'))
   assert.ok(!await overlap('.caller .who', '.caller .result'))
   assert.deepEqual(await texts('th.vote'), ['voted for'])
+})
+
+await step('has no answer of a node until it has the service', async () => {
+  const unknown = shown(null, 'UNKNOWN_COMMAND: kv.get')
+  await drawLines(unknown)
+  assert.deepEqual(await texts('.answer.failed'), [])
+  await drawLines(shown(1), { kind: 'stopped', node: 1 }, { kind: 'start', node: 1 }, unknown)
+  assert.deepEqual(await texts('#row-1 .answer'), [''])
+  await drawLines(shown(1), unknown)
+  assert.deepEqual(await texts('#row-1 .answer'), ['UNKNOWN_COMMAND'])
+})
+
+await step('numbers and marks source, and has cells for deploys, timers and a snapshot', async () => {
+  const commands = ['kv.set a 1', '(noop)', '(deploy)', '(due)', '(observation)']
+  await drawLines({ kind: 'progress', node: 1, last: 9, commit: 9, runs: [[1, 2]], commands }, { kind: 'snapshot', node: 1, index: 6 },
+    { kind: 'display', text: 'a\nb\u202e', first: 11, mark: 12 }, { kind: 'script', what: 'step', text: 'look', focus: ['logs', 'code'] })
+  assert.deepEqual(await run(`${all('#display pre > *')}.map(one => one.dataset.line)`), ['11', '12'])
+  assert.deepEqual(await texts('#display mark'), ['b\\u202e'])
+  assert.deepEqual(await texts('#row-1 td:not(.thin) .entry span'), ['snapshot', 'deploy', 'timer'])
+  assert.deepEqual(await run(`['#legend', '#picture'].map(one => document.querySelector(one).checkVisibility())`), [true, false])
 })
 
 await step('prefers calls to a heartbeat', async () => {
@@ -229,6 +249,7 @@ await step('draws no fault without effect, and names the active cluster', async 
   await drawLines({ kind: 'state', node: 1, role: 'leader', term: 2 }, { kind: 'cluster', cluster: 2, nodes: 3, title: 'West' },
     { kind: 'script', cluster: 2, what: 'kill', text: 'kill node 1' })
   assert.deepEqual(await texts('#caption'), ['West: No node leads'])
+  assert.deepEqual(await texts('#nodes caption'), ['West'])
   await page.go('about:blank')
   await page.go(`http://127.0.0.1:${port}/`)
   await says('#status.prompt', /two/)
@@ -241,6 +262,30 @@ await step('has the panels in a report', async () => {
   await next(/full/)
   await next(/changed/)
   await seeChanges()
+})
+
+await step('plays a slow step of a report, unless the reader has chosen a speed', async () => {
+  writeFileSync(`${directory}/slow.lua`, `
+    local c = require 'tidelock.cluster' { mode = 'sim', machines = { kv = 'examples/kv.lua' } }
+    c:wait_equal()
+    c:prompt('before')
+    c:step('slow', function() assert(c:call('kv.set', 'x', 1)) end, { focus = 'nodes', speed = 0.002 })
+    c:sleep(500)
+    c:prompt('after')
+    c:report { html = '${directory}/slow.html' }`)
+  assert.equal(spawnSync(binary, ['run', `${directory}/slow.lua`]).status, 0)
+  await page.go(pathToFileURL(`${directory}/slow.html`).href)
+  await next(/before/)
+  const speed = `document.querySelector('#speed')`
+  const play = () => run(`window.seen = new Set()
+    new MutationObserver(() => seen.add(${speed}.value).add(${all('.message')}.length > 0 && ${speed}.value + ' with messages'))
+      .observe(document.querySelector('#screen'), { subtree: true, childList: true })
+    document.querySelector('#play').click()`).then(() => says('footer .prompt', /after/)).then(() => run('[...seen]'))
+  assert.ok((await play()).includes('0.002 with messages'))
+  assert.equal(await run(`${speed}.value`), '1')
+  await press('ArrowLeft')
+  await run(`${speed}.value = '2'; ${speed}.dispatchEvent(new Event('change'))`)
+  assert.ok(!(await play()).includes('0.002'))
 })
 
 await browser.close()

@@ -1,0 +1,30 @@
+// Shows only the parts that a step has named as its focus. focus.css lays them out; the key A brings the others back.
+
+/** @typedef {import('./scene.js').Scene} Scene */
+
+let showsAll = false // the presenter has overruled the script
+
+/** Returns the parts in focus that have something to show; none means all parts. @param {Scene} scene @returns {string[]} */
+function partsOf({ focus, display, clusters }) {
+  const hasPins = clusters.some(one => one.pins.size > 0)
+  return focus.filter(part => part === 'code' ? display : part !== 'replicas' || hasPins)
+}
+
+/** @param {() => void} redraw is called when the presenter changes between all parts and the focus */
+export function listenToFocus(redraw) {
+  document.getElementById('parts')?.addEventListener('click', () => {
+    showsAll = !showsAll
+    redraw()
+  })
+}
+
+/** @param {HTMLElement} root @param {Scene} scene @returns {string[]} the parts in focus */
+export function showFocus(root, scene) {
+  const named = partsOf(scene), parts = showsAll ? [] : named
+  const button = /** @type {HTMLElement} */ (document.getElementById('parts'))
+  button.hidden = named.length === 0
+  button.setAttribute('aria-pressed', String(showsAll))
+  if (parts.length > 0) root.dataset.focus = parts.join(' ')
+  else delete root.dataset.focus
+  return parts
+}

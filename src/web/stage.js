@@ -1,0 +1,84 @@
+// The picture of a cluster for an audience. All its texts have one size, and the nodes spread over the room that is left.
+import { draw, remPixels } from './dom.js'
+import { Picture, RING } from './picture.js'
+
+export const TEXT = 20, LINE = 24 // in the picture's units, as in stage.css
+const LABEL_REACH = 120, SIDE_REACH = 205 // from a node's centre: half of its labels, and the end of a badge or zone beside it
+const SCALE_MAX = 1.6
+const FLATNESS_MAX = 4.8, STEEPNESS_MAX = 1.1 // of the ellipse
+
+/** @typedef {import('./picture.js').Point} Point */
+/**
+ * @typedef {object} Needs
+ * @property {number} count of nodes
+ * @property {number} answerWidth of the widest answer; 0: the nodes have none
+ * @property {boolean} hasSides there are badges or zones
+ * @property {Point} cards the size of the callers' cards together
+ * @property {number} least the smallest type, in rem
+ */
+/**
+ * @typedef {object} Layout
+ * @property {Point} radii
+ * @property {number[]} frame
+ * @property {boolean} hasAnswers there is room for them
+ * @property {number} [cardsLeft] without it, there is no room for cards
+ */
+
+/** @param {number} value @param {number} least @param {number} most */
+const clamp = (value, least, most) => Math.max(least, Math.min(value, most))
+
+/** Returns the nodes' extent, in radii. @param {number} count */
+function spanOf(count) {
+  const angles = Array.from({ length: count }, (_, i) => 2 * Math.PI * i / count)
+  return { x: 2 * Math.max(...angles.map(Math.sin)), y: 1 - Math.min(...angles.map(Math.cos)) }
+}
+
+/**
+ * Plans a picture that fills a figure. The plan depends only on the figure's size in rem. If room is short, the cards and the answers
+ * are left out, and only then does the type get smaller than `least`.
+ * @param {Element} figure @param {Needs} needs @returns {Layout}
+ */
+export function layOut(figure, needs) {
+  const { count, answerWidth, hasSides, cards, least } = needs
+  const box = figure.getBoundingClientRect(), room = { x: box.width / remPixels() * 16, y: box.height / remPixels() * 16 }
+  const span = spanOf(count)
+  const margin = { x: Math.max(hasSides ? SIDE_REACH : LABEL_REACH, answerWidth / 2 + 4), y: RING + 8 + LINE * (answerWidth ? 2 : 1) }
+  const extentOf = (/** @type {Point} */ radii) => ({ x: span.x * radii.x + 2 * margin.x, y: span.y * radii.y + 2 * margin.y })
+  const smallest = extentOf({ x: Math.max(90, 30 * count), y: Math.max(50, 12 * count) })
+  const pleasant = extentOf({ x: 45 * count, y: Math.max(90, 20 * count) })
+  const fitting = Math.min(room.x / (pleasant.x + cards.x), room.y / Math.max(pleasant.y, cards.y))
+  const legible = least * 16 / TEXT, largest = Math.min(room.x / smallest.x, room.y / smallest.y)
+  if (largest < legible && answerWidth > 0) return layOut(figure, { ...needs, answerWidth: 0 })
+  const scale = Math.min(clamp(fitting, legible, SCALE_MAX), largest) || 1 // a hidden figure has no size
+  const size = { x: room.x / scale, y: room.y / scale }
+  const cardsWidth = smallest.x + cards.x <= size.x ? cards.x : 0
+  const widest = (size.x - cardsWidth - 2 * margin.x) / Math.max(span.x, 1), highest = (size.y - 2 * margin.y) / Math.max(span.y, 1)
+  const radii = { x: Math.floor(Math.min(widest, highest * FLATNESS_MAX)), y: Math.floor(Math.min(highest, widest * STEEPNESS_MAX)) }
+  const frame = [-(size.x + cardsWidth) / 2, -size.y / 2, size.x, size.y].map(value => Number(value.toFixed(1)))
+  const cardsLeft = cardsWidth ? Math.round(-extentOf(radii).x / 2 - cardsWidth) : undefined
+  return { radii, frame, hasAnswers: answerWidth > 0, cardsLeft }
+}
+
+export class Stage extends Picture {
+  get zoom() { return TEXT / 12 }
+
+  /** The term stands beside the role, because large type does not fit into the circle. @param {number} id @param {Point} place */
+  drawLabels(id, { y }) {
+    const above = y < -1
+    const role = draw('tspan', { class: 'role' }), term = draw('tspan', { class: 'term', dx: 8 })
+    const label = draw('text', { class: 'label', y: above ? -RING - 9 : RING + 21 }, role, term)
+    const answer = draw('text', { class: 'answer', y: above ? -RING - 9 - LINE : RING + 21 + LINE })
+    return { role, term, answer, texts: [draw('text', { class: 'id', y: 10 }, String(id)), label, answer] }
+  }
+
+  /** @param {Point} place */
+  sideOf({ x, y }) {
+    const right = x < -1 ? -1 : 1, down = y < -1 ? 1 : -1
+    return { corner: { x: x + right * (RING + 6), y: y - down * 22 }, right, down }
+  }
+
+  get corner() {
+    const { x, y } = this.svg.viewBox.baseVal
+    return { x: x + 4, y: y + 4 }
+  }
+}
