@@ -9,8 +9,9 @@ local c = cluster { title = 'A checkout', machines = { shop = 'examples/checkout
 if simulated then bank = c end
 c:guard()
 c:show { 'shop.ended', label = 'shop', text = function(ended) return (ended.shipped or 0) .. ' shipped' end }
-bank:show { 'bank.totals', label = 'bank', text = function(totals) return totals.charges .. ' charges' end }
-bank:show { 'bank.totals', label = 'bank', text = function(totals) return totals.requests .. ' requests' end }
+bank:show { 'bank.totals', label = 'bank', text = function(totals)
+  return ('%d charges, %d requests'):format(totals.charges, totals.requests)
+end }
 
 -- Starts a worker that pays at the bank, and then takes `delay` seconds to finish. A simulation cannot run a command.
 ---@param delay integer
@@ -24,29 +25,31 @@ end
 
 c:wait_leader()
 c:work('shop.ship', function() end)
-c:prompt('Next, we kill the worker and the leader in the middle of some payments')
+c:step('A shop takes orders, and a worker pays at a bank', nil, { focus = 'nodes logs' })
+c:prompt('Next, some orders arrive')
 local worker = start_worker(50)
 c:step(('%d orders arrive, and a slow worker charges their cards'):format(ORDERS), function()
   local once = c:with { session = assert(c:session {}) }
   assert(once:call('shop.restock', 'lamp', ORDERS))
   for id = 1, ORDERS do assert(once:call('shop.order', 'o' .. id, 'lamp', 1950, '100ms')) end
   c:wait('the charges', 40000, function() return (bank:query('bank.totals') or {}).charges == ORDERS end)
-end)
+end, { focus = 'nodes logs' })
 
 c:note('The bank has the money, but the shop does not know yet')
+c:prompt('Next, the worker and the leader die')
 local old = c:leader()
 c:step(('kill -9 of the worker and of node %d'):format(old.id), function()
   worker:kill()
   old:kill()
   c:note('Node %d takes over, with the open flows and their tasks', c:wait_leader { not_node = old }.id)
-end)
+end, { focus = 'nodes logs' })
 
 c:prompt('Next, we start another worker')
 c:step('The leases run out, and a new worker repeats the payments with the same keys', function()
   start_worker(0)
   c:wait('the orders to ship', 60000, function() return (c:query('shop.ended') or {}).shipped == ORDERS end)
   old:start()
-end)
+end, { focus = 'nodes logs' })
 
 c:wait_equal()
 for id = 1, ORDERS do assert(#assert(bank:query('bank.keys', 'o' .. id)) == 1, 'a card was charged twice') end

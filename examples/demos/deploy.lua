@@ -27,16 +27,20 @@ for i = 1, 3 do
     end
   end)
 end
-c:note('Version 5 of the service stores plain values, and three clients write')
+c:step('Version 5 of the service stores plain values, and three clients write', nil, { focus = 'logs replicas' })
 c:wait('writes to version 5', 60000, function() return by_old >= 300 end)
 
-c:prompt('Next, we deploy version 6, which stores a revision with each value')
+c:prompt('Next, version 6 stores a revision with each value')
+c:display { file = 'examples/kv_v2.lua', block = 'in rows:pairs(ctx.all, { limit = 1000 })', mark = 'cells:put' }
+c:step('Its migrate converts the stored rows', nil, { focus = 'code replicas' })
+
+c:prompt('Next, we deploy it while the clients write')
 c:step('The code goes through the log, so every node switches at the same entry', function()
   assert(c:deploy('kv=examples/kv_v2.lua'))
   local cell = assert(c:query('kv.cell', 'colour'))
   c:note('The migration is complete: colour is %s, at revision %d', cell.value, cell.revision)
   c:wait('writes to version 6', 60000, function() return by_new >= 300 end)
-end)
+end, { focus = 'logs replicas' })
 done = true
 for _, client in ipairs(clients) do client:wait() end
 
@@ -46,7 +50,7 @@ c:step('Two clients try to replace revision 1 of colour', function()
   local ok, err = c:call('kv.cas', 'colour', 1, 'red')
   assert(not ok and err.code == 'CONFLICT', 'an outdated revision was accepted')
   c:note('The second gets %s', err.code)
-end)
+end, { focus = 'logs replicas' })
 c:wait_equal()
 
 local found = {}

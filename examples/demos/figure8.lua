@@ -40,7 +40,7 @@ local blue = c:wait_equal() + 1 -- the index of the first write
 c:step('(a) Node 1 copies "blue" to node 2 only', function()
   c:partition({ 1, 2 }, 'rest')
   write_without_commit(1, 'blue')
-end)
+end, { focus = 'nodes logs' })
 
 c:prompt('Next, node 1 crashes')
 c:step('(b) Nodes 3 and 4 elect node 5, which stores "red" and copies nothing', function()
@@ -48,7 +48,7 @@ c:step('(b) Nodes 3 and 4 elect node 5, which stores "red" and copies nothing', 
   c:hold_entries(5)
   assert(elect(5))
   write_without_commit(5, 'red')
-end)
+end, { focus = 'nodes logs' })
 
 c:prompt('Next, node 5 crashes, and node 1 returns')
 local copies = '(c) Node 1 leads again, and copies "blue" to node 3, %s the entry of its own term'
@@ -64,7 +64,7 @@ c:step(copies:format(safe and 'with' or 'without'), function()
   assert(c:node(3):status().last >= blue, 'node 3 lacks "blue"')
   local committed = c:node(1):status().commit >= blue
   assert(committed == safe, 'only an entry of its own term may commit "blue"')
-end)
+end, { focus = 'nodes logs' })
 
 c:prompt('"blue" is on 3 of 5 nodes. Is it safe if node 1 crashes now?')
 if safe then
@@ -74,7 +74,7 @@ if safe then
     c:start(5)
     assert(not elect_after_restart(5), 'the wrong log has won')
     assert(elect(2))
-  end)
+  end, { focus = 'nodes logs' })
 else
   c:step('(d) Node 5 wins, because its last term is newer, and overwrites "blue"', function()
     c:kill(1)
@@ -82,7 +82,7 @@ else
     c:start(5)
     c:release_entries(1)
     assert(elect_after_restart(5), 'the wrong log has won')
-  end)
+  end, { focus = 'nodes logs' })
 end
 
 local x = c:query('kv.get', 'x')

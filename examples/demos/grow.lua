@@ -5,13 +5,6 @@ local c = require 'tidelock.cluster' { title = 'Growing by a policy', nodes = 6,
   machines = { kv = 'examples/kv.lua' }, policy = 'examples/policy_autopilot.lua' }
 c:guard()
 c:show('kv.count')
-local SAMPLE = { 'key-1', 'key-50', 'key-150', 'key-250' }
-local function by_key(answers)
-  local values = {}
-  for i, key in ipairs(SAMPLE) do values[key] = answers[i][1] or 'not yet' end
-  return values
-end
-c:show { label = 'some rows', text = by_key, 'kv.mget', unpack(SAMPLE) }
 
 local acknowledged, done = {}, false
 local client = c:go(function()
@@ -40,19 +33,21 @@ local function wait_for_voters(count, dead)
   end)
 end
 
-c:prompt('One node runs, and its policy wants five voters. Next, we start four more')
-c:step('Nodes 2 to 5 join as learners', function() for id = 2, 5 do c:start(id) end end)
+c:display { file = 'examples/policy_autopilot.lua', block = 'local policy =' }
+c:step('One node runs, and its policy wants five voters', nil, { focus = 'nodes code' })
+c:prompt('Next, we start four more')
+c:step('Nodes 2 to 5 join as learners, and the policy promotes them', function() for id = 2, 5 do c:start(id) end end, { focus = 'nodes' })
 wait_for_voters(5)
 
 c:prompt('Next, we start a spare node and kill the leader')
-c:step('Node 6 joins as a spare', function() c:start(6) end)
+c:step('Node 6 joins as a spare', function() c:start(6) end, { focus = 'nodes' })
 c:wait('the spare', 60000, function() return ((c:node(6):status() or {}).applied or 0) > 0 end)
 local dead = c:leader()
-c:step(('kill -9 of node %d, which never returns'):format(dead.id), function() dead:kill().left = true end)
+c:step(('kill -9 of node %d, which never returns'):format(dead.id), function() dead:kill().left = true end, { focus = 'nodes' })
 wait_for_voters(5, dead.id)
 
 c:prompt('Next, we deploy a policy that wants three voters')
-c:step('The new policy runs', function() assert(c:deploy('examples/policy_autopilot_three.lua', { kind = 'policy' })) end)
+c:step('The new policy demotes two voters', function() assert(c:deploy('examples/policy_autopilot_three.lua', { kind = 'policy' })) end, { focus = 'nodes' })
 local voters = wait_for_voters(3)
 done = true
 client:wait()

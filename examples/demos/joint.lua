@@ -18,7 +18,8 @@ end
 c:wait_equal()
 local change = { promote = { 4, 5 }, demote = { 1, 2 } }
 
-c:prompt('Nodes 1, 2 and 3 vote. Next, 4 and 5 replace 1 and 2, but are slow to hear of it')
+c:step('Nodes 1, 2 and 3 vote, and nodes 4 and 5 are learners', nil, { focus = 'nodes logs' })
+c:prompt('Next, 4 and 5 replace 1 and 2, but are slow to hear of it')
 if c:node(3):status().role ~= 'leader' then -- the presenter may have caused a fault on the page
   c:campaign(3)
   c:wait_equal()
@@ -30,7 +31,7 @@ c:step('All old voters have the joint configuration, but it is not committed', f
   local done = c:change_members(change, { timeout = 100, force = true })
   assert(not done, 'the old voters decided alone')
   assert(c:node(1):status().last > c:node(3):status().commit, 'the change has not begun')
-end)
+end, { focus = 'nodes logs' })
 
 c:prompt('That is 3 of 3 old voters, but only 1 of 3 new ones. Next, the messages reach node 4')
 c:step('With both majorities it commits, and the new configuration follows', function()
@@ -40,7 +41,7 @@ c:step('With both majorities it commits, and the new configuration follows', fun
   -- Otherwise it refuses to repeat it.
   local done, err = c:change_members(change, { force = true })
   assert(done or err.code == 'CONFLICT', err)
-end)
+end, { focus = 'nodes logs' })
 
 c:prompt('Nodes 3, 4 and 5 vote. Next, we stop nodes 1 and 2')
 c:step('The new voters decide alone', function()
@@ -49,5 +50,5 @@ c:step('The new voters decide alone', function()
   c:kill(2)
   assert(c:call('kv.set', 'x', 'new'))
   c:wait_commit()
-end)
+end, { focus = 'nodes logs' })
 c:note('Verdict: the change needed both majorities, and now the new one is enough')

@@ -12,7 +12,7 @@ local ada = c:step('Ada takes the lock, and writes the file with her token', fun
   assert(c:call('file.write', lease.token, 'draft by Ada'))
   c:note('Ada has token %d, and a lease of 5 s', lease.token)
   return lease
-end)
+end, { focus = 'nodes replicas' })
 
 -- Like any holder of a lease, Ada renews it in the background.
 local stalled = false
@@ -26,7 +26,8 @@ end)
 c:prompt('Next, Bob asks for the lock')
 c:step('Bob waits in the queue', function()
   assert(c:call('lock.acquire', 'report', 'bob', { ttl = '30d', wait = true }).place == 1, 'two clients hold the lock')
-end)
+  c:note('Ada keeps renewing her lease, so the lock stays hers')
+end, { focus = 'nodes replicas' })
 
 local old = c:prompt("Next, Ada's process stalls, and the leader dies too", { kill = c:leader() }) or c:leader()
 local bob = c:step('Ada stops renewing her lease, and the leader is killed', function()
@@ -40,14 +41,15 @@ local bob = c:step('Ada stops renewing her lease, and the leader is killed', fun
   assert(c:call('file.write', lease.token, 'final by Bob'))
   old:start()
   return lease
-end)
+end, { focus = 'nodes replicas' })
 
 c:prompt('Next, Ada wakes up. She does not know that her lease has expired')
+c:display { file = 'examples/demos/services/fenced_file.lua', block = 'local function write', mark = 'token < newest' }
 c:step(('Ada writes with token %d'):format(ada.token), function()
   local ok, err = c:call('file.write', ada.token, 'late edit by Ada')
   assert(not ok and err.code == 'FENCED', 'the file accepted an old token')
   c:note('%s: %s', err.code, err.message)
-end)
+end, { focus = 'code replicas' })
 
 c:wait_equal()
 assert(c:query('file.read') == 'final by Bob', "Bob's write was overwritten")

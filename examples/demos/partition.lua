@@ -7,11 +7,6 @@ local c = require 'tidelock.cluster' { title = 'A minority partition', nodes = 3
 assert(c:call('kv.set', 'side', 'nobody'))
 c:guard()
 c:show('kv.get', 'side')
-c:show { 'kv.list', label = 'rows', text = function(rows)
-  local values = {}
-  for _, row in ipairs(rows) do values[row[1]] = row[2] end
-  return values
-end }
 
 -- Four clients read, write and swap three keys throughout. The cluster object records every answer.
 local done, clients = false, {}
@@ -27,7 +22,7 @@ for i = 1, 4 do
     end
   end)
 end
-c:note('Node %d leads %d nodes', c:wait_leader().id, #c:nodes())
+c:step(('Node %d leads %d nodes, and four clients read and write'):format(c:wait_leader().id, #c:nodes()), nil, { focus = 'nodes logs' })
 c:sleep(1500)
 
 c:prompt('Next, we cut the leader off from the other nodes')
@@ -42,7 +37,7 @@ c:step(('Node %d is in the minority; clients can still reach it'):format(old.id)
   c:note('The majority elects node %d, which commits a write', new.id)
   assert(not c:with { node = old, timeout = 1000 }:query('kv.get', 'side'), 'the minority answered a read')
   c:note('Node %d has an old value, and does not answer a linearizable read', old.id)
-end)
+end, { focus = 'nodes logs' })
 
 c:prompt('Next, we repair the network')
 c:step(('Node %d rejoins, and drops the entries that it could not commit'):format(old.id), function()
@@ -51,7 +46,7 @@ c:step(('Node %d rejoins, and drops the entries that it could not commit'):forma
   done = true
   for _, client in ipairs(clients) do client:wait() end
   c:wait_equal()
-end)
+end, { focus = 'nodes logs' })
 
 assert(c:with { node = old, read = 'stale' }:query('kv.get', 'side') == 'majority', "the minority's write survived")
 local verdict, checked = c:check_history()

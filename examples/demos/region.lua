@@ -17,19 +17,19 @@ local function write_in(zone)
   c:note('Node %d leads in %s, and a write takes %.0f ms', leader.id, zone, (c:time() - began) / 10)
 end
 
-c:step('The policy wants the leader in Europe, or else in America', function() write_in 'europe' end)
+c:step('The policy wants the leader in Europe, or else in America', function() write_in 'europe' end, { focus = 'nodes' })
 
 c:prompt('Next, Europe loses power')
 c:step('Europe is gone, so a majority now needs Asia', function()
   for _, node in ipairs(c:zone 'europe') do node:kill() end
   write_in 'america'
-end)
+end, { focus = 'nodes' })
 
 c:prompt('Raft would keep this leader. Next, Europe returns')
 c:step('Europe catches up, and the policy moves the leader back', function()
   for _, node in ipairs(c:zone 'europe') do node:start() end
   write_in 'europe'
-end)
+end, { focus = 'nodes' })
 
 c:wait_equal()
 for n = 1, written do assert(c:query('kv.get', 'key-' .. n) == n, ('write %d is lost'):format(n)) end

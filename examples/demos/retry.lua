@@ -24,13 +24,13 @@ end
 
 c:step('Ann pays 10. Her call times out, but the payment commits', function()
   pay_slowly(ann, 'ann')
-end)
+end, { focus = 'nodes logs' })
 
 c:prompt('Ann cannot know that, so she tries again')
 c:step('The retry is a new command, and Ann has paid 20', function()
   c:wait_equal()
   assert(ann:call('wallet.pay', 'ann', 10))
-end)
+end, { focus = 'nodes logs' })
 
 c:prompt('Next, the same happens to Bob, who has a session')
 local leader = c:leader()
@@ -38,13 +38,13 @@ local session = assert(c:session { ttl = 3600000, keep = false })
 local bob = c:with { name = 'Bob', node = leader, timeout = 300, session = session }
 c:step('Bob pays 10. His call times out, but the payment commits', function()
   pay_slowly(bob, 'bob')
-end)
+end, { focus = 'nodes logs' })
 
 c:prompt('Bob sends the command again, with the same number')
 c:step('The cluster knows that number, and returns the first result', function()
   c:wait_equal()
   assert(bob:resend() == 10)
-end)
+end, { focus = 'nodes logs', speed = 0.02 })
 
 local reader = c:leader():client() -- not drawn, unlike c:query
 local ann_paid = reader:query('wallet.paid', 'ann')

@@ -6,21 +6,15 @@ local c = require 'tidelock.cluster' { title = 'A snapshot in a Lua format', nod
 local ROWS = 200
 c:guard()
 c:show('kv.count')
-c:show { 'kv.list', '', ROWS, label = 'every 50th row', text = function(rows)
-  local sample = {}
-  for _, row in ipairs(rows) do
-    local key, n = unpack(row)
-    if n % 50 == 0 then sample[key] = n end
-  end
-  return sample
-end }
 
 c:step('We deploy a snapshot format in Lua: one line of JSON for each row', function()
   assert(c:deploy('examples/formats/jsonl.lua', { kind = 'format' }))
-  c:display { file = 'examples/formats/jsonl.lua', block = 'write =' }
+  c:display { file = 'examples/formats/jsonl.lua', block = 'write =', mark = 'out:write' }
   c:wait_equal()
-end)
+end, { focus = 'code' })
 
+c:prompt('Next, a node will need such a snapshot')
+c:step('All nodes have the format in their logs', nil, { focus = 'nodes logs' })
 local behind, had = c:node(c:leader().id % 3 + 1), 0
 local function write_without_it()
   had = c:wait_commit()
@@ -32,10 +26,10 @@ local function write_without_it()
   end
 end
 c:prompt(('Next, we kill node %d and write without it'):format(behind.id), { kill = behind })
-c:step(('Node %d misses %d writes'):format(behind.id, ROWS), write_without_it)
+c:step(('Node %d misses %d writes'):format(behind.id, ROWS), write_without_it, { focus = 'nodes logs' })
 
 c:prompt('Next, the other nodes take snapshots and compact their logs')
-if behind:alive() then c:step(('Node %d was restarted too early, so it misses the writes again'):format(behind.id), write_without_it) end
+if behind:alive() then c:step(('Node %d was restarted too early, so it misses the writes again'):format(behind.id), write_without_it, { focus = 'nodes logs' }) end
 c:step("Each node runs the format's write function, and verifies the file with its read function", function()
   for _, node in ipairs(c:nodes()) do
     if node ~= behind then
@@ -45,13 +39,13 @@ c:step("Each node runs the format's write function, and verifies the file with i
     end
   end
   c:display(assert(c:snapshot_text(c:leader())):match '^.-\n.-\n.-\n', { title = 'The snapshot begins' })
-end)
+end, { focus = 'code logs' })
 
 c:prompt(('No log has the entries after %d any more. Next, we restart node %d'):format(had, behind.id))
 c:step(("Node %d fetches the leader's snapshot"):format(behind.id), function()
   behind:start()
   c:wait_equal()
-end)
+end, { focus = 'nodes logs' })
 
 local status, replica = behind:status(), c:with { node = behind, read = 'stale' } -- reads this node's own state
 assert(status.snapshot.index > had and status.snapshot.taken == 0, 'the node installed no snapshot')

@@ -11,7 +11,8 @@ local c = require 'tidelock.cluster' {
 c:guard()
 c:hold_timeouts()
 
-c:prompt('Four nodes have no leader. Next, two of them time out together')
+c:step('Four nodes have no leader', nil, { focus = 'nodes' })
+c:prompt('Next, two of them time out together')
 c:step('Nodes 1 and 3 campaign, and each reaches another voter first', function()
   c:hold('*')
   c:campaign(1)
@@ -20,14 +21,14 @@ c:step('Nodes 1 and 3 campaign, and each reaches another voter first', function(
   c:deliver('3->4', 'RequestVote')
   c:release('*')
   c:release_timeouts()
-end)
+end, { focus = 'nodes', speed = 0.02 })
 local split_term = c:node(1):status().term
 
 c:prompt('Each has 2 of 4 votes, and needs 3. Whose random timeout ends first?')
 c:step('The first node to time out wins a later term', function()
   c:wait_leader { within = 120000 }
   c:wait_commit()
-end)
+end, { focus = 'nodes' })
 
 local leader = c:leader()
 assert(leader:status().term > split_term, 'the vote was not split')

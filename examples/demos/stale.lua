@@ -20,7 +20,7 @@ c:step('The match begins, and every reader sees the same score', function()
   assert(referee:call('kv.set', 'score', '0:0'))
   c:wait_equal()
   for _, reader in ipairs { ann, bob, cat } do assert(reader:query('kv.get', 'score') == '0:0', 'a reader has missed the start') end
-end)
+end, { focus = 'nodes' })
 
 c:prompt('Next, we cut off the node of Bob and Cat, and a goal is scored')
 take_seats() -- the presenter may have caused an election
@@ -33,12 +33,12 @@ c:step(('Node %d is cut off, and misses the goal'):format(far.id), function()
   local score, err = cat:query('kv.get', 'score')
   assert(not score, 'a linearizable read was answered without a majority')
   c:note("Cat's linearizable read needs a majority, so it fails with %s", err.code)
-end)
+end, { focus = 'nodes' })
 
 c:prompt('Next, we repair the network')
 c:step(('Node %d catches up'):format(far.id), function()
   c:heal()
   c:wait_equal()
   for _, reader in ipairs { bob, cat } do assert(reader:query('kv.get', 'score') == '1:0', 'a reader has missed the goal') end
-end)
+end, { focus = 'nodes' })
 c:note('Verdict: without the stale reads, the history is %s', (c:check_history()))

@@ -2,7 +2,7 @@
 local c = require 'tidelock.cluster' { title = 'Steering by commands', nodes = 5, founders = 3, machines = { ops = 'examples/ops.lua' },
   policy = 'examples/policy_steered.lua' }
 c:guard()
-c:show { 'ops.wishes', field = 'size', label = 'size' }
+c:show { 'ops.wishes', label = 'wish', text = function(wishes) return ('wants %s voters'):format(wishes.size) end }
 
 ---@param size integer
 local function resize(size)
@@ -28,22 +28,22 @@ c:step('The policy reads ops.wishes. Nodes 4 and 5 join as spares', function()
   c:start(4)
   c:start(5)
   c:wait_equal()
-end)
+end, { focus = 'nodes' })
 
 c:prompt('Next, a command asks for five voters')
-c:step('ops.resize 5', function() resize(5) end)
+c:step('ops.resize 5', function() resize(5) end, { focus = 'nodes' })
 
 c:prompt('Next, a command chooses the leader')
 c:step('ops.lead 5', function()
   assert(c:call('ops.lead', 5))
   wait_until_5_leads()
-end)
+end, { focus = 'nodes' })
 
 c:prompt('Next, a command asks for three voters again')
 c:step('ops.resize 3', function()
   wait_until_5_leads()
   resize(3)
-end)
+end, { focus = 'nodes' })
 
 c:wait_equal()
 c:note('Verdict: the members followed three commands, and node %d leads', c:leader().id)
