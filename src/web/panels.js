@@ -4,7 +4,7 @@ import { EMPTY } from './replica.js'
 import { textOf } from './scene.js'
 
 export const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
-const SIZES = { shared: [0.95, 1.05, 1.15, 1.3], focused: [1.25, 1.4], alone: [1.25, 1.4, 1.6, 1.8, 2] } // of the type, in rem
+const SIZES = { shared: [0.875, 1, 1.15, 1.3], focused: [1.25, 1.4], alone: [1.25, 1.4, 1.6, 1.8, 2] } // of the type, in rem
 const ROWS_MAX = 200, WAS_MAX = 24 // rows of a panel; characters of a previous value
 const byName = new Intl.Collator('en', { numeric: true }).compare
 
