@@ -36,7 +36,9 @@ end
 c:display { file = 'examples/policy_autopilot.lua', block = 'local policy =' }
 c:step('One node runs, and its policy wants five voters', nil, { focus = 'nodes code' })
 c:prompt('Next, we start four more')
-c:step('Nodes 2 to 5 join as learners, and the policy promotes them', function() for id = 2, 5 do c:start(id) end end, { focus = 'nodes' })
+c:step('Nodes 2 to 5 join as learners, and the policy promotes them', function()
+  for id = 2, 5 do c:start(id) end
+end, { focus = 'nodes' })
 wait_for_voters(5)
 
 c:prompt('Next, we start a spare node and kill the leader')

@@ -29,7 +29,9 @@ c:prompt(('Next, we kill node %d and write without it'):format(behind.id), { kil
 c:step(('Node %d misses %d writes'):format(behind.id, ROWS), write_without_it, { focus = 'nodes logs' })
 
 c:prompt('Next, the other nodes take snapshots and compact their logs')
-if behind:alive() then c:step(('Node %d was restarted too early, so it misses the writes again'):format(behind.id), write_without_it, { focus = 'nodes logs' }) end
+if behind:alive() then
+  c:step(('Node %d was restarted too early, so it misses the writes again'):format(behind.id), write_without_it, { focus = 'nodes logs' })
+end
 c:step("Each node runs the format's write function, and verifies the file with its read function", function()
   for _, node in ipairs(c:nodes()) do
     if node ~= behind then

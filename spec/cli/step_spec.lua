@@ -24,7 +24,7 @@ describe('c:step', function()
 
   it('records its focus and speed, its end, and its messages without a pin', function()
     run('sim', TALK, 'result\tnil\t3\n', 'false\tno luck\n')
-    local before, during, after = p:read 'out':match '^(.*"text":"slow"})(.-"kind":"step_end"})(.*)$'
+    local before, during, after = p:read 'out':match '^(.*"text":"slow"})(.-"kind":"step_end","speed":[%d.]+})(.*)$'
     assert.matches('"what":"step","text":"plain"}', before, 1, true)
     assert.matches('"focus":["nodes","logs"],"text":"words"}', before, 1, true)
     assert.matches('"focus":["code"],"speed":0.2,', before, 1, true)

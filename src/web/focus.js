@@ -2,12 +2,14 @@
 
 /** @typedef {import('./scene.js').Scene} Scene */
 
-let showsAll = false // the presenter has overruled the script
+let step = '' // the title of the step that is shown
+let showsAll = false // the presenter has overruled that step
 
 /** Returns the parts in focus that have something to show; none means all parts. @param {Scene} scene @returns {string[]} */
-function partsOf({ focus, display, clusters }) {
+function partsOf({ focus, display, clusters, invitesClick }) {
   const hasPins = clusters.some(one => one.pins.size > 0)
-  return focus.filter(part => part === 'code' ? display : part !== 'replicas' || hasPins)
+  const parts = focus.filter(part => part === 'code' ? display : part !== 'replicas' || hasPins)
+  return invitesClick && parts.length > 0 && !parts.includes('nodes') ? [...parts, 'nodes'] : parts
 }
 
 /** @param {() => void} redraw is called when the presenter changes between all parts and the focus */
@@ -20,6 +22,8 @@ export function listenToFocus(redraw) {
 
 /** @param {HTMLElement} root @param {Scene} scene @returns {string[]} the parts in focus */
 export function showFocus(root, scene) {
+  if (scene.step !== step) showsAll = false
+  step = scene.step
   const named = partsOf(scene), parts = showsAll ? [] : named
   const button = /** @type {HTMLElement} */ (document.getElementById('parts'))
   button.hidden = named.length === 0

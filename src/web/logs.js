@@ -5,7 +5,8 @@ import { columnsOf, entryOf, indexesOf, termAt } from './lab_logs.js'
 const SINGLE = 12, SINGLE_MAX = 32 // the last entries have a column each, if there is room: without and with routine entries
 const THIN = 0.45, ARGUMENTS_MAX = 7 // widths, in em of the table's type, like all widths here
 const PADDING = 0.8, BADGE_PADDING = 0.8 // of a cell and of its term
-const NAMED = { '(batch)': 'batch', '(deploy)': 'deploy', '(import)': 'import', '(due)': 'timer' } // the cluster's other entries are routine
+// The cluster's other entries are routine. A bundle is a service that the nodes were started with.
+const NAMED = { '(batch)': 'batch', '(bundle)': 'deploy', '(deploy)': 'deploy', '(import)': 'import', '(due)': 'timer' }
 const BEFORE_MAX = 50 // entries that are searched for a retry's first attempt
 const COMMANDS_MAX = 2000
 

@@ -14,13 +14,14 @@ const byName = new Intl.Collator('en', { numeric: true }).compare
 /** Compares each node's answer to a pin with that of the most advanced node. @param {Scene} scene @param {number} pin */
 function compare(scene, pin, prefix = '') {
   const nodes = scene.nodes.filter(node => node.running !== undefined)
-  const answering = nodes.filter(node => node.cells.has(pin))
+  const answering = nodes.filter(node => node.answers.has(pin))
   const [ahead] = answering.sort((a, b) => (b.commit ?? 0) - (a.commit ?? 0) || Number(b.running) - Number(a.running))
   const errorOf = (/** @type {typeof ahead} */ node) => node.answers.get(pin)?.error
   const names = new Set(answering.flatMap(node => errorOf(node) ? [''] : [...node.cells.get(pin)?.keys() ?? []]))
   const rows = [...names].sort(byName).map(name => {
     const cells = nodes.map(node => {
-      const { text, json, base, at = 0, round } = node.cells.get(pin)?.get(name) ?? {}, shown = node.answers.get(pin)
+      const { text, json, base, at = 0, round } = answering.includes(node) && node.cells.get(pin)?.get(name) || {}
+      const shown = node.answers.get(pin)
       const settled = shown !== undefined && (shown.at <= (scene.prompt?.at ?? -1) || scene.at - shown.at > SKEW_MS)
       const error = errorOf(node), old = scene.isStale(node), was = base?.text
       if (error) return { text: name ? '?' : textOf(error), at, failed: true, old }
@@ -64,8 +65,11 @@ function drawPanel({ title, heads, rows }, crowded) {
 /** The lines of a file have their numbers, which are not part of the text. @param {import('./scene.js').Line} display */
 function drawText({ title = '', text, first, mark }) {
   const lines = escapeInvisible(textOf(text)).trimEnd().split('\n')
-  const rows = lines.map((line, i) => make(first + i === mark ? 'mark' : 'span', { 'data-line': first && first + i },
-    i < lines.length - 1 ? `${line}\n` : line))
+  const rows = lines.map((line, i) => {
+    const row = make(first + i === mark ? 'mark' : 'span', { 'data-line': first && first + i }, i < lines.length - 1 ? `${line}\n` : line)
+    row.style.setProperty('--hang', `${line.search(/\S|$/) + 6}ch`) // a wrapped line continues to the right of its indentation
+    return row
+  })
   return make('section', { id: 'display' }, make('h3', {}, textOf(title), make('small', {}, lines.length > 1 ? `${lines.length} lines` : '')),
     make('pre', { class: first && 'numbered' }, ...rows))
 }

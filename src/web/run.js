@@ -141,6 +141,7 @@ function showRun(text, name) {
   const speedChanges = lines.flatMap((line, i) => line.what === 'step' && line.speed || line.kind === 'step_end' ? [i + 1] : [])
   run = { lines, whole, begin, end: Math.max(begin + 1, whole.at), stops: stopsOf(lines), speedChanges }
   moment = undefined
+  chosenSpeed = undefined
   listed = []
   document.title = textOf(name ?? whole.cluster?.title ?? 'A recorded run')
   setText(byId('title'), document.title)

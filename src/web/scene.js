@@ -75,11 +75,12 @@ export class Scene {
   messages = new Messages()
   commands = new Commands()
   totals = { ok: 0, refused: 0, unknown: 0 }
+  invitesClick = false // the prompt has announced a kill or a start
   saves = false // the server offers what the presenter did as a script
   slotMs = 1
   step = ''
   /** @type {string[]} the parts that the step wants the audience to look at; none: all */ focus = []
-  /** @type {number[]} of the slow steps whose functions run, the innermost last */ speeds = []
+  /** @type {number[]} of the slow steps whose functions run, the latest last */ speeds = []
   at = 0
 
   /** @param {number} id @returns {Node | undefined} */
@@ -169,8 +170,9 @@ export class Scene {
       case 'progress': this.addEarly(this.early.findIndex(reply => this.isEarly(reply))); break
       case 'pin': this.pins.set(line.pin, textOf(line.label)); break
       case 'prompt': this.prompt = line; this.prompted = this.hasPrompts = true; break
-      case 'continued': this.prompt = undefined; this.nextRound(); break
-      case 'step_end': this.speeds.pop(); break
+      case 'invited': this.invitesClick = true; break
+      case 'continued': this.prompt = undefined; this.invitesClick = false; this.nextRound(); break
+      case 'step_end': this.speeds = this.speeds.filter((_, i) => i !== this.speeds.lastIndexOf(line.speed)); break
       case 'saving': this.saves = true; break
       case 'pace': this.pace = line; break
       case 'ended':

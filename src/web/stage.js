@@ -1,9 +1,9 @@
 // The picture of a cluster for an audience. All its texts have one size, and the nodes spread over the room that is left.
-import { draw, remPixels } from './dom.js'
+import { draw, remPixels, setText, shortenTo } from './dom.js'
 import { Picture, RING } from './picture.js'
 
 export const TEXT = 20, LINE = 24 // in the picture's units, as in stage.css
-const LABEL_REACH = 120, SIDE_REACH = 205 // from a node's centre: half of its labels, and the end of a badge or zone beside it
+const REACH = { role: 90, label: 145, side: 205 } // from a node's centre to the end of its role, of that with the term, and of a badge or zone
 const SCALE_MAX = 1.6
 const FLATNESS_MAX = 4.8, STEEPNESS_MAX = 1.1 // of the ellipse
 
@@ -20,7 +20,7 @@ const FLATNESS_MAX = 4.8, STEEPNESS_MAX = 1.1 // of the ellipse
  * @typedef {object} Layout
  * @property {Point} radii
  * @property {number[]} frame
- * @property {boolean} hasAnswers there is room for them
+ * @property {number} answerRoom the width that an answer may have; 0: there is no room for answers
  * @property {number} [cardsLeft] without it, there is no room for cards
  */
 
@@ -42,21 +42,26 @@ export function layOut(figure, needs) {
   const { count, answerWidth, hasSides, cards, least } = needs
   const box = figure.getBoundingClientRect(), room = { x: box.width / remPixels() * 16, y: box.height / remPixels() * 16 }
   const span = spanOf(count)
-  const margin = { x: Math.max(hasSides ? SIDE_REACH : LABEL_REACH, answerWidth / 2 + 4), y: RING + 8 + LINE * (answerWidth ? 2 : 1) }
-  const extentOf = (/** @type {Point} */ radii) => ({ x: span.x * radii.x + 2 * margin.x, y: span.y * radii.y + 2 * margin.y })
-  const smallest = extentOf({ x: Math.max(90, 30 * count), y: Math.max(50, 12 * count) })
-  const pleasant = extentOf({ x: 45 * count, y: Math.max(90, 20 * count) })
+  const reach = Math.max(hasSides ? REACH.side : REACH.label, answerWidth / 2 + 4), marginY = RING + 8 + LINE * (answerWidth ? 2 : 1)
+  const extentOf = (/** @type {Point} */ radii, /** @type {number} */ marginX) =>
+    ({ x: span.x * radii.x + 2 * marginX, y: span.y * radii.y + 2 * marginY })
+  const apart = count > 2 && count % 2 === 1 ? 2 * Math.sin(Math.PI / count) : 2 // the two lowest nodes, in radii; their labels are level
+  const tightest = { x: Math.max(90, 30 * count), y: Math.max(50, 12 * count) }, smallest = extentOf(tightest, REACH.role)
+  const pleasant = extentOf({ x: Math.max(45 * count, (answerWidth + TEXT) / apart), y: Math.max(90, 20 * count) }, reach)
   const fitting = Math.min(room.x / (pleasant.x + cards.x), room.y / Math.max(pleasant.y, cards.y))
   const legible = least * 16 / TEXT, largest = Math.min(room.x / smallest.x, room.y / smallest.y)
   if (largest < legible && answerWidth > 0) return layOut(figure, { ...needs, answerWidth: 0 })
   const scale = Math.min(clamp(fitting, legible, SCALE_MAX), largest) || 1 // a hidden figure has no size
   const size = { x: room.x / scale, y: room.y / scale }
-  const cardsWidth = smallest.x + cards.x <= size.x ? cards.x : 0
-  const widest = (size.x - cardsWidth - 2 * margin.x) / Math.max(span.x, 1), highest = (size.y - 2 * margin.y) / Math.max(span.y, 1)
-  const radii = { x: Math.floor(Math.min(widest, highest * FLATNESS_MAX)), y: Math.floor(Math.min(highest, widest * STEEPNESS_MAX)) }
+  const cardsWidth = extentOf(tightest, REACH.label).x + cards.x <= size.x ? cards.x : 0
+  const marginX = Math.min(reach, (size.x - cardsWidth - span.x * tightest.x) / 2)
+  const widest = (size.x - cardsWidth - 2 * marginX) / Math.max(span.x, 1), highest = (size.y - 2 * marginY) / Math.max(span.y, 1)
+  const radii = { x: Math.floor(clamp(widest, tightest.x, highest * FLATNESS_MAX)),
+    y: Math.floor(clamp(highest, tightest.y, widest * STEEPNESS_MAX)) }
   const frame = [-(size.x + cardsWidth) / 2, -size.y / 2, size.x, size.y].map(value => Number(value.toFixed(1)))
-  const cardsLeft = cardsWidth ? Math.round(-extentOf(radii).x / 2 - cardsWidth) : undefined
-  return { radii, frame, hasAnswers: answerWidth > 0, cardsLeft }
+  const cardsLeft = cardsWidth ? Math.round(-extentOf(radii, marginX).x / 2 - cardsWidth) : undefined
+  const answerRoom = answerWidth && Math.floor(Math.min(answerWidth, 2 * marginX - 8, apart * radii.x - TEXT / 2))
+  return { radii, frame, answerRoom, cardsLeft }
 }
 
 export class Stage extends Picture {
@@ -69,6 +74,13 @@ export class Stage extends Picture {
     const label = draw('text', { class: 'label', y: above ? -RING - 9 : RING + 21 }, role, term)
     const answer = draw('text', { class: 'answer', y: above ? -RING - 9 - LINE : RING + 21 + LINE })
     return { role, term, answer, texts: [draw('text', { class: 'id', y: 10 }, String(id)), label, answer] }
+  }
+
+  /** Says in a corner which query the nodes answer. @param {string} label */
+  showPin(label) {
+    const { x, y, width, height } = this.svg.viewBox.baseVal
+    const text = this.svg.querySelector('.pin') ?? this.svg.appendChild(draw('text', { class: 'pin', x: x + width - 4, y: y + height - 8 }))
+    setText(text, shortenTo(label, TEXT, width / 3))
   }
 
   /** @param {Point} place */

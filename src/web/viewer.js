@@ -190,8 +190,9 @@ export class Viewer {
     for (const node of scene.nodes) {
       const { answer } = view.picture.nodes[node.id - 1]
       answer.setAttribute('class', answerOf(scene, node, pin).looks)
-      setText(answer, layout.hasAnswers ? answers[node.id - 1] : '')
+      setText(answer, layout.answerRoom > 0 ? shortenTo(answers[node.id - 1], TEXT, layout.answerRoom) : '')
     }
+    view.picture.showPin(layout.answerRoom > 0 ? scene.pins.get(pin) ?? '' : '')
     drawCallers(view.picture, scene, layout)
     view.picture.showJoint(scene.joint)
     showFaults(view.picture, (from, to) => scene.isCut(from, to), scene.held, scene.faults)

@@ -267,6 +267,7 @@ function presenter.prompt(c, text, options, clusters)
   local self = find('c', c) and link 'attended' and stage
   c.recording:add('prompt', { text = text })
   c.back.say(('%6.2f s  %s%s\n'):format(c:time() / 1000, text, self and '  [Enter]' or ''))
+  if announced and self and self.shown then publish { at = self.c:time(), kind = 'invited' } end -- the page then needs its nodes
   require 'tools.cluster.terminal_view'.start(c)
   local done = guard.prompt(clusters, self and function()
     if self.pace and not self.shown then self.pace:restart(self.c:time()) end

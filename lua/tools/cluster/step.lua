@@ -21,6 +21,7 @@ end
 ---@param given any
 ---@return { focus: string[]?, speed: number? }
 local function read_options(given)
+  if type(given) == 'table' and getmetatable(given) then return {} end -- an object, such as a node
   options.check('step', given, 'focus:any speed:any')
   if type(given) ~= 'table' then return {} end
   local speed = given.speed or nil
@@ -40,7 +41,7 @@ local function slowed(c, f, speed)
   local restore_speed = presenter.slow(c, speed)
   local stop_following = c.recording:follow(function() end) -- messages are recorded while something follows
   local function finish(ok, ...)
-    c.recording:add 'step_end'
+    c.recording:add('step_end', { speed = speed })
     stop_following()
     if restore_speed then restore_speed() end
     if not ok then error((...), 0) end

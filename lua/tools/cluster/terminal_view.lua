@@ -5,9 +5,9 @@
 local escape, wire, setting = require 'internal.escape', require 'tidelock.wire', require 'tools.cluster.script_options'
 local ffi = require 'ffi' -- a script on virtual time has neither tidelock.sys, tidelock.terminal nor os.getenv
 
--- The first declaration of a name wins, so ioctl gets another one here: a script may declare it with other types.
-ffi.cdef [[int isatty(int fd); int fflush(void *file); char *getenv(const char *name);
-  int terminal_ioctl(int fd, unsigned long request, ...) asm("ioctl");]]
+-- The first declaration of a name wins, so these functions get other names here: a script may declare them with other types.
+ffi.cdef [[int terminal_isatty(int fd) asm("isatty"); int terminal_fflush(void *file) asm("fflush");
+  char *terminal_getenv(const char *name) asm("getenv"); int terminal_ioctl(int fd, unsigned long request, ...) asm("ioctl");]]
 
 local terminal_view = {}
 
@@ -151,9 +151,10 @@ function terminal_view.start(cluster)
   local is_taken = current and not current.cluster.recording.ended
   if cluster.recording.ended or is_taken and (current.cluster.pins or not cluster.pins) then return end
   if is_taken then current.stop() end
-  local term = ffi.C.getenv 'TERM'
-  if ffi.C.isatty(1) == 0 or term ~= nil and ffi.string(term) == 'dumb' or setting.trace then return end
-  local picture, coloured, say, drawn, ended = terminal_view.picture(), ffi.C.getenv 'NO_COLOR' == nil, cluster.back.say, nil, false
+  local term = ffi.C.terminal_getenv 'TERM'
+  if ffi.C.terminal_isatty(1) == 0 or term ~= nil and ffi.string(term) == 'dumb' or setting.trace then return end
+  local coloured = ffi.C.terminal_getenv 'NO_COLOR' == nil
+  local picture, say, drawn, ended = terminal_view.picture(), cluster.back.say, nil, false
   local function draw()
     local lines = terminal_view.lines(picture, coloured, terminal_columns())
     local text = ended and '' or '\n' .. table.concat(lines, '\n')
@@ -162,7 +163,7 @@ function terminal_view.start(cluster)
     -- Scrolling would invalidate the saved position, so the rows are reserved first, without a change of column.
     local reserve = ended and '' or ('\27D'):rep(#lines) .. ('\27[%dA'):format(#lines)
     say(ERASE_BELOW .. reserve .. SAVE .. CLIP .. text .. WRAP .. RESTORE)
-    ffi.C.fflush(nil)
+    ffi.C.terminal_fflush(nil)
   end
   local globals = setting.globals or _G
   -- All clusters of a mode share `say`, so the lines of the others stay above the view too.

@@ -38,7 +38,8 @@ function measure(focus) {
     range.selectNodeContents(node)
     for (const line of range.getClientRects()) {
       const slack = (line.height - size) / 2 + size / 10 // a line's box is higher than its letters
-      const box = { left: line.left, right: line.right, top: line.top + slack, bottom: line.bottom - slack }, visible = visiblePart(element, box)
+      const box = { left: line.left, right: line.right, top: line.top + slack, bottom: line.bottom - slack }
+      const visible = visiblePart(element, box)
       if (!exists(visible)) continue
       const space = getComputedStyle(element).whiteSpace === 'pre-wrap' ? 0.65 * size : 0 // it may hang over the end of a wrapped line
       const isWhole = ['left', 'top', 'bottom'].every(side => Math.abs(visible[side] - box[side]) <= zoom)
@@ -83,7 +84,7 @@ function stepsAtStops(name, lines) {
     if (endsScene && played > STEP_MS_MAX) fail(`${name}: "${step?.text}" plays for ${Math.round(played / 1000)} s`)
     if (endsScene) played = 0
     if (line.what === 'step') step = line
-    if (line.what === 'step' || line.kind === 'step_end') speed = line.speed ?? 1
+    if (line.what === 'step' || line.kind === 'step_end') speed = line.what === 'step' ? line.speed ?? 1 : 1
     if (line.kind === 'prompt') steps.push(step)
   }
   return [...steps, step]

@@ -264,6 +264,25 @@ await step('has the panels in a report', async () => {
   await seeChanges()
 })
 
+await step('shows the nodes for a prompt that invites a click, and all parts until the next step', async () => {
+  await present(`
+    local c = require 'tidelock.cluster' { mode = 'sim', machines = { kv = 'examples/kv.lua' } }
+    c:step('one', function() c:wait_equal() end, { focus = 'logs' })
+    c:prompt('plain')
+    c:step('two', nil, { focus = 'logs' })
+    c:prompt('invited', { kill = 1 })`)
+  const shows = (selector, wanted) => until(`document.querySelector('${selector}').checkVisibility() === ${wanted}`)
+  await says('#status.prompt', /plain/)
+  await shows('#picture', false)
+  await press('a')
+  await shows('#changes', true)
+  await next(/invited/)
+  await shows('#changes', false)
+  await shows('#picture', true)
+  await press('ArrowRight')
+  await end()
+})
+
 await step('plays a slow step of a report, unless the reader has chosen a speed', async () => {
   writeFileSync(`${directory}/slow.lua`, `
     local c = require 'tidelock.cluster' { mode = 'sim', machines = { kv = 'examples/kv.lua' } }
