@@ -71,7 +71,7 @@ b.commands.paid = { args='id:int', run=function(ctx,id)
   local r = ctx.state.bookings[id] or ctx.fail('NOT_FOUND','no booking')
   r.paid = true
 end }
-b.commands.many = { args='n:int', run=function(ctx,n) for i=1,math.min(n,250) do ctx.call('booking.book','r'..i) end end }
+b.commands.many = { args='n:int', run=function(ctx,n) for i=1,math.min(n,250) do ctx.call('booking.book',('r'):rep(100)..i) end end }
 b.timers.remind = function(ctx,id) ctx.state.bookings[id].reminded=true; print('reminder',id) end
 b.queries.get = { args='id:int', run=function(ctx,id) return ctx.state.bookings[id] end }
 return b
@@ -90,7 +90,7 @@ end }
 p.queries.get = { args='id:int', run=function(ctx,id) return ctx.state.invoices[id] end }
 return p
 ]])
-    local status, said = sim(('%s %s --call-all --seed 33'):format(booking, pay))
+    local status, said = sim(('%s %s --call-all --seed 78'):format(booking, pay))
     assert.equal(0, status, said)
     assert(tonumber(said:match '1 seed, (%d+) simulated') > 35, 'this seed no longer has a slow transfer: find another')
   end)
