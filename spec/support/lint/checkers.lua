@@ -45,7 +45,7 @@ checkers['lua-language-server'] = {
   -- Older versions exit with 0 whatever they find.
   script = [[
     cp -r lua "$scratch/library"
-    [ ! -d src/script/work ] || cp --parents src/script/work/*.lua "$scratch/library"
+    find src/script/work -name "*.lua" -exec cp --parents -t "$scratch/library" {} + 2> /dev/null || true
     mkdir "$scratch/new"
     cp --parents "$@" "$scratch/new"
     for file; do rm -f "$scratch/library/${file#lua/}"; done
