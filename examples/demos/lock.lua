@@ -44,7 +44,7 @@ local bob = c:step('Ada stops renewing her lease, and the leader is killed', fun
 end, { focus = 'nodes replicas' })
 
 c:prompt('Next, Ada wakes up. She does not know that her lease has expired')
-c:display { file = 'examples/demos/services/fenced_file.lua', block = 'local function write', mark = 'token < newest' }
+c:display { file = 'examples/demos/services/fenced_file.lua', block = 'local function write', mark = 'FENCED' }
 c:step(('Ada writes with token %d'):format(ada.token), function()
   local ok, err = c:call('file.write', ada.token, 'late edit by Ada')
   assert(not ok and err.code == 'FENCED', 'the file accepted an old token')
