@@ -20,6 +20,7 @@ local FAULTS = {
   ['clang-format'] = { paths = C_FILES, source = 'int   count ;\n', report = 'clang-format-violations' },
   shellcheck = { paths = "src/planted.sh spec/it's_planted.sh examples/planted.bash", source = '#!/bin/sh\nls $1\n', report = 'SC2086' },
   eslint = { paths = 'src/planted.js spec/planted.mjs examples/planted.cjs', source = 'let unused;\n', report = 'no-unused-vars' },
+  ['eslint-css'] = { paths = 'src/planted.css examples/planted.css', source = 'p { colour: red; }\n', report = 'no-invalid-properties' },
   tsc = { paths = 'src/planted.js lua/planted.mjs examples/planted.cjs', source = '((n) => n / 2).call(1);\n', report = 'TS7006' },
   flake8 = { paths = 'src/planted.py spec/planted.py', source = 'import os\n', report = 'F401' },
   mypy = { paths = 'src/planted.py', source = 'count: int = "one"\n', report = 'Incompatible types' },
@@ -66,7 +67,7 @@ describe('lint', function()
     it('fails if ' .. name .. ' dies without output', function()
       require 'spec.support.npm'() -- needs the real node
       plant(name)
-      local programs = { eslint = 'node', tsc = 'node', ['clang-format'] = 'clang-format-14' }
+      local programs = { eslint = 'node', ['eslint-css'] = 'node', tsc = 'node', ['clang-format'] = 'clang-format-14' }
       p:write('.git/bin/' .. (programs[name] or name), '#!/usr/bin/env luajit\nio.open("' .. p:path 'ran' .. '", "w") os.exit(139)\n')
       prepare 'chmod +x .git/bin/*'
       fails('exit status', name, 'PATH="$PWD/.git/bin:$PATH"')

@@ -58,7 +58,7 @@ checkers['lua-language-server'] = {
 -- Node looks for packages above the source, so these checkers read a copy beside node_modules.
 local IN_NODE_PROJECT = [[
   tools=$(cd "$root" && sh spec/support/npm/install.sh)
-  git ls-files -z --cached --others --exclude-standard '*.js' '*.mjs' '*.cjs' '*.d.ts' \
+  git ls-files -z --cached --others --exclude-standard '*.js' '*.mjs' '*.cjs' '*.d.ts' '*.css' \
     | tar -c --null --ignore-failed-read -T - | tar -x -C "$scratch"
   cd "$scratch"
   ln -s "$tools/node_modules" .
@@ -69,6 +69,16 @@ checkers.eslint = {
   script = IN_NODE_PROJECT .. [[
     echo "import js from '@eslint/js'; import globals from 'globals';
       export default [js.configs.recommended, { languageOptions: { globals: { ...globals.browser, ...globals.node } } }];" > eslint.config.mjs
+    node node_modules/.bin/eslint --max-warnings 0 "$@"]],
+}
+
+-- A page's style sheets share their variables, and the pages need a current browser anyway.
+checkers['eslint-css'] = {
+  probe = checkers.eslint.probe,
+  script = IN_NODE_PROJECT .. [[
+    echo "import css from '@eslint/css';
+      export default [{ files: ['**/*.css'], language: 'css/css', plugins: { css }, rules: { ...css.configs.recommended.rules,
+        'css/use-baseline': 'off', 'css/no-invalid-properties': ['error', { allowUnknownVariables: true }] } }];" > eslint.config.mjs
     node node_modules/.bin/eslint --max-warnings 0 "$@"]],
 }
 

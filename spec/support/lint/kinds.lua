@@ -24,6 +24,7 @@ local ROWS = {
   { paths = '*.lua', created_after = V0_6_0, checkers = { 'luacheck' } },
   { paths = '*.c *.h :!spec/fixtures', created_after = V0_6_0, checkers = { 'clang-tidy', 'clang-format' } },
   { paths = '*.sh *.bash :!spec/fixtures', created_after = V0_6_0, checkers = { 'shellcheck' } },
+  { paths = '*.css :!spec/fixtures', created_after = V0_6_0, checkers = { 'eslint-css' } },
 
   -- Documents, data and configuration need no checker, and make parses its own files in every run.
   { paths = 'spec/fixtures *.md *.txt *.svg *.png *.json *.yml *.yaml *.toml *.conf *.cfg *.service *.timer', checkers = {} },
