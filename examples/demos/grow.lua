@@ -49,7 +49,9 @@ c:step(('kill -9 of node %d, which never returns'):format(dead.id), function() d
 wait_for_voters(5, dead.id)
 
 c:prompt('Next, we deploy a policy that wants three voters')
-c:step('The new policy demotes two voters', function() assert(c:deploy('examples/policy_autopilot_three.lua', { kind = 'policy' })) end, { focus = 'nodes' })
+c:step('The new policy demotes two voters', function()
+  assert(c:deploy('examples/policy_autopilot_three.lua', { kind = 'policy' }))
+end, { focus = 'nodes' })
 local voters = wait_for_voters(3)
 done = true
 client:wait()

@@ -11,7 +11,7 @@ import { textOf } from './scene.js'
  * @property {HTMLElement} figure
  * @property {string} prefix
  * @property {Handlers} [on]
- * @property {import('./picture.js').Picture} picture from the first showPicture on
+ * @property {import('./stage.js').Stage} picture from the first showPicture on
  * @property {string} [shape] the zones and layout for which the picture was made
  */
 

@@ -148,9 +148,11 @@ end
 -- only if that has no pins, and this one has.
 ---@param cluster table
 function terminal_view.start(cluster)
-  local is_taken = current and not current.cluster.recording.ended
-  if cluster.recording.ended or is_taken and (current.cluster.pins or not cluster.pins) then return end
-  if is_taken then current.stop() end
+  if cluster.recording.ended then return end
+  if current and not current.cluster.recording.ended then
+    if current.cluster.pins or not cluster.pins then return end
+    current.stop()
+  end
   local term = ffi.C.terminal_getenv 'TERM'
   if ffi.C.terminal_isatty(1) == 0 or term ~= nil and ffi.string(term) == 'dumb' or setting.trace then return end
   local coloured = ffi.C.terminal_getenv 'NO_COLOR' == nil
