@@ -1,11 +1,9 @@
 -- The life of a flow: a function whose steps are saved. common.lua has the rules for this code.
---
--- An advance is an internal timer. It replays the function up to its first new step, suspends it there, and performs that one step.
--- The host restores the module between timers, so a replay never sees what an earlier replay or step wrote to a global.
--- An open flow always has either a timer or tasks, unless it waits for a signal without a timeout. An advance therefore runs only
--- when all saved steps have finished.
---
+-- An advance is an internal timer. It replays the function up to its first new step, suspends it there, and performs that one step. The host
+-- restores the module between timers, so a replay never sees what an earlier replay or step wrote to a global. An open flow always has a timer
+-- or tasks, unless it waits for a signal without a timeout, so an advance runs only when all saved steps have finished.
 -- One replay for each step takes quadratic time. So a long flow runs consecutive calls of flow.step inside one replay.
+-- The lines from copy_error to run_step must keep their numbers, because these can appear in the errors that flows store.
 local host, module, work = ...
 local at, now, fail, pack, unpack = host.at, host.now, host.fail, host.pack, host.unpack
 local COST, check_string, task_life, counters, steps = work.COST, work.check_string, work.tasks, work.counters, work.steps
@@ -18,13 +16,11 @@ local UNCERTAIN = 0 -- differs from every host.restored()
 
 -- { state, id } -> { name, since, step }, and further fields by state:
 --   open, failed  version, key, restored, steps (their number), traceparent (of ctx.start), restarts,
---                 cancelled (the number of steps before `cancel` took over), for_user (an end user has caused it),
---                 reopened (the code with which it had ended, until it has dealt with its last step; see reopen.lua)
+--                 cancelled (the number of steps before `cancel` took over), for_user (an end user has caused it), reopened (see reopen.lua)
 --   open          timer and due, tasks (for the last steps, the ids of their tasks, or false once they have ended),
 --                 awaits (names of signals), careful (the next steps get an advance each)
 --   failed        error (packed), public (as below, if it was reopened)
---   ended         result or error (packed), public (end users may see that error),
---                 unhandled (a list of { name, value }, each value packed or its size)
+--   ended         result or error (packed), public (end users may see that error), unhandled (a list of { name, packed value or its size })
 -- { 'error', id } and { 'unhandled', id } -> true, as long as an ended flow with that trouble is kept.
 local flows = work.flows_map
 -- { id, name, serial } -> the packed value of a signal that the flow has not yet waited for.
@@ -137,21 +133,11 @@ local function take_unhandled(id)
   return list
 end
 
----Removes the history of the flow that had this id before. ctx.start cannot, because a migration that fails would not bring it back.
-local function forget_replaced(id, row)
-  if row.steps == 0 then host.forget_history(id) end
-end
-
 ---@param how 'ok'|'error'|'cancelled'
 ---@param packed string the result, or else the error
 ---@param public? boolean
 local function finish(id, row, state, how, packed, public)
-  if how == 'error' then
-    forget_replaced(id, row)
-    host.keep_history(id)
-  else
-    host.forget_history(id)
-  end
+  work.settle_history(id, row, how)
   local kept = { ttl = declared[row.name].keep }
   local ended = { name = row.name, since = now(), step = row.step, unhandled = take_unhandled(id), public = public }
   ended[how == 'ok' and 'result' or 'error'] = packed
@@ -175,7 +161,7 @@ local function finish_cancelled(id, row, state)
 end
 
 local function put_failed(id, row, err)
-  forget_replaced(id, row)
+  work.forget_replaced(id, row)
   flows:del({ 'open', id })
   row.timer, row.due, row.awaits, row.careful, row.since, row.error = nil, nil, nil, nil, now(), pack(err, 'the error')
   flows:put({ 'failed', id }, row)

@@ -2,6 +2,7 @@
 --
 -- Reopening only makes the flow `failed`, so its `cancel` sees the steps as they were. When the function continues, flows.lua repeats
 -- what has ended it.
+-- Its field `reopened` has the code with which it had ended, until it has dealt with its last step.
 local host, _, work = ...
 local fail = host.fail
 local COST, flow_life, flows, steps = work.COST, work.flows, work.flows_map, work.steps
@@ -55,4 +56,21 @@ function flow_life.reopen(id)
   host.admit(true)
   return { compensates = flow_life.declared[row.name].cancel ~= nil, cancelled = row.cancelled ~= nil,
     repeats = flow_life.will_repeat(id, row) }
+end
+
+---Removes the history of the flow that had this id before. ctx.start cannot, because a migration that fails would not bring it back.
+---@param id string
+---@param row table
+function work.forget_replaced(id, row)
+  if row.steps == 0 then host.forget_history(id) end
+end
+
+---Keeps the history of a flow that ends with an error, and removes that of any other.
+---@param id string
+---@param row table
+---@param how 'ok'|'error'|'cancelled'
+function work.settle_history(id, row, how)
+  if how ~= 'error' then return host.forget_history(id) end
+  work.forget_replaced(id, row)
+  host.keep_history(id)
 end
