@@ -56,7 +56,7 @@ describe('a deploy', function()
     assert.equal('two', m:call('t.run'))
     assert.same({ mount = 't', version = 2, unchanged = false, migrating = false, hash = in_force(m, 't') }, value)
     assert.same({ hash = value.hash, kind = 'machine', migrating = false, mount = 't', name = 'm', rows = { rows = 0 },
-      version = 2 }, code(m).t)
+      variables = {}, version = 2 }, code(m).t)
     assert.truthy(m:query('tidelock.code', 't'):find('return "two"', 1, true))
   end)
 

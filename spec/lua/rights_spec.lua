@@ -12,7 +12,7 @@ local USES = {
   db = { "ctx.db.rows:get 'a'", "ctx.db.rows:put('b', 1)", "ctx.db.rows:del 'a'" },
   state = { 'ctx.state.rows.a', 'nil ctx.state.rows.b = 1', 'table.insert(ctx.state.rows.a, 1)',
     'table.insert(ctx.state.list, 1)' },
-  client = false, -- only workloads have it (spec/cli/sim_spec.lua)
+  client = false, results = false, -- only workloads have these (spec/cli/sim_spec.lua)
 }
 
 -- How the command `run` gets to `use(ctx)`, and the words of that kind's refusals.
