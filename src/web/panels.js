@@ -35,7 +35,7 @@ function compare(scene, pin, prefix = '') {
   })
   return {
     title: prefix + scene.pins.get(pin),
-    heads: nodes.map(node => ({ id: node.id, role: scene.roleOf(node), old: scene.isStale(node) && node.cells.has(pin) })),
+    heads: nodes.map(node => ({ id: node.id, role: scene.roleOf(node), old: scene.isStale(node) && node.answers.has(pin) })),
     rows: rows.filter(row => row.cells.some(cell => cell.failed ? !row.name : cell.changed || cell.text !== undefined)),
   }
 }

@@ -21,7 +21,8 @@ end
 ---@param given any
 ---@return { focus: string[]?, speed: number? }
 local function read_options(given)
-  if type(given) == 'table' and getmetatable(given) then return {} end -- an object, such as a node
+  local is_object = type(given) == 'table' and getmetatable(given) -- such as a node, whose other fields are no slips
+  if is_object then given = { focus = rawget(given, 'focus'), speed = rawget(given, 'speed') } end
   options.check('step', given, 'focus:any speed:any')
   if type(given) ~= 'table' then return {} end
   local speed = given.speed or nil
