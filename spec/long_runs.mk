@@ -39,7 +39,7 @@ build/.page-deps: spec/long_runs.mk | test-deps
 	$(call need,chromium:chromium $(NEEDS_nginx))
 
 # The rest of `make test` holds what can be held without a browser, which is a large download.
-test-page: test-deps all build/.page-deps ## a node's pages, the lab, examples/guests.html and an EventSource, in a headless Chromium (SHOTS=FOLDER: with a picture of each step)
+test-page: test-deps all build/.page-deps ## a node's pages, the lab, the website, examples/guests.html and an EventSource, in a headless Chromium (SHOTS=FOLDER: with a picture of each step)
 	@$(RUN_SPEC) spec/live/page/in_browser.lua
 
 screenshot: test-deps all build/.page-deps ## make the README's screenshot of dev's page, in a headless Chromium

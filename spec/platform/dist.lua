@@ -15,6 +15,15 @@ local function must(command, ...)
   return said
 end
 
+describe('the archive of the website', function()
+  it('has the pages, the recordings and the lab in one folder', function()
+    local files = must 'tar -tzf build/dist/tidelock-*-site.tar.gz'
+    for _, path in ipairs { 'index.html', 'manual/tutorial.html', 'demos/failover.html', 'lab/lab.wasm' } do
+      assert.matches('-site/' .. path .. '\n', files, 1, true)
+    end
+  end)
+end)
+
 for _, suite in ipairs { 'bookworm', 'trixie' } do
   describe(suite, function()
     local root, p = ROOTS .. '/' .. suite, nil

@@ -1,9 +1,10 @@
 #!/bin/sh
-# package/dist.sh: makes the portable release of an installed tree: an archive, an npm package and a wheel.
+# package/dist.sh: makes the portable release of an installed tree: an archive, an npm package and a wheel. It also packs the website.
 #
 #   sh src/package/dist.sh FOLDER VERSION FILE...      at the top of the source, on Debian
 #
-# FOLDER/tree has what `make install` put there. Each FILE belongs to a Debian package whose code or data is compiled into the binary.
+# FOLDER/tree has what `make install` put there, and FOLDER/site the website.
+# Each FILE belongs to a Debian package whose code or data is compiled into the binary.
 # All three packages hold bin/, lib/ and share/ side by side, so the binary finds its libraries without a launcher.
 set -eu
 
@@ -60,8 +61,13 @@ glibc=$(objdump -p "$binary" "$libraries"/* | sed -n 's/.* GLIBC_\(2\.[0-9]*\).*
 
 sed "s/@VERSION@/$version/; s/@MACHINE@/$machine/; s/@GLIBC@/$glibc/" src/package/dist_readme.md | cat - "$out/credits" > "$doc/README.md"
 
-archive=tidelock-$version-linux-$machine
-tar -C "$out" -czf "$out/$archive.tar.gz" --sort=name --owner=0 --group=0 --mtime="@$SOURCE_DATE_EPOCH" --transform "s,^tree,$archive," tree
+# pack FOLDER NAME: makes NAME.tar.gz, which unpacks into NAME
+pack() {
+  tar -C "$out" -czf "$out/$2.tar.gz" --sort=name --owner=0 --group=0 --mtime="@$SOURCE_DATE_EPOCH" --transform "s,^$1,$2," "$1"
+}
+
+pack tree "tidelock-$version-linux-$machine"
+pack site "tidelock-$version-site"
 
 cp -r "$tree" "$out/npm"
 cp "$doc/README.md" "$out/npm"
@@ -100,7 +106,7 @@ Tag: py3-none-manylinux_$(echo "$glibc" | tr . _)_$machine
 END
 /usr/bin/python3 -m wheel pack --dest-dir "$out" "$out/wheel" > /dev/null
 
-rm -r "$tree" "$out/npm" "$out/wheel" "$out/credits"
+rm -r "$tree" "$out/site" "$out/npm" "$out/wheel" "$out/credits"
 (cd "$out" && sha256sum tidelock* > SHA256SUMS)
 echo "made for glibc $glibc or later:"
 ls "$out"/tidelock*

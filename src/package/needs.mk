@@ -11,6 +11,8 @@ BUILD_NEEDS := $(firstword $(PKG_CONFIG)):pkg-config luajit.pc:LuaJIT:libluajit-
 LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
 debian_python = $(foreach name,$(1),/usr/lib/python3/dist-packages/$(name):python3-$(name))
 WHEEL_NEEDS := $(call debian_python,build setuptools wheel)
+SITE_NEEDS  := /usr/bin/python3:python3 /usr/lib/python3/dist-packages/markdown_it:python3-markdown-it $(call debian_python,pygments) \
+               /usr/share/javascript/lunr/lunr.js:libjs-lunr
 
 # The groups that a spec can name in its line "-- Needs:". Every spec gets `busted`. spec/support/needs.lua reads these lines too.
 NEEDS_busted := luajit:luajit busted:lua-busted gcc:gcc nm:binutils
@@ -19,7 +21,7 @@ NEEDS_tools  := curl:curl strace:strace pgrep:procps openssl:openssl zip:zip /us
                 groff:groff-base dpkg-shlibdeps:dpkg-dev systemd-sysusers:systemd-standalone-sysusers redis-cli:redis-tools \
                 hiredis/hiredis.h:libhiredis-dev zlib.h:zlib1g-dev lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket \
                 /etc/ssl/certs/ca-certificates.crt:ca-certificates libclang_rt.asan-x86_64.a:libclang-rt-dev $(LAB_NEEDS)
-NEEDS_python := /usr/bin/python3:python3 flake8:flake8 mypy:mypy $(WHEEL_NEEDS) \
+NEEDS_python := /usr/bin/python3:python3 flake8:flake8 mypy:mypy $(WHEEL_NEEDS) $(SITE_NEEDS) \
                 $(call debian_python,pip websockets jwt cryptography msgpack redis pynvim)
 NEEDS_node   := node:nodejs
 NEEDS_npm    := npm:npm

@@ -1,8 +1,8 @@
-# Packages for others: the portable release, a Debian package, source rocks, and the clients for JavaScript and Python.
+# Packages for others: the website, the portable release, a Debian package, source rocks, and the clients for JavaScript and Python.
 # The top Makefile includes this file.
 ## Packages
 
-.PHONY: dist deb rock npm wheel
+.PHONY: site dist deb rock npm wheel
 
 include src/package/test_library.mk
 
@@ -27,6 +27,16 @@ $(PROFILE)/trained: $(if $(PGO),$(shell find src -name '*.[ch]')) src/package/tr
 	@echo "TRAIN $(PROFILE)"
 	@rm -rf $(PROFILE) && mkdir -p $(PROFILE) && $(BUILD:-use=-generate)/tidelock run src/package/train.lua && touch $@
 
+SITE = build/site
+
+build/.site-deps: | build/.lab-deps
+	$(call need,$(SITE_NEEDS))
+
+site: $(BUILD)/tidelock $(LAB_WEB)/lab.wasm $(LAB_WEB)/lessons.json build/.site-deps ## make the website, with the manual, the demos and the lab, in build/site
+	@rm -rf $(SITE)
+	@/usr/bin/python3 -B src/package/site/build.py $< $(LAB_WEB) $(SITE)
+	@echo "made $(SITE); to see it: python3 -m http.server -b 127.0.0.1 -d $(SITE)"
+
 DIST = build/dist
 # One file of each Debian package whose code or data is compiled into the binary or the lab. The release includes their licences.
 COMPILED_IN = $(LUAJIT_LIBDIR)/libluajit-5.1.a /usr/include/msgpack.h /usr/include/xxhash.h $(if $(LLHTTP_SRC),$(LLHTTP)/llhttp.c) \
@@ -35,9 +45,10 @@ COMPILED_IN = $(LUAJIT_LIBDIR)/libluajit-5.1.a /usr/include/msgpack.h /usr/inclu
 build/.dist-deps: | deps
 	$(call need,patchelf:patchelf strip:binutils npm:npm $(call debian_python,wheel) $(UNICODE)/UnicodeData.txt:unicode-data)
 
-dist: build/.dist-deps npm wheel rock ## make the portable release for Linux, with the lab, and the clients' packages, in build/dist
+dist: build/.dist-deps npm wheel rock ## make the portable release for Linux, with the lab, the clients' packages and the website, in build/dist
 	@rm -rf $(DIST)
-	@$(MAKE) -s --no-print-directory $(PACKAGED) install LAB=yes PREFIX= DESTDIR=$(DIST)/tree
+	@$(MAKE) -s --no-print-directory $(PACKAGED) install site LAB=yes PREFIX= DESTDIR=$(DIST)/tree
+	@cp -r $(SITE) $(DIST)/site
 	@cp build/npm-package/tidelock-$(VERSION).tgz $(WHEEL)/tidelock-*.whl build/rock/tidelock-client-$(VERSION)-*.rock $(DIST)
 	@CC='$(CC)' sh src/package/dist.sh $(DIST) $(VERSION) $(COMPILED_IN)
 

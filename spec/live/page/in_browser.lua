@@ -348,6 +348,14 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it('shows the website to a visitor', function()
+    local p = P.new(0)
+    finally(function() p:close() end)
+    require 'spec.support.site'(p:path 'site')
+    local code, said = P.sh(('node spec/live/page/site.mjs %s %s 2>&1'):format(p:path 'site', os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+  end)
+
   it('hears from an EventSource what all clients are told', function()
     local p = P.new(3)
     finally(function() p:close() end)

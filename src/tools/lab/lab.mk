@@ -1,10 +1,10 @@
 # The lab: the Raft core as WebAssembly, and its recorded lessons.
-# The binary has the lab if its tools are there. `make lab`, `make deb` and the tests install them. LAB=no leaves it out.
+# The binary has the lab if its tools are there. `make lab`, `make site`, `make deb` and the tests install them. LAB=no leaves it out.
 ## The lab
 
 LAB_TOOLS = $(and $(wildcard /usr/lib/wasm32-wasi/libc.a),$(wildcard /usr/lib/llvm-*/lib/clang/*/lib/wasi/libclang_rt.builtins-wasm32.a),$\
   $(shell command -v $(CLANG)),$(shell command -v wasm-ld))
-LAB       ?= $(if $(or $(TESTING),$(filter lab deb test-page,$(MAKECMDGOALS)),$(LAB_TOOLS)),yes,no)
+LAB       ?= $(if $(or $(TESTING),$(filter lab site deb test-page,$(MAKECMDGOALS)),$(LAB_TOOLS)),yes,no)
 LAB_BUILD := build/lab
 LAB_WEB   := $(LAB_BUILD)/src/web
 LAB_FILES := $(if $(filter yes,$(LAB)),$(LAB_WEB)/lab.wasm $(LAB_WEB)/lessons.json)

@@ -1,0 +1,126 @@
+-- The files of the website. spec/live/page/site.mjs uses it in a browser.
+-- Needs: python
+local P, build_site = require 'spec.support.processes', require 'spec.support.site'
+
+local function lines_of(command)
+  local code, said = P.sh(command)
+  assert.equal(0, code, said)
+  local lines = {}
+  for line in said:gmatch '[^\n]+' do lines[#lines + 1] = line end
+  return lines
+end
+
+local function from_binary(expression)
+  return lines_of(("%s run -e \"local manual = require 'cli.manual' %s\""):format(P.BIN, expression))
+end
+
+-- Returns the path from the top of the site; nil if the address leaves the site, or would not work under every path.
+local function resolve(address, page)
+  if address == '' then return page end
+  if address:find '^/' or address:find '^%a[%w+.-]*:' then return nil end
+  local steps = {}
+  for step in ((page:match '^.*/' or '') .. address):gmatch '[^/]+' do
+    if step ~= '..' then steps[#steps + 1] = step
+    elseif not table.remove(steps) then return nil end
+  end
+  return table.concat(steps, '/')
+end
+
+describe('the website', function()
+  local p, files
+
+  setup(function()
+    p, files = P.new(0), {}
+    build_site(p:path 'site')
+    for _, path in ipairs(lines_of(("find %s -type f -printf '%%P\\n'"):format(p:path 'site'))) do files[path] = p:read('site/' .. path) end
+  end)
+
+  teardown(function() p:close() end)
+
+  local function leads_somewhere(address, page)
+    local file, anchor = address:match '^([^#]*)#?(.*)'
+    local path = resolve(file, page)
+    if not files[path] then return false end
+    return anchor == '' or path == 'lab/index.html' or files[path]:find(' id="' .. anchor .. '"', 1, true) ~= nil -- the lab's are routes
+  end
+
+  -- Returns the addresses that a file links to or loads.
+  local function addresses_in(path)
+    local text, found = files[path]:gsub('<a href="https://[^"]*">', ''), {} -- a link to another site causes no request
+    local function collect(pattern) for address in text:gmatch(pattern) do found[#found + 1] = address end end
+    if path:find '%.html$' then
+      for _, attribute in ipairs { 'href', 'src', 'srcset', 'action' } do collect('<%a[^<>]* ' .. attribute .. '="([^"]*)"') end
+    elseif path:find '^lab/.*%.js$' then
+      collect " from '%./([^']+)'"
+    end
+    if path:find '%.css$' or path:find '%.svg$' or path:find '^demos/' then
+      collect [=[url%(['"]?([^'"#)][^'")]*)]=]
+      collect '@import ([^;]*)'
+    end
+    return found
+  end
+
+  it('has no broken link, and loads nothing from elsewhere', function()
+    local wrong, count = {}, 0
+    for path in pairs(files) do
+      for _, address in ipairs(addresses_in(path)) do
+        count = count + 1
+        if not address:find '^data:' and not leads_somewhere(address, path) then wrong[#wrong + 1] = path .. ': ' .. address end
+      end
+    end
+    assert.same({}, wrong)
+    assert.is_true(count > 5000, count)
+  end)
+
+  it('has search results that lead to a section', function()
+    local count = 0
+    for address in files['sections.js']:gmatch '"address": "([^"]*)"' do
+      assert.is_true(leads_somewhere(address, 'search.html'), address)
+      count = count + 1
+    end
+    assert.is_true(count > 500, count)
+  end)
+
+  it('leads from the README through every page of the manual, in order', function()
+    local wanted = from_binary "for _, part in ipairs(manual.parts) do print(table.concat(part.topics, '\\n')) end"
+    local visited, page = {}, 'index.html'
+    while files[page]:find 'rel="next"' and #visited <= #wanted do
+      page = resolve(files[page]:match '<a href="([^"]*)" rel="next"', page)
+      visited[#visited + 1] = page:match '^manual/(.*)%.html$'
+    end
+    assert.same(wanted, visited)
+  end)
+
+  it('has every option of every command', function()
+    local count = 0
+    for _, name in ipairs(from_binary "print(table.concat(manual.commands(), '\\n'))") do
+      local _, help = P.sh(('COLUMNS=110 %s %s --help'):format(P.BIN, name))
+      for option in help:gmatch '\n  (%-%-[%w-]+)' do
+        assert.is_true(leads_somewhere(('commands/%s.html#%s'):format(name, option), ''), name .. ' ' .. option)
+        count = count + 1
+      end
+    end
+    assert.is_true(count > 300, count)
+  end)
+
+  it('has a page for a README that another page links to, and only the text of a link to source', function()
+    for _, path in ipairs { 'examples', 'src', 'src/script', 'spec', 'spec/bench' } do assert.truthy(files[path .. '/index.html'], path) end
+    assert.matches('<li>poll.lua is a complete service', files['examples/index.html'], 1, true)
+  end)
+
+  it('highlights code, and keeps its text as text', function()
+    assert.matches('<span class="kd">local</span>', files['index.html'], 1, true)
+    assert.matches('&lt;', files['manual/shipping.html'], 1, true)
+    for path, text in pairs(files) do
+      if path:find '^manual/' or path:find '^commands/' then assert.is_nil(text:find '<script', path) end
+    end
+  end)
+
+  it('has a recording of each demo, with seed 1', function()
+    for _, script in ipairs(lines_of 'ls examples/demos/*.lua') do
+      local path = script:gsub('^examples/(.*)%.lua$', '%1.html')
+      assert.matches('"seed":1[,}]', files[path]:match 'id="recording">\n([^\n]*)')
+      assert.matches(('href="%s"'):format(path:match '[^/]*$'), files['demos/index.html'], 1, true)
+    end
+  end)
+end)

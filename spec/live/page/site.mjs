@@ -1,0 +1,136 @@
+// The website as a visitor uses it: under a path of a plain file server, on a phone, and from a folder.
+//
+//   node spec/live/page/site.mjs SITE [FOLDER FOR PICTURES]
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { extname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { openBrowser } from './browser.mjs'
+
+const [site, folder] = process.argv.slice(2)
+const PREFIX = '/any/path/'
+const TYPES = { '.html': 'text/html', '.css': 'text/css', '.js': 'text/javascript', '.svg': 'image/svg+xml' }
+
+const server = createServer((request, response) => {
+  const { pathname } = new URL(request.url, 'http://localhost')
+  const file = join(site, pathname.slice(PREFIX.length))
+  if (!pathname.startsWith(PREFIX) || !existsSync(file)) return response.writeHead(404).end()
+  response.writeHead(200, { 'content-type': TYPES[extname(file)] ?? 'application/octet-stream' }).end(readFileSync(file))
+}).listen(0, '127.0.0.1')
+await once(server, 'listening')
+const top = `http://127.0.0.1:${server.address().port}${PREFIX}`
+
+const browser = await openBrowser(folder), page = await browser.open('about:blank')
+const { run, until } = page
+
+const resize = width => page.send('Emulation.setDeviceMetricsOverride', { width, height: 800, deviceScaleFactor: 1, mobile: false })
+const says = (selector, pattern) => until(`${pattern}.test(document.querySelector(${JSON.stringify(selector)})?.textContent ?? '')`)
+
+async function follow(text, path) {
+  await run(`[...document.links].find(link => link.textContent === ${JSON.stringify(text)}).click()`)
+  await until(`location.href.endsWith(${JSON.stringify(path)}) && document.readyState === 'complete'`)
+}
+
+async function search(query) {
+  await run('document.querySelector("[name=q]").focus()')
+  await page.type(query)
+  await page.press('Enter')
+  await says('#found', /result/)
+}
+
+// The browser reports each request that failed or that a policy refused. The page lists the others.
+async function checkRequests() {
+  const requested = await run('performance.getEntriesByType("resource").map(entry => entry.name)')
+  assert.deepEqual(requested.filter(address => !address.startsWith(top)), [])
+  assert.deepEqual(browser.said, [])
+}
+
+async function step(what, work) {
+  await browser.step(`site ${what}`, work, page)
+}
+
+await resize(1280)
+
+await step('plays a failover', async () => {
+  await page.go(`${top}index.html`)
+  await follow('Demos', 'demos/index.html')
+  await follow('failover', 'demos/failover.html')
+  await until('document.getElementById("moment").valueAsNumber > Number(document.getElementById("moment").min) + 200')
+  await until('(document.getElementById("continue").click(), document.getElementById("continue").disabled)')
+  await says('#viewer', /Verdict/)
+  await checkRequests()
+})
+
+await step('finds an option', async () => {
+  await follow('Demos', 'demos/index.html')
+  await search('fail on warning')
+  await follow('tidelock deploy › --fail-on-warning', 'commands/deploy.html#--fail-on-warning')
+  await says(':target + dd', /warn/)
+})
+
+await step('finds each option by its name and its command', async () => {
+  await search('--seed')
+  const missed = await run(`SECTIONS.filter(section => section.address.includes('#--')).map(section => section.address).filter(address => {
+    const [, command, option] = address.match(/(\\w+)\\.html#(.*)/), input = document.querySelector('[name=q]')
+    input.value = command + ' ' + option
+    showResults()
+    return ![...document.querySelectorAll('#results a')].slice(0, 3).some(link => link.getAttribute('href') === address)
+  })`)
+  assert.deepEqual(missed, [])
+})
+
+await step('takes any query as text', async () => {
+  for (const query of ['<img src=x>', '(*', '"', 'a:b^2 ~', '__proto__ constructor', 'x'.repeat(5000)]) {
+    await page.go(`${top}search.html?${new URLSearchParams({ q: query })}`)
+    await says('#found', /result|Type/)
+    assert.equal(await run('document.querySelectorAll("main img").length'), 0)
+    await checkRequests()
+  }
+})
+
+await step('runs the lab', async () => {
+  await follow('Lab', 'lab/index.html')
+  await says('#place', /^step 1 of/)
+  await run('document.getElementById("next").click()')
+  await says('#place', /^step 2 of/)
+  await checkRequests()
+  assert.doesNotMatch(await run('document.querySelector("header").innerText'), /Cluster/)
+  await follow('Home', `${PREFIX}index.html`)
+})
+
+await step('fits every page on a phone', async () => {
+  await resize(390)
+  const pagesIn = name => readdirSync(join(site, name), { withFileTypes: true })
+    .flatMap(entry => entry.isDirectory() ? pagesIn(join(name, entry.name)) : entry.name.endsWith('.html') ? [join(name, entry.name)] : [])
+  const tooWide = []
+  for (const path of pagesIn('.')) {
+    await page.go(top + path)
+    if (await run('document.documentElement.scrollWidth > document.documentElement.clientWidth')) tooWide.push(path)
+    await checkRequests()
+  }
+  assert.deepEqual(tooWide, [])
+})
+
+await step("shows a recording's logs on a phone", async () => {
+  await page.go(`${top}demos/figure8.html`)
+  await until('document.querySelector("#row-1 td.log").offsetWidth > 20')
+})
+
+await step('works from a folder', async () => {
+  await page.go(pathToFileURL(join(site, 'index.html')).href)
+  await follow('tutorial', 'manual/tutorial.html')
+  await search('delete old rows')
+  await says('#results a', /old rows|expir/i)
+  await follow('Demos', 'demos/index.html')
+  await follow('split', 'demos/split.html')
+  await says('#world', /seed 1/)
+  assert.deepEqual(browser.said, [])
+  await follow('Demos', 'demos/index.html')
+  await follow('Lab', 'lab/index.html')
+  await says('#trouble', /http\.server/)
+})
+
+await browser.close()
+server.close()

@@ -1,0 +1,107 @@
+"""Builds the website. `make site` runs it, at the top of the source:
+
+    python3 src/package/site/build.py BINARY LAB OUT
+
+LAB is the folder with the lab's core and lessons. OUT is a folder that does not exist yet.
+"""
+import json
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from commands import CommandPage
+from contents import Contents, Page, demo_path, relative
+from documents import Document
+from layout import HOME, LAB, SEARCH, books_of, framed
+from search_index import search_index
+
+HERE = Path(__file__).parent
+WEB = Path('src/web')
+LUNR = Path('/usr/share/javascript/lunr/lunr.js')
+
+SEARCH_BODY = '''<h1>Search</h1>
+<p id="found" role="status"></p>
+<ol id="results"></ol>
+<noscript>The search needs JavaScript.</noscript>
+<script defer src="lunr.js"></script>
+<script defer src="sections.js"></script>
+<script defer src="search.js"></script>'''
+
+# A browser loads no modules from a folder, so the lab would stay empty.
+LAB_IN_A_FOLDER = '''<script>
+if (location.protocol === 'file:') document.getElementById('trouble').textContent =
+  'The lab cannot run from a folder. In the top folder of this site, run "python3 -m http.server -b 127.0.0.1", and open its address.'
+</script>'''
+
+
+def write(path: Path, content: str | bytes) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(content.encode() if isinstance(content, str) else content)
+
+
+def render_documents(out: Path, contents: Contents) -> list[Page]:
+    """Renders the README, the manual and every page that they lead to, and copies their images."""
+    sources = ['README.md'] + [f'lua/help/{topic}.md' for part in contents['parts'] for topic in part['topics']]
+    pages = []
+    for source in sources:  # the list grows meanwhile
+        document = Document(source, contents)
+        pages.append(document.render())
+        sources += [linked for linked in dict.fromkeys(document.linked) if linked not in sources]
+        for image in document.images:
+            write(out / image, Path(image).read_bytes())
+    return pages
+
+
+def replace_once(html: str, old: str, new: str) -> str:
+    assert html.count(old) == 1, f'a page of {WEB} no longer has exactly one {old}'
+    return html.replace(old, new)
+
+
+def run(binary: Path, *arguments: str | Path) -> str:
+    command = [str(word) for word in (binary, *arguments)]
+    ended = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, encoding='utf-8')
+    if ended.returncode != 0:
+        raise SystemExit(f'{ended.stdout}{ended.stderr}{" ".join(command)} exited with {ended.returncode}')
+    return ended.stdout
+
+
+def record_demo(out: Path, binary: Path, name: str) -> None:
+    file = out / demo_path(name)
+    run(binary, 'sim', f'examples/demos/{name}.lua', '--seed', '1', '--html', file)
+    html = replace_once(file.read_text(encoding='utf-8'), '<a href="../">Cluster</a>', '')
+    write(file, replace_once(html, '<h1 id="title">', '<a href="index.html">Demos</a> <h1 id="title">'))
+
+
+def copy_lab(out: Path, built: Path) -> None:
+    folder = (out / LAB).parent
+    html = (WEB / 'lab.html').read_text(encoding='utf-8')
+    files = re.findall(r'(?:href|src)="(\w+\.\w+)"', html)
+    for name in files:  # the list grows by what each module imports
+        text = (WEB / name).read_text(encoding='utf-8')
+        write(folder / name, text)
+        files += [imported for imported in re.findall(r" from '\./([^']+)'", text) if imported not in files]
+    html = replace_once(html, '<a id="cluster-link" href="../">Cluster</a>', f'<a id="cluster-link" href="{relative(HOME, LAB)}">Home</a>')
+    write(out / LAB, replace_once(html, '</body>', LAB_IN_A_FOLDER + '</body>'))
+    shutil.copytree(built, folder, dirs_exist_ok=True)
+
+
+def build(binary: Path, lab: Path, out: Path) -> None:
+    contents: Contents = json.loads(run(binary, 'run', HERE / 'contents.lua'))
+    books = books_of(contents)
+    pages = render_documents(out, contents) + [CommandPage(name, contents).render() for name in contents['commands']]
+    demos = [Page(demo_path(name), f'Demo: {name}', summary) for name, summary in contents['demos'].items()]
+    write(out / 'sections.js', search_index(pages + demos, contents))
+    for page in [*pages, *(book.index() for book in books), Page(SEARCH, 'Search', SEARCH_BODY)]:
+        write(out / page.path, framed(page, books, contents['version']))
+    for name in contents['demos']:
+        record_demo(out, binary, name)
+    copy_lab(out, lab)
+    for file in [HERE / 'site.css', HERE / 'search.js', WEB / 'icon.svg', LUNR, Path('LICENSE')]:
+        write(out / file.name, file.read_bytes())
+    write(out / 'lunr.LICENSE', Path('/usr/share/doc/libjs-lunr/copyright').read_bytes())
+
+
+if __name__ == '__main__':
+    build(*(Path(argument) for argument in sys.argv[1:]))

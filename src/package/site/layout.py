@@ -1,0 +1,126 @@
+"""Puts the header, the navigation and the links to the neighbouring pages around a page, and makes the pages that list others."""
+import re
+from dataclasses import dataclass
+from html import escape
+
+from contents import Contents, Page, command_path, demo_path, relative, topic_path
+
+HOME = 'index.html'
+LAB = 'lab/index.html'
+SEARCH = 'search.html'
+
+
+@dataclass
+class Entry:
+    name: str
+    path: str
+    summary: str
+
+
+@dataclass
+class Book:
+    """Pages that are read in order. Each book has a link in the header, and a page that lists its entries."""
+    title: str
+    path: str
+    parts: dict[str, list[Entry]]  # by their titles
+
+    def entries(self) -> list[Entry]:
+        return [entry for part in self.parts.values() for entry in part]
+
+    def has(self, page: Page) -> bool:
+        return page.path == self.path or any(entry.path == page.path for entry in self.entries())
+
+    def index(self) -> Page:
+        html = [f'<h1 id="top">{self.title}</h1>']
+        for title, entries in self.parts.items():
+            if title != self.title:
+                html.append(f'<h2>{title}</h2>')
+            html.append('<dl>')
+            html += [f'<dt>{link(entry.name, entry.path, self.path)}</dt><dd>{escape(entry.summary)}</dd>' for entry in entries]
+            html.append('</dl>')
+        return Page(self.path, self.title, '\n'.join(html))
+
+
+def books_of(contents: Contents) -> list[Book]:
+    manual = Book('Manual', 'manual/index.html', {})
+    commands = Book('Commands', 'commands/index.html', {})
+    for part in contents['parts']:
+        manual.parts[part['title']] = [Entry(name, topic_path(name), contents['topics'][name]) for name in part['topics']]
+        commands.parts[part['title']] = [Entry(name, command_path(name), contents['commands'][name]['summary']) for name in part['commands']]
+    # The README's demo comes first.
+    names = sorted(contents['demos'], key=lambda name: (name != 'failover', name))
+    demos = Book('Demos', 'demos/index.html', {'Demos': [Entry(name, demo_path(name), contents['demos'][name]) for name in names]})
+    return [manual, commands, demos]
+
+
+def link(text: str, target: str, page: str, attributes: str = '') -> str:
+    return f'<a href="{relative(target, page)}"{attributes}>{escape(text)}</a>'
+
+
+def headings(page: Page) -> str:
+    found = re.findall(r'<h2 id="([^"]+)">(.*?)</h2>', page.body)
+    items = [f'<li><a href="#{anchor}">{re.sub("<.*?>", "", html)}</a></li>' for anchor, html in found]
+    return f'<ul class="headings">{"".join(items)}</ul>' if len(items) > 1 else ''
+
+
+def navigation(book: Book, page: Page) -> str:
+    """Lists the parts of a book. Only the page's own part is open, or the first one if the book does not list the page."""
+    own_part = next((title for title, part in book.parts.items() if any(entry.path == page.path for entry in part)), None)
+    html = [] if own_part else [headings(page)]
+    for title, entries in book.parts.items():
+        is_open = title == (own_part or next(iter(book.parts)))
+        html.append(f'<details{" open" if is_open else ""}><summary>{title}</summary><ul>')
+        for entry in entries:
+            is_current = entry.path == page.path
+            item = link(entry.name, entry.path, page.path, ' aria-current="page"' if is_current else '')
+            html.append(f'<li>{item}{headings(page) if is_current else ""}</li>')
+        html.append('</ul></details>')
+    return '\n'.join(html)
+
+
+def neighbours(book: Book, page: Page) -> str:
+    entries = book.entries()
+    paths = [entry.path for entry in entries]
+    if page.path not in [*paths, book.path, HOME]:
+        return ''
+    position = paths.index(page.path) if page.path in paths else -1
+    links = []
+    if position > 0:
+        before = entries[position - 1]
+        links.append(link(f'Previous: {before.name}', before.path, page.path, ' rel="prev"'))
+    if position + 1 < len(entries):
+        after = entries[position + 1]
+        links.append(link(f'Next: {after.name}', after.path, page.path, ' rel="next"'))
+    return f'<nav class="neighbours" aria-label="Neighbouring pages">{" ".join(links)}</nav>'
+
+
+def framed(page: Page, books: list[Book], version: str) -> str:
+    book = next((book for book in books if book.has(page)), books[0])
+    tabs = [link(one.title, one.path, page.path, ' aria-current="true"' if one.has(page) else '') for one in books]
+    title = page.title if page.title.startswith('tidelock') else f'{page.title} · tidelock'
+    return f'''<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark">
+<title>{escape(title)}</title>
+<link rel="icon" href="{relative('icon.svg', page.path)}">
+<link rel="stylesheet" href="{relative('site.css', page.path)}">
+</head>
+<body>
+<header>
+<a class="home" href="{relative(HOME, page.path)}"><img src="{relative('icon.svg', page.path)}" alt="">tidelock <small>{version}</small></a>
+<nav aria-label="Site">{' '.join(tabs)} {link('Lab', LAB, page.path)} <a class="to-contents" href="#site-contents">Contents</a></nav>
+<form role="search" action="{relative(SEARCH, page.path)}"><input type="search" name="q" placeholder="Search" aria-label="Search"></form>
+</header>
+<main>
+{page.body}
+{neighbours(book, page)}
+</main>
+<nav id="site-contents" aria-label="{book.title}">
+{navigation(book, page)}
+</nav>
+</body>
+</html>
+'''
