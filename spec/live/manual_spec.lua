@@ -115,26 +115,25 @@ describe('the manual', function()
   end)
 
   it('has figures in README.md that are those of the benchmarks, rounded', function()
-    local claims, measured = read 'README.md':match '\nOn two cores(.-)%[Benchmarks%]', read 'spec/bench/README.md'
-    local function row(outstanding)
-      local pattern = '\n| ' .. outstanding .. ' | ([%d,]+) .-%*%*([%w.]+)%*%*.-%*%*[%w.]+%*%*.-%*%*([%w.]+)%*%*'
-      return measured:match(pattern)
+    local claims, measured = read 'README.md':match '\n## Speed\n(.-)\n## ', read 'spec/bench/README.md'
+    local function cells(text, first)
+      local found = {}
+      for cell in text:match('\n| ' .. first .. '[^|]*|([^\n]*)'):gmatch '[^|]+' do found[#found + 1] = cell end
+      return found
     end
-    local rate, etcd, redis = row '64'
-    local most, most_etcd, most_redis = row '4,096'
-    local gap, seconds, ms = measured:match '| leader killed | tidelock | [%d.]+ | (%d+).-| etcd | [%d.]+ | (%d)(%d%d%d)'
-    local exact = { rate, '64', etcd, redis, '4,096', most, most_etcd, most_redis, select(3, row '1'), gap, seconds .. ms }
-    for i = #exact, 1, -1 do
-      if exact[i] == 'level' then table.remove(exact, i) end -- a ratio within the noise has no figure
+    local function figure(cell) return tonumber((cell:match '[%d,.]+':gsub(',', ''))) end
+    local function compare(row, exact)
+      local claimed = cells(claims, row)
+      assert.equal(#exact, #claimed)
+      for i, cell in ipairs(claimed) do assert.equal(tonumber(('%.2g'):format(figure(exact[i]))), figure(cell), row) end
     end
-    local function number(text) return tonumber((text:gsub(',', ''))) end
-    local figures, rounded = {}, {}
-    for figure in claims:gsub('`.-`', ''):gmatch '%d[%d,.]*' do
-      local digits = #figure:gsub('%D', ''):match '^0*(.-)0*$'
-      figures[#figures + 1] = number(figure)
-      rounded[#figures] = tonumber(('%%.%dg'):format(digits):format(number(exact[#figures])))
+    for _, outstanding in ipairs { '1 ', '64 ', '4,096 ' } do
+      local rates = cells(measured, outstanding)
+      compare(outstanding, { rates[1], rates[2], rates[6] })
     end
-    assert.same({ #exact, rounded }, { #figures, figures })
+    for _, event in ipairs { 'leader killed', 'leader unplugged' } do
+      compare(event, { cells(measured, event)[3], cells(measured:match(event .. ' |.*'), '| etcd')[2] })
+    end
   end)
 
   it('prints every page', function()
