@@ -7,16 +7,17 @@ local manual = {}
 
 -- The parts of the manual. A topic is the name of a page, followed by its summary.
 local START = { title = 'Start',
+  'installing  from source, or as a package',
   'tutorial    write, test, run and deploy a service in 15 minutes',
-  'shipping    from a prototype with a page to three nodes behind a proxy',
   'concepts    replicated state machines, kinds of module, a glossary',
   'howto       short answers to common questions; what tidelock cannot do',
-  'installing  from source, or as a package' }
+  'shipping    from a prototype with a page to three nodes behind a proxy' }
 local WRITE = { title = 'Write services',
   'services    how to write a service: state, maps, indexes, timers',
   'objects     turning objects that refer to each other into rows',
   'dev         a cluster on your machine that deploys each save',
   'debugging   the console, why a row has its value, the debugger',
+  'users       guests, logins, and putting a service on the internet',
   'tasks       work outside the cluster, and its workers',
   'flows       long processes of steps, tasks, sleeps and signals',
   'deploy      new versions, migrations, rolling back',
@@ -40,7 +41,6 @@ local OPERATE = { title = 'Operate',
   'old-versions  upgrading from older releases',
   'members     adding, replacing and removing nodes',
   'security    encryption, tokens and certificates',
-  'users       guests, logins, and putting a service on the internet',
   'backups     backup, restore and snapshots',
   'repair      damaged, full or lost disks, and parked nodes',
   'monitoring  Prometheus metrics, alerts and OpenTelemetry traces' }

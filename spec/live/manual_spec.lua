@@ -70,6 +70,15 @@ describe('the manual', function()
     for name in pairs(pages) do assert.truthy(readme:find('(lua/help/' .. name .. '.md)', 1, true), name) end
   end)
 
+  it('has a table in README.md with the parts and pages in their order', function()
+    local script = 'for _, part in ipairs(require [[cli.manual]].parts) do print(part.title, table.concat(part.topics, [[, ]])) end'
+    local rows = {}
+    for title, links in read 'README.md':match '\n## The manual\n(.*)':gmatch '\n| ([^|]+) | (%[[^|]+) |' do
+      rows[#rows + 1] = ('%s\t%s\n'):format(title, (links:gsub('%[(.-)%]%b()', '%1')))
+    end
+    assert.same({ 0, table.concat(rows) }, { sh(("%s run -e '%s'"):format(P.BIN, script)) })
+  end)
+
   it('refers to pages by links, whose files and headings exist', function()
     local files, wrong, count = { 'README.md' }, {}, 0
     for name in pairs(pages) do files[#files + 1] = 'lua/help/' .. name .. '.md' end
