@@ -181,6 +181,8 @@ index.terms = {
   ['demos#share-a-run'] = [[record demo, recording, export demo, video, gif, svg, animation, screenshot, html report, replay demo,
     save demo, share demo, embed slides, export animation, playback, fallback, backup demo, screencast, asciinema,
     publish demo, blog, record, export html, powerpoint, save run, export svg]],
+  ['demos#open-a-talk-to-its-audience'] = [[audience, phones, classroom, students, audience vote, wifi, qr code, laptops, workshop, mobile,
+    attendees, audience participation, live poll, audience join, local network, other devices, phone access, share link]],
 
   ['deploy'] = [[deploy service, deploy code, new version, update code, update service, upgrade service, redeploy, zero downtime, hot swap,
     release, delete service, deployed version, version number, live deploy, deploy running, push code, ship code, change code,
@@ -640,8 +642,6 @@ index.terms = {
   ['users#expiry-and-revocation'] = [[ban, ban user, block user, kick, revoke login, token expiry]],
   ['users#providers'] = [[google, auth0, keycloak, firebase, cognito, supabase, clerk, entra, okta, google login]],
   ['users#put-a-service-on-the-internet'] = [[expose, internet, public internet, public access, ngrok, tunnel]],
-  ['users#open-a-talk-to-its-audience'] = [[audience, phones, classroom, students, audience vote, wifi, qr code, laptops, workshop, mobile,
-    attendees, audience participation, live poll, audience join, local network, other devices, phone access, share link]],
 }
 
 return index

@@ -89,6 +89,12 @@ manual.aliases = {
   tracing = 'monitoring#tracing',
 }
 
+--- Sections that released versions have on another page: by the former PAGE#ANCHOR, the page that has this anchor now.
+---@type table<string, string>
+manual.moved = {
+  ['users#open-a-talk-to-its-audience'] = 'demos',
+}
+
 ---@class cli.Section
 ---@field topic string its page
 ---@field heading string
@@ -116,12 +122,12 @@ function manual.sections(topic)
   return sections
 end
 
---- Returns the section of a page that has this anchor, if any.
+--- Returns the section of a page that has this anchor, if any. A section that has moved comes from its present page.
 ---@param topic string
 ---@param anchor string
 ---@return cli.Section?
 function manual.section(topic, anchor)
-  for _, section in ipairs(manual.sections(topic)) do
+  for _, section in ipairs(manual.sections(manual.moved[topic .. '#' .. anchor] or topic)) do
     if section.anchor == anchor then return section end
   end
 end

@@ -176,7 +176,8 @@ describe('the talk in the manual', function()
   for mode, tag in pairs { sim = '', live = ' #long' } do
     it(('has under 40 lines with its service, and runs in mode %s%s'):format(mode, tag), function()
       local lines = 0
-      for code, name in select(2, P.sh 'cat lua/help/demos.md'):gmatch '```lua\n(%-%- (%l+%.lua).-\n)```' do
+      local section = select(2, P.sh 'cat lua/help/demos.md'):match '\n## Write a talk\n(.-)\n## '
+      for code, name in section:gmatch '```lua\n(%-%- (%l+%.lua).-\n)```' do
         p:write('here/' .. name, code)
         lines = lines + select(2, code:gsub('\n', ''))
       end

@@ -129,6 +129,14 @@ describe('tidelock help', function()
     end
   end)
 
+  it('prints a section that has moved under its former page too', function()
+    local places = p:says([[run -e "for place, topic in pairs(require 'cli.manual'.moved) do print(place, topic) end"]], 0)
+    assert.matches('#', places)
+    for former, anchor, topic in places:gmatch '(%S+)#(%S+)\t(%S+)' do
+      assert.equal(p:says(('help %s %s'):format(topic, anchor), 0, 'the whole page'), p:says(('help %s %s'):format(former, anchor), 0))
+    end
+  end)
+
   it('names the sections that a command declares', function()
     for _, command in ipairs { 'backup', 'restore' } do
       p:says('help ' .. command, 0, 'tidelock help backups point-in-time-recovery', 'tidelock help production back-up-every-day')

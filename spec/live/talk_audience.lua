@@ -7,7 +7,7 @@ local machines = require 'spec.support.machines'(dir)
 
 local LAPTOP, ORIGIN = '192.168.1.20', 'http://192.168.1.20:8080'
 
-local recipe = assert(io.open 'lua/help/users.md'):read '*a':match '\n## Open a talk to its audience\n(.*)'
+local recipe = assert(io.open 'lua/help/demos.md'):read '*a':match '\n## Open a talk to its audience\n(.*)'
 for language, text in recipe:gmatch '```(%l+)\n(.-\n)```' do
   machines.write(language == 'bash' and 'recipe.sh' or text:match '^%S+ (%S+)', text)
 end
