@@ -92,6 +92,8 @@ manual.aliases = {
 --- Sections that released versions have on another page: by the former PAGE#ANCHOR, the page that has this anchor now.
 ---@type table<string, string>
 manual.moved = {
+  ['sessions#queue-by-ticket'] = 'clients',
+  ['sessions#run-a-function-with-a-lock-or-as-the-leader'] = 'clients',
   ['users#open-a-talk-to-its-audience'] = 'demos',
 }
 

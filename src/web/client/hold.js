@@ -1,4 +1,4 @@
-// Runs a function while the client holds a lock or leads. `tidelock help sessions` describes what a service must offer for it.
+// Runs a function while the client holds a lock or leads. `tidelock help clients` describes what a service must offer for it.
 import { TEMPORARY, TidelockError, failure, now } from './common.js'
 import { encode } from './values.js'
 import { Session, moment } from './session.js'

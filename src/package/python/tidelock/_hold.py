@@ -1,4 +1,4 @@
-"""Holds a lock or the lead for a function. `tidelock help sessions` describes what a service must offer for it."""
+"""Holds a lock or the lead for a function. `tidelock help clients` describes what a service must offer for it."""
 import asyncio
 import contextlib
 import math
