@@ -14,7 +14,7 @@ local START = { title = 'Start',
   'shipping    from a prototype with a page to three nodes behind a proxy' }
 local WRITE = { title = 'Write services',
   'services    how to write a service: state, maps, indexes, timers',
-  'objects     turning objects that refer to each other into rows',
+  'objects     objects that refer to each other; changing constants',
   'dev         a cluster on your machine that deploys each save',
   'debugging   the console, why a row has its value, the debugger',
   'users       guests, logins, and putting a service on the internet',
@@ -92,6 +92,8 @@ manual.aliases = {
 --- Sections that released versions have on another page: by the former PAGE#ANCHOR, the page that has this anchor now.
 ---@type table<string, string>
 manual.moved = {
+  ['services#change-a-constant'] = 'objects',
+  ['services#give-a-class-to-plain-rows'] = 'objects',
   ['sessions#queue-by-ticket'] = 'clients',
   ['sessions#run-a-function-with-a-lock-or-as-the-leader'] = 'clients',
   ['users#open-a-talk-to-its-audience'] = 'demos',

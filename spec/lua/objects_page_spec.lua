@@ -7,7 +7,7 @@ local PAGE = file:read '*a'
 file:close()
 
 local blocks = {}
-for code in PAGE:gmatch '```lua\n(.-)```' do table.insert(blocks, code) end
+for code in PAGE:match '^(.-)\n## Limits of one variable\n':gmatch '```lua\n(.-)```' do table.insert(blocks, code) end
 local PLAIN = blocks[1] .. 'return drive\n'
 local SERVICE = table.concat(blocks, '\n', 2) .. 'return drive\n'
 
