@@ -555,7 +555,7 @@ index.terms = {
     service registry, lock expiry]],
   ['sessions#watch-events'] = [[events, emit, emit event, watch events, pubsub, pub sub, publish, broadcast, notify, notifications,
     change feed, cdc, event stream, listen events, subscribe events, missed events, watch changes, watch key, kafka, revision, resume watch,
-    watch prefix, watcher, event, remote event, event bus, change stream, changelog, triggers, listen notify, replay events, event history,
+    watch prefix, watcher, event, remote event, event bus, change stream, triggers, listen notify, replay events, event history,
     outbox, topics, messaging]],
   ['sessions#follow-a-query'] = [[live query, reactive, subscription, live query performance, rerun, live query not updating, observe]],
 
@@ -622,6 +622,7 @@ index.terms = {
   ['compatibility#what-stays-compatible'] = [[backward compatibility, breaking changes, stable api, abi, semver]],
   ['compatibility#report-a-bug'] = [[bug report]],
 
+  ['upgrading'] = [[changelog]],
   ['upgrading#upgrade-tidelock'] = [[upgrade, rolling upgrade, rolling restart, upgrade cluster, upgrade binary, update tidelock,
     upgrade node, mixed versions]],
   ['upgrading#hold-the-runtime'] = [[downgrade, rollback upgrade]],

@@ -67,6 +67,7 @@ local FIRST_ANSWERS = {
   ['write a talk'] = 'Write a talk',
   ['change a flow'] = 'Change a flow',
   ['workflow'] = 'Flows',
+  ['changelog'] = 'Upgrading',
   ['exit codes'] = 'Error',
   ['login keys'] = "Keep a provider's keys",
   ['refresh keys'] = "Keep a provider's keys",
