@@ -7,7 +7,8 @@ local machines = require 'spec.support.machines'(dir)
 
 local LAPTOP, ORIGIN = '192.168.1.20', 'http://192.168.1.20:8080'
 
-local recipe = assert(io.open 'lua/help/demos.md'):read '*a':match '\n## Open a talk to its audience\n(.*)'
+local page = assert(io.open 'lua/help/demos.md'):read '*a'
+local recipe = page:match '```lua\n%-%- poll%.lua\n.-```' .. page:match '\n## Open a talk to its audience\n(.*)'
 for language, text in recipe:gmatch '```(%l+)\n(.-\n)```' do
   machines.write(language == 'bash' and 'recipe.sh' or text:match '^%S+ (%S+)', text)
 end
@@ -64,7 +65,7 @@ end
 
 load_page()
 local guest = json.decode(call_patiently('guest', '[]')).token
-assert(tonumber(call_patiently('lunch/vote', '[]', guest)) == 1)
+assert(tonumber(call_patiently('poll/vote', '["pizza"]', guest)) == 1)
 
 machines.spawn(phone, 'socket', 'curl', '-sNv', '--noproxy', '*', '-H', 'Origin: ' .. ORIGIN, '-H', 'Connection: Upgrade',
   '-H', 'Upgrade: websocket', '-H', 'Sec-WebSocket-Version: 13', '-H', 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==', ORIGIN .. '/db/v1/socket')
@@ -74,12 +75,13 @@ assert(machines.read 'socket':find('< HTTP/1.1 101', 1, true), machines.read 'so
 -- Each request is valid, because an operator's token gets an answer by the same way.
 local operator = machines.sh('ip netns exec m%d %s token add operator --role admin --cluster-key %s/talk.key --to 127.0.0.1:7301 2> /dev/null',
   laptop, sys.exe(), dir):match '%S+'
-for _, path in ipairs { 'lunch/votes', 'tidelock/status', 'tidelock/members', 'tidelock/snapshot' } do
+for _, path in ipairs { 'poll/count', 'tidelock/status', 'tidelock/members', 'tidelock/snapshot' } do
+  local args = path == 'poll/count' and '["pizza"]' or '[]'
   for _, token in ipairs { guest, false } do
-    local _, body = call(path, '[]', token)
+    local _, body = call(path, args, token)
     assert(body:find('"DENIED"', 1, true), path .. ': ' .. body)
   end
-  machines.wait(path .. ' for an operator', function() return call(path, '[]', operator) == 200 end)
+  machines.wait(path .. ' for an operator', function() return call(path, args, operator) == 200 end)
 end
 
 local listening = machines.sh("ip netns exec m%d ss -Hltn | awk '$4 !~ /^127.0.0.1:/ { print $4 }'", laptop)
@@ -95,7 +97,7 @@ next_prompt()
 await 'Keep voting'
 for votes = 2, 4 do -- nginx takes the nodes in turn
   load_page()
-  assert(tonumber(call_patiently('lunch/vote', '[]', guest)) == votes)
+  assert(tonumber(call_patiently('poll/vote', '["pizza"]', guest)) == votes)
 end
 next_prompt()
 await 'Verdict: 4 votes'
