@@ -44,6 +44,19 @@ local layout_readers = {
   'script/module/pristine.c', 'script/module/watch.c', 'tools/test/line_hook.c',
 }
 
+-- These functions expose LuaJIT's collector, frames or instructions, so a file can depend on those without using a field.
+local internal_functions = 'stack_threshold stack_note_write watch_paint stack_code stack_call_code stack_return_code '
+  .. 'stack_metamethod_code stack_register stack_upvalue stack_environment stack_find_metamethod_name'
+
+-- The files that use one of them, other than layout_readers. Audit them too when LuaJIT changes.
+local internal_users = {
+  -- the collector
+  'script/language/deep_copy.c', 'script/module/parse.c', 'script/module/watch.h', 'tools/test/table_writes.c',
+  -- the interpreter
+  'script/language/concat.c', 'script/language/environment.c', 'script/language/held.c', 'script/language/length.c',
+  'script/language/metamethods.c', 'script/language/pairs.c', 'script/language/power.c', 'script/language/traits.c',
+}
+
 -- The directories or files that may include each header of a library, or of net/. The simulator must not reach real sockets.
 local includers = {
   ['^script/language/layout%.h'] = table.concat(layout_readers, ' '),
@@ -167,6 +180,18 @@ describe('the source', function()
     end
     local _, place = next(found)
     assert(not place, ("%s reads one of LuaJIT's structures: call a function of script/language/stack.h instead"):format(place))
+  end)
+
+  it("uses LuaJIT's collector, frames and instructions in the listed files alone", function()
+    local readers, listed, found = table.concat(layout_readers, ' '), {}, {}
+    for _, file in ipairs(internal_users) do listed[file] = true end
+    for _, path in ipairs(sources) do
+      local file, code = path:match('^src/(.*)'), read(path):gsub('/%*.-%*/', '')
+      for name in internal_functions:gmatch '%S+' do
+        if code:find(name, 1, true) and not has(readers, file) then found[file] = true end
+      end
+    end
+    assert.same(listed, found, 'internal_users must list exactly the files that use one of internal_functions')
   end)
 
   it('keeps raft/ and state/ pure: no symbol but their own, base, and memcpy and its kin', function()
