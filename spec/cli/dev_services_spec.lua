@@ -145,6 +145,18 @@ describe('dev with three services', function()
     assert.equal(1, count 'was not deployed')
   end)
 
+  -- A schedule is listed among the pending timers for ever, but does not block a deploy.
+  it('deploys a refused file that also drops a schedule, once its timers are cancelled', function()
+    write('shop', 1, 1, [[
+      M.timers = { remind = function() end, tidy = { every = '1d', run = function() end } }
+      function M.commands.book(ctx) return ctx.after(1e9, 'remind') end]])
+    start()
+    local id = tonumber(run 'call shop.book')
+    after('timers are pending', write, 'shop', 1)
+    assert.matches('tidy', run 'tasks shop --pending')
+    after('shop deployed again', run, ('tasks shop --pending --cancel %d'):format(id))
+  end)
+
   it('deploys a file whose timers are cancelled right after a second refusal', function()
     write('shop', 1, 1, "M.timers = { remind = function() end } function M.commands.book(ctx) return ctx.after(1e9, 'remind') end")
     start()

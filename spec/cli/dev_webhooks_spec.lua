@@ -140,3 +140,14 @@ describe('dev --http-host', function()
 
   it('warns that clients without a token have all rights', function() await 'warning: %-%-http%-host' end)
 end)
+
+describe('dev with a token named anonymous', function()
+  setup(function() start '--nodes 1' end)
+  teardown(stop)
+
+  it('warns of a forwarded request if that token has the role admin', function()
+    p:says('token add anonymous --role admin --to ' .. to, 0)
+    assert.matches('^HTTP/1.1 421', curl(to, '-d x'))
+    await('warning: a tunnel or proxy has forwarded a request to ' .. to)
+  end)
+end)
