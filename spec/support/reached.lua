@@ -21,10 +21,24 @@ function reached.is_history(row_key) return row_key:find('\0\0\0\11\4history', 1
 -- Returns the number of a row's map, or its kind if it is a row of the host.
 function reached.map_of(row_key) return C.row_number(core.slice(row_key)) end
 
+-- Whether the machine has this row of a deploy in progress. src/machine/code/README.md says which phase has which rows.
+local function has_deploy_row(m, name)
+  return C.host_get(m.m.tree, C.HOST_MIGRATION, core.slice(name), core.ffi.new 'struct slice', value)
+end
+
+-- Returns the phase that the next MIGRATE entry continues, or nil.
+local function deploy_phase(m, status)
+  if not status.migrating then return m.m.sweep.waits and 'cleanup' or status.waiting and 'wait' or nil end
+  if has_deploy_row(m, 'back') then return 'rollback' end
+  if has_deploy_row(m, 'check') then return 'check' end
+  return has_deploy_row(m, 'indexed') and 'build' or 'migrate'
+end
+
 -- Returns what the states below need to know of a machine between two entries.
 function reached.look(m)
   local status, waiting = m:status(), m.m.waiting
   local look = { rows = reached.rows(m), migrates = status.migrating, timers_failed = status.timers_failed, catalog = m.m.catalog_version }
+  look.phase = deploy_phase(m, status)
   if status.waiting then
     local mount = m.m.vm.waiting ~= nil and m.m.vm.waiting.mount or nil
     look.waiting = { mount = core.ffi.string(waiting.mount), position = core.buffer_text(waiting.position), maps = {} }
@@ -46,6 +60,10 @@ local function has_row(look, test)
   return false
 end
 
+local function step_of(phase)
+  return function(before, _, entry) return before.phase == phase and entry.kind == C.ENTRY_MIGRATE end
+end
+
 -- Each test gets the looks before and after an entry, the entry, and its error or nil.
 local STATES = {
   ['a waiting version with constants'] = function(_, after) return after.waiting and after.waiting.has_constants end,
@@ -65,6 +83,13 @@ local STATES = {
   end,
   ['a switch to a version that has waited'] = function(before, after) return before.waiting and after.catalog ~= before.catalog end,
   ['a migration in steps'] = function(before, _, entry) return before.migrates and entry.kind == C.ENTRY_MIGRATE end,
+  -- The phases build, check and rollback are too rare in these logs to have states of their own.
+  ['a step of the phase migrate'] = step_of 'migrate',
+  ['a step of the phase cleanup'] = step_of 'cleanup',
+  ['a switch at a DEPLOY entry'] = function(before, after, entry)
+    local is_deploy = entry.kind == C.ENTRY_DEPLOY and not entry.payload:find('\xA8undeploy', 1, true)
+    return is_deploy and after.catalog ~= before.catalog
+  end,
   ['a command that stores a converted row'] = function(before, after, entry)
     return entry.kind == C.ENTRY_COMMAND
       and has_row(after, function(row_key, bytes) return bytes ~= before.rows[row_key] and is_converted(bytes) end)
