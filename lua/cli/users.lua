@@ -1,6 +1,6 @@
 -- cli/users.lua: manages the issuers whose credentials log end users in.
 local wire, base64, json = require 'tidelock.wire', require 'tidelock.base64', require 'tidelock.json'
-local call, common = require 'cli.call', require 'cli.common_options'
+local call, common, escape = require 'cli.call', require 'cli.common_options', require 'internal.escape'
 
 local users = {
   summary = 'trust, list and distrust the login providers of end users', part = 'Operate', pages = 'users',
@@ -47,30 +47,43 @@ local function key_of(jwk)
   return key
 end
 
---- Reads the usable keys of a JSON Web Key Set, or ends the command.
+--- Reads the list of a JSON Web Key Set, or ends the command.
+---@param path string
+---@param cli table
+---@return any[]
+local function read_key_set(path, cli)
+  local text, why = require 'tidelock.text_file'.read(path)
+  if not text then return cli.stop(2, '--keys: ', why) end
+  local _, set = pcall(json.decode, text:sub(1, KEYS_BYTES_MAX))
+  if type(set) ~= 'table' or type(set.keys) ~= 'table' then
+    return cli.stop(2, '--keys ', path, ': this is no JSON Web Key Set, {"keys": [...]}: save the document at the provider\'s jwks_uri')
+  end
+  return set.keys
+end
+
+--- Reads the usable keys of a JSON Web Key Set, or ends the command. One unusable key must not block the others (RFC 7517, section 5).
 ---@param path string
 ---@param cli table
 ---@return string[][]
 local function read_keys(path, cli)
-  local file, why = io.open(path, 'rb')
-  if not file then return cli.stop(2, '--keys ', why) end
-  local _, set = pcall(json.decode, file:read(KEYS_BYTES_MAX) or '')
-  file:close()
-  if type(set) ~= 'table' or type(set.keys) ~= 'table' then
-    return cli.stop(2, '--keys ', path, ': this is no JSON Web Key Set, {"keys": [...]}: save the document at the provider\'s jwks_uri')
-  end
-  local keys, seen = {}, {}
-  for i, jwk in ipairs(set.keys) do
-    local key = type(jwk) == 'table' and key_of(jwk)
-    if key then
-      local id = key[2] .. tostring(key[1])
-      if jwk.d then cli.stop(2, '--keys ', path, ': it has a private key: give only the public keys') end
+  local keys, seen, unusable = {}, {}, nil
+  local fault_of = require 'tools.native.issuer'.key_fault
+  for i, jwk in ipairs(read_key_set(path, cli)) do
+    jwk = type(jwk) == 'table' and jwk or {}
+    local key = key_of(jwk)
+    if key and jwk.d then cli.stop(2, '--keys ', path, ': it has a private key: give only the public keys') end
+    local fault = not key and 'it is not for RS256 or ES256 signatures' or fault_of(key)
+    if key and not fault then
+      local id = key[2] .. key[1]
       if seen[id] then cli.stop(2, '--keys ', path, ': two keys have the same kid, or none: give each its own') end
       keys[#keys + 1], seen[id] = key, true
     else
-      cli.say(('key %d of %s is left out: it is not for RS256 or ES256 signatures'):format(i, path))
+      local kid = type(jwk.kid) == 'string' and (' (kid "%s")'):format(escape.line(jwk.kid)) or ''
+      cli.say(('key %d%s of %s is left out: %s'):format(i, kid, path, fault))
+      unusable = unusable or key
     end
   end
+  keys[1] = keys[1] or unusable -- the node then refuses the set, and --json prints its error
   if #keys == 0 then cli.stop(2, '--keys ', path, ': it has no key for RS256 or ES256') end
   return keys
 end

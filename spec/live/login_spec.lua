@@ -175,6 +175,52 @@ describe("a provider's token", function()
   end)
 end)
 
+describe("a provider's key set", function()
+  local p
+
+  setup(function()
+    p = P.new(1)
+    p:start(1, 'n1', ('--machine %s --cluster %s'):format(p:write('app.lua', SERVICE), p.line))
+    p:ready()
+  end)
+  teardown(function() p:close() end)
+
+  local function rsa(kid, bytes, more)
+    return ('{"kty":"RSA","kid":%s,"e":"AQAB","n":"%s"%s}'):format(kid, ('____'):rep(bytes / 3), more or '')
+  end
+  local GOOD = rsa('"good"', 258)
+  local function trust(keys, start)
+    local text = ('%s{"keys":[%s]}'):format(start or '', table.concat(keys, ','))
+    return 'users trust --issuer https://login.example --audience shop --keys ' .. p:write('keys.json', text)
+  end
+
+  it('loses each key that a node would refuse, with a note that names it', function()
+    for key, name in pairs {
+      [rsa('"short"', 129)] = 'key 1 (kid "short")',
+      [rsa('"long"', 1026)] = 'key 1 (kid "long")',
+      [rsa('"good"', 129)] = 'key 1 (kid "good")',
+      [rsa('"a b"', 258)] = 'key 1 (kid "a b")',
+      [rsa('7', 258)] = 'key 1 of',
+      [rsa('{"a":[1]}', 258)] = 'key 1 of',
+      ['{"kty":"RSA","kid":"bare"}'] = 'key 1 (kid "bare")',
+      ['{"kty":"EC","crv":"P-256","kid":"half","x":"AQAB"}'] = 'key 1 (kid "half")',
+      ['{"kty":"OKP","kid":"other"}'] = 'key 1 (kid "other")',
+      ['7'] = 'key 1 of',
+    } do
+      p:says(trust { key, GOOD }, 0, name, 'is left out')
+      p:says('users list', 0, 'keys good (RS256)\n')
+    end
+  end)
+
+  it('is refused with a private key, with one kid twice, and without a usable key', function()
+    p:says(trust { rsa('"secret"', 129, ',"d":"AQAB"'), GOOD }, 2, 'it has a private key')
+    p:says(trust { GOOD, GOOD }, 2, 'the same kid')
+    p:says(trust { rsa('"short"', 129) } .. ' --json', 2, '2048 to 4096 bits', '"code":"BAD_ARGS"')
+  end)
+
+  it('may begin with a byte order mark', function() p:says(trust({ GOOD }, '\239\187\191'), 0) end)
+end)
+
 describe('an issuer that 0.3.0 has stored', function()
   it('outlasts the upgrade, and takes a second audience only after it #0.3.0', function()
     local p = P.new(2)

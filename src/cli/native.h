@@ -33,6 +33,7 @@
 #include "tools/sim/disk/sim_disk.h"
 #include "tools/sim/swarm/faults.h"
 #include "tools/sim/workload/service.h"
+#include "wire/issuer.h"
 #include "wire/log_seal.h"
 #include "wire/pack.h"
 #include "wire/problems.h"
