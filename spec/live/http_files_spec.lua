@@ -15,6 +15,10 @@ describe('--http-files', function()
     for _, name in ipairs { 'a.JPG', 'a.mp4', 'a.Pdf', 'a.bin' } do p:write('shown/' .. name, 'bytes') end
     p:write('secret.txt', 'secret')
     P.sh(('ln -s ../secret.txt %s'):format(p:path 'shown/link.txt'))
+    for _, folder in ipairs { 'docs', 'docs/v1.2', 'a:b', 'c d' } do
+      P.sh(('mkdir "%s"'):format(p:path('shown/' .. folder)))
+      p:write('shown/' .. folder .. '/index.html', '<p>in ' .. folder)
+    end
     p:write('shown/app.html', '<!DOCTYPE html><script src=main.js></script>')
     p:start(1, 'n1', ('--http-files %s --machine examples/kv.lua --cluster %s'):format(p:path 'shown', p.line))
     p:start(2, 'n2', '--machine examples/kv.lua --cluster ' .. p.line)
@@ -57,6 +61,19 @@ describe('--http-files', function()
     end
   end)
 
+  it("redirects a folder's address to the one with a final slash", function()
+    for path, location in pairs { docs = './docs/', ['docs?a=b/c&d'] = './docs/?a=b/c&d', ['docs/v1.2'] = './v1.2/', ['a:b'] = './a:b/',
+      ['c%20d'] = './c%20d/' } do
+      for _, words in ipairs { '', "-H 'If-None-Match: *'", [[-H 'If-Match: "a"']] } do
+        local status, body, head = get('/files/' .. path, 1, words)
+        assert.same({ 307, '', location }, { status, body, head:match '\nLocation: (%S+)' })
+      end
+      assert.equal('<p>in ' .. path:match '^[^?]*':gsub('%%20', ' '), (select(2, get('/files/' .. path, 1, '-L'))))
+    end
+    assert.equal(307, (get('/files/docs', 1, '--head')))
+    assert.equal(405, (get('/files/docs', 1, '--json []')))
+  end)
+
   it('shows nothing else', function()
     for _, path in ipairs { 'none.html', '../secret.txt', '%2e%2e/secret.txt', '.git/config', 'link.txt', 'deep%20er', 'deep%20er/', '%zz',
       'main.js/', '/main.js', 'main.js%00' } do
@@ -89,6 +106,7 @@ describe('--http-files', function()
     for path, base in pairs { board = '', ['board/7?a=b/c'] = '<base href="../">', ['v1.2/users/'] = '<base href="../../">' } do
       assert.equal('<!DOCTYPE html>' .. base .. '<script src=main.js></script>', open(path, '*/*'))
     end
+    assert.equal('<p>in docs', (select(2, P.sh(('curl -sfL -m 60 http://127.0.0.1:%d/files/docs'):format(other.ports[1])))))
     for _, path in ipairs { 'users/ann.lee', 'preview/b.pdf', 'preview/b.JPG' } do assert.matches('<script', open(path, 'text/html')) end
     assert.same({ '', '', '', 'export {}\n' },
       { open('gone.js', 'text/html'), open('board/a.png', '*/*'), open('font.ttf', '*/*'), open('main.js', 'text/html') })

@@ -112,6 +112,14 @@ static const struct operator_file *find_named(const struct operator_files *files
     return NULL;
 }
 
+/* Finds the index.html of a folder. It appends that name to `folder`. */
+static const struct operator_file *find_front(const struct operator_files *files, struct buffer *folder)
+{
+    buffer_append_byte(folder, '/');
+    buffer_append_text(folder, front);
+    return find_named(files, buffer_slice(folder));
+}
+
 /* A last segment with a dot, as in "users/ann.lee", is a missing asset unless a browser navigates to it. */
 static bool is_deep_link(struct slice path, struct slice accept, size_t *depth)
 {
@@ -132,7 +140,12 @@ static enum page_found find_operators(const struct operator_files *files, struct
     if (name.size == 0 || name.data[name.size - 1] == '/')
         buffer_append(&name, front, sizeof front - 1);
     const struct operator_file *one = readable ? find_named(files, buffer_slice(&name)) : NULL;
+    const struct operator_file *folders_front = one == NULL && readable ? find_front(files, &name) : NULL;
     buffer_close(&name);
+    if (folders_front != NULL) {
+        *file = (struct page_file){.type = type_of(folders_front->name), .lacks_slash = true};
+        return PAGE_FOUND;
+    }
     if (one == NULL && readable && files->fallback != NULL && is_deep_link(path, accept, &depth))
         one = find_named(files, slice_text(files->fallback));
     if (one == NULL)

@@ -13,6 +13,7 @@ struct page_file {
     struct slice bytes;
     const char *policy; /* what the browser lets it do; NULL: it is no file, but a plain text */
     bool embedded;      /* in the binary */
+    bool lacks_slash;   /* the address is that of a folder without the final slash, so the answer is a redirect */
     size_t depth;       /* of a deep link: the number of folders between "/files/" and its address */
     char tag[20];       /* the quoted entity tag, which depends on the content alone; "": it is no file */
 };

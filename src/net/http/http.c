@@ -297,6 +297,30 @@ static void write_file(struct client *client, const struct client_call *call, in
     http_written(client, call->id, true);
 }
 
+/* Redirects to the same address with a final slash, so that the page's relative addresses lead into its folder. The location is
+ * relative, because a proxy may add a prefix, and "./" keeps a name with a colon from being read as a scheme. The redirect is
+ * temporary, because the files can change. */
+static void write_redirect_to_folder(struct client *client, const struct client_call *call,
+                                     const struct http_request *http)
+{
+    size_t name = http->path.size;
+    while (http->path.data[name - 1] != '/')
+        name--;
+    struct buffer location = {0};
+    buffer_append_text(&location, "Location: ./");
+    buffer_append(&location, http->path.data + name, http->path.size - name);
+    buffer_append_text(&location, http->query.size > 0 ? "/?" : "/");
+    buffer_append(&location, http->query.data, http->query.size);
+    buffer_append_byte(&location, 0);
+
+    struct buffer *out = http_output(client, call->id);
+    struct http_head head = http_head_of(client, call, 307, NULL);
+    head.field = (const char *)location.data;
+    http_write_end(out, http_write_head(out, &head), true);
+    buffer_close(&location);
+    http_written(client, call->id, true);
+}
+
 /* `field`: a header line that the status requires, such as Allow; NULL: none. */
 static void write_error(struct client *client, const struct client_call *call, int status, const char *field,
                         const struct client_answer *answer)
@@ -559,7 +583,7 @@ static enum outcome serve(struct client *client, const struct http_request *http
         return AWAITS_TURN;
     if (route.status == 0 && route.file.type == NULL)
         read_args(client, http, &route, &options);
-    if (route.status == 0)
+    if (route.status == 0 && !route.file.lacks_slash)
         http_route_check_conditions(http, &route);
     if (route.status == 0 && route.request.webhook && client_delays_delivery(client, input_bytes)) {
         buffer_close(&options);
@@ -574,6 +598,8 @@ static enum outcome serve(struct client *client, const struct http_request *http
         refuse(client, &call, route.status, route.code, route.field, route.why);
     else if (route.file.type == NULL)
         client_request(client, &call, &route.request);
+    else if (route.file.lacks_slash)
+        write_redirect_to_folder(client, &call, http);
     else
         write_file(client, &call, route.is_cached ? 304 : 200, &route.file);
     if (state->streams && route.status != 0)
