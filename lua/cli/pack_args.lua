@@ -1,5 +1,5 @@
 -- cli/pack_args.lua: packs the arguments of a call, which cli/words.lua has assigned, as MessagePack.
-local schema, wire = require 'internal.schema', require 'tidelock.wire'
+local header, schema, wire = require 'internal.header', require 'internal.schema', require 'tidelock.wire'
 
 local VALUE_BYTES_MAX = 1024 * 1024 -- the limit of a request
 
@@ -56,7 +56,7 @@ end
 
 local function add_map(parts, named, as_text, cli)
   table.sort(named, function(a, b) return a.name < b.name end)
-  local map = { string.char(0xDE, 0, #named) }
+  local map = { header('map', #named) }
   for _, one in ipairs(named) do
     map[#map + 1] = wire.pack(one.name)
     map[#map + 1] = pack_named(one, nil, as_text, cli)
@@ -73,5 +73,5 @@ return function(given, declared, cli)
   end
   if given.named[1] and declared then add_places(parts, given.named, declared, as_text, cli)
   elseif given.named[1] then add_map(parts, given.named, as_text, cli) end
-  return string.char(0xDC, math.floor(#parts / 256), #parts % 256) .. table.concat(parts)
+  return header('list', #parts) .. table.concat(parts)
 end

@@ -1,6 +1,6 @@
 -- cli/why.lua: lists the entries that have changed a row.
 local wire, sys, call = require 'tidelock.wire', require 'tidelock.sys', require 'cli.call'
-local pack_args, common = require 'cli.pack_args', require 'cli.common_options'
+local header, pack_args, common = require 'internal.header', require 'cli.pack_args', require 'cli.common_options'
 
 local LIMIT, LIMIT_MAX, ELEMENTS_MAX = 20, 100000, 16
 
@@ -29,7 +29,7 @@ local why = {
 
 local function pack_key(elements)
   if #elements == 1 then return elements[1] end
-  return (#elements < 16 and string.char(0x90 + #elements) or '\220\0\16') .. table.concat(elements)
+  return header('list', #elements) .. table.concat(elements)
 end
 
 -- Returns the packed keys that the words may mean, the most likely one first. A shell cannot tell the number 4711 from the text.

@@ -3,6 +3,7 @@
 -- The cluster keeps a position for each target: "RUN open|done COUNT FIRST HASH". HASH covers the first COUNT rows and FIRST the first
 -- one, so a later run can tell whether its input begins in the same way. RUN keeps a delayed batch out of a later run.
 local client, wire, xxh3 = require 'tidelock.client', require 'tidelock.wire', require 'tidelock.hash'.xxh3
+local header = require 'internal.header'
 
 local import = {}
 
@@ -30,7 +31,7 @@ local BATCH_ROWS, BATCH_BYTES, ARGS_BYTES = 1000, 128 * 1024, 1024 * 1024 - 1024
 local function request(c, job, after, rows, from, to, dry_run)
   local count = to - from + 1
   local args = table.concat { '\149', wire.pack(job.target), wire.pack(job.numbered and 'new' or job.calls), wire.pack(job.position or ''),
-    wire.pack(after), string.char(0xDC, math.floor(count / 256), count % 256), table.concat(rows, '', from, to) }
+    wire.pack(after), header('list', count), table.concat(rows, '', from, to) }
   local value, err, index = c:raw('tidelock.import', args, { dry_run = dry_run }, dry_run)
   if not value then return err end
   local _, answer = wire.unpack(dry_run and wire.parts(value)[2] or value)

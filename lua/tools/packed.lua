@@ -1,5 +1,5 @@
 -- tools/packed.lua: builds MessagePack from packed parts, and splits it into them.
-local wire = require 'tidelock.wire'
+local header, wire = require 'internal.header', require 'tidelock.wire'
 
 local packed = {}
 
@@ -10,18 +10,18 @@ packed.NIL = '\192'
 ---@param list table<integer, string>
 ---@return string
 function packed.list(n, list)
-  local out = { n < 16 and string.char(0x90 + n) or '\220' .. string.char(math.floor(n / 256), n % 256) }
+  local out = { header('list', n) }
   for i = 1, n do out[i + 1] = list[i] or packed.NIL end
   return table.concat(out)
 end
 
---- Builds a map of up to 15 values, which are already packed.
+--- Builds a map of values that are already packed.
 ---@param fields table<string, string>
 ---@return string
 function packed.map(fields)
   local out = {}
   for i, name in ipairs(require 'internal.names'.sorted(fields)) do out[i] = wire.pack(name) .. fields[name] end
-  return string.char(0x80 + #out) .. table.concat(out)
+  return header('map', #out) .. table.concat(out)
 end
 
 --- Returns the values that follow each other in the payload of an entry, each still packed: at most three.
@@ -29,7 +29,7 @@ end
 ---@return string[]
 function packed.values(payload)
   for count = 3, 1, -1 do
-    local parts = wire.parts(string.char(0x90 + count) .. payload)
+    local parts = wire.parts(header('list', count) .. payload)
     if parts then return parts end
   end
   return {}

@@ -72,3 +72,17 @@ describe('pending timers on three nodes', function()
     p:says('tasks --pending', 2, 'name the mount')
   end)
 end)
+
+describe('more than 65,535 pending timers', function()
+  it('are listed as JSON', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    p:write('shop.lua', [[return { name = 'shop', version = 1, timers = { remind = function() end },
+      commands = { arm = function(ctx) for _ = 1, 8192 do ctx.after(86400000, 'remind') end end } }]])
+    p:start(1, 'n1', ('--machine %s --cluster %s'):format(p:path 'shop.lua', p.line))
+    p:ready()
+    for _ = 1, 8 do p:says('call shop.arm', 0) end
+    local list = p:says('tasks shop --pending --limit 100000 --json --timeout 60000', 0)
+    assert.equal(65536, select(2, list:gsub('"remind"', '')))
+  end)
+end)

@@ -1,7 +1,7 @@
 -- cli/console/rows.lua: the words `row`, `rows` and `more`, which read a map by tidelock.rows.
 local cli, pack_args, wire = require 'cli.cli', require 'cli.pack_args', require 'tidelock.wire'
 local nearest, show, split = require 'internal.names'.nearest, require 'cli.console.show', require 'cli.console.split'
-local stored_form = require 'internal.stored_form'
+local header, stored_form = require 'internal.header', require 'internal.stored_form'
 
 local rows = {}
 
@@ -18,7 +18,7 @@ function rows.page(client, name, range, read)
   local mount, map = name:match '^([^.]*)%.?(.*)$'
   local parts = {}
   for option, value in pairs(range) do parts[#parts + 1] = wire.pack(option) .. value end
-  local args = '\147' .. wire.pack(mount) .. wire.pack(map) .. string.char(0x80 + #parts) .. table.concat(parts)
+  local args = '\147' .. wire.pack(mount) .. wire.pack(map) .. header('map', #parts) .. table.concat(parts)
   local value, err = client:raw('tidelock.rows', args, { query = true, read = read }, true)
   if not value then return nil, err end
   local fields = show.fields(value)

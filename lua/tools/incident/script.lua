@@ -2,7 +2,7 @@
 --
 -- Names, arguments and answers are the users' text. They get into the script only through `literal`, and never into a comment or a path.
 local wire, escape, sys = require 'tidelock.wire', require 'internal.escape', require 'tidelock.sys'
-local native = require 'tools.native.incident'
+local header, native = require 'internal.header', require 'tools.native.incident'
 
 local script = {}
 
@@ -84,8 +84,8 @@ end
 
 local function call_text(how)
   local shown = copy(how)
-  local count = how.packed:match '^\220%z([%z\1-\15])' -- tidelock call gives a short list a long head
-  shown.args = readable(count and string.char(0x90 + count:byte()) .. how.packed:sub(4) or how.packed)
+  local count = how.packed:match '^\220%z([%z\1-\15])' -- up to 0.7.0, tidelock call gave a short list a long header
+  shown.args = readable(count and header('list', count:byte()) .. how.packed:sub(4) or how.packed)
   if shown.args then shown.packed = nil end
   if how.packed_answer then shown.answer = readable(how.packed_answer) end
   shown.packed_answer = nil
@@ -151,8 +151,7 @@ function script.write(told, path, directory)
   out[#out + 1] = ('  code = %s,\n  rows = %s,\n}\n'):format(literal(told.outcome.code), literal(told.outcome.rows))
   local count = #out.stored
   if count > 0 then
-    local head = string.char(0xDD, 0, math.floor(count / 65536), math.floor(count / 256) % 256, count % 256)
-    local done, why = native.save_steps(directory, head .. table.concat(out.stored))
+    local done, why = native.save_steps(directory, header('list', count) .. table.concat(out.stored))
     if not done then error(why, 0) end
   end
   write_file(path, table.concat(out, '\n'))
