@@ -1,6 +1,6 @@
 -- cli/deploy_policy.lua: before a deploy, runs a membership policy on a copy of the present members, and says what it decides.
 local clean, members_text = require 'internal.escape'.line, require 'cli.members_text'
-local deploy = require 'internal.deploy'
+local deploy, machine = require 'internal.deploy', require 'tools.native.machine'
 local policy_host = require 'tools.test.policy_host'
 
 local HORIZON_S = 60 -- twice the time after which the shipped policies replace a silent voter
@@ -111,7 +111,7 @@ end
 ---@param options table of the command
 ---@param may_refuse boolean
 ---@param cli table
----@return tidelock.policy_preview? preview nil if no node tells the members or the input
+---@return tidelock.policy_preview? preview nil if no node tells the members or the input, or if the cluster is too new
 ---@return table? refusal
 return function(client, built, options, may_refuse, cli)
   local input_name = (deploy.shape(built.bundle) or {}).input
@@ -124,10 +124,16 @@ return function(client, built, options, may_refuse, cli)
     cli.say('warning: the policy was not tried, because no node lists the members: ', clean(err.message))
     return nil
   end
+  local limits = status.service.limits or {}
+  local too_new = machine.refusal(limits.runtime or 1)
+  if too_new then
+    cli.say('warning: the policy was not tried, because ', too_new)
+    return nil
+  end
   local invited = {}
   for _, one in ipairs(membership.invited) do invited[one.id] = true end
   local now = math.max(status.now, os.time() * 1000) -- status.now is the time of the last entry, which may be old
-  local host, why = policy_host.of_members(built.bundle, present_members(membership, status), status.service.limits or {}, now)
+  local host, why = policy_host.of_members(built.bundle, present_members(membership, status), limits, now)
   local preview
   if host then
     local ran, result = pcall(run, host, invited, input) -- the host raises if the policy would park the nodes

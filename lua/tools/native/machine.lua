@@ -33,6 +33,18 @@ local flags = { copies = C.INSTRUMENT_ROW_COPIES, collect = C.INSTRUMENT_GC_ALWA
   mixed = C.INSTRUMENT_TABLES_HASHED, roomy = C.INSTRUMENT_TABLES_OVERSIZED, ballast = C.INSTRUMENT_HEAP_FILLED,
   litter = C.INSTRUMENT_HEAP_SCARCE }
 
+local UPGRADE = 'upgrade this command (tidelock help upgrading)'
+
+--- Says why this binary cannot run the Lua of a cluster on this runtime. Returns nil if it can.
+---@param runtime integer
+---@return string?
+function machine.refusal(runtime)
+  if runtime <= C.RUNTIME_NEWEST then return nil end
+  return ('the cluster is on runtime %.0f, and this version knows only up to %d; %s'):format(runtime, C.RUNTIME_NEWEST, UPGRADE)
+end
+
+local function why_parked(status) return ffi.string(status.parked_why) .. (status.parked_too_old and '; ' .. UPGRADE or '') end
+
 -- options: runtime, a number of script/language/runtime.h (default: the newest); the flags above (tools/test/instrument.h)
 function machine.new(options)
   local instruments = 0
@@ -122,7 +134,7 @@ local function next_index(self) return tonumber(C.machine_applied(self.m)) + 1 e
 -- Applies the record of entry `index`.
 local function apply(self, record, index)
   local results = cleared(self)
-  if C.machine_apply(self.m, record, true, results) ~= index then return nil, ffi.string(status_of(self).parked_why) end
+  if C.machine_apply(self.m, record, true, results) ~= index then return nil, why_parked(status_of(self)) end
   return answer(results)
 end
 
@@ -197,7 +209,7 @@ function methods:status()
   if s.next_due_ms ~= -1ULL then out.next_due = tonumber(s.next_due_ms) end
   if s.review_due_ms ~= -1ULL then out.review_due = tonumber(s.review_due_ms) end
   if s.migrating or s.sweeping then out.migrating = ffi.string(s.migrating_mount) end
-  if s.parked_at > 0 then out.parked = ffi.string(s.parked_why) end
+  if s.parked_at > 0 then out.parked = why_parked(s) end
   if s.broken_seal > 0 then out.broken_seal = tonumber(s.broken_seal) end
   return out
 end

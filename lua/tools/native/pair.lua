@@ -64,6 +64,7 @@ function methods:apply(records, each, from)
   hand_over(self, each)
   if stop == 'done' or stop == 'more' or stop == 'alone' then return stop, #records - tonumber(rest.size) end
   local why = native.text(C.pair_why(self.p))
+  if stop == 'real parked' then return stop, self.real:status().parked or why end
   if stop ~= 'refused' then return stop, why end
   local _, err = wire.unpack(why)
   return stop, ('%s: %s'):format(err.code, err.message)
