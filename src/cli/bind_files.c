@@ -72,7 +72,7 @@ static int files_format(lua_State *L)
     }
     if (disk != NULL)
         disk->free(disk);
-    if (status != STATUS_OK)
+    if (head.format[0] == 0) /* a snapshot of a newer runtime is UNSUPPORTED, but names its format */
         return fail(L, status, &why);
     buffer_close(&why);
     lua_pushstring(L, head.format);

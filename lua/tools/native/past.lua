@@ -130,6 +130,7 @@ function past.snapshot_head(front)
     C.snapshot_reader_close(reader[0])
   end
   disk.free(disk)
+  if status == C.STATUS_UNSUPPORTED then return nil, 'a snapshot was written by a newer version; upgrade this command' end
   if status ~= C.STATUS_OK then return nil, 'the head of a snapshot is damaged: ask another node' end
   return { stamp = tonumber(head.stamp_ms), digest = native.hex(head.digest.hi) .. native.hex(head.digest.lo) }
 end

@@ -227,7 +227,7 @@ static enum status build(struct building *building, const struct machine_options
     if (status != STATUS_OK)
         return status;
     if (source->head.runtime > building->machine->runtime_newest) {
-        snapshot_say(source->why, "%s: a newer version wrote it; read it with that one", name);
+        snapshot_say(source->why, "%s: a newer version wrote it; " SNAPSHOT_UPGRADE, name);
         return STATUS_UNSUPPORTED;
     }
     if (!fits_memory(source, options))

@@ -98,12 +98,12 @@ enum status snapshot_head_unpack(struct slice bytes, struct snapshot_head *head)
                 pack_read_text(&reader, &format) == STATUS_OK && take_number(&reader, &head->format_version) &&
                 take_u64(&reader, &head->fingerprint) &&
                 (layout == LAYOUT_FIRST || take_u64(&reader, &head->runtime)) && pack_rest(&reader).size == 0;
+    const bool has_format = good && format.size > 0 && format.size < sizeof head->format;
+    if (has_format)
+        memcpy(head->format, format.data, format.size);
     if (good && head->runtime > RUNTIME_NEWEST)
         return STATUS_UNSUPPORTED;
-    if (!good || format.size == 0 || format.size >= sizeof head->format)
-        return STATUS_CORRUPT;
-    memcpy(head->format, format.data, format.size);
-    return STATUS_OK;
+    return has_format ? STATUS_OK : STATUS_CORRUPT;
 }
 
 /* --- freezing --------------------------------------------------------------------------------------------------------- */

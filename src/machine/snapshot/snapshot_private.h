@@ -17,6 +17,8 @@ struct machine_frozen {
     struct buffer configuration;
 };
 
+#define SNAPSHOT_UPGRADE "upgrade this command or node"
+
 /* Appends to a sentence (printf's formats, at most 512 bytes a time). */
 void snapshot_say(struct buffer *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
