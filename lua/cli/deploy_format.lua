@@ -35,7 +35,8 @@ end
 local function try_sample(client, format)
   local mounts, count, is_partial = {}, 0, false
   for _, one in ipairs(need(deploy.list(client))) do
-    local shape = one.kind == 'machine' and need(deploy.look(client, one.mount)).shape
+    local code = one.kind == 'machine' and need(deploy.look(client, one.mount)) or {}
+    local shape = code.unloadable and { state = one.rows } or code.shape
     if shape then
       local maps = {}
       for map in pairs(shape.state or {}) do

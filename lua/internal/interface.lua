@@ -4,7 +4,7 @@
 --   local kv, err = require 'internal.interface'.of(client, 'kv')
 --   kv.commands.set.args                  'key value:any [nx:flag] [ttl:ms]'; nil where it declares nothing
 --
--- It is read from the code in force, so it works with nodes of every version.
+-- It is read from the code in force, so it works with older nodes. For code that only a newer version can load, the node describes it.
 local deploy, schema, wire = require 'internal.deploy', require 'internal.schema', require 'tidelock.wire'
 local nearest = require 'internal.names'.nearest
 
@@ -24,6 +24,7 @@ local interface = {}
 ---@field rows table<string, string> by the name of a map, the schema that it declares: 'name age:int'
 ---@field vars? table<string, string> by the name of a variable, the Lua type of its initial value, or 'nil'; nil: no variables
 ---@field topics? string[] sorted; nil: they cannot be read from the code
+---@field unloadable? string why the code cannot be loaded here; then only the commands and queries are known
 
 -- How many arguments a command's function can receive; nil: any number, or unknown. It is not a field, because offers are printed as JSON.
 ---@type table<tidelock.Offer, integer>
@@ -99,8 +100,13 @@ function interface.of(client, mount, read)
     return nil, err
   end
   local bundle = select(2, wire.unpack(value))
-  local shape, why = deploy.shape(bundle)
-  if not shape then return nil, wire.error { code = 'BAD_ANSWER', message = mount .. ': its code cannot be read: ' .. why, definite = true } end
+  local shape, why = deploy.deployed_shape(mount, bundle)
+  if not shape then
+    local public = public_interface(client, mount, read)
+    if not public then return nil, wire.error { code = 'BAD_ANSWER', message = why, definite = true } end
+    public.unloadable = why
+    return public
+  end
   return { name = shape.name, version = shape.version, open = shape.apply or shape.query,
     commands = offers(shape.commands, shape.help_of_commands, shape.parameters_of_commands),
     queries = offers(shape.queries, shape.help_of_queries, {}),

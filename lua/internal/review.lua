@@ -244,6 +244,7 @@ function review.of(client, before, built)
     rows = {}, other_changes = {} }, review)
   if before.hash == built.hash then return self end
   self.runtime = deploy.runtime(client)
+  self:warn('unknown', before.unloadable and 'the versions were not compared, because ' .. before.unloadable)
   for _, check in ipairs(CHECKS) do
     local ok, why = pcall(check, self)
     if not ok then self:warn('unknown', ('a part of the review failed (%s); check the changes by hand'):format(tostring(why))) end
