@@ -51,7 +51,7 @@ end
 
 function call.exit_code(err, is_query)
   local definite, code = wire.error_row(err.code)
-  if definite == nil then return 1 end
+  if definite == nil then definite, code = err.definite ~= false, 1 end -- the code of a service, or of a later version
   if is_query and not definite then return 3 end
   if err.definite == false and not is_query then return 4 end
   return code

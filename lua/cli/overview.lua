@@ -35,6 +35,11 @@ function overview.problems(node, metrics)
   return problems
 end
 
+--- Returns a problem's scope. One of a later version counts as that of the reporting node, so that the problem is shown.
+---@param problem cli.problem
+---@return 'node'|'cluster'|'clients'
+function overview.scope(problem) return (problem.scope == 'cluster' or problem.scope == 'clients') and problem.scope or 'node' end
+
 --- Returns the node's first problem with one of the codes.
 ---@param node table
 ---@param ... string
@@ -464,7 +469,7 @@ function overview.of(list, confirmed)
     why = critical(node) or why
     missing[#missing + 1] = why and { id = node.id, address = node.address, why = why }
     for _, problem in ipairs(overview.problems(node)) do
-      if problem.scope == 'node' and problem.severity ~= 'notice' then
+      if overview.scope(problem) == 'node' and problem.severity ~= 'notice' then
         says[#says + 1] = ('%s: %s; %s'):format(name(node), problem.message, overview.advice(problem, node, list))
       end
     end

@@ -403,7 +403,7 @@ function status.findings(list, scope)
   local findings = {}
   for _, node in ipairs(scope ~= 'cluster' and list or { overview.most_advanced(list) }) do
     for _, problem in ipairs(overview.problems(node)) do
-      findings[#findings + 1] = problem.scope == scope and { node = scope ~= 'cluster' and node.id or 0, code = problem.code,
+      findings[#findings + 1] = overview.scope(problem) == scope and { node = scope ~= 'cluster' and node.id or 0, code = problem.code,
         severity = problem.severity, what = problem.message .. work.name_failed(node, problem),
         todo = shell.complete(overview.advice(problem, node, list)) } or nil
     end

@@ -14,13 +14,18 @@ local STATES = { 'ready', 'delayed', 'running', 'finishing', 'failed' }
 local NAMED_MAX = 3 -- failed tasks, and failed flows, that status and doctor name for each service
 local NAMING_MS = 1000
 
---- Names those of the states whose count is not 0.
+--- Names the states whose count is not 0, including those of a later version.
 ---@param counts? table<string, integer>
----@param states string[]
+---@param shown? string[] states to leave out
 ---@return string
-local function unusual(counts, states)
-  local text = ''
-  for _, state in ipairs(states) do text = counts and counts[state] > 0 and ('%s, %.0f %s'):format(text, counts[state], state) or text end
+local function unusual(counts, shown)
+  local text, is_shown = '', {}
+  counts = counts or {}
+  for _, state in ipairs(shown or {}) do is_shown[state] = true end
+  for _, state in ipairs(sorted(counts)) do
+    local count = counts[state]
+    if not is_shown[state] and type(count) == 'number' and count > 0 then text = ('%s, %.0f %s'):format(text, count, state) end
+  end
   return text
 end
 
@@ -36,10 +41,10 @@ function work.counts(all)
       local parts = {} ---@type string[]
       for i, state in ipairs(STATES) do parts[i] = ('%.0f %s'):format(counts.tasks[name][state], state) end
       lines[#lines + 1] = ('%-24s %s'):format(mount .. '.' .. name, table.concat(parts, ', '))
-        .. unusual((counts.outcomes or {})[name], { 'late', 'unknown' })
+        .. unusual(counts.tasks[name], STATES) .. unusual((counts.outcomes or {})[name])
     end
     lines[#lines + 1] = ('%-24s %.0f open, %.0f failed'):format(mount .. ' flows', counts.flows.open, counts.flows.failed)
-      .. unusual(counts.endings, { 'error', 'unhandled' })
+      .. unusual(counts.flows, { 'open', 'failed' }) .. unusual(counts.endings)
   end
   return lines
 end
@@ -94,7 +99,7 @@ end
 ---@param lost integer
 ---@return string
 function work.timer_counts(mount, kept, lost)
-  return ('%-24s %.0f failed'):format(mount .. ' timers', kept) .. unusual({ lost = lost }, { 'lost' })
+  return ('%-24s %.0f failed'):format(mount .. ' timers', kept) .. unusual { lost = lost }
 end
 
 --- Describes a row of tidelock.failed_timers.
@@ -120,7 +125,7 @@ function work.details(shown)
   if shown.error and shown.error.data ~= nil then lines[2] = 'data of the error ' .. json(shown.error.data) end
   for _, step in ipairs(shown.history or {}) do
     local parts = { ('%4d'):format(step.position), step.at and date(step.at) or 'before the upgrade',
-      (step.compensates and 'cancel: ' or '') .. step.kind .. (step.kind == 'sleep' and '' or ' ' .. step.name) }
+      (step.compensates and 'cancel: ' or '') .. step.kind .. (step.kind ~= 'sleep' and step.name and ' ' .. step.name or '') }
     lines[#lines + 1] = join(parts, step, { 'task', 'key', 'signal', 'result' })
   end
   for _, signal in ipairs(shown.signals or {}) do lines[#lines + 1] = ('buffered signal %s %s'):format(signal.name, json(signal.value)) end

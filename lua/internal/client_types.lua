@@ -64,7 +64,7 @@ end
 ---@param is_argument boolean
 ---@return string
 function ts_type(field, is_argument)
-  if field.of then return TS_WRAPPERS[field.type]:format(ts_type(field.of, false)) end
+  if field.of then return (TS_WRAPPERS[field.type] or 'unknown'):format(ts_type(field.of, false)) end
   local name = field.enum and quote_all(field.enum, ' | ') or field.fields and ts_record(field.fields, false, field.open)
     or is_argument and field.type == 'ms' and 'number | string' or field.type == 'nil' and 'null'
     or schema.type(field.type).typescript or 'unknown'
@@ -172,7 +172,7 @@ local function camel_case(name) return (('_' .. name):gsub('_+(%w)', string.uppe
 ---@param class? string the name for a record; nil: the field is an argument
 ---@return string
 local function python_type(module, field, class)
-  if field.of then return PYTHON_WRAPPERS[field.type]:format(python_type(module, field.of, class)) end
+  if field.of then return (PYTHON_WRAPPERS[field.type] or 'T.Any'):format(python_type(module, field.of, class)) end
   local name = field.enum and 'T.Literal[' .. quote_all(field.enum, ', ') .. ']' or not class and field.type == 'ms' and 'T.Union[int, str]'
     or field.type == 'nil' and 'None' or schema.type(field.type).python or 'T.Any'
   if field.fields and class then
