@@ -8,7 +8,7 @@ TEST_LIBRARY_NATIVE := lua/tools/native.lua lua/tools/native/machine.lua lua/too
 TEST_LIBRARY_EMBED  := src/package/test_library.lua lua/tidelock/test.lua lua/tools/packed.lua lua/tools/format/rows.lua lua/internal/utf8.lua \
                        lua/internal/stored_form.lua lua/internal/runtime_hold.lua lua/tools/test/policy_common.lua lua/tools/test/policy_cluster.lua \
                        lua/internal/lua51.lua lua/tidelock/options.lua lua/tools/test/policy_host.lua $(TEST_LIBRARY_NATIVE) $(DECLARATIONS) \
-                       $(filter-out src/web/% $(CLIENT_JS),$(LIBRARY_EMBED))
+                       lua/internal/header.lua $(filter-out src/web/% $(CLIENT_JS),$(LIBRARY_EMBED))
 
 ifeq ($(MODE),release)
 all: $(BUILD)/$(TEST_LIBRARY)
