@@ -67,6 +67,17 @@ describe('dev with three services', function()
     p:close()
   end)
 
+  it('deploys a file that is saved while the nodes start', function()
+    launch()
+    p:wait('a node', function() return sh(('ls -d %s/*/ 2>&1'):format(p:path 'data')) == 0 end)
+    sh('kill -STOP ' .. pid)
+    local answered = pcall(p.wait, p, 'the first version', function() return get('shop', 'price') == 1 end)
+    write('shop', 2, 7)
+    sh('kill -CONT ' .. pid)
+    assert.is_true(answered)
+    p:wait('the second version', function() return get('shop', 'price') == 7 end)
+  end)
+
   it("repeats each service's migration, and says which offers a return withdraws", function()
     start()
     local request = save('shop', 2, 0):match '  (touch [^\n]+)'
