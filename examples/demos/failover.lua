@@ -34,9 +34,9 @@ end, VIEW)
 local old = c:prompt('Next, we kill the leader', { kill = c:leader() }) or c:leader()
 c:step(('kill -9 of node %d, the leader'):format(old.id), function()
   old:kill()
-  c:note('The other two elect node %d, and the client continues', c:wait_leader { not_node = old }.id)
-  wait_for_writes()
-end, VIEW)
+  c:wait_leader { not_node = old }
+end, { focus = VIEW.focus, speed = 0.01 }) -- on virtual time, the page shows the election in slow motion
+c:step(('The other two elect node %d, and the client continues'):format(c:wait_leader().id), wait_for_writes, VIEW)
 
 c:prompt('The dead node is behind. Next, we restart it', { start = old })
 c:step(('Node %d restarts and catches up'):format(old.id), function() old:start() end, VIEW)
