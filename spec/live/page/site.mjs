@@ -81,6 +81,14 @@ await step('finds each option by its name and its command', async () => {
   assert.deepEqual(missed, [])
 })
 
+await step('finds an option by a question, and despite a typo', async () => {
+  for (const [query, best] of Object.entries({ 'number of nodes in dev': /dev › --nodes/, 'call timout': /call › --timeout/ })) {
+    await page.go(`${top}search.html?${new URLSearchParams({ q: query })}`)
+    await says('#results a', best)
+  }
+  await says('#found', /"timeout" for "timout"/)
+})
+
 await step('takes any query as text', async () => {
   for (const query of ['<img src=x>', '(*', '"', 'a:b^2 ~', '__proto__ constructor', 'x'.repeat(5000)]) {
     await page.go(`${top}search.html?${new URLSearchParams({ q: query })}`)

@@ -6,6 +6,7 @@ const { lunr, SECTIONS } = /** @type {{ lunr: any, SECTIONS: Section[] }} */ (/*
 
 const RESULTS_MAX = 30
 const QUERY_WORDS_MAX = 30
+const TYPO_LENGTH_MAX = 40
 const EXCERPT_BEFORE = 60, EXCERPT_LENGTH = 240 // characters
 const WORD = /[\p{L}\p{N}]+/gu
 const NAME = /--\w[\w-]*|\w+(?:[.:_]\w+)+/g // such as --dry-run, ctx.emit or state_bytes
@@ -27,6 +28,9 @@ function wordsOf(text) {
 /** @param {Section} section */
 const titleWordsOf = section => wordsOf(`${section.page} ${section.heading}`)
 
+/** @type {Map<string, number>} how often each word occurs */
+const vocabulary = new Map()
+
 function buildIndex() {
   const builder = new lunr.Builder()
   builder.pipeline.add(lunr.stemmer)
@@ -36,6 +40,7 @@ function buildIndex() {
   builder.field('text')
   for (const [id, section] of SECTIONS.entries()) {
     const fields = { id, title: titleWordsOf(section), terms: wordsOf(section.terms), text: wordsOf(section.text) }
+    for (const word of [...fields.title, ...fields.terms, ...fields.text]) vocabulary.set(word, (vocabulary.get(word) ?? 0) + 1)
     builder.add(fields, { boost: FOR_USERS.test(section.address) ? 1 : 0.4 })
   }
   return builder.build()
@@ -53,22 +58,49 @@ function wordsToFind(query) {
 }
 
 /**
- * @param {string[]} words
- * @returns {Section[]} the best first
+ * Replaces a word that finds nothing with the most common word that is one typo away, if there is one.
+ * @param {string} word
  */
-function find(words) {
-  const matches = index.query((/** @type {any} */ query) => {
+function corrected(word) {
+  if (word.length < 4 || word.length > TYPO_LENGTH_MAX || matchesOf([word]).length > 0) return word
+  /** @type {string[]} */
+  const similar = knownWords.intersect(lunr.TokenSet.fromFuzzyString(word, 1)).toArray()
+  return similar.sort((a, b) => (vocabulary.get(b) ?? 0) - (vocabulary.get(a) ?? 0))[0] ?? word
+}
+
+/**
+ * @param {string[]} words
+ * @returns {{ ref: string }[]} the best first
+ */
+function matchesOf(words) {
+  return index.query((/** @type {any} */ query) => {
     for (const word of words) {
       query.term(word)
       // The reader may not have finished the word.
       if (word.length > 2) query.term(word, { wildcard: lunr.Query.wildcard.TRAILING, usePipeline: false, boost: 0.05 })
     }
   })
-  /** @type {Section[]} */
-  const sections = matches.map((/** @type {{ ref: string }} */ match) => SECTIONS[Number(match.ref)])
-  // A common option such as --to adds little to a score, so a title that has every word comes first.
-  const named = sections.filter(section => words.every(word => titleWordsOf(section).includes(word)))
-  return [...new Set([...named, ...sections])]
+}
+
+/**
+ * Says whether a query names a section: its title has every word, or the query has the words of an option and of its command.
+ * @param {Section} section
+ * @param {string[]} words
+ */
+function isNamed(section, words) {
+  const option = section.address.match(/^commands\/(\w+)\.html#--(.*)/)
+  if (option && [option[1], ...option[2].split('-')].every(word => words.includes(word))) return true
+  return words.every(word => titleWordsOf(section).includes(word))
+}
+
+/**
+ * @param {string[]} words
+ * @returns {Section[]} the best first
+ */
+function find(words) {
+  const sections = matchesOf(words).map(match => SECTIONS[Number(match.ref)])
+  // A common word such as "json" adds little to a score, so the sections that the query names come first.
+  return [...new Set([...sections.filter(section => isNamed(section, words)), ...sections])]
 }
 
 /**
@@ -106,16 +138,23 @@ function resultOf({ address, page, heading, text }, words) {
   return element('li', link, excerptOf(text, words))
 }
 
+/** @param {number} count */
+function countText(count) {
+  if (count > RESULTS_MAX) return `The best ${RESULTS_MAX} of ${count} results`
+  return `${count || 'No'} result${count === 1 ? '' : 's'}`
+}
+
 function showResults() {
-  const words = wordsToFind(input.value)
+  const typed = wordsToFind(input.value)
+  const words = typed.map(corrected)
   const sections = words.length > 0 ? find(words) : []
   results.replaceChildren(...sections.slice(0, RESULTS_MAX).map(section => resultOf(section, words)))
-  if (words.length === 0) found.textContent = 'Type a word, a question or an option.'
-  else if (sections.length > RESULTS_MAX) found.textContent = `The best ${RESULTS_MAX} of ${sections.length} results`
-  else found.textContent = `${sections.length || 'No'} result${sections.length === 1 ? '' : 's'}`
+  const corrections = words.flatMap((word, i) => word === typed[i] ? [] : [`, with "${word}" for "${typed[i]}"`])
+  found.textContent = words.length > 0 ? countText(sections.length) + corrections.join('') : 'Type a word, a question or an option.'
 }
 
 const index = buildIndex()
+const knownWords = lunr.TokenSet.fromArray([...vocabulary.keys()].sort())
 
 input.addEventListener('input', () => {
   // Back then returns to these results.
