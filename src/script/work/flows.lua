@@ -1,9 +1,11 @@
 -- The life of a flow: a function whose steps are saved. common.lua has the rules for this code.
+--
 -- An advance is an internal timer. It replays the function up to its first new step, suspends it there, and performs that one step. The host
 -- restores the module between timers, so a replay never sees what an earlier replay or step wrote to a global. An open flow always has a timer
 -- or tasks, unless it waits for a signal without a timeout, so an advance runs only when all saved steps have finished.
 -- One replay for each step takes quadratic time. So a long flow runs consecutive calls of flow.step inside one replay.
--- The lines from copy_error to run_step must keep their numbers, because these can appear in the errors that flows store.
+-- Up to runtime 7, stored errors can name the lines that lead to a service's code, down to the timer `check`. These lines must keep
+-- their numbers, so add new code at the end. spec/lua/library_lines_spec.lua lists them.
 local host, module, work = ...
 local at, now, fail, pack, unpack = host.at, host.now, host.fail, host.pack, host.unpack
 local COST, check_string, task_life, counters, steps = work.COST, work.check_string, work.tasks, work.counters, work.steps
@@ -20,7 +22,8 @@ local UNCERTAIN = 0 -- differs from every host.restored()
 --   open          timer and due, tasks (for the last steps, the ids of their tasks, or false once they have ended),
 --                 awaits (names of signals), careful (the next steps get an advance each)
 --   failed        error (packed), public (as below, if it was reopened)
---   ended         result or error (packed), public (end users may see that error), unhandled (a list of { name, packed value or its size })
+--   ended         result or error (packed), public (end users may see that error),
+--                 unhandled (a list of { name, value }, each value packed or its size)
 -- { 'error', id } and { 'unhandled', id } -> true, as long as an ended flow with that trouble is kept.
 local flows = work.flows_map
 -- { id, name, serial } -> the packed value of a signal that the flow has not yet waited for.
@@ -69,8 +72,7 @@ for name, given in next, declarations or {} do declare(name, given) end
 function flow_life.find(id)
   local row = flows:get({ 'open', id })
   if not row then return flows:get({ 'failed', id }), 'failed' end
-  -- Runtime 3 stored one task and one signal.
-  if row.task then row.tasks, row.task = { row.task }, nil end
+  if row.task then row.tasks, row.task = { row.task }, nil end -- runtime 3 stored one task and one signal
   if type(row.awaits) == 'string' then row.awaits = { row.awaits } end
   return row, 'open'
 end
@@ -133,9 +135,7 @@ local function take_unhandled(id)
   return list
 end
 
----@param how 'ok'|'error'|'cancelled'
----@param packed string the result, or else the error
----@param public? boolean
+---`how` is 'ok', 'error' or 'cancelled'. `packed` is the result, or else the error.
 local function finish(id, row, state, how, packed, public)
   work.settle_history(id, row, how)
   local kept = { ttl = declared[row.name].keep }
@@ -276,78 +276,12 @@ local function conclude(id, row, ok, result, err)
   finish(id, row, 'open', 'ok', pack(result, 'the result of the flow'))
 end
 
----Whether a step's error is the one with which its reopened flow had ended. A flow that has caught it may have ended for another reason.
-local function has_ended_flow(saved, row) return saved.error ~= nil and unpack(saved.error).code == row.reopened end
-
----Predicts for an operator whether a reopened flow will repeat something. The tasks of one flow.tasks were ordered at one time, but only a
----replay knows for sure which they are.
----@param id string
----@param row table
----@return boolean
-function flow_life.will_repeat(id, row)
-  local last = steps:get({ id, row.steps })
-  for position = row.steps, (row.cancelled or 0) + 1, -1 do
-    local saved = steps:get({ id, position })
-    if position < row.steps and (saved.kind ~= 'task' or last.kind ~= 'task' or saved.at ~= last.at) then break end
-    if has_ended_flow(saved, row) and (saved.kind == 'step' or task_life.may_repeat(saved.name)) then return true end
-  end
-  return false
-end
-
----Gives a task of a reopened flow its late result, and returns whether there is one.
-local function use_late_result(id, position, saved)
-  local late = saved.task and task_life.take_late(saved.name, saved.task)
-  if not late then return false end
-  saved.result, saved.error, saved.task = late, nil, nil
-  steps:put({ id, position }, saved)
-  return true
-end
-
----Orders a failed task of a reopened flow again, unless it has a late result. Returns its id if it runs again, and otherwise false.
-local function repeat_task(id, row, position, order)
-  local saved = steps:get({ id, position })
-  if not saved.error then return false end
-  host.charge(COST.order)
-  if use_late_result(id, position, saved) or not task_life.may_repeat(order.name) then return false end
-  local before = { id = saved.task, key = work.task_key(row, position, order.name), unsure = not unpack(saved.error).definite }
-  saved.error, saved.task = nil, nil
-  steps:put({ id, position }, saved)
-  return task_life.order_again(order.name, order.input, id, before, is_uncertain(row))
-end
-
----Repeats the failed ones among the last tasks, if one of them has ended the flow. Their inputs are not saved, so a replay finds them.
-local function repeat_tasks(id, row)
-  local step = replay(id, row)
-  local first, has_cause, runs, tasks = row.steps - step.more + 1, false, false, {}
-  for position = first, row.steps do has_cause = has_cause or has_ended_flow(steps:get({ id, position }), row) end
-  for i = 1, has_cause and step.more or 0 do
-    tasks[i] = repeat_task(id, row, first + i - 1, step.argument[i])
-    runs = runs or tasks[i]
-  end
-  row.tasks = runs and tasks or nil
-end
-
----The first advance of a reopened flow. A step that has failed has had no effect, so without its row it simply runs again.
-local function continue_reopened(id, row)
-  local last = row.steps > (row.cancelled or 0) and steps:get({ id, row.steps })
-  if last and last.kind == 'step' and has_ended_flow(last, row) then
-    steps:del({ id, row.steps })
-    row.steps = row.steps - 1
-  elseif last and last.kind == 'task' then
-    repeat_tasks(id, row)
-  end
-  row.reopened = nil
-  store(id, row, not row.tasks and 0)
-  host.fit()
-end
-
 local function advance(ctx, id)
-  local row = assert(find(id))
-  local before, watch = row.steps, carried.new()
-  local most = before >= LONG_FROM and not row.careful and before + STEPS_AT_ONCE or 0
+  local row, watch = assert(find(id)), carried.new()
+  local before, most = row.steps, row.steps >= LONG_FROM and not row.careful and row.steps + STEPS_AT_ONCE or 0
   row.timer, row.due, row.awaits = nil, nil, nil
   if row.traceparent then host.continue_trace(row.traceparent) end
-  if row.reopened then return continue_reopened(id, row) end
+  if row.reopened then return flow_life.continue_reopened(id, row) end
   local step, ok, result, err = replay(id, row, function(name, f)
     local copy = row.steps < most and host.enter_step(f)
     if not copy then return nil end
@@ -380,8 +314,7 @@ local function keep_failed(err, id)
   put_failed(id, row, err)
 end
 
--- Each flow has a timer of its own name, so that failures and `tidelock why` name the flow.
-for _, name in ipairs(names) do
+for _, name in ipairs(names) do -- each flow has a timer of its own name, so that failures and `tidelock why` name the flow
   work.on(declared[name].timer, advance, COST.call + COST.item)
   work.failed[declared[name].timer] = keep_failed
 end
@@ -394,19 +327,6 @@ local function resume(id, row)
 end
 
 -- ctx.start, ctx.signal, ctx.flow ----------------------------------------------------------------------------------------------------
-
-local function check_room()
-  if flows:len({ 'open' }) + flows:len({ 'failed' }) >= OPEN_MAX then
-    fail('QUOTA', 'the service has 1,000,000 open flows, which is the limit; wait until some end, or cancel them (tidelock tasks)')
-  end
-end
-
----Counts a flow that is about to be stored as open or failed.
----@param name string
-function flow_life.count_new(name)
-  check_room()
-  unfinished:add(name, 1)
-end
 
 work.on('start', function(_, name, id, input, options)
   if not declared[name] then
@@ -421,7 +341,7 @@ work.on('start', function(_, name, id, input, options)
     end
     for _, state in ipairs({ 'ended', 'error', 'unhandled' }) do flows:del({ state, id }) end
   end
-  check_room()
+  flow_life.check_room()
   steps:put({ id, 0 }, pack(input, 'ctx.start: the input'))
   unfinished:add(name, 1)
   local key, uncertain = host.key(id)
@@ -497,33 +417,11 @@ local function need(id)
   return row, state
 end
 
----@param id string
----@return boolean retried
+---@type fun(id: string): boolean whether it was retried
 function flow_life.retry(id)
   local row, state = need(id)
   if state == 'failed' then resume(id, row) end
   return state == 'failed'
-end
-
----After a restore, the old cluster may have reopened the flow too, and repeated its last tasks with success.
-local function doubt_last_tasks(id, row)
-  for position = row.steps, 1, -1 do
-    local saved = steps:get({ id, position })
-    if saved.kind ~= 'task' then return end
-    local err = task_life.may_repeat(saved.name) and work.unpack(saved.error)
-    if err then
-      err.definite = false
-      save_outcome(id, position, nil, pack(err, 'the error'))
-    end
-  end
-end
-
----Nothing of a reopened flow runs again when `cancel` takes over, but that must know what has become of its tasks.
-local function hand_to_cancel(id, row)
-  row.reopened, row.public = nil, nil
-  host.charge(COST.call * row.steps)
-  for position = 1, row.steps do use_late_result(id, position, steps:get({ id, position })) end
-  if is_uncertain(row) then doubt_last_tasks(id, row) end
 end
 
 ---Ends a flow. If it declares `cancel`, that runs first, once the outcomes of its tasks are known.
@@ -538,7 +436,7 @@ function flow_life.cancel(id, force)
     stop_waiting(row)
     flows:del({ state, id })
     row.cancelled, row.error = row.steps, nil
-    if row.reopened then hand_to_cancel(id, row) end
+    if row.reopened then flow_life.hand_to_cancel(id, row) end
     store(id, row, not row.tasks and 0)
   else
     finish_cancelled(id, row, state)
@@ -546,25 +444,6 @@ function flow_life.cancel(id, force)
   for _, task in ipairs(row.tasks or {}) do
     if task then task_life.cancel(task, compensates) end
   end
-  return true
-end
-
----Ends a sleep or the timeout of a wait. The position and the number of restarts name it, so a repeated request ends no later one.
----@param id string
----@param position integer
----@param restarts integer
----@return boolean ended false if that step is over
-function flow_life.end_wait(id, position, restarts)
-  local row = need(id)
-  local now_restarts = row.restarts or 0
-  if restarts < now_restarts or restarts == now_restarts and position < row.steps then return false end
-  local saved = restarts == now_restarts and position == row.steps and steps:get({ id, position })
-  if not saved or saved.kind ~= 'sleep' and saved.kind ~= 'wait' or row.awaits and not row.timer then
-    fail('CONFLICT', ("step %d of the flow '%s' is no sleep, and no wait with a timeout"):format(position, id))
-  end
-  if not row.timer or row.due <= now() or row.cancelled == position then return false end
-  stop_waiting(row)
-  store(id, row, 0)
   return true
 end
 
@@ -606,3 +485,127 @@ end)
 table.insert(work.reruns, function(code)
   if flows:first({ 'failed' }) then at(now(), 'reopen', '', code) end
 end)
+
+-- Reopened flows (see reopen.lua), and waits that an operator ends -------------------------------------------------------------------
+
+function flow_life.check_room()
+  if flows:len({ 'open' }) + flows:len({ 'failed' }) >= OPEN_MAX then
+    fail('QUOTA', 'the service has 1,000,000 open flows, which is the limit; wait until some end, or cancel them (tidelock tasks)')
+  end
+end
+
+---Counts a flow that is about to be stored as open or failed.
+---@param name string
+function flow_life.count_new(name)
+  flow_life.check_room()
+  unfinished:add(name, 1)
+end
+
+---Whether a step's error is the one with which its reopened flow had ended. A flow that has caught it may have ended for another reason.
+local function has_ended_flow(saved, row) return saved.error ~= nil and unpack(saved.error).code == row.reopened end
+
+---Predicts for an operator whether a reopened flow will repeat something. The tasks of one flow.tasks were ordered at one time, but only a
+---replay knows for sure which they are.
+---@param id string
+---@param row table
+---@return boolean
+function flow_life.will_repeat(id, row)
+  local last = steps:get({ id, row.steps })
+  for position = row.steps, (row.cancelled or 0) + 1, -1 do
+    local saved = steps:get({ id, position })
+    if position < row.steps and (saved.kind ~= 'task' or last.kind ~= 'task' or saved.at ~= last.at) then break end
+    if has_ended_flow(saved, row) and (saved.kind == 'step' or task_life.may_repeat(saved.name)) then return true end
+  end
+  return false
+end
+
+---Gives a task of a reopened flow its late result, and returns whether there is one.
+local function use_late_result(id, position, saved)
+  local late = saved.task and task_life.take_late(saved.name, saved.task)
+  if not late then return false end
+  saved.result, saved.error, saved.task = late, nil, nil
+  steps:put({ id, position }, saved)
+  return true
+end
+
+---Orders a failed task of a reopened flow again, unless it has a late result. Returns its id if it runs again, and otherwise false.
+local function repeat_task(id, row, position, order)
+  local saved = steps:get({ id, position })
+  if not saved.error then return false end
+  host.charge(COST.order)
+  if use_late_result(id, position, saved) or not task_life.may_repeat(order.name) then return false end
+  local before = { id = saved.task, key = work.task_key(row, position, order.name), unsure = not unpack(saved.error).definite }
+  saved.error, saved.task = nil, nil
+  steps:put({ id, position }, saved)
+  return task_life.order_again(order.name, order.input, id, before, is_uncertain(row))
+end
+
+---Repeats the failed ones among the last tasks, if one of them has ended the flow. Their inputs are not saved, so a replay finds them.
+local function repeat_tasks(id, row)
+  local step = replay(id, row)
+  local first, has_cause, runs, tasks = row.steps - step.more + 1, false, false, {}
+  for position = first, row.steps do has_cause = has_cause or has_ended_flow(steps:get({ id, position }), row) end
+  for i = 1, has_cause and step.more or 0 do
+    tasks[i] = repeat_task(id, row, first + i - 1, step.argument[i])
+    runs = runs or tasks[i]
+  end
+  row.tasks = runs and tasks or nil
+end
+
+---The first advance of a reopened flow. A step that has failed has had no effect, so without its row it simply runs again.
+---@param id string
+---@param row table
+function flow_life.continue_reopened(id, row)
+  local last = row.steps > (row.cancelled or 0) and steps:get({ id, row.steps })
+  if last and last.kind == 'step' and has_ended_flow(last, row) then
+    steps:del({ id, row.steps })
+    row.steps = row.steps - 1
+  elseif last and last.kind == 'task' then
+    repeat_tasks(id, row)
+  end
+  row.reopened = nil
+  store(id, row, not row.tasks and 0)
+  host.fit()
+end
+
+---After a restore, the old cluster may have reopened the flow too, and repeated its last tasks with success.
+local function doubt_last_tasks(id, row)
+  for position = row.steps, 1, -1 do
+    local saved = steps:get({ id, position })
+    if saved.kind ~= 'task' then return end
+    local err = task_life.may_repeat(saved.name) and work.unpack(saved.error)
+    if err then
+      err.definite = false
+      save_outcome(id, position, nil, pack(err, 'the error'))
+    end
+  end
+end
+
+---Nothing of a reopened flow runs again when `cancel` takes over, but that must know what has become of its tasks.
+---@param id string
+---@param row table
+function flow_life.hand_to_cancel(id, row)
+  row.reopened, row.public = nil, nil
+  host.charge(COST.call * row.steps)
+  for position = 1, row.steps do use_late_result(id, position, steps:get({ id, position })) end
+  if is_uncertain(row) then doubt_last_tasks(id, row) end
+end
+
+---Ends a sleep or the timeout of a wait. The position and the number of restarts name it, so a repeated request ends no later one.
+---@param id string
+---@param position integer
+---@param restarts integer
+---@return boolean ended false if that step is over
+function flow_life.end_wait(id, position, restarts)
+  local row = need(id)
+  local now_restarts = row.restarts or 0
+  if restarts < now_restarts or restarts == now_restarts and position < row.steps then return false end
+  local saved = restarts == now_restarts and position == row.steps and steps:get({ id, position })
+  if not saved or saved.kind ~= 'sleep' and saved.kind ~= 'wait' or row.awaits and not row.timer then
+    fail('CONFLICT', ("step %d of the flow '%s' is no sleep, and no wait with a timeout"):format(position, id))
+  end
+  if not row.timer or row.due <= now() or row.cancelled == position then return false end
+  stop_waiting(row)
+  store(id, row, 0)
+  return true
+end

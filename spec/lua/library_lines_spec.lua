@@ -1,0 +1,84 @@
+-- Errors that name a line of the library for tasks and flows (src/script/work/). They are stored, so released runtimes must keep those numbers.
+local core = require 'spec.support.core'
+local flows = require 'spec.support.flows'
+local machine = require 'spec.support.machine'
+local C = core.load 'machine/machine.h'
+
+local PRELUDE = [[
+local LIMITS = { most = 3 } m.constants = { LIMITS = LIMITS }
+local function raising(level)
+  local function raise() error('bug', level) end
+  return setmetatable({}, { __index = raise, __tostring = raise })
+end
+local function unprintable() return setmetatable({}, { __tostring = function() end }) end
+]]
+
+local function source(body, version)
+  return flows.module('', version, PRELUDE .. ('function m.flows.f(flow) %s end'):format(body))
+end
+
+local function started(runtime, body)
+  local m = machine.new { runtime = runtime, m = source(body, 1) }
+  assert.is_nil(select(2, m:call('m.start', 'a')))
+  return m
+end
+
+-- Each of these returns a function that gives the message of an error under a runtime.
+
+local function in_flow(body)
+  return function(runtime)
+    local m = started(runtime, body)
+    flows.settle(m)
+    return flows.flow(m).error.message
+  end
+end
+
+local function in_step(body) return in_flow(("flow.step('s', function(ctx) %s end)"):format(body)) end
+
+-- Such a step runs inside the replay. Its failure is recorded, before it runs again by itself.
+local function in_long_flow(body)
+  return function(runtime)
+    local m = started(runtime, ("for i = 1, 20 do flow.step('s', function(ctx) if i == 20 then %s end end) end"):format(body))
+    while C.machine_timer_failure(m.m) == nil do assert(m:due()) end
+    return core.ffi.string(C.machine_timer_failure(m.m)):match 'SCRIPT_ERROR: (.*)'
+  end
+end
+
+local function in_deploy(body)
+  return function(runtime)
+    local m = started(runtime, "flow.sleep '1h'")
+    flows.settle(m)
+    return flows.deploy(m, source(body, 2)).message:match 'raises "(.-)"'
+  end
+end
+
+local function in_load(declaration)
+  return function(runtime) return machine.refusal(flows.module('', 1, PRELUDE .. declaration), runtime) end
+end
+
+-- `line` is that of versions 0.5.0 to 0.7.0.
+local CASES = {
+  { line = 56, what = 'a key of a declaration', run = in_load 'm.flows.f = { run = print, [unprintable()] = 1 }' },
+  { line = 171, what = 'the metamethod of an error', run = in_flow 'error(raising(2))' },
+  { line = 178, what = 'the caller of that', run = in_flow 'error(raising(4))' },
+  { line = 190, what = 'the caller of a flow', run = in_flow "error('bug', 3)" },
+  { line = 200, what = 'a step that changes a constant', run = in_step 'LIMITS.most = 4' },
+  { line = 200, what = 'a step that leaves a function in a row', run = in_step 'ctx.state.rows[1] = {} ctx.state.rows[1].f = function() end' },
+  { line = 201, what = 'the error of a step', run = in_step 'error(raising(5))' },
+  { line = 214, what = 'the beginning of a step', run = in_step "error('bug', 6)" },
+  { line = 274, what = 'the error of a flow', run = in_flow 'error(raising(5))' },
+  { line = 285, what = 'the replay', run = in_flow "error('bug', 4)" },
+  { line = 288, what = 'a step inside the replay', run = in_long_flow "error('bug', 7)" },
+  { line = 297, what = 'the end of a flow', run = in_flow 'error(raising(6))' },
+  { line = 302, what = 'the choice of a step', run = in_step "error('bug', 7)" },
+  { line = 333, what = 'the name in ctx.start', run = in_step "ctx.start(raising(4), 'b')" },
+  { line = 470, what = 'the replay of a deploy', run = in_deploy "error('bug', 4)" },
+}
+
+describe('an error of runtime 7', function()
+  for _, case in ipairs(CASES) do
+    it(('names line %d for %s'):format(case.line, case.what), function()
+      assert.matches(('^%%(tidelock%%):%d: '):format(case.line), case.run(7))
+    end)
+  end
+end)
