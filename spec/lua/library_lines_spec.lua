@@ -1,4 +1,4 @@
--- Errors that name a line of the library for tasks and flows (src/script/work/). They are stored, so released runtimes must keep those numbers.
+-- Errors that name a line of the library for tasks and flows (src/script/work/). They are stored, so runtimes up to 7 must keep those numbers.
 local core = require 'spec.support.core'
 local flows = require 'spec.support.flows'
 local machine = require 'spec.support.machine'
@@ -58,7 +58,7 @@ end
 
 -- `line` is that of versions 0.5.0 to 0.7.0.
 local CASES = {
-  { line = 56, what = 'a key of a declaration', run = in_load 'm.flows.f = { run = print, [unprintable()] = 1 }' },
+  { line = 56, what = 'a key of a declaration', run = in_load 'm.flows.f = { run = print, [unprintable()] = 1 }', loads = true },
   { line = 171, what = 'the metamethod of an error', run = in_flow 'error(raising(2))' },
   { line = 178, what = 'the caller of that', run = in_flow 'error(raising(4))' },
   { line = 190, what = 'the caller of a flow', run = in_flow "error('bug', 3)" },
@@ -81,4 +81,20 @@ describe('an error of runtime 7', function()
       assert.matches(('^%%(tidelock%%):%d: '):format(case.line), case.run(7))
     end)
   end
+end)
+
+describe('an error of runtime 8', function()
+  for _, case in ipairs(CASES) do
+    if not case.loads then -- no message handler runs while a module loads
+      it('names no line of the library for ' .. case.what, function()
+        assert.equal(case.run(7):match '^%(tidelock%):%d+: (.*)', case.run(8))
+      end)
+    end
+  end
+
+  it("names the service's line instead, if one is running", function()
+    local run = in_flow "local _, err = pcall(function() flow.sleep(('9'):rep(400) .. 'd') end) error(err, 0)"
+    assert.matches('^%(tidelock%):75: attempt', run(7))
+    assert.matches('^module%.lua:%d+: attempt', run(8))
+  end)
 end)

@@ -267,7 +267,7 @@ end
 ---@param allowed { may_reword?: boolean, may_charge_less?: boolean, synonyms?: table<string, string> }
 ---@return boolean
 function comparison.rewords_failures(case, allowed)
-  if case.entry.kind ~= C.ENTRY_DUE or case.before.m.limits.state_bytes == 0 then return false end
+  if case.entry.kind ~= C.ENTRY_DUE then return false end
   local old = run_unlimited(case)
   local reworded = comparison.rerun(case, function(m)
     lift_limit(m)

@@ -159,6 +159,8 @@ static int handle(lua_State *L)
     if (lua_type(L, 1) != LUA_TSTRING || vm->budget.fault != BUDGET_OK)
         return 1;
     length_clean_text(L);
+    if (vm_has_rule(vm, RULE_LIBRARY_LINES_HIDDEN))
+        place_remove_internal(L, 1);
     const char *name = push_name(L, 1);
     if (name != NULL && (strcmp(name, "error") == 0 || (strcmp(name, "assert") == 0 &&
                                                         strstr(lua_tostring(L, 1), "assertion failed!") == NULL))) {

@@ -14,6 +14,21 @@ bool place_begins(const char *text)
     return digits > 0 && colon[1 + digits] == ':';
 }
 
+void place_remove_internal(lua_State *L, int at)
+{
+    static const char name[] = PLACE_INTERNAL ":";
+    size_t size = 0;
+    const char *text = lua_tolstring(L, at, &size);
+    if (strncmp(text, name, strlen(name)) != 0)
+        return;
+    const char *after_line = text + strlen(name) + strspn(text + strlen(name), "0123456789");
+    if (strncmp(after_line, ": ", 2) != 0)
+        return;
+    const size_t place_size = (size_t)(after_line - text) + 2;
+    lua_pushlstring(L, text + place_size, size - place_size);
+    lua_replace(L, at);
+}
+
 void place_push(lua_State *L, int level)
 {
     lua_Debug frame;

@@ -19,4 +19,8 @@ void place_push(struct lua_State *L, int level);
 /* True for text that begins like "kv.lua:12: ". */
 bool place_begins(const char *text);
 
+/* If the string at `at` begins with a line of that library, removes the line [-0, +0]. LuaJIT puts one there when the library itself
+ * or a C function that it calls raises an error, and so does `error` with a level that reaches the library. */
+void place_remove_internal(struct lua_State *L, int at);
+
 #endif
