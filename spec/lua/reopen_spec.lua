@@ -142,6 +142,34 @@ describe('the history of a flow that has ended with an error', function()
   end)
 end)
 
+describe('a query that runtime 7 answers within lowered limits', function()
+  local LONG = "for _ = 1, 999 do flow.step('s', function() return ('x'):rep(200) end) end return nil, { code = 'NO' }"
+
+  it('shows an ended flow with as many of its last steps as fit', function()
+    for _, case in ipairs { { 'budget', 100000, 100 }, { 'answer_bytes', 16384, 3 }, { 'answer_bytes', 1024 } } do
+      local name, value, count = unpack(case)
+      local m = started(LONG, ('i'):rep(1000))
+      assert.equal(999, #m:query('m.tasks.show', 'a', 1000).history)
+      m:limit(name, value)
+      local shown = assert(m:query('m.tasks.show', 'a', 1000))
+      assert.same({ true, 999, count }, { shown.kept, shown.steps, shown.history and #shown.history })
+    end
+  end)
+
+  it('lists all flows, on pages that fit', function()
+    local m = started "flow.wait 'x'"
+    call(m, 'many', 1, 999)
+    assert.equal(1000, #m:query('m.tasks.list', { flows = true, limit = 1000 }).rows)
+    m:limit('answer_bytes', 70000)
+    local count, page = 0, nil
+    repeat
+      local answer = assert(m:query('m.tasks.list', { flows = true, limit = 1000, page = page }))
+      count, page = count + #answer.rows, answer.next
+    until not page
+    assert.equal(1000, count)
+  end)
+end)
+
 describe('a reopened flow', function()
   it('is failed with its steps and signals, and repeats its last step at a retry', function()
     local m = started("flow.wait 'go' flow.step('gate', function(ctx) return ctx.db.rows:get 'open' or ctx.fail 'CLOSED' end) "
