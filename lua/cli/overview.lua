@@ -136,15 +136,8 @@ local function needs_snapshot(node, list)
   return match ~= nil and node ~= leader and math.max(match, node.last or 0) < (leader.base or 0)
 end
 
--- Whether a member that cannot be asked has a full disk. If no leader says so, a full disk elsewhere makes it likely.
-local function seems_full(node, list)
-  local full = member_at(leader_status(list), node.id).full
-  if full ~= nil then return full end
-  for _, other in ipairs(list) do
-    if other.voter and takes_none(other) then return true end
-  end
-  return false
-end
+-- Whether the leader says that a member has a full disk. A guess would make status fail while writes are served.
+local function is_reported_full(node, list) return member_at(leader_status(list), node.id).full end
 
 -- True if the node answers, but cannot exchange messages with a leader that exists.
 local function is_cut_off(node, list)
@@ -194,7 +187,7 @@ local function count_voters(list)
   for _, node in ipairs(list) do
     if node.voter then
       voters, up = voters + 1, up + (node.down and 0 or 1)
-      local is_full = takes_none(node) or node.unreached and seems_full(node, list)
+      local is_full = takes_none(node) or node.unreached and is_reported_full(node, list)
       local stores_nothing = is_full or node.role == 'mending' or needs_snapshot(node, list)
       taking = taking + ((overview.is_lost(node, list) or stores_nothing) and 0 or 1)
     end

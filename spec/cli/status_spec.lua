@@ -315,11 +315,17 @@ describe('a member that only the command cannot reach', function()
     assert.is_false(summary({ leader, node(2, { full = true }), down(3) }, true).writes)
   end)
 
-  it('does not count for a majority of writes if its disk is full, or may be', function()
+  it('does not count for a majority of writes if the leader says that its disk is full', function()
     assert.is_false(summary({ hearing({}, { full = true }), node(2, { full = true }), down(3) }, true).writes)
+  end)
+
+  it('counts beside a full voter if no leader says so, as in version 0.7.0', function()
     local older = hearing()
     for _, member in pairs(older.members) do member.full = nil end
-    assert.is_false(summary({ older, node(2, { full = true }), down(3) }, true).writes)
+    assert.is_true(summary({ older, node(2, { full = true }), down(3) }, true).writes)
+    local full = follower(true)
+    full.full = true
+    assert.is_true(summary({ down(1), full, down(3) }, true).writes)
   end)
 
   it('is neither up nor down on the word of a follower, which cannot see a hung disk', function()
