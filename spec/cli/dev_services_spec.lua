@@ -67,15 +67,26 @@ describe('dev with three services', function()
     p:close()
   end)
 
-  it('deploys a file that is saved while the nodes start', function()
+  -- dev is paused, so that the nodes have read the first version and dev has not yet begun to watch.
+  local function save_during_start(...)
     launch()
     p:wait('a node', function() return sh(('ls -d %s/*/ 2>&1'):format(p:path 'data')) == 0 end)
     sh('kill -STOP ' .. pid)
     local answered = pcall(p.wait, p, 'the first version', function() return get('shop', 'price') == 1 end)
-    write('shop', 2, 7)
+    write('shop', ...)
     sh('kill -CONT ' .. pid)
     assert.is_true(answered)
+  end
+
+  it('deploys a file that is saved while the nodes start', function()
+    save_during_start(2, 7)
     p:wait('the second version', function() return get('shop', 'price') == 7 end)
+  end)
+
+  it('reports a broken file that is saved while the nodes start, and deploys its correction', function()
+    after('In a browser.*shop%.lua:%d+: ', save_during_start, 2, 7, 'local broken = {')
+    save('shop', 2, 7)
+    assert.equal(7, get('shop', 'price'))
   end)
 
   it("repeats each service's migration, and says which offers a return withdraws", function()
