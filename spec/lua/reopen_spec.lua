@@ -146,7 +146,7 @@ describe('a query that runtime 7 answers within lowered limits', function()
   local LONG = "for _ = 1, 999 do flow.step('s', function() return ('x'):rep(200) end) end return nil, { code = 'NO' }"
 
   it('shows an ended flow with as many of its last steps as fit', function()
-    for _, case in ipairs { { 'budget', 100000, 100 }, { 'answer_bytes', 16384, 3 }, { 'answer_bytes', 1024 } } do
+    for _, case in ipairs { { 'budget', 100000, 99 }, { 'answer_bytes', 16384, 3 }, { 'answer_bytes', 1024 } } do
       local name, value, count = unpack(case)
       local m = started(LONG, ('i'):rep(1000))
       assert.equal(999, #m:query('m.tasks.show', 'a', 1000).history)
@@ -154,6 +154,27 @@ describe('a query that runtime 7 answers within lowered limits', function()
       local shown = assert(m:query('m.tasks.show', 'a', 1000))
       assert.same({ true, 999, count }, { shown.kept, shown.steps, shown.history and #shown.history })
     end
+  end)
+
+  it('shows an ended flow whose steps have large errors', function()
+    for _, data in ipairs { "('x'):rep(15000)", 'fill(1)', 'fill {}', 'fill { a = {} }' } do
+      local m = started(([[
+        local function fill(value) local all = {} for i = 1, 1000 do all[i] = value end return all end
+        for _ = 1, 60 do pcall(flow.step, 's', function() return nil, { code = 'NO', data = %s } end) end
+        return nil, { code = 'NO' }]]):format(data))
+      assert.equal('NO', show(m).history[1].error.code)
+      m:limit('budget', 100000)
+      assert.equal(60, show(m).steps)
+    end
+  end)
+
+  it('shows an ended flow with many unhandled signals', function()
+    local m = started("for _ = 1, 20 do flow.step('s', function() return ('x'):rep(250) end) end flow.wait 'go' return nil, { code = 'NO' }",
+      ('i'):rep(1000))
+    for _ = 1, 56 do call(m, 'signal', 'a', 'other', ('y'):rep(250)) end
+    call(m, 'signal', 'a', 'go')
+    m:limit('answer_bytes', 16384)
+    assert.equal(56, #show(m).unhandled)
   end)
 
   it('lists all flows, on pages that fit', function()

@@ -6,8 +6,9 @@ local tasks, flows, steps, counters = work.tasks_map, work.flows_map, work.steps
 
 local SINCE, ATTEMPTS, NOTES = 3, 4, 6 -- as in tasks.lua
 local WHOLE_BYTES, SMALL_BYTES = 262144, 256
-local FIELDS_BYTES = 100 -- of a listed flow, apart from its texts and lists
+local FIELDS_BYTES, SIGNAL_BYTES = 100, 400 -- of a listed flow, apart from its texts and lists; of an unhandled signal
 local STEP_UNITS, STEP_BYTES = 1000, 4096 -- enough for a step of a history, together with the flow's input
+local ERROR_UNITS = 32 -- enough to unpack one byte of an error and to pack it again, even if the byte is a table
 
 -- The order of a list. The last state is listed only on request.
 local TASK_STATES = { 'delayed', 'failed', 'finishing', 'ready', 'running', 'late', 'unknown' }
@@ -134,7 +135,7 @@ local function list_flows(state, name, page, limit)
       last, units = key, units - 500 - size - COST.call * #(row.unhandled or '')
       if not name or row.name == name then
         rows[#rows + 1] = describe_flow(i > FLOW_STATES_LISTED and 'ended' or key[1], key[2], row)
-        bytes = bytes - math.min(size, 2048) - #(row.unhandled or '') * 400 - #(row.step or '') * 2 - #(row.tasks or '') * 9
+        bytes = bytes - math.min(size, 2048) - #(row.unhandled or '') * SIGNAL_BYTES - #(row.step or '') * 2 - #(row.tasks or '') * 9
         if host.keeps_histories then bytes = bytes - FIELDS_BYTES - #key[2] - #row.name end -- its rows are larger, and must still fit
       end
     end
@@ -179,18 +180,27 @@ local function add_history(shown, row, limit, read_step)
 end
 
 ---Returns how many steps of a history fit beside an ended flow. Earlier runtimes show it without them, so they must not cause a refusal.
-local function count_fitting_steps(ended)
+local function count_fitting_steps(id, ended, limit)
   local answer_bytes, budget = host.limits()
-  return math.floor(math.min(budget / STEP_UNITS, (answer_bytes - #ended.error) / STEP_BYTES))
+  local bytes = answer_bytes - #ended.error - SIGNAL_BYTES * #(ended.unhandled or '')
+  local units = budget - ERROR_UNITS * #ended.error
+  local last = host.kept_flow(id).steps
+  for count = 0, limit - 1 do
+    local packed_error = count < last and host.kept_step(id, last - count).error or ''
+    bytes = bytes - STEP_BYTES
+    units = units - STEP_UNITS - ERROR_UNITS * #packed_error
+    if bytes < 0 or units < 0 then return count end
+  end
+  return limit
 end
 
 local function show_ended(id, limit)
   local ended = #id <= flow_life.ID_BYTES and flows:get({ 'ended', id })
   if not ended then fail('NOT_FOUND', ("there is no flow '%s'"):format(work.shorten(id, 200))) end
   local shown = describe_flow('ended', id, ended, WHOLE_BYTES)
-  local most = shown.kept and count_fitting_steps(ended) or 0
+  local most = shown.kept and count_fitting_steps(id, ended, limit) or 0
   if most < 1 then return shown end
-  add_history(shown, host.kept_flow(id), math.min(limit, most), host.kept_step)
+  add_history(shown, host.kept_flow(id), most, host.kept_step)
   host.charge(COST.item * #shown.history)
   return shown
 end
