@@ -33,6 +33,11 @@ use_released_manual() {
     xargs sed -i 's|lua/help|spec/help|g'
 }
 
+# Specs upgrade from the last release in released.mk. For the release's own specs, that must be the one before it.
+use_earlier_releases() {
+  git ls-files spec/support/released.mk | xargs -r sed -i -E "/^RELEASES :=/s/ [^ ]+:$release\$//"
+}
+
 public_specs() {
   git ls-tree -r --name-only "$release" spec/cli | grep '_spec\.lua$'
   git grep -LE "$INTERNALS" "$release" -- 'spec/live/*_spec.lua' 'spec/lua/*_spec.lua' | cut -d: -f2
@@ -64,6 +69,7 @@ sed '/^hangs: /d' "$results/cases" > "$results/listed"
 sed -n 's/^hangs: //p' "$results/cases" > "$results/hanging"
 build_tree
 use_released_manual
+use_earlier_releases
 if [ $# = 0 ]; then
   public_specs > "$results/files"
   cp "$results/listed" "$results/expected"
