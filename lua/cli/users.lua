@@ -72,14 +72,14 @@ local function read_keys(path, cli)
     jwk = type(jwk) == 'table' and jwk or {}
     local key = key_of(jwk)
     if key and jwk.d then cli.stop(2, '--keys ', path, ': it has a private key: give only the public keys') end
-    local fault = not key and 'it is not for RS256 or ES256 signatures' or fault_of(key)
+    local fault = key and fault_of(key)
     if key and not fault then
       local id = key[2] .. key[1]
       if seen[id] then cli.stop(2, '--keys ', path, ': two keys have the same kid, or none: give each its own') end
       keys[#keys + 1], seen[id] = key, true
     else
       local kid = type(jwk.kid) == 'string' and (' (kid "%s")'):format(escape.line(jwk.kid)) or ''
-      cli.say(('key %d%s of %s is left out: %s'):format(i, kid, path, fault))
+      cli.say(('key %d%s of %s is left out: %s'):format(i, kid, path, fault or 'it is not for RS256 or ES256 signatures'))
       unusable = unusable or key
     end
   end
