@@ -91,7 +91,7 @@ describe('awkward values', function()
 
   local function copy_directory(name)
     p:sealed()
-    assert.equal(0, (P.sh(('cp -r %s %s'):format(p:path 'n1', p:path(name)))))
+    p:copy_running(p:path 'n1', p:path(name))
   end
 
   -- Starts a node on a copy of the state, and compares its rows and its failed timers with the original's.

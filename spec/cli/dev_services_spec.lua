@@ -137,7 +137,8 @@ describe('dev with three services', function()
     local flags = ('--cluster %s --machine %s'):format(first.line, p:path 'shop.lua')
     first:start(2, 'n2', flags)
     first:wait('node 2', function() return sh(('%s status --json --to %s | grep -q forming'):format(P.BIN, first.line:match '2=(.*)')) == 0 end)
-    sh(('mkdir %s/data; cp -r %s %s/data'):format(p.dir, first:path 'n2', p.dir)) -- its disk gets no further
+    sh('mkdir ' .. p:path 'data')
+    p:copy_running(first:path 'n2', p:path 'data/n2') -- its disk gets no further
     first:start(1, 'n1', flags)
     first:ready()
     for id = 1, 2 do first:stop(id, 'KILL') end

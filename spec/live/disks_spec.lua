@@ -530,9 +530,9 @@ describe('a node ends with one clear line', function()
     p = P.new(1)
     start(1)
     p:ready()
-    -- The node may be replacing a file, which makes cp or rm fail.
-    assert.equal(0, (P.sh(('cd %s && until cp -r n1 copy; do rm -r copy || exit; done && until rm -r n1; do test -d n1 || exit; done')
-      :format(p.dir))))
+    p:copy_running(p:path 'n1', p:path 'copy')
+    -- The node may be replacing a file, which makes rm fail.
+    assert.equal(0, (P.sh(('cd %s && until rm -r n1; do test -d n1 || exit; done'):format(p.dir))))
     last_line(1, ('data directory %s was removed while this node ran'):format(p:path 'n1'))
     if P.sh('unshare -rm true 2> /dev/null') ~= 0 then return pending 'no volume may be made here' end
     local status, said = P.sh((("unshare -rm sh -c 'mount --bind DIR DIR && mount -o remount,bind,ro DIR && %s log verify DIR > /dev/null && "

@@ -83,7 +83,7 @@ describe('tidelock why', function()
   it('warns if a directory has a snapshot that is newer than its log', function()
     start()
     p:sealed()
-    P.sh(('cp -r %s %s'):format(p:path 'n', p:path 'old'))
+    p:copy_running(p:path 'n', p:path 'old')
     lua "c:call('kv.set', 'a', 1) assert(c:snapshot())"
     P.sh(('cp %s/snapshot-* %s'):format(p:path 'n', p:path 'old'))
     p:says('why kv.rows a --data ' .. p:path 'old', 5, 'a snapshot beside it has later entries')

@@ -253,6 +253,11 @@ function P:ready()
   if status ~= 0 then error(said .. select(2, sh('tail -n 5 ' .. self.dir .. '/*.log')), 2) end
 end
 
+-- Copies the directory of a running node. cp fails if the node renames a file meanwhile, so it is repeated.
+function P:copy_running(from, to)
+  self:wait('a copy of ' .. from, function() return sh(('rm -rf %s && cp -r %s %s 2>&1'):format(to, from, to)) == 0 end)
+end
+
 -- Waits until the running nodes have applied the seal of the last write. key: the file of the cluster's key -> the last index of the log
 function P:sealed(key)
   local clients = {}
