@@ -78,7 +78,7 @@ await step('presents a demo up to a prompt', async () => {
   const old = await leader()
   await press('ArrowRight')
   await says('#status.prompt', /restart/)
-  assert.match(await text('#caption'), new RegExp(`node ${old}`))
+  assert.match(await text('#caption'), new RegExp(`elect node ${await leader()}`))
   assert.notEqual(await leader(), old)
   assert.equal(await text(`#node-${old} .role`), 'down')
   await until(`Number(${find('.node.leader .answer')}.textContent) > Number(${find('.node.down .answer')}.textContent)`)
