@@ -15,11 +15,12 @@ local RESERVED = { id = true, count = true, __index = true }
 local function is_data(value) return type(value) == 'table' and not NAMES[value] end
 local function label(value) return NAMES[value] or type(value) == 'string' and '"' .. value or value ~= value and 'nan' or tostring(value) end
 
--- A table gets a new `id` when it becomes a key, so that keys have an order in plain Lua, too.
+-- A table gets a new `id` when it becomes a key, so that keys have an order in plain Lua, too. Only a row can lose its `id`,
+-- when put replaces its contents while a held table has it as a key.
 local function keys_of(t)
   local labels, keys = {}, {}
   for key in pairs(t) do
-    labels[#labels + 1] = is_data(key) and '#' .. rawget(key, 'id') or label(key)
+    labels[#labels + 1] = is_data(key) and '#' .. (rawget(key, 'id') or '') or label(key)
     keys[labels[#labels]] = key
   end
   table.sort(labels)
