@@ -45,7 +45,7 @@ local function use_once()
     if code and code ~= 'BAD_ARGS' then error('a row that does not fit was stored: ' .. code, 0) end
   else look(some) end
   if err and err.code == 'EXISTS' then calls.refused = calls.refused + 1
-  elseif err and err.code == 'BUSY' and not err.message:find('^the commands before this one') then -- that is a slow node's
+  elseif err and err.code == 'BUSY' and not err.message:find('the commands before this one') then -- those blame slow nodes
     error('a client was refused for a deploy: ' .. err.message, 0)
   end
 end
