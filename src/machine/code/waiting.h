@@ -1,7 +1,7 @@
 /* machine/code/waiting.h - a new version of a service that waits until its indexes hold all rows.
  *
  * A deploy may add or change an index of a map that has more rows than one entry can add to it. If the new module runs
- * no migrate, it does not take its mount at once. The version in force goes on serving. MIGRATE entries
+ * no migrate, it does not take its mount at once. The active version goes on serving. MIGRATE entries
  * add the rows to the indexes of the new version, some in each (machine/code/indexes.h). An entry that changes a row
  * which they hold changes them, too, after it has run: so it needs no budget for that, and cannot fail by it. When all
  * rows are in, the next MIGRATE deploys the bundle once more, as its DEPLOY would have: this time nothing is left to
