@@ -114,21 +114,22 @@ describe('writes resume within seconds', function()
       end]]
   end)
 
-  it('after the candidate has died while the disks of its voters hung', function()
+  it('after the candidate has died or frozen while the disks of its voters hung', function()
     play [[
-      for seed = 1, 3 do
+      for seed = 1, 6 do
         local c, leader = open { seed = seed }
         local voter, candidate = leader % 3 + 1, (leader + 1) % 3 + 1
+        local dies = seed <= 3 -- otherwise its links stay up, so the voters do not know that it is gone
         c:sleep(1500)
         c:hold_disk(leader)
         c:hold_disk(voter)
         write_for(c, 4000, 100, leader)
         c:sleep(60000)
-        c:kill(candidate)
+        if dies then c:kill(candidate) else c:pause(candidate) end
         c:sleep(1000)
         c:release_disk(leader)
         c:release_disk(voter)
-        writes_within(c, 5000)
+        writes_within(c, dies and 3000 or 8000)
         c:close()
       end]]
   end)

@@ -279,13 +279,15 @@ void election_vote_stored(struct raft *raft)
             raft->slow_terms = 0;
         return;
     }
-    note_slow_vote(raft);
-    ballot_wait_for_answers(raft);
-    election_reset_deadline(raft);
     /* One stall says nothing about the next write, so the shorter of two counts. The first write has none before it. */
     const raft_time before_ms = raft->persisted_write > 0 ? raft->sync_latency.last_ms : took_ms;
+    const raft_time usual_ms = before_ms < took_ms ? before_ms : took_ms;
+    if (usual_ms >= raft->options.election_timeout_ms / 2)
+        note_slow_vote(raft);
+    ballot_wait_for_answers(raft);
+    election_reset_deadline(raft);
     if (raft->leader == 0 && took_ms < RAFT_STALL_MS) /* a disk that hung says nothing about the others */
-        raft->election_deadline += 2 * (before_ms < took_ms ? before_ms : took_ms);
+        raft->election_deadline += 2 * usual_ms;
     end_patience(raft);
 }
 
