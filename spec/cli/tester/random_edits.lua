@@ -197,8 +197,8 @@ local function try(seed)
       local is_warned = kinds.moved or kinds.shifted or kinds.replaced or kinds.left_over
       -- A `was` for the list says that rows mean its positions, so only fields that are found elsewhere can contradict it.
       local is_excused = p.kind == 'empty' or p.was ~= '' and not is_shift_evident(p, ids[i], edits)
-      -- Two edits that copy an element and remove the original only give it another key.
-      local is_renamed = p.superseded == ids[i] and was.show == is.show
+      -- Two edits can copy an element and move the copy to its position, which only gives that value another key.
+      local is_renamed = edits > 1 and p.superseded == ids[i] and was.show == is.show
       expect(is_warned or is_excused or is_renamed, name .. ' is another value, without a warning')
     end
   end
