@@ -1,4 +1,4 @@
--- cli/flow_actions.lua: the parts of `tidelock tasks` that reopen flows, and end their sleeps and timeouts.
+-- cli/flow_actions.lua: the parts of `tidelock tasks` that read kept histories, reopen flows, and end their sleeps and timeouts.
 local call, shell, wire = require 'cli.call', require 'internal.shell', require 'tidelock.wire'
 
 local flow_actions = {}
@@ -37,6 +37,21 @@ local function refused(c, mount, err, options, cli, is_query)
     err.message = ('no service with tasks or flows runs as %s; see tidelock tasks'):format(mount)
   end
   return call.refused(options, err, cli, is_query)
+end
+
+--- Reads an ended flow again, with its kept history. If that fails, it says why and returns nothing.
+---@param c tidelock.client
+---@param mount string
+---@param args string those of tasks.show, packed
+---@param cli table
+---@return string? packed
+---@return integer? index
+function flow_actions.read_history(c, mount, args, cli)
+  local packed, err, index = c:raw(mount .. '.tasks.history', args, { query = true }, true)
+  if packed then return packed, index end
+  assert(err)
+  local advice = (err.code == 'BUDGET' or err.code == 'TOO_LARGE') and '; ask for fewer steps with --limit' or ''
+  cli.say('warning: its history cannot be shown: ', err.code, ': ', err.message, advice)
 end
 
 --- Adds to the NOT_FOUND of a retry or cancellation how to reopen the flow, if that is possible.

@@ -249,6 +249,11 @@ local function show_one(c, mount, id, options, cli)
     cli.stop(1, 'showing one task or flow needs runtime 4; finish the upgrade (tidelock help upgrading), or list them without an ID')
   end
   if not value then return call.refused(options, explain(assert(err), mount, options), cli, true) end
+  local _, shown = wire.unpack(value)
+  if not options.timers and shown.kept then
+    local with_history, read_at = flow_actions.read_history(c, mount, wire.pack(args), cli)
+    if with_history then value, index = with_history, read_at end
+  end
   if options.json then call.print_answer(options, value, index) return 0 end
   print_lines(options.timers and { work.timer(failed_timers.one(value)) } or work.details(select(2, wire.unpack(value))))
   return 0

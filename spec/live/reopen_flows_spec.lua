@@ -12,6 +12,10 @@ local function checkout(flow)
 end
 shop.flows.order = { run = checkout, cancel = function(flow) flow.step('refund', count 'refunded') end }
 function shop.flows.plain() return nil, 'never' end
+function shop.flows.long(flow)
+  for _ = 1, 29 do flow.step('fill', function() return ('x'):rep(200) end) end
+  flow.step('last', function(ctx) ctx.fail('NO', ('y'):rep(300)) end)
+end
 function shop.flows.trial(flow, again)
   flow.sleep '3d'
   flow.wait('paid', '3d')
@@ -75,6 +79,16 @@ describe('tidelock tasks', function()
       assert.not_matches('reopen', p:says("tasks shop --retry 'a b'", 5))
     end)
   end
+
+  it('shows the whole history of an ended flow, or says why it cannot', function()
+    start()
+    end_with_error('long', 'a')
+    p:says('tasks shop a', 0, 'input "tea"', '\n   1  ', '\n  30  ')
+    assert.equal(30, #json.decode(p:says('tasks shop a --json', 0)).ok.history)
+    p:says('limits answer_bytes 4096', 0)
+    p:says('tasks shop a', 0, 'ended', 'history cannot be shown: TOO_LARGE', '--limit', '--reopen')
+    assert.not_matches('cannot be shown', p:says('tasks shop a --limit 2', 0, '\n  29  '))
+  end)
 
   it('names the runtime that it needs, and later reopens all flows that have a history', function()
     start '--runtime 7'

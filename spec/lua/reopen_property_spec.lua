@@ -49,7 +49,7 @@ Shop.__index = Shop
 
 function Shop:draw(most) return tonumber(C.prng_between(self.prng, 1, most)) end
 function Shop:count(what) self.counts[what] = (self.counts[what] or 0) + 1 end
-function Shop:show(id) return (self.m:query('m.tasks.show', id)) end
+function Shop:show(id) return (self.m:query('m.tasks.history', id)) end
 
 function Shop:call(...)
   local result = self.m:call(...)

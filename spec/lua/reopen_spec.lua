@@ -17,7 +17,7 @@ local GATED = [[
   return flow.step('gate', function(ctx) return ctx.db.rows:get 'open' or ctx.fail('CLOSED', 'not yet') end)]]
 local OPEN = "function m.commands.open(ctx) ctx.db.rows:put('open', 'through') end "
 
-local function show(m, id) return assert(m:query('m.tasks.show', id or 'a')) end
+local function show(m, id) return assert(m:query('m.tasks.history', id or 'a')) end
 
 local function history_bytes(m)
   local bytes = 0
@@ -143,38 +143,21 @@ describe('the history of a flow that has ended with an error', function()
 end)
 
 describe('a query that runtime 7 answers within lowered limits', function()
-  local LONG = "for _ = 1, 999 do flow.step('s', function() return ('x'):rep(200) end) end return nil, { code = 'NO' }"
-
-  it('shows an ended flow with as many of its last steps as fit', function()
-    for _, case in ipairs { { 'budget', 100000, 99 }, { 'answer_bytes', 16384, 3 }, { 'answer_bytes', 1024 } } do
-      local name, value, count = unpack(case)
-      local m = started(LONG, ('i'):rep(1000))
-      assert.equal(999, #m:query('m.tasks.show', 'a', 1000).history)
+  it('shows an ended flow, even if its history does not fit', function()
+    for _, case in ipairs { { 'budget', 100000, 'BUDGET' }, { 'answer_bytes', 1024, 'TOO_LARGE' } } do
+      local name, value, refusal = unpack(case)
+      local m = started([[
+        local data = {}
+        for i = 1, 100 do data[i] = {} end
+        for _ = 1, 200 do pcall(flow.step, 's', function() return nil, { code = 'NO', data = data } end) end
+        return nil, { code = 'NO' }]])
+      assert.equal(200, #m:query('m.tasks.history', 'a', 1000).history)
       m:limit(name, value)
+      assert.equal(refusal, code(m:query('m.tasks.history', 'a', 1000)))
+      assert.equal(1, #m:query('m.tasks.history', 'a', 1).history)
       local shown = assert(m:query('m.tasks.show', 'a', 1000))
-      assert.same({ true, 999, count }, { shown.kept, shown.steps, shown.history and #shown.history })
+      assert.same({ true, 200 }, { shown.kept, shown.steps, shown.history })
     end
-  end)
-
-  it('shows an ended flow whose steps have large errors', function()
-    for _, data in ipairs { "('x'):rep(15000)", 'fill(1)', 'fill {}', 'fill { a = {} }' } do
-      local m = started(([[
-        local function fill(value) local all = {} for i = 1, 1000 do all[i] = value end return all end
-        for _ = 1, 60 do pcall(flow.step, 's', function() return nil, { code = 'NO', data = %s } end) end
-        return nil, { code = 'NO' }]]):format(data))
-      assert.equal('NO', show(m).history[1].error.code)
-      m:limit('budget', 100000)
-      assert.equal(60, show(m).steps)
-    end
-  end)
-
-  it('shows an ended flow with many unhandled signals', function()
-    local m = started("for _ = 1, 20 do flow.step('s', function() return ('x'):rep(250) end) end flow.wait 'go' return nil, { code = 'NO' }",
-      ('i'):rep(1000))
-    for _ = 1, 56 do call(m, 'signal', 'a', 'other', ('y'):rep(250)) end
-    call(m, 'signal', 'a', 'go')
-    m:limit('answer_bytes', 16384)
-    assert.equal(56, #show(m).unhandled)
   end)
 
   it('lists all flows, on pages that fit', function()

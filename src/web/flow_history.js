@@ -31,8 +31,9 @@ const makeGone = () => make('div', {}, make('small', {}, 'Its input and history 
 /** @type {(mount: string, id: string) => Promise<HTMLElement[]>} */
 async function readHistory(mount, id) {
   try {
-    const flow = await db.call(`${mount}.tasks.show`, [id], STALE)
-    if (!flow.history) return [flow.kept ? make('p', {}, 'Its history does not fit. Raise the limits answer_bytes and budget.') : makeGone()]
+    let flow = await db.call(`${mount}.tasks.show`, [id], STALE)
+    if (flow.kept) flow = await db.call(`${mount}.tasks.history`, [id], STALE)
+    if (!flow.history) return [makeGone()]
     return [...makeFields(flow, ['input', 'restarts']), make('ol', {}, ...Object.values(flow.history).map(makeStep))]
   } catch (/** @type {any} */ refusal) {
     return [make('p', {}, `The history cannot be read: ${refusal.code}: ${refusal.message}`)]

@@ -59,6 +59,15 @@ describe('a spec', function()
     assert.equal(first.key, h:take 'mail'.key)
   end)
 
+  it('shows the history of such a flow, or why it does not fit', function()
+    h = test.host 'mailer.lua'
+    h:call 'greet'
+    h:take 'mail':refuse('CLOSED', ('x'):rep(700))
+    assert.equal('CLOSED', h:show 'ann'.history[1].error.code)
+    h:limit('answer_bytes', 1024)
+    assert.same({ 'CLOSED', 'TOO_LARGE' }, { h:show 'ann'.error.code, h:show 'ann'.history_error.code })
+  end)
+
   it('fails with the line of a done or flow that fails', function()
     h:call('pay', 'a')
     h:call('buy', 'b')

@@ -1,4 +1,4 @@
--- What operators call: MOUNT.tasks.counts, list, show, retry, cancel, reopen, run and release. common.lua has the rules for this code.
+-- What operators call: MOUNT.tasks.counts, list, show, history, retry, cancel, reopen, run and release. common.lua has the rules for this code.
 local host, _, work = ...
 local fail, preview = host.fail, work.preview
 local COST, task_life, flow_life = work.COST, work.tasks, work.flows
@@ -7,8 +7,6 @@ local tasks, flows, steps, counters = work.tasks_map, work.flows_map, work.steps
 local SINCE, ATTEMPTS, NOTES = 3, 4, 6 -- as in tasks.lua
 local WHOLE_BYTES, SMALL_BYTES = 262144, 256
 local FIELDS_BYTES, SIGNAL_BYTES = 100, 400 -- of a listed flow, apart from its texts and lists; of an unhandled signal
-local STEP_UNITS, STEP_BYTES = 1000, 4096 -- enough for a step of a history, together with the flow's input
-local ERROR_UNITS = 32 -- enough to unpack one byte of an error and to pack it again, even if the byte is a table
 
 -- The order of a list. The last state is listed only on request.
 local TASK_STATES = { 'delayed', 'failed', 'finishing', 'ready', 'running', 'late', 'unknown' }
@@ -179,36 +177,16 @@ local function add_history(shown, row, limit, read_step)
   end
 end
 
----Returns how many steps of a history fit beside an ended flow. Earlier runtimes show it without them, so they must not cause a refusal.
-local function count_fitting_steps(id, ended, limit)
-  local answer_bytes, budget = host.limits()
-  local bytes = answer_bytes - #ended.error - SIGNAL_BYTES * #(ended.unhandled or '')
-  local units = budget - ERROR_UNITS * #ended.error
-  local last = host.kept_flow(id).steps
-  for count = 0, limit - 1 do
-    local packed_error = count < last and host.kept_step(id, last - count).error or ''
-    bytes = bytes - STEP_BYTES
-    units = units - STEP_UNITS - ERROR_UNITS * #packed_error
-    if bytes < 0 or units < 0 then return count end
-  end
-  return limit
-end
-
-local function show_ended(id, limit)
+local function show_ended(id)
   local ended = #id <= flow_life.ID_BYTES and flows:get({ 'ended', id })
   if not ended then fail('NOT_FOUND', ("there is no flow '%s'"):format(work.shorten(id, 200))) end
-  local shown = describe_flow('ended', id, ended, WHOLE_BYTES)
-  local most = shown.kept and count_fitting_steps(id, ended, limit) or 0
-  if most < 1 then return shown end
-  add_history(shown, host.kept_flow(id), most, host.kept_step)
-  host.charge(COST.item * #shown.history)
-  return shown
+  return describe_flow('ended', id, ended, WHOLE_BYTES)
 end
 
 local function show_flow(id, limit)
   local row, state
   if #id <= flow_life.ID_BYTES then row, state = flow_life.find(id) end
-  if not row then return show_ended(id, limit) end
+  if not row then return show_ended(id) end
   local shown = describe_flow(state, id, row)
   add_history(shown, row, limit, get_step)
   shown.signals = {}
@@ -226,6 +204,17 @@ end
 work.query('tasks.show', 'id:any limit:int(1..1000)=100', function(_, id, limit)
   return check_id(id) and show_flow(id, limit) or show_task(id, WHOLE_BYTES)
 end)
+
+-- Like tasks.show, but an ended flow has its history, too. That could exceed the limits within which earlier runtimes answer tasks.show.
+local function show_history(_, id, limit)
+  local shown = show_flow(id, limit)
+  if not shown.kept then return shown end
+  add_history(shown, host.kept_flow(id), limit, host.kept_step)
+  host.charge(COST.item * #shown.history)
+  return shown
+end
+
+if host.keeps_histories then work.query('tasks.history', 'id:text limit:int(1..1000)=100', show_history) end
 
 -- Changes ----------------------------------------------------------------------------------------------------------------------------
 
