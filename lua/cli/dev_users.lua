@@ -22,13 +22,13 @@ end
 
 --- Adds users to those of --users until each function with `allow` admits one: ann, and one named after each missing role.
 ---@param list cli.dev_user[]
----@param files string[] the services
+---@param services table[] their builds
 ---@return cli.dev_user[] list
-function dev_users.complete(list, files)
+function dev_users.complete(list, services)
   local names = {}
   for _, one in ipairs(list) do names[one.name] = true end
-  for _, file in ipairs(files) do
-    local shape = assert(assert(require 'internal.deploy'.build(file, 'machine', true)).shape)
+  for _, built in ipairs(services) do
+    local shape = built.shape
     for _, rules in ipairs { shape.allow_of_commands, shape.allow_of_queries } do
       for _, allow in pairs(rules) do
         if allow and not list[1] then list[1], names[DEFAULT_NAME] = { name = DEFAULT_NAME }, true end

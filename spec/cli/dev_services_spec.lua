@@ -89,6 +89,16 @@ describe('dev with three services', function()
     assert.equal(7, get('shop', 'price'))
   end)
 
+  it('names a broken file that is saved before the nodes have read it', function()
+    -- dev calls `ls` to see whether its directory is empty, which is after it has built the services.
+    sh(('mkdir %s %s'):format(p:path 'bin', p:path 'data'))
+    sh('chmod +x ' .. p:write('bin/ls', ("#!/bin/sh\necho 'local broken = {' > %s\n"):format(p:path 'shop.lua')))
+    local status, said = sh(('PATH=@/bin:$PATH timeout 60 %s dev @/shop.lua --data @/data --nodes 1 --port %d 2>&1'):gsub('@', p.dir)
+      :format(P.BIN, port))
+    assert.equal(1, status, said)
+    assert.matches('shop%.lua:%d+: ', said)
+  end)
+
   it("repeats each service's migration, and says which offers a return withdraws", function()
     start()
     local request = save('shop', 2, 0):match '  (touch [^\n]+)'
