@@ -3,6 +3,7 @@ local P, closed_port, core = require 'spec.support.processes', require 'spec.sup
 local sorted = require 'internal.names'.sorted
 
 local UPGRADE = 'upgrade this command'
+local NEWEST = tonumber(core.load('script/language/runtime.h').RUNTIME_NEWEST)
 
 -- Why a command with --to has no case.
 local EXEMPT = {}
@@ -43,6 +44,12 @@ for _, name in ipairs(require 'cli.manual'.commands()) do
 end
 ]]
 
+local function start_relay(relay, p)
+  relay:background(('run spec/support/newer_relay.lua %d %d %s'):format(relay.ports[1], p.ports[1], relay.dir), 'relay',
+    ('SPEC_LUAJIT="%s" '):format(core.luajit))
+  relay:ready()
+end
+
 describe('a cluster of a later release', function()
   local p, relay, put_at
   local cases = {}
@@ -82,9 +89,7 @@ describe('a cluster of a later release', function()
     put_at = tonumber(p:says('call shop.put tea 2 --json', 0):match '"index":(%d+)')
     p:says('call shop.begin', 0)
     p:wait('the failed timer', function() return p:says('tasks', 0):find 'shop timers +1 failed' end)
-    relay:background(('run spec/support/newer_relay.lua %d %d %s'):format(relay.ports[1], p.ports[1], relay.dir), 'relay',
-      ('SPEC_LUAJIT="%s" '):format(core.luajit))
-    relay:ready()
+    start_relay(relay, p)
   end)
   before_each(function() assert.equal('', relay:read 'relay.said') end) -- without the relay, each case would wait for a timeout
   teardown(function()
@@ -141,7 +146,7 @@ describe('a cluster of a later release', function()
   function cases.incident() refuses 'incident @incident.lua' end
   function cases.limits()
     shows('limits', 0, 'later ')
-    says('limits runtime', 0, tostring(tonumber(core.load('script/language/runtime.h').RUNTIME_NEWEST) + 1))
+    says('limits runtime', 0, tostring(NEWEST + 1))
     shows('limits quota 1GiB', 0)
   end
   function cases.log() refuses('log replay --without ' .. put_at) end
@@ -213,4 +218,29 @@ describe('a cluster of a later release', function()
   end)
 
   for _, name in ipairs(sorted(cases)) do it('is handled by ' .. name, cases[name]) end
+end)
+
+describe('a cluster that switches to a later runtime', function()
+  local p, relay
+  before_each(function() p, relay = P.new(1), P.new(1) end)
+  after_each(function()
+    relay:close()
+    p:close()
+  end)
+
+  it('ends a running deploy --shadow, which says to upgrade the command', function()
+    local flags = ('--cluster %s --machine %s'):format(p.line, p:write('shop.lua', SHOP))
+    p:start(1, 'n1', ('%s --runtime %d'):format(flags, NEWEST - 1))
+    p:ready()
+    start_relay(relay, p)
+    local file = p:write('shop2.lua', (SHOP:gsub('version = 1', 'version = 2')))
+    relay:background(('deploy shop=%s --shadow 5m --eager'):format(file), 'shadow')
+    relay:wait('the shadow', function() return relay:read('shadow.said'):find 'runs beside' end)
+    p:stop(1, 'KILL')
+    p:start(1, 'n1', flags)
+    relay:wait('the end of the shadow', function() return P.sh('test -s ' .. relay:path 'shadow.status') == 0 end)
+    local said = relay:read 'shadow.said'
+    assert.equal(1, tonumber(relay:read 'shadow.status'), said)
+    assert.matches(UPGRADE, said, 1, true)
+  end)
 end)

@@ -1,6 +1,6 @@
 -- spec/support/newer_relay.lua: makes a node look like one of a later release. Run it with `tidelock run FILE PORT NODE_PORT DIRECTORY`.
 --
--- It raises the runtime in answers, log entries and snapshots, adds a field to every record, and adds values to the sets that may grow.
+-- It raises the newest runtime in answers, log entries and snapshots, adds a field to every record, and adds values to the sets that may grow.
 -- The service `future` gets an edition that this version cannot load. The values of users pass unchanged.
 local native, sys, wire = require 'tools.native', require 'tidelock.sys', require 'tidelock.wire'
 local ffi, C = native.ffi, native.C
@@ -44,6 +44,9 @@ end
 
 local function value_of(bytes) return (select(2, wire.unpack(bytes))) end
 
+-- A cluster that is held at an earlier runtime looks like one whose upgrade is not finished.
+local function raise_runtime(runtime) return runtime == C.RUNTIME_NEWEST and runtime + 1 or runtime end
+
 -- --- MessagePack ---
 
 local function is_map(head) return head >= 0x80 and head <= 0x8F or head == 0xDE or head == 0xDF end
@@ -75,7 +78,7 @@ function rewrite(bytes, path)
   if NEW_VALUES[path] then return wire.pack(NEW_VALUES[path]) end
   if is_map(bytes:byte()) then return rewrite_map(wire.parts(bytes), path) end
   if is_list(bytes:byte()) then return rewrite_list(wire.parts(bytes), path) end
-  if path:find '/runtime$' then return wire.pack(value_of(bytes) + 1) end
+  if path:find '/runtime$' then return wire.pack(raise_runtime(value_of(bytes))) end
   -- Commands connect to the addresses that a node names, and must not bypass the relay.
   if value_of(bytes) == '127.0.0.1:' .. node_port then return wire.pack('127.0.0.1:' .. port) end
   return bytes
@@ -92,7 +95,7 @@ local function raise_log(records)
     rest.data, rest.size = rest.data + entry.size, rest.size - entry.size
     if entry.kind == C.ENTRY_RUNTIME then
       local _, runtime, others = wire.unpack_first(native.text(entry.payload))
-      entry.payload = native.slice(wire.pack(runtime + 1) .. others)
+      entry.payload = native.slice(wire.pack(raise_runtime(runtime)) .. others)
     end
     local index = tonumber(entry.index)
     C.entry_encode(out, entry, chains[index - 1] or 0)
@@ -169,8 +172,10 @@ while true do
   for direction in pairs(directions) do table.insert(sockets, direction.from) end
   sys.poll(sockets, SEND_S)
   local client = listener:accept()
-  if client then
-    local node, names = assert(sys.connect('127.0.0.1', node_port, SEND_S)), {}
+  local node = client and sys.connect('127.0.0.1', node_port, SEND_S)
+  if client and not node then client:close() end -- the node is restarting
+  if node then
+    local names = {}
     local requests = { from = client, to = node, input = '', names = names, change = note_request }
     local answers = { from = node, to = client, input = '', names = names, change = rewrite_answer }
     directions[requests], directions[answers] = answers, requests
