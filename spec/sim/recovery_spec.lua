@@ -134,6 +134,28 @@ describe('writes resume within seconds', function()
       end]]
   end)
 
+  it('through the only node that can win, which has refused its vote while its disk hung', function()
+    play [[
+      for seed = 1, 3 do
+        local c, leader = open { seed = seed }
+        local voter, candidate = leader % 3 + 1, (leader + 1) % 3 + 1
+        c:sleep(1500)
+        c:hold_entries(leader) -- so its log is ahead of the others
+        c:hold_disk(leader)
+        c:hold_disk(voter)
+        write_for(c, 4000, 100, leader)
+        c:sleep(60000)
+        c:kill(candidate)
+        c:release_entries(leader)
+        c:sleep(1000)
+        c:release_disk(leader)
+        c:release_disk(voter)
+        writes_within(c, 9000)
+        assert(c:wait_leader().id == leader)
+        c:close()
+      end]]
+  end)
+
   it('after a full leader has chosen a voter whose disk hangs', function()
     play [[
       local c = open { nodes = 5, priorities = { 10 } }
