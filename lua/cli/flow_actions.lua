@@ -50,7 +50,7 @@ function flow_actions.read_history(c, mount, args, cli)
   local packed, err, index = c:raw(mount .. '.tasks.history', args, { query = true }, true)
   if packed then return packed, index end
   assert(err)
-  local advice = (err.code == 'BUDGET' or err.code == 'TOO_LARGE') and '; ask for fewer steps with --limit' or ''
+  local advice = (err.code == 'BUDGET' or err.code == 'TOO_LARGE') and '; use a lower --limit, or raise that limit' or ''
   cli.say('warning: its history cannot be shown: ', err.code, ': ', err.message, advice)
 end
 
