@@ -119,7 +119,14 @@ function random_log.make(seed, length, options)
   set_runtime(writer, 0)
   write(writer, C.ENTRY_LIMIT, pack { 'budget', 100000 })
   write(writer, C.ENTRY_LIMIT, pack { 'migrate_budget', 100000 })
-  for i = #services.MOUNTS, 1, -1 do deploy_until_accepted(writer, services.MOUNTS[i]) end -- a snapshot has them in the opposite order
+  -- Other deploys seldom need several entries to check flows or to be undone, so some logs begin with one that does.
+  -- Those of runtime 5 do not, because runtime6_property_spec.lua refers to their entries by seed and index.
+  local with_flows = seed % 4 == 3 and length > 0 and writer.runtime >= 6 and any(services.MOUNTS)
+  for i = #services.MOUNTS, 1, -1 do -- a snapshot has them in the opposite order
+    local mount = services.MOUNTS[i]
+    deploy_until_accepted(writer, mount, mount == with_flows and services.OPENS_FLOWS or nil)
+  end
+  if with_flows then deploy_until_accepted(writer, with_flows, seed % 8 == 3 and services.CHECKS_FLOWS or services.DROPS_FLOWS) end
   -- Such a log begins with a version that waits. The first seed has one, so the smallest share of seeds does not depend on luck.
   if writer.style.without_constants and length > 0 then deploy_until_accepted(writer, any(services.MOUNTS), 'm.migrate = nil') end
   while #writer.log < length do

@@ -83,7 +83,6 @@ local STATES = {
   end,
   ['a switch to a version that has waited'] = function(before, after) return before.waiting and after.catalog ~= before.catalog end,
   ['a migration in steps'] = function(before, _, entry) return before.migrates and entry.kind == C.ENTRY_MIGRATE end,
-  -- The phases build, check and rollback are too rare in these logs to have states of their own.
   ['a step of the phase migrate'] = step_of 'migrate',
   ['a step of the phase cleanup'] = step_of 'cleanup',
   ['a switch at a DEPLOY entry'] = function(before, after, entry)
@@ -112,6 +111,9 @@ function reached.declares_was(entry)
 end
 
 local STATES_OF_RUNTIME_6 = {
+  ['a step of the phase build'] = step_of 'build',
+  ['a step of the phase check'] = step_of 'check',
+  ['a step of the phase rollback'] = step_of 'rollback',
   ['a deploy that is refused for a moved name'] = function(_, _, _, err) return err and reached.is_about_moved_name(err) end,
   ['an accepted deploy with `was`'] = function(_, _, entry, err) return not err and reached.declares_was(entry) end,
 }
