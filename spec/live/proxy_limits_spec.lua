@@ -61,7 +61,8 @@ for _, name in ipairs { 'nginx', 'haproxy' } do
       p:says('status --wait' .. key, 0)
       token = p:says('token add anna --role read' .. key, 0):match '%S+'
       local config = proxy.of_manual(p, name, port, webhook_port):gsub('(server [^\n]-127%.0%.0%.1:)%d+', '%1' .. p.ports[1])
-      config = config:gsub(' 5s', ' 60s') -- a busy machine takes long to open all connections of a burst
+      config = config:gsub(' [25]s', ' 60s') -- a busy machine takes long to open all connections of a burst, also those to the node
+      config = config:gsub('default%-server check', '%0 inter 60s') -- HAProxy's checks wait for only one interval
       if name == 'nginx' then config = 'error_log stderr warn;\n' .. config end -- the level at which it logs a delay
       proxy.start(p, name, port, config)
     end)
