@@ -120,8 +120,8 @@ function random_log.make(seed, length, options)
   write(writer, C.ENTRY_LIMIT, pack { 'budget', 100000 })
   write(writer, C.ENTRY_LIMIT, pack { 'migrate_budget', 100000 })
   -- Other deploys seldom need several entries to check flows or to be undone, so some logs begin with one that does.
-  -- Those of runtime 5 do not, because runtime6_property_spec.lua refers to their entries by seed and index.
-  local with_flows = seed % 4 == 3 and length > 0 and writer.runtime >= 6 and any(services.MOUNTS)
+  -- Those of runtimes 5 and 6 do not, because the comparisons of runtimes refer to their entries by seed and index.
+  local with_flows = seed % 4 == 3 and length > 0 and writer.runtime >= 7 and any(services.MOUNTS)
   for i = #services.MOUNTS, 1, -1 do -- a snapshot has them in the opposite order
     local mount = services.MOUNTS[i]
     deploy_until_accepted(writer, mount, mount == with_flows and services.OPENS_FLOWS or nil)

@@ -111,17 +111,21 @@ function reached.declares_was(entry)
 end
 
 local STATES_OF_RUNTIME_6 = {
+  ['a deploy that is refused for a moved name'] = function(_, _, _, err) return err and reached.is_about_moved_name(err) end,
+  ['an accepted deploy with `was`'] = function(_, _, entry, err) return not err and reached.declares_was(entry) end,
+}
+
+-- random_log.lua aims at these only from runtime 7 on.
+local STATES_OF_RUNTIME_7 = {
   ['a step of the phase build'] = step_of 'build',
   ['a step of the phase check'] = step_of 'check',
   ['a step of the phase rollback'] = step_of 'rollback',
-  ['a deploy that is refused for a moved name'] = function(_, _, _, err) return err and reached.is_about_moved_name(err) end,
-  ['an accepted deploy with `was`'] = function(_, _, entry, err) return not err and reached.declares_was(entry) end,
 }
 
 -- Returns the names of the states that a log of this runtime can reach.
 function reached.names(runtime)
   local names = {}
-  for _, states in ipairs { STATES, runtime >= 6 and STATES_OF_RUNTIME_6 or nil } do
+  for _, states in ipairs { STATES, runtime >= 6 and STATES_OF_RUNTIME_6 or nil, runtime >= 7 and STATES_OF_RUNTIME_7 or nil } do
     for name in pairs(states) do table.insert(names, name) end
   end
   return names
@@ -130,7 +134,7 @@ end
 -- Returns the set of the states that an entry has reached.
 function reached.states(before, after, entry, err)
   local states = {}
-  for _, tests in ipairs { STATES, STATES_OF_RUNTIME_6 } do
+  for _, tests in ipairs { STATES, STATES_OF_RUNTIME_6, STATES_OF_RUNTIME_7 } do
     for name, test in pairs(tests) do states[name] = test(before, after, entry, err) and true or nil end
   end
   return states
