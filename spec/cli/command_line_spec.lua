@@ -463,7 +463,9 @@ end)
 
 describe('a first start that is refused', function()
   local function start(words) return ('start --id 1 --data %s/new %s'):format(dir, words) end
-  local line = '--listen 127.0.0.1:1 --cluster 1=127.0.0.1:1 --machine examples/kv.lua'
+  local listen = '--listen ' .. CLOSED
+  local alone = listen .. ' --cluster 1=' .. CLOSED
+  local line = alone .. ' --machine examples/kv.lua'
 
   local function refused(words, status, text)
     says(start(words), status, text)
@@ -471,25 +473,25 @@ describe('a first start that is refused', function()
   end
 
   it('says why, and leaves nothing behind', function()
-    refused('--listen 127.0.0.1:1', 78, 'the first start needs --cluster')
-    refused('--listen 127.0.0.1:1 --cluster 1=127.0.0.1:1', 78, 'the first start needs --cluster')
+    refused(listen, 78, 'the first start needs --cluster')
+    refused(alone, 78, 'the first start needs --cluster')
     refused('--listen 127.0.0.1:0 --cluster 2=127.0.0.1:1 --machine examples/kv.lua', 78, '--id 1 is not in the --cluster line')
     refused('--listen 127.0.0.1:0 --cluster foo --machine examples/kv.lua', 78, 'write it as 1=HOST:PORT')
-    refused(line:gsub('%-%-listen 127.0.0.1:1', '--listen 127.0.0.1:0'), 78,
-      '--cluster has node 1 at 127.0.0.1:1, but --listen is 127.0.0.1:0')
+    refused(line:gsub('%-%-listen %S+', '--listen 127.0.0.1:0'), 78,
+      '--cluster has node 1 at ' .. CLOSED .. ', but --listen is 127.0.0.1:0')
     refused(line:gsub('examples/kv.lua', write('bad.lua', 'return {')), 78, 'mend the syntax')
     refused(line:gsub('kv.lua', 'formats/jsonl.lua'), 78, '--machine names no service')
     refused(line:gsub('examples', 'Bad-Name=examples'), 2, 'a mount is named by small letters')
-    refused(line:gsub('%-%-listen 127.0.0.1:1', '--listen 127.0.0.1:99999'), 2, 'with a port up to 65535')
-    refused(line:gsub('%-%-listen 127.0.0.1:1', '--listen 7301'), 2, 'write HOST:PORT, like 127.0.0.1:7301')
-    refused(line:gsub('%-%-listen 127.0.0.1:1', '--listen 127.0.0.1'), 2, 'write HOST:PORT, like 127.0.0.1:7301')
+    refused(line:gsub('%-%-listen %S+', '--listen 127.0.0.1:99999'), 2, 'with a port up to 65535')
+    refused(line:gsub('%-%-listen %S+', '--listen 7301'), 2, 'write HOST:PORT, like 127.0.0.1:7301')
+    refused(line:gsub('%-%-listen %S+', '--listen 127.0.0.1'), 2, 'write HOST:PORT, like 127.0.0.1:7301')
     refused("--listen 127.0.0.1:0 --cluster ' 2=127.0.0.1:1 , 3=127.0.0.1:2' --machine examples/kv.lua", 78,
       '--id 1 is not in the --cluster line')
-    refused(line:gsub('%-%-listen 127.0.0.1:1', '--listen 0.0.0.0:7301'), 78, 'or --insecure if you trust')
-    refused(line:gsub('%-%-listen 127.0.0.1:1', '--listen 127.0.0.1:' .. port), 75, 'Address already in use')
+    refused(line:gsub('%-%-listen %S+', '--listen 0.0.0.0:7301'), 78, 'or --insecure if you trust')
+    refused(line:gsub('%-%-listen %S+', '--listen 127.0.0.1:' .. port), 75, 'Address already in use')
     refused('--listen 127.0.0.1:0 --cluster 1=127.0.0.1:1 --machine kv=examples/kv.lua --machine kv=examples/bank.lua', 78,
       'two modules have the mount name kv')
-    refused('--listen 127.0.0.1:1 --cluster 1=127.0.0.1:1 --format examples/formats/jsonl.lua', 78, 'the first start needs --cluster')
+    refused(alone .. ' --format examples/formats/jsonl.lua', 78, 'the first start needs --cluster')
     refused(line .. ' --format examples/kv.lua', 78, 'this is a service, not a snapshot format')
     refused(line .. ' --snapshot-bytes many', 2, '--snapshot-bytes many: expects a size from 4KiB')
     refused(line .. ' --snapshot-every 5', 2, '--snapshot-every 5: expects a duration from 100ms')
@@ -502,20 +504,20 @@ describe('a first start that is refused', function()
     refused(line .. ' --config ' .. write('c.lua', "return { snapshot_chunk = 1 }"), 2, '--snapshot-chunk 1: expects')
     refused(line .. ' --config ' .. write('c.lua', "return { insecure = 'no' }"), 78, 'insecure must be true or false')
     refused(line .. ' --config ' .. write('c.lua', 'return { nonsense = 1 }'), 78, 'unknown key nonsense')
-    refused('--listen 127.0.0.1:1 --config ' .. write('c.lua', "return { cluster = { '1=a:1' } }"), 78, 'cluster must be text')
+    refused(listen .. ' --config ' .. write('c.lua', "return { cluster = { '1=a:1' } }"), 78, 'cluster must be text')
   end)
 
   it('writes nothing where other files lie, and begins beside those of a node', function()
     local function listed() return select(2, sh('ls -A ' .. dir .. '/lib')) end
     sh(('mkdir %s/lib; echo 1 > %s/lib/main.c; echo 1 > %s/lib/log-in.lua'):format(dir, dir, dir))
     local before = listed()
-    for _, how in ipairs { line, '--listen 127.0.0.1:1', '--listen 127.0.0.1:1 --join 127.0.0.1:' .. port } do
+    for _, how in ipairs { line, listen, listen .. ' --join 127.0.0.1:' .. port } do
       says(('start --id 1 --data %s/lib %s'):format(dir, how), 78, 'not empty: file main.c exists; give --data a new or empty directory')
       assert.equal(before, listed())
     end
     -- A crash, a file system and whoever starts a node leave these: the start goes on, and ends at its port, which is taken.
     sh(('cd %s/lib && rm * && mkdir lost+found && touch LOCK bundles.new identity.new snapshot.new node.pid && echo 1 > node.log'):format(dir))
-    local taken = line:gsub('%-%-listen 127.0.0.1:1', '--listen 127.0.0.1:' .. port)
+    local taken = line:gsub('%-%-listen %S+', '--listen 127.0.0.1:' .. port)
     assert.equal(75, (run(('start --id 1 --data %s/lib %s > %s/lib/said'):format(dir, taken, dir))))
     assert.truthy(select(2, sh('cat ' .. dir .. '/lib/said')):find('Address already in use', 1, true))
   end)

@@ -32,11 +32,11 @@ local forms = {
   { 'call;call kv.set;call kv.set a;call kv.get a;call --batch;call --read;call --session @ --seq 1 kv.del a;query;query kv.list;', texts },
   { 'members;members add;members history;deploy;deploy --format;deploy --policy;undeploy;code;code export;backup;restore;new', texts },
   { 'status;status --wait --up;test;test --only;run -e;run --mode;sim;history;log;log cat;version;help;dev;start;snapshot;', texts },
-  { 'check;start --config;start --id 1 --listen 127.0.0.1:1 --data fresh --cluster 1=127.0.0.1:1 --machine', texts },
+  { 'check;start --config;start --id 1 --listen HELD_ADDRESS --data fresh --cluster 1=HELD_ADDRESS --machine', texts },
   { 'call --batch;call kv.set a --file;deploy;deploy --format;deploy --policy;snapshot inspect;backup;restore @ --data new', files },
   { 'restore bytes --data;recover --force-new-cluster --yes --data;check;test;run;sim;history check;log cat;log verify;log replay', files },
-  { 'log replay n1 --with;dev;start --config;start --id 1 --listen 127.0.0.1:1 --data', files },
-  { 'start --id 1 --listen 127.0.0.1:1 --data fresh --cluster 1=127.0.0.1:1 --machine half.lua --format', files },
+  { 'log replay n1 --with;dev;start --config;start --id 1 --listen HELD_ADDRESS --data', files },
+  { 'start --id 1 --listen HELD_ADDRESS --data fresh --cluster 1=HELD_ADDRESS --machine half.lua --format', files },
   { 'call --timeout @ kv.del a;call --seq @ --session a kv.del a;query kv.list a;status --timeout', numbers },
   { 'members remove;members --expect @ remove 9;transfer;deploy half.lua --budget;rebuild;limits quota;limits;skip', numbers },
   { 'sim half.lua --nodes;sim half.lua --seeds;test half.lua --seed;history check empty --timeout;dev half.lua --nodes', numbers },
@@ -66,7 +66,7 @@ out:close()
 
 it('is no bug, and steers no terminal', function()
   local file = assert(io.open(dir .. '/driver.lua', 'w'))
-  file:write(DRIVER)
+  file:write((DRIVER:gsub('HELD_ADDRESS', '127.0.0.1:' .. closed_port())))
   file:close()
   sh(('T=$PWD/%s; cd %s && TIDELOCK_TO=127.0.0.1:%d timeout -k 1 60 "$T" run driver.lua > said 2> errors < /dev/null'):format(BIN, dir, port))
   local function read(name)

@@ -8,7 +8,7 @@ describe('policies and formats', function()
   local p, quiet
 
   setup(function()
-    p = P.new(0)
+    p = P.new(1)
     quiet = p:write('quiet.lua', QUIET)
   end)
   teardown(function() p:close() end)
@@ -69,8 +69,8 @@ describe('policies and formats', function()
     says('dev examples/kv.lua --format missing.lua', 1, 'missing.lua')
     says('dev ' .. quiet, 2, 'needs a service')
     says('dev examples/kv.lua --format csv', 2, 'goes with %-%-seed')
-    says(('start --id 1 --data %s --listen 127.0.0.1:1 --cluster 1=127.0.0.1:1 --machine %s --policy %s'):format(p:path 'data', quiet, quiet),
-      78, 'a cluster has one policy')
+    says(('start --id 1 --data %s --listen 127.0.0.1:%d --cluster %s --machine %s --policy %s')
+      :format(p:path 'data', p.ports[1], p.line, quiet, quiet), 78, 'a cluster has one policy')
   end)
 
   for _, mode in ipairs { 'sim', 'live' } do

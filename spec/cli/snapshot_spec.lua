@@ -156,11 +156,12 @@ describe('restore', function()
 
   it('makes a directory that only a first start with --cluster takes', function()
     p:says('restore ' .. p:path('good') .. ' --data ' .. p:path('first'), 0)
-    p:says('start --id 1 --listen 127.0.0.1:1 --data ' .. p:path('first'), 78, 'restored from a snapshot, and belongs to no node yet')
+    local address = '127.0.0.1:' .. require 'spec.support.closed_port'()
+    local start = ('start --id 1 --listen %s --data %s'):format(address, p:path 'first')
+    p:says(start, 78, 'restored from a snapshot, and belongs to no node yet')
     p:says('log verify ' .. p:path('first'), 0, 'no log yet', '1 snapshots, all intact')
     P.sh('rm ' .. p:path('first/restored'))
-    p:says('start --id 1 --listen 127.0.0.1:1 --machine examples/kv.lua --cluster 1=127.0.0.1:1 --data ' .. p:path('first'), 78,
-      'a restore was interrupted')
+    p:says(start .. ' --machine examples/kv.lua --cluster 1=' .. address, 78, 'a restore was interrupted')
   end)
 end)
 

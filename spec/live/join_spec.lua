@@ -68,7 +68,7 @@ describe('start --join', function()
   it('goes without what the cluster has already, and with an address', function()
     join(2, 'n2', '--machine examples/kv.lua')
     ended('n2', '--join goes without --machine, --format and --policy')
-    p:says('start --id 2 --data ' .. p:path('n3') .. ' --listen 127.0.0.1:1 --join nowhere:x', 2, 'an address is HOST:PORT')
+    p:says('start --id 2 --data ' .. p:path('n3') .. ' --listen 127.0.0.1:0 --join nowhere:x', 2, 'an address is HOST:PORT')
   end)
 
   it('of a directory that was restored, or is of another cluster, is refused', function()
