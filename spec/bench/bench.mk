@@ -72,7 +72,7 @@ bench-visitors: $(PROGRAM) $(call provide,nginx) ## a guest and a user behind ng
 	@node spec/bench/visitors.mjs $(PROGRAM) $(or $(SECS),4)
 
 bench-stable: $(PROGRAM) ## no election while the leader is busy, flooded or far away (as root; CASE=busy|flood|far SECS=600)
-	@dir=$$(mktemp -d -p $(CURDIR)/$(BUILD)); trap 'rm -rf $$dir' EXIT; unshare -nmp --fork --kill-child --mount-proc \
+	@dir=$$(mktemp -d -p $(CURDIR)/$(BUILD)) || exit; trap 'rm -rf $$dir' EXIT; unshare -nmp --fork --kill-child --mount-proc \
 	  $(PROGRAM) run spec/bench/stable.lua $(or $(CASE),busy) $(or $(SECS),600) $$dir
 
 bench-tasks: $(PROGRAM) $(LOADGEN) ## tasks a second from order to done, the delay until a worker has one, and sleeping flows
