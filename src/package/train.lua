@@ -44,5 +44,5 @@ local ok, why = pcall(function()
   for _, node in ipairs(c:nodes()) do node:stop() end
 end)
 c:close()
-os.execute(("rm -rf '%s'"):format(dir))
+os.execute('rm -rf ' .. require 'internal.shell'.quote(dir))
 if not ok then error(why, 0) end

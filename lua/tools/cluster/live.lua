@@ -6,6 +6,7 @@ local sys, client, tasks, reasons = require 'tidelock.sys', require 'tidelock.cl
 local world, proxy, node_facts = require 'tools.native.world', require 'tools.cluster.proxy', require 'tools.cluster.node_facts'
 local setting = require 'tools.cluster.script_options'
 local join_targets = require 'tools.cluster.join_targets'
+local shell = require 'internal.shell'
 
 local ffi = require 'ffi'
 
@@ -334,7 +335,7 @@ function live:restore(one)
   local moved = os.execute(('set -- "%s"/snapshot-*[0-9a-f]; shift $(($# - 1)); mv "$1" "%s"'):format(one.data, file))
   if moved ~= 0 then return nil, 'the node has no snapshot' end
   for id, n in ipairs(self.list) do
-    local command = ('rm -rf "%s"'):format(n.data)
+    local command = 'rm -rf ' .. shell.quote(n.data)
     if id <= self.founders then command = ('%s; "%s" restore "%s" --data "%s" >> "%s" 2>&1'):format(command, sys.exe(), file, n.data, n.log) end
     if os.execute(command) ~= 0 then return nil, n:said():match('([^\n]+)\n*$') end
   end
@@ -381,7 +382,7 @@ function live.wipe(one)
   one.formed = nil
   one.wanted = nil
   one.wiped = true
-  return os.execute('rm -rf ' .. require 'internal.shell'.quote(one.data)) == 0, 'cannot remove ' .. one.data
+  return os.execute('rm -rf ' .. shell.quote(one.data)) == 0, 'cannot remove ' .. one.data
 end
 
 local function refuse()
@@ -413,7 +414,7 @@ function live:close()
   if self.events_before then self.events_before:close() end
   if self.proxy then self.proxy:close() end
   for _, socket in ipairs(self.held) do socket:close() end
-  os.execute('rm -rf "' .. self.dir .. '"')
+  os.execute('rm -rf ' .. shell.quote(self.dir))
 end
 
 return live
