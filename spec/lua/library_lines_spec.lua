@@ -2,6 +2,7 @@
 local core = require 'spec.support.core'
 local flows = require 'spec.support.flows'
 local machine = require 'spec.support.machine'
+local sh = require 'spec.support.sh'
 local C = core.load 'machine/machine.h'
 
 local PRELUDE = [[
@@ -74,6 +75,22 @@ local CASES = {
   { line = 333, what = 'the name in ctx.start', run = in_step "ctx.start(raising(4), 'b')" },
   { line = 470, what = 'the replay of a deploy', run = in_deploy "error('bug', 4)" },
 }
+
+-- The SHA-256 of the files in 0.3.0. Never update these: even a new comment line changes the errors that old logs store.
+local RUNTIME3_HASHES = {
+  ['flows.lua'] = '0e3719f4f431b0726a14ac0217665ed9e7f5b41f2c72bfd9523ab4e55abfcf86',
+  ['tasks.lua'] = 'a43fd447d54d04aca34948973ff3261ab66f6389fe8e62a20240046f3cca1cc7',
+}
+
+describe('the library of runtime 3', function()
+  it('is that of 0.3.0, byte for byte', function()
+    local status, output = sh 'cd src/script/work/runtime3 && sha256sum *.lua'
+    assert.equal(0, status, output)
+    local hashes = {}
+    for hash, name in output:gmatch '(%x+) +(%S+)' do hashes[name] = hash end
+    assert.same(RUNTIME3_HASHES, hashes)
+  end)
+end)
 
 describe('an error of runtime 7', function()
   for _, case in ipairs(CASES) do
