@@ -27,11 +27,11 @@ describe('runtime 3', function()
   end)
 end)
 
-local VERSIONS = require 'spec.support.needs'.VERSIONS
+local VERSIONS = require 'spec.support.releases'.BY_RUNTIME
 for runtime = 4, #VERSIONS do
   local version = VERSIONS[runtime]
   describe('runtime ' .. runtime, function()
-    it('gives the results and costs of ' .. version .. (runtime < #VERSIONS - 1 and ' #long' or ''), function()
+    it('gives the results and costs of ' .. version .. (runtime < #VERSIONS - 2 and ' #long' or ''), function()
       local programs_path = 'spec/fixtures/' .. version .. '/programs'
       local lines, count = dofile(programs_path .. '.lua')(runtime), 0
       local differences = {}

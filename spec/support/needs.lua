@@ -33,7 +33,7 @@ needs.LEFT_OUT = set_of(os.getenv 'SPEC_WITHOUT' or '')
 
 ---@type table<string, string> by version
 needs.COMMITS = {}
----@type string[] the releases in order, which is also by their runtime
+---@type string[] the releases in order; releases.lua has their runtimes
 needs.VERSIONS = {}
 for version, commit in read 'spec/support/released.mk':match '\nRELEASES := ([^\n]*)':gmatch '(%S+):(%S+)' do
   needs.COMMITS[version] = commit
