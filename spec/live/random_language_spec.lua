@@ -1,7 +1,8 @@
 -- Generated programs give the same results and costs in fresh processes, and in the build that TIDELOCK_OTHER names.
--- Needs: 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0
+-- Needs: 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
+local releases = require 'spec.support.releases'
 local debian = require 'spec.support.debian'
 local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
 local FIRST, LAST = require 'spec.support.seeds'.range(1000)
@@ -48,8 +49,8 @@ describe('a generated program', function()
     for runtime = 2, 3 do compare(run(P.released '0.3.0', runtime, debian, 'stable'), run(P.BIN, runtime, debian, 'stable')) end
   end)
 
-  for runtime = 4, #needs.VERSIONS do
-    local version = needs.VERSIONS[runtime]
+  for _, version in ipairs { unpack(needs.VERSIONS, 4) } do
+    local runtime = releases.RUNTIMES[version]
     it(('gives under runtime %d what #%s gives'):format(runtime, version), function()
       compare(run(P.released(version), runtime, debian), run(P.BIN, runtime, debian))
     end)

@@ -1,7 +1,8 @@
 -- An operator upgrades a cluster of a released version node by node, the leader last, while clients read and write.
--- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0
+-- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
+local releases = require 'spec.support.releases'
 
 local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
 
@@ -130,10 +131,10 @@ local function keeps_old_version_out()
   p:says('query counter.value apples --read stale --to 127.0.0.1:' .. p.ports[back], 0, '5')
 end
 
-for runtime, version in ipairs(needs.VERSIONS) do
-  describe('an upgrade from #' .. version .. (version == needs.LATEST and '' or ' #long'), function()
+for _, version in ipairs(needs.VERSIONS) do
+  describe('an upgrade from #' .. version .. (releases.is_recent(version) and '' or ' #long'), function()
     before_each(function() form(version) end)
     it('goes node by node under load, and loses nothing', upgrades_under_load)
-    if runtime < NEWEST then it('keeps the old version from a state that it cannot compute', keeps_old_version_out) end
+    if releases.RUNTIMES[version] < NEWEST then it('keeps the old version from a state that it cannot compute', keeps_old_version_out) end
   end)
 end

@@ -1,7 +1,8 @@
 -- An operator holds the runtime during an upgrade, and then goes back to the released version or lifts the hold.
--- Needs: 0.4.0 0.5.0 0.6.0 0.7.0
+-- Needs: 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
+local releases = require 'spec.support.releases'
 
 local NEWEST = tonumber(require 'spec.support.machine'.C.RUNTIME_NEWEST)
 
@@ -78,8 +79,8 @@ end
 describe('a hold of the runtime', function()
   after_each(function() p:close() end)
 
-  local function holds_and_returns(held, go_back)
-    local version = needs.VERSIONS[held]
+  local function holds_and_returns(version, go_back)
+    local held = releases.RUNTIMES[version]
     local released = P.released(version)
     form(released, 3)
     p:says('deploy ' .. zoo(1), 0)
@@ -102,9 +103,11 @@ describe('a hold of the runtime', function()
     check_all_nodes()
   end
 
-  for held = 5, #needs.VERSIONS do
+  for _, version in ipairs { unpack(needs.VERSIONS, 5) } do
     for how, go_back in pairs { ['node by node'] = restart_in_turn, ['after kill -9 of all'] = kill_all_and_start } do
-      it(('at %d lets a cluster go back to #%s %s'):format(held, needs.VERSIONS[held], how), function() holds_and_returns(held, go_back) end)
+      it(('at %d lets a cluster go back to #%s %s'):format(releases.RUNTIMES[version], version, how), function()
+        holds_and_returns(version, go_back)
+      end)
     end
   end
 
