@@ -10,7 +10,7 @@ TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-per
   -bugprone-inc-dec-in-conditions,-bugprone-casting-through-void,$\
   -bugprone-suspicious-semicolon,-bugprone-multiple-statement-macro,-bugprone-assert-side-effect,-bugprone-unused-return-value
 
-# `make test` lints the files that differ from this commit, at which `make tidy` passed. It moves at each release.
+# `make test-more` lints the files that differ from this commit, at which `make tidy` passed. It moves at each release.
 LINTED := f08dbfbd
 SINCE  := $(LINTED)
 
@@ -18,7 +18,7 @@ export PATH := $(PATH):$(CURDIR)/build/tools/bin:$(CURDIR)/build/clang-format/bi
 
 # With CHECKERS=required, a missing checker is a failure instead of a skipped case.
 ifeq ($(CHECKERS),required)
-test tidy: checkers
+test test-more tidy: checkers
 else ifneq ($(CHECKERS),)
 $(error CHECKERS=$(CHECKERS) is not known: write CHECKERS=required, or leave it out)
 endif

@@ -26,7 +26,7 @@ local FAULTS = {
   mypy = { paths = 'src/planted.py', source = 'count: int = "one"\n', report = 'Incompatible types' },
 }
 
-describe('lint', function()
+describe('lint #history', function()
   local p
 
   local function in_repository(command) return P.sh(('cd %s && (%s) 2>&1'):format(p.dir, command)) end

@@ -1,4 +1,4 @@
-# The tests that take too long for `make test`.
+# The tests that take too long for `make test-more`.
 ## Long runs
 
 .PHONY: sim new-seeds soak orders damage overload storm shadow-changes test-page screenshot test-shipping exhaustive
@@ -38,7 +38,7 @@ shadow-changes: all ## 100 planted changes of behaviour: `deploy --shadow` must 
 build/.page-deps: spec/long_runs.mk | test-deps
 	$(call need,chromium:chromium $(NEEDS_nginx))
 
-# The rest of `make test` holds what can be held without a browser, which is a large download.
+# The suite leaves these cases out, because a browser is a large download.
 test-page: test-deps all build/.page-deps ## a node's pages, the lab, the website, examples/guests.html and an EventSource, in a headless Chromium (SHOTS=FOLDER: with a picture of each step)
 	@$(RUN_SPEC) spec/live/page/in_browser.lua
 

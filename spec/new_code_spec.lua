@@ -3,7 +3,7 @@
 local checkers = require 'spec.support.lint.checkers'
 local sh = require 'spec.support.sh'
 
-describe('the source', function()
+describe('the source #history', function()
   local function lint(arguments)
     local status, output = sh('make -s lint ' .. arguments .. ' 2>&1')
     assert(status == 0, output)

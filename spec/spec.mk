@@ -1,22 +1,40 @@
 # The tests; spec/README.md explains them.
 ## Tests
 
-.PHONY: quick test spec golden types
+.PHONY: quick test test-more spec golden types
 
 BUSTED = luajit -joff $$(command -v busted) --lpath='./?.lua;./lua/?.lua' --helper=spec/support/helper.lua
 
 # $(call suite,GROUPS AND VERSIONS) runs the suite with only those. It starts make, so its recipes begin with +.
 suite = GCC='$(GCC)' CLANG='$(CLANG)' MAKE='$(MAKE)' RELEASED_BINARIES='$(call usable_binaries_of,$(1))' \
-        SPEC_WITHOUT='$(filter-out $(1),$(TEST_GROUPS) $(SERVERS) $(VERSIONS))' bash spec/support/suite.sh
+        SPEC_WITHOUT='$(filter-out $(1),$(TEST_GROUPS) $(SERVERS) $(VERSIONS))' MORE_NEEDS='$(MORE_NEEDS)' bash spec/support/suite.sh
+MORE_NEEDS = $(MORE_GROUPS) $(RECENT_VERSIONS)
+ALL_NEEDS  = $(TEST_GROUPS) $(if $(FULL),$(SERVERS) $(VERSIONS),$(RECENT_VERSIONS))
 
 quick: $(call provide,busted) ## the specs that start no real node, with few seeds: under three minutes
 	+@FULL= $(call suite,busted) quick
 
 ifdef SPEC
-test: spec
+test test-more: spec
 else
-test: test-deps ## everything that must pass before a change lands (FULL=1: also older releases, proxies and long cases)
-	+@WERROR=-Werror $(call suite,$(TEST_GROUPS) $(if $(FULL),$(SERVERS) $(VERSIONS),$(lastword $(VERSIONS))))
+ifeq ($(WHOLE_SUITE),)
+test: $(call provide,$(BASIC_GROUPS)) ## test this build on this machine, in minutes (FULL=1: everything, with older releases, proxies and long cases)
+	+@$(call suite,$(BASIC_GROUPS)) test
+else
+test: test-deps
+	+@WERROR=-Werror $(call suite,$(ALL_NEEDS)) whole
+endif
+
+test-more: test-deps | $(filter test,$(MAKECMDGOALS)) ## the rest of what a change must pass: sanitizers, linters, other clients, upgrades, slow files
+	+@WERROR=-Werror $(call suite,$(ALL_NEEDS)) more
+endif
+
+# This check precedes the installation of packages. A clone that has the first release has the later ones too.
+ifneq ($(filter test test-more,$(TESTING))$(if $(CHECKERS),$(filter tidy,$(MAKECMDGOALS))),)
+ifeq ($(shell git cat-file -t $(firstword $(RELEASED)) 2> /dev/null),)
+$(error these tests need the git history, which git cannot read here. Use a full clone of your own, or run `git fetch --unshallow` \
+  in a shallow one. A plain `make test` needs no history)
+endif
 endif
 
 # The sanitizer's library must come before luajit's own allocator calls; LuaJIT's heap is not for its leak finder.

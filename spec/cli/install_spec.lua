@@ -1,4 +1,5 @@
 -- The files that `make install` and `make deb` put beside the binary. One file has both, because they make the same pages below build/.
+-- Needs: tools
 local P = require 'spec.support.processes'
 
 local p

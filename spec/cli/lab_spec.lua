@@ -1,5 +1,5 @@
 -- The lab without a browser: `tidelock lab`, and its WebAssembly under Node.js against the binary. spec/live/page/lab.mjs has the browser.
--- Needs: node
+-- Needs: tools node
 local P = require 'spec.support.processes'
 
 describe('the lab', function()

@@ -1,4 +1,5 @@
 -- The verdict of `make test-last-release`, in a repository of its own whose product is the file `answer`.
+-- Needs: tools
 local P = require 'spec.support.processes'
 
 local COMMIT = 'git add -A && git -c user.name=spec -c user.email=spec@example.invalid commit -q -m change'

@@ -22,8 +22,9 @@ describe('the paths of make', function()
     tree = p:path(name)
   end
 
+  -- TESTING= turns off the check for the git history, which this copy lacks.
   local function make(arguments, environment)
-    return P.sh(('cd %s && env -i PATH="$PATH" HOME=%s %s make CC=false %s 2>&1'):format(quote(tree), p.dir, environment or '', arguments))
+    return P.sh(('cd %s && env -i PATH="$PATH" HOME=%s %s make CC=false TESTING= %s 2>&1'):format(quote(tree), p.dir, environment or '', arguments))
   end
 
   -- stop.mk ends make before any recipe, even if a check is missing. `make -n` would still run the recipes that start make.

@@ -1,4 +1,5 @@
 -- The order, resumption and failure of `make release-check`, in a repository of its own and with a stand-in for make.
+-- Needs: tools
 local P = require 'spec.support.processes'
 
 local ALL = 'test-page test-portable test-recipe bench-instructions damage storm fuzz bugs new-seeds test-dist test-shipping test-debian '

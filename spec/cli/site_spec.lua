@@ -1,5 +1,5 @@
 -- The files of the website. spec/live/page/site.mjs uses it in a browser.
--- Needs: python
+-- Needs: tools python
 local P, build_site = require 'spec.support.processes', require 'spec.support.site'
 
 local function lines_of(command)

@@ -1,4 +1,5 @@
 -- `tidelock dev` and whoever looks for it: at the default ports, so in a network namespace that is made for it.
+-- Needs: tools
 local P = require 'spec.support.processes'
 
 describe('the first commands of the README', function()

@@ -1,6 +1,6 @@
 -- One service through every client that we know: each is told the same, in the form of its protocol. doors/steps.lua has what is asked
 -- and answered. A browser goes through it in `make test-page`.
--- Needs: python node npm
+-- Needs: tools python node npm
 local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
 local steps = require 'spec.live.doors.steps'

@@ -1,5 +1,6 @@
 -- A program's own disk and transport: the examples, the conformance tests, and nodes that run on them. The cases are in
 -- spec/live/embedded/seams.c. That program has AddressSanitizer, which also reports what the library leaks.
+-- Needs: tools
 local P = require 'spec.support.processes'
 
 local p

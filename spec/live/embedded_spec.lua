@@ -1,5 +1,6 @@
 -- libtidelock, as programs outside the checkout use it: built by pkg-config against installed files. The cases are in
 -- spec/live/embedded/cases.c.
+-- Needs: tools
 local P = require 'spec.support.processes'
 
 local installed, p

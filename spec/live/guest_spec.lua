@@ -1,4 +1,5 @@
 -- Nodes leave the process that they run in as they found it. The checks are in spec/guest/cycles.c; `make cycles` runs many more.
+-- Needs: tools
 local P = require 'spec.support.processes'
 
 -- A locale of its own, because few machines have one with a decimal comma installed.

@@ -320,7 +320,7 @@ print(count, put.summary, table.concat(put.requestBody.content['application/json
       { P.sh(('%s run %s %s 2>&1'):format(P.BIN, p:path 'look.lua', p:path 'openapi.json')) })
   end)
 
-  it('describes them in a document that a validator of OpenAPI accepts', function()
+  it('describes them in a document that a validator of OpenAPI accepts #npm', function()
     local modules = npm()
     p:write('all.json', select(2, curl('', '/v1/openapi.json', 3)))
     p:write('check.mjs', "import { Validator } from '" .. modules .. "/node_modules/@seriousme/openapi-schema-validator/index.js'\n"

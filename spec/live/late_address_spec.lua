@@ -1,4 +1,5 @@
 -- A node whose address is not ready when its machine boots. Each start has a network of its own, without addresses or name servers.
+-- Needs: tools
 local P = require 'spec.support.processes'
 
 describe('an address that is absent or unresolved', function()

@@ -13,7 +13,7 @@ describe('clients that leave', function()
   teardown(function() p:close() end)
 
   it('are served by nodes with a sanitizer', function()
-    if not P.SANITIZED then return pending 'this build has no sanitizer: use make test, or MODE=asan' end
+    if not P.SANITIZED then return pending 'this build has no sanitizer: use make test-more, or MODE=asan' end
     assert.equal(0, (P.sh(('grep -q asan /proc/%d/maps'):format(p.pids[1].pid))))
     assert.matches('__asan_report', (select(2, P.sh(('nm -u %s/net/client/*.o'):format(P.NODE_BUILD)))))
   end)

@@ -49,7 +49,7 @@ describe('a lock', function()
       run(language, 'plain')
     end)
 
-    it('serves the client of 0.5.0, in ' .. language, function()
+    it('serves the client of 0.5.0, in ' .. language .. ' #history', function()
       start(1, VERSION_4)
       succeeds(('git archive %s src/web src/package | tar -xC %s && cd %s && sh src/package/join_client.sh > client.mjs')
         :format(needs.COMMITS['0.5.0'], p.dir, p.dir))

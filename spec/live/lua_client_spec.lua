@@ -1,6 +1,6 @@
 -- The client for plain Lua, as `make rock` packs it: under each Lua that is installed, with OpenResty's way of sockets
 -- (lua_client/cosockets.lua), and with sockets of its caller. doors_spec.lua compares its answers with those of all other clients.
--- Needs: python 0.2.0
+-- Needs: tools python 0.2.0
 local P = require 'spec.support.processes'
 
 -- How each is started: a name, and the words of a shell

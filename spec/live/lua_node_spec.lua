@@ -1,5 +1,5 @@
 -- tidelock.node and tidelock.test in a plain LuaJIT: outside the checkout, with only the rock and the installed libraries.
--- Needs: python
+-- Needs: tools python
 local P = require 'spec.support.processes'
 
 local installed, p

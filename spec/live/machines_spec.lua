@@ -1,4 +1,5 @@
 -- Clusters whose nodes have a machine each, all of which are network namespaces. Each ends with its processes.
+-- Needs: tools
 local P = require 'spec.support.processes'
 
 local may = P.sh(P.APART .. 'ip link add switch type bridge 2> /dev/null') == 0
@@ -17,7 +18,11 @@ describe('a cluster on several machines', function()
     try 'machines.lua'
   end)
 
-  it('is operated by the commands that the manual and the messages print', function() try 'procedures.lua' end)
+  it('is operated by the commands that the manual and the messages print', function()
+    local has_ipv6 = P.sh(P.APART .. 'ip address add fd00::1/64 dev lo 2> /dev/null') == 0
+    if may and not has_ipv6 then return pending 'this machine has no IPv6' end
+    try 'procedures.lua'
+  end)
 
   it('notices a leader that is unplugged, and takes no stopped one for that', function() try 'unplugged.lua' end)
 end)

@@ -1,6 +1,6 @@
 -- Real nodes on networks that fail: each in a network namespace that is made for it, so that nothing else on this machine is touched. It is a
 -- process namespace, too: when the script there ends, however it ends, the kernel ends all that it started.
--- Needs: python
+-- Needs: tools python
 local P = require 'spec.support.processes'
 
 local may = P.sh(P.APART .. 'ip link set lo up 2> /dev/null') == 0

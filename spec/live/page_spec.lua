@@ -1,4 +1,5 @@
 -- The page at `/`, without a browser: its files as a node serves them. spec/live/page/in_browser.lua uses it (make test-page).
+-- Needs: tools
 local P = require 'spec.support.processes'
 
 local TYPES = { html = 'text/html; charset=utf-8', js = 'text/javascript; charset=utf-8', css = 'text/css; charset=utf-8',

@@ -1,5 +1,5 @@
 -- Redis clients that other people wrote, at real nodes: what they ask for when they connect, their commands, and where a service differs.
--- Needs: python node npm
+-- Needs: tools python node npm
 local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
 
@@ -159,7 +159,7 @@ describe('a Redis client', function()
     assert.equal(select(2, all:gsub('%S+', '')), tonumber(cli 'command count'))
   end)
 
-  it('gets its answers in the order of its requests, and each request sees those before it', function()
+  it('gets its answers in the order of its requests, and each request sees those before it #tools', function()
     local out = select(2, P.sh(('cc -O1 -o %s spec/live/redis/client.c -lhiredis && %s %d'):format(p:path('client'), p:path('client'),
       p.ports[2])))
     assert.equal('hiredis 21200 answers, 0 wrong\n', out)
@@ -180,7 +180,7 @@ describe('a Redis client', function()
     assert.equal('_|+RESET|$-1|', ask(1, request 'hello 3' .. request 'get none' .. request 'reset' .. request 'get none'):match('_|%+RESET.*'))
   end)
 
-  it('is not told OK by a command that ran out of turn while leadership moved', function()
+  it('is not told OK by a command that ran out of turn while leadership moved #python', function()
     p:write('move.lua', [[local cli, to = arg[1], arg[2]
       for id = 1, 24 do os.execute(('%s transfer %d --to %s > /dev/null 2>&1; sleep 0.1'):format(cli, id % 2 + 1, to)) end]])
     p:background(('run %s %s %s'):format(p:path('move.lua'), P.BIN, (p.line:gsub('%d=', ''))), 'move')
@@ -190,10 +190,11 @@ describe('a Redis client', function()
   end)
 
   it('makes a transaction one entry, all or nothing', function()
+    assert.equal('+OK|', ask(2, request 'SET taken 1'))
     assert.equal('+OK|+QUEUED|+QUEUED|+QUEUED|*3|+OK|:2|$-1|',
       ask(2, request 'MULTI' .. request 'SET m 1' .. request 'INCR m' .. request 'GET none' .. request 'EXEC'))
     assert.equal('+OK|+QUEUED|+QUEUED|-EXISTS command 2 of the transaction: the key is taken|$1|2|',
-      ask(2, request 'MULTI' .. request 'DEL m none' .. request 'SET order 2 NX' .. request 'EXEC' .. request 'GET m'))
+      ask(2, request 'MULTI' .. request 'DEL m none' .. request 'SET taken 2 NX' .. request 'EXEC' .. request 'GET m'))
     assert.equal("+OK|-ERR wrong number of arguments for 'get' command|-EXECABORT Transaction discarded because of previous errors.|"
       .. '-ERR EXEC without MULTI|', ask(2, request 'MULTI' .. request 'GET' .. request 'EXEC' .. request 'EXEC'))
   end)
@@ -266,7 +267,7 @@ describe('a Redis client', function()
 %s [[["kv.expired","gone"]],"PONG"]
 ]==]
 
-  it('may be python3-redis', function()
+  it('may be python3-redis #python', function()
     assert.equal([==[
 python [true,"teal",null,["teal",null]]
 python [1,2,-1,true,100]
@@ -282,7 +283,7 @@ python ["pmessage","kv.expired","1"]
 ]==], select(2, P.sh(('/usr/bin/python3 spec/live/redis/client.py %d 2>&1'):format(p.ports[2]))))
   end)
 
-  it('may be one of npm', function()
+  it('may be one of npm #npm', function()
     local modules = npm()
     local expected = {}
     for i, who in ipairs { 'redis2', 'redis3', 'ioredis' } do expected[i] = same:gsub('%%s', who) end

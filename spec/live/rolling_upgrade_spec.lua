@@ -132,7 +132,7 @@ local function keeps_old_version_out()
 end
 
 for _, version in ipairs(needs.VERSIONS) do
-  describe('an upgrade from #' .. version .. (releases.is_recent(version) and '' or ' #long'), function()
+  describe('an upgrade from #' .. version .. (needs.RECENT[version] and '' or ' #long'), function()
     before_each(function() form(version) end)
     it('goes node by node under load, and loses nothing', upgrades_under_load)
     if releases.RUNTIMES[version] < NEWEST then it('keeps the old version from a state that it cannot compute', keeps_old_version_out) end

@@ -1,5 +1,5 @@
 -- A talk whose audience calls it from other machines.
--- Needs: nginx
+-- Needs: tools nginx
 local P = require 'spec.support.processes'
 
 describe('a talk with a key', function()

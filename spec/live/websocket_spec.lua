@@ -1,6 +1,7 @@
--- The WebSocket at /v1/socket, and the requests that clients need for failover. The cases are in spec/live/websocket.py.
+-- The WebSocket at /v1/socket, and the requests that clients need for failover. Most cases are in spec/live/websocket.py.
 -- Needs: python
 local P = require 'spec.support.processes'
+local exchange = require 'spec.support.exchange'
 
 local SERVICE = [[
 local function zeros(count) -- string.rep stops at 1 MiB
@@ -61,18 +62,29 @@ describe('a WebSocket', function()
   setup(function() p = start(1, '--http-origin https://shop.example --election 5s') end)
   teardown(function() p:close() end)
 
-  it('carries calls as JSON, also in fragments around a ping', function() check('calls', p.ports[1]) end)
-  it('answers earlier requests, and then closes with the code of a violation', function() check('violations', p.ports[1]) end)
-  it('replaces a result that is too large as JSON by an error', function() check('large_results', p.ports[1]) end)
-  it('delivers an event that is larger as JSON than a result may be', function() check('large_event', p.ports[1]) end)
-  it('is refused for a foreign origin or host', function() check('origins', p.ports[1]) end)
-  it('tells tagged watches apart, also in events that clients share', function() check('watches', p.ports[1]) end)
-  it('delays live_sync until a slow reader has the results that it missed', function() check('slow_reader', p.ports[1]) end)
-  it('holds an answer until the live queries show its command, if asked to', function() check('held_answers', p.ports[1]) end)
-  it('does not hold an answer for as long as a client reads nothing', function() check('held_for_slow_reader', p.ports[1]) end)
+  it('carries calls as JSON, also in fragments around a ping #python', function() check('calls', p.ports[1]) end)
+  it('answers earlier requests, and then closes with the code of a violation #python', function() check('violations', p.ports[1]) end)
+  it('replaces a result that is too large as JSON by an error #python', function() check('large_results', p.ports[1]) end)
+  it('delivers an event that is larger as JSON than a result may be #python', function() check('large_event', p.ports[1]) end)
+  it('is refused for a foreign origin or host #python', function() check('origins', p.ports[1]) end)
+  it('tells tagged watches apart, also in events that clients share #python', function() check('watches', p.ports[1]) end)
+  it('delays live_sync until a slow reader has the results that it missed #python', function() check('slow_reader', p.ports[1]) end)
+  it('holds an answer until the live queries show its command, if asked to #python', function() check('held_answers', p.ports[1]) end)
+  it('does not hold an answer for as long as a client reads nothing #python', function() check('held_for_slow_reader', p.ports[1]) end)
 
   it('shares tagged watches and live_sync with MessagePack-RPC', function()
     p:says(('run %s 127.0.0.1:%d'):format(p:write('rpc.lua', BY_RPC), p.ports[1]), 0)
+  end)
+
+  it('answers a call in a frame that is written by hand', function()
+    local handshake = 'GET /v1/socket HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n'
+      .. 'Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n'
+    local FINAL_TEXT, MASKED, ZERO_MASK = 0x81, 0x80, '\0\0\0\0'
+    local function frame(text) return string.char(FINAL_TEXT, MASKED + #text) .. ZERO_MASK .. text end
+    local call = '[0,7,"tidelock.batch",[["kv.set",["hand","teal"]],["kv.get",["hand"]]]]'
+    local received = exchange(p, p.ports[1], handshake .. frame(call) .. frame 'invalid JSON makes the node close')
+    assert.matches('^HTTP/1.1 101 .*s3pPLMBiTxaQ9kYGzzhZRbK%+xOo=', received) -- the example of RFC 6455
+    assert.matches('[1,7,null,[null,"teal"]', received, 1, true)
   end)
 
   it('needs a complete opening handshake', function()
@@ -84,10 +96,10 @@ describe('a WebSocket', function()
       { status '', status '--json []', status(upgrade .. '8"'), status(upgrade .. '13" -H "Sec-WebSocket-Key: short"') })
   end)
 
-  it('ends with a goodbye when its node stops', function() check('goodbye', p.ports[1], p.pids[1].pid) end)
+  it('ends with a goodbye when its node stops #python', function() check('goodbye', p.ports[1], p.pids[1].pid) end)
 end)
 
-describe('a WebSocket in a cluster', function()
+describe('a WebSocket in a cluster #python', function()
   it("shows another node's write after live_sync, and reports a lost majority without closing", function()
     local p = start(3)
     finally(function() p:close() end)

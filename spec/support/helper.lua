@@ -67,7 +67,7 @@ busted.subscribe({ 'register', 'it' }, function(name, _, trace)
   busted.publish({ 'register', 'pending' }, name, function() end, trace)
   return nil, false
 end, { priority = 1 })
--- A run chooses to leave out the other needs, but not an unusable release, so those cases print the reason.
+-- A run chooses to leave out the other needs, but not the unusable ones, so those cases print the reason.
 busted.subscribe({ 'test', 'start' }, function(case)
   local block = case
   while block do

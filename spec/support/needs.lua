@@ -2,9 +2,11 @@
 --
 -- A line "-- Needs: NAME ..." in the file, or in needs.txt of its folder, names groups of src/package/needs.mk and released versions.
 -- spec/spec.mk provides those. A run that leaves some out names them in SPEC_WITHOUT, and helper.lua skips the cases tagged #NAME.
--- Every run also leaves out the releases that refuse this machine's LuaJIT.
+-- Every run also leaves out the releases that refuse this machine's LuaJIT. Without the git history, it leaves out all releases, and
+-- the cases tagged #history.
 local ffi = require 'ffi'
 local luajit = require 'spec.support.luajit'
+local sh = require 'spec.support.sh'
 
 -- Specs declare these functions too, so they get other names here.
 ffi.cdef [[
@@ -40,16 +42,22 @@ for version, commit in read 'spec/support/released.mk':match '\nRELEASES := ([^\
   table.insert(needs.VERSIONS, version)
 end
 needs.LATEST = needs.VERSIONS[#needs.VERSIONS]
+---@type table<string, boolean> the releases that every change is tested against
+needs.RECENT = set_of(read 'spec/support/released.mk':match '\nRECENT_VERSIONS := ([^\n]*)')
 
 local LAST_WITHOUT_LUA52COMPAT = '0.7.0'
 
----@type table<string, string> by version, why a release cannot run on this machine; released.mk does not build those
+---@type table<string, string> by tag, why its cases cannot run on this machine; released.mk does not build such releases
 needs.UNUSABLE = {}
 for _, version in ipairs(luajit.LUA52COMPAT and needs.VERSIONS or {}) do
   needs.UNUSABLE[version] = ('releases up to %s refuse this LuaJIT, which has LUAJIT_ENABLE_LUA52COMPAT'):format(LAST_WITHOUT_LUA52COMPAT)
-  needs.LEFT_OUT[version] = true
   if version == LAST_WITHOUT_LUA52COMPAT then break end
 end
+local has_first_release = sh(('git cat-file -e %s 2> /dev/null'):format(needs.COMMITS[needs.VERSIONS[1]])) == 0
+if not has_first_release then
+  for _, tag in ipairs { 'history', unpack(needs.VERSIONS) } do needs.UNUSABLE[tag] = 'this copy of the source lacks the git history' end
+end
+for tag in pairs(needs.UNUSABLE) do needs.LEFT_OUT[tag] = true end
 
 -- The group of each command. The lab's tools are not among them, because clang may be the compiler of any build.
 local GROUPS = {}
@@ -95,7 +103,7 @@ function needs.enter(path)
     for line in text:gmatch '\n%-%- Needs:([^\n]*)' do names = names .. line end
     declared = set_of(names)
   end
-  local _, root = require 'spec.support.sh' 'printf %s "$PWD"'
+  local _, root = sh 'printf %s "$PWD"'
   local hidden, search = {}, PATH
   for command, group in pairs(GROUPS) do
     if not needs.has(group) then hidden[hide(root, group, command)] = true end

@@ -4,7 +4,7 @@ local closed_port = require 'spec.support.closed_port'
 local needs = require 'spec.support.needs'
 local sh = require 'spec.support.sh'
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
--- The build that runs as a node. `make test` names the one with sanitizers here, and keeps the release for commands, which start faster.
+-- The build that runs as a node. `make test-more` names the one with sanitizers here, and keeps the release for commands, which start faster.
 local NODE_BUILD = os.getenv 'TIDELOCK_NODE_BUILD' or os.getenv 'TIDELOCK_BUILD' or 'build/release'
 
 ffi.cdef [[

@@ -1,7 +1,7 @@
 -- spec/support/seeds.lua: which seeds a spec runs.
 --
 -- A build with sanitizers takes some five times as long for each, so it runs a share of them: what it looks for, a wrong use of memory, shows
--- in most seeds. The build without sanitizers that checks the invariants, too, runs most (MODE=checked). `make test` names its share, and that
+-- in most seeds. The build without sanitizers that checks the invariants, too, runs most (MODE=checked). suite.sh names its share, and that
 -- of the release (SEEDS_SHARE).
 local progress = require 'spec.support.progress'
 
@@ -13,7 +13,7 @@ local seeds = {}
 -- The share that this build runs of `count` seeds. -> a whole number, 1 or more
 function seeds.some(count) return math.ceil(count * SHARE) end
 
--- `count` where the share is a tenth or more, and half of it under the sanitizers of `make test`. -> a whole number, 1 or more
+-- `count` where the share is a tenth or more, and half of it under the sanitizers of `make test-more`. -> a whole number, 1 or more
 function seeds.most(count) return math.min(count, seeds.some(10 * count)) end
 
 -- By how much to step through what is tried one after the other: a build with sanitizers passes over most of it. -> a whole number, 1 or more

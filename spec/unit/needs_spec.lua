@@ -63,17 +63,17 @@ describe('a spec', function()
     local _, said = run({ '-- Needs: node 0.4.0', case('tagged #node', USES_NODE), case('untagged', USES_NODE),
       case('upgrades', "require 'spec.support.processes'.released '0.4.0'"),
       "describe('a group #0.4.0', function() setup(error)", case('inside', 'error()'), 'end)' }, 'node 0.4.0')
-    assert.matches('ok 1 %- # SKIP tagged.*not ok 2.*not ok 3.*put #0%.4%.0 into the title.*ok 4 %- # SKIP a group.*\n1%.%.4', said)
+    assert.matches('ok 1 %- # SKIP tagged.*not ok 2.*not ok 3.*put #0%.4%.0 into the title.*ok 4 %- # SKIP .*\n1%.%.4', said)
   end)
 
-  it('makes `make spec` ask for only the packages and releases that it declares', function()
+  it('makes `make spec` ask for only the packages and releases that it declares #history', function()
     write(file, '')
     assert.same({ 'luajit:luajit busted:lua-busted gcc:gcc nm:binutils' }, { plan() })
     write(file, '-- Needs: node 0.4.0\n')
     assert.same({ 'luajit:luajit busted:lua-busted gcc:gcc nm:binutils node:nodejs', 'build/released/9aa50b23/tidelock' }, { plan() })
   end)
 
-  it('neither builds nor runs a release that refuses the LuaJIT, and says why', function()
+  it('neither builds nor runs a release that refuses the LuaJIT, and says why #history', function()
     local lines = { '-- Needs: 0.7.0', case('upgrades #0.7.0', ''), "describe('a group #0.7.0', function()", case('inside', ''), 'end)' }
     assert.matches('^ok 1 %- upgrades.*\nok 2 %- a group', select(2, run(lines)))
     assert.equal('build/released/46c15993/tidelock', select(2, plan()))
@@ -82,7 +82,15 @@ describe('a spec', function()
     assert.is_nil((select(2, plan(true))))
   end)
 
-  it('goes without 0.7.0 only if that release refuses the LuaJIT of this machine', function()
+  it('skips what needs the git history if that is missing, and says why', function()
+    write(dir .. '/git', '#!/bin/sh\nexit 128\n')
+    sh(('chmod +x %s/git'):format(dir))
+    local _, said = run { '-- Needs: 0.7.0', case('upgrades #0.7.0', 'error()'), case('reads #history', 'error()'), case('runs', '') }
+    local SKIP = '# SKIP this copy of the source lacks the git history[^\n]*\n'
+    assert.matches('^ok 1 %- ' .. SKIP .. 'ok 2 %- ' .. SKIP .. 'ok 3 %- runs', said)
+  end)
+
+  it('goes without 0.7.0 only if that release refuses the LuaJIT of this machine #history', function()
     local probe = needs.COMMITS['0.7.0'] .. ':src/script/language/probe_luajit.sh'
     assert.equal(0, (sh(('mkdir %s/build && git show %s > %s/probe.sh'):format(dir, probe, dir))))
     local status, said = sh(('cd %s && sh probe.sh . gcc -o build/luajit build/luajit.c $(pkg-config --cflags --libs luajit) 2>&1'):format(dir))

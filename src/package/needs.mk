@@ -17,8 +17,9 @@ SITE_NEEDS  := /usr/bin/python3:python3 /usr/lib/python3/dist-packages/markdown_
 # The groups that a spec can name in its line "-- Needs:". Every spec gets `busted`. spec/support/needs.lua reads these lines too.
 NEEDS_busted := luajit:luajit busted:lua-busted gcc:gcc nm:binutils
 NEEDS_lint   := luacheck:lua-check clang-format:clang-format clang-tidy:clang-tidy shellcheck:shellcheck
-NEEDS_tools  := curl:curl strace:strace pgrep:procps openssl:openssl zip:zip /usr/sbin/ip:iproute2 /usr/share/i18n/charmaps:locales \
-                groff:groff-base dpkg-shlibdeps:dpkg-dev systemd-sysusers:systemd-standalone-sysusers redis-cli:redis-tools \
+NEEDS_utilities := curl:curl pgrep:procps openssl:openssl redis-cli:redis-tools
+NEEDS_tools  := strace:strace zip:zip /usr/sbin/ip:iproute2 /usr/share/i18n/charmaps:locales \
+                groff:groff-base dpkg-shlibdeps:dpkg-dev systemd-sysusers:systemd-standalone-sysusers \
                 hiredis/hiredis.h:libhiredis-dev zlib.h:zlib1g-dev lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket \
                 /etc/ssl/certs/ca-certificates.crt:ca-certificates libclang_rt.asan-x86_64.a:libclang-rt-dev $(LAB_NEEDS)
 NEEDS_python := /usr/bin/python3:python3 flake8:flake8 mypy:mypy $(WHEEL_NEEDS) $(SITE_NEEDS) \
@@ -29,7 +30,10 @@ NEEDS_nginx  := /usr/sbin/nginx:nginx
 NEEDS_haproxy := /usr/sbin/haproxy:haproxy
 NEEDS_redis-server := redis-server:redis-server
 NEEDS_promtool := promtool:promtool|prometheus
-TEST_GROUPS := busted lint tools python node npm
+# `make test` installs the first groups, `make test-more` also the second, and FULL=1 also the servers.
+BASIC_GROUPS := busted utilities
+MORE_GROUPS := lint tools python node npm
+TEST_GROUPS := $(BASIC_GROUPS) $(MORE_GROUPS)
 SERVERS     := nginx haproxy redis-server promtool
 
 # $(call need,LIST) is the recipe of a stamp, which makes the check free from then on.
@@ -40,8 +44,11 @@ need = @INSTALL='$(INSTALL)' PKG_CONFIG='$(PKG_CONFIG)' MANAGER='$(notdir $(MANA
 provide = build/.needs.$(subst $() ,+,$(sort $(1)))
 TEST_STAMP := $(call provide,$(TEST_GROUPS) $(if $(or $(FULL),$(filter test-last-release,$(MAKECMDGOALS))),$(SERVERS)))
 
+# With one of these variables, `make test` includes `make test-more`.
+WHOLE_SUITE := $(if $(SPEC),,$(FULL)$(CHECKERS))
+
 # These goals build the lab. Its packages wait for theirs, so that two apt-get never run at the same time.
-TESTING := $(filter $(if $(SPEC),,test) bugs soak storm orders test-deps install-deps,$(MAKECMDGOALS))
+TESTING := $(filter $(if $(WHOLE_SUITE),test) $(if $(SPEC),,test-more) bugs soak storm orders test-deps install-deps,$(MAKECMDGOALS))
 
 build/.build-deps: Makefile src/package/needs.mk
 	$(call need,$(BUILD_NEEDS))
@@ -51,4 +58,4 @@ build/.needs.%: Makefile src/package/needs.mk | build/.build-deps
 	  write some of these, with spaces between them: $(TEST_GROUPS) $(SERVERS) $(VERSIONS)))))
 
 test-deps: $(TEST_STAMP)
-install-deps: deps test-deps ## install the Debian packages that building and `make test` need (FULL=1: also the servers)
+install-deps: deps test-deps ## install the Debian packages that building and `make test-more` need (FULL=1: also the servers)

@@ -1,5 +1,5 @@
 # The lab: the Raft core as WebAssembly, and its recorded lessons.
-# The binary has the lab if its tools are there. `make lab`, `make site`, `make deb` and the tests install them. LAB=no leaves it out.
+# The binary has the lab if its tools are there. `make lab`, `make site`, `make deb` and `make test-more` install them. LAB=no leaves it out.
 ## The lab
 
 LAB_TOOLS = $(and $(wildcard /usr/lib/wasm32-wasi/libc.a),$(wildcard /usr/lib/llvm-*/lib/clang/*/lib/wasi/libclang_rt.builtins-wasm32.a),$\
