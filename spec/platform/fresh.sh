@@ -1,14 +1,21 @@
 #!/bin/sh
-# fresh.sh SUITE [ROOT [COMMAND]]: runs the README's two commands in a fresh clone of HEAD, on a minimal Debian.
+# fresh.sh SUITE WHO [ROOT]: runs fresh_tests.sh for HEAD on a minimal Debian.
 # Without ROOT it bootstraps a new one, because packages from an earlier run would hide a missing dependency.
 set -eu
-suite=$1 root=${2:-} command=${3:-make demo && make test}
+suite=$1 who=$2 root=${3:-}
+case $suite in
+  '' | *[!a-z]*) echo "SUITE=$suite is not a codename of Debian: write bookworm, trixie or forky"; exit 2 ;;
+esac
+case $who in
+  root | user | container) ;;
+  *) echo "WHO=$who is not known: write root, user or container"; exit 2 ;;
+esac
 [ -n "$root" ] || { root=build/fresh/$suite; rm -rf --one-file-system "$root"; }
 root=$(realpath -m "$root")
 sh spec/platform/bootstrap.sh "$root" "$suite"
 
 rm -rf "$root/fresh"
-git clone --quiet --no-hardlinks . "$root/fresh"
+git clone --quiet --no-hardlinks . "$root/fresh/origin"
 
 # The root shares this machine's network, so it needs the same names and local certificate authorities, and must start no servers.
 cp --parents --dereference --recursive /etc/hosts /etc/resolv.conf $(ls -d /usr/local/share/ca-certificates 2> /dev/null) "$root"
@@ -21,4 +28,4 @@ exec unshare --mount --pid --fork --kill-child env -i HOME=/root PATH=/usr/sbin:
   mount --bind "$0" "$0"; cd "$0"
   mount -t proc proc proc; mount --rbind /dev dev; mount --rbind /sys sys
   pivot_root . mnt; umount --lazy /mnt
-  cd /fresh; sh -c "$1"; exit' "$root" "$command"
+  sh /fresh/origin/spec/platform/fresh_tests.sh "$1"; exit' "$root" "$who"

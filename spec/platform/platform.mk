@@ -1,4 +1,4 @@
-# Builds for other platforms, and their specs. They compile everything again, so `make test` leaves them out.
+# Builds for other platforms, and their specs. They compile everything again, so `make test-more` leaves them out.
 ## Other platforms, and releases
 
 .PHONY: test-posix test-portable portable-objects arm64 test-arm64 debian test-debian test-next-debian test-luajit test-dist test-fresh \
@@ -91,9 +91,10 @@ test-dist: test-deps all build/.debian-deps build/dist-npm ## as root, try the p
 	@DIST_ROOTS=$(abspath $(DIST_ROOTS)) $(RUN_SPEC) spec/platform/dist.lua
 
 SUITE ?= trixie
+WHO   := root
 
-test-fresh: build/.debian-deps ## as root, `make demo` and `make test` in a clone on a minimal Debian (SUITE=bookworm|trixie|forky, FRESH_ROOT=an existing root)
-	@sh spec/platform/fresh.sh $(SUITE) '$(FRESH_ROOT)'
+test-fresh: build/.debian-deps ## as root, the demo and the tests on a minimal Debian (SUITE=bookworm|trixie|forky, WHO=root|user|container, FRESH_ROOT=an existing root)
+	@sh spec/platform/fresh.sh '$(SUITE)' '$(WHO)' '$(FRESH_ROOT)'
 
 test-recipe: ## build by the manual's recipe "Without root or apt", and run the demo; needs micromamba
 	@sh spec/platform/recipe.sh

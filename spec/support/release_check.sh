@@ -1,6 +1,9 @@
 #!/bin/sh
 # release_check.sh [list | STAGE...]: runs the stages of `make release-check` that have not yet passed at this commit.
 set -u
+case ${DEBIAN12_ROOT:-}${DEBIAN13_ROOT:-}${DEBIAN14_ROOT:-} in
+  *[!A-Za-z0-9/._+@~-]*) echo "the path of a Debian root has a space or a special character: name a symbolic link to it"; exit 2 ;;
+esac
 # Each stage is a name and the arguments of make. The short ones come first.
 TABLE="browser test-page
 portable test-portable
@@ -16,9 +19,9 @@ shipping test-shipping
 mixed-debians test-debian
 last-release test-last-release
 full test FULL=1 CHECKERS=required
-debian12 test-fresh SUITE=bookworm FRESH_ROOT=${DEBIAN12_ROOT:-}
-debian13 test-fresh SUITE=trixie FRESH_ROOT=${DEBIAN13_ROOT:-}
-debian14 test-fresh SUITE=forky FRESH_ROOT=${DEBIAN14_ROOT:-}"
+debian12 test-fresh WHO=user SUITE=bookworm FRESH_ROOT=${DEBIAN12_ROOT:-}
+debian13 test-fresh WHO=container SUITE=trixie FRESH_ROOT=${DEBIAN13_ROOT:-}
+debian14 test-fresh WHO=root SUITE=forky FRESH_ROOT=${DEBIAN14_ROOT:-}"
 all=$(echo "$TABLE" | cut -d' ' -f1)
 commit=$(git rev-parse HEAD) || exit 2
 results=build/release-check/$commit
