@@ -17,11 +17,11 @@ SITE_NEEDS  := /usr/bin/python3:python3 /usr/lib/python3/dist-packages/markdown_
 # The groups that a spec can name in its line "-- Needs:". Every spec gets `busted`. spec/support/needs.lua reads these lines too.
 NEEDS_busted := luajit:luajit busted:lua-busted gcc:gcc nm:binutils
 NEEDS_lint   := luacheck:lua-check clang-format:clang-format clang-tidy:clang-tidy shellcheck:shellcheck
-NEEDS_utilities := curl:curl pgrep:procps openssl:openssl redis-cli:redis-tools
+NEEDS_utilities := curl:curl pgrep:procps openssl:openssl redis-cli:redis-tools /etc/ssl/certs/ca-certificates.crt:ca-certificates
 NEEDS_tools  := strace:strace zip:zip /usr/sbin/ip:iproute2 /usr/share/i18n/charmaps:locales \
                 groff:groff-base dpkg-shlibdeps:dpkg-dev systemd-sysusers:systemd-standalone-sysusers \
                 hiredis/hiredis.h:libhiredis-dev zlib.h:zlib1g-dev lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket \
-                /etc/ssl/certs/ca-certificates.crt:ca-certificates libclang_rt.asan-x86_64.a:libclang-rt-dev $(LAB_NEEDS)
+                libclang_rt.asan-x86_64.a:libclang-rt-dev $(LAB_NEEDS)
 NEEDS_python := /usr/bin/python3:python3 flake8:flake8 mypy:mypy $(WHEEL_NEEDS) $(SITE_NEEDS) \
                 $(call debian_python,pip websockets jwt cryptography msgpack redis pynvim)
 NEEDS_node   := node:nodejs
