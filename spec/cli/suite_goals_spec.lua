@@ -45,6 +45,13 @@ describe('the jobs of the release build', function()
     for file in pairs(count 'slow_files') do assert(io.open(file)):close() end
   end)
 
+  it('keep the files that catch a mutant in `make test`', function()
+    local files = count 'jobs_of_test'
+    for _, mutant in ipairs(require 'spec.mutants.init'.all()) do
+      if mutant.spec then assert.truthy(files['spec/' .. mutant.spec .. '_spec.lua'], mutant.spec) end
+    end
+  end)
+
   it('keep failover, membership, snapshots, deploys, the Lua modules, the protocols and the tutorial in `make test`', function()
     local files = count 'jobs_of_test'
     local essential = [[live/failover live/restore live/rolling_restart live/members live/policies cli/snapshot cli/deploy cli/formats
