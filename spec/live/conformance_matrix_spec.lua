@@ -130,6 +130,7 @@ for _, version in ipairs { 'new', '0.3.0' } do
     end
 
     if version == 'new' and not needs.has '0.3.0' then pending 'include the Lua client of #0.3.0' end
+    if version == 'new' and needs.UNUSABLE.history then pending 'include the other clients of 0.3.0 #history' end
 
     setup(function()
       p = P.new(1)
@@ -145,7 +146,8 @@ for _, version in ipairs { 'new', '0.3.0' } do
       for _, name in ipairs { 'lua', 'python', 'javascript' } do
         if drivers.is_selected(name) then
           programs[#programs + 1] = drivers.spawn(p, name, drivers.commands[name](p.dir))
-          if version == 'new' and (name ~= 'lua' or needs.has '0.3.0') then
+          local has_released = not needs.UNUSABLE.history and (name ~= 'lua' or needs.has '0.3.0')
+          if version == 'new' and has_released then
             programs[#programs + 1] = drivers.spawn(p, 'released_' .. name, drivers.released(name, p.dir))
             programs[#programs].released = true
           end
