@@ -4,7 +4,7 @@ local quote = require('internal.shell').quote
 
 local UNSAFE = { 'a b', 'a ', 'a\tb', 'a\nb', 'a*', 'a?', 'a[b]', 'a{b,c}', "a'b", 'a"b', 'a`b', 'a\\b',
   'a;b', 'a&b', 'a|b', 'a<b', 'a>b', 'a(1)' }
-local PLAIN = 'tidelock-1.0~rc1+git@2,é'
+local PLAIN = 'tidelock-1.0~rc1+git@2é'
 
 -- The targets of those makefiles that are not files.
 local function targets_of(makefiles)
@@ -56,7 +56,7 @@ describe('the paths of make', function()
   end)
 
   it('treats the special characters of the shell like a space', function()
-    for _, name in ipairs { 'a$b', 'a\\ b', unpack(UNSAFE) } do
+    for _, name in ipairs { 'a$b', 'a,b', 'a:b', 'a\\ b', unpack(UNSAFE) } do
       rename(name)
       expect('.*space', 'test')
     end
@@ -103,12 +103,14 @@ describe('the paths of make', function()
   end)
 
   it('replaces no folder outside build/ with a package', function()
-    assert.equal(0, (P.sh(('cd %s && mkdir -p build/old ../www'):format(tree))))
+    assert.equal(0, (P.sh(('cd %s && mkdir -p build/old/page ../www/page ../empty'):format(tree))))
     for name, target in pairs { SITE = 'site', DIST = 'dist', DEB = 'deb' } do
       for _, path in ipairs { '../www', '~/www', 'build/../../www' } do
         expect(name .. '.*would delete', ("%s %s='%s'"):format(target, name, path))
       end
-      for _, path in ipairs { '../new', 'build/old' } do expect('accepted', ('%s %s=%s'):format(target, name, path)) end
+      for _, path in ipairs { '../new', '../empty', 'build/old', './build/old', tree .. '/build/old' } do
+        expect('accepted', ('%s %s=%s'):format(target, name, path))
+      end
       expect('accepted', target, name .. '=../www')
     end
   end)

@@ -78,14 +78,16 @@ npm: build/.npm-deps ## pack the JavaScript client for npm, build/npm-package
 	@sh src/package/npm.sh $(VERSION) build/npm-package
 
 WHEEL = build/wheel
+WHEEL_SOURCE = $(WHEEL)/tidelock-wheel-source
 
 build/.wheel-deps:
 	$(call need,$(WHEEL_NEEDS))
 
 # setuptools writes into the source directory, so it gets a copy.
 wheel: build/.wheel-deps ## make a wheel of the Python client, build/wheel
-	@rm -rf $(WHEEL)/source $(WHEEL)/tidelock-*.whl && mkdir -p $(WHEEL) && cp -r src/package/python $(WHEEL)/source && cp LICENSE $(WHEEL)/source
-	@sed -i 's/^version = .*/version = "$(VERSION)"/' $(WHEEL)/source/pyproject.toml
-	@/usr/bin/python3 -m build --wheel --no-isolation --skip-dependency-check --outdir $(WHEEL) $(WHEEL)/source > $(WHEEL)/log 2>&1 \
+	@rm -rf $(WHEEL_SOURCE) $(WHEEL)/tidelock-*.whl && mkdir -p $(WHEEL)
+	@cp -r src/package/python $(WHEEL_SOURCE) && cp LICENSE $(WHEEL_SOURCE)
+	@sed -i 's/^version = .*/version = "$(VERSION)"/' $(WHEEL_SOURCE)/pyproject.toml
+	@/usr/bin/python3 -m build --wheel --no-isolation --skip-dependency-check --outdir $(WHEEL) $(WHEEL_SOURCE) > $(WHEEL)/log 2>&1 \
 	  || { cat $(WHEEL)/log; exit 2; }
 	@ls $(WHEEL)/tidelock-*.whl
