@@ -1,7 +1,7 @@
 # The tests; spec/README.md explains them.
 ## Tests
 
-.PHONY: quick test test-more spec golden types
+.PHONY: quick test test-more remove-warned spec golden types
 
 BUSTED = luajit -joff $$(command -v busted) --lpath='./?.lua;./lua/?.lua' --helper=spec/support/helper.lua
 
@@ -16,18 +16,23 @@ quick: $(call provide,busted) ## the specs that start no real node, with few see
 
 ifdef SPEC
 test test-more: spec
-else
-ifeq ($(WHOLE_SUITE),)
-test: $(call provide,$(BASIC_GROUPS)) ## test this build on this machine, in minutes (FULL=1: everything, with older releases, proxies and long cases)
-	+@$(call suite,$(BASIC_GROUPS)) test
-else
+else ifneq ($(and $(WHOLE_SUITE),$(filter test,$(MAKECMDGOALS))),)
+test-more: test
 test: test-deps
 	+@WERROR=-Werror $(call suite,$(ALL_NEEDS)) whole
-endif
+else
+# If another goal installs all groups, this one waits for it, because two apt-get cannot run at the same time.
+test: $(if $(TESTING),test-deps,$(call provide,$(BASIC_GROUPS))) ## test this build on this machine, in minutes (FULL=1: everything, with older releases, proxies and long cases)
+	+@$(call suite,$(BASIC_GROUPS)) test
 
 test-more: test-deps | $(filter test,$(MAKECMDGOALS)) ## the rest of what a change must pass: sanitizers, linters, other clients, upgrades, slow files
 	+@WERROR=-Werror $(call suite,$(ALL_NEEDS)) more
 endif
+
+# Removes what was compiled with warnings, so that the suite compiles it again with -Werror. The lab keeps no warnings.
+remove-warned:
+	@rm -f $(LAB_WEB)/lab.wasm
+	@find build/release build/asan build/checked* build/*.warnings -name '*.warnings' -size +0 2> /dev/null | sed 's/\.warnings$$//' | xargs -r rm -f
 
 # This check precedes the installation of packages. A clone that has the first release has the later ones too.
 ifneq ($(filter test test-more,$(TESTING))$(if $(CHECKERS),$(filter tidy,$(MAKECMDGOALS))),)

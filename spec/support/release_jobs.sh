@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Divides the spec files that run in the release build among the goals of suite.sh. Each jobs_of_GOAL prints one job on a line.
-# `more` takes what `test` leaves, so no file is forgotten, and none runs twice in this build.
+# `more` takes each file that neither `test` nor another build runs, so none is forgotten, and none runs twice in this build.
 
 # The specs that feed a node bytes from outside, or embed one. Their nodes come from the asan build, and their commands from the release.
 NODE_SPECS=(spec/live/{rpc,http,http_standard,http_files,websocket,redis,redis_subscribe,tls,login,doors,live_query}_spec.lua
