@@ -34,10 +34,14 @@ remove-warned:
 	@rm -f $(LAB_WEB)/lab.wasm
 	@find build/release build/asan build/checked* build/*.warnings -name '*.warnings' -size +0 2> /dev/null | sed 's/\.warnings$$//' | xargs -r rm -f
 
+ifneq ($(and $(TESTING),$(filter 0 no false,$(FULL))),)
+$(error FULL=$(FULL) would turn the full suite on: write FULL=1, or leave it out)
+endif
+
 # This check precedes the installation of packages. A clone that has the first release has the later ones too.
-ifneq ($(filter test test-more,$(TESTING))$(if $(CHECKERS),$(filter tidy,$(MAKECMDGOALS))),)
+ifneq ($(filter test test-more,$(TESTING))$(filter lint fmt $(if $(CHECKERS),tidy),$(MAKECMDGOALS)),)
 ifeq ($(shell git cat-file -t $(firstword $(RELEASED)) 2> /dev/null),)
-$(error these tests need the git history, which git cannot read here. Use a full clone of your own, or run `git fetch --unshallow` \
+$(error this target needs git and the history of tidelock. Run it in a full clone that you own, or run `git fetch --unshallow` \
   in a shallow one. A plain `make test` needs no history)
 endif
 endif

@@ -22,9 +22,9 @@ describe('the paths of make', function()
     tree = p:path(name)
   end
 
-  -- TESTING= turns off the check for the git history, which this copy lacks.
   local function make(arguments, environment)
-    return P.sh(('cd %s && env -i PATH="$PATH" HOME=%s %s make CC=false TESTING= %s 2>&1'):format(quote(tree), p.dir, environment or '', arguments))
+    return P.sh(('cd %s && env -i PATH=%s:"$PATH" HOME=%s %s make CC=false %s 2>&1')
+      :format(quote(tree), p.dir, p.dir, environment or '', arguments))
   end
 
   -- stop.mk ends make before any recipe, even if a check is missing. `make -n` would still run the recipes that start make.
@@ -36,6 +36,7 @@ describe('the paths of make', function()
   before_each(function()
     p = P.new(0)
     tree = p:path 'tree'
+    P.sh('ln -s /bin/echo ' .. p:path 'git') -- passes the check for the history, which this copy lacks
     p:write('stop.mk', '$(error accepted)\n')
     assert.equal(0, (P.sh(('mkdir %s && cp --parents Makefile $(find src spec -name "*.mk") %s'):format(tree, tree))))
   end)
@@ -65,7 +66,7 @@ describe('the paths of make', function()
   end)
 
   it('refuses to install into such a path', function()
-    for _, name in ipairs(UNSAFE) do expect('PREFIX.*space', 'install PREFIX=' .. quote(name)) end
+    for _, name in ipairs(UNSAFE) do expect('PREFIX.*space.*symbolic link', 'install PREFIX=' .. quote(name)) end
     for _, name in ipairs { 'PREFIX', 'DESTDIR', 'LIBDIR', 'INCLUDEDIR' } do
       expect(name .. '.*space', 'uninstall-library', name .. '="a b"')
       expect('accepted', 'all install-deps', name .. '="a b"')

@@ -74,10 +74,14 @@ describe('a copy of the makefiles without the history', function()
   it('refuses only the targets that need it, before any recipe', function()
     p:write('stop.mk', '$(error accepted)\n')
     local function answer(arguments) return (select(2, inside('make -f Makefile -f stop.mk ' .. arguments))) end
-    for _, arguments in ipairs { 'test-more', 'test FULL=1', 'test CHECKERS=required', 'tidy CHECKERS=required' } do
-      assert.matches('need the git history.*git fetch %-%-unshallow', answer(arguments))
+    for _, arguments in ipairs { 'test-more', 'test FULL=1', 'test CHECKERS=required', 'tidy CHECKERS=required', 'lint', 'fmt' } do
+      assert.matches('needs git and the history.*git fetch %-%-unshallow', answer(arguments))
     end
     for _, arguments in ipairs { 'test', 'quick', 'demo', 'test SPEC=spec/unit FULL=1' } do assert.matches('accepted', answer(arguments)) end
+  end)
+
+  it('refuses a value of FULL that seems to turn it off', function()
+    assert.matches('write FULL=1, or leave it out', (select(2, inside 'make -n test FULL=0')))
   end)
 
   it("keeps a compiler's warning without failing, and fails for it with -Werror", function()

@@ -7,7 +7,7 @@ for_goals = $(if $(filter $(1),$(MAKECMDGOALS)),$(2))
 
 # $(call check_path,NAME,PATH[,ADVICE])
 check_path = $(if $(call is_unsafe,$(2)),$(error $(1) "$(2)" has a space or one of $(SPECIALS), which \
-  `make $(or $(MAKECMDGOALS),all)` cannot handle. $(or $(3),Set $(1) to a path without them, such as a symbolic link)))
+  `make $(or $(MAKECMDGOALS),all)` cannot handle. $(or $(3),Set $(1) to a path without them; a symbolic link will do)))
 check_folder = $(if $($(1)),$(call check_path,$(1),$($(1))),$(error $(1) is empty. Name a folder, or leave $(1) unset))
 
 # These goals begin by deleting their folder.
