@@ -1,2 +1,3 @@
--- The Debian whose LuaJIT the specs run on. Old runtimes compute differently on each, so fixtures exist for both.
-return require 'jit'.version:find 'beta' and 'debian12' or 'debian13'
+-- The Debian whose LuaJIT computes like the one that the specs run on. Old runtimes differ between the two, so fixtures exist for both.
+-- The name of the version does not tell: Ubuntu 24.04's is no beta, but computes like Debian 12's. src/script/README.md lists the differences.
+return tonumber('0b11', 2) and 'debian13' or 'debian12'
