@@ -104,9 +104,9 @@ describe('the paths of make', function()
   end)
 
   it('replaces no folder outside build/ with a package', function()
-    assert.equal(0, (P.sh(('cd %s && mkdir -p build/old/page ../www/page ../empty'):format(tree))))
+    assert.equal(0, (P.sh(('cd %s && mkdir -p build/old/page ../www/page ../empty && ln -s ../../www build/link'):format(tree))))
     for name, target in pairs { SITE = 'site', DIST = 'dist', DEB = 'deb' } do
-      for _, path in ipairs { '../www', '~/www', 'build/../../www' } do
+      for _, path in ipairs { '../www', '~/www', 'build/../../www', 'build/link/' } do
         expect(name .. '.*would delete', ("%s %s='%s'"):format(target, name, path))
       end
       for _, path in ipairs { '../new', '../empty', 'build/old', './build/old', tree .. '/build/old' } do

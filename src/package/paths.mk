@@ -12,8 +12,8 @@ check_folder = $(if $($(1)),$(call check_path,$(1),$($(1))),$(error $(1) is empt
 
 # These goals begin by deleting their folder.
 REPLACED := $(call for_goals,site dist,SITE) $(call for_goals,dist,DIST) $(call for_goals,deb,DEB)
-from_source = $(subst ^$(CURDIR)/,,^$(abspath $(1)))
-is_outside  = $(filter-out build/% $(call from_source,$(BUILD))/%,$(call from_source,$(1)))
+from_source = $(subst ^$(CURDIR)/,,^$(or $(realpath $(1)),$(abspath $(1))))
+is_outside  = $(filter-out $(call from_source,build)/% $(call from_source,$(BUILD))/%,$(call from_source,$(1)))
 is_foreign  = $(and $(1),$(call is_outside,$(1)),$(shell ls -A $(1)))
 $(foreach name,BUILD $(if $(MACOS),,$(REPLACED) $(call for_goals,wheel dist,WHEEL)),$(call check_folder,$(name)))
 $(foreach name,$(REPLACED),$(if $(call is_foreign,$(wildcard $($(name)))),$(error $(name) "$($(name))" has files outside build/, and \
