@@ -55,6 +55,12 @@ describe('the suite', function()
     assert.matches('2 passed, 0 failed', said)
   end)
 
+  it('lets specs use SIGHUP under nohup', function()
+    local body = "assert.equal('', io.popen 'kill -HUP $$; echo alive':read '*a')"
+    local status, said = run({ hangs_up = body }, 'env --ignore-signal=HUP', '0.7.0 0')
+    assert.equal(0, status, said)
+  end)
+
   it('derives seeds from the version, takes others in each round, and prints how to repeat a failure', function()
     local status, said = run({ early = 'assert(seed < 80100001)', late = 'assert(seed < 80102001)' }, '', '0.8.1 600')
     assert.equal(1, status, said)
