@@ -221,6 +221,23 @@ def check_behind(restarts: bool) -> None:
         client.expect_served()
 
 
+def runs_closed_pipeline() -> bool:
+    """The answer to PING cannot be sent, while the write waits for code. That wait can expire, so the caller tries again."""
+    with cut_off():
+        nodes[1].kill()
+        nodes[1].wait()
+        start(1)
+        wait('the start', lambda: b'applied' in Client(1, 'admin').send().answer())
+        client = Client(1, 'redis')
+        client.socket.sendall(b'PING\r\n')
+        client.socket.recv(1)  # with unread input, the close resets the connection
+        with frozen():  # before its first leader, this is no absence
+            client.socket.sendall(f'PING\r\nnotes.put {client.key} TAG red\r\n'.encode())
+            client.socket.close()
+    Client(1, 'redis').send().expect_served()
+    return has(1, client.key)
+
+
 def status(node: int) -> bytes:
     client = Client(node, 'http')
     client.socket.sendall(b'GET /v1/status HTTP/1.1\r\nHost: localhost\r\n\r\n')
@@ -348,6 +365,7 @@ for leader in 1, 2:
         cli(2, f'transfer {leader}')
         cli(2, 'status --wait')
         check(how)
+wait('the last write of a closed pipeline', runs_closed_pipeline)
 check_steady_load()
 check_refusals()
 cli(2, 'status --wait')

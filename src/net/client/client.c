@@ -356,6 +356,7 @@ enum client_code client_check_code(struct client *client, size_t webhook_bytes)
         connection_end_upload(client->connection);
     }
     hold(client);
+    connection_protect_input(client->connection);
     return CLIENT_CODE_AWAITED;
 }
 
