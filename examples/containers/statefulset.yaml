@@ -75,7 +75,6 @@ spec:
     metadata: { labels: { app: tidelock } }
     spec:
       terminationGracePeriodSeconds: 30
-      shareProcessNamespace: true # the pause container is process 1, and reaps the orphans of kubectl exec
       securityContext: { runAsNonRoot: true, runAsUser: 7301, runAsGroup: 7301, fsGroup: 7301, seccompProfile: { type: RuntimeDefault } }
       topologySpreadConstraints: # a machine that fails takes one node with it
         - maxSkew: 1
