@@ -16,7 +16,7 @@ import msgpack
 
 BINARY, PAUSE = os.path.abspath(sys.argv[1]), os.path.abspath('spec/support/pause.sh')
 CRASHING = sys.argv[3].removesuffix(sys.argv[1]) + BINARY
-MEMBERS, LONE, ELECTION_SECONDS = (1, 2, 3), 4, 1
+MEMBERS, LONE, NO_MEMBER, ELECTION_SECONDS = (1, 2, 3), 4, 9, 1
 PROTOCOLS = ('rpc', 'admin', 'http', 'webhook', 'websocket', 'redis', 'multi', 'tls')
 ARRANGED = ('webhook', 'redis', 'multi', 'tls')
 AWAY, BEHIND, RIGHT = b'this node was away', b'has not caught up', b'<note=nil tag=red>'
@@ -90,7 +90,9 @@ class Client:
         self.socket.sendall({
             'rpc': msgpack.packb(call),
             'notification': msgpack.packb([2, *call[2:]]),
-            'admin': msgpack.packb([0, 1, 'tidelock.status', []]),
+            'admin': msgpack.packb([0, 1, 'tidelock.transfer', [NO_MEMBER]]),
+            'status': msgpack.packb([0, 1, 'tidelock.status', []]),
+            'query': f'notes.has {self.key}\r\n'.encode(),
             'http': post('notes/put', json.dumps([self.key])),
             'webhook': post('webhooks/notes/put', self.key),
             'websocket': bytes([0x81, 0x80 + len(text), 0, 0, 0, 0]) + text,
@@ -125,7 +127,7 @@ class Client:
         def succeeds() -> bool:
             answer = self.answer()
             assert AWAY not in answer and b'note=red' not in answer, (self.key, answer)
-            if re.search(RIGHT if self.protocol in ARRANGED else b'<note=|applied|NOT_LEADER', answer):
+            if re.search(RIGHT if self.protocol in ARRANGED else b'<note=|is no member|NOT_LEADER', answer):
                 return True
             self.socket = Client(int(self.socket.getpeername()[0][-1]), self.protocol).socket
             self.send()
@@ -180,11 +182,12 @@ def deploy() -> None:
 def check_absence(away: Callable[[], contextlib.AbstractContextManager]) -> None:
     leaving, staying = connect(1), connect(1)
     websocket, tls, notification = connect(1, ('websocket', 'tls', 'notification'))
+    observer, reader = connect(1, ('status', 'query'))
     with away():
         if away is frozen:
             leaving += connect(1, ('rpc', 'admin', 'http', 'webhook', 'redis'))  # only the kernel accepts these
         deploy()
-        for client in *leaving, notification:
+        for client in *leaving, notification, observer, reader:
             client.send().half_close()
         for client in staying:
             client.send()
@@ -198,6 +201,8 @@ def check_absence(away: Callable[[], contextlib.AbstractContextManager]) -> None
     for client in leaving:
         answer = client.answer()
         assert AWAY in answer or BEHIND in answer, (client.key, answer)
+    observer.expect(b'applied')
+    assert AWAY not in reader.read(b'\n')
     for client in staying:
         client.expect_served()
     assert [client.key for client in leaving if has(2, client.key)] == []
@@ -213,9 +218,9 @@ def check_behind(restarts: bool) -> None:
         deploy()
         if restarts:
             start(1)
-            wait('the start', lambda: b'applied' in Client(1, 'admin').send().answer())
+            wait('the start', lambda: b'applied' in Client(1, 'status').send().answer())
         wait('the loss of the leader', lambda: b'"leader":0' in status(1))
-        wait('an answer on a new connection', lambda: b'applied' in Client(1, 'admin').send().half_close().answer())
+        wait('an answer on a new connection', lambda: AWAY not in Client(1, 'admin').send().half_close().answer())
         clients = [client.send() for client in connect(1)]
     for client in clients:
         client.expect_served()
@@ -227,7 +232,7 @@ def runs_closed_pipeline() -> bool:
         nodes[1].kill()
         nodes[1].wait()
         start(1)
-        wait('the start', lambda: b'applied' in Client(1, 'admin').send().answer())
+        wait('the start', lambda: b'applied' in Client(1, 'status').send().answer())
         client = Client(1, 'redis')
         client.socket.sendall(b'PING\r\n')
         client.socket.recv(1)  # with unread input, the close resets the connection
@@ -299,11 +304,16 @@ def check_replaced_leader() -> None:
     wait('a transfer that is no absence', serves_after_transfer)
     cli(2, 'transfer 1')
     cli(2, 'status --wait')
-    older = Client(1, 'rpc')
+    older, *idle = connect(1, ('tls',) * 60)
     with fault('ip link set v1 nomaster', 'ip link set v1 master switch', 0):
         wait('a new leader', lambda: re.search(b'"leader":[23]', status(2)))
     wait('its return', lambda: re.search(b'"leader":[23]', status(1)))
     older.send().half_close().expect(AWAY)
+
+    def serves_older_connection() -> bool:
+        with fault('true', 'true'):  # each attempt uses up a connection
+            return RIGHT in idle.pop().send().half_close().answer()
+    wait('the end of the checks', serves_older_connection)
 
 
 def check_stuck(word: bytes) -> None:

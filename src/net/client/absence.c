@@ -4,10 +4,20 @@
 enum {
     SAMPLES_PER_TIMEOUT = 16,       /* so that a busy node skips most updates */
     RETRANSMIT_MS_MAX = 120 * 1000, /* TCP's longest pause between two attempts */
+    RECONNECT_MS = 3000,            /* for the network to find this machine again */
     CLOSE_WAIT_MS = 25,             /* beyond two round trips */
     CLOSE_WAIT_MS_MAX = 1000,
     ASSUMED_AGE_MS = 100 /* where the kernel does not tell; enough to empty the queue of a listener */
 };
+
+/* TCP doubles its pauses, so it makes two more attempts within three times the length of an outage. Later input is new. */
+static void extend_checks(struct absence *absence, uint64_t returned_at, uint64_t away_ms)
+{
+    const uint64_t resend_ms = RECONNECT_MS + 3 * away_ms;
+    const uint64_t until = returned_at + (resend_ms < RETRANSMIT_MS_MAX ? resend_ms : RETRANSMIT_MS_MAX);
+    if (until > absence->checks_until)
+        absence->checks_until = until;
+}
 
 void absence_update(struct absence *absence, uint64_t now)
 {
@@ -22,6 +32,8 @@ void absence_update(struct absence *absence, uint64_t now)
         return;
     }
     const bool was_away = now >= absence->contact_at + timeout_ms;
+    if (was_away)
+        extend_checks(absence, now, now - absence->contact_at);
     if (contact_at > absence->contact_at)
         absence->contact_at = contact_at;
     const bool is_away = now >= absence->contact_at + timeout_ms;
@@ -36,8 +48,10 @@ void absence_update(struct absence *absence, uint64_t now)
 
 void absence_note_return(struct absence *absence, uint64_t at)
 {
-    if (at > absence->cutoff)
-        absence->cutoff = at;
+    if (at <= absence->cutoff)
+        return;
+    absence->cutoff = at;
+    extend_checks(absence, at, absence->timeout_ms);
 }
 
 /* If the connection is an older one, returns until when its close may be on the way; otherwise 0. After an outage of the network,
@@ -58,7 +72,7 @@ bool absence_delays_input(struct absence *absence, struct absence_client *client
                           const struct connection *connection, uint64_t now)
 {
     absence_update(absence, now); /* a node that wakes reads its sockets before its next turn */
-    const bool is_first = client->input_at < absence->cutoff && now < absence->cutoff + RETRANSMIT_MS_MAX;
+    const bool is_first = client->input_at < absence->cutoff && now < absence->checks_until;
     if (is_first && client->close_due == 0)
         client->close_due = expect_close(absence, client, connection, now);
     client->input_at = now;

@@ -17,8 +17,9 @@ struct absence {
     uint64_t (*contact_until)(void *context);
     void *context;
     uint32_t timeout_ms;
-    uint64_t contact_at; /* 0: it has yet to find its first leader, which is no absence */
-    uint64_t cutoff;     /* a connection without input since then is an older one; 0: the node was never away */
+    uint64_t contact_at;   /* 0: it has yet to find its first leader, which is no absence */
+    uint64_t cutoff;       /* a connection without input since then is an older one; 0: the node was never away */
+    uint64_t checks_until; /* input that was sent during the absence has arrived by then */
     bool is_away;
 };
 

@@ -14,6 +14,7 @@
 #include "base/trace.h"
 #include "net/client/fair.h"
 #include "net/client/quiet.h"
+#include "wire/admin.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 #include "wire/user.h"
@@ -915,10 +916,29 @@ static void name_caller(struct client *client, struct request *request)
     }
 }
 
-/* The sender of a notification expects no answer, so its close means nothing. It may have to authenticate first. */
-static bool is_abandoned(const struct client *client, const struct request *request)
+static bool may_write(const struct client *client, const struct request *request)
 {
-    return client->absence.abandoned && !request->notification && !slice_is(request->name, "tidelock.auth");
+    if (request->query_only || request->dry_run)
+        return false;
+    const struct admin_row *row = admin_find(request->name);
+    struct slice optional = {0};
+    if (row == NULL)
+        return !client_is_query(client, request->name, &optional);
+    if (row->server == SERVED_BY_BOTH)
+        return request->args_count > 0;
+    return row->server == SERVED_BY_LEADER || row->id == ADMIN_batch || (row->flags & ADMIN_CHANGES) != 0;
+}
+
+/* The sender of a notification expects no answer, so its close means nothing. A late read does no harm. */
+static bool is_abandoned_write(const struct client *client, struct request *request)
+{
+    if (!client->absence.abandoned || request->notification)
+        return false;
+    if (may_write(client, request))
+        return true;
+    /* A deploy that this node has missed may have turned the query into a command. */
+    request->query_only |= !request->dry_run && !admin_is_reserved(request->name);
+    return false;
 }
 
 void client_request(struct client *client, const struct client_call *own, struct request *request)
@@ -950,7 +970,7 @@ void client_request(struct client *client, const struct client_call *own, struct
         client_stop(client, "end users have too many connections");
     if (client->admission != CLIENT_ADMITTED && !client->visits)
         clients->owner.refuse(clients->owner.context, number, client->connection);
-    else if (is_abandoned(client, request))
+    else if (is_abandoned_write(client, request))
         clients_fail(clients, number, ERROR_NO_LEADER,
                      "this node was away, and the client has closed its side of the connection: send the request "
                      "again on a new one");
