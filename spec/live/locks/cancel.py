@@ -9,7 +9,6 @@ import tidelock
 import uvloop
 
 LONG = 600  # leases and sessions outlast a case, so it hangs if a claim stays
-tidelock.aio._RELEASE_SECONDS = 60  # for a busy machine
 
 
 @contextlib.contextmanager
@@ -48,14 +47,24 @@ async def hold(db, name, reach=lambda step: asyncio.sleep(0), ticket=True, **cha
     await db.while_holding(lambda _: reach('action'), **claim | changes)
 
 
-def cancel_at(wanted, cancel, hangs=None):
+def cancel_at(wanted, cancel):
     async def reach(step):
         if step == wanted:
             cancel()
-        if step == hangs or step == wanted == 'action':
             await asyncio.Future()
 
     return reach
+
+
+async def hold_by_calls(db, name, wanted, cancel, ticket=True, **changes):
+    """The form of the manual, in which `acquire` and `release` return calls of the client. Cancels at the wanted step."""
+    def call(step, *args, **named):
+        if step == wanted:
+            asyncio.get_running_loop().call_soon(cancel)
+        return getattr(db.lock, step)(name, *args, **named)
+
+    claim = dict(acquire=lambda: call('acquire', 'ada', ttl=LONG * 1000, ticket=ticket), release=lambda token: call('release', token))
+    await hold(db, name, cancel_at(wanted, cancel), ticket, **claim | changes)
 
 
 async def ended(gate, session):
@@ -68,20 +77,16 @@ async def ended(gate, session):
 
 async def keeps_the_session(db, scope, name):
     session = await db.current_session()
-    for step, ticket in itertools.product(('acquire', 'answer', 'action', 'release'), (True, False)):
-        async def is_free(next_step):
-            assert next_step != 'acquire' or await db.lock.holder(name) is None, step
-
+    for step, ticket in itertools.product(('acquire', 'action', 'release'), (True, False)):
         with scope() as cancel:
-            await hold(db, name, cancel_at(step, cancel), ticket)
-        await hold(db, name, is_free)  # the same task may ask again at once
+            await hold_by_calls(db, name, step, cancel, ticket)
+        assert await db.lock.holder(name) is None, step
         assert session.alive, step
 
 
 async def is_cancelled_as_its_turn_comes(db, scope, name):
     with scope() as cancel:
-        loop = asyncio.get_running_loop()
-        loop.call_soon(loop.call_soon, cancel)  # its first wait is for the context
+        asyncio.get_running_loop().call_soon(cancel)
         await hold(db, name, timeout=60)
 
 
@@ -89,19 +94,21 @@ async def ends_the_session_if_the_claim_may_stay(gate, scope, name):
     async def lost(_):
         raise tidelock.Error('LOST', 'lost', False)
 
-    faults = [('answer', None, {'release': None}), ('answer', None, {'release': lost}), ('answer', 'answer', {}),
-              ('action', 'release', {}), ('release', 'release', {})]
-    for n, (step, hangs, changes) in enumerate(faults):
+    def hangs():
+        db._link.timeout = 0.01
+        db._is_query = lambda *_: asyncio.Future()
+        return hold_by_calls(db, f'{name} 5', 'acquire', cancel)
+
+    faults = (lambda: hold_by_calls(db, f'{name} 1', 'acquire', cancel, release=None),
+              lambda: hold_by_calls(db, f'{name} 2', 'acquire', cancel, release=lost),
+              lambda: hold(db, f'{name} 3', cancel_at('answer', cancel)),
+              lambda: hold(db, f'{name} 4', cancel_at('release', cancel)), hangs)
+    for fault in faults:
         async with connect() as db:
             session = await db.current_session()
-
-            def shorten_and_cancel():
-                db._link.timeout = 0.01 if hangs else 60
-                cancel()
-
             with scope() as cancel:
-                await hold(db, f'{name} {n}', cancel_at(step, shorten_and_cancel, hangs), **changes)
-            await session.wait_lost()
+                await fault()
+            assert not session.alive
             await ended(gate, session)
 
 
@@ -109,7 +116,7 @@ async def releases_and_closes(gate, scope, name):
     with scope() as cancel:
         async with connect() as db:
             session = await db.current_session()
-            await hold(db, name, cancel_at('action', cancel), ticket=False)  # this lease would outlast the session
+            await hold_by_calls(db, name, 'action', cancel, ticket=False)  # this lease would outlast the session
     await ended(gate, session)
     assert await gate.lock.holder(name) is None
 
@@ -126,10 +133,64 @@ async def shares_the_context_of_its_caller(db, name):
     last_step.reset(resets[0])  # fails if `acquire` had a copy of the context
 
 
+async def runs_in_the_task_of_its_caller(db, name):
+    caller, lock = asyncio.current_task(), anyio.Lock()
+
+    async def reach(step):
+        assert asyncio.current_task() is caller, step
+        if step == 'acquire':
+            await lock.acquire()
+        elif step == 'release':
+            lock.release()  # only the task that took it can
+
+    await hold(db, name, reach)
+    assert not lock.locked()
+
+
+async def lets_release_outlast_the_timeout(db, name):
+    async def release(token):
+        await asyncio.sleep(0.01)
+        db._link.timeout = 60
+        await db.lock.release(name, token)
+
+    def shorten_and_cancel():
+        db._link.timeout = 0
+        cancel()
+
+    session = await db.current_session()
+    with by_asyncio() as cancel:
+        await hold(db, name, cancel_at('action', shorten_and_cancel), release=release)
+    assert session.alive and await db.lock.holder(name) is None
+
+
+async def interrupts_the_code_of_the_program(db, scope, name):
+    own = asyncio.Future()
+
+    async def acquire():
+        cancel()
+        await own
+
+    with scope() as cancel:
+        await hold(db, name, acquire=acquire)
+    assert own.cancelled()
+    await hold(db, name)
+
+
+async def keeps_the_session_if_the_lock_is_taken(db, scope, name):
+    session = await db.current_session()
+    await db.lock.acquire(name, 'bob', ttl=LONG * 1000)
+    for ticket in True, False:
+        with scope() as cancel:
+            await hold_by_calls(db, name, 'acquire', cancel, ticket)
+        assert session.alive and await db.lock.waiting(name) == 0
+
+
 async def main(loop):
-    cases = keeps_the_session, is_cancelled_as_its_turn_comes, ends_the_session_if_the_claim_may_stay, releases_and_closes
+    cases = (keeps_the_session, keeps_the_session_if_the_lock_is_taken, interrupts_the_code_of_the_program,
+             is_cancelled_as_its_turn_comes, ends_the_session_if_the_claim_may_stay, releases_and_closes)
     async with connect() as db:
-        await shares_the_context_of_its_caller(db, loop)
+        for case in shares_the_context_of_its_caller, runs_in_the_task_of_its_caller, lets_release_outlast_the_timeout:
+            await case(db, loop)
         for case, scope in itertools.product(cases, (by_asyncio, by_anyio)):
             await asyncio.create_task(case(db, scope, f'{loop} {case.__name__} {scope.__name__}'))
 

@@ -1,12 +1,13 @@
 """Holds a lock or the lead for a function. `tidelock help clients` describes what a service must offer for it."""
 import asyncio
 import contextlib
-import contextvars
+import inspect
 import math
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Sequence
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Sequence
 
 from ._connection import Signal
+from ._deferral import Deferral
 from ._options import check_options
 from ._session import Moment, Session, moment
 from ._values import TEMPORARY, Error, encode
@@ -23,14 +24,6 @@ QUERY_LAG = 1  # seconds for the query of the holder to show the effect of `acqu
 
 def _token_in(value: Any, field: str) -> Any:
     return value.get(field) if isinstance(value, dict) else value
-
-
-class _CurrentContext(asyncio.Future[contextvars.Context | None]):
-    """Awaiting it returns the task's own context, not a copy. Task.get_context needs Python 3.12."""
-
-    def add_done_callback(self, callback: Any, /, *, context: contextvars.Context | None = None) -> None:
-        super().add_done_callback(callback, context=context)
-        self.set_result(context)
 
 
 class Held(Session):
@@ -83,15 +76,12 @@ class Tenure:
         self._error: Exception | None = None  # has ended the query of the holder
         self._session: Session | None = None
         self._held: Held | None = None
-        self._acquiring: asyncio.Task[Any] | None = None  # until `enter` has its outcome
-        self._context: contextvars.Context | None = None
-        self.cancelled = False
+        self._deferral = Deferral(db._link.timeout)
 
     async def enter(self) -> Held:
         if self._turn.locked() and self._turn.caller is self._caller:
             raise RuntimeError(f'while_holding is nested with the same holder, {self._query[0]}, and would wait for itself: '
                                'pass `held` to the inner code instead')
-        self._context = await _CurrentContext()
         self._tasks.append(asyncio.create_task(self._take_turn()))
         await asyncio.wait(self._tasks, timeout=self._timeout)  # wait_for can swallow a cancellation before Python 3.12
         if not self._has_turn:
@@ -118,52 +108,28 @@ class Tenure:
             task.cancel()
         if self._held:
             self._held._end()
-        if self._has_turn:
-            self._turn.caller = None  # a cancelled caller may ask again before this turn has ended
-        withdrawal = self._start(self._withdraw())
+        with self._deferral:
+            await self._withdraw()
 
-        def limit_withdrawal() -> None:
-            asyncio.get_running_loop().call_later(self._db._link.timeout, withdrawal.cancel)
-
-        if self.cancelled or self._acquiring:
-            limit_withdrawal()
-        try:
-            await self._db._clean_up(self._end_turn(withdrawal))
-        except asyncio.CancelledError:
-            limit_withdrawal()
-            raise
-
-    def _start(self, step: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
-        """Shares the caller's context variables. It bypasses the task factory, because an eager task cannot enter a context in use."""
-        options: dict[str, Any] = {'context': self._context}  # an old mypy does not know this argument
-        return asyncio.Task(step, **options)
+    def _protect(self, step: Awaitable[Any]) -> Awaitable[Any]:
+        """Only a call of the client can move to another task. The program's own code may rely on its task, and on being cancelled."""
+        if inspect.iscoroutine(step) and step.cr_code is self._db._CALL_CODE:
+            return self._deferral.finish(step)
+        return step
 
     async def _withdraw(self) -> None:
-        """Clears `_token` and `_unanswered` if the claim is gone."""
-        if self._acquiring:
-            with contextlib.suppress(Exception):  # `_unanswered` tells whether it matters
-                await self._acquiring
         if self._by_ticket and self._unanswered:  # the lost answer may have had a newer ticket
-            return
-        session = self._session
-        if session and self._token is not None and self._release and (session.alive or self._renew or self._by_ticket):
-            try:
-                await self._release(self._token)
-            except Error as error:
-                if error.code not in GONE:
-                    raise
-            self._token, self._unanswered = None, False
-
-    async def _end_turn(self, withdrawal: asyncio.Task[None]) -> None:
+            self._token = None
+        session, remains = self._session, self._token is not None or self._unanswered
         try:
-            await asyncio.wait([withdrawal])
-            if not withdrawal.cancelled():
-                withdrawal.result()
+            if session and self._token is not None and self._release and (session.alive or self._renew or self._by_ticket):
+                await self._protect(self._release(self._token))
+                remains = False
         except Error as error:
-            if error.code not in TRANSIENT and not self._db._is_closed():
+            remains = error.code not in GONE
+            if remains and error.code not in TRANSIENT and not self._db._is_closed():
                 raise
         finally:
-            session, remains = self._session, self._token is not None or self._unanswered
             abandons = remains and session and session.alive
             if session and abandons:  # otherwise the claim would last as long as the client
                 self._db._sequencer._lose(session)
@@ -171,7 +137,7 @@ class Tenure:
                 self._turn.release()
             if session and abandons:
                 with contextlib.suppress(Error):  # the session then expires by itself
-                    await self._db._sequencer._ask('end', [session.id], monotonic() + 1)
+                    await self._deferral.finish(self._db._sequencer._ask('end', [session.id], monotonic() + 1))
 
     async def _take_turn(self) -> None:
         self._has_turn = await self._turn.acquire()
@@ -217,10 +183,10 @@ class Tenure:
         return {'token': self._holder, 'ttl': ttl}
 
     async def _claim(self) -> Any:
-        """Calls `acquire`, and notes what there is to withdraw. It runs as a task, which outlasts a cancelled `enter`."""
+        """Calls `acquire`, and notes what there is to withdraw."""
         was_unanswered, self._unanswered = self._unanswered, True
         try:
-            answer = await self._acquire()
+            answer = await self._protect(self._acquire())
         except Error as error:
             self._unanswered = was_unanswered or not error.definite
             raise
@@ -233,10 +199,8 @@ class Tenure:
         """Sets `_held`, or returns when another attempt makes sense."""
         session = self._session = await self._db.current_session()
         changes = self._changes
-        acquiring = self._acquiring = self._start(self._claim())
-        await asyncio.wait([acquiring])
-        self._acquiring = None
-        grant = acquiring.result()
+        with self._deferral:
+            grant = await self._claim()
         if self._by_ticket:
             grant = await self._await_ticket(session, grant)
             if not grant:
