@@ -93,12 +93,23 @@ static bool copy_content(int from, int to)
     }
 }
 
+/* A program that has the file open, as Python's NamedTemporaryFile does, would not see its replacement. */
+static bool may_be_open(const char *path)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return true;
+    const bool is_unused = platform_is_only_opener(fd);
+    close(fd);
+    return !is_unused;
+}
+
 static enum path_replacement replace_by_draft(const char *path, int from)
 {
     struct stat old;
     char draft[PATH_MAX + 32];
     const bool exists = lstat(path, &old) == 0;
-    if (exists && (!S_ISREG(old.st_mode) || old.st_nlink > 1 || access(path, W_OK) != 0))
+    if (exists && (!S_ISREG(old.st_mode) || old.st_nlink > 1 || access(path, W_OK) != 0 || may_be_open(path)))
         return PATH_UNSUITABLE;
     snprintf(draft, sizeof draft, "%s.%ld.part", path, (long)getpid()); /* mkstemp would ignore the umask */
     const int fd = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, exists ? 0600 : 0666);

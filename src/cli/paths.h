@@ -19,7 +19,7 @@ bool path_write_atomically(const char *path, struct slice content, mode_t mode, 
 
 enum path_replacement {
     PATH_REPLACED,
-    PATH_UNSUITABLE, /* it is a link, special or read-only, or a second file cannot have its rights or does not fit */
+    PATH_UNSUITABLE, /* it is a link, special, read-only or open, or a copy cannot have its rights or does not fit */
     PATH_NOT_WRITTEN, /* the copy failed; see errno */
 };
 
