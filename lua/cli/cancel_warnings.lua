@@ -1,4 +1,4 @@
--- cli/cancel_warnings.lua: the warnings of `tidelock tasks --cancel`. They never refuse, because scripts rely on the cancellation.
+-- cli/cancel_warnings.lua: the warnings of `tidelock tasks --cancel`. They never refuse or ask, because scripts rely on the cancellation.
 local cancel_warnings = {}
 
 --- Whether a task of a flow, or the last attempt of one that is still open, has ended with an unknown outcome.
@@ -19,7 +19,6 @@ end
 ---@param mount string
 ---@param ids string[]
 ---@param cli table
----@return boolean warned
 function cancel_warnings.of_flows(c, mount, ids, cli)
   local unknown = {} ---@type string[]
   for _, id in ipairs(ids) do
@@ -30,11 +29,10 @@ function cancel_warnings.of_flows(c, mount, ids, cli)
       break
     end
   end
-  if not unknown[1] then return false end
+  if not unknown[1] then return end
   local place = unknown[2] and cli.count(#unknown, 'flow') .. ', such as ' or 'flow '
   cli.say_verbatim("warning: a task's outcome is unknown in ", place, unknown[1], '; after a cancellation, the task cannot run again, ',
-    'and a late result does not reach the flow. Retry first, or settle it by hand')
-  return true
+    'and a late result does not reach the flow. Ask the provider whether it took effect')
 end
 
 --- Warns if the id of a task is also that of a flow, which the operator may have meant.
@@ -42,14 +40,26 @@ end
 ---@param mount string
 ---@param word string the id as it was typed
 ---@param cli table
----@return boolean warned
-function cancel_warnings.of_task(c, mount, word, cli)
+local function of_task(c, mount, word, cli)
   local flow = c:query(mount .. '.tasks.show', word, 1)
   local task = flow and c:query(mount .. '.tasks.show', tonumber(word))
-  if not task then return false end
+  if not task then return end
   cli.say('warning: this cancels task ', word, ' (', task.name, '), but a flow has the same ID; to cancel the flow: tidelock tasks ', mount,
     ' --flows --cancel ', word)
-  return true
+end
+
+--- Warns before one cancellation, and leaves the client with the rest of its timeout.
+---@param c tidelock.client
+---@param mount string
+---@param kind 'flow'|'task'|'timer'
+---@param word string the id as it was typed
+---@param cli table
+function cancel_warnings.of_one(c, mount, kind, word, cli)
+  local deadline = c.now() + c.timeout
+  c.timeout = math.ceil(c.timeout / 4)
+  if kind == 'flow' then cancel_warnings.of_flows(c, mount, { word }, cli) end
+  if kind == 'task' then of_task(c, mount, word, cli) end
+  c.timeout = math.max(c.timeout, math.ceil(deadline - c.now()))
 end
 
 return cancel_warnings

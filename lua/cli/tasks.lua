@@ -28,7 +28,7 @@ local tasks = {
     other ID names a flow. With --name, --state, --code, --timers, --pending or --reopen, the ID `all` selects what the list holds at that
     moment, except schedules; the command shows the count, and asks first. --reopen all continues after a flow that it cannot reopen, and then
     exits with the code of that refusal.]],
-    [[--cancel warns, and asks on a terminal, if a flow has the same ID as the task, or if a task of the flow has an unknown outcome.]] },
+    [[--cancel warns if a flow has the same ID as the task, or if a task of the flow has an unknown outcome.]] },
   options = {
     { '--flows', 'list flows instead of tasks' },
     { '--timers', 'list failed timers and hooks instead of tasks; an ID names one of them' },
@@ -395,12 +395,7 @@ local function change(c, mount, action, options, cli)
   if action == 'run' and options.flows then return flow_actions.run(c, mount, options.run, options, cli) end
   local id = word and read_id(word, options, cli)
   local kind = timer_flag(options) and 'timer' or type(id) == 'string' and 'flow' or 'task'
-  if word and action == 'cancel' then
-    local warned = kind == 'flow' and cancel_warnings.of_flows(c, mount, { word }, cli)
-      or kind == 'task' and cancel_warnings.of_task(c, mount, word, cli)
-    local question = escape.line(('cancel %s %s of %s?'):format(kind, word, mount))
-    if warned and not require 'cli.deploy'.agreed(options, cli, question) then return 1 end
-  end
+  if word and action == 'cancel' then cancel_warnings.of_one(c, mount, kind, word, cli) end
   local value, err, index = c:raw(request(mount, action, id, options))
   if word and err and err.code == 'NOT_FOUND' and not timer_flag(options) then flow_actions.explain_not_found(c, mount, word, err) end
   if not value then return call.refused(options, explain(assert(err), mount, options), cli) end
