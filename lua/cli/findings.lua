@@ -17,6 +17,16 @@ function findings.code(side) return side and side.failed and unpacked(side.value
 --- True if a finding is about a row in which tidelock keeps tasks or flows.
 function findings.is_internal(finding) return finding.map ~= nil and finding.map:find '%._' ~= nil end
 
+findings.REPORTS_NOTE = 'note: reports of workers had other answers. Tasks are numbered in order, so with one more or less, later reports '
+  .. 'miss their tasks, and unrelated flows and rows can differ too'
+
+--- True if a difference is in the answer to a worker's report.
+---@param difference { kind: string, payload: string }
+---@return boolean
+function findings.is_of_report(difference)
+  return log.describe(difference.kind, difference.payload):find '^[^.%s]+%.[^.%s]+%.report ' ~= nil
+end
+
 local absent = { row = 'no row', timer = 'no such timer', events = 'no events', failure = 'no failure', code = 'no code' }
 
 --- Returns the packed value that a packed string holds; any other value stays.

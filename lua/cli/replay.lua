@@ -147,9 +147,11 @@ local function replay_with(options, dir, cli)
   note_skips(m, skips, applied)
   note_skips(with, skips, applied)
   both:join(with)
+  local has_report = false
   local function show_difference(difference)
     local was, is = difference.findings[1].was, difference.findings[1].with
     changed = changed + 1
+    has_report = has_report or findings.is_of_report(difference)
     show(options, difference.index, difference.kind, difference.payload, not was.failed, was.value, not is.failed, is.value)
   end
   local function apply(index, _, _, record)
@@ -164,6 +166,7 @@ local function replay_with(options, dir, cli)
   if not both:has_code() then cli.stop(5, 'no mount ', other.mount, ' ever was in this log') end
   local rows, timers = findings.print_states(both, options.json, 'with', cli)
   if rows + timers > 0 then cli.say(('in the end, %s and %s would differ'):format(cli.count(rows, 'row'), cli.count(timers, 'timer'))) end
+  if has_report then cli.say(findings.REPORTS_NOTE) end
   if both:counts().commands == 0 and applied > 0 then
     cli.say(('note: no command was tried, because none follows the newest snapshot (entry %.0f); try deploy --shadow'):format(applied))
   end

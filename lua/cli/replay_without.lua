@@ -38,20 +38,21 @@ local function begin(source, must, index)
   return both
 end
 
--- Applies the entries up to `last`, or a few more. -> how many answers differ
+-- Applies the entries up to `last`, or a few more. -> how many answers differ, and whether a worker's report is among them
 local function apply(both, source, must, last, options, cli)
-  local changed = 0
+  local changed, has_report = 0, false
   while both:applied() < last do
     local records = must(source:records(both:applied() + 1, ASK_MS))
     if records == '' then cli.stop(3, ('entry %.0f did not come from the node; try again'):format(both:applied() + 1)) end
     local done, stop, why = machine.silently(both.apply_all, both, records, function(difference)
       changed = changed + 1
+      has_report = has_report or findings.is_of_report(difference)
       show(options, difference)
     end)
     if stop == 'other parked' then cli.stop(1, ('without it, a node parks at entry %.0f: '):format(both:applied()), why) end
     if not done then cli.stop(1, ('entry %.0f cannot be applied: '):format(both:applied() + 1), why) end
   end
-  return changed
+  return changed, has_report
 end
 
 local function mounts_of(m) return select(2, wire.unpack(m:info())).mounts end
@@ -86,10 +87,11 @@ function without.run(options, dir, cli)
   end
   if not options.json then cli.say(('without entry %.0f: '):format(index), log.cut(log.describe(kind, payload))) end
   local both = begin(source, must, index)
-  local changed = apply(both, source, must, reach.last, options, cli)
+  local changed, has_report = apply(both, source, must, reach.last, options, cli)
   local mounts = print_code(both, options)
   local rows, timers = findings.print_states(both, options.json, 'without', cli)
   local counts = both:counts()
+  if has_report then cli.say(findings.REPORTS_NOTE) end
   if counts.left_out > 1 then cli.say('note: its client sent it ', cli.count(counts.left_out, 'time'), ' in a session; all are left out') end
   cli.say(('%.0f of %.0f later commands would have had another answer; after entry %.0f, %s%s and %s would differ'):format(changed,
     counts.commands, both:applied(), mounts > 0 and ('the code of %s, '):format(cli.count(mounts, 'mount')) or '', cli.count(rows, 'row'),

@@ -253,7 +253,7 @@ describe('one application', function()
     says('log replay @n', 0, 'shop.buy')
     assert.not_matches('internal row', says('log replay @n --with @renumbered/shop.lua', 0))
     says('log replay @n --with @books_twice/shop.lua', 0, 'ledger.vars', '20000')
-    says('log replay @n --without ' .. first_buy, 1, 'shop.orders')
+    says('log replay @n --without ' .. first_buy, 1, 'shop.orders', 'later reports miss their tasks')
   end
   function changes.recover()
     p:stop(1)
