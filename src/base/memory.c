@@ -39,6 +39,14 @@ __attribute__((noreturn)) static void out_of_memory(size_t size)
     abort();
 }
 
+void mem_require(bool succeeded)
+{
+    if (succeeded)
+        return;
+    fputs("out of memory: give this process more, for example with ulimit -v\n", stderr);
+    abort();
+}
+
 void *mem_alloc(size_t size)
 {
     void *pointer = malloc(size > 0 ? size : 1);

@@ -35,6 +35,9 @@ inline void *mem_reserve(void *list, size_t *capacity, size_t count, size_t size
  * them. */
 void *mem_alloc_aligned(size_t alignment, size_t size);
 
+/* For a call of a library that can fail only for lack of memory: stops the process in the same way unless it succeeded. */
+void mem_require(bool succeeded);
+
 /* Frees what the functions above returned. NULL does nothing. */
 void mem_free(void *pointer);
 

@@ -7,7 +7,7 @@
 
 #include <lauxlib.h>
 
-#include "base/check.h"
+#include "base/memory.h"
 #include "script/language/dump.h"
 
 static const struct {
@@ -38,7 +38,8 @@ static enum dialect detect(void)
     struct buffer bytes = {0};
     struct dump dump;
     lua_State *L = luaL_newstate();
-    CHECK(L != NULL && luaL_loadstring(L, "return {field = ...}") == 0 && lua_dump(L, dump_append, &bytes) == 0);
+    mem_require(L != NULL && luaL_loadstring(L, "return {field = ...}") == 0 &&
+                lua_dump(L, dump_append, &bytes) == 0);
     lua_close(L);
     const bool omits =
         dump_open(buffer_slice(&bytes), &dump) == STATUS_OK && dump.functions[0].tables[0].pairs_count == 0;

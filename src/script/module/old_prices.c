@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
+#include "base/memory.h"
 #include "script/language/dump.h"
 #include "script/language/layout.h"
 #include "script/module/parse.h"
@@ -235,7 +236,7 @@ void old_prices_find(struct slice source, enum dialect dialect, struct buffer *s
     lexer_guard_powers(source, &body);
     buffer_append_text(&body, "\nend");
     struct scan scan = {luaL_newstate(), dialect, slice_text("function"), lexer_body(buffer_slice(&body)), sizes};
-    CHECK(scan.L != NULL);
+    mem_require(scan.L != NULL);
     /* A 64-bit literal can pass the lexer of runtime 2. It loads the FFI, which only this table keeps from the collector. */
     (void)luaL_findtable(scan.L, LUA_REGISTRYINDEX, "_LOADED", 1);
     read_group(&scan, sizes);
