@@ -198,3 +198,8 @@ async def main(loop):
 for library in asyncio, uvloop:
     with asyncio.Runner(loop_factory=library.new_event_loop) as runner:
         runner.run(main(library.__name__))
+
+if hasattr(asyncio, 'eager_task_factory'):  # from Python 3.12 on
+    with asyncio.Runner() as runner:
+        runner.get_loop().set_task_factory(asyncio.eager_task_factory)
+        runner.run(main('eager'))

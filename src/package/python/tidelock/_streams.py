@@ -74,6 +74,7 @@ class Subscription:
         return [item]
 
     async def _follow(self) -> None:
+        await asyncio.sleep(0)  # an eager task starts before a subclass has set its fields
         deadline, failures, compacted = monotonic() + self._link.timeout, 0, 0
         while True:
             await self.changed.until(lambda: not self._paused)
