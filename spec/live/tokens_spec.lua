@@ -233,7 +233,7 @@ end
     p:wait('the first answer', function() return p:read 'live.said':find 'NOT_FOUND' end)
     p:says('token revoke short' .. with, 0, 'short is revoked')
     p:wait('it ends', function() return io.open(p:path 'live.status') end)
-    assert.truthy(p:read 'live.said':find('this token is not known here', 1, true), p:read 'live.said')
+    assert.matches('DENIED: .*token', p:read 'live.said') -- the node refuses either the open query, or the next connection
     p:says(('query kv.get a --token-file %s --tls-ca %s'):format(p:path 'short', p:path 'crt'), 7, 'DENIED', 'not known here')
     p:says('token revoke short' .. with, 5, 'there is no token of this name')
     p:says('token add read --role read' .. with, 6, 'revoke it first')
