@@ -84,7 +84,7 @@ await step('keeps hostile strings as text', async () => {
   await says(find('#data-rows', FRAME), /<img src=x/)
   assert.equal(await run(`document.images.length + ${FRAME}.images.length`), 0)
   await call('ann', 'open', `\u202e${'long '.repeat(900)}`)
-  await logs('print', /opens \\u202elong .* \.\.\. \(cut\)$/)
+  await logs('print', /opens \\xe2\\x80\\xaelong .* \.\.\. \(cut\)$/)
   assert.ok(await run(`${find('#log li:last-child')}.offsetHeight < 70`))
 })
 
