@@ -80,6 +80,7 @@ end)
 
 describe('a demo fails', function()
   local LOSE_SEVEN = 's/^    local rows = ctx.db.rows$/& if value == 7 then return end/'
+  local STORE_GREY = 's/^    local rows = ctx.db.rows$/& if value == "green" then value = "grey" end/'
   -- The demo, the file to change, the change, and the demo's complaint.
   for title, case in pairs {
     ['if a write is lost'] = { 'failover.lua 20', 'kv.lua', LOSE_SEVEN, 'lost write 7' },
@@ -88,7 +89,7 @@ describe('a demo fails', function()
     ['if an old token is accepted'] = { 'lock.lua', 'demos/services/fenced_file.lua', 's/token < newest/false/', 'accepted an old token' },
     ['if the migration loses a value #long'] = { 'deploy.lua', 'kv_v2.lua', 's/value, revision = 1/0, revision = 1/', 'is lost' },
     ['if the format loses rows #long'] = { 'snapshot.lua', 'formats/jsonl.lua', '/:put(key/d', 'snapshot.lua:' },
-    ['if a swap is not atomic #long'] = { 'partition.lua', 'kv.lua', '/if now ~= old/d;s/return new end/return old end/', 'linearizable' },
+    ['if clients read a value that nobody wrote'] = { 'partition.lua', 'kv.lua', STORE_GREY, 'NOT linearizable' },
     ['if the policy prefers another region #long'] = { 'region.lua', 'demos/services/nearest.lua', 's/asia = 3/asia = 0/', 'a leader in' },
     ['if a voter lacks a write #long'] = { 'grow.lua', 'kv.lua', LOSE_SEVEN, 'is lost' },
   } do
