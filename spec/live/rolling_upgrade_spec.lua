@@ -147,6 +147,7 @@ describe('an upgrade from #0.8.0 that does not hold the runtime', function()
   local OPTIONS = '--snapshot-keep 10 --past-bytes '
   local BALLAST = [[return { name = 'ballast', version = 1, state = { rows = 'map' },
     commands = { fill = function(ctx, part) for i = 1, 10 do ctx.db.rows:put(part * 10 + i, ('x'):rep(100000)) end end } }]]
+  local MOST_SNAPSHOTS = 32 -- at 4 MB each, twice what an archive of 64 MiB holds
   local marks = {} -- marks[n] is an entry at which the counter was n
 
   local function to(id) return ' --to 127.0.0.1:' .. p.ports[id] end
@@ -181,7 +182,7 @@ describe('an upgrade from #0.8.0 that does not hold the runtime', function()
   -- Takes snapshots until each archive has lost a snapshot that is younger than its first.
   local function thin_archives()
     local seen = { {}, {}, {} }
-    p:wait('thinned archives', function()
+    for _ = 1, MOST_SNAPSHOTS do
       snapshot()
       local thinned = {}
       for id = 1, 3 do
@@ -191,8 +192,9 @@ describe('an upgrade from #0.8.0 that does not hold the runtime', function()
           if name > (files:match 'past%-s%S+' or name) and not files:find(name, 1, true) then thinned[id] = true end
         end
       end
-      return thinned[1] and thinned[2] and thinned[3]
-    end)
+      if thinned[1] and thinned[2] and thinned[3] then return end
+    end
+    error(('an archive was not thinned after %d snapshots'):format(MOST_SNAPSHOTS))
   end
 
   it('can be undone under load, after snapshots and with a thinned archive', function()
