@@ -4,15 +4,21 @@ local C, random = machine.C, math.random
 
 local function pick(list) return list[random(#list)] end
 
--- Returns the error of a deploy, or nil. It applies at most `steps` of the entries that continue it.
+local MOST_STEPS = 1000
+
+local function is_busy(m) return m:status().migrating or m:status().sweeping end
+
+-- Returns the error of a deploy, or nil. It applies the entries that continue the deploy or clean up after it, or only `steps` of them.
 local function deploy(m, text, facts, steps)
   facts = facts or {}
   facts.kind, facts.mount, facts.expect = 'machine', 't', m:code_hash 't'
   local ok, err = m:entry(C.ENTRY_DEPLOY, machine.pack(facts) .. assert(machine.bundle('t', text)))
-  for _ = 1, ok and (steps or 40) or 0 do
+  for _ = 1, steps or MOST_STEPS do
+    if not is_busy(m) then break end
     local goes_on, failure = m:entry(C.ENTRY_MIGRATE, machine.pack 't')
-    if not goes_on then return failure end
+    if ok and not goes_on then ok, err = false, failure end
   end
+  assert(steps or not is_busy(m), 'the deploy does not end')
   return not ok and err or nil
 end
 
