@@ -271,6 +271,10 @@ static bool has_lost(struct raft *raft, struct progress *peer, raft_index reject
 /* The follower's log does not hold what was assumed: back up, a whole term at a time (§5.3). */
 static void refused(struct raft *raft, struct progress *peer, const struct raft_append_response *response)
 {
+    /* Every log matches at index 0. This is the answer to a message of an earlier term, and its epoch may be from
+     * before a restart. */
+    if (response->reject_index == 0)
+        return;
     if (response->reject_index <= peer->match_index && !has_lost(raft, peer, response->reject_index))
         return;
     if (peer->state == PROGRESS_SNAPSHOT) {
