@@ -81,6 +81,21 @@ describe('a candidate', function()
     assert.equal(PRE_CANDIDATE, role(s))
   end)
 
+  it('does not win with the answer to a request that it sent before it lost entries', function()
+    local s = asking { log = { 1 } }
+    answer(s, 2, UNCONFIRMED)
+    s:pass(50)
+    s:persist()
+    answer(s, 2, UNCONFIRMED)
+    local term = s:status().current_term
+    local holder = server.new { log = { 1, 1 } }
+    for _, request in ipairs { { term = term, last = 1 }, { term = term - 1, last = 2 } } do
+      local refusal = only(holder:receive(2, REQUEST_VOTE, request.term, { last_log_index = request.last, last_log_term = 1 }))
+      s:receive(3, VOTE_RESPONSE, refusal.term, { granted = refusal.vote_response.granted, cover = refusal.vote_response.cover })
+      assert.equal(CANDIDATE, role(s), 'after the request that ends at ' .. request.last)
+    end
+  end)
+
   it('does not win with the vote of a lost voter while another is down', function()
     local s = asking()
     answer(s, 2, LOST)

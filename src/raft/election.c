@@ -426,7 +426,10 @@ void election_recv_request_vote(struct raft *raft, const struct raft_message *me
     struct raft_message *response = raft_message_new(raft, RAFT_VOTE_RESPONSE, message->from);
     response->vote_response.granted = why_not == NULL;
     response->vote_response.pre_vote = pre_vote;
-    response->vote_response.cover = cover;
+    /* The answer to a request of an earlier term counts in the election of this one. The candidate may have lost
+     * entries since it asked, so the log in that request is no evidence. */
+    const bool is_outdated = !pre_vote && message->term < raft->current_term;
+    response->vote_response.cover = is_outdated ? RAFT_COVERS_NOT : cover;
     if (why_not == NULL && pre_vote)
         response->term = message->term; /* the term it asked about */
     /* A refusal waits too (election_is_over), unless it says that the log is behind: silence would count against safety. */
