@@ -131,7 +131,11 @@ await step('opens a tree by keyboard, and highlights what changes', async () => 
   assert.equal(shell('call', 'zoo.visit'), 0)
   await until('$("row-value").innerText.includes("[1] = 7") && text("data-variables").includes("visits = 1")')
   assert.equal(await run('document.activeElement.textContent'), '[1] = { 7 }')
-  assert.deepEqual(await run('highlighted.slice(0, 3).map(element => element.textContent)'), ['visits = 1', '{ { { 7 } } }', '"ann"'])
+  // The variables, the table and the dialog have separate live queries, whose answers arrive in any order.
+  await until('text("data-rows").includes("{ { { 7 } } }")')
+  const highlightedIn = id => run(`highlighted.filter(element => $("${id}").contains(element)).map(element => element.textContent)`)
+  assert.deepEqual(await highlightedIn('data-variables'), ['visits = 1'])
+  assert.deepEqual(await highlightedIn('data-rows'), ['{ { { 7 } } }', '"ann"'])
   await checkLayouts('tree')
   await press('Escape')
   await until('document.activeElement.textContent === `"ann"`')
