@@ -112,6 +112,7 @@ describe('the scenario language', function()
     { 'expect 1 log 1 1', 1, 'FILE:1: node 1 has log 1, not 1 1' },
     { 'node 2 log 1 1\nexpect * log same', 1, 'FILE:2: node 2 has another log: 1 1, not 1' },
     { 'campaign 1\nexpect no 1->2', 1, 'FILE:2: there is 1 on the way, the first: 1->2 PreVote term 2' },
+    { 'campaign 1\ndeliver 1->2\ndeliver 2->1\nexpect no 1->3 RequestVote', 1, 'FILE:4: there is 1 on the way, the first: 1->3 RequestVote' },
     { 'campaign 1\nexpect 1->2 AppendEntries', 1, 'FILE:2: no 1->2 AppendEntries; on the way: 1, the first: 1->2 PreVote' },
     { 'campaign 1\nexpect 1->* 3', 1, 'FILE:2: 2 on the way, the first' },
     { 'expect leader 1', 1, 'FILE:1: nobody leads' },

@@ -168,8 +168,9 @@ local function of_ways(play, list, at, none)
     for place = 1, play.stepper:count(way[1], way[2]) do
       local message = play.stepper:message(way[1], way[2], place)
       count = count + 1
-      there = there or ('%d->%d %s'):format(way[1], way[2], words.show_message(message))
-      if not wanted or words.matches(message, wanted) then found = found + 1 end
+      local matches = not wanted or words.matches(message, wanted)
+      if matches then found = found + 1 end
+      if matches or not none then there = there or ('%d->%d %s'):format(way[1], way[2], words.show_message(message)) end
     end
   end
   if none then
