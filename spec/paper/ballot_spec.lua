@@ -96,6 +96,18 @@ describe('a candidate', function()
     end
   end)
 
+  it('wins with a vote that follows a refusal without evidence', function()
+    local s = asking()
+    answer(s, 2, UNCONFIRMED)
+    answer(s, 3, UNCONFIRMED)
+    s:persist()
+    answer(s, 3, NOT)
+    answer(s, 2, UNCONFIRMED)
+    assert.equal(CANDIDATE, role(s))
+    answer(s, 3, UNCONFIRMED)
+    assert.equal(LEADER, role(s))
+  end)
+
   it('does not win with the vote of a lost voter while another is down', function()
     local s = asking()
     answer(s, 2, LOST)
@@ -153,6 +165,22 @@ describe('a voter that still hears from a leader', function()
   end)
 end)
 
+describe('a voter that has promised a lease', function()
+  it('refuses at once, and gives evidence only when the new term is durable', function()
+    local s = server.new { lease = 10 }
+    s:receive(3, APPEND, 1, { prev_log_index = 1, prev_log_term = 1 })
+    s:receive(2, VOTE_RESPONSE, 2, { granted = false })
+    local function assert_refuses(cover)
+      local refusal = only(s:receive(2, REQUEST_VOTE, 2, { last_log_index = 1, last_log_term = 1 }))
+      assert.same({ false, cover }, { refusal.vote_response.granted, tonumber(refusal.vote_response.cover) })
+      assert.equal(0, tonumber(refusal.after_write))
+    end
+    assert_refuses(NOT)
+    s:persist()
+    assert_refuses(CONFIRMED)
+  end)
+end)
+
 describe('an unconfirmed voter', function()
   it('says how much its vote proves, and refuses an older version that would count it in full', function()
     local s = server.new { log = { 1, 1 }, unconfirmed = { term = 1, index = 4 } }
@@ -182,6 +210,22 @@ describe('an unconfirmed voter', function()
     assert.same({ false, UNCONFIRMED }, asked(s, 2, 1))
     s.now = s.now + 300
     assert.same({ true, UNCONFIRMED }, asked(s, 2, 1))
+  end)
+
+  it('stores the new term before it sends a refusal that counts for the candidate', function()
+    local reasons = {
+      ['a voter is starting'] = function(s) starts(s, 3, 3000) end,
+      ['a better candidate has asked'] = function(s) asked(s, 3, 2) end,
+    }
+    for reason, arrange in pairs(reasons) do
+      local s = server.new { unconfirmed = {} }
+      arrange(s)
+      local effects = s:receive(2, REQUEST_VOTE, 2, { last_log_index = 1, last_log_term = 1 })
+      local refusal = only(effects)
+      assert.same({ false, UNCONFIRMED }, { refusal.vote_response.granted, tonumber(refusal.vote_response.cover) }, reason)
+      assert.is_true(effects.write.vote, reason)
+      assert.equal(tonumber(effects.write.number), tonumber(refusal.after_write), reason)
+    end
   end)
 
   it('names a better candidate, and waits only ten seconds for one that it cannot answer', function()

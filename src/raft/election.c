@@ -393,6 +393,26 @@ static const char *why_no_vote(struct raft *raft, const struct raft_message *mes
     return NULL;
 }
 
+/* Decides when the answer to a RequestVote leaves, and whether it is evidence. The candidate also counts the evidence
+ * in a refusal (ballot.c). That is safe only once the term is durable: otherwise this server could restart, and accept
+ * more entries from the previous leader. */
+static void qualify_answer(const struct raft *raft, raft_term request_term, struct raft_message *response)
+{
+    /* The answer to a request of an earlier term counts in the election of this one. The candidate may have lost
+     * entries since it asked, so the log in that request is no evidence. */
+    if (request_term < raft->current_term)
+        response->vote_response.cover = RAFT_COVERS_NOT;
+    /* This answer must not wait, because the candidate takes a silent voter for one that is down. */
+    if (response->vote_response.cover == RAFT_COVERS_NOT)
+        return;
+    /* Other refusals wait like votes, which election_is_over relies on. Scenarios expect one for a lease at once. */
+    const bool refuses_for_lease = raft->voted_for == 0 && !raft->unconfirmed;
+    if (!refuses_for_lease)
+        response->after_write = raft->vote_write;
+    else if (raft->persisted_write < raft->vote_write)
+        response->vote_response.cover = RAFT_COVERS_NOT;
+}
+
 void election_recv_request_vote(struct raft *raft, const struct raft_message *message)
 {
     /* With a hung disk this server can neither vote nor lead. Its silence lets the others count it as down. */
@@ -426,15 +446,11 @@ void election_recv_request_vote(struct raft *raft, const struct raft_message *me
     struct raft_message *response = raft_message_new(raft, RAFT_VOTE_RESPONSE, message->from);
     response->vote_response.granted = why_not == NULL;
     response->vote_response.pre_vote = pre_vote;
-    /* The answer to a request of an earlier term counts in the election of this one. The candidate may have lost
-     * entries since it asked, so the log in that request is no evidence. */
-    const bool is_outdated = !pre_vote && message->term < raft->current_term;
-    response->vote_response.cover = is_outdated ? RAFT_COVERS_NOT : cover;
-    if (why_not == NULL && pre_vote)
+    response->vote_response.cover = cover;
+    if (!pre_vote)
+        qualify_answer(raft, message->term, response);
+    else if (why_not == NULL)
         response->term = message->term; /* the term it asked about */
-    /* A refusal waits too (election_is_over), unless it says that the log is behind: silence would count against safety. */
-    if (!pre_vote && message->term == raft->current_term && raft->voted_for != 0 && cover != RAFT_COVERS_NOT)
-        response->after_write = raft->vote_write;
 }
 
 /* The candidate takes a silent voter for one that is down. So a voter whose log is ahead must say so. */
