@@ -326,9 +326,11 @@ def check_stuck(word: bytes) -> None:
 
 
 def check_full() -> None:
-    sh('mount -o remount,size=$(df -k --output=used n1 | tail -1 | tr -d " ")k n1')
+    # Without a source, mount repeats the current options. Their uid is invalid in the namespace of a user other than root.
+    shrink = 'mount -o remount,size=$(df -k --output=used n1 | tail -1 | tr -d " ")k none n1'
+    wait('a volume that does not grow after df', lambda: subprocess.run(shrink, shell=True).returncode == 0)
     check_stuck(b'full')
-    sh('mount -o remount,size=200m n1')
+    sh('mount -o remount,size=200m none n1')
 
 
 def check_parked() -> None:
