@@ -64,6 +64,11 @@ describe('one application', function()
     p:wait(words, function() return select(2, p:run(words)):find(text, 1, true) end)
   end
 
+  -- `status`, `doctor`, `undeploy` and `tasks` without a mount read the node's copy of the counts, which lags behind the state.
+  local function await_counts(pattern)
+    p:wait('the counts ' .. pattern, function() return select(2, p:run 'tasks'):find(pattern) end)
+  end
+
   local function await_output(name, text)
     p:wait(name, function() return p:read(name .. '.said'):find(text, 1, true) end)
   end
@@ -115,6 +120,7 @@ describe('one application', function()
     buy()
     pay(10000)
     buy()
+    await_counts ' 1 ready, 0 delayed, 0 running, 0 finishing.* 3 open'
   end
 
   local function assert_continues()
@@ -127,6 +133,7 @@ describe('one application', function()
     says('deploy @crashes_after_task/shop.lua', 0)
     start_worker()
     await('tasks shop --flows --state failed', 'order-3')
+    await_counts 'open, 1 failed'
   end
 
   local function shadow(variant, balance)
