@@ -79,6 +79,13 @@ function tries.words()
   serves()
 end
 
+local function count_open(sockets)
+  serves()
+  local open = 0
+  for _, socket in ipairs(sockets) do open = open + (socket:is_open() and 1 or 0) end
+  return open
+end
+
 -- Requests that never end: more of them than all connections together may keep.
 function tries.unfinished()
   local sockets, open = {}
@@ -86,13 +93,13 @@ function tries.unfinished()
   for i = 1, 320 do
     sockets[i] = connect()
     sockets[i]:send(bytes)
+    -- The lower bound is checked early, because a slow run lasts beyond the 30 s after which the node closes the requests that it kept.
+    if i == 40 then assert(count_open(sockets) >= 16, 'the node closed requests that fit into its memory') end
     if i % 40 == 0 then serves() end
   end
   local deadline = sys.now() + 60
   repeat -- the kernel may still hold the last bytes, so the node has yet to count them
-    serves()
-    open = 0
-    for _, socket in ipairs(sockets) do open = open + (socket:is_open() and 1 or 0) end
+    open = count_open(sockets)
   until open <= 32 or sys.now() > deadline
   print(open)
 end
