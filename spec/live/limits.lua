@@ -86,18 +86,25 @@ local function count_open(sockets)
   return open
 end
 
--- Requests that never end: more of them than all connections together may keep.
-function tries.unfinished()
-  local sockets, open = {}
+-- Sends all but the end of a large request on each of `total` new connections, and returns their sockets.
+local function send_unfinished(total)
+  local sockets = {}
   local bytes = request(1, 'tidelock.deploy', { {}, ('x'):rep(8 * MB) }):sub(1, -100)
-  for i = 1, 320 do
+  for i = 1, total do
     sockets[i] = connect()
     sockets[i]:send(bytes)
-    -- The lower bound is checked early, because a slow run lasts beyond the 30 s after which the node closes the requests that it kept.
-    if i == 40 then assert(count_open(sockets) >= 16, 'the node closed requests that fit into its memory') end
     if i % 40 == 0 then serves() end
   end
-  local deadline = sys.now() + 60
+  return sockets
+end
+
+-- Requests that never end: more of them than all connections together may keep. The node closes such a request after 30 s, and
+-- the flood can take longer than that. A second, small batch therefore shows how many requests the node keeps after the flood.
+function tries.unfinished()
+  for _, socket in ipairs(send_unfinished(320)) do socket:close() end
+  local deadline = sys.now() + 25
+  local sockets = send_unfinished(40)
+  local open
   repeat -- the kernel may still hold the last bytes, so the node has yet to count them
     open = count_open(sockets)
   until open <= 32 or sys.now() > deadline

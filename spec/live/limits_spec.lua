@@ -31,7 +31,7 @@ describe('ten times as much as a node takes', function()
   it('in its words: nesting, a name, a time-out, a session', function() assert.equal(('BAD_REQUEST 1\n'):rep(5), try('words', 100)) end)
   it('in requests that never end', function()
     local open = tonumber((try('unfinished', 400)))
-    assert.is_true(open <= 32, open .. ' of 320 are kept')
+    assert.is_true(open >= 16 and open <= 32, open .. ' of 40 are kept')
   end)
   it('in requests of one client', function() assert.equal('NOT_FOUND 81920\n', try('calls', 100)) end)
   -- A node that gets little CPU also fills its 256 MiB for partly received requests.
