@@ -3,6 +3,9 @@
 -- clients_spec.lua; pipelines and answers that nobody reads: overload_spec.lua; long queries: spec/sim/replica_query_spec.lua.)
 local P = require 'spec.support.processes'
 
+-- A node lowers its limits on a small machine. The cases expect the full limits, although they use far less memory than this.
+local MEMORY_BYTES = 16 * 1024 ^ 3
+
 local FLOOD = [[return { name = 'flood', version = 1, commands = { go = function(ctx)
   for i = 1, 4 do ctx.emit('wave', 'k', ('x'):rep(1000000)) end
 end } }]]
@@ -15,7 +18,8 @@ describe('ten times as much as a node takes', function()
   local function try(what, most, unled)
     p = P.new(unled and 3 or 1)
     p.times = '--heartbeat 20 --election 60000' -- a node that is a few election timeouts behind its log ends its watches
-    p:start(1, 'n1', ('--machine examples/kv.lua --machine flood=%s --cluster %s'):format(p:write('flood.lua', FLOOD), p.line))
+    local machines = '--machine examples/kv.lua --machine flood=' .. p:write('flood.lua', FLOOD)
+    p:start(1, 'n1', ('%s --cluster %s --memory-bytes %d'):format(machines, p.line, MEMORY_BYTES))
     if unled then -- what comes while it still reads its log is refused in another way
       p:wait('the node has begun', function() return select(2, p:run 'call tidelock.status --json'):find('"role"', 1, true) end)
     else p:ready() end
