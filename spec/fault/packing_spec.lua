@@ -116,6 +116,25 @@ describe('packing', function()
     C.storage_close(storage)
   end)
 
+  it('accepts each size in a header that a start accepts', function()
+    for _, excess in ipairs { -1, 1, BLOCK - 1, BLOCK, BLOCK + 1 } do
+      local disk = new_disk(padded)
+      local header = ffi.new('struct segment')
+      local block = ffi.new('uint8_t[?]', BLOCK)
+      assert(C.segment_decode(files.read(disk, FIRST), header))
+      header.bytes = SEGMENT + excess
+      C.segment_encode(block, header)
+      files.put(disk, FIRST, 0, ffi.string(block, BLOCK))
+
+      local where = ('an excess of %d bytes'):format(excess)
+      local storage = reopens(disk, MODEL, where)
+      assert.equal(OK, pack(storage), where)
+      assert.equal(#files.read(packed, FIRST), #files.read(disk, FIRST), where)
+      C.storage_close(storage)
+      C.storage_close(reopens(disk, MODEL, where))
+    end
+  end)
+
   it('leaves a segment that its entries fill', function()
     local disk, model = new_disk(), disk_log.model()
     local storage = assert(disk_log.open(disk))

@@ -124,7 +124,7 @@ static enum status restore_sizes(struct storage *storage)
     struct disk *disk = storage->disk;
     enum status status = STATUS_OK;
     for (size_t i = 0; i < storage->index.segments_count && status == STATUS_OK; i++) {
-        const uint64_t bytes = storage->index.segments[i].bytes / DISK_BLOCK_BYTES * DISK_BLOCK_BYTES;
+        const uint64_t bytes = storage->index.segments[i].bytes;
         struct disk_file *file = NULL;
         char name[DISK_NAME_MAX];
         uint64_t size = 0;

@@ -45,6 +45,7 @@ bool segment_decode(const uint8_t *at, struct segment *segment)
     memcpy(&segment->number, at + 8, 8);
     memcpy(&segment->salt, at + 16, 8);
     memcpy(&segment->bytes, at + 24, 8);
+    segment->bytes -= segment->bytes % DISK_BLOCK_BYTES; /* the log reads and writes only whole blocks */
     memcpy(&segment->before, at + 32, 8);
     memcpy(&segment->base.index, at + 40, 8);
     memcpy(&segment->base.term, at + 48, 8);
