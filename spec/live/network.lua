@@ -24,21 +24,52 @@ local function read(path)
   return text
 end
 
+-- Counts the established connections that the nodes with these process ids have dialled to the three ports.
+local function count_links(pids, ports)
+  local pipe = assert(io.popen(("ss -Htnp state established '( dport = :%d or dport = :%d or dport = :%d )'"):format(unpack(ports))))
+  local connections = pipe:read '*a'
+  pipe:close()
+  local count = 0
+  for _, pid in ipairs(pids) do
+    count = count + select(2, connections:gsub('pid=' .. pid .. ',', ''))
+  end
+  return count
+end
+
+-- Asks the nodes, because a connection that still waits for its handshake sends nothing, and so does not time out like a link.
+local function wait_for_links(ports, key)
+  for id, port in ipairs(ports) do
+    local node = assert(client.new('127.0.0.1:' .. port, { key = key }))
+    wait(('node %d has links to both others'):format(id), function()
+      local status = node:status()
+      local members = status and status.members or {}
+      return #members == 3 and members[1].linked and members[2].linked and members[3].linked
+    end)
+    node:close()
+  end
+end
+
+-- Drops all packets until no link is left. The links between followers time out last, because they are idle until an election. Such a link
+-- could otherwise break after the network is back, and a command that was forwarded on it would fail as LOST.
+local function break_all_links(pids, ports)
+  wait('ss shows the six links', function() return count_links(pids, ports) == 6 end)
+  sh 'ip link set lo down'
+  wait('all links are given up', function() return count_links(pids, ports) == 0 end)
+  sh 'ip link set lo up'
+end
+
 local tries = {}
 
 -- All packets are lost for a while. Nodes give their links up meanwhile: the kernel would send again in ever longer pauses.
 function tries.outage()
-  local c = require 'tidelock.cluster' { nodes = 3, machine = 'examples/kv.lua', mode = 'live', direct = true,
-    flags = { '--log-level', 'debug' } }
+  local c = require 'tidelock.cluster' { nodes = 3, machine = 'examples/kv.lua', mode = 'live', direct = true }
   c:wait_equal()
-  sh 'ip link set lo down'
-  wait('links are given up', function()
-    for id = 1, 3 do
-      if not read(c:node(id).log):find('net: link to [^\n]*: broken') then return false end
-    end
-    return true
-  end)
-  sh 'ip link set lo up'
+  local pids, ports = {}, {}
+  for id, node in ipairs(c:nodes()) do
+    pids[id], ports[id] = node.pid, node.port
+  end
+  wait_for_links(ports)
+  break_all_links(pids, ports)
   assert(c:call('kv.set', 'colour', 'teal'))
   c:wait_equal()
 end
@@ -97,35 +128,16 @@ function tries.lost_names()
   for id = 1, 3 do ports[id] = sys.free_port() line[id] = ('%d=node-%d:%d'):format(id, id, ports[id]) end
   for id = 1, 3 do
     nodes[id] = sys.spawn({ sys.exe(), 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '0.0.0.0:' .. ports[id],
-      '--cluster', table.concat(line, ','), '--machine', 'examples/kv.lua', '--key', key, '--log-level', 'debug' },
-      dir .. '/log' .. id)
+      '--cluster', table.concat(line, ','), '--machine', 'examples/kv.lua', '--key', key }, dir .. '/log' .. id)
   end
   local c = assert(client.new(('127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d'):format(unpack(ports)), { timeout = 30000, key = key }))
   local _, err = c:call('kv.set', 'colour', 'teal')
   assert(not err, err and err.message)
   local socket, why = sys.connect('node-1', ports[1], 5, assert(sys.tls { ca = dir .. '/crt' }))
   assert(socket, why) -- the certificate is for the name in --cluster
-  -- A node that was still starting may have refused a link: that one does not count as lost, and must have been dialled again.
-  local function lost_links(id) return select(2, read(dir .. '/log' .. id):gsub('net: link to ', '')) end
-  local before = { lost_links(1), lost_links(2), lost_links(3) }
-  wait('each node has dialled both others', function()
-    local pipe = assert(io.popen(("ss -Htnp state established '( dport = :%d or dport = :%d or dport = :%d )'"):format(unpack(ports))))
-    local connections = pipe:read '*a'
-    pipe:close()
-    for _, pid in ipairs(nodes) do
-      if select(2, connections:gsub('pid=' .. pid .. ',', '')) < 2 then return false end
-    end
-    return true
-  end)
+  wait_for_links(ports, key)
   write('hosts', '127.0.0.1 localhost\n')
-  sh 'ip link set lo down'
-  wait('all links are given up', function()
-    for id = 1, 3 do
-      if lost_links(id) < before[id] + 2 then return false end
-    end
-    return true
-  end)
-  sh 'ip link set lo up'
+  break_all_links(nodes, ports)
   _, err = c:call('kv.set', 'colour', 'blue')
   for _, pid in pairs(nodes) do sys.kill(pid, 'KILL') sys.wait(pid, true) end
   sys.kill(silent, 'KILL')
