@@ -4,6 +4,10 @@
 local sys, client = require 'tidelock.sys', require 'tidelock.client'
 local dir = arg[2]
 
+-- No other program uses ports in this namespace.
+local PORTS = { 7310, 7320, 7330 }
+local CLUSTER_BY_NAME = ('1=node-1:%d,2=node-2:%d,3=node-3:%d'):format(unpack(PORTS))
+
 local function sh(command)
   local status = os.execute(command)
   assert(status == 0, command)
@@ -25,8 +29,8 @@ local function read(path)
 end
 
 -- Counts the established connections that the nodes with these process ids have dialled to the three ports.
-local function count_links(pids, ports)
-  local pipe = assert(io.popen(("ss -Htnp state established '( dport = :%d or dport = :%d or dport = :%d )'"):format(unpack(ports))))
+local function count_links(pids)
+  local pipe = assert(io.popen(("ss -Htnp state established '( dport = :%d or dport = :%d or dport = :%d )'"):format(unpack(PORTS))))
   local connections = pipe:read '*a'
   pipe:close()
   local count = 0
@@ -36,9 +40,9 @@ local function count_links(pids, ports)
   return count
 end
 
--- Asks the nodes, because a connection that still waits for its handshake sends nothing, and so does not time out like a link.
-local function wait_for_links(ports, key)
-  for id, port in ipairs(ports) do
+-- Asks the nodes, because a connection that still waits for its handshake sends nothing more, and so does not time out like a link.
+local function wait_for_links(key)
+  for id, port in ipairs(PORTS) do
     local node = assert(client.new('127.0.0.1:' .. port, { key = key }))
     wait(('node %d has links to both others'):format(id), function()
       local status = node:status()
@@ -51,10 +55,10 @@ end
 
 -- Drops all packets until no link is left. The links between followers time out last, because they are idle until an election. Such a link
 -- could otherwise break after the network is back, and a command that was forwarded on it would fail as LOST.
-local function break_all_links(pids, ports)
-  wait('ss shows the six links', function() return count_links(pids, ports) == 6 end)
+local function break_all_links(pids)
+  wait('ss shows the six links', function() return count_links(pids) == 6 end)
   sh 'ip link set lo down'
-  wait('all links are given up', function() return count_links(pids, ports) == 0 end)
+  wait('all links are given up', function() return count_links(pids) == 0 end)
   sh 'ip link set lo up'
 end
 
@@ -62,14 +66,14 @@ local tries = {}
 
 -- All packets are lost for a while. Nodes give their links up meanwhile: the kernel would send again in ever longer pauses.
 function tries.outage()
-  local c = require 'tidelock.cluster' { nodes = 3, machine = 'examples/kv.lua', mode = 'live', direct = true }
+  local c = require 'tidelock.cluster' { nodes = 3, machine = 'examples/kv.lua', mode = 'live', direct = true, ports = PORTS }
   c:wait_equal()
-  local pids, ports = {}, {}
+  local pids = {}
   for id, node in ipairs(c:nodes()) do
-    pids[id], ports[id] = node.pid, node.port
+    pids[id] = node.pid
   end
-  wait_for_links(ports)
-  break_all_links(pids, ports)
+  wait_for_links()
+  break_all_links(pids)
   assert(c:call('kv.set', 'colour', 'teal'))
   c:wait_equal()
 end
@@ -78,7 +82,7 @@ end
 function tries.own_port()
   sh 'echo 0 > /proc/sys/net/ipv4/tcp_max_tw_buckets' -- else connections that have ended keep it for a minute
   -- The cluster holds ports that it has drawn itself, and the kernel gives a held port to nobody who dials.
-  local c = require 'tidelock.cluster' { nodes = 3, machine = 'examples/kv.lua', mode = 'live', direct = true, ports = { 7310, 7320, 7330 } }
+  local c = require 'tidelock.cluster' { nodes = 3, machine = 'examples/kv.lua', mode = 'live', direct = true, ports = PORTS }
   c:wait_equal()
   local port = c:node(2).port
   c:kill(2)
@@ -98,14 +102,13 @@ function tries.names()
   hosts:write('::1 node-1 node-2 node-3\n127.0.0.1 node-1 node-2 node-3\n')
   hosts:close()
   sh(('mount --bind %s/hosts /etc/hosts'):format(dir))
-  local pids, line, ports = {}, {}, {}
-  for id = 1, 3 do ports[id] = sys.free_port() line[id] = ('%d=node-%d:%d'):format(id, id, ports[id]) end
+  local pids = {}
   for id = 1, 3 do
-    pids[id] = sys.spawn({ sys.exe(), 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '127.0.0.1:' .. ports[id],
-      '--advertise', ('node-%d:%d'):format(id, ports[id]), '--cluster', table.concat(line, ','), '--machine', 'examples/kv.lua' },
+    pids[id] = sys.spawn({ sys.exe(), 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '127.0.0.1:' .. PORTS[id],
+      '--advertise', ('node-%d:%d'):format(id, PORTS[id]), '--cluster', CLUSTER_BY_NAME, '--machine', 'examples/kv.lua' },
       dir .. '/log' .. id)
   end
-  local c = client.new(('node-1:%d,node-2:%d'):format(ports[1], ports[2]), { timeout = 20000 })
+  local c = client.new(('node-1:%d,node-2:%d'):format(PORTS[1], PORTS[2]), { timeout = 20000 })
   local _, err = c:call('kv.set', 'colour', 'teal')
   for id = 1, 3 do sys.kill(pids[id], 'KILL') sys.wait(pids[id], true) end
   assert(not err, err and err.message)
@@ -123,21 +126,20 @@ function tries.lost_names()
   sh(('mount --bind %s/hosts /etc/hosts && mount --bind %s/resolv /etc/resolv.conf'):format(dir, dir))
   local silent = sys.spawn { '/usr/bin/python3', '-c', 'import socket, time\ns = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)\n'
     .. "s.bind(('127.0.0.1', 53))\ntime.sleep(600)" }
-  local key, line, ports, nodes = dir .. '/key', {}, {}, {}
+  local key, nodes = dir .. '/key', {}
   sh(('%s key new %s && %s key cert %s > %s/crt'):format(sys.exe(), key, sys.exe(), key, dir))
-  for id = 1, 3 do ports[id] = sys.free_port() line[id] = ('%d=node-%d:%d'):format(id, id, ports[id]) end
   for id = 1, 3 do
-    nodes[id] = sys.spawn({ sys.exe(), 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '0.0.0.0:' .. ports[id],
-      '--cluster', table.concat(line, ','), '--machine', 'examples/kv.lua', '--key', key }, dir .. '/log' .. id)
+    nodes[id] = sys.spawn({ sys.exe(), 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '0.0.0.0:' .. PORTS[id],
+      '--cluster', CLUSTER_BY_NAME, '--machine', 'examples/kv.lua', '--key', key }, dir .. '/log' .. id)
   end
-  local c = assert(client.new(('127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d'):format(unpack(ports)), { timeout = 30000, key = key }))
+  local c = assert(client.new(('127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d'):format(unpack(PORTS)), { timeout = 30000, key = key }))
   local _, err = c:call('kv.set', 'colour', 'teal')
   assert(not err, err and err.message)
-  local socket, why = sys.connect('node-1', ports[1], 5, assert(sys.tls { ca = dir .. '/crt' }))
+  local socket, why = sys.connect('node-1', PORTS[1], 5, assert(sys.tls { ca = dir .. '/crt' }))
   assert(socket, why) -- the certificate is for the name in --cluster
-  wait_for_links(ports, key)
+  wait_for_links(key)
   write('hosts', '127.0.0.1 localhost\n')
-  break_all_links(nodes, ports)
+  break_all_links(nodes)
   _, err = c:call('kv.set', 'colour', 'blue')
   for _, pid in pairs(nodes) do sys.kill(pid, 'KILL') sys.wait(pid, true) end
   sys.kill(silent, 'KILL')
