@@ -53,13 +53,12 @@ local function wait_for_links(key)
   end
 end
 
--- Drops all packets until no link is left. The links between followers time out last, because they are idle until an election. Such a link
--- could otherwise break after the network is back, and a command that was forwarded on it would fail as LOST.
+-- Takes the network down, and waits until no link is left. The links between followers time out last, because they are idle until an election.
+-- One could otherwise break after the network is back, and a command that was forwarded on it would fail as LOST.
 local function break_all_links(pids)
   wait('ss shows the six links', function() return count_links(pids) == 6 end)
   sh 'ip link set lo down'
   wait('all links are given up', function() return count_links(pids) == 0 end)
-  sh 'ip link set lo up'
 end
 
 local tries = {}
@@ -74,6 +73,7 @@ function tries.outage()
   end
   wait_for_links()
   break_all_links(pids)
+  sh 'ip link set lo up'
   assert(c:call('kv.set', 'colour', 'teal'))
   c:wait_equal()
 end
@@ -139,7 +139,15 @@ function tries.lost_names()
   assert(socket, why) -- the certificate is for the name in --cluster
   wait_for_links(key)
   write('hosts', '127.0.0.1 localhost\n')
+  local function count_unreachable()
+    local logs = read(dir .. '/log1') .. read(dir .. '/log2') .. read(dir .. '/log3')
+    return select(2, logs:gsub('net: node %d does not answer at', ''))
+  end
+  local before = count_unreachable()
   break_all_links(nodes)
+  -- The first attempts after a break use the last address without a lookup, so the outage must outlast them.
+  wait('each node has failed to dial both others', function() return count_unreachable() >= before + 6 end)
+  sh 'ip link set lo up'
   _, err = c:call('kv.set', 'colour', 'blue')
   for _, pid in pairs(nodes) do sys.kill(pid, 'KILL') sys.wait(pid, true) end
   sys.kill(silent, 'KILL')
