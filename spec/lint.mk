@@ -11,7 +11,7 @@ TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-per
   -bugprone-suspicious-semicolon,-bugprone-multiple-statement-macro,-bugprone-assert-side-effect,-bugprone-unused-return-value
 
 # `make test-more` lints the files that differ from this commit, at which `make tidy` passed. It moves at each release.
-LINTED := f08dbfbd
+LINTED := 095ee835
 SINCE  := $(LINTED)
 
 export PATH := $(PATH):$(CURDIR)/build/tools/bin:$(CURDIR)/build/clang-format/bin
