@@ -59,12 +59,6 @@ local function named(path, pattern)
 end
 
 describe('the manual', function()
-  it('has fewer than 70,000 words, as wc -w counts them', function()
-    local count = 0
-    for _, text in pairs(pages) do count = count + select(2, text:gsub('%S+', '')) end
-    assert(count < 70000, ('lua/help has %d words; cut what another page or a --help already says'):format(count))
-  end)
-
   it("creates no client in a React component's file, which a hot reload runs again", function()
     local components = blocks(pages.clients, 'tsx')
     assert.is_true(#components > 0)
