@@ -27,6 +27,7 @@ local export = {
 }
 
 local VERSION_TIMEOUT_MS = 2000
+local NO_MIGRATION = 'Import runs no migration: if the rows need one, use import --convert'
 local FORMATS = { jsonl = 'JSON Lines', json = 'JSON', csv = 'CSV', spreadsheet = 'CSV' }
 
 -- What the ending of a file promises; true: a format that export does not write.
@@ -128,8 +129,17 @@ local function compare_versions(machine, mount, options)
   if not modules then return ('%s had version %s then, and its current version cannot be read; see tidelock code'):format(mount, past) end
   local current = version_in(modules, mount)
   if not current or current == past then return nil end
-  return ('%s had version %s then, and has version %s now. Import runs no migration: if the rows need one, use import --convert')
-    :format(mount, past, current)
+  return ('%s had version %s then, and has version %s now. %s'):format(mount, past, current, NO_MIGRATION)
+end
+
+--- An export from a backup asks no cluster, so the user must compare the versions.
+---@param bundle string the service's code in the backup
+---@param mount string
+---@return string note
+local function describe_version(bundle, mount)
+  local shape = deploy.shape(bundle)
+  local version = shape and 'version ' .. shape.version or 'a version that cannot be read'
+  return ('%s has %s in this backup; tidelock code shows its current version. %s'):format(mount, version, NO_MIGRATION)
 end
 
 ---@param options table
@@ -166,11 +176,12 @@ function export.run(options, rest, cli)
   if bundle == nil then cli.stop(missing and 5 or 1, backup_input.explain(from.path, index_or_why)) end
   if not bundle then
     local where = options.from and ' in this backup' or options.at and ' at that moment'
-    cli.stop(5, 'there is no map ', rest[1], where or '; if it was removed, name an earlier moment with --at')
+    return cli.stop(5, 'there is no map ', rest[1], where or '; if it was removed, name an earlier moment with --at')
   end
   index = index or index_or_why
   if version_warning and options.json then warning = (warning and warning .. '; ' or '') .. version_warning
   elseif version_warning then cli.say('warning: ', version_warning) end
+  if options.from then cli.say('note: ', describe_version(bundle, mount)) end
   flush(rows, cli)
   if kind == 'CSV' then rows = to_csv(rows, (assert(deploy.shape(bundle)).state or {})[map] or nil, format == 'spreadsheet', cli)
   elseif kind == 'JSON' then rows = to_array(rows, cli) end

@@ -52,6 +52,11 @@ describe('tidelock export', function()
     assert.equal(rows, p:says('export shop.copy', 0))
   end)
 
+  it('writes an empty map as JSON that import accepts', function()
+    p:says('export shop.again --format json -o ' .. p:path 'empty.json', 0)
+    p:says('import shop.again ' .. p:path 'empty.json', 0, 'imported 0 rows')
+  end)
+
   it('says what a file contains if its ending promises another format', function()
     for _, name in ipairs { 'x.json', 'x.TSV', 'x.xlsx' } do
       p:says('export shop.items -o ' .. p:path(name), 0, name .. ' contains JSON Lines')
@@ -90,7 +95,7 @@ describe('tidelock export', function()
   it('reads a backup without a cluster', function()
     local backup = p:path 'shop.snapshot'
     local index = p:says('backup --json ' .. backup, 0):match '"index":%d+'
-    local offline = ('TIDELOCK_TO=, %s export shop.items --from'):format(p.binary)
+    local offline = ('TIDELOCK_TO=, %s 2> /dev/null export shop.items --from'):format(p.binary)
     assert.same({ 0, ITEMS }, { P.sh(offline .. ' ' .. backup) })
     assert.same({ 0, ITEMS }, { P.sh(('cat %s | %s -'):format(backup, offline)) })
     local from = 'export shop.items --from '
@@ -187,6 +192,16 @@ describe('tidelock export', function()
     assert.equal('key:number,value\r\n1,0.1\r\n', p:read 'old.csv')
     p:says(('export shop.items --json --at %s -o %s'):format(filled, p:path 'past'), 0, '"warning":"' .. warning)
     assert.equal(ITEMS, p:read 'past')
+  end)
+
+  it("names the service's version in a backup, on standard error alone", function()
+    p:says(('backup %s --at %s'):format(p:path 'first.snapshot', filled), 0)
+    local export = ('%s export shop.items --from %s 2> %s'):format(p.binary, p:path 'first.snapshot', p:path 'said')
+    assert.same({ 0, ITEMS }, { P.sh(export) })
+    assert.matches('shop has version 1 in this backup.*Import runs no migration', p:read 'said')
+    local _, result = P.sh(export .. ' --json -o ' .. p:path 'first.jsonl')
+    assert.not_matches('version', result)
+    assert.matches('shop has version 1 in this backup', p:read 'said')
   end)
 
   it('refuses a state in the middle of a migration', function()
