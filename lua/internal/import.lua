@@ -18,6 +18,7 @@ local KEY_TAKEN = 'the map already has a row with this key' -- a unique index al
 ---@field present integer with `missing`: rows that were left out
 ---@field repeated integer those of them whose key came from an earlier row of the input
 ---@field expired integer with `missing`: absent rows whose expiry has passed
+---@field uncertain? boolean with `missing`: the answer to a batch was lost, so `present` may count rows that this run stored
 ---@field free_number integer is above the numeric keys that the map had at the start
 ---@field dry_run? boolean
 ---@field restart? boolean
@@ -94,6 +95,7 @@ local function send_chunk(c, job, run, chunk, from, progress)
       table.remove(chunk, from + err.command - 1)
       table.remove(chunk.lines, from + err.command - 1)
       job.present = job.present + 1
+      if c.unknown > 0 then job.uncertain = true end
       run.limit = math.ceil(run.limit / 2) -- after a lost answer all its keys are taken, and each refused batch goes into the log
     else
       err.line = err.command and chunk.lines[from + err.command - 1]

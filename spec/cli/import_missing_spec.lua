@@ -88,7 +88,8 @@ describe('tidelock import --missing', function()
         end
         return record
       end]])
-    import(rows(1, 5, 'old'), '--missing --json --convert ' .. convert, 0, '"imported":1,', '"present":4')
+    local said = import(rows(1, 5, 'old'), '--missing --json --convert ' .. convert, 0, '"imported":1,', '"present":4')
+    assert.not_matches('may be counted as present', said)
     assert.equal(row(1, 'new') .. row(2, 'old') .. row(3, 'new') .. row(5, 'new'), stored())
   end)
 
@@ -102,7 +103,7 @@ describe('tidelock import --missing', function()
         return 'timeout', 'dropped'
       end
       os.exit(require 'cli.import'.file(c, 'shop.free', arg[1], { missing = true }, require 'cli.cli'))]])
-    p:says(('run %s %s'):format(script, p:write('input', rows(1, 3, 'old'))), 0, 'now has 3', 'left out 3 ')
+    p:says(('run %s %s'):format(script, p:write('input', rows(1, 3, 'old'))), 0, 'now has 3', 'left out 3 ', 'may be counted as present')
   end)
 
   it('neither uses nor moves the position of a plain import', function()
