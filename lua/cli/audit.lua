@@ -32,7 +32,7 @@ function audit.run(options, rest, cli)
     end)
     io.stdout:write(escape.line(('%s %8.0f  %-18s %-16s %s'):format(time_text(one.time_ms), one.index, one.who, one.action, detail)), '\n')
   end
-  if not records[1] then cli.say('no changes are recorded; recording begins when all members run 0.3.0 or later') end
+  if not records[1] then cli.say('no changes are recorded') end
   return 0
 end
 

@@ -45,6 +45,10 @@ teardown(function()
   sh(('kill %d; while kill -0 %d 2> /dev/null; do sleep 0.05; done; rm -rf %s'):format(pid, pid, dir))
 end)
 
+describe('audit', function()
+  it('says that a new cluster has no records', function() gives('audit', 'no changes are recorded') end)
+end)
+
 describe('call and query', function()
   it('give back what was put, as it was typed', function()
     for _, case in ipairs { { '0.1', '0.1' }, { '0.30000000000000004', '0.30000000000000004' }, { '12', '12' }, { '-7.5', '-7.5' },
@@ -383,6 +387,12 @@ describe('the command line', function()
     local status, said = sh(('%s status --to 127.0.0.1:%d 2>&1 > /dev/full'):format(BIN, port))
     assert.equal(1, status)
     assert.truthy(said:find('standard output: No space left on device', 1, true), said)
+  end)
+
+  it('fails if an earlier write of its output has failed, and is quiet if the reader leaves', function()
+    local large = BIN .. [[ run -e "io.write(('x'):rep(2 ^ 20))"]] -- leaves nothing in the buffer for the last flush
+    assert.same({ 1, 'tidelock: standard output is incomplete, because a write to it failed\n' }, { sh(large .. ' 2>&1 > /dev/full') })
+    assert.same({ 0, '' }, { sh(('{ env --default-signal=PIPE %s | head -c 1 > /dev/null; } 2>&1'):format(large)) })
   end)
 
   it('says that a file for run is a service, and nothing about other tables', function()
