@@ -56,6 +56,24 @@ static void sync_directory_of(char *path)
     close(fd);
 }
 
+/* Gives the draft the name `target`, unless a file has that name. Some file systems have no hard links, and they report this with
+ * various errors. There an empty file reserves the name until the draft replaces it. */
+static bool publish_if_absent(const char *draft, const char *target)
+{
+    if (link(draft, target) == 0)
+        return true;
+    const int fd = open(target, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return false;
+    close(fd);
+    if (rename(draft, target) == 0)
+        return true;
+    const int error = errno;
+    (void)unlink(target);
+    errno = error;
+    return false;
+}
+
 bool path_write_atomically(const char *path, struct slice content, mode_t mode, bool replace)
 {
     char target[PATH_MAX];
@@ -69,7 +87,7 @@ bool path_write_atomically(const char *path, struct slice content, mode_t mode, 
     errno = ENOSPC; /* a short write sets none */
     const bool written = fchmod(fd, mode) == 0 && (!replace || copy_owner_and_mode(fd, target)) &&
                          write(fd, content.data, content.size) == (ssize_t)content.size && platform_sync(fd) == 0 &&
-                         (replace ? rename(draft, target) : link(draft, target)) == 0;
+                         (replace ? rename(draft, target) == 0 : publish_if_absent(draft, target));
     const int error = errno;
     close(fd);
     (void)unlink(draft);
