@@ -67,6 +67,7 @@ describe('a cluster with a key', function()
   end)
 
   it('tells clients without encryption, or with another key, what is wrong', function()
+    p:says('status --wait --timeout 1000', 7, '--cluster-key FILE or --tls-ca FILE')
     assert.truthy(curl('', 'http', 1):find('this node takes encrypted connections alone: https://', 1, true))
     assert.truthy(select(2, P.sh('redis-cli -p ' .. p.ports[1] .. ' get a 2>&1')):find('NOPERM this node takes encrypted', 1, true))
     p:says('status --timeout 1000', 7, 'this node takes encrypted connections alone')

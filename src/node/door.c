@@ -92,7 +92,7 @@ static void refuse(void *context, uint64_t call, const struct connection *connec
     } else {
         clients_fail(node->clients, call, ERROR_DENIED,
                      "this node takes encrypted connections alone: https://, redis-cli --tls, or tidelock COMMAND "
-                     "--tls-ca FILE (tidelock help security)");
+                     "with --cluster-key FILE or --tls-ca FILE (tidelock help security)");
     }
 }
 
