@@ -10,8 +10,9 @@ local ROWS, BUSY_ACCOUNTS, RESTORE_JUMP = 30, 10, 2 ^ 32
 
 local SHOP = [[
 local shop = { name = 'shop', version = %d, edition = 2, commands = {}, queries = {}, timers = {}, flows = {} }
-local amounts = { row = 'cents:int', index = { cents = 'cents' } }
-shop.state = { accounts = amounts, prices = amounts, deposits = 'map', progress = 'map' }
+shop.state = { deposits = 'map', progress = 'map',
+  accounts = { row = 'cents:int', index = { cents = 'cents' } },
+  prices = { row = 'cents:int', unique = { 'cents' } } }
 shop.tasks = { charge = { tries = 2, backoff = '10ms' } }
 
 function shop.init(ctx)
@@ -50,9 +51,21 @@ local BAD_MIGRATION = [[
 shop.migrate = { [2] = function(ctx)
   local id = ctx.db.progress:add('last', 1)
   if not ctx.db.prices:get(id) then return end
-  ctx.db.prices:put(id, { cents = 0 })
+  ctx.db.prices:put(id, { cents = 1000 + id })
   return 'more'
 end }]]
+
+-- Each row gets the unique value that the row before it had.
+local RENUMBERING = [[
+shop.migrate = { [2] = function(ctx)
+  for id, row in ctx.db.prices:pairs() do ctx.db.prices:put(id, { cents = row.cents - 1 }) end
+end }]]
+
+local BAD_UPGRADE = [[
+function shop.upgrade_row(map, key, value)
+  if map == 'prices' then value.cents = value.cents + 1000 end
+  return value
+end]]
 
 -- Prints each acknowledged deposit, until the file arg[1] exists. arg[2]: how many accounts; arg[3]: the nodes
 local WRITER = [[
@@ -167,8 +180,10 @@ local function recipe(title)
 end
 
 --- Runs lines in one shell, and returns the output of the last. The page's port 7301 stands for that of node `first`.
+--- A recipe that starts nodes begins in a shell without a key.
 local function follow(lines, words, first)
-  local commands = { { line = 'export TIDELOCK_CLUSTER_KEY=cluster.key' } }
+  local starts_nodes = table.concat(lines, '\n'):find 'tidelock start'
+  local commands = { { line = starts_nodes and 'unset TIDELOCK_CLUSTER_KEY' or 'export TIDELOCK_CLUSTER_KEY=cluster.key' } }
   for _, line in ipairs(lines) do
     for word, other in pairs(words or {}) do line = line:gsub(word, other) end
     commands[#commands + 1] = { line = line }
@@ -183,7 +198,7 @@ local function follow_from_entry(title)
   local lines = recipe(title)
   local shown = follow { table.remove(lines, 1) }
   local entry = assert(shown:match '.* (%d+) +key +deploy ' or shown:match 'entry (%d+)', shown)
-  follow(lines, { ['47%d%d'] = function(example) return example - 4711 + entry end })
+  return follow(lines, { ['47%d%d'] = function(example) return example - 4711 + entry end })
 end
 
 --- Returns the index of the backup. Later deposits follow it.
@@ -235,14 +250,46 @@ describe('the recipe', function()
     check_production()
   end)
 
+  it('for deleted rows reports too few if the deletion took several entries, and is repeated with an earlier moment', function()
+    local before = ask('call --json shop.close 21 20'):match '"index":(%d+)' -- deletes nothing
+    for first = 11, 26, 5 do ask(('call shop.close %d %d'):format(first, first + 4)) end
+    assert.matches('which had 10 and now has 25;', follow_from_entry 'Rows were deleted')
+    local repeated = follow({ unpack(recipe 'Rows were deleted', 2) }, { ['4710'] = before })
+    assert.matches('which had 25 and now has 30;', repeated)
+    check_production()
+  end)
+
   it('for a bad deploy undoes every step of its migration, and keeps newer rows and other maps', function()
     ask('deploy --yes ' .. write_shop('bad.lua', 2, BAD_MIGRATION))
-    ask('export shop.prices', '"key":17,"value":{"cents":0}')
+    ask('export shop.prices', '"key":17,"value":{"cents":1017}')
     ask 'call shop.put prices 5 555' -- lost, as the page says
     ask 'call shop.put prices 31 777'
     ledger.prices[31] = 777
     write_shop('fixed.lua', 3)
     follow_from_entry 'A deploy damaged rows'
+    check_production()
+  end)
+
+  it('for a bad deploy undoes an upgrade_row', function()
+    ask('deploy --yes ' .. write_shop('bad.lua', 2, BAD_UPGRADE))
+    ask('export shop.prices', '"key":17,"value":{"cents":1017}')
+    ask 'call shop.put prices 5 1005' -- stores a damaged row, which other code alone cannot repair
+    p:says('deploy --yes ' .. write_shop('fixed.lua', 3) .. production, 6, 'CONFLICT')
+    write_shop('fixed.lua', 3, assert(PAGE:match '```lua\n(function shop.upgrade_row.-)```'))
+    follow_from_entry 'A deploy damaged rows'
+    check_production()
+  end)
+
+  it('for a bad deploy undoes the renumbering of a unique field, and keeps newer rows', function()
+    ask('export shop.prices -o ' .. p:path 'old.jsonl')
+    ask('deploy --yes ' .. write_shop('bad.lua', 2, RENUMBERING))
+    p:says('import shop.prices ' .. p:path 'old.jsonl' .. production, 6, 'EXISTS', 'line 1')
+    ask 'call shop.put prices 31 777'
+    ledger.prices[31] = 777
+    write_shop('fixed.lua', 3, "shop.state.prices = { row = 'cents:int', index = { cents = 'cents' } }")
+    follow_from_entry 'A deploy damaged rows'
+    ask('deploy --yes ' .. write_shop('unique.lua', 4))
+    p:says('call --timeout 60s shop.put prices 32 777' .. production, 6, 'EXISTS')
     check_production()
   end)
 
