@@ -1,10 +1,11 @@
 -- The live queries of the JavaScript and Python clients, at a real node. The cases are in clients/live.mjs and clients/live.py.
--- Needs: python node npm 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0
+-- Needs: python node npm 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0
 local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
 
-local NODES = { 'this version', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0' }
+local NODES = { 'this version', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0' }
 local ALL = table.concat(NODES, ', ')
+local SINCE_0_5 = 'this version, ' .. table.concat(NODES, ', ', 4)
 
 -- `at` names the nodes that a case runs against, if that is not this version alone.
 local JAVASCRIPT = {
@@ -13,9 +14,9 @@ local JAVASCRIPT = {
   { 'room', 'starts refused queries when another client of the user makes room', at = ALL },
   { 'backlog', 'says that a command has timed out behind earlier ones' },
   { 'loaded', 'says that a call has timed out behind a large answer' },
-  { 'patches', 'gets about the change when rows change and move', at = 'this version, 0.5.0, 0.6.0, 0.7.0, 0.8.0' },
+  { 'patches', 'gets about the change when rows change and move', at = SINCE_0_5 },
   { 'skipped', 'has the right value after the node has skipped results' },
-  { 'held', 'sees its command without a second request', at = 'this version, 0.5.0, 0.6.0, 0.7.0, 0.8.0' },
+  { 'held', 'sees its command without a second request', at = SINCE_0_5 },
   { 'behind', "is heard while the node holds as many answers as a guest may have calls in progress" },
   { 'asks', 'sends tidelock.live_sync to see its command', at = '0.3.0, 0.4.0' },
   { 'token', 'shows one state under constant writes, also with a long query' },
@@ -27,7 +28,7 @@ local JAVASCRIPT = {
 local PYTHON = {
   { 'sharing', "shares identical queries, and reports an end user's 65th", at = ALL },
   { 'room', 'reports a query that has lost its place, and resumes it when there is room', at = ALL },
-  { 'held', 'sees its command without a second request', at = 'this version, 0.5.0, 0.6.0, 0.7.0, 0.8.0' },
+  { 'held', 'sees its command without a second request', at = SINCE_0_5 },
   { 'together', 'shows one state under constant writes, and after reconnecting' },
 }
 

@@ -1,5 +1,5 @@
 -- An operator upgrades a cluster of a released version node by node, the leader last, while clients read and write.
--- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0
+-- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
 local releases = require 'spec.support.releases'
@@ -143,7 +143,7 @@ for _, version in ipairs(needs.VERSIONS) do
   end)
 end
 
-describe('an upgrade from #0.8.0 that does not hold the runtime', function()
+for _, version in ipairs { '0.8.0', needs.LATEST } do describe('an upgrade from #' .. version .. ' that does not hold the runtime', function()
   local OPTIONS = '--snapshot-keep 10 --past-bytes '
   local BALLAST = [[return { name = 'ballast', version = 1, state = { rows = 'map' },
     commands = { fill = function(ctx, part) for i = 1, 10 do ctx.db.rows:put(part * 10 + i, ('x'):rep(100000)) end end } }]]
@@ -198,7 +198,7 @@ describe('an upgrade from #0.8.0 that does not hold the runtime', function()
   end
 
   it('can be undone under load, after snapshots and with a thinned archive', function()
-    form('0.8.0', OPTIONS .. '64MiB')
+    form(version, OPTIONS .. '64MiB')
     p:says('deploy ' .. p:write('ballast.lua', BALLAST), 0)
     for part = 1, 4 do p:says('call ballast.fill ' .. part, 0) end
     begin_clients()
@@ -223,4 +223,4 @@ describe('an upgrade from #0.8.0 that does not hold the runtime', function()
     P.sh(('cat %s > %s'):format(p:path 'history.*', p:path 'history'))
     p:says('history check ' .. p:path 'history', 0, 'linearizable')
   end)
-end)
+end) end
