@@ -50,7 +50,7 @@ describe('the website', function()
     local function collect(pattern) for address in text:gmatch(pattern) do found[#found + 1] = address end end
     if path:find '%.html$' then
       for _, attribute in ipairs { 'href', 'src', 'srcset', 'action' } do collect('<%a[^<>]* ' .. attribute .. '="([^"]*)"') end
-    elseif path == 'llms.txt' or path:find '%.md$' then
+    elseif path:find '^llms.*%.txt$' or path:find '%.md$' then
       collect '%]%((%l[^#)]*)'
     elseif path:find '^lab/.*%.js$' then
       collect " from '%./([^']+)'"
@@ -127,6 +127,17 @@ describe('the website', function()
     assert.matches('href="spec/bank_spec.lua.html"', files['examples/bank.lua.html'], 1, true)
   end)
 
+  it('begins with a service that runs, a demo and the download, and with no command that needs a clone', function()
+    local first_screen = files['index.html']:match '<main>(.-)<h2'
+    assert.matches('href="demos/failover.html">Play', first_screen, 1, true)
+    assert.matches('href="download.html">Download', first_screen, 1, true)
+    assert.not_matches('make', first_screen, 1, true)
+    local service = p:write('counter.lua', (first_screen:match '<pre.-</pre>':gsub('<.->', ''):gsub('&#39;', "'")))
+    p:says('check --strict ' .. service, 0)
+    local script = "local h = require 'tidelock.test'.host(arg[1]) h:call('counter.add', 3) print(h:query 'counter.total')"
+    assert.matches('^3%s', p:says(('run %s %s'):format(p:write('add.lua', script), service), 0))
+  end)
+
   it('offers the archives that it is given', function()
     assert.matches('href="download.html">Download', files['index.html'], 1, true)
     assert.matches('href="download.html">portable release', files['index.html'], 1, true)
@@ -137,12 +148,15 @@ describe('the website', function()
   end)
 
   it('lists the manual in llms.txt, and has all of it in one text', function()
+    local function without_addresses(text) return (text:gsub('%]%b()', ']')) end
+    local whole = without_addresses(files['llms-full.txt'])
+    assert.is_nil(files['llms-full.txt']:find '%]%(#%l')
     assert.matches('^# tidelock\n\n> tidelock is ', files['llms.txt'])
     for _, name in ipairs(lines_of 'ls lua/help') do
       local _, text = P.sh('cat lua/help/' .. name)
       assert.matches(('](manual/%s): '):format(name), files['llms.txt'], 1, true)
       assert.equal(text, files['manual/' .. name])
-      assert.truthy(files['llms-full.txt']:find(text, 1, true), name)
+      assert.truthy(whole:find(without_addresses(text), 1, true), name)
     end
   end)
 

@@ -53,10 +53,10 @@ async function step(what, work) {
 
 await resize(1280)
 
-await step('has the commands and the animation on its first screen', async () => {
+await step('has a service, the animation and a way to install on its first screen', async () => {
   await page.go(`${top}index.html`)
-  await says('main pre', /make demo[^]*make test/)
-  for (const selector of ['main pre', 'main img']) {
+  await says('main pre', /counter.commands.add/)
+  for (const selector of ['main pre', 'main img', '.actions [href$="installing.html"]']) {
     const bottom = await run(`document.querySelector('${selector}').getBoundingClientRect().bottom`)
     assert.ok(bottom <= 720, `${selector} ends at ${bottom}`)
   }
@@ -73,8 +73,7 @@ await step('reaches the navigation from the header by keyboard', async () => {
 
 await step('plays a failover', async () => {
   await page.go(`${top}index.html`)
-  await follow('Demos', 'demos/index.html')
-  await follow('failover', 'demos/failover.html')
+  await follow('Play the demo', 'demos/failover.html')
   await until('document.getElementById("moment").valueAsNumber > Number(document.getElementById("moment").min) + 200')
   await until('(document.getElementById("continue").click(), document.getElementById("continue").disabled)')
   await says('#viewer', /Verdict/)

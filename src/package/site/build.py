@@ -15,8 +15,9 @@ from pathlib import Path
 from commands import CommandPage
 from contents import Contents, Page, demo_path, example_path, relative
 from documents import Document
-from download import download_page, with_link_to_download
+from download import download_page
 from example_pages import example_page
+from home import home_page
 from layout import HOME, LAB, SEARCH, books_of, framed, link
 from plain_text import plain_texts
 from search_index import search_index
@@ -97,8 +98,8 @@ def build(binary: Path, lab: Path, out: Path, *archives: Path) -> None:
     contents: Contents = json.loads(run(binary, 'run', HERE / 'contents.lua'))
     books = books_of(contents)
     pages = render_documents(out, contents) + [CommandPage(name, contents).render() for name in contents['commands']]
+    pages = [home_page(page, has_download=bool(archives)) if page.path == HOME else page for page in pages]
     if archives:
-        pages = [with_link_to_download(page) if page.path == HOME else page for page in pages]
         pages.append(download_page(*archives))
     examples = [example_page(source, contents) for source in contents['examples']]
     demos = [Page(demo_path(name), f'Demo: {name}', summary) for name, summary in contents['demos'].items()]

@@ -15,11 +15,6 @@ def offer(archive: Path, *commands: str) -> str:
     return f'<p>{link(archive.name, archive.name, DOWNLOAD, " download")} ({megabytes:.1f} MB)</p>' + code_block('\n'.join(script), 'sh')
 
 
-def with_link_to_download(home: Page) -> Page:
-    """The README can only link to the manual's section on the release, but this site has the release itself."""
-    return Page(home.path, home.title, home.body.replace(f'href="{ABOUT_RELEASE}"', f'href="{DOWNLOAD}"'))
-
-
 def download_page(release: Path, source: Path) -> Page:
     return Page(DOWNLOAD, 'Download', f'''<h1 id="top">Download</h1>
 <h2 id="release">The portable release</h2>
