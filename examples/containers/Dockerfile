@@ -10,7 +10,7 @@ FROM debian:${DEBIAN}-slim
 COPY tidelock_*.deb /tmp/
 # curl is for the health check of compose.yaml.
 RUN apt-get update \
- && apt-get install -y --no-install-recommends /tmp/tidelock_*.deb systemd-standalone-sysusers curl \
+ && apt-get install -y --no-install-recommends --no-remove /tmp/tidelock_*.deb systemd-standalone-sysusers curl \
  && rm -rf /tmp/tidelock_*.deb /var/lib/apt/lists/* \
  && install -d -m 700 -o 7301 -g 7301 /var/lib/tidelock
 

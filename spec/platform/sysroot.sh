@@ -17,7 +17,7 @@ Dir::State::status "$state/status";
 Dir::Cache "$state";
 END
 apt-get -qq -c "$state/apt.conf" update
-apt-get -qq -c "$state/apt.conf" install --download-only --no-install-recommends "$@"
+apt-get -qq -c "$state/apt.conf" install --download-only --no-install-recommends --no-remove "$@"
 for package in "$state"/archives/*.deb; do dpkg -x "$package" "$root"; done
 # An absolute link would lead out of the sysroot.
 find "$root" -lname '/*' | while read -r link; do ln -sfn "$root$(readlink "$link")" "$link"; done

@@ -31,7 +31,7 @@ $(MANUAL)/tidelock.1: $(BUILD)/tidelock src/package/manual.lua
 
 manual: $(MANUAL)/tidelock.1 ## make the manual pages, build/release/man
 
-install: all manual ## install the binary, manual pages, completion, the examples, types for editors: PREFIX=/usr/local DESTDIR=
+install: no-unpacked-luajit all manual ## install the binary, manual pages, completion, the examples, types for editors: PREFIX=/usr/local DESTDIR=
 	@install -D -m 755 $(BUILD)/tidelock $(DESTDIR)$(PREFIX)/bin/tidelock
 	@for f in $$(find examples -type f) $(addprefix lua/tidelock/,$(TYPES:=.lua)); do \
 	  install -D -m $$(test -x $$f && echo 755 || echo 644) $$f $(DESTDIR)$(PREFIX)/share/tidelock/$$f; done

@@ -2,7 +2,7 @@
 # Each of BUILD_NEEDS also has a row in its table for other systems.
 ## Dependencies
 
-.PHONY: test-deps install-deps
+.PHONY: test-deps install-deps no-unpacked-luajit
 
 BUILD_NEEDS := $(firstword $(PKG_CONFIG)):pkg-config luajit.pc:LuaJIT:libluajit-5.1-dev msgpack.h:msgpack-c:libmsgpack-dev \
                ev.h:libev:libev-dev libxxhash.pc:xxHash:libxxhash-dev libzstd.pc:zstd:libzstd-dev libcrypto.pc:OpenSSL:libssl-dev \
@@ -36,6 +36,17 @@ MORE_GROUPS := lint tools python node npm
 TEST_GROUPS := $(BASIC_GROUPS) $(MORE_GROUPS)
 SERVERS     := nginx haproxy redis-server promtool
 
+# If needs.sh has unpacked LuaJIT, all recipes find it before the system's, and so do the specs and the builds of releases. The
+# variables are expanded for each recipe, because the folder can appear while make runs. $(wildcard) would not notice that.
+unpacked_first = $(if $(realpath build/unpacked),$(CURDIR)/build/unpacked/$(1)$(if $(2),:))$(2)
+OUTER_PATH            := $(PATH)
+OUTER_LD_LIBRARY_PATH := $(LD_LIBRARY_PATH)
+OUTER_PKG_CONFIG_PATH := $(PKG_CONFIG_PATH)
+override PATH            = $(call unpacked_first,bin,$(OUTER_PATH))
+override LD_LIBRARY_PATH = $(call unpacked_first,lib,$(OUTER_LD_LIBRARY_PATH))
+override PKG_CONFIG_PATH = $(call unpacked_first,lib/pkgconfig,$(OUTER_PKG_CONFIG_PATH))
+export PATH LD_LIBRARY_PATH PKG_CONFIG_PATH
+
 # $(call need,LIST) is the recipe of a stamp, which makes the check free from then on.
 need = @INSTALL='$(INSTALL)' PKG_CONFIG='$(PKG_CONFIG)' MANAGER='$(notdir $(MANAGER_PATH))' $(SHELL) src/package/needs.sh '$(1)' \
   $(CC) $(EV_CFLAGS) $(LLHTTP_CFLAGS) $(CPPFLAGS) $(CFLAGS) $$($(call search_flags,--cflags-only-I)) $(BREW_CFLAGS) && touch $@
@@ -56,6 +67,14 @@ build/.build-deps: Makefile src/package/needs.mk
 build/.needs.%: Makefile src/package/needs.mk | build/.build-deps
 	$(call need,$(foreach group,$(subst +, ,$*),$(or $(NEEDS_$(group)),$(error a line "-- Needs:" names "$(group)"; \
 	  write some of these, with spaces between them: $(TEST_GROUPS) $(SERVERS) $(VERSIONS)))))
+
+# Every target that installs or packages a library depends on this one.
+no-unpacked-luajit: deps
+	@test ! -e $(UNPACKED_PC) || { printf '%s\n' \
+	  'make cannot install or package libtidelock, because this build uses the LuaJIT in build/unpacked.' \
+	  'Outside this folder, the library would load the conflicting LuaJIT of the system instead.' \
+	  'The binary contains its LuaJIT and needs no other file, so you can copy it: sudo install $(BUILD)/tidelock /usr/local/bin' \
+	  'If the conflicting packages are gone, run make clean first. See "Conflicting packages" in lua/help/installing.md'; exit 2; }
 
 test-deps: $(TEST_STAMP)
 install-deps: deps test-deps ## install the Debian packages that building and `make test-more` need (FULL=1: also the servers)

@@ -42,7 +42,7 @@ DIST = build/dist
 COMPILED_IN = $(LUAJIT_LIBDIR)/libluajit-5.1.a /usr/include/msgpack.h /usr/include/xxhash.h $(if $(LLHTTP_SRC),$(LLHTTP)/llhttp.c) \
   $(UNICODE)/UnicodeData.txt /usr/lib/wasm32-wasi/libc.a $$($(CLANG) --target=wasm32-wasi -print-libgcc-file-name)
 
-build/.dist-deps: | deps
+build/.dist-deps: | no-unpacked-luajit
 	$(call need,patchelf:patchelf strip:binutils npm:npm $(call debian_python,wheel) $(UNICODE)/UnicodeData.txt:unicode-data)
 
 dist: build/.dist-deps build/.site-deps npm wheel rock ## make the portable release for Linux, with the lab, the clients' packages, the source and the website, in build/dist
@@ -55,7 +55,7 @@ dist: build/.dist-deps build/.site-deps npm wheel rock ## make the portable rele
 DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
 DEB = $(BUILD)/deb
 
-build/.deb-deps: | deps $(if $(LAB_FILES),build/.lab-deps)
+build/.deb-deps: | no-unpacked-luajit $(if $(LAB_FILES),build/.lab-deps)
 	$(call need,dpkg-shlibdeps:dpkg-dev strip:binutils)
 
 deb: build/.deb-deps ## make Debian packages of the node, with a systemd unit, and of libtidelock: build/release/deb

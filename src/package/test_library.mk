@@ -24,8 +24,8 @@ $(BUILD)/$(TEST_LIBRARY): $(filter-out $(BUILD)/embed.o,$(OBJ)) $(TEST_LIBRARY_E
 	  $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
 
 install: install-test-library
-install-test-library: $(BUILD)/$(TEST_LIBRARY)
-	@install -D -m 644 $< $(DESTDIR)$(LIBDIR)/$(TEST_LIBRARY)
+install-test-library: no-unpacked-luajit $(BUILD)/$(TEST_LIBRARY)
+	@install -D -m 644 $(BUILD)/$(TEST_LIBRARY) $(DESTDIR)$(LIBDIR)/$(TEST_LIBRARY)
 
 uninstall: uninstall-test-library
 uninstall-test-library:
