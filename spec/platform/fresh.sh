@@ -7,8 +7,8 @@ case $suite in
   '' | *[!a-z]*) echo "SUITE=$suite is not a codename of Debian: write bookworm, trixie or forky"; exit 2 ;;
 esac
 case $who in
-  root | user | container) ;;
-  *) echo "WHO=$who is not known: write root, user or container"; exit 2 ;;
+  root | user | container | nginx) ;;
+  *) echo "WHO=$who is not known: write root, user, container or nginx"; exit 2 ;;
 esac
 [ -n "$root" ] || { root=build/fresh/$suite; rm -rf --one-file-system "$root"; }
 root=$(realpath -m "$root")

@@ -5,6 +5,7 @@
 #   root       root, in a full clone
 #   user       a user with sudo, in a source archive
 #   container  root with the rights that Docker leaves it, in a shallow clone; `make test-more` has all rights
+#   nginx      a user with sudo, in a full clone, on a Debian 12 with nginx's Lua module; no `make test-more`, which installs libtidelock
 set -eu
 ORIGIN=/fresh/origin
 TREE=/fresh/tidelock
@@ -14,6 +15,21 @@ mkdir $TREE
 cd $TREE
 
 as_user() { setpriv --reuid=tester --regid=tester --init-groups --reset-env "$@"; }
+
+# add_user [PACKAGE...]: creates the user, and installs sudo and these packages.
+add_user() {
+  apt-get -qq update
+  DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends --no-remove sudo "$@" > /dev/null
+  id tester > /dev/null 2>&1 || useradd --create-home tester
+  echo 'tester ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/tester
+}
+
+installed_packages() { dpkg-query --show --showformat='${db:Status-Status} ${Package}\n' | grep '^installed '; }
+
+fail() {
+  echo "$1"
+  exit 1
+}
 
 # Linux refuses user namespaces after chroot, as Docker's filter of system calls does.
 in_container() {
@@ -29,10 +45,7 @@ case $1 in
     make test-more
     ;;
   user)
-    apt-get -qq update
-    DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends sudo > /dev/null
-    id tester > /dev/null 2>&1 || useradd --create-home tester
-    echo 'tester ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/tester
+    add_user
     git -C $ORIGIN archive HEAD | tar -x
     chown -R tester: /fresh
     as_user make demo
@@ -47,5 +60,19 @@ case $1 in
     in_container make test
     git fetch --quiet --unshallow
     make test-more
+    ;;
+  nginx)
+    add_user nginx-extras libnginx-mod-http-lua libluajit2-5.1-2
+    installed_packages > /fresh/before
+    git clone --quiet $ORIGIN .
+    chown -R tester: /fresh
+    as_user make demo
+    [ -d build/unpacked ] || fail "make found no conflict with nginx's LuaJIT, so this run does not test one"
+    ! ldd build/release/tidelock | grep luajit || fail 'the binary loads a shared LuaJIT'
+    as_user make install DESTDIR=build/refused 2>&1 | grep 'cannot install or package' || fail 'make install did not refuse'
+    as_user make test
+    installed_packages > /fresh/after
+    ! grep -vxFf /fresh/after /fresh/before || fail 'these packages were removed'
+    echo "all $(wc -l < /fresh/before) packages are still installed"
     ;;
 esac

@@ -93,7 +93,7 @@ test-dist: test-deps all build/.debian-deps build/dist-npm ## as root, try the p
 SUITE ?= trixie
 WHO   := root
 
-test-fresh: build/.debian-deps ## as root, the demo and the tests on a minimal Debian (SUITE=bookworm|trixie|forky, WHO=root|user|container, FRESH_ROOT=an existing root)
+test-fresh: build/.debian-deps ## as root, the demo and the tests on a minimal Debian (SUITE=bookworm|trixie|forky, WHO=root|user|container|nginx, FRESH_ROOT=an existing root)
 	@sh spec/platform/fresh.sh '$(SUITE)' '$(WHO)' '$(FRESH_ROOT)'
 
 test-recipe: ## build by the manual's recipe "Without root or apt", and run the demo; needs micromamba
