@@ -293,18 +293,24 @@ static void check_size(struct build *build)
     buffer_close(&bundle);
 }
 
-/* Loads the module, and adds the files that it missed because it computes their names. Returns the module's kind; if
- * it does not load, the check says why. */
-static enum bundle_kind add_computed_requires(struct build *build)
+/* Loads the module, and returns its kind as format_look does. If it does not load, the check says why. */
+static enum bundle_kind look_at_module(struct build *build)
 {
     struct buffer bundle = {0};
-    struct buffer *missed = &build->missed;
-    buffer_clear(missed);
+    buffer_clear(&build->missed);
     pack_bundle(build, BUNDLE_FORMAT, slice_make(NULL, 0), &bundle);
-    const enum bundle_kind kind = format_look(buffer_slice(&bundle), missed);
+    const enum bundle_kind kind = format_look(buffer_slice(&bundle), &build->missed);
+    buffer_close(&bundle);
+    return kind;
+}
+
+/* Loads the module, and adds the files that it missed because it computes their names. Returns the module's kind. */
+static enum bundle_kind add_computed_requires(struct build *build)
+{
+    const struct buffer *missed = &build->missed;
+    const enum bundle_kind kind = look_at_module(build);
     for (size_t at = 0; at < missed->size; at += strlen((const char *)missed->data + at) + 1)
         add_required(build, slice_text((const char *)missed->data + at), 0);
-    buffer_close(&bundle);
     return kind;
 }
 
@@ -342,7 +348,21 @@ static enum bundle_kind add_requires(struct build *build, enum bundle_kind kind)
         if (!build->failed && needs_load)
             found = add_computed_requires(build);
     }
-    return kind == BUNDLE_ANY ? found : kind;
+    if (kind != BUNDLE_ANY)
+        return kind;
+    return found == BUNDLE_ANY ? BUNDLE_MACHINE : found;
+}
+
+/* Replaces the reasons from offset `start` on with one message, if the refused file is a plain Lua module. Validation cannot do that,
+ * because its texts are the results of deploys in the log. */
+static void explain_plain_module(struct build *build, size_t start)
+{
+    if (look_at_module(build) != BUNDLE_ANY)
+        return;
+    build->why->size = start;
+    say(build->why, "%s.lua: this is a plain Lua module, not a service; %s", build->files[0].name,
+        "return a table with `name` and `version`, put the functions into its `commands` or `queries`, "
+        "and keep the data in ctx.state (tidelock help objects)");
 }
 
 /* The name that a service gives itself, found by loading it. */
@@ -426,6 +446,8 @@ static enum status build_with(const char *to_root, enum bundle_kind kind, const 
     kind = add_requires(&build, kind);
     add_time_zones(&build);
     struct buffer name = {0};
+    const bool has_sources = !build.failed;
+    const size_t why_size = why->size;
     if (!build.failed && kind == BUNDLE_MACHINE) {
         buffer_append_text(&name, mount);
         settle_mount(&build, &name, why);
@@ -434,6 +456,8 @@ static enum status build_with(const char *to_root, enum bundle_kind kind, const 
         pack_bundle(&build, kind, buffer_slice(&name), bundle);
         build.failed = bundle_check(buffer_slice(bundle), why) != STATUS_OK;
     }
+    if (build.failed && has_sources && kind == BUNDLE_MACHINE)
+        explain_plain_module(&build, why_size);
     for (size_t i = 0; i < build.count; i++)
         buffer_close(&build.files[i].source);
     mem_free(build.files);

@@ -33,4 +33,7 @@ bool module_is_policy(struct lua_State *L, int module);
 /* True for a table that means to be a format: it has write or read, and nothing that services alone have [-0, +0]. */
 bool module_is_format(struct lua_State *L, int module);
 
+/* True for a function or a table that was not written for tidelock. No validation accepts such a value [-0, +0]. */
+bool module_is_plain(struct lua_State *L, int module);
+
 #endif
