@@ -177,6 +177,41 @@ it('check advises a new table for a variable that calls may change', function()
   assert.matches('If calls change rooms, leave it out, and give `vars` a new table', said, 1, true)
 end)
 
+describe('a function that is made on the first line of another', function()
+  local COUNTER = 'local function counter() return setmetatable({}, { __index = function() return 0 end }) end '
+  local DECLARED = ' M.constants = { counter = counter }'
+  local IN_VARS = COUNTER .. 'M.vars = { x = counter() }'
+  local STORE = 'ctx.state.rows.a = { getmetatable(made).__index }'
+
+  for way, source in pairs {
+    ['in vars'] = service(IN_VARS, ''),
+    ['in vars, if the outer one is declared'] = service(IN_VARS .. DECLARED, ''),
+    ['in a row, if the outer one is declared'] = service(COUNTER .. 'local made = counter()' .. DECLARED, STORE),
+  } do
+    it('must be moved: ' .. way, function()
+      local status, said = check('--constants', source)
+      assert.equal(1, status)
+      assert.matches('^[^\n]*declaring counter does not cover it, so move it into a variable of its own', said)
+      assert.not_matches('add constants = ', said)
+      if not source:find(DECLARED, 1, true) then assert.not_matches('counter = counter', said) end
+    end)
+  end
+
+  it('can be declared once it is moved', function()
+    local moved = 'local function zero() return 0 end\n' .. IN_VARS:gsub('function%(%) return 0 end', 'zero')
+    assert.same({ 'M.constants = { zero = zero }', '0' }, { paste(service(moved, '', 'return ctx.state.x.a')) })
+  end)
+end)
+
+it('check declares no table that calls change, even if no generated call does', function()
+  local top = 'local heap, log, Job = {}, { lines = {} }, {} Job.__index = Job local function push(list, x) list[#list + 1] = x end'
+  local set = 'if ctx.now == 5 then push(heap, setmetatable({}, Job)) push(log.lines, 1) end'
+  assert.equal('M.constants = { Job = Job }', lines_to_paste(notes(service(top, set, 'return { heap, log }'), '--constants')))
+  local _, said = check('--constants', service(top .. ' M.vars = { all = { heap = heap } }', set))
+  assert.matches('calls change heap, so it cannot be a constant', said)
+  assert.not_matches('heap = heap', said)
+end)
+
 it('check reports a stored metatable that no variable holds', function()
   local _, said = check('--constants', service('local C = { [true] = {} } C.__index = C',
     'ctx.state.rows.a = setmetatable({}, C) ctx.state.rows.b = setmetatable({}, C[true])'))

@@ -15,6 +15,11 @@ local RUNS, STEPS, SPENT_MAX = 3, 120, 5e6
 local OF_SIZE = { BUDGET = true, DEPTH = true, TOO_LARGE = true } -- a declaration changes what a call costs
 local OF_HOST = { SCRIPT_ERROR = true, BAD_ARGS = true }
 
+-- The host's advice is part of replicated errors, so it cannot change. Where it is wrong, one of these remedies replaces it.
+local HOST_ADVICE = 'add constants = { ([%w_]+) = [%w_]+ } to the service %b()'
+local NOT_COVERED = 'declaring %s does not cover it, so move it into a variable of its own at the top of the file, and add that to `constants`'
+local CHANGED = 'calls change %s, so it cannot be a constant; keep what changes in ctx.state only'
+
 ---@class lint.plan what to paste into a module
 ---@field is lint.module
 ---@field ending lint.ending
@@ -23,6 +28,7 @@ local OF_HOST = { SCRIPT_ERROR = true, BAD_ARGS = true }
 ---@field initials table the `vars` that belong to these variables
 ---@field declared table<string, string> the code of each constant that the module has
 ---@field added table<string, boolean> by name; false: the host has objected
+---@field remedies table<string, string> by name, what to do instead of declaring it
 ---@field singletons table<string, lint.declarable> by the variable of ctx.state that begins as a copy of it
 ---@field inherits boolean such a copy also gets the methods of later versions
 
@@ -106,8 +112,13 @@ local function revise(plan, objection)
   local variable = plan.variables[name]
   if not variable then return false end
   if not unwanted then
-    if plan.added[name] ~= nil or plan.declared[name] then return false end
-    plan.added[name] = true
+    if plan.added[name] == false or plan.remedies[name] then return false end
+    if plan.added[name] then -- the host names a function after its source line, on which another function may begin
+      plan.remedies[name] = NOT_COVERED:format(name)
+      plan.added[name] = variable.is_likely
+    else
+      plan.added[name] = true
+    end
     return true
   end
   for key, initial in next, variable.owns['function'] and plan.initials or {} do
@@ -118,6 +129,7 @@ local function revise(plan, objection)
   end
   if not plan.added[name] then return false end
   plan.added[name] = false
+  if objection:find 'changed the constant' then plan.remedies[name] = CHANGED:format(name) end
   return true
 end
 
@@ -153,36 +165,6 @@ local function witness(runs, bundles, others)
   end
 end
 
--- Returns the plan that reading the code suggests.
----@return lint.plan
-local function first_plan(bundle, is, ending)
-  local list, loaded = declarable.list(bundle, ending)
-  local plan = { is = is, ending = ending, variables = {}, declared = {}, added = {}, singletons = {}, inherits = true,
-    initials = loaded.vars or {}, holder = ending.result:gsub('%-%-[^\n]*', ''):match '^%s*([%a_][%w_]*)[%s;]*$' }
-  local is_declared = {}
-  for _, variable in ipairs(list) do plan.variables[variable.name] = variable end
-  for name, value in next, loaded.constants or {} do
-    local variable = plan.variables[name]
-    local has_variable = variable and rawequal(variable.value, value)
-    plan.declared[name] = has_variable and variable.code or ('%s.constants[%s]'):format(plan.holder or 'service', literal(name))
-    plan.variables[name] = has_variable and variable or nil
-    is_declared[value] = true
-  end
-  for name, variable in pairs(plan.variables) do plan.added[name] = variable.is_likely and not is_declared[variable.value] or nil end
-  return plan
-end
-
--- Returns what would still be wrong after the paste; nil: nothing that generated calls show.
-local function remaining(plan, runs, bundles, objections)
-  local why = objections[1]
-  for _, run in ipairs(runs) do
-    forgotten(bundles, run, function(step) return clients.is_plain(step.args) end, function(step)
-      why = why or trial.about(plan.is, step, 'changes a variable of a closure or of the file, which no row stores; keep it in a field').text
-    end)
-  end
-  return why
-end
-
 -- Adds `value` and the tables within it to the set `found`, and returns that.
 ---@param value any
 ---@param found table<table, true>
@@ -192,6 +174,55 @@ local function tables_in(value, found)
   found[value] = true
   for _, inner in next, value do tables_in(inner, found) end
   return found
+end
+
+-- Takes the variables out of the plan that hold a table to which calls write. Generated calls may never reach the write.
+---@param plan lint.plan
+---@param loaded lint.module the instance that has the plan's variables
+local function exclude_changed(plan, loaded)
+  service.look(loaded)
+  for name, variable in pairs(plan.variables) do
+    local tables = tables_in(variable.value, {})
+    for _, note in ipairs(loaded.notes) do
+      if note.kind == 'write' and tables[note.key] then
+        plan.added[name] = false
+        plan.remedies[name] = CHANGED:format(name)
+      end
+    end
+  end
+end
+
+-- Returns the plan that reading the code suggests.
+---@return lint.plan
+local function first_plan(bundle, is, ending)
+  local list, loaded = declarable.list(bundle, ending)
+  local plan = { is = is, ending = ending, variables = {}, declared = {}, added = {}, remedies = {}, singletons = {}, inherits = true,
+    initials = loaded.table.vars or {}, holder = ending.result:gsub('%-%-[^\n]*', ''):match '^%s*([%a_][%w_]*)[%s;]*$' }
+  local is_declared = {}
+  for _, variable in ipairs(list) do plan.variables[variable.name] = variable end
+  for name, value in next, loaded.table.constants or {} do
+    local variable = plan.variables[name]
+    local has_variable = variable and rawequal(variable.value, value)
+    plan.declared[name] = has_variable and variable.code or ('%s.constants[%s]'):format(plan.holder or 'service', literal(name))
+    plan.variables[name] = has_variable and variable or nil
+    plan.remedies[name] = NOT_COVERED:format(name)
+    is_declared[value] = true
+  end
+  for name, variable in pairs(plan.variables) do plan.added[name] = variable.is_likely and not is_declared[variable.value] or nil end
+  local may_write = not is.notes or next(is.written) -- without notes, the module has not been analysed
+  if may_write then exclude_changed(plan, loaded) end
+  return plan
+end
+
+-- Returns what would still be wrong after the paste; nil: nothing that generated calls show.
+local function remaining(plan, runs, bundles, objections)
+  local why = objections[1] and objections[1]:gsub(HOST_ADVICE, plan.remedies)
+  for _, run in ipairs(runs) do
+    forgotten(bundles, run, function(step) return clients.is_plain(step.args) end, function(step)
+      why = why or trial.about(plan.is, step, 'changes a variable of a closure or of the file, which no row stores; keep it in a field').text
+    end)
+  end
+  return why
 end
 
 local function text_of(plan, finding, runs, bundles, objections)
@@ -324,7 +355,7 @@ local function conclude(plan, is_asked)
   if not is_changed then
     local about_library = origin or suggest_private(plan)
     finding.text = about_library or 'found nothing to add to `constants`'
-    local declaration = not about_library and next(plan.declared) and ':\n    ' .. escape.line(lines_of(plan)[1])
+    local declaration = not (about_library or objection) and next(plan.declared) and ':\n    ' .. escape.line(lines_of(plan)[1])
     return service.text(finding) .. (declaration or ''), false, objection
   end
   return text_of(plan, finding, runs or {}, bundles, objections), false, objection
@@ -340,6 +371,19 @@ local function advice(bundle, is, is_asked)
   if not (is_asked and objection) then return lines, is_needed end
   add_private(plan)
   return conclude(plan, is_asked), is_needed -- what only a library's private value adds fails nothing
+end
+
+--- Replaces the host's advice in an error, if it names a variable whose declaration would not help.
+---@param text string
+---@param bundle string
+---@param is lint.module? as for constants.advice
+---@return string
+function constants.corrected(text, bundle, is)
+  local ending = text:find(HOST_ADVICE) and declarable.ending_of(bundle)
+  if not ending then return text end
+  local plan = first_plan(bundle, is or module.load(bundle), ending)
+  machine.silently(settle, plan, '')
+  return (text:gsub(HOST_ADVICE, plan.remedies))
 end
 
 --- Returns a finding with the lines to paste, if the service needs them or has an undeclared class.

@@ -66,12 +66,16 @@ function declarable.locals_of(ending)
   return names
 end
 
--- Loads the module. Returns its service, and its variables: the main file's locals in their order, globals, and required files.
----@return table service, lint.declarable[] variables, table<any, string> standard
+-- Loads the module. Returns it, and its variables: the main file's locals in their order, globals, and required files.
+---@return lint.module is, lint.declarable[] variables
 local function load_variables(bundle, ending)
   local names = declarable.locals_of(ending)
   local spy = ('return { locals = { %s }, service = %s\n}'):format(table.concat(names, ', '), ending.result)
-  local is, variables = module.load(declarable.with_ending(bundle, ending, spy)), {}
+  local locals, variables = {}, {}
+  local is = module.load(declarable.with_ending(bundle, ending, spy), function(result)
+    locals = result.locals
+    return result.service
+  end)
   local function add(name, code, value)
     local is_new = type(name) == 'string' and name:find '^[%a_][%w_]*$' and not variables[name]
     if is_new and (type(value) == 'table' or type(value) == 'function') then
@@ -79,14 +83,14 @@ local function load_variables(bundle, ending)
       variables[#variables + 1] = variables[name]
     end
   end
-  for i, name in ipairs(names) do add(name, name, is.table.locals[i]) end
+  for i, name in ipairs(names) do add(name, name, locals[i]) end
   for name, value in is.env.pairs(is.env) do add(name, name, value) end
   for _, path in ipairs(sorted(is.env.package.loaded)) do
     local file = source_names.shown(path)
     local is_own = file ~= is.main and is.third_party[file] == false
     if is_own then add(path:match '[%w_]*$', ("require '%s'"):format(path), is.env.package.loaded[path]) end
   end
-  return is.table.service, variables, is.standard
+  return is, variables
 end
 
 -- Gives the tables and functions within `value` that have no owner yet to `owner`.
@@ -134,12 +138,13 @@ end
 ---@param bundle string
 ---@param ending lint.ending
 ---@return lint.declarable[] variables one for each value
----@return table service what the file returns
+---@return lint.module is the instance of the module that has these values
 function declarable.list(bundle, ending)
-  local service, variables, standard = load_variables(bundle, ending)
+  local is, variables = load_variables(bundle, ending)
+  local service = is.table
   local tidelock, owners, list = { owns = {} }, {}, {}
   owners[service] = tidelock
-  for value in pairs(standard) do owners[value] = tidelock end
+  for value in pairs(is.standard) do owners[value] = tidelock end
   for field, value in next, service do
     owners[value] = tidelock
     if not DATA_FIELDS[field] then claim_contents(owners, value, tidelock) end
@@ -156,7 +161,7 @@ function declarable.list(bundle, ending)
     claim_contents(owners, variable.value, variable)
     variable.is_likely = is_likely(variable, code, owners)
   end
-  return list, service
+  return list, is
 end
 
 return declarable

@@ -91,8 +91,9 @@ end
 
 --- Loads a bundle. Raises an error if plain Lua cannot load it.
 ---@param bundle string
+---@param unwrap? fun(result: table): table finds the module in what the file returns
 ---@return lint.module
-function module.load(bundle)
+function module.load(bundle, unwrap)
   local _, opened = wire.unpack(bundle)
   local sources, files = {}, {}
   for _, file in ipairs(opened[5]) do sources[file[1]], files[source_names.shown(file[1], opened[4])] = file[2], file[2] end
@@ -100,6 +101,7 @@ function module.load(bundle)
   local standard = names_of(env) -- before the module adds its own globals
   local ok, is = environment.require(env, opened[4])
   if not ok then error(is, 0) end
+  if unwrap then is = unwrap(is) end
   local function field(name) return type(is[name]) == 'table' and is[name] or {} end
   local maps, members = set_of(is.state), {}
   for name in pairs(maps) do members[name] = 'map' end
