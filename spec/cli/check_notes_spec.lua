@@ -85,6 +85,37 @@ describe('a webhook', function()
   end)
 end)
 
+describe('a second result', function()
+  local HELPERS = 'local function split(n) return n / 2, n % 2 end '
+    .. "local function try(n) if n > 1 then return n end return nil, 'too few' end\n"
+  local function command(body)
+    return notes(HELPERS .. "m.vars = { low = 1, high = 2 } m.commands.go = { args = 'n:int(1..9)', run = function(ctx, n)\n"
+      .. body .. ' end }')
+  end
+
+  for _, body in ipairs { 'local given, left = math.min(n, 3), n - 3 return given, left', 'return ctx.db.rows:first()', 'return split(n)',
+    'return ctx.state.low, ctx.state.high', "return false, 'why'", 'local key, row = ctx.db.rows:last() return key, row',
+    "if n == 1 then return nil, 'why' end return n, try(n)" } do
+    it('is noted: ' .. body, function()
+      assert.equal('note: m.lua:4: commands.go returns a second result, which is dropped; return both in one table, or refuse with '
+        .. '`return nil, reason`\n', command(body))
+    end)
+  end
+
+  for _, body in ipairs { "if n == 1 then return nil, 'why' end return n", 'return try(n)', 'local got, why = try(n) return got, why',
+    "return n > 1 or nil, n == 1 and { code = 'FEW' } or nil", 'local ok, err = pcall(try, n) return ok or nil, err', 'return n, nil',
+    'return (ctx.db.rows:first())', 'return { split(n) }', "return assert(n, 'no number')", "return ctx.db.rows:put(n, 1)" } do
+    it('is not noted: ' .. body, function() assert.equal('', command(body)) end)
+  end
+
+  it('is noted in a query, but not in an invariant or an excused line', function()
+    assert.matches('^note: m.lua:2: queries.get returns a second result[^\n]*\n$', notes [[
+function m.queries.get(ctx) return ctx.db.rows:first() end
+function m.queries.key(ctx) return ctx.db.rows:first() end -- check: as it is
+function m.invariant(ctx) return ctx.db.rows:len() == 0, 'there are rows' end]])
+  end)
+end)
+
 describe('a service without commands', function()
   it('gets a note for a query that always fails', function()
     assert.matches('^note: m.lua:2: m.total%(%) fails on the initial state: SCRIPT_ERROR: .*reject such a call with ctx.fail\n$',

@@ -208,6 +208,23 @@ function C.a(ctx, id, who) ctx.db.rows:put(id, { who = who }) end
     end
   end)
 
+  it('accepts an index on a field that only imported rows have', function()
+    local function check_shop(row, body)
+      return check(write('shop.lua', ([[
+return { name = 'shop', version = 1, state = { rows = { row = %s, index = { city = 'city' } } }, commands = {
+  go = function(ctx, id) local rows = ctx.db.rows if rows:has(id) then %s end end } }]]):format(row, body)))
+    end
+    local write_back = 'local row = rows:get(id) row.price = 1 rows:put(id, row)'
+    for _, body in ipairs { 'rows:patch(id, { price = 1 })', "rows:add(id, 1, 'price')",
+      'rows:update(id, function(row) row.price = 1 return row end)' } do
+      assert.same({ 0, '' }, { check_shop('nil', body) }, body)
+    end
+    assert.same({ 0, '' }, { check_shop("'city price:int'", write_back) })
+    for _, body in ipairs { 'rows:put(id, { price = 1 })', 'rows:update(id, function(row) return row or { price = 1 } end)' } do
+      assert.matches("no row that is put into the map 'rows' has the field 'city'", (select(2, check_shop("'[city] price:int'", body))))
+    end
+  end)
+
   it('finds fields that the schema of a map lacks', function()
     local text = [[
 local shop = { name = 'shop', version = VERSION, commands = {}, queries = {}, state = { seen = 'map', sums = { row = ':text' },
@@ -223,7 +240,7 @@ function Q.all(ctx) for _, user in ctx.db.users:pairs() do if user.phone then re
 function Q.by(ctx) for _, user in ctx.db.users:by('tag', 'x') do if user.tag then return user.name end end end
 function C.older(ctx, id) ctx.db.users:update(id, function(user) user.age = user.agee + 1 return user end) end
 -- These are right.
-function Q.plain(ctx, id) return ctx.db.seen:get(id).nmae, ctx.db.sums:get(id):upper(), ctx.db.open:get(id).nmae end
+function Q.plain(ctx, id) return { ctx.db.seen:get(id).nmae, ctx.db.sums:get(id):upper(), ctx.db.open:get(id).nmae } end
 function Q.with_id(ctx, id) local user = ctx.db.users:get(id) user.id = id return user.id and user end
 function Q.perhaps(ctx, id) local user = ctx.db.users:get(id) or { nmae = 1 } return user.nmae end
 function shop.migrate(ctx) for id, user in ctx.db.users:pairs() do if user.names then ctx.db.users:del(id) end end end

@@ -17,8 +17,12 @@ local WAYS_MAX = 24 -- different lists of arguments with which one function is f
 
 local any, known, holds = value.any, value.known, module_of.holds
 
+---@class lint.values the results of a call
+---@field [integer] lint.value
+---@field second_at integer? a line that returns a second result, other than the reason of a refusal
+
 ---@class lint.result
----@field returns lint.value[]? nil: the function does not return
+---@field returns lint.values? nil: the function does not return
 ---@field open boolean the function may return more values
 ---@field reports lint.finding[]
 ---@field file string of the code
@@ -289,10 +293,10 @@ function walk:hand_over(args, from)
   end
 end
 
--- Notes which fields a row has that is put. row: nil if the call does not show it
-function walk:note_put(at, maps, row)
+-- Notes which fields a row has that is put. row: nil if the call does not show it; is_change: it cannot create a row
+function walk:note_put(at, maps, row, is_change)
   for _, map in value.each(maps or any) do
-    stored.put(self.run.stored, map.what == 'map' and map.name or nil, row, self.code.file, self.code.lines[at] or 0)
+    stored.put(self.run.stored, map.what == 'map' and map.name or nil, row, self.code.file, self.code.lines[at] or 0, is_change)
   end
 end
 
@@ -306,7 +310,9 @@ function walk:look_at_update(at, map, f)
   if not f or not is_followed(self.run, f) then return self:note_put(at, map) end
   local result = flow.call(self.run, f, { self:copy_of(map) }, false, self.depth + 1)
   self:adopt(result)
-  self:note_put(at, map, result.returns and result.returns[1])
+  local row = result.returns and result.returns[1]
+  local new_row = row and value.filter(row, function(one) return one.kind ~= 'copy' and not value.is_nil(one) end)
+  self:note_put(at, map, row, not new_row)
   if result.changed and not result.gives then
     self:say(at, ('update: its function changes the row in line %d and returns nothing, which deletes the row; return what the row is to be')
       :format(result.changed))
@@ -345,7 +351,7 @@ end
 function walk:note_added(at, map, field)
   if not field or value.type_of(field) == 'table' or value.is_nil(field) then return end
   local name = value.is(field)
-  self:note_put(at, map, type(name) == 'string' and value.made({ [name:match '^[^.]*'] = value.number }, 'add ' .. name) or nil)
+  self:note_put(at, map, type(name) == 'string' and value.made({ [name:match '^[^.]*'] = value.number }, 'add ' .. name) or nil, true)
 end
 
 function walk:call_host(at, f, args, open, sure)
@@ -356,7 +362,7 @@ function walk:call_host(at, f, args, open, sure)
     self.result.calls[type(name) == 'string' and name or '?'] = true
   end
   if self.final then flow_object.note_signals(self.run, f, args, self.code.file, self.code.lines[at] or 0) end
-  if f.what == 'method' and host.method(f.name).stores then self:note_put(at, args[1], args[3]) end
+  if f.what == 'method' and host.method(f.name).stores then self:note_put(at, args[1], args[3], f.name == 'patch') end
   local mistake = f.what == 'method' and f.name == 'patch' and patch.mistake(self.run.module, self.code.file, self.code.lines[at] or 0)
   if mistake then say(mistake) end
   if f.what == 'method' and f.name == 'add' then self:note_added(at, args[1], args[4]) end
@@ -365,7 +371,7 @@ function walk:call_host(at, f, args, open, sure)
   else self:hand_over(args, 1) end
   if f.what == 'method' then self:look_at_where(args[1], args[#args]) end
   if f.what == 'method' and f.name == 'list' then self:look_at_row(args[1], args[2]) end
-  if f.what == 'method' and host.method(f.name).gives_key then return { any, self:copy_of(args[1]) }, true end
+  if f.what == 'method' and host.method(f.name).gives_key then return { any, self:copy_of(args[1]), second_at = self.code.lines[at] }, true end
   return got and { got } or nil, true
 end
 
@@ -406,6 +412,7 @@ function walk:call(at, f, args, open, register)
         returns[i] = value.join(returns[i] or back and (more and any or known(nil)) or nil, list[i] or (others and any or known(nil)))
       end
       back, more = true, more or others
+      returns.second_at = returns.second_at or list.second_at
     end
   end
   if not back then return nil end

@@ -2,6 +2,7 @@
 --
 -- A state is a table from register to value. `multi` holds the results of a call or `...`, when the code does not fix their number.
 local value = require 'tools.check.value'
+local second_result = require 'tools.check.second_result'
 local host, library, stored = require 'tools.check.host', require 'tools.check.library', require 'tools.check.stored'
 
 local instructions = {}
@@ -365,6 +366,7 @@ local function returned(walk, at, list, open)
   if #list > 0 or open then result.gives = true end
   local before = result.returns
   result.returns = before or {}
+  if walk.final and second_result.is_given(walk.code, at, list) then result.returns.second_at = result.returns.second_at or result.line end
   for n = 1, math.max(#list, #result.returns) do
     local other = before and (result.open and any or known(nil)) or nil
     result.returns[n] = value.join(result.returns[n] or other, list[n] or (open and any or known(nil)))

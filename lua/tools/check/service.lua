@@ -117,6 +117,18 @@ local function look_at_answer(is, result)
   return why and at_definition(result, why)
 end
 
+-- Returns the note for a function whose second result the host drops; nil: it has none.
+---@param is lint.module
+---@param where string
+---@param result lint.result
+---@return lint.finding?
+local function look_at_second_result(is, where, result)
+  local line = result.returns and result.returns.second_at
+  if not line or is.third_party[result.file] then return nil end
+  local text = ' returns a second result, which is dropped; return both in one table, or refuse with `return nil, reason`'
+  return at_definition({ file = result.file, line = line }, where .. text)
+end
+
 -- A command or query with one of these names was probably meant as the hook. Single words such as init and migrate also suit commands.
 local HOOKS = {}
 for _, hook in ipairs(hooks) do HOOKS[hook.name] = hook.name:find '_' end
@@ -179,6 +191,7 @@ function service.look(is)
       table.insert(run.notes, at_definition(result, ('%s never runs as the hook %s; for that, move it out of the table %s')
         :format(entry.where, short, entry.where:match '^%a+'), 'hook'))
     end
+    if entry.answers or entry.where == 'apply' then run.notes[#run.notes + 1] = look_at_second_result(is, entry.where, result) end
     if debug.getlocal(entry.run, 1) == 'self' and (second == 'ctx' or second == 'flow') then -- its other findings follow from this
       take({ reports = {}, made = {} }, at_definition(result, entry.where .. ': define it with a dot, not with a colon'))
     elseif entry.is_index and result.returns and not result.gives then

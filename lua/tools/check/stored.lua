@@ -9,6 +9,7 @@ local stored = {}
 ---@field names table<string, boolean> fields of the rows that were made to be put there
 ---@field unknown boolean rows are put there that can have any fields
 ---@field copied boolean copies of rows are put there, perhaps of another map's
+---@field is_filled boolean? the code creates rows; otherwise it only changes those from elsewhere, such as an import
 ---@field file string of the first `put`
 ---@field line integer
 
@@ -66,13 +67,15 @@ function stored.read(all, map, name, file, line) note(all.read, map, name, file,
 
 --- Notes a row that is put into a map. map, row: nil if the call does not show it
 ---@param all lint.stored
-function stored.put(all, map, row, file, line)
+---@param is_change boolean? the call cannot create a row
+function stored.put(all, map, row, file, line, is_change)
   if not map then
     all.lost = true
     return
   end
   local one = all.maps[map] or { names = {}, unknown = row == nil, copied = false, file = file, line = line }
   all.maps[map] = one
+  one.is_filled = one.is_filled or not is_change
   if file < one.file or (file == one.file and line < one.line) then one.file, one.line = file, line end
   for _, is in value.each(row or value.any) do
     local kind = value.type_of(is)
@@ -111,9 +114,12 @@ local function indexes_of(declared)
   return out
 end
 
--- Whether the schema of a map gives its rows this field, or one inside it.
-local function has_default(declared, field)
-  for word in (type(declared.row) == 'string' and declared.row or ''):gmatch '%S+' do
+-- Whether the schema of a map requires this field, or has a default for it or for one inside it.
+local function is_guaranteed(declared, field)
+  if type(declared.row) ~= 'string' then return false end
+  local fields = declarations.row(declared.row).fields or {}
+  if fields[field] and not fields[field].optional then return true end
+  for word in declared.row:gmatch '%S+' do
     if word:find '=' and word:match '^[^.:=%[]+' == field then return true end
   end
   return false
@@ -129,11 +135,11 @@ function stored.look(all, state)
   for _, map in pairs(all.maps) do any_field = any_field or map.unknown end
   for name, declared in pairs(type(state) == 'table' and state or {}) do
     local map = type(declared) == 'table' and all.maps[name]
-    if map and not map.unknown and not (map.copied and any_field) then
+    if map and map.is_filled and not map.unknown and not (map.copied and any_field) then
       local there = map.copied and all.names or map.names
       for index, fields in pairs(indexes_of(declared)) do
         for _, field in ipairs(fields) do
-          if not there[field] and not has_default(declared, field) then
+          if not there[field] and not is_guaranteed(declared, field) then
             local text = ("no row that is put into the map '%s' has the field '%s' of its index '%s'; %s"):format(name, field, index,
               next(there) and words.instead(field, there) or 'put a table with this field')
             found[#found + 1] = { key = text, file = map.file, line = map.line, text = text, kind = 'index' }
