@@ -7,7 +7,7 @@ local PAGE = file:read '*a'
 file:close()
 
 local blocks = {}
-for code in PAGE:match '^(.-)\n## Limits of one variable\n':gmatch '```lua\n(.-)```' do table.insert(blocks, code) end
+for code in PAGE:match '\n## The plain program\n(.-)\n## Limits of one variable\n':gmatch '```lua\n(.-)```' do table.insert(blocks, code) end
 local PLAIN = blocks[1] .. 'return drive\n'
 local SERVICE = table.concat(blocks, '\n', 2) .. 'return drive\n'
 
@@ -46,6 +46,51 @@ local function costs(files)
   end
   return by_name
 end
+
+describe('what any port needs', function()
+  local function pantry(code)
+    local source = PAGE:match '```lua\n(.-)return pantry\n```'
+    return machine.new { pantry = source .. 'local C = pantry.commands\n' .. code .. '\nreturn pantry' }
+  end
+  local function failure(m, name) return select(2, m:call('pantry.' .. name)) end
+
+  it('keeps ctx.state, and restores locals and globals', function()
+    local m = pantry 'local n, t = 0, {} function C.count() n, t[#t + 1], G = n + 1, 1, (G or 0) + 1 return { n, #t, G } end'
+    m:call('pantry.put', 'tea', 2)
+    for taken = 1, 2 do
+      assert.same({ left = 2 - taken, taken = taken }, m:call('pantry.take', 'tea'))
+      assert.same({ 1, 1, 1 }, m:call 'pantry.count')
+    end
+    assert.equal('EMPTY', select(2, m:call('pantry.take', 'tea')).code)
+  end)
+
+  it('runs a closure, but stores none, and has no coroutines', function()
+    local m = pantry [[
+      function C.run() local n = 1 local function add() n = n + 1 end add() return n end
+      function C.store(ctx) ctx.state.stock.f = function() end end
+      function C.create() coroutine.create(print) end
+      function C.wrap() coroutine.wrap(print) end]]
+    assert.equal(2, m:call 'pantry.run')
+    assert.matches('created in this call', failure(m, 'store').message)
+    for _, name in ipairs { 'create', 'wrap' } do assert.matches('coroutine.' .. name, failure(m, name).message) end
+  end)
+
+  it('undoes changes at an error and a refusal, and drops any other second result', function()
+    local m = pantry [[
+      function C.crash(ctx) ctx.state.taken = 1 error 'no' end
+      function C.catch(ctx) return type(select(2, pcall(C.crash, ctx))) end
+      function C.refuse(ctx) ctx.state.taken = 2 return nil, 'why' end
+      function C.deny(ctx) ctx.state.taken = ctx.state.taken + 10 return false, 'why' end
+      function C.both(ctx) return ctx.state.taken, 'second' end
+      function C.nested(ctx) return { ctx.call 'pantry.both' } end]]
+    assert.equal('SCRIPT_ERROR', failure(m, 'crash').code)
+    assert.equal('table', m:call 'pantry.catch')
+    assert.matches('why', failure(m, 'refuse').message)
+    assert.same({ false }, { m:call 'pantry.deny' })
+    assert.same({ 10 }, { m:call 'pantry.both' })
+    assert.same({ 10 }, m:call 'pantry.nested')
+  end)
+end)
 
 describe('the service of the page "objects"', function()
   it('answers random calls as the plain program does, and keeps no file without an owner', function()
