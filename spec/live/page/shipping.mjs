@@ -84,6 +84,7 @@ const READER = {
     await submit('post', 'without the leader')
     await shows('without the leader')
     assert.equal((await type('tidelock query board.posts')).match(/"author"/g).length, 3)
+    assert.doesNotMatch(await type('git init -q && git add -A --dry-run -- . ":!node_modules"'), /\.key|\.snapshot|data\d|\.dev/)
   },
 }
 
