@@ -1,23 +1,167 @@
 -- cli/dev_catch_up.lua: waits until the nodes of `tidelock dev` have replayed their logs, and finished an interrupted migration.
-local sys = require 'tidelock.sys'
+local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 
-local TIMEOUT_MS, POLL_MS = 30000, 50
+local dev_catch_up = {}
 
---- Waits for one fixed entry, because the nodes are hardly ever equal while clients write. Raises an error if a node fails.
+local STALL_MS, MIGRATION_MS, REPORT_MS, STATUS_MS, POLL_MS = 30000, 30000, 10000, 1000, 20
+local EXIT_CONFIG = 78
+
+---@param node table
+---@return table? status
+---@return string? why there is none; a node that is starting says how far it has come
+local function ask_status(node)
+  local asked = node:client(STATUS_MS)
+  asked:begin_status() -- client:status would repeat the request until its timeout
+  local status, refusal = asked:end_status(sys.now() + STATUS_MS / 1000)
+  asked:close()
+  if status then return status end
+  local _, err = wire.unpack(refusal or '')
+  return nil, asked.unreached or type(err) == 'table' and err.message or refusal
+end
+
+--- Some steps of a node's start report no progress, but Linux counts what a process reads. The unit hides dev's own requests.
+---@param pid integer
+---@return string text empty on other systems
+local function describe_reads(pid)
+  local file = io.open(('/proc/%d/io'):format(pid))
+  if not file then return '' end
+  local bytes = (file:read '*a' or ''):match 'rchar: (%d+)'
+  file:close()
+  return bytes and (' after reading %d MiB'):format(tonumber(bytes) / 2 ^ 20) or ''
+end
+
+--- Describes how far a node has come. The text changes only when the node makes progress, and not with elections.
+---@param node table
+---@return string text
+---@return table? status
+local function describe(node)
+  local name = 'node ' .. node.id
+  if not node:alive() then return node:failed() or name .. ' was removed from the cluster' end
+  -- A node creates its files only once it has its port. Until then, an answer at that port may come from another cluster.
+  local identity = io.open(node.data .. '/identity')
+  if not identity then return name .. ' has not created its files' end
+  identity:close()
+  local status, why = ask_status(node)
+  if not status then return ('%s is not ready (%s)%s'):format(name, why, describe_reads(node.pid)) end
+  local text = ('%s has applied entry %.0f'):format(name, status.applied)
+  if status.parked_at > 0 then return ('%s, and is parked: %s'):format(text, status.parked_why), status end
+  if status.snapshot.doing ~= '' then
+    text = ('%s, and is %s a snapshot (%.0f%%)'):format(text, status.snapshot.doing, status.snapshot.percent)
+  end
+  return text, status
+end
+
+---@param status table
+---@param id integer
+---@return table? member
+local function find_member(status, id)
+  for _, member in ipairs(status.members) do
+    if member.id == id then return member end
+  end
+end
+
+--- Returns the leader's status. If the leader is a member that the user has added and started, a follower's status stands in for it.
 ---@param cluster table
-local function wait_for_logs(cluster)
-  local goal = math.huge
-  cluster:wait('the nodes to apply their logs', TIMEOUT_MS, function()
-    local leader = cluster:wait_leader { within = TIMEOUT_MS }:status()
-    if not (leader and leader.role == 'leader' and next(leader.service)) then return false end
-    goal = math.min(goal, leader.last) -- a later leader may have a shorter log
-    for _, n in ipairs(cluster:nodes()) do
-      local status = n:alive() and n:status()
-      local is_ready = status and status.leader ~= 0 and status.applied >= goal
-      if not (is_ready or n.left) then return false end
+---@param statuses table<integer, table>
+---@return table?
+local function find_leader(cluster, statuses)
+  local latest
+  for _, status in pairs(statuses) do
+    if status.leader ~= 0 and not (latest and latest.term >= status.term) then latest = status end
+  end
+  if not (latest and find_member(latest, latest.leader)) then return nil end -- a leader that was removed is about to hand over
+  local own = cluster:node(latest.leader)
+  if own and own:alive() then latest = statuses[own.id] end
+  local has_state = latest and latest.leader ~= 0 and next(latest.service)
+  return has_state and latest or nil
+end
+
+--- Raises an error if a node has crashed, or all have ended. A single node that refuses its directory is no error, because
+--- that is what a removed member does, and only the leader knows the members.
+---@param cluster table
+local function check_exits(cluster)
+  local has_running_node = false
+  for _, node in ipairs(cluster:nodes()) do
+    if node:alive() then
+      has_running_node = true
+    elseif node.exit ~= EXIT_CONFIG then
+      error(node:failed(), 0)
     end
-    return true
-  end)
+  end
+  if not has_running_node then error(describe(cluster:node(1)), 0) end
+end
+
+--- Stops the nodes that are no longer members, and reports each node that does not run.
+---@param cluster table
+---@param leader table its status
+---@param say fun(...: string)
+local function report_absent(cluster, leader, say)
+  for _, node in ipairs(cluster:nodes()) do
+    if not find_member(leader, node.id) then
+      if node:alive() then node:kill() end -- it was down when it was removed
+      say(('node %d was removed from the cluster, so dev does not run it'):format(node.id))
+    elseif not node:alive() then
+      say('warning: dev continues without a member, because ', (describe(node)))
+    end
+  end
+end
+
+--- Describes the nodes that an election may need.
+---@param cluster table
+---@param texts string[] as `describe` returns them, by node
+---@param statuses table<integer, table>
+---@return string[]
+local function list_candidates(cluster, texts, statuses)
+  local newest, list = nil, {}
+  for _, status in pairs(statuses) do
+    if not newest or status.last > newest.last then newest = status end
+  end
+  for id, node in ipairs(cluster:nodes()) do
+    if node:alive() or not newest or find_member(newest, id) then table.insert(list, texts[id]) end
+  end
+  for _, member in ipairs(newest and newest.members or {}) do
+    local text = ('node %d at %s is a member that dev does not start'):format(member.id, member.address)
+    if not cluster:node(member.id) then table.insert(list, text) end
+  end
+  return list
+end
+
+--- Waits until the running members have applied the leader's log, for as long as one of the awaited nodes makes progress.
+--- Raises an error if none does. Returns early at Ctrl-C.
+---@param cluster table
+---@param say fun(...: string)
+function dev_catch_up.wait_for_nodes(cluster, say)
+  local goal = math.huge -- one fixed entry, because the nodes are hardly ever equal while clients write
+  local seen, progressed_at, reported_at = {}, cluster:time(), cluster:time()
+  while not sys.interrupted() do
+    check_exits(cluster)
+    local texts, statuses, awaited = {}, {}, {}
+    for id, node in ipairs(cluster:nodes()) do texts[id], statuses[id] = describe(node) end
+    local leader = find_leader(cluster, statuses)
+    if leader then
+      goal = math.min(goal, leader.last) -- a later leader may have a shorter log
+      for id, node in ipairs(cluster:nodes()) do
+        local is_ready = statuses[id] and statuses[id].leader ~= 0 and statuses[id].applied >= goal
+        if node:alive() and find_member(leader, id) and not is_ready then table.insert(awaited, texts[id]) end
+      end
+      if not awaited[1] then return report_absent(cluster, leader, say) end
+    else
+      awaited = list_candidates(cluster, texts, statuses)
+    end
+    for _, text in ipairs(awaited) do
+      if not seen[text] then progressed_at = cluster:time() end
+      seen[text] = true
+    end
+    local situation = ('%s: %s'):format(leader and 'the nodes to apply their logs' or 'a leader', table.concat(awaited, '; '))
+    if cluster:time() - progressed_at > STALL_MS then
+      error(('no node has made progress for %d s while dev waited for %s'):format(STALL_MS / 1000, situation), 0)
+    end
+    if cluster:time() - reported_at > REPORT_MS then
+      say('waiting for ', situation)
+      reported_at = cluster:time()
+    end
+    cluster:sleep(POLL_MS)
+  end
 end
 
 ---@param cluster table
@@ -28,17 +172,18 @@ local function migrating(cluster)
   end
 end
 
---- A service answers BUSY while it migrates. The wait is bounded, because a faulty migration may never end.
+--- A service answers BUSY while it migrates. The wait is bounded, because a faulty migration may make progress forever.
 ---@param cluster table
 ---@param cli table
-return function(cluster, cli)
-  wait_for_logs(cluster)
-  local mount, deadline = migrating(cluster), cluster:time() + TIMEOUT_MS
+function dev_catch_up.wait_for_migration(cluster, cli)
+  local mount, deadline = migrating(cluster), cluster:time() + MIGRATION_MS
   if not mount then return end
   cli.say(('waiting up to %d s for the migration of %s. To end it: tidelock undeploy %s --abort --to %s')
-    :format(TIMEOUT_MS / 1000, mount, mount, cluster.to))
+    :format(MIGRATION_MS / 1000, mount, mount, cluster.to))
   while migrating(cluster) and not sys.interrupted() do
     if cluster:time() > deadline then return cli.say('warning: ', mount, ' answers BUSY until its migration ends') end
     cluster:sleep(POLL_MS)
   end
 end
+
+return dev_catch_up

@@ -5,6 +5,7 @@ local node = require 'tidelock.node'
 
 ---@class cli.dev_backup the state of the cluster before a service got another version
 ---@field mount string
+---@field from? integer the version in the backup; releases before 0.10.0 did not record it
 ---@field version integer the new version
 ---@field time string
 ---@field plain? boolean the code in the backup has no upgrade_row

@@ -150,7 +150,8 @@ function remigrate:prepare(before, built)
   if not before.shape or before.shape.version == built.shape.version then return function() end end
   state.backups_made = (state.backups_made or 0) + 1
   local file = ('before-%d.snapshot'):format(state.backups_made)
-  local new = { mount = built.mount, version = built.shape.version, time = time, plain = not before.shape.upgrade_row }
+  local new = { mount = built.mount, from = before.shape.version, version = built.shape.version, time = time,
+    plain = not before.shape.upgrade_row }
   if self:back_up(file) then new.file = file end
   state.pending = new
   self.project:save()
@@ -176,6 +177,8 @@ end
 function remigrate:offer_undo(before, built)
   if not before.shape then return end
   local last = self:find(built.mount)
+  local backup_version = last and (last.from or last.version - 1)
+  if last and backup_version > built.shape.version then last = nil end -- after a return, the file would still be too old
   if before.shape.upgrade_row and not built.shape.upgrade_row then
     self.cli.say('Rows of several versions may be stored, so the file needs an upgrade_row, if only one that returns the row unchanged.')
     if last and last.plain then offer_return(self, last, 'To use the rows') end
@@ -232,7 +235,8 @@ function remigrate:poll()
   project:restore()
   for _, file in ipairs(obsolete) do project:remove(file) end
   cluster.back:start_restored()
-  dev_catch_up(cluster, cli)
+  dev_catch_up.wait_for_nodes(cluster, cli.say)
+  dev_catch_up.wait_for_migration(cluster, cli)
   self:release_tasks()
   return true
 end

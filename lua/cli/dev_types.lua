@@ -1,0 +1,26 @@
+-- cli/dev_types.lua: tells the user of `tidelock dev` when the generated types beside a service are out of date.
+local service_types, text_file = require 'internal.service_types', require 'tidelock.text_file'
+local quote = require 'internal.shell'.quote
+
+local dev_types = {}
+
+local GENERATED = '`tidelock types` has written this' -- that command refuses to overwrite any other file
+
+--- Returns a function that checks the types of a service. It is silent until the declarations or the file change again.
+---@param cli table
+---@return fun(built: table)
+function dev_types.checker(cli)
+  local last_checked = {} ---@type table<string, string> both texts, by path
+  return function(built)
+    local path, shape = service_types.path(built.path), built.shape
+    local stored = text_file.source(path)
+    if not (stored and stored:find(GENERATED, 1, true)) then return end
+    local current = service_types.write(shape.name, shape.state, shape.vars, shape.classes)
+    if stored ~= current and last_checked[path] ~= stored .. current then
+      cli.say_verbatim('note: ', path, ' is out of date; to renew it, run: tidelock types ', quote(built.path))
+    end
+    last_checked[path] = stored .. current
+  end
+end
+
+return dev_types
