@@ -14,7 +14,7 @@ local START = { title = 'Start',
   'shipping    from a prototype with a page to three nodes behind a proxy' }
 local WRITE = { title = 'Write services',
   'services    how to write a service: state, maps, indexes, timers',
-  'objects     objects that refer to each other; changing constants',
+  'objects     porting plain Lua; objects that refer to each other; changing constants',
   'dev         a cluster on your machine that deploys each save',
   'debugging   the console, why a row has its value, the debugger',
   'users       guests, logins, and putting a service on the internet',

@@ -107,7 +107,7 @@ function start.bundle(words, cli, exit, warn)
     end
     if not check.survives(word) then cli.stop(exit, word, ': LuaJIT itself cannot load this file') end
     local bytes, why = node.bundle(name or '', path or word, name and 'machine' or 'any')
-    if not bytes then cli.stop(exit, cli.lines(why)) end
+    if not bytes then cli.stop(exit, cli.lines(check.explained(why, name, path or word))) end
     bundles[i], list[i] = bytes, { bundle = bytes, path = path or word }
   end
   if warn then check.warn(list, warn) end
