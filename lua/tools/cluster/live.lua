@@ -221,19 +221,23 @@ local function allow_pages(flags, nodes)
   end
 end
 
---- Returns the member ports of an earlier run that ended while its nodes were forming the cluster. They can only finish that with the
---- addresses and the code in their directories.
+--- Returns the member ports of the first run. Nodes that are still forming the cluster can only finish that with those addresses, and
+--- members that the user has added look for the others there. A cluster that has formed moves to other ports if one is in use.
 ---@param nodes integer
 ---@return table<integer, integer> ports by node; empty if any will do
-local function forming_ports(nodes)
-  local ports, formed = {}, true
+---@return boolean? is_forming
+local function first_ports(nodes)
+  local ports, formed, are_free = {}, true, true
   for id = 1, setting.data and nodes or 0 do
     local who = require 'tidelock.files'.who(setting.data .. '/n' .. id)
     if not (who and who.address) then return {} end -- the others have agreed on nothing without this node
     ports[id] = tonumber(who.address:match '%d+$')
     formed = formed and who.formed
+    local socket = sys.listen(ports[id])
+    if socket then socket:close() else are_free = false end
   end
-  return formed and {} or ports
+  if formed and not are_free then return {} end
+  return ports, not formed
 end
 
 function live.open(cluster, options)
@@ -255,8 +259,8 @@ function live.open(cluster, options)
   self.events_file = assert(io.open(self.events_path, 'a+'))
   local addresses, members, doors, taken, given = {}, {}, {}, {}, options.ports or {}
   for _, port in ipairs(given) do taken[port] = true end
-  local forming = forming_ports(options.nodes)
-  for _, port in pairs(forming) do taken[port] = true end
+  local kept, is_forming = first_ports(options.nodes)
+  for _, port in pairs(kept) do taken[port] = true end
   self.held = {} -- sockets: no other program gets the port of a node that is down, or has yet to start
   local function free_port()
     local port, socket
@@ -267,10 +271,10 @@ function live.open(cluster, options)
   for id = 1, options.nodes do
     local port = given[id] or free_port()
     doors[id] = { id = id, listen = port, port = port }
-    if not options.direct then doors[id].listen = forming[id] or free_port() end
+    if not options.direct then doors[id].listen = kept[id] or free_port() end
     self.list[id] = setmetatable({ id = id, port = port, member = '127.0.0.1:' .. doors[id].listen, cluster = cluster, live = self,
       data = (setting.data or self.dir) .. '/n' .. id, log = self.dir .. '/n' .. id .. '.log' }, node)
-    self.list[id].formed = forming[id] ~= nil
+    self.list[id].formed = is_forming or false
     addresses[id] = self.list[id]:address()
     client.own_nodes[addresses[id]], client.own_nodes[self.list[id].member] = true, true
     if id <= self.founders then members[id] = id .. '=' .. self.list[id].member end
