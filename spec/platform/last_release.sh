@@ -17,10 +17,6 @@ build_tree() {
   cd "$tree"
   git checkout --quiet --force --detach "$head"
   git ls-tree -r --name-only "$release" spec | grep -E '^spec/(cli/|live/|lua/|fixtures/|support/[^/]*\.lua$)' | xargs git checkout --quiet "$release" --
-  # The sh.lua of 0.8.0 lets a spec continue without its temporary folder, and delete files elsewhere.
-  git ls-files spec/support/sh.lua | xargs -r git checkout --quiet "$head" --
-  # In 0.8.0, the group `tools` included what is now `utilities`.
-  git ls-files 'spec/*/needs.txt' | xargs -r sed -i 's/^-- Needs: tools$/& utilities/'
   mkdir -p build "$here/build/npm"
   ln -sfn "$here/build/released" "$here/build/npm" build
   unset MAKEFLAGS MAKELEVEL MAKEOVERRIDES
