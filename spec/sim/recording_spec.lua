@@ -176,6 +176,14 @@ describe('the recording', function()
       assert(asked > 0 and asked < 200, asked)]]
   end)
 
+  it('names a paused leader in the terminal and in the SVG', function()
+    play(("c:leader():pause() c:sleep(100) c:report { svg = '%s' }"):format(p:path 'paused.svg'))
+    assert.matches('"node paused".->paused leader<', p:read 'paused.svg')
+    assert.equal('paused leader\npaused\n', run('run', [[
+      local picture = { nodes = { { role = 'leader', paused = true }, { role = 'follower', paused = true } }, members = {} }
+      for id = 1, 2 do print(require 'tools.cluster.terminal_view'.role_of(picture, id)) end]]))
+  end)
+
   it('is narrated in a terminal with line breaks at spaces', function()
     assert.equal('  1.00 s  één  two\n          three 45\n          6\n',
       run('run', [[io.write(require 'tools.cluster.terminal_view'.wrap('  1.00 s  één  two three 45 6\n', 18))]]))

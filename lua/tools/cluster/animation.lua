@@ -96,7 +96,7 @@ local function role_of(state, id)
   local node = state.nodes[id]
   if not node or not node.role then return nil end
   if state.removed[id] then return 'removed' end
-  return node.paused and 'paused' or node.role == 'follower' and state.members[id] == 'learner' and 'learner' or node.role
+  return states.role_of(state, id)
 end
 
 --- Returns the links and the nodes as two lists of shapes.
@@ -114,7 +114,7 @@ local function draw_cluster(state, places)
     end
     nodes[#nodes + 1] = role and ('<g class="node %s" transform="translate(%d %d)%s"><circle r="%d"/><text class="id" y="1">%d</text>'
       .. '<text class="term" y="15">term %d</text><text class="role" y="%d">%s</text></g>')
-      :format(xml(role, 20), at.x, at.y, #places > 6 and ' scale(.7)' or '', RADIUS, id, state.nodes[id].term or 0,
+      :format(xml(role:match '%S*', 20), at.x, at.y, #places > 6 and ' scale(.7)' or '', RADIUS, id, state.nodes[id].term or 0,
         at.y < 211 and -RADIUS - 7 or RADIUS + 16, xml(role, 20))
   end
   return links, nodes

@@ -13,7 +13,7 @@ local terminal_view = {}
 
 local TIOCGWINSZ = ffi.os == 'Linux' and 0x5413 or 0x40087468
 local ERASE_BELOW, SAVE, RESTORE, CLIP, WRAP = '\27[J', '\0277', '\0278', '\27[?7l', '\27[?7h'
-local COLOURS = { leader = '1;32', candidate = '33', ['pre-candidate'] = '33', paused = '33', down = '31' }
+local COLOURS = { leader = '1;32', candidate = '33', ['pre-candidate'] = '33', paused = '33', ['paused leader'] = '33', down = '31' }
 local PIN_WIDTH, PIN_WIDTH_MIN, USUAL_COLUMNS = 44, 8, 80 -- characters
 local FIRST_PIN = 6 -- its column in the table
 
@@ -91,8 +91,18 @@ function terminal_view.update(picture, line)
   return true
 end
 
+---@param picture TerminalPicture
+---@param id integer
+---@return string role the words that describe the node
+function terminal_view.role_of(picture, id)
+  local node = picture.nodes[id]
+  if node.paused then return node.role == 'leader' and 'paused leader' or 'paused' end
+  if node.role == 'follower' and picture.members[id] == 'learner' then return 'learner' end
+  return node.role or 'starting'
+end
+
 local function cells_of(picture, id, node)
-  local role = node.paused and 'paused' or node.role == 'follower' and picture.members[id] == 'learner' and 'learner' or node.role or 'starting'
+  local role = terminal_view.role_of(picture, id)
   local cells, cut = { id, role, node.term or '-', node.last or '-', node.commit or '-' }, {}
   for pin in ipairs(picture.pins) do cells[#cells + 1] = node.answers[pin] or '-' end
   for _, link in ipairs(picture.cut) do cut[#cut + 1] = link[1] == id and link[2] or nil end
