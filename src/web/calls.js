@@ -1,10 +1,11 @@
 // Shows calls: as a list, and in the picture as a card for each client and worker, with an arrow to the node that it called last.
-import { draw, make, shorten, shortenTo, widthOf } from './dom.js'
+import { draw, make, shorten } from './dom.js'
 import { durationText } from './lab_words.js'
 import { withoutService } from './logs.js'
 import { along, arrowHead, pointText, RING } from './picture.js'
 import { textOf } from './scene.js'
 import { LINE, TEXT } from './stage.js'
+import { shortenTo, widthOf } from './text_width.js'
 
 const LISTED = 8 // rows
 const CARDS_MAX = 4, WIDTH_MIN = 256, WIDTH_MAX = 384, WIDTH_STEP = 32, GAP = 8 // in the picture's units
@@ -50,12 +51,17 @@ export function listCalls(list, { open, callers }) {
 /** @param {number} lines */
 const heightOf = lines => lines * LINE + GAP
 
-/** Returns the room that the cards want. They are wide enough for the names of callers and commands. @param {Scene} scene */
+/**
+ * Returns the room that the cards want, and the least height, at which they have no details. They are wide enough for the names of callers
+ * and commands.
+ * @param {Scene} scene
+ */
 export function cardsSize({ callers }) {
   const shown = callers.recent(CARDS_MAX)
   const names = shown.flatMap(({ name, call, task }) => [`${name} ✓`, `${textOf(call?.name ?? task ?? '')} …`])
   const needed = Math.min(WIDTH_MAX, Math.max(WIDTH_MIN, ...names.map(name => widthOf(name, TEXT) + 3 * GAP)))
-  return { x: shown.length > 0 ? Math.ceil(needed / WIDTH_STEP) * WIDTH_STEP : 0, y: shown.length * (heightOf(3) + GAP) }
+  const x = shown.length > 0 ? Math.ceil(needed / WIDTH_STEP) * WIDTH_STEP : 0
+  return { x, y: shown.length * (heightOf(3) + GAP), leastY: shown.length * (heightOf(2) + GAP) }
 }
 
 /** Returns as many of a call's details as fit. @param {Call} call @param {number} room */
@@ -79,13 +85,14 @@ function drawCard({ name, call, task, state }, { x, y }, width, lines, earlier) 
   const gone = state !== undefined && state !== 'running', shown = gone ? undefined : call, room = width - 2 * GAP
   const text = (/** @type {string} */ looks, /** @type {number} */ line, content = '', most = room) => line > lines ? undefined
     : draw('text', { class: looks, x: looks === 'result' ? width - GAP : GAP, y: line * LINE - 1 }, shortenTo(content, TEXT, most))
-  const title = shortenTo(name || 'clients', TEXT, room - TEXT), beside = room - widthOf(title, TEXT) - GAP
   const result = (!shown ? state : task && shown.outcome === 'ok' ? state : resultText(shown)) ?? ''
+  const reserved = shown && lines > 2 ? TEXT : Math.min(widthOf(result, TEXT), room / 2) + GAP // for a result that cannot move down
+  const title = shortenTo(name || 'clients', TEXT, room - reserved), beside = room - widthOf(title, TEXT) - GAP
   const isBelow = shown !== undefined && lines > 2 && widthOf(result, TEXT) > beside // a longer result takes the place of the details
   const tone = gone ? 'gone' : earlier ? 'earlier' : shown?.outcome ?? ''
   return draw('g', { class: `caller ${tone}`, 'data-name': name, transform: `translate(${x} ${y})` },
     draw('rect', { width, height: heightOf(lines), rx: task ? 1 : 10 }), text('who', 1, title),
-    isBelow ? text('result', 1, SIGNS[shown.outcome]) : text('result', 1, result, beside),
+    isBelow ? text('result', 1, SIGNS[shown.outcome]) : text('result', 1, result, Math.ceil(beside)),
     text('what', 2, shown && !task ? cardText(shown, room) : shown?.name ?? task),
     isBelow ? text('long', 3, result) : text('how', 3, shown && detailsOf(shown, room)))
 }
@@ -110,7 +117,7 @@ function drawArrow(from, node, call, places) {
 }
 
 /**
- * Draws the callers that were active last at the left of the nodes. If the picture is low, their cards lose the details, and then are fewer.
+ * Draws the callers that were active last at the left of the nodes. If the picture is low, their cards lose the details.
  * @param {Picture} picture @param {Scene} scene @param {import('./stage.js').Layout} layout
  */
 export function drawCallers(picture, scene, { frame: [, , , room], cardsLeft }) {
@@ -118,8 +125,8 @@ export function drawCallers(picture, scene, { frame: [, , , room], cardsLeft }) 
   if (!layers.has(picture)) picture.nodes[0].element.before(layer.arrows, layer.cards)
   layers.set(picture, layer)
   const wanted = cardsSize(scene), width = wanted.x - GAP, lines = wanted.y <= room + 1 ? 3 : 2, pitch = heightOf(lines) + GAP
-  const shown = cardsLeft === undefined ? [] : scene.callers.recent(Math.min(CARDS_MAX, Math.floor((room + 1) / pitch)))
-  const places = shown.map((_, i) => ({ x: (cardsLeft ?? 0) + GAP / 2, y: (i - shown.length / 2) * pitch + GAP / 2 }))
+  const shown = scene.callers.recent(CARDS_MAX)
+  const places = shown.map((_, i) => ({ x: cardsLeft + GAP / 2, y: (i - shown.length / 2) * pitch + GAP / 2 }))
   layer.cards.replaceChildren(...shown.map((caller, i) => drawCard(caller, places[i], width, lines, isEarlier(caller, scene))))
   layer.arrows.replaceChildren(...shown.flatMap(({ call, state = 'running' }, i) => {
     if (!call || isEarlier(shown[i], scene)) return []

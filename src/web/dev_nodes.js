@@ -1,6 +1,7 @@
 // The strip on dev's page: each node's role, a button that kills or revives it, and the choice of the node that the frame uses.
 // connection.js follows the frame's `data-node`.
 import { make, setText } from './dom.js'
+import { classOfRole } from './picture.js'
 
 /**
  * @param {HTMLElement} frame
@@ -31,7 +32,7 @@ export function makeStrip(frame, send) {
       if (!node) continue
       const word = scene.roleOf(node)
       const action = !node.running ? 'Start' : node.paused ? 'Resume' : 'Kill'
-      item.className = word.replaceAll(' ', '-')
+      item.className = classOfRole(word)
       setText(role, word)
       setText(button, action)
       button.name = action.toLowerCase()

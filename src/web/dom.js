@@ -51,21 +51,4 @@ const TEXT_MAX = 300 // characters
 /** @param {string} text */
 export const shorten = (text, most = TEXT_MAX) => text.length > most ? `${text.slice(0, most - 1)}…` : text
 
-/** @type {CanvasRenderingContext2D | undefined} */ let ruler
-
-/** Returns the width of a bold text. @param {string} text @param {number} size of the font */
-export function widthOf(text, size) {
-  ruler ??= /** @type {CanvasRenderingContext2D} */ (document.createElement('canvas').getContext('2d'))
-  ruler.font = `700 ${size}px system-ui, sans-serif`
-  return ruler.measureText(text.replace(/\d/g, '0')).width // the page gives all digits one width
-}
-
-/** Returns the longest beginning of a text that fits a width, with an ellipsis if it is not the whole.
- * @param {string} text @param {number} size of the font @param {number} width */
-export function shortenTo(text, size, width) {
-  let most = Math.min(text.length, TEXT_MAX)
-  while (most > 1 && widthOf(shorten(text, most), size) > width) most = Math.min(most - 1, Math.floor(most * 0.95))
-  return shorten(text, most)
-}
-
 export const remPixels = () => parseFloat(getComputedStyle(document.documentElement).fontSize)

@@ -1,7 +1,8 @@
 // Draws lasting faults into a picture: badges beside nodes, and the direction of a fault on a link. lua/tools/cluster/faults.lua names them.
-import { draw, widthOf } from './dom.js'
+import { draw } from './dom.js'
 import { durationText } from './lab_words.js'
 import { along, arrowHead, pointText, RING } from './picture.js'
+import { widthOf } from './text_width.js'
 
 const LINE = 12 // the height of a badge's letters
 

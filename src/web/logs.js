@@ -1,6 +1,7 @@
 // Draws the end of each node's log as a row of cells, aligned by index, in the way of the lab.
-import { make, shorten, widthOf } from './dom.js'
+import { make, shorten } from './dom.js'
 import { columnsOf, entryOf, indexesOf, termAt } from './lab_logs.js'
+import { emsOf } from './text_width.js'
 
 const SINGLE = 12, SINGLE_MAX = 32 // the last entries have a column each, if there is room: without and with routine entries
 const THIN = 0.45, ARGUMENTS_MAX = 7 // widths, in em of the table's type, like all widths here
@@ -83,9 +84,6 @@ function wordsOf(log, index, commands) {
   const isRefused = index <= log.commit && log.refused.some(reply => reply.refused_at === index && reply.name === split(text)[0])
   return (isRefused ? REFUSED : '') + withoutService(text)
 }
-
-/** @param {string} text */
-export const emsOf = text => widthOf(text, 100) / 100
 
 /** Splits a cell's words into what must be read, and the arguments of a command, which may be cut. @param {string} words */
 function split(words) {

@@ -1,29 +1,69 @@
-// Leaves out the texts and messages of a picture that would cover something more important, or that the picture's edge would cut off.
+// Leaves out the minor labels and the messages of a picture that would cover something more important, or that its edge would cut off.
+// A text's box follows from its position, its size and text_width.js. The browser's own box would differ between fonts and browsers.
+import { widthOf } from './text_width.js'
 
-const ESSENTIAL = '.id, .label' // these always stay
-const ABOVE_MESSAGES = ['.caller text', '.badge', '.sets text', '.region text', '.pin'] // the most important first
+const ESSENTIAL = '.id, .label, .answer, .caller' // these always stay
+const ABOVE_MESSAGES = ['.badge', '.voters', '.region text', '.pin'] // the most important first
 const BELOW_MESSAGES = ['.link text', '.votes text']
+const ASCENT = 0.8, DESCENT = 0.2 // in em
+const ANCHORS = { start: 0, middle: 0.5, end: 1 } // the share of a text that lies left of its x
 
-/** @param {DOMRect} a @param {DOMRect} b */
-const intersect = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom - 1 && b.top < a.bottom - 1
+/** @typedef {{ left: number, right: number, top: number, bottom: number }} Box in the picture's units */
+/** @typedef {{ element: Element, box: Box }} Placed */
 
-/** @param {SVGElement} svg */
+/** @param {Box} a @param {Box} b */
+const intersect = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom
+
+/** Returns the room of a text, in its own coordinates. @param {SVGTextElement} text */
+function roomOf(text) {
+  const { fontSize, textAnchor } = getComputedStyle(text)
+  const [x, y, dy] = ['x', 'y', 'dy'].map(name => Number(text.getAttribute(name)))
+  const shown = text.matches('.terse .label') ? text.firstChild : text
+  const size = parseFloat(fontSize)
+  const width = widthOf(shown?.textContent ?? '', size)
+  return new DOMRect(x - width * ANCHORS[/** @type {keyof ANCHORS} */ (textAnchor)], y + dy - ASCENT * size, width, (ASCENT + DESCENT) * size)
+}
+
+/** Returns the corners of a text or shape in the picture's units, or none if it is empty or not displayed. @param {SVGGraphicsElement} part */
+function cornersOf(part) {
+  const { x, y, width, height } = part instanceof SVGTextElement ? roomOf(part) : part.getBBox()
+  if (width === 0 || part.getBoundingClientRect().width === 0) return []
+  const toPicture = part.ownerSVGElement?.getScreenCTM()?.inverse().multiply(part.getScreenCTM() ?? undefined)
+  return [[x, y], [x + width, y], [x, y + height], [x + width, y + height]].map(corner => new DOMPoint(...corner).matrixTransform(toPicture))
+}
+
+/** Returns the box around a text or a group, or nothing if it is empty. @param {Element} element @returns {Placed[]} */
+function place(element) {
+  const parts = element.matches('text') ? [element] : [...element.querySelectorAll('text, rect, circle, path')]
+  const corners = /** @type {SVGGraphicsElement[]} */ (parts).flatMap(cornersOf)
+  if (corners.length === 0) return []
+  const xs = corners.map(({ x }) => Math.round(x)) // browsers compute with different precision
+  const ys = corners.map(({ y }) => Math.round(y))
+  return [{ element, box: { left: Math.min(...xs), right: Math.max(...xs), top: Math.min(...ys), bottom: Math.max(...ys) } }]
+}
+
+/** Narrows each text that the font makes wider than its room. @param {SVGSVGElement} svg */
+function squeezeTexts(svg) {
+  const texts = [...svg.querySelectorAll('text')]
+  for (const text of texts) text.removeAttribute('textLength')
+  for (const text of texts.filter(one => one.getComputedTextLength() > roomOf(one).width)) {
+    text.setAttribute('textLength', String(roomOf(text).width))
+    text.setAttribute('lengthAdjust', 'spacingAndGlyphs')
+  }
+}
+
+/** @param {SVGSVGElement} svg */
 export function hideOverlaps(svg) {
-  const edge = svg.getBoundingClientRect()
-  const boxesOf = (/** @type {string} */ selector) =>
-    [...svg.querySelectorAll(selector)].map(element => ({ element, box: element.getBoundingClientRect() })).filter(({ box }) => box.width > 0)
-  const isFree = (/** @type {DOMRect} */ box, /** @type {{ box: DOMRect }[]} */ others) =>
-    box.left >= edge.left && box.right <= edge.right && others.every(other => other.box === box || !intersect(box, other.box))
+  const edge = svg.viewBox.baseVal
+  const boxesOf = (/** @type {string} */ selector) => [...svg.querySelectorAll(selector)].flatMap(place)
+  const isFree = (/** @type {Box} */ box, /** @type {Placed[]} */ others) =>
+    box.left >= edge.x && box.right <= edge.x + edge.width && others.every(other => other.box === box || !intersect(box, other.box))
   svg.classList.remove('terse')
   for (const element of svg.querySelectorAll('.covered')) element.classList.remove('covered')
   const withTerms = boxesOf(ESSENTIAL)
-  svg.classList.toggle('terse', !withTerms.every(({ box }) => isFree(box, withTerms)))
-  const withAnswers = boxesOf(`${ESSENTIAL}, .answer`), answers = withAnswers.filter(({ element }) => element.matches('.answer'))
-  // A single missing answer would look like a node that lacks the data.
-  const haveRoom = answers.every(({ box }) => isFree(box, withAnswers))
-  if (!haveRoom) for (const element of svg.querySelectorAll('.answer, .pin')) element.classList.add('covered')
-  const kept = haveRoom ? withAnswers : boxesOf(ESSENTIAL)
-  const keepIfFree = (/** @type {typeof kept[0]} */ one, /** @type {typeof kept} */ rivals, list = rivals) => {
+  svg.classList.toggle('terse', withTerms.some(({ element, box }) => element.matches('.label') && !isFree(box, withTerms)))
+  const kept = boxesOf(ESSENTIAL)
+  const keepIfFree = (/** @type {Placed} */ one, /** @type {Placed[]} */ rivals, list = rivals) => {
     if (isFree(one.box, rivals)) list.push(one)
     else one.element.classList.add('covered')
   }
@@ -31,7 +71,8 @@ export function hideOverlaps(svg) {
   // Messages may lie on each other, and the one on top keeps its sign.
   const labels = [...kept]
   for (const message of boxesOf('.message')) keepIfFree(message, labels, kept)
-  /** @type {typeof kept} */ const signs = []
+  /** @type {Placed[]} */ const signs = []
   for (const sign of boxesOf('.message:not(.covered) text').reverse()) keepIfFree(sign, signs)
   for (const label of BELOW_MESSAGES.flatMap(boxesOf)) keepIfFree(label, kept)
+  squeezeTexts(svg)
 }

@@ -1,5 +1,6 @@
 // Shows the user's data: a panel for each long pin, with the replicas side by side, and the text that the script has put up.
 import { escapeInvisible, make, shorten } from './dom.js'
+import { classOfRole } from './picture.js'
 import { EMPTY } from './replica.js'
 import { textOf } from './scene.js'
 
@@ -57,7 +58,7 @@ function drawPanel({ title, heads, rows }, crowded) {
   const legend = make('small', {}, crowded && rows.length > 1 ? `${count} rows, marked ones first` : '',
     explain('changed', 'just changed'), explain('differs', 'differs'))
   const head = make('tr', {}, make('th'), ...heads.map(({ id, role, old }) =>
-    make('th', { scope: 'col', class: role }, `node ${id} `, make('small', {}, old ? `${role}, last answer` : role))))
+    make('th', { scope: 'col', class: classOfRole(role) }, `node ${id} `, make('small', {}, old ? `${role}, last answer` : role))))
   const body = ordered.slice(0, ROWS_MAX).map(({ name, cells }) =>
     make('tr', {}, make('th', { scope: 'row' }, make('div', {}, escapeInvisible(name))), ...cells.map(drawCell)))
   return make('section', { class: 'replicas' }, make('h3', {}, shorten(title), legend),

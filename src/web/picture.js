@@ -1,5 +1,6 @@
 // Draws a cluster as nodes on an ellipse with links between them. The lab and the viewer share this drawing, and picture.css.
-import { draw, setText, widthOf } from './dom.js'
+import { draw, setText } from './dom.js'
+import { widthOf } from './text_width.js'
 
 export const NODE = 27, RING = NODE + 5 // radii
 const REACH = 64 // how far a badge extends outwards from the centre of its node
@@ -38,6 +39,9 @@ export function along(a, b, distance, aside = 0) {
   const length = Math.hypot(b.x - a.x, b.y - a.y), dx = (b.x - a.x) / length, dy = (b.y - a.y) / length
   return { x: a.x + dx * distance - dy * aside, y: a.y + dy * distance + dx * aside }
 }
+
+/** Returns the CSS class for the words that describe a node. @param {string} role */
+export const classOfRole = role => role === 'paused leader' ? 'paused' : role.replaceAll(' ', '-')
 
 /** @param {Point} point */
 export const pointText = ({ x, y }) => `${x} ${y}`
@@ -144,7 +148,7 @@ export class Picture {
       const inwards = from.x * to.y > from.y * to.x ? 17 : -17 // the labels of the nodes are outside
       return draw('g', { 'aria-label': `Node ${voter.id} has voted for node ${node.id}` },
         draw('path', { d: `M${pointText(along(from, to, RING + 3))}L${pointText(along(to, from, RING + 3))}${arrowHead(to, from, RING + 3)}` }),
-        draw('text', along(from, to, Math.hypot(to.x - from.x, to.y - from.y) / 2, inwards), 'vote'))
+        draw('text', { ...along(from, to, Math.hypot(to.x - from.x, to.y - from.y) / 2, inwards), dy: 3 * this.zoom }, 'vote'))
     })))
   }
 
@@ -156,11 +160,14 @@ export class Picture {
   /** Encloses each set of voters of a joint configuration. @param {number[][]} [sets] the old and the new ids */
   showJoint(sets = []) {
     const [left, top, width] = this.svg.getAttribute('viewBox').split(' ').map(Number)
-    this.sets.replaceChildren(...sets.map((ids, i) => {
+    const ages = ['old', 'new']
+    const areas = sets.map((ids, i) => {
       const around = ids.flatMap(id => this.places[id - 1] ?? []).sort((a, b) => Math.atan2(a.y, a.x) - Math.atan2(b.y, b.x))
-      return draw('g', { class: i ? 'new' : 'old' }, draw('path', { d: around.length > 0 && `M${around.map(pointText).join('L')}Z` }),
-        draw('text', { x: left + width - 2, y: top + (15 + 16 * i) * this.zoom }, `${i ? 'new' : 'old'} voters ${ids.join(' ')}`))
-    }))
+      return draw('path', { class: ages[i], d: around.length > 0 && `M${around.map(pointText).join('L')}Z` })
+    })
+    const names = sets.map((ids, i) =>
+      draw('text', { class: ages[i], x: left + width - 2, y: top + (15 + 16 * i) * this.zoom }, `${ages[i]} voters ${ids.join(' ')}`))
+    this.sets.replaceChildren(...areas, draw('g', { class: 'voters' }, ...names)) // one name alone would mislead, so they are a group
   }
 
   /** @param {Shown} node @param {number} votes */
@@ -169,7 +176,7 @@ export class Picture {
     const [old, current] = quorums.map(ids => ids?.length && Math.floor(ids.length / 2) + 1)
     const needed = old ? `, needs ${old} old and ${current} new` : current ? `, needs ${current}` : ''
     const tally = votes > 0 ? `${votes} vote${votes > 1 ? 's' : ''}${needed}` : ''
-    node.element.setAttribute('class', `node ${role.replaceAll(' ', '-')}`)
+    node.element.setAttribute('class', `node ${classOfRole(role)}`)
     node.element.setAttribute('aria-label', [`Node ${id}`, role, inTerm, tally].filter(Boolean).join(', '))
     setText(node.term, inTerm)
     setText(node.role, role === 'leader' ? '★ leader' : tally || role)

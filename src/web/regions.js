@@ -1,7 +1,8 @@
 // Draws the zones of a cluster as regions: sectors behind the nodes, which the picture places next to each other.
-import { draw, shortenTo } from './dom.js'
+import { draw } from './dom.js'
 import { RING } from './picture.js'
 import { TEXT } from './stage.js'
+import { shortenTo } from './text_width.js'
 
 const FAR = 20 // radii: a region reaches beyond the edge of the picture
 const NAME_WIDTH = 160, TINTS = 5

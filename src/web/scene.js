@@ -98,7 +98,7 @@ export class Scene {
     const learns = !votes && this.members?.learners.includes(id), outside = this.members && !learns && !votes
     if (outside && wasMember && !(running && role === 'leader')) return 'removed'
     if (!running) return running === undefined ? 'not started' : 'down'
-    if (paused) return 'paused'
+    if (paused) return role === 'leader' ? 'paused leader' : 'paused' // it still believes that it leads
     return role !== 'follower' ? role : learns ? 'learner' : outside ? 'joining' : role
   }
 

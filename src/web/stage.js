@@ -1,6 +1,7 @@
 // The picture of a cluster for an audience. All its texts have one size, and the nodes spread over the room that is left.
-import { draw, remPixels, setText, shortenTo } from './dom.js'
+import { draw, remPixels, setText } from './dom.js'
 import { Picture, RING } from './picture.js'
+import { shortenTo } from './text_width.js'
 
 export const TEXT = 20, LINE = 24 // in the picture's units, as in stage.css
 const REACH = { role: 90, label: 145, side: 205 } // from a node's centre to the end of its role, of that with the term, and of a badge or zone
@@ -14,16 +15,15 @@ const FLATNESS_MAX = 4.8, STEEPNESS_MAX = 1.1 // of the ellipse
  * @property {number} count of nodes
  * @property {number} answerWidth of the widest answer; 0: the nodes have none
  * @property {boolean} hasSides there are badges or zones
- * @property {Point} cards the size of the callers' cards together
- * @property {boolean} keepsCards the cards matter more than the terms and the size of the type
- * @property {number} least the smallest type, in rem
+ * @property {Point & { leastY: number }} cards the size of the callers' cards together
+ * @property {number} least the type in rem, unless the picture does not fit with it
  */
 /**
  * @typedef {object} Layout
  * @property {Point} radii
  * @property {number[]} frame
- * @property {number} answerRoom the width that an answer may have; 0: there is no room for answers
- * @property {number} [cardsLeft] without it, there is no room for cards
+ * @property {number} answerRoom the width that an answer may have
+ * @property {number} cardsLeft
  */
 
 /** @param {number} value @param {number} least @param {number} most */
@@ -42,14 +42,14 @@ const scaleOf = rem => rem * 16 / TEXT
 function measureNodes({ count, answerWidth, hasSides }) {
   const span = spanOf(count)
   const reach = Math.max(hasSides ? REACH.side : REACH.label, answerWidth / 2 + 4)
-  const marginY = RING + 8 + LINE * (answerWidth ? 2 : 1)
+  const marginY = RING + 4 + LINE * (answerWidth ? 2 : 1)
   const apart = count > 2 && count % 2 === 1 ? 2 * Math.sin(Math.PI / count) : 2 // the two lowest nodes, in radii; their labels are level
-  const tightRadii = { x: Math.max(90, 30 * count), y: Math.max(50, 12 * count) }
+  const tightRadii = { x: Math.max(90, 30 * count), y: Math.max(50, 11 * count) }
   const pleasantRadii = { x: Math.max(45 * count, (answerWidth + TEXT) / apart), y: Math.max(90, 20 * count) }
   const extentOf = (/** @type {Point} */ radii, /** @type {number} */ marginX) =>
     ({ x: span.x * radii.x + 2 * marginX, y: span.y * radii.y + 2 * marginY })
   return { span, reach, marginY, apart, tightRadii,
-    smallest: extentOf(tightRadii, REACH.role), withTerms: extentOf(tightRadii, REACH.label), pleasant: extentOf(pleasantRadii, reach) }
+    smallest: extentOf(tightRadii, REACH.role), pleasant: extentOf(pleasantRadii, reach) }
 }
 
 /** @typedef {ReturnType<typeof measureNodes>} Measures */
@@ -57,13 +57,11 @@ function measureNodes({ count, answerWidth, hasSides }) {
 /** Returns the largest scale at which an extent fits. @param {Point} room @param {Point} extent */
 const scaleToFit = (room, extent) => Math.min(room.x / extent.x, room.y / extent.y)
 
-/** Chooses the scale, and whether there are cards. @param {Point} room @param {Measures} nodes @param {Needs} needs */
-function chooseScale(room, { smallest, withTerms, pleasant }, { cards, keepsCards, least }) {
+/** @param {Point} room @param {Measures} nodes @param {Needs} needs */
+function chooseScale(room, { smallest, pleasant }, { cards, least }) {
   const wanted = scaleToFit(room, { x: pleasant.x + cards.x, y: Math.max(pleasant.y, cards.y) })
-  const scale = Math.min(clamp(wanted, scaleOf(least), SCALE_MAX), scaleToFit(room, smallest)) || 1 // a hidden figure has no size
-  const squeezed = room.x / (smallest.x + cards.x)
-  if (keepsCards && squeezed >= scaleOf(TYPE.small)) return { scale: Math.min(scale, squeezed), hasCards: true }
-  return { scale, hasCards: withTerms.x + cards.x <= room.x / scale }
+  const most = scaleToFit(room, { x: smallest.x + cards.x, y: Math.max(smallest.y, cards.leastY) })
+  return Math.min(clamp(wanted, scaleOf(least), SCALE_MAX), most) || 1 // a hidden figure has no size
 }
 
 /** Spreads the nodes over an area. @param {Point} area @param {Measures} nodes */
@@ -78,22 +76,20 @@ function spread(area, { span, reach, marginY, tightRadii }) {
 }
 
 /**
- * Plans a picture that fills a figure. The plan depends only on the figure's size in rem. If room is short, the answers and the cards
- * are left out (but see `keepsCards`), and only then does the type get smaller than `least`.
+ * Plans a picture that fills a figure. The plan depends only on the figure's size in rem. If room is short, the type gets smaller,
+ * because the answers and the cards are never left out.
  * @param {Element} figure @param {Needs} needs @returns {Layout}
  */
 export function layOut(figure, needs) {
-  const { answerWidth, cards, least } = needs
+  const { answerWidth, cards } = needs
   const box = figure.getBoundingClientRect()
   const room = { x: box.width / remPixels() * 16, y: box.height / remPixels() * 16 }
   const nodes = measureNodes(needs)
-  if (answerWidth > 0 && scaleToFit(room, nodes.smallest) < scaleOf(least)) return layOut(figure, { ...needs, answerWidth: 0 })
-  const { scale, hasCards } = chooseScale(room, nodes, needs)
+  const scale = chooseScale(room, nodes, needs)
   const size = { x: room.x / scale, y: room.y / scale }
-  const cardsWidth = hasCards ? cards.x : 0
-  const { radii, marginX } = spread({ x: size.x - cardsWidth, y: size.y }, nodes)
-  const frame = [-(size.x + cardsWidth) / 2, -size.y / 2, size.x, size.y].map(value => Number(value.toFixed(1)))
-  const cardsLeft = cardsWidth ? Math.round(-nodes.span.x * radii.x / 2 - marginX - cardsWidth) : undefined
+  const { radii, marginX } = spread({ x: size.x - cards.x, y: size.y }, nodes)
+  const frame = [-(size.x + cards.x) / 2, -size.y / 2, size.x, size.y].map(value => Number(value.toFixed(1)))
+  const cardsLeft = Math.round(-nodes.span.x * radii.x / 2 - marginX - cards.x)
   const answerRoom = answerWidth && Math.floor(Math.min(answerWidth, 2 * marginX - 8, nodes.apart * radii.x - TEXT / 2))
   return { radii, frame, answerRoom, cardsLeft }
 }

@@ -1,5 +1,7 @@
 // Draws the history of a scene: each node's roles over time, steps, faults, changes, and the outcomes of calls.
-import { draw, widthOf } from './dom.js'
+import { draw } from './dom.js'
+import { classOfRole } from './picture.js'
+import { widthOf } from './text_width.js'
 
 const TEXT = 14, LEFT = 58, TOP = 22, CALLS = 36, COLUMN = 4, TICK = 64 // in the figure's units, which grow with its type
 
@@ -22,11 +24,11 @@ function drawNode({ begin, now, x, lane }, { id, spans }) {
   const shown = spans.filter(({ to = now, role }) => to >= begin && role !== 'not started')
   return [draw('text', { x: 0, y: baseline }, `node ${id}`), ...shown.flatMap(({ from, to = now, role, term }) => {
     const width = Math.max(1, x(to) - x(from))
-    const bar = titled('rect', { x: x(from), y, width, height: lane - 3, class: role },
+    const bar = titled('rect', { x: x(from), y, width, height: lane - 3, class: classOfRole(role) },
       `node ${id}: ${role}${term === undefined ? '' : `, term ${term}`}, ${secondsOf(from)} to ${secondsOf(to)}`)
     const label = role === 'leader' ? `leader, term ${term}` : role === 'follower' ? '' : role
     const fitting = [label, role === 'leader' ? `term ${term}` : ''].find(one => one && width > widthOf(one, TEXT) + 8)
-    return fitting ? [bar, draw('text', { x: x(from) + 6, y: baseline, class: `label ${role}` }, fitting)] : [bar]
+    return fitting ? [bar, draw('text', { x: x(from) + 6, y: baseline, class: `label ${classOfRole(role)}` }, fitting)] : [bar]
   })]
 }
 

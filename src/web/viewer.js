@@ -1,18 +1,20 @@
 // Shows a scene: the caption, the picture, each node's log and answers, calls, and changes. show.js and run.js add their own controls.
 import { cardsSize, drawCallers, listCalls } from './calls.js'
 import { Clusters } from './clusters.js'
-import { make, setText, shorten, shortenTo } from './dom.js'
+import { make, setText, shorten } from './dom.js'
 import { listEvents } from './event_list.js'
 import { showFaults } from './faults.js'
 import { listenToFocus, showFocus } from './focus.js'
-import { drawLegend, drawLogs, emsOf } from './logs.js'
+import { drawLegend, drawLogs } from './logs.js'
 import { listMessages, showMessages } from './messages.js'
 import { hideOverlaps } from './overlaps.js'
 import { showPanels, SKEW_MS } from './panels.js'
+import { classOfRole } from './picture.js'
 import { drawRegions, orderOf } from './regions.js'
 import { textOf } from './scene.js'
 import { layOut, Stage, TEXT, TYPE } from './stage.js'
 import { showNotes } from './story.js'
+import { emsOf, shortenTo } from './text_width.js'
 
 const ANSWER_WIDTH = 360 // in the picture's units
 const PINS_SHARE = 0.5 // of the table's width, at most
@@ -39,9 +41,6 @@ const answerText = shown => !shown ? '' : shown.error ? textOf(shown.error).spli
 /** Returns the labels of the pins that have no panel. @param {Scene} scene */
 const shortPins = ({ pins, longPins }) => new Map([...pins].filter(([pin]) => !longPins.has(pin)))
 
-/** Beside the replicas, only the cards of named clients and workers say who has acted. @param {Scene} scene @param {string[]} focus */
-const keepsCards = ({ callers }, focus) => focus.includes('replicas') && [...callers.byName.keys()].some(Boolean)
-
 /** Says where a scene runs. @param {Scene} scene */
 export const worldOf = ({ cluster }) => !cluster ? '' : cluster.mode === 'sim' ? `virtual time, seed ${cluster.seed}` : 'real processes'
 
@@ -61,7 +60,7 @@ function answerOf(scene, node, pin) {
 function rowOf(scene, node, cells, pins) {
   const role = scene.roleOf(node)
   const answers = pins.map(pin => answerOf(scene, node, pin))
-  return make('tr', { id: `row-${node.id}`, class: role.replaceAll(' ', '-') },
+  return make('tr', { id: `row-${node.id}`, class: classOfRole(role) },
     make('th', { scope: 'row' }, make('b', {}, String(node.id)), ' ', make('span', {}, role)),
     make('td', { class: 'vote' }, node.vote ? String(node.vote.voted) : '–'), ...cells,
     ...answers.map(({ text, looks }) => make('td', { class: looks, title: shorten(text) }, shorten(text))))
@@ -85,7 +84,8 @@ function pinWidths(scene, pins, room) {
 /** @param {Scene} whole @param {string[]} focus the parts in focus */
 function showTable(whole, focus) {
   const scene = whole.active, table = byId('nodes'), isFocused = focus.length > 0, isPhone = matchMedia('(max-width: 56rem)').matches
-  const room = Math.round(table.getBoundingClientRect().width / parseFloat(getComputedStyle(table).fontSize))
+  const padding = 2 * parseFloat(getComputedStyle(byId('logs')).paddingLeft) // the table itself is still as wide as its last columns
+  const room = Math.round((byId('logs').clientWidth - padding) / parseFloat(getComputedStyle(table).fontSize))
   const pins = focus.includes('replicas') ? new Map() : shortPins(scene), widths = pinWidths(scene, pins, room)
   const who = roomFor(['9 follower', ...scene.nodes.map(node => `9 ${scene.roleOf(node)}`)]) + 0.5
   const beside = isPhone ? 0 : widths.reduce((a, b) => a + b, who + (isFocused ? 0 : VOTE_EMS)) // on a phone, a log has a line of its own
@@ -125,9 +125,9 @@ export class Viewer {
     this.clusters = new Clusters(byId('picture'), on)
     this.root = root
     const redraw = () => this.redraw()
-    // What fits depends on the window, and on the room that messages and the timeline take.
+    // What fits depends on the window, and on the room that messages, the timeline and the panels take.
     const observer = new ResizeObserver(() => requestAnimationFrame(redraw))
-    for (const element of [root, byId('pending'), byId('history')]) observer.observe(element)
+    for (const element of [root, byId('pending'), byId('history'), byId('picture')]) observer.observe(element)
     listenToFocus(redraw)
   }
 
@@ -145,7 +145,7 @@ export class Viewer {
     setText(byId('caption'), shorten(scene.step || scene.labelOf(scene.active) + leads))
     byId('caption').classList.toggle('long', scene.step.length > CAPTION_MAX)
     const focus = showFocus(this.root, scene)
-    this.root.classList.toggle('keeps-cards', keepsCards(scene, focus))
+    this.root.classList.toggle('has-cards', scene.clusters.some(one => one.callers.byName.size > 0))
     showNotes(byId('notes'), scene)
     byId('facts').dataset.size = scene.nodes.length > 5 ? 'many' : scene.nodes.length > 3 ? 'some' : 'few'
     showTable(scene, focus)
@@ -181,7 +181,6 @@ export class Viewer {
     const answers = scene.nodes.map(node => shortenTo(answerText(node.answers.get(pin)), TEXT, ANSWER_WIDTH))
     const zones = scene.nodes.map((_, i) => textOf(scene.cluster?.zones?.[i] ?? ''))
     const layout = layOut(view.figure, { count, cards: cardsSize(scene), least: focus.length > 0 ? TYPE.focused : TYPE.small,
-      keepsCards: keepsCards(scene, focus),
       answerWidth: pin === undefined ? 0 : TEXT * roomFor(['0', ...answers]),
       hasSides: zones.some(Boolean) || scene.faults.some(mark => mark.node) })
     if (view.shape !== JSON.stringify([zones, layout])) {
@@ -195,9 +194,9 @@ export class Viewer {
     for (const node of scene.nodes) {
       const { answer } = view.picture.nodes[node.id - 1]
       answer.setAttribute('class', answerOf(scene, node, pin).looks)
-      setText(answer, layout.answerRoom > 0 ? shortenTo(answers[node.id - 1], TEXT, layout.answerRoom) : '')
+      setText(answer, shortenTo(answers[node.id - 1], TEXT, layout.answerRoom))
     }
-    view.picture.showPin(layout.answerRoom > 0 ? scene.pins.get(pin) ?? '' : '')
+    view.picture.showPin(scene.pins.get(pin) ?? '')
     drawCallers(view.picture, scene, layout)
     view.picture.showJoint(scene.joint)
     showFaults(view.picture, (from, to) => scene.isCut(from, to), scene.held, scene.faults)
