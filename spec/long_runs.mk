@@ -38,8 +38,11 @@ shadow-changes: all ## 100 planted changes of behaviour: `deploy --shadow` must 
 build/.page-deps: spec/long_runs.mk | test-deps
 	$(call need,chromium:chromium $(NEEDS_nginx))
 
+build/.firefox-deps: spec/long_runs.mk | build/.page-deps
+	$(call need,firefox-esr:firefox-esr /usr/share/fonts/truetype/dejavu/DejaVuSans.ttf:fonts-dejavu-core)
+
 # The suite leaves these cases out, because a browser is a large download.
-test-page: test-deps all build/.page-deps ## a node's pages, the lab, the website, examples/guests.html and an EventSource, in a headless Chromium (SHOTS=FOLDER: with a picture of each step)
+test-page: test-deps all build/.firefox-deps ## a node's pages, the lab, the website, examples/guests.html and an EventSource, in headless Chromium and Firefox (SHOTS=FOLDER: with a picture of each step)
 	@$(RUN_SPEC) spec/live/page/in_browser.lua
 
 screenshot: test-deps all build/.page-deps ## make the README's screenshot of dev's page, in a headless Chromium

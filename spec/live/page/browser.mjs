@@ -79,6 +79,17 @@ export async function openBrowser(folder) {
   return { open, step, close, said }
 }
 
+// Waits until an expression is true in the page of `run`, and returns its value.
+export async function waitUntil(run, expression, said) {
+  for (const end = Date.now() + WAIT_MS; Date.now() < end;) {
+    // A navigation that is in progress can end the evaluation; the next attempt runs in the new page.
+    const value = await run(expression).catch(error => { if (!/navigated or closed/.test(error.message)) throw error })
+    if (value) return value
+    await new Promise(resolve => setTimeout(resolve, 50))
+  }
+  throw new Error(`never true: ${expression}\n${await run('document.body.innerText')}\n${said.join('\n')}`)
+}
+
 function makePage(send, said) {
   // Evaluates an expression in the page, waits for it if it is a promise, and returns its value.
   async function run(expression) {
@@ -87,16 +98,7 @@ function makePage(send, said) {
     return result.value
   }
 
-  // Waits until an expression is true, and returns its value.
-  async function until(expression) {
-    for (const end = Date.now() + WAIT_MS; Date.now() < end;) {
-      // A navigation that is in progress can end the evaluation; the next attempt runs in the new page.
-      const value = await run(expression).catch(error => { if (!/navigated or closed/.test(error.message)) throw error })
-      if (value) return value
-      await new Promise(resolve => setTimeout(resolve, 50))
-    }
-    throw new Error(`never true: ${expression}\n${await run('document.body.innerText')}\n${said.join('\n')}`)
-  }
+  const until = expression => waitUntil(run, expression, said)
 
   async function go(url) {
     await send('Page.navigate', { url })
@@ -112,6 +114,7 @@ function makePage(send, said) {
 
   return {
     send, run, until, go, press,
+    resize: (width, height) => send('Emulation.setDeviceMetricsOverride', { width, height, deviceScaleFactor: 1, mobile: false }),
     type: text => send('Input.insertText', { text }),
     shoot: async path => writeFileSync(path, Buffer.from((await send('Page.captureScreenshot')).data, 'base64')),
   }

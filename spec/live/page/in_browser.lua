@@ -1,8 +1,14 @@
--- The pages of a node, and examples/guests.html, in a headless Chromium: `make test-page`. steps.mjs says what is done there.
+-- The pages of a node, and examples/guests.html, in headless Chromium and Firefox: `make test-page`. steps.mjs says what is done there.
 local closed_port = require 'spec.support.closed_port'
 local P = require 'spec.support.processes'
 local proxy = require 'spec.support.proxy'
 local steps = require 'spec.live.doors.steps'
+
+local function record_demos(p)
+  for name in select(2, P.sh 'ls examples/demos'):gmatch '(%w+)%.lua' do
+    p:says(('sim examples/demos/%s.lua --seed 1 --html %s'):format(name, p:path(name .. '.html')), 0)
+  end
+end
 
 describe('the page in a browser', function()
   it('shows a cluster, runs commands, follows queries and events, and sees a leader die', function()
@@ -282,12 +288,51 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
   it('can be read from the back of the room at each prompt of every demo', function()
     local p = P.new(0)
     finally(function() p:close() end)
-    for name in select(2, P.sh 'ls examples/demos'):gmatch '(%w+)%.lua' do
-      p:says(('sim examples/demos/%s.lua --seed 1 --html %s'):format(name, p:path(name .. '.html')), 0)
-    end
+    record_demos(p)
     local code, said = P.sh(('node spec/live/page/legible.mjs %s %s/*.html 2>&1'):format(os.getenv('SHOTS') or '-', p.dir))
     assert.equal(0, code, said)
     assert.truthy(said:find 'visited failover', said)
+  end)
+
+  it('shows the same texts of every demo in Firefox, and with a tall and a wide font', function()
+    local p = P.new(0)
+    finally(function() p:close() end)
+    record_demos(p)
+    local code, said = P.sh(('node spec/live/page/same_texts.mjs %s %s %s/*.html 2>&1'):format(require 'spec.support.npm'(),
+      os.getenv('SHOTS') or '-', p.dir))
+    assert.equal(0, code, said)
+    assert.matches('compared [1-9]%d+ texts in the picture of failover', said)
+  end)
+
+  it("runs a show, dev's page and the lab in Firefox", function()
+    local p = P.new(2)
+    finally(function() p:close() end)
+    p:write('talk.lua', [[local c = require 'tidelock.cluster' { mode = 'sim', machines = { kv = 'examples/kv.lua' } }
+      c:show('kv.get', 'colour')
+      assert(c:with { name = 'Ann' }:call('kv.set', 'colour', 'green'))
+      c:sleep(1000)
+      c:prompt('Ann has painted it')]])
+    p:background(('run %s --show=%d'):format(p:path 'talk.lua', p.ports[1]), 'show')
+    p:background('lab --port ' .. p.ports[2], 'lab')
+    p:background('dev examples/kv.lua', 'dev', ('TMPDIR=%s '):format(p.dir))
+    local addresses = {}
+    for i, name in ipairs { 'show', 'dev', 'lab' } do
+      p:wait('the address of ' .. name, function()
+        addresses[i] = p:read(name .. '.said'):match(name == 'dev' and 'In a browser, (%S+)%s' or '(http://%S+)%s')
+        return addresses[i]
+      end)
+    end
+    local code, said = P.sh(('node spec/live/page/in_firefox.mjs %s %s %s 2>&1'):format(require 'spec.support.npm'(),
+      table.concat(addresses, ' '), os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+  end)
+
+  it('hides no value, call or result in a crowded picture', function()
+    local p = P.new(0)
+    finally(function() p:close() end)
+    p:says('run spec/live/page/crowded.lua ' .. p:path 'crowded.html', 0)
+    local code, said = P.sh(('node spec/live/page/crowded.mjs %s %s 2>&1'):format(p:path 'crowded.html', os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
   end)
 
   it('shows who acts, and what became of each write', function()

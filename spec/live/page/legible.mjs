@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { openBrowser } from './browser.mjs'
+import { settle } from './screen.mjs'
 
 const [folder, ...reports] = process.argv.slice(2)
 const STEP_MS_MAX = 20000
@@ -63,11 +64,9 @@ function measure(focus) {
   return { problems, cells: [...document.querySelectorAll('#nodes .entry')].map(cell => cell.textContent) }
 }
 
-const settle = () => page.run('new Promise(drawn => requestAnimationFrame(() => requestAnimationFrame(() => requestAnimationFrame(drawn))))')
-
 async function look(what, height, focus) {
   await page.send('Emulation.setDeviceMetricsOverride', { width: height * 16 / 9, height, deviceScaleFactor: 1, mobile: false })
-  await settle()
+  await settle(page)
   const seen = await page.run(`(${measure})(${JSON.stringify(focus)})`)
   if (folder !== '-' && height === 720) await page.shoot(`${folder}/${what.replaceAll(' ', '-')}.png`)
   for (const problem of new Set(seen.problems)) fail(`${what}, ${height}p: ${problem}`)
