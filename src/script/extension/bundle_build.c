@@ -361,8 +361,8 @@ static void explain_plain_module(struct build *build, size_t start)
         return;
     build->why->size = start;
     say(build->why, "%s.lua: this is a plain Lua module, not a service; %s", build->files[0].name,
-        "return a table with `name` and `version`, put the functions into its `commands` or `queries`, "
-        "and keep the data in ctx.state (tidelock help objects)");
+        "return a table that has the functions in `commands` or `queries`, give each function `ctx` as its first "
+        "parameter, and keep the data in ctx.state (tidelock help objects)");
 }
 
 /* The name that a service gives itself, found by loading it. */

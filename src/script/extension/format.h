@@ -52,7 +52,8 @@ const char *format_name(const struct format *format);
 double format_version(const struct format *format);
 
 /* Returns the kind that the module of this bundle, packed as a format, is meant to be: to tell a user which kind of
- * file it is. BUNDLE_ANY: it is a plain Lua module, of none of the kinds. `missed` receives the names that require did not find (script/module/require.h). */
+ * file it is. BUNDLE_ANY: it is a plain Lua module, of none of the kinds. `missed` receives the names that require did
+ * not find (script/module/require.h). */
 enum bundle_kind format_look(struct slice bundle, struct buffer *missed);
 
 /* The input of `write`, and the functions that take its bytes and count its rows. */
