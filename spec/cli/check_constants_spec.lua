@@ -191,9 +191,9 @@ describe('a function that is made on the first line of another', function()
     it('must be moved: ' .. way, function()
       local status, said = check('--constants', source)
       assert.equal(1, status)
-      assert.matches('^[^\n]*declaring counter does not cover it, so move it into a variable of its own', said)
-      assert.not_matches('add constants = ', said)
-      if not source:find(DECLARED, 1, true) then assert.not_matches('counter = counter', said) end
+      assert.matches('declaring counter does not cover it, so move it into a variable of its own', said)
+      -- Only a trial shows that a missing declaration would not help, so the host's own line keeps its advice in that case.
+      assert.not_matches(source:find(DECLARED, 1, true) and 'add constants = ' or '\n.*counter = counter', said)
     end)
   end
 
@@ -201,6 +201,16 @@ describe('a function that is made on the first line of another', function()
     local moved = 'local function zero() return 0 end\n' .. IN_VARS:gsub('function%(%) return 0 end', 'zero')
     assert.same({ 'M.constants = { zero = zero }', '0' }, { paste(service(moved, '', 'return ctx.state.x.a')) })
   end)
+end)
+
+it('a refused build, which dev repeats every second, generates no calls', function()
+  local script = checker.write('build.lua', [[
+    require 'tools.test.random_calls'.steps = function() print 'generated' end
+    print(select(2, require 'internal.deploy'.build(arg[1])))]])
+  local path = checker.write('m.lua', service('local function zero() return 0 end M.vars = { x = { zero } }', ''))
+  local _, said = checker.sh(('%s run %s %s 2>&1'):format(checker.BIN, script, path))
+  assert.matches('add constants = { zero = zero }', said)
+  assert.not_matches('generated', said)
 end)
 
 it('check declares no table that calls change, even if no generated call does', function()

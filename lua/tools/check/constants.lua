@@ -354,7 +354,8 @@ local function conclude(plan, is_asked)
   if not is_asked and (is_excused or not adds_class(plan)) then return nil end
   if not is_changed then
     local about_library = origin or suggest_private(plan)
-    finding.text = about_library or 'found nothing to add to `constants`'
+    local remedy = objection and plan.remedies[objection:match(HOST_ADVICE)]
+    finding.text = about_library or remedy or 'found nothing to add to `constants`'
     local declaration = not (about_library or objection) and next(plan.declared) and ':\n    ' .. escape.line(lines_of(plan)[1])
     return service.text(finding) .. (declaration or ''), false, objection
   end
@@ -373,7 +374,8 @@ local function advice(bundle, is, is_asked)
   return conclude(plan, is_asked), is_needed -- what only a library's private value adds fails nothing
 end
 
---- Replaces the host's advice in an error, if it names a variable whose declaration would not help.
+--- Replaces the host's advice in an error, if it names a variable that is already declared, or to which calls write. It makes no
+--- generated calls, because dev repeats it every second while a file is refused.
 ---@param text string
 ---@param bundle string
 ---@param is lint.module? as for constants.advice
@@ -382,7 +384,6 @@ function constants.corrected(text, bundle, is)
   local ending = text:find(HOST_ADVICE) and declarable.ending_of(bundle)
   if not ending then return text end
   local plan = first_plan(bundle, is or module.load(bundle), ending)
-  machine.silently(settle, plan, '')
   return (text:gsub(HOST_ADVICE, plan.remedies))
 end
 
