@@ -42,6 +42,12 @@ describe('tidelock check', function()
     end
   end)
 
+  it('advises `args` in a note, if the function has parameters and declares none', function()
+    local advice = '; declare its `args`[^\n]*\n$'
+    says("m.commands.open = { run = function(ctx, code) ctx.fail 'SHUT' end }", 0, '^note: m.lua:3: no call of m.open [^\n]*SHUT' .. advice)
+    says("function m.commands.open(ctx) ctx.fail 'SHUT' end", 0, '^note: m.lua:3: no call of m.open [^\n]*SHUT\n$')
+  end)
+
   local renew = "m.commands.renew = { args = 'code', run = function(ctx, code) if code:reverse() ~= 'emases' then ctx.fail 'SHUT' end end }"
 
   it('only notes a command that rejects all its calls', function()
