@@ -61,6 +61,11 @@ shop.migrate = { [2] = function(ctx)
   for id, row in ctx.db.prices:pairs() do ctx.db.prices:put(id, { cents = row.cents - 1 }) end
 end }]]
 
+-- Converts a map that the bad deploy does not damage.
+local TO_CENTS = [[
+local function to_cents(ctx) ctx.db.accounts:put(30, { cents = ctx.db.accounts:get(30).cents * 100 }) end
+]]
+
 local BAD_UPGRADE = [[
 function shop.upgrade_row(map, key, value)
   if map == 'prices' then value.cents = value.cents + 1000 end
@@ -268,6 +273,30 @@ describe('the recipe', function()
     write_shop('fixed.lua', 3)
     follow_from_entry 'A deploy damaged rows'
     check_production()
+  end)
+
+  it('for deleted rows converts those of an older version', function()
+    ask('deploy --yes ' .. write_shop('euros.lua', 2, "shop.state.goods = { row = 'price:int' }"))
+    ask('import shop.goods ' .. p:write('goods.jsonl', '{"key":"tea","value":{"price":3}}\n'))
+    ask('export shop.goods -o ' .. p:path 'rows.jsonl')
+    ask('deploy --yes ' .. write_shop('emptied.lua', 3, [[
+      shop.state.goods = { row = 'cents:int' }
+      function shop.migrate(ctx) ctx.db.goods:clear(ctx.all) end]]))
+    p:write('cents.lua', assert(PAGE:match '```lua\n(return function%(record%).-)```'))
+    follow({ recipe('Rows were deleted')[3] .. ' --convert cents.lua' }, { accounts = 'goods' })
+    ask('export shop.goods', '{"key":"tea","value":{"cents":300}}')
+  end)
+
+  it("for a bad deploy keeps the old code's table of migrations, but not its function migrate", function()
+    local as_table, as_function = TO_CENTS .. 'shop.migrate = { [2] = to_cents }', TO_CENTS .. 'shop.migrate = to_cents'
+    ask('deploy --yes ' .. write_shop('old.lua', 2, as_table))
+    ledger.accounts[30] = 3000
+    ask('deploy --yes ' .. write_shop('bad.lua', 3, (RENUMBERING:gsub('%[2%]', '[3]'):gsub('%- 1', '+ 1000'))))
+    write_shop('fixed.lua', 4, as_table)
+    follow_from_entry 'A deploy damaged rows'
+    check_production()
+    ask('deploy --yes ' .. write_shop('again.lua', 5, as_function))
+    ask('export shop.accounts', '"key":30,"value":{"cents":300000}')
   end)
 
   it('for a bad deploy undoes an upgrade_row', function()
