@@ -390,9 +390,13 @@ describe('the command line', function()
   end)
 
   it('fails if an earlier write of its output has failed, and is quiet if the reader leaves', function()
-    local large = BIN .. [[ run -e "io.write(('x'):rep(2 ^ 20))"]] -- leaves nothing in the buffer for the last flush
+    local large = BIN .. ' help api' -- leaves nothing in the buffer for the last flush
     assert.same({ 1, 'tidelock: standard output is incomplete, because a write to it failed\n' }, { sh(large .. ' 2>&1 > /dev/full') })
     assert.same({ 0, '' }, { sh(('{ env --default-signal=PIPE %s | head -c 1 > /dev/null; } 2>&1'):format(large)) })
+  end)
+
+  it('leaves the exit code to a script that has handled a failed write', function()
+    assert.same({ 0, '' }, { sh(BIN .. [[ run -e "assert(not io.write(('x'):rep(2 ^ 20)))" 2>&1 > /dev/full]]) })
   end)
 
   it('says that a file for run is a service, and nothing about other tables', function()

@@ -136,8 +136,10 @@ int main(int count, char **words)
     }
     int exit_code = (int)lua_tointeger(L, -1);
     lua_close(L);
-    /* stdio discards the bytes of a failed write, so the last flush in cli/main.lua can succeed although output was lost. */
-    if (exit_code == EXIT_SUCCESS && ferror(stdout) != 0) {
+    /* stdio discards the bytes of a failed write, so the last flush in cli/main.lua can succeed although output was lost.
+     * A script sees the failure of its own write, and decides what that means. */
+    const bool is_script = count > 1 && strcmp(words[1], "run") == 0;
+    if (exit_code == EXIT_SUCCESS && !is_script && ferror(stdout) != 0) {
         fputs("tidelock: standard output is incomplete, because a write to it failed\n", stderr);
         return EXIT_FAILURE;
     }
