@@ -14,7 +14,7 @@ TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-per
 LINTED := 095ee835
 SINCE  := $(LINTED)
 
-export PATH := $(PATH):$(CURDIR)/build/tools/bin:$(CURDIR)/build/clang-format/bin
+OUTER_PATH := $(OUTER_PATH):$(CURDIR)/build/tools/bin:$(CURDIR)/build/clang-format/bin
 
 # With CHECKERS=required, a missing checker is a failure instead of a skipped case.
 ifeq ($(CHECKERS),required)

@@ -46,6 +46,7 @@ local SHOW = [[
 show: build/.build-deps
 	@echo "links $$(realpath --relative-to=. $(LUAJIT_LIBS))"
 	@echo "runs $$(command -v luajit)"
+	@echo "searches $$PATH"
 	@echo "loads $$LD_LIBRARY_PATH"
 	@pkg-config --exists luajit && echo 'pkg-config knows it'
 ]]
@@ -72,10 +73,15 @@ describe('make, on a machine with conflicting packages,', function()
     for _, part in ipairs { ... } do assert.matches(part, said, 1, true) end
   end
 
+  it('gives recipes the paths of the environment unchanged, and the checkers', function()
+    local _, said = make('', 'show', [[LD_LIBRARY_PATH='$ORIGIN/lib']])
+    assert_says(said, 'loads $ORIGIN/lib\n', '/build/tools/bin')
+  end)
+
   before_each(function()
     p = P.new(0)
     tree = p:path 'tree'
-    assert.equal(0, (P.sh(('mkdir %s %s && cp --parents Makefile $(find src -name "*.mk") src/package/needs.sh %s')
+    assert.equal(0, (P.sh(('mkdir %s %s && cp --parents Makefile $(find src -name "*.mk") spec/lint.mk src/package/needs.sh %s')
       :format(tree, p:path 'mock', tree))))
     p:write('mock/apt-get', APT)
     p:write('mock/dpkg', DPKG)

@@ -39,9 +39,11 @@ SERVERS     := nginx haproxy redis-server promtool
 # If needs.sh has unpacked LuaJIT, all recipes find it before the system's, and so do the specs and the builds of releases. The
 # variables are expanded for each recipe, because the folder can appear while make runs. $(wildcard) would not notice that.
 unpacked_first = $(if $(realpath build/unpacked),$(CURDIR)/build/unpacked/$(1)$(if $(2),:))$(2)
-OUTER_PATH            := $(PATH)
-OUTER_LD_LIBRARY_PATH := $(LD_LIBRARY_PATH)
-OUTER_PKG_CONFIG_PATH := $(PKG_CONFIG_PATH)
+# A value from the environment is not expanded, because it may contain $ORIGIN. To add a folder to PATH, extend OUTER_PATH.
+outer = $(if $(filter environment,$(origin $(1))),$(value $(1)),$($(1)))
+OUTER_PATH            := $(call outer,PATH)
+OUTER_LD_LIBRARY_PATH := $(call outer,LD_LIBRARY_PATH)
+OUTER_PKG_CONFIG_PATH := $(call outer,PKG_CONFIG_PATH)
 override PATH            = $(call unpacked_first,bin,$(OUTER_PATH))
 override LD_LIBRARY_PATH = $(call unpacked_first,lib,$(OUTER_LD_LIBRARY_PATH))
 override PKG_CONFIG_PATH = $(call unpacked_first,lib/pkgconfig,$(OUTER_PKG_CONFIG_PATH))
@@ -73,7 +75,7 @@ no-unpacked-luajit: deps
 	@test ! -e $(UNPACKED_PC) || { printf '%s\n' \
 	  'make cannot install or package libtidelock, because this build uses the LuaJIT in build/unpacked.' \
 	  'Outside this folder, the library would load the conflicting LuaJIT of the system instead.' \
-	  'The binary contains its LuaJIT and needs no other file, so you can copy it: sudo install $(BUILD)/tidelock /usr/local/bin' \
+	  'The binary contains its LuaJIT, so you can copy it: sudo install $(BUILD)/tidelock /usr/local/bin' \
 	  'If the conflicting packages are gone, run make clean first. See "Conflicting packages" in lua/help/installing.md'; exit 2; }
 
 test-deps: $(TEST_STAMP)
