@@ -36,7 +36,7 @@ end
 ---@return table? status
 local function describe(node)
   local name = 'node ' .. node.id
-  if not node:alive() then return node:failed() or name .. ' was removed from the cluster' end
+  if not node:alive() then return node:failed() or name .. (node.left and ' was removed from the cluster' or ' does not run') end
   -- A node creates its files only once it has its port. Until then, an answer at that port may come from another cluster.
   local identity = io.open(node.data .. '/identity')
   if not identity then return name .. ' has not created its files' end
@@ -53,11 +53,12 @@ end
 
 ---@param status table
 ---@param id integer
----@return table? member
-local function find_member(status, id)
+---@return boolean
+local function has_member(status, id)
   for _, member in ipairs(status.members) do
-    if member.id == id then return member end
+    if member.id == id then return true end
   end
+  return false
 end
 
 --- Returns the leader's status. If the leader is a member that the user has added and started, a follower's status stands in for it.
@@ -65,94 +66,71 @@ end
 ---@param statuses table<integer, table>
 ---@return table?
 local function find_leader(cluster, statuses)
-  local latest
   for _, status in pairs(statuses) do
-    if status.leader ~= 0 and not (latest and latest.term >= status.term) then latest = status end
+    local own = cluster:node(status.leader)
+    local speaks_for_leader = status.role == 'leader' or not (own and own.pid)
+    if speaks_for_leader and has_member(status, status.leader) and next(status.service) then return status end
   end
-  if not (latest and find_member(latest, latest.leader)) then return nil end -- a leader that was removed is about to hand over
-  local own = cluster:node(latest.leader)
-  if own and own:alive() then latest = statuses[own.id] end
-  local has_state = latest and latest.leader ~= 0 and next(latest.service)
-  return has_state and latest or nil
 end
 
---- Raises an error if a node has crashed, or all have ended. A single node that refuses its directory is no error, because
---- that is what a removed member does, and only the leader knows the members.
+--- Raises an error if a member has ended. A removed node whose port has changed refuses its directory with another reason than
+--- the removal, so a refusal counts once every running node has named it as a member.
 ---@param cluster table
-local function check_exits(cluster)
-  local has_running_node = false
-  for _, node in ipairs(cluster:nodes()) do
-    if node:alive() then
-      has_running_node = true
-    elseif node.exit ~= EXIT_CONFIG then
-      error(node:failed(), 0)
-    end
+---@param node table
+---@param statuses table<integer, table>
+local function check_exit(cluster, node, statuses)
+  local failure = node:failed()
+  if not failure then return end
+  for id, other in ipairs(cluster:nodes()) do
+    local may_object = other.pid and (not statuses[id] or statuses[id].members[1] and not has_member(statuses[id], node.id))
+    if node.exit == EXIT_CONFIG and may_object then return end
   end
-  if not has_running_node then error(describe(cluster:node(1)), 0) end
+  error(failure, 0)
 end
 
---- Stops the nodes that are no longer members, and reports each node that does not run.
+--- Stops the nodes that are no longer members. One that was down at its removal may not know of it.
 ---@param cluster table
 ---@param leader table its status
 ---@param say fun(...: string)
-local function report_absent(cluster, leader, say)
-  for _, node in ipairs(cluster:nodes()) do
-    if not find_member(leader, node.id) then
-      if node:alive() then node:kill() end -- it was down when it was removed
-      say(('node %d was removed from the cluster, so dev does not run it'):format(node.id))
-    elseif not node:alive() then
-      say('warning: dev continues without a member, because ', (describe(node)))
+local function retire_removed(cluster, leader, say)
+  for id, node in ipairs(cluster:nodes()) do
+    if not has_member(leader, id) then
+      if node:alive() then node:kill() end
+      node.left = true
+      node.wanted = nil
+      say(('node %d was removed from the cluster, so dev does not run it'):format(id))
     end
   end
 end
 
---- Describes the nodes that an election may need.
----@param cluster table
----@param texts string[] as `describe` returns them, by node
----@param statuses table<integer, table>
----@return string[]
-local function list_candidates(cluster, texts, statuses)
-  local newest, list = nil, {}
-  for _, status in pairs(statuses) do
-    if not newest or status.last > newest.last then newest = status end
-  end
-  for id, node in ipairs(cluster:nodes()) do
-    if node:alive() or not newest or find_member(newest, id) then table.insert(list, texts[id]) end
-  end
-  for _, member in ipairs(newest and newest.members or {}) do
-    local text = ('node %d at %s is a member that dev does not start'):format(member.id, member.address)
-    if not cluster:node(member.id) then table.insert(list, text) end
-  end
-  return list
-end
-
---- Waits until the running members have applied the leader's log, for as long as one of the awaited nodes makes progress.
---- Raises an error if none does. Returns early at Ctrl-C.
+--- Waits until dev's members have applied the leader's log, for as long as one of the awaited nodes makes progress.
+--- Raises an error if none does, or if a member ends. Returns early at Ctrl-C.
 ---@param cluster table
 ---@param say fun(...: string)
 function dev_catch_up.wait_for_nodes(cluster, say)
   local goal = math.huge -- one fixed entry, because the nodes are hardly ever equal while clients write
   local seen, progressed_at, reported_at = {}, cluster:time(), cluster:time()
   while not sys.interrupted() do
-    check_exits(cluster)
-    local texts, statuses, awaited = {}, {}, {}
+    local texts, statuses, awaited, has_left = {}, {}, {}, true
     for id, node in ipairs(cluster:nodes()) do texts[id], statuses[id] = describe(node) end
     local leader = find_leader(cluster, statuses)
-    if leader then
-      goal = math.min(goal, leader.last) -- a later leader may have a shorter log
-      for id, node in ipairs(cluster:nodes()) do
-        local is_ready = statuses[id] and statuses[id].leader ~= 0 and statuses[id].applied >= goal
-        if node:alive() and find_member(leader, id) and not is_ready then table.insert(awaited, texts[id]) end
-      end
-      if not awaited[1] then return report_absent(cluster, leader, say) end
-    else
-      awaited = list_candidates(cluster, texts, statuses)
+    if leader then goal = math.min(goal, leader.last) end -- a later leader may have a shorter log
+    for id, node in ipairs(cluster:nodes()) do
+      check_exit(cluster, node, statuses)
+      has_left = has_left and node.left
+      local is_ready = statuses[id] and statuses[id].leader ~= 0 and statuses[id].applied >= goal
+      if not leader or node.wanted and has_member(leader, id) and not is_ready then table.insert(awaited, texts[id]) end
     end
-    for _, text in ipairs(awaited) do
-      if not seen[text] then progressed_at = cluster:time() end
-      seen[text] = true
+    if has_left then error('all nodes of dev were removed from the cluster; to delete their data and start again, add --reset', 0) end
+    if not awaited[1] then return retire_removed(cluster, assert(leader), say) end
+    local _, any = next(statuses)
+    for _, member in ipairs(any and not leader and any.members or {}) do
+      local text = ('node %d at %s is a member that dev does not start'):format(member.id, member.address)
+      if not cluster:node(member.id) then table.insert(awaited, text) end
     end
     local situation = ('%s: %s'):format(leader and 'the nodes to apply their logs' or 'a leader', table.concat(awaited, '; '))
+    if not seen[situation] then progressed_at = cluster:time() end
+    seen[situation] = true
     if cluster:time() - progressed_at > STALL_MS then
       error(('no node has made progress for %d s while dev waited for %s'):format(STALL_MS / 1000, situation), 0)
     end

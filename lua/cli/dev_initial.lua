@@ -1,5 +1,5 @@
 -- cli/dev_initial.lua: notes the edits of `init` and of initial values that a deploy of `tidelock dev` leaves without effect.
-local bytecode, module = require 'tools.check.bytecode', require 'tools.check.module'
+local module = require 'tools.check.module'
 local sorted, stored_form, wire = require 'internal.names'.sorted, require 'internal.stored_form', require 'tidelock.wire'
 
 local dev_initial = {}
@@ -26,72 +26,43 @@ local function is_same(old, new, skipped)
   return true
 end
 
---- Returns what a function does, without what depends on its place in the file.
----@param f lint.function
----@return table
-local function behaviour(f)
-  local constants = {}
-  for i, constant in pairs(f.constants) do
-    constants[i] = type(constant) == 'table' and constant.code and behaviour(constant) or constant
-  end
-  local upvalues = {}
-  for i, upvalue in pairs(f.upvalues) do upvalues[i] = upvalue.name end
-  return { f.code, f.numbers, constants, upvalues }
-end
-
 ---@param service lint.module
----@return table? behaviour nil: it has no init
-local function read_init(service)
-  local is_lua, f = pcall(bytecode.read, service.table.init)
-  return is_lua and behaviour(f) or nil
+---@return string? text of the lines of init itself, without what it calls
+local function init_text(service)
+  local info = type(service.table.init) == 'function' and debug.getinfo(service.table.init, 'S')
+  local source = info and service.sources[info.source:sub(2)]
+  if not (info and source) then return nil end
+  local lines = {}
+  for line in (source .. '\n'):gmatch '(.-)\n' do table.insert(lines, line) end
+  return table.concat(lines, '\n', info.linedefined, math.min(info.lastlinedefined, #lines)) -- Lua also ends a line at a lone CR
 end
 
+--- Call this after a deploy has succeeded, because its migrate may have set a variable.
 ---@param client table
----@param mount string
----@param name string
----@return table? row nil: the variable has none, or the cluster does not answer
-local function read_row(client, mount, name)
-  local page = client:query('tidelock.rows', mount, 'vars', { key = name })
-  return page and page.rows[1]
-end
-
----@param old lint.module
----@param new lint.module
----@param name string
----@return boolean
-local function has_new_initial(old, new, name)
-  local constants = {} -- a deploy does change their contents, so a walk collects them to be skipped
-  is_same(new.table.constants, new.table.constants, constants)
-  return not is_same((old.table.vars or {})[name], new.table.vars[name], constants)
-end
-
---- Call this before a deploy, because only a variable that already has a row ignores its initial value.
----@param client table
----@param before table the deployed code, as deploy.look returns it
+---@param before table the previous code, as deploy.look returns it
 ---@param built table
----@return fun(cli: table) tell prints the notes, after the deploy has succeeded
-function dev_initial.prepare(client, before, built)
-  if not before.shape or before.hash == built.hash then return function() end end
+---@param cli table
+function dev_initial.note(client, before, built, cli)
+  if not before.shape or before.hash == built.hash then return end
   local has_old, old = pcall(module.load, before.bundle)
   local has_new, new = pcall(module.load, built.bundle)
-  if not (has_old and has_new) then return function() end end -- check.warn reports code that it cannot analyse
-  local edited = {}
-  for _, name in ipairs(sorted(built.shape.vars)) do
-    if has_new_initial(old, new, name) and read_row(client, built.mount, name) then table.insert(edited, name) end
+  if not (has_old and has_new) then return end -- check.warn reports code that it cannot analyse
+  if built.shape.init and init_text(old) ~= init_text(new) then
+    cli.say('note: the new init of ', built.mount, ' did not run, because init runs only at the first deploy. ',
+      'Raise the version and change the rows in a migrate, or ', START_OVER)
   end
-  return function(cli)
-    if built.shape.init and not is_same(read_init(old), read_init(new), {}) then
-      cli.say(('note: the new init of %s did not run, because init runs only at the first deploy. Change the rows in a migrate, or %s')
-        :format(built.mount, START_OVER))
-    end
-    for _, name in ipairs(edited) do
-      local row = read_row(client, built.mount, name) -- a migrate may have set it
-      if row and not is_same(stored_form.revive(row.value), new.table.vars[name], {}) then
-        local is_short = type(row.value) == 'number' or type(row.value) == 'boolean'
-        local value = is_short and ' ' .. wire.pack_json(wire.pack(row.value)) or ''
-        cli.say('note: the variable ', name, ' keeps its stored value', value, ', so its new initial value has no effect. ',
-          'Set it in a command or a migrate, or ', START_OVER)
-      end
+  for _, name in ipairs(sorted(built.shape.vars)) do
+    local previous, initial = (old.table.vars or {})[name], new.table.vars[name]
+    local constants = {} -- a deploy does change their contents, so a walk collects them to be skipped
+    is_same(new.table.constants, new.table.constants, constants)
+    local is_edited = previous ~= nil and not is_same(previous, initial, constants)
+    local page = is_edited and client:query('tidelock.rows', built.mount, 'vars', { key = name })
+    local row = page and page.rows[1]
+    if row and not is_same(stored_form.revive(row.value), initial, {}) then
+      local is_short = type(row.value) == 'number' or type(row.value) == 'boolean'
+      local value = is_short and ' ' .. wire.pack_json(wire.pack(row.value)) or ''
+      cli.say('note: the variable ', name, ' keeps its stored value', value, ', so its new initial value has no effect. ',
+        'Set it in a command, or raise the version and set it in a migrate, or ', START_OVER)
     end
   end
 end

@@ -6,20 +6,19 @@ local dev_types = {}
 
 local GENERATED = '`tidelock types` has written this' -- that command refuses to overwrite any other file
 
---- Returns a function that checks the types of a service. It is silent until the declarations or the file change again.
+--- Returns a function that checks the types of a deployed module. It reports a file once, until that has been renewed.
 ---@param cli table
 ---@return fun(built: table)
 function dev_types.checker(cli)
-  local last_checked = {} ---@type table<string, string> both texts, by path
+  local reported = {} ---@type table<string, string> the text of the file, by path
   return function(built)
+    if built.kind ~= 'machine' then return end
     local path, shape = service_types.path(built.path), built.shape
     local stored = text_file.source(path)
-    if not (stored and stored:find(GENERATED, 1, true)) then return end
-    local current = service_types.write(shape.name, shape.state, shape.vars, shape.classes)
-    if stored ~= current and last_checked[path] ~= stored .. current then
-      cli.say_verbatim('note: ', path, ' is out of date; to renew it, run: tidelock types ', quote(built.path))
-    end
-    last_checked[path] = stored .. current
+    if not (stored and stored:find(GENERATED, 1, true)) or stored == reported[path] then return end
+    if stored == service_types.write(shape.name, shape.state, shape.vars, shape.classes) then return end
+    reported[path] = stored
+    cli.say_verbatim('note: ', path, ' is out of date; to renew it, run: tidelock types ', quote(built.path))
   end
 end
 

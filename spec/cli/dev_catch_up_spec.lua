@@ -10,7 +10,7 @@ describe("dev's wait for its nodes", function()
 
   local function starting(files) return nil, { message = ('it has read %d of 9 files'):format(files) } end
 
-  -- Each argument returns what a node answers to a request for its status.
+  -- Each argument returns what a node answers to a request for its status, or is a node that has ended.
   local function wait(...)
     local sys = { now = function() return now end, interrupted = function() return now >= interrupted_at end }
     local fakes = { ['tidelock.sys'] = sys, ['tidelock.wire'] = { unpack = function(value) return true, value end } }
@@ -19,7 +19,9 @@ describe("dev's wait for its nodes", function()
     local nodes = {}
     for id, status in ipairs { ... } do
       local client = { begin_status = function() end, end_status = status, close = function() end }
-      nodes[id] = { id = id, pid = id, data = '', alive = function() return true end, client = function() return client end }
+      nodes[id] = { id = id, pid = id, data = '', wanted = true, alive = function() return true end, client = function() return client end }
+      if type(status) == 'table' then nodes[id] = { id = id, exit = status.exit, wanted = status.exit, alive = function() end } end
+      nodes[id].failed = function(node) return node.exit and 'it has ended' end
     end
     local cluster = { nodes = function() return nodes end, time = function() return now * 1000 end, sleep = function() now = now + 1 end }
     function cluster.node(_, id) return nodes[id] end
@@ -74,6 +76,27 @@ describe("dev's wait for its nodes", function()
     status.leader, status.members = 4, { { id = 1 }, { id = 4 } }
     assert.is_true(wait(function() return status end))
     assert.equal(0, now)
+  end)
+
+  it('ends at once if a member refuses its directory, even without a leader', function()
+    local status = serving(1, 5)
+    assert.same({ false, 'it has ended' }, { wait(function() return status end, { exit = 78 }) })
+    status.role, status.leader = 'candidate', 0
+    assert.same({ false, 'it has ended' }, { wait(function() return status end, { exit = 78 }) })
+    assert.equal(0, now)
+  end)
+
+  it('goes on if a node that is no member refuses its directory', function()
+    local function slow()
+      if now < 5 then return starting(now) end
+      return serving(1, 5)
+    end
+    assert.is_true(wait(slow, function() return serving(2, 5) end, { exit = 78 }))
+    assert.matches('node 3 was removed', said)
+  end)
+
+  it("goes on without a node that was killed on dev's page", function()
+    assert.is_true(wait(function() return serving(1, 5) end, {}))
   end)
 
   it('ends at Ctrl-C', function()

@@ -227,13 +227,14 @@ end
 ---@return table<integer, integer> ports by node; empty if any will do
 ---@return boolean? is_forming
 local function first_ports(nodes)
-  local ports, formed, are_free = {}, true, true
+  local ports, seen, formed, are_free = {}, {}, true, true
   for id = 1, setting.data and nodes or 0 do
     local who = require 'tidelock.files'.who(setting.data .. '/n' .. id)
     if not (who and who.address) then return {} end -- the others have agreed on nothing without this node
     ports[id] = tonumber(who.address:match '%d+$')
     formed = formed and who.formed
-    local socket = sys.listen(ports[id])
+    local socket = not seen[ports[id]] and sys.listen(ports[id]) -- a copied directory names the port of another node
+    seen[ports[id]] = true
     if socket then socket:close() else are_free = false end
   end
   if formed and not are_free then return {} end
