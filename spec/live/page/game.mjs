@@ -118,7 +118,7 @@ await step('continues after the fix, and without the leader', async () => {
   await deploys(3)
   await says(find('[aria-label="game.move"]', FRAME), /remark/)
   assert.deepEqual(await run(typing), ['77', true, 'IFRAME', 40])
-  await logs('dev', /1 line added, 1 removed/)
+  await logs('dev', /1 line added, 1 deleted/)
   await until(`${find('#deploy-error', FRAME)}.hidden`)
   const killed = await until(`${find('#strip .leader')}?.id`)
   await run(`${find('#replica')}.value = 'node ${killed.at(-1)}'; ${find('#replica')}.dispatchEvent(new Event('change'))`)
