@@ -52,6 +52,11 @@ static bool idle_machine(void *context)
     return machine_sweep(((struct node *)context)->machine);
 }
 
+static bool rest_machine(void *context)
+{
+    return machine_rest(((struct node *)context)->machine);
+}
+
 static void machine_job_done(void *owner, void *job)
 {
     struct node *node = owner;
@@ -81,6 +86,11 @@ static void run_view_job(void *context, void *job)
     view_job_run(job, context);
 }
 
+static bool rest_reader(void *context)
+{
+    return reader_rest(context);
+}
+
 static void view_job_done(void *owner, void *job)
 {
     replica_view_done(((struct node *)owner)->replica, job, node_time());
@@ -106,8 +116,12 @@ static void drop_view_job(void *job)
     view_job_free(job);
 }
 
-const struct worker_ops node_reader_ops = {
-    .name = "tidelock-read", .nice = 10, .run = run_view_job, .done = view_job_done, .drop = drop_view_job};
+const struct worker_ops node_reader_ops = {.name = "tidelock-read",
+                                           .nice = 10,
+                                           .run = run_view_job,
+                                           .rest = rest_reader,
+                                           .done = view_job_done,
+                                           .drop = drop_view_job};
 const struct worker_ops node_snapshot_ops = {.name = "tidelock-snap",
                                              .nice = 19,
                                              .run = run_snapshot_job,
@@ -121,5 +135,6 @@ const struct worker_ops node_machine_ops = {.name = "tidelock-lua",
                                             .run = run_machine_job,
                                             .run_briefly = run_machine_job_briefly,
                                             .idle = idle_machine,
+                                            .rest = rest_machine,
                                             .done = machine_job_done,
                                             .drop = drop_machine_job};

@@ -51,7 +51,7 @@ static void fill(struct slot *slot, int fd, uint64_t block)
     if (platform_is_cached(fd, block * BLOCK_BYTES, BLOCK_BYTES))
         return;
     if (slot->bytes == NULL)
-        slot->bytes = mem_huge_page();
+        slot->bytes = mem_chunk(true);
     slot->filled = pread(fd, slot->bytes, BLOCK_BYTES, (off_t)(block * BLOCK_BYTES)) == BLOCK_BYTES;
 }
 
@@ -204,7 +204,7 @@ static void *thread_main(void *argument)
         built->index = ahead->index;
     buffer_close(&ignored);
     disk->free(disk);
-    mem_give_back_own();
+    mem_give_back_end();
     return NULL;
 }
 

@@ -10,8 +10,8 @@ enum {
     BUSY_US_A_SECOND = 50000, /* of CPU */
     FAULTS_LEAST = 512,       /* fewer new pages are not worth the work */
     FREED_BYTES_LEAST = 1024 * 1024,
-    /* A process that was ever larger may have so many holes in its heaps that the loop would miss heartbeats. It gives
-     * only their ends back. */
+    /* A process that was ever larger may have so many holes in its heap that the loop would miss heartbeats. It gives
+     * only the heap's end back. */
     HOLES_KIB_MAX = 512 * 1024
 };
 
@@ -33,14 +33,14 @@ void rest_look(struct rest *rest, struct replica *replica, unsigned seconds, str
         rest->state_bytes = state_bytes;
     if (busy)
         return;
+    for (size_t i = 0; i < count; i++)
+        worker_rest(threads[i]);
     const uint64_t freed = replica_rest(replica) + (rest->state_bytes - state_bytes);
     if (freed < FREED_BYTES_LEAST && (uint64_t)usage.ru_minflt - rest->faults < FAULTS_LEAST)
         return;
     rest->faults = (uint64_t)usage.ru_minflt;
     rest->state_bytes = state_bytes;
-    mem_give_back_own();
+    mem_give_back_end();
     if (usage.ru_maxrss <= HOLES_KIB_MAX)
         mem_give_back_all();
-    for (size_t i = 0; i < count; i++)
-        worker_give_back(threads[i]);
 }

@@ -15,8 +15,8 @@ struct rest {
     uint64_t state_bytes; /* the most that a look has seen since then */
 };
 
-/* Call it on the loop, every `seconds`. If the process has hardly run in that time, the replica drops what it keeps for a
- * load. If that is worth it, the loop and `threads` then give back what is free. */
+/* Call it on the loop, every `seconds`. If the process has hardly run in that time, the replica and `threads` drop what they keep
+ * for a load. If that is worth it, the allocator then gives back what is free. */
 void rest_look(struct rest *rest, struct replica *replica, unsigned seconds, struct worker *const *threads,
                size_t count);
 

@@ -125,7 +125,7 @@ static void *thread_main(void *argument)
 {
     struct starting *starting = argument;
     starting->exit_code = starting->read(starting->context);
-    mem_give_back_own();
+    mem_give_back_end();
     ev_async_send(starting->node->loop, &starting->over);
     return NULL;
 }

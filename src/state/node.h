@@ -28,6 +28,8 @@ enum {
 
 enum { ROW_SHORT_KEY_MAX = 127, ROW_SHORT_VALUE_MAX = 511 };
 
+#define ROW_BORN_MAX UINT64_C(0xFFFFFFFFFFFF)
+
 /* A state may have many millions of rows: so the head has 24 bytes, and none to fill it up. A row whose key or value is
  * too long for it has short_key 0, and its bytes begin with a struct row_sizes. */
 struct row {

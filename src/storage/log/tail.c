@@ -20,7 +20,7 @@ static const uint8_t *zeros(void)
     _Static_assert((int)PREPARE_BYTES <= (int)MEM_HUGE_BYTES, "one page has them all");
     static _Atomic(void *) page;
     void *none = NULL;
-    void *made = atomic_load(&page) == NULL ? mem_huge_page() : NULL;
+    void *made = atomic_load(&page) == NULL ? mem_chunk(true) : NULL;
     if (made != NULL && !atomic_compare_exchange_strong(&page, &none, made))
         mem_pages_free(made, MEM_HUGE_BYTES); /* another node of this process was first */
     return atomic_load(&page);

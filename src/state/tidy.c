@@ -1,0 +1,167 @@
+/* state/tidy.c - moves rows and nodes out of sparse memory, so that a tree's memory follows its size. See state/tree.h.
+ *
+ * The work comes in rounds. A round lets the pool close sparse chunks, and then walks the tree in key order, a few thousand rows in a
+ * step, and replaces whatever lies in those chunks. It does so as a write would: what a view sees is copied and retired, never changed.
+ */
+#include "state/tree_private.h"
+
+enum {
+    /* A walk advances by this many bytes for each byte that is written, so it ends before a sixteenth of the state is replaced. */
+    PACE = 16,
+    DUE_BYTES_LEAST = 1024 * 1024,
+    /* Looking at a row costs one unit, which is about one cache miss. */
+    STEP_UNITS = 4096,
+    MOVED_BYTES_PER_UNIT = 32,
+    STEPS_PER_ENTRY = 8
+};
+
+/* This build finds pointers that are kept for too long: each step moves all that it visits, and the pool overwrites freed blocks. */
+#ifdef DEBUG_MOVES
+#define MOVES_ALL true
+#else
+#define MOVES_ALL false
+#endif
+
+struct step {
+    struct tree *tree;
+    struct slice from; /* the key at which the walk resumes; empty once it is there */
+    size_t units;
+    uint64_t visited_bytes;
+    const struct row *next; /* the key at which the step has stopped; NULL: not yet */
+};
+
+static bool must_move(const struct tree *tree, const void *block, size_t bytes)
+{
+    return MOVES_ALL || pool_must_move(&tree->pool, block, bytes);
+}
+
+static struct node *move_node(struct step *step, struct node *node)
+{
+    struct node *copy = node_copy(&step->tree->pool, node, step->tree->epoch);
+    step->units += node_bytes(node) / MOVED_BYTES_PER_UNIT;
+    tree_drop_node(step->tree, node);
+    return copy;
+}
+
+static struct node *writable(struct step *step, struct node *node)
+{
+    return tree_seen_by_a_view(step->tree, node->born) ? move_node(step, node) : node;
+}
+
+static struct row *move_row(struct step *step, struct row *row)
+{
+    const size_t bytes = row_bytes(row);
+    struct row *copy = memcpy(pool_alloc(&step->tree->pool, bytes), row, bytes);
+    copy->born = step->tree->epoch & ROW_BORN_MAX;
+    step->units += bytes / MOVED_BYTES_PER_UNIT;
+    tree_drop_row(step->tree, row);
+    return copy;
+}
+
+/* Moves a node, and the rows of a leaf or the keys of an inner node, as far as necessary. Returns the node that replaces it. */
+static struct node *tidy_node(struct step *step, struct node *node)
+{
+    for (size_t i = 0; i < node->count; i++)
+        __builtin_prefetch(node->rows[i]->bytes - 1); /* the row's size */
+    if (must_move(step->tree, node, node_bytes(node)))
+        node = move_node(step, node);
+    for (size_t i = 0; i < node->count; i++) {
+        const size_t bytes = row_bytes(node->rows[i]);
+        step->visited_bytes += node->leaf ? bytes : 0;
+        if (must_move(step->tree, node->rows[i], bytes)) {
+            node = writable(step, node);
+            node->rows[i] = move_row(step, node->rows[i]);
+        }
+    }
+    step->units += node->count;
+    return node;
+}
+
+/* Tidies a subtree until the step is over. It visits at least one leaf, so that every step advances. */
+static struct node *tidy_subtree(struct step *step, struct node *node)
+{
+    if (node->leaf) {
+        step->from.size = 0;
+        return tidy_node(step, node);
+    }
+    node = tidy_node(step, node);
+    const size_t first = step->from.size > 0 ? node_child(node, step->from) : 0;
+    for (size_t i = first; i < node->count && step->next == NULL; i++) {
+        if (i > first && step->units >= STEP_UNITS) {
+            step->next = node->firsts[i];
+            break;
+        }
+        struct node *child = tidy_subtree(step, node->children[i]);
+        if (child != node->children[i]) {
+            node = writable(step, node);
+            node->children[i] = child;
+        }
+    }
+    return node;
+}
+
+/* Returns the bytes of the rows that it has visited. */
+static uint64_t walk_on(struct tree *tree)
+{
+    struct tidy *tidy = &tree->tidy;
+    struct step step = {.tree = tree, .from = buffer_slice(&tidy->from)};
+    tree->root = tidy_subtree(&step, tree->root);
+    tree->version++;
+    buffer_clear(&tidy->from);
+    if (step.next != NULL)
+        buffer_append(&tidy->from, row_key(step.next).data, row_key(step.next).size);
+    tidy->is_walking = step.next != NULL;
+    tidy->last_epoch = tree->epoch;
+    return step.visited_bytes;
+}
+
+/* Such a view keeps the old copies of what the last round has moved. Without this wait, a long one could keep the whole state twice. */
+static bool has_view_of_last_round(const struct tree *tree)
+{
+    for (const struct view *view = tree->views; view != NULL; view = view->next)
+        if (view->epoch < tree->tidy.last_epoch)
+            return true;
+    return false;
+}
+
+static bool begin_round(struct tree *tree)
+{
+    const bool is_sparse = pool_is_sparse(&tree->pool);
+    /* Writes between two steps can put a node behind the walk, so a round can miss some. */
+    const bool has_missed = tree->pool.closed_chunks > 0 && !tree->sweeping;
+    if (!(is_sparse || has_missed) || has_view_of_last_round(tree))
+        return false;
+    if (is_sparse)
+        pool_close_sparse(&tree->pool);
+    return true;
+}
+
+bool tree_tidy(struct tree *tree)
+{
+    struct tidy *tidy = &tree->tidy;
+    uint64_t done = 0;
+    if (tree->changes_count > 0)
+        return false;
+    if (pool_release_chunk(&tree->pool, 1)) {
+        done = MEM_HUGE_BYTES;
+    } else if (tidy->is_walking || begin_round(tree)) {
+        done = walk_on(tree) / PACE;
+    } else {
+        if (MOVES_ALL)
+            (void)walk_on(tree);
+        tidy->written = 0;
+        return false;
+    }
+    tidy->written -= done < tidy->written ? done : tidy->written;
+    return true;
+}
+
+void tree_tidy_for_writes(struct tree *tree)
+{
+    const struct tidy *tidy = &tree->tidy;
+    for (size_t steps = 0; MOVES_ALL || tidy->written * PACE >= DUE_BYTES_LEAST; steps++) {
+        const bool is_a_walk_behind = tidy->written * PACE > tree_footprint(tree);
+        if ((steps >= STEPS_PER_ENTRY && !is_a_walk_behind) || !tree_tidy(tree))
+            return;
+    }
+}
