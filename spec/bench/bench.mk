@@ -56,6 +56,9 @@ bench-transfers: $(PROGRAM) $(LOADGEN) build/.peers-deps ## transfers between ac
 bench-snapshot: $(PROGRAM) $(LOADGEN) build/.redis-deps ## latency during a snapshot, beside Redis' BGSAVE, and during its transfer
 	@$(RUN_BENCH) spec/bench/snapshot.lua $(LOADGEN)
 
+bench-memory: $(PROGRAM) build/.redis-deps ## memory after rows grow, shrink and are rewritten, beside Redis, and with a full state (ONLY=pattern)
+	@$(RUN_BENCH) spec/bench/memory.lua
+
 # --- tidelock alone ---------------------------------------------------------------------------------------------------
 bench-growth: $(PROGRAM) $(LOADGEN) ## writes as rows, values, nodes and clients grow, and reads at the leader and at a follower
 	@$(RUN_BENCH) spec/bench/growth.lua $(LOADGEN)
