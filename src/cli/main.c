@@ -102,6 +102,13 @@ static int traceback(lua_State *L)
     return 1;
 }
 
+/* cli/main.lua says the same if Lua's own heap cannot grow. */
+__attribute__((noreturn)) static void exit_out_of_memory(void)
+{
+    fputs("tidelock: out of memory; give this command more memory, or less data\n", stderr);
+    _exit(EXIT_BUG);
+}
+
 int main(int count, char **words)
 {
     platform_find_program(count > 0 ? words[0] : "");
@@ -110,11 +117,10 @@ int main(int count, char **words)
     else if (getpid() == 1)
         exit_signal_install(EXIT_SIGNAL_AS_SHELL);
     mem_own_allocator();
+    mem_on_exhaustion(exit_out_of_memory);
     lua_State *L = luaL_newstate();
-    if (L == NULL) {
-        fputs("tidelock: out of memory\n", stderr);
-        return EXIT_BUG;
-    }
+    if (L == NULL)
+        exit_out_of_memory();
     luaL_openlibs(L);
     /* Compiled loops over pairs() can miss keys: LuaJIT's issue 827 is in Debian 12, 1510 in all versions before August 2026. */
     luaJIT_setmode(L, 0, LUAJIT_MODE_ENGINE | LUAJIT_MODE_OFF);

@@ -7,6 +7,7 @@
 #include <ev.h>
 
 #include "base/check.h"
+#include "base/memory.h"
 #include "library/handle.h"
 #include "node/crash.h"
 
@@ -72,6 +73,7 @@ int serve_node(struct node_options *options, enum log_format format, struct buff
     log_setup(options->log_level, format);
     log_set_node(options->id);
     options->owns_process = true;
+    mem_on_exhaustion(NULL); /* a node must abort, so that it notes the entry at which to park (node/crash.h) */
     crash_watch(options->data);
     serving.exit_code = handle_open(options, &program, &serving.handle, why);
     if (serving.handle != NULL) {
