@@ -153,6 +153,17 @@ describe('a query at a follower', function()
     assert.is_true(w.world.nodes[node].replica.reads.count < 600)
   end)
 
+  it('is answered when the generation of its slot wraps around', function()
+    core.load('tools/sim/cluster/world_private.h', 'replica/replica_private.h')
+    local w = W.formed()
+    local node = (w:leader() + 1) % 3
+    assert.equal(1, w:call(node, 'counter.add', 'a').value)
+    local requests = w.world.nodes[node].replica.requests
+    assert.same({ 0, 0 }, { tonumber(requests.count), requests.first_free })
+    requests.slots[0].generation = 2 ^ 32 - 2
+    for _ = 1, 3 do assert.equal(1, value(w, node, { timeout = 1000 }).value) end
+  end)
+
   it('is right under random faults', function()
     for seed = 1, seeds.some(8) do
       local w, random, known = W.formed { seed = seed }, core.random(seed), 0

@@ -120,7 +120,7 @@ static struct pending *new_request(struct replica *replica)
         replica->requests.capacity = grown;
     }
     struct pending *request = &replica->requests.slots[replica->requests.first_free];
-    uint32_t generation = request->generation + 1;
+    const uint32_t generation = request->generation % UINT32_MAX + 1; /* never 0, because the token 0 means none */
     replica->requests.first_free = request->next_free;
     *request = (struct pending){.state = REQUEST_WAITING, .generation = generation, .bytes = request->bytes};
     replica->requests.count++;
