@@ -82,6 +82,7 @@ struct machine {
     struct machine_migration migration;
     struct machine_waiting waiting;
     struct machine_sweep sweep;
+    uint64_t rewritten;            /* see machine_status */
     struct membership *membership; /* machine/membership/membership_private.h */
     struct machine_frozen *frozen; /* views in use, youngest first */
     struct machine_skip *skips;    /* entries that a SKIP of the log names, not applied yet */

@@ -219,6 +219,21 @@ static bool fits_memory(const struct row_source *source, const struct machine_op
     return false;
 }
 
+bool snapshot_may_fit(struct disk *disk, const char *name, const struct machine_options *options,
+                      struct buffer *why)
+{
+    if (memory_usable() == SIZE_MAX)
+        return true;
+    struct buffer unreadable = {0};
+    struct row_source source = {.why = &unreadable};
+    const bool has_head = row_source_open(&source, disk, name) == STATUS_OK;
+    source.why = why;
+    const bool may_fit = !has_head || fits_memory(&source, options);
+    row_source_close(&source);
+    buffer_close(&unreadable);
+    return may_fit;
+}
+
 static enum status build(struct building *building, const struct machine_options *options, struct disk *disk,
                          const char *name)
 {

@@ -20,7 +20,7 @@ struct snapshot_policy {
     uint64_t published_at;      /* boot_ms when the newest snapshot was published, or the core started */
     uint64_t appended_at_snapshot; /* cache.appended when the newest snapshot was frozen */
     uint64_t bytes_at_start;       /* bytes of the log after the newest snapshot that earlier runs wrote */
-    uint64_t work;                 /* Lua instructions of all entries that this run has applied */
+    uint64_t work;                 /* machine_job.work of all entries that this run has applied */
     uint64_t work_at_snapshot;     /* `work` when the newest snapshot was frozen */
     raft_index idle_index;         /* the last applied entry */
     uint64_t idle_since;           /* boot_ms since when it has been the last */
@@ -96,6 +96,7 @@ struct snapshot_receiver {
     uint32_t doublings;          /* of the next pause */
     uint64_t not_before;         /* boot_ms until which offers are ignored after a failure */
     bool lacks_space;            /* the file of the last failure does not fit on the disk */
+    bool lacks_memory;           /* the last attempt failed because the file's state does not fit into memory */
 };
 
 /* The transfer of a snapshot to one peer (send.c). The peer pulls, so the sender can forget a transfer at any time.

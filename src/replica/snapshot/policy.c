@@ -9,6 +9,7 @@
  */
 #include "replica/snapshot/policy.h"
 
+#include "base/memory_budget.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/shared.h"
@@ -101,6 +102,13 @@ static uint64_t interval_due_at(const struct replica *replica)
     return every_ms != 0 ? replica->snapshots.policy.published_at + with_jitter(replica, every_ms) : UINT64_MAX;
 }
 
+/* A snapshot holds the old version of each row that changes while it is written, so during a rewrite it can double the memory.
+ * A version that waits for its indexes only adds rows, so the snapshot of the previous deploy can be written meanwhile. */
+static bool deploy_is_rewriting(const struct replica *replica)
+{
+    return replica->machine.migrating || replica->machine.clearing;
+}
+
 /* --- the decision --- */
 
 bool snapshot_policy_is_newer(const struct replica *replica, raft_index index)
@@ -165,7 +173,7 @@ enum snapshot_reason snapshot_policy_reason(const struct replica *replica)
     if (reaches(replica, bytes, options->bytes) && bytes >= with_jitter(replica, newest->bytes))
         return SNAPSHOT_DUE_BYTES;
     /* A few small entries can take long to apply, as in a migration, and a restart applies them again. */
-    if (reaches(replica, work, options->work) && work >= replica->machine.bytes)
+    if (reaches(replica, work, options->work) && work >= replica->machine.bytes && !deploy_is_rewriting(replica))
         return SNAPSHOT_DUE_WORK;
     if (reaches(replica, entries, options->entries)) /* --snapshot-entries */
         return SNAPSHOT_DUE_ENTRIES;
@@ -184,6 +192,12 @@ uint64_t snapshot_policy_due_at(const struct replica *replica)
     const uint64_t interval = interval_due_at(replica);
     const uint64_t at = idle < interval ? idle : interval;
     return at != UINT64_MAX && is_allowed(replica) && replica_has_code(replica) ? at : UINT64_MAX;
+}
+
+bool snapshot_policy_yields_to_deploy(const struct replica *replica)
+{
+    return deploy_is_rewriting(replica) && replica->machine.footprint > memory_share(MEMORY_STATE) / 2 &&
+           snapshot_policy_reason(replica) == SNAPSHOT_NOT_DUE;
 }
 
 /* --- events --- */

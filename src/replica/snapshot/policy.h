@@ -25,6 +25,9 @@ enum snapshot_reason {
 enum snapshot_reason snapshot_policy_reason(const struct replica *replica);
 /* Returns the boot_ms at which one is due if nothing else happens: 0 for now, UINT64_MAX for never. */
 uint64_t snapshot_policy_due_at(const struct replica *replica);
+/* True if the snapshot that is being taken should be cancelled: it can wait, and a deploy is rewriting a state that does not fit into
+ * memory twice. */
+bool snapshot_policy_yields_to_deploy(const struct replica *replica);
 /* True if a snapshot at `index` is newer than the newest one, or replaces it because it is damaged. */
 bool snapshot_policy_is_newer(const struct replica *replica, raft_index index);
 /* True while a stopping node takes its final snapshot, or still has to. */
@@ -39,7 +42,7 @@ void snapshot_policy_allow_final(struct replica *replica);
 void snapshot_policy_init(struct replica *replica, uint64_t log_bytes);
 void snapshot_policy_core_started(struct replica *replica);
 void snapshot_policy_turn(struct replica *replica);
-/* Entries were applied that took `work` Lua instructions. */
+/* Entries were applied, with this machine_job.work (replica/jobs.h). */
 void snapshot_policy_applied(struct replica *replica, uint64_t work);
 /* A snapshot was published. Its state was frozen when cache.appended and policy.work had these values. */
 void snapshot_policy_published(struct replica *replica, uint64_t appended, uint64_t work);

@@ -35,6 +35,9 @@ static struct snapshot_job *new_job(struct replica *replica, enum snapshot_job_t
     job->type = type;
     job->file = replica->snapshots.receive.file;
     job->number = replica->snapshots.receive.number;
+    job->machine_options = replica->snapshots.machine;
+    job->machine_options.held_rows = replica->machine.rows;
+    job->machine_options.held_bytes = replica->machine.bytes;
     return job;
 }
 
@@ -74,14 +77,23 @@ static void fail(struct replica *replica, const char *why)
         (unsigned long long)receive->file.index, why);
 }
 
-/* This disk fails to store the snapshot. The part that was fetched is in the way, and so is an own snapshot that is not
+/* If the state does not fit into memory, the head of the file stays, so that a repeated offer is refused without a transfer.
+ * Otherwise this disk fails to store the snapshot. The part that was fetched is then in the way, and so is an own snapshot that is not
  * published yet. */
-static void give_up(struct replica *replica, const char *why)
+static void give_up(struct replica *replica, const struct snapshot_job *job)
 {
+    replica->snapshots.receive.lacks_memory = job->lacks_memory;
+    if (job->lacks_memory) {
+        char why[SNAPSHOT_WHY_BYTES];
+        snprintf(why, sizeof why, "this node stays behind, because the leader's state does not fit: %.300s",
+                 job->why);
+        fail(replica, why);
+        return;
+    }
     if (replica->snapshots.writer.state == WRITER_CONFIRMING)
         snapshot_writer_cancel(replica);
     remove_file(replica);
-    fail(replica, why);
+    fail(replica, job->why);
 }
 
 /* Removes a partly fetched snapshot, of this start or an earlier one, once the log has the entries that it covers. */
@@ -144,6 +156,7 @@ static void resume(struct replica *replica)
     receive->state = RECEIVE_RESUMING;
     receive->number++; /* pieces that are still being written belong to what was before */
     receive->removed = false;
+    receive->lacks_memory = false;
     atomic_store(&receive->progress.rows_done, 0);
     snapshot_submit(replica, new_job(replica, SNAPSHOT_JOB_RESUME));
 }
@@ -161,7 +174,9 @@ void snapshot_receive_offered(struct replica *replica, node_id from, const struc
             pull(replica, false); /* the fetch progresses */
         return;
     }
-    if (!fetching && replica->now.boot_ms < receive->not_before)
+    /* A newer state may be smaller, and finding out costs only one piece. */
+    const bool may_be_smaller = receive->lacks_memory && file->index > receive->file.index;
+    if (!fetching && !may_be_smaller && replica->now.boot_ms < receive->not_before)
         return;
     bool other = receive->from != from;
     receive->from = from;
@@ -185,9 +200,6 @@ static void build(struct replica *replica)
     atomic_store(&receive->progress.cancel, false);
     atomic_store(&receive->progress.rows_done, 0);
     job->progress = &receive->progress;
-    job->machine_options = replica->snapshots.machine;
-    job->machine_options.held_rows = replica->machine.rows;
-    job->machine_options.held_bytes = replica->machine.bytes;
     snapshot_submit(replica, job);
 }
 
@@ -223,7 +235,7 @@ static void piece_written(struct replica *replica, const struct snapshot_job *jo
         return;
     if (job->status != STATUS_OK) {
         receive->number++; /* those behind it fail, too */
-        give_up(replica, job->why);
+        give_up(replica, job);
         return;
     }
     receive->offset = job->offset + job->bytes.size;
@@ -241,7 +253,7 @@ static void resumed(struct replica *replica, const struct snapshot_job *job)
         return;
     receive->lacks_space = job->status == STATUS_NO_SPACE;
     if (job->status != STATUS_OK) {
-        give_up(replica, job->why);
+        give_up(replica, job);
         return;
     }
     receive->offset = receive->expected = job->offset <= receive->file.bytes ? job->offset : 0;
