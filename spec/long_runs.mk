@@ -1,7 +1,7 @@
 # The tests that take too long for `make test-more`.
 ## Long runs
 
-.PHONY: sim new-seeds soak orders damage overload storm shadow-changes test-page screenshot test-shipping exhaustive
+.PHONY: sim new-seeds soak orders damage overload storm shadow-changes test-page screenshot test-shipping exhaustive ageing
 
 sim: ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(MAKE) -s spec SPEC=spec/sim
@@ -56,3 +56,6 @@ test-shipping: test-deps build/.page-deps ## as root, follow lua/help/shipping.m
 
 exhaustive: test-deps all ## sim --exhaustive 4: 20 services with a mistake, their twins, the examples (ONLY="bugs seeds examples")
 	@luajit spec/bench/exhaustive.lua $(BUILD)/tidelock $(ONLY)
+
+ageing: test-deps all ## ROUNDS=300 rounds of deploys, sessions, timers, flows and connections; memory, files and rows must not grow
+	@AGEING_ROUNDS=$(or $(ROUNDS),300) $(RUN_SPEC) spec/live/ageing_spec.lua

@@ -9,6 +9,7 @@ TABLE="browser test-page
 portable test-portable
 recipe test-recipe
 instructions bench-instructions
+ageing ageing
 damage damage
 storms storm
 fuzzers fuzz
