@@ -52,7 +52,7 @@ int platform_unacknowledged(int fd) { return unsupported(); }
 void platform_tcp_acknowledge(int fd, struct platform_tcp_times *times) {}
 bool platform_tcp_is_unanswered(int fd, uint32_t ms, uint32_t *round_trip_ms) { return false; }
 void platform_tune_tcp(int fd, enum platform_tcp_option option, int value) {}
-void platform_prefer_huge_pages(void *pages, size_t size) {}
+void platform_prefer_huge_pages(void *pages, size_t size, bool prefers) {}
 void platform_tune_malloc(enum platform_malloc_option option, int value) {}
 void platform_trim_malloc(void) {}
 uint64_t platform_resident_bytes(void) { return 0; }

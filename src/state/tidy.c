@@ -142,7 +142,7 @@ bool tree_tidy(struct tree *tree)
     uint64_t done = 0;
     if (tree->changes_count > 0)
         return false;
-    if (pool_release_chunk(&tree->pool, 1)) {
+    if (pool_release_chunk(&tree->pool)) {
         done = MEM_HUGE_BYTES;
     } else if (tidy->is_walking || begin_round(tree)) {
         done = walk_on(tree) / PACE;
@@ -164,4 +164,9 @@ void tree_tidy_for_writes(struct tree *tree)
         if ((steps >= STEPS_PER_ENTRY && !is_a_walk_behind) || !tree_tidy(tree))
             return;
     }
+}
+
+void tree_rest(struct tree *tree)
+{
+    pool_rest(&tree->pool);
 }

@@ -183,7 +183,7 @@ enum status segment_read(struct disk *disk, uint64_t number, bool sync, struct s
         mem_free(data->bytes);
         data->capacity = (size_t)size;
         data->bytes = mem_alloc_aligned(DISK_BLOCK_BYTES, data->capacity);
-        mem_prefer_huge(data->bytes, data->capacity);
+        mem_prefer_huge(data->bytes, data->capacity, true);
     }
     if (status == STATUS_OK && size > 0)
         status = unreadable_read_around(disk, file, 0, data->bytes, (size_t)size, &got, &data->unreadable);
