@@ -98,3 +98,18 @@ describe('the problems of a node', function()
     p:says('doctor', 1, 'only 2 ms', '--election')
   end)
 end)
+
+describe('a state above 40 % of the memory', function()
+  it('is a notice, which changes no exit code', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    local service = p:write('big.lua', [[return { name = 'big', version = 1, state = { rows = 'map' },
+      commands = { fill = function(ctx, first) for i = first, first + 399 do ctx.db.rows:put(i, ('x'):rep(50000)) end end } }]])
+    p:start(1, 'n1', ('--memory-bytes 512MiB --machine %s --cluster %s'):format(service, p.line))
+    p:ready()
+    for part = 1, 10 do p:says('call big.fill ' .. part * 400, 0) end
+    assert.not_matches('headroom_low', (select(2, p:run 'doctor --json')))
+    p:says('call big.fill 0', 0)
+    assert.matches('"code":"headroom_low","node":0,"severity":"notice"', (select(2, p:run 'doctor --json')))
+  end)
+end)
