@@ -233,7 +233,7 @@ local function can_rebuild(list)
   return leads and margin > 0
 end
 
-local CURED_BY_REBUILD = { parked = true, parked_memory = true, parked_crash = true }
+local CURED_BY_REBUILD = { parked = true, parked_crash = true }
 
 --- Returns what to do about a node's problem. Only a comparison of the nodes shows whether a rebuild can work.
 ---@param problem cli.problem

@@ -64,6 +64,11 @@ describe('the advice of status about disks', function()
     assert.matches("takes the leader's state by itself", said, 1, true)
   end)
 
+  it('advises more memory for a node that lacks it, although a rebuild is possible', function()
+    local said = says { node(1), node(2, { parked_at = 5, parked_for = 'memory', voter = false }), node(3) }[2]
+    assert.matches('restart it with more memory', said, 1, true)
+  end)
+
   it('names the page on disks for a damaged snapshot', function()
     assert.matches('help repair', says { node(1, { parked_at = 5, parked_for = 'snapshot' }) }[2], 1, true)
   end)
