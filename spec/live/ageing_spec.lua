@@ -9,7 +9,7 @@ local progress = require 'spec.support.progress'
 local LONG_ROUNDS = os.getenv 'AGEING_ROUNDS'
 local ROUNDS = tonumber(LONG_ROUNDS or 30)
 
--- What an aged node may have beyond a restarted one. The tree tolerates 16 MiB of sparse chunks, and each Lua heap keeps some chunks too.
+-- What an aged node may have beyond a restarted one. The tree tolerates 8 MiB of sparse chunks, and each Lua heap keeps some chunks too.
 -- Files and rows get less than one for each round, so that any regular leak shows.
 local SPARE_MIB, SPARE_FILES, SPARE_ROWS = 40, 4, 8
 

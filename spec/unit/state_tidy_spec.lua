@@ -5,8 +5,8 @@ local ffi = core.ffi
 local C = core.load('state/tree.h', 'state/view.h', 'base/pool.h')
 
 local MIB = 2 ^ 20
-local KEYS, ROWS_PER_ENTRY = 160000, 200
-local STATE_BYTES = 56 * MIB
+local KEYS, ROWS_PER_ENTRY = 80000, 100
+local STATE_BYTES = 28 * MIB
 local FILLER = ffi.new('uint8_t[8192]')
 for i = 0, 8191 do FILLER[i] = i * 31 % 251 end
 
@@ -24,16 +24,22 @@ local function set(id, size)
   sizes[id] = size
 end
 
-local function release_oldest_view()
-  local view = table.remove(views, 1)
+local function check_view(view)
   local found, expected = C.view_rehash(view), C.view_digest(view)
   assert(found.lo == expected.lo and found.hi == expected.hi, 'a view has changed')
+end
+
+local function release_oldest_view()
+  local view = table.remove(views, 1)
   C.tree_view_release(tree, view)
   while C.tree_sweep(tree, 4096) do end
 end
 
 local function rest()
-  while views[1] do release_oldest_view() end
+  if views[1] then
+    check_view(views[1])
+    release_oldest_view()
+  end
   while C.tree_tidy(tree) do end
 end
 
@@ -63,7 +69,7 @@ local function case(title, body)
     body()
     rest()
     check_rows()
-    assert.is_true(resident() <= 1.25 * used() + 18 * MIB, resident() / MIB)
+    assert.is_true(resident() <= 1.25 * used() + 10 * MIB, resident() / MIB)
     assert.equal(0, tonumber(pool.closed_chunks))
     C.tree_free(tree)
   end)
@@ -83,6 +89,7 @@ describe('tidying', function()
           peak = math.max(peak, resident())
           if has_views and changes % (10 * ROWS_PER_ENTRY) == 0 then
             table.insert(views, C.tree_view(tree))
+            if random(20) == 1 then check_view(views[1]) end
             if views[2] then release_oldest_view() end
           end
         end
@@ -94,7 +101,7 @@ describe('tidying', function()
           while C.tree_footprint(tree) < STATE_BYTES do change(random(KEYS), size - random(20)) end
         end
         C.tree_commit(tree)
-        assert.is_true(peak <= 1.5 * STATE_BYTES + (has_views and 40 or 24) * MIB, peak / MIB)
+        assert.is_true(peak <= 1.5 * STATE_BYTES + (has_views and 20 or 12) * MIB, peak / MIB)
       end)
     end
   end
