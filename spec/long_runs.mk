@@ -1,7 +1,7 @@
 # The tests that take too long for `make test-more`.
 ## Long runs
 
-.PHONY: sim new-seeds soak orders damage overload storm shadow-changes test-page screenshot test-shipping exhaustive ageing
+.PHONY: test-moves sim new-seeds soak orders damage overload storm shadow-changes test-page screenshot test-shipping exhaustive ageing
 
 sim: ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(MAKE) -s spec SPEC=spec/sim
@@ -59,3 +59,10 @@ exhaustive: test-deps all ## sim --exhaustive 4: 20 services with a mistake, the
 
 ageing: test-deps all ## ROUNDS=300 rounds of deploys, sessions, timers, flows and connections; memory, files and rows must not grow
 	@AGEING_ROUNDS=$(or $(ROUNDS),300) $(RUN_SPEC) spec/live/ageing_spec.lua
+
+# The simulator's seeds must give the same events as in the release, so moving rows changes no result.
+test-moves: $(call provide,busted) ## the state machine's specs and the simulator, in a build that moves all rows after each entry
+	@for mode in release moves; do \
+	  SEEDS_SHARE=0.1 $(MAKE) -s spec MODE=$$mode SPEC='spec/sim/swarm_spec.lua spec/sim/service_spec.lua' || exit 1; done
+	@for file in swarm.hashes swarm.transcripts service.transcripts; do cmp build/release/$$file build/moves/$$file || exit 1; done
+	@SEEDS_SHARE=0.05 $(MAKE) -s spec MODE=moves SPEC='spec/unit/state_tree_spec.lua spec/lua'

@@ -10,6 +10,7 @@ portable test-portable
 recipe test-recipe
 instructions bench-instructions
 ageing ageing
+moves test-moves
 damage damage
 storms storm
 fuzzers fuzz

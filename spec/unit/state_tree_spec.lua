@@ -158,6 +158,7 @@ local function history(seed)
   local function commit()
     while cursors[1] do close_cursor() end
     C.tree_commit(tree)
+    C.tree_tidy(tree) -- in the build of `make test-moves`, this moves every row
     marks = {}
   end
   local function view()
