@@ -1,4 +1,4 @@
--- The rows that a deploy rewrites make a snapshot due, but never in the middle of the rewrite.
+-- The rows that a deploy rewrites make a snapshot due, but only once the rewrite has finished.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local W = require 'spec.support.replicas'
@@ -82,6 +82,18 @@ describe('a deploy that rewrites all rows', function()
     deploy(w, 2, '[visits:int]', FAILS_AT_THE_END)
     finish_without_snapshot(w)
     takes_one_snapshot(w)
+  end)
+
+  it('still gets snapshots during a migration that computes for long', function()
+    local w = filled()
+    local before = taken(w)
+    deploy(w, 2, '', [[function(ctx)
+      for _ = 1, 100000 do end
+      ctx.db.users:put(1, { bio = tostring(ctx.id()) })
+      return 'more'
+    end]])
+    w:until_true('a snapshot', function() return taken(w) > before end)
+    assert.is_true(is_rewriting(w))
   end)
 
   for title, memory in pairs { ['cancels such a snapshot if the state does not fit twice'] = 64 * 2 ^ 20,

@@ -107,16 +107,16 @@ describe('tidying', function()
   end
 
   for _, size in ipairs { 440, 4000 } do
-    case(('moves little in a step, and only a part of the state during one long view, with rows of %d bytes'):format(size), function()
+    case(('moves little in a step, and little under a view without writes, with rows of %d bytes'):format(size), function()
       fill_and_thin(size, core.random(size))
       views[1] = C.tree_view(tree)
-      local before, moved = used(), 0
+      local moved = 0
       while C.tree_tidy(tree) do
         local kept_for_view = tonumber(C.tree_view_bytes(tree))
         assert.is_true(kept_for_view - moved < MIB / 2)
         moved = kept_for_view
       end
-      assert.is_true(moved > before / 10 and moved < before / 2, moved / before)
+      assert.is_true(moved > MIB and moved < 5 * MIB, moved / MIB)
     end)
   end
 

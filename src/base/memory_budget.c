@@ -66,7 +66,7 @@ struct memory_limit memory_limit_find(const char *root)
 
 /* --- dividing it ------------------------------------------------------------------------------------------------------ */
 
-static bool is_tight(void)
+bool memory_is_tight(void)
 {
     return resource_limit(RLIMIT_AS) < TIGHT_BYTES || resource_limit(RLIMIT_DATA) < TIGHT_BYTES;
 }
@@ -92,7 +92,7 @@ void memory_budget_adopt(struct memory_limit limit)
     plan.limit = limit;
     plan.ceiling = limit.bytes > 0 ? (usable_bytes() * 3 + memory_share(MEMORY_STATE)) / 4 : SIZE_MAX;
     plan.state_limit = limit.bytes > 0 ? memory_share(MEMORY_STATE) / MIB * MIB : 0;
-    mem_set_scarce(limit.bytes > 0 && (is_tight() || limit.bytes < SCARCE_BYTES));
+    mem_set_scarce(limit.bytes > 0 && (memory_is_tight() || limit.bytes < SCARCE_BYTES));
 }
 
 void memory_budget_allow_clients(size_t bytes)
@@ -169,5 +169,5 @@ size_t memory_ceiling(void)
 
 size_t memory_stack_bytes(void)
 {
-    return is_tight() ? 2 * MIB : 8 * MIB;
+    return memory_is_tight() ? 2 * MIB : 8 * MIB;
 }

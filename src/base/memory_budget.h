@@ -83,6 +83,9 @@ size_t memory_usable(void);
 /* Returns the most that any one user of memory can get while the others are quiet; SIZE_MAX without a budget. */
 size_t memory_ceiling(void);
 
+/* True if a resource limit of the process makes address space worth saving. It needs no budget, and makes system calls. */
+bool memory_is_tight(void);
+
 /* Returns the size for a thread's stack. Resource limits count a whole stack, whether it is used or not. */
 size_t memory_stack_bytes(void);
 

@@ -55,6 +55,7 @@ void platform_tune_tcp(int fd, enum platform_tcp_option option, int value) {}
 void platform_prefer_huge_pages(void *pages, size_t size, bool prefers) {}
 void platform_tune_malloc(enum platform_malloc_option option, int value) {}
 void platform_trim_malloc(void) {}
+uintptr_t platform_heap_end(void) { return 0; }
 uint64_t platform_resident_bytes(void) { return 0; }
 uint64_t platform_group_memory_bytes(const char *root) { return UINT64_MAX; }
 int platform_end_with_parent(int signal) { return 0; }

@@ -7,7 +7,8 @@
  *
  * The loop leaves to the thread whatever may take long without a command's budget: entries of other kinds, and all
  * entries while a migration, an index that is built, or a frozen state makes them longer. The thread also waits for the
- * state's next huge page of memory (base/pool.h). And it runs the commands of modules whose functions hold a table of
+ * state's next huge page of memory (base/pool.h), and takes all jobs while the state needs tidying (state/tree.h).
+ * And it runs the commands of modules whose functions hold a table of
  * the module: what a command changes there stays when it is undone.
  */
 #ifndef MACHINE_BRIEF_H

@@ -49,7 +49,9 @@ static bool run_machine_job_briefly(void *context, void *job)
 
 static bool idle_machine(void *context)
 {
-    return machine_sweep(((struct node *)context)->machine);
+    const struct node *node = context;
+    const bool has_more_to_sweep = machine_sweep(node->machine);
+    return machine_tidy(node->machine) || has_more_to_sweep;
 }
 
 static bool rest_machine(void *context)

@@ -9,10 +9,7 @@
 enum {
     BUSY_US_A_SECOND = 50000, /* of CPU */
     FAULTS_LEAST = 512,       /* fewer new pages are not worth the work */
-    FREED_BYTES_LEAST = 1024 * 1024,
-    /* A process that was ever larger may have so many holes in its heap that the loop would miss heartbeats. It gives
-     * only the heap's end back. */
-    HOLES_KIB_MAX = 512 * 1024
+    FREED_BYTES_LEAST = 1024 * 1024
 };
 
 static uint64_t microseconds(struct timeval time)
@@ -33,14 +30,14 @@ void rest_look(struct rest *rest, struct replica *replica, unsigned seconds, str
         rest->state_bytes = state_bytes;
     if (busy)
         return;
+    bool threads_have_freed = false;
     for (size_t i = 0; i < count; i++)
-        worker_rest(threads[i]);
+        threads_have_freed |= worker_rest(threads[i]);
     const uint64_t freed = replica_rest(replica) + (rest->state_bytes - state_bytes);
-    if (freed < FREED_BYTES_LEAST && (uint64_t)usage.ru_minflt - rest->faults < FAULTS_LEAST)
+    if (!threads_have_freed && freed < FREED_BYTES_LEAST && (uint64_t)usage.ru_minflt - rest->faults < FAULTS_LEAST)
         return;
     rest->faults = (uint64_t)usage.ru_minflt;
     rest->state_bytes = state_bytes;
     mem_give_back_end();
-    if (usage.ru_maxrss <= HOLES_KIB_MAX)
-        mem_give_back_all();
+    mem_give_back_all();
 }

@@ -3,6 +3,7 @@
  * The work comes in rounds. A round lets the pool close sparse chunks, and then walks the tree in key order, a few thousand rows in a
  * step, and replaces whatever lies in those chunks. It does so as a write would: what a view sees is copied and retired, never changed.
  */
+#include "base/check.h"
 #include "state/tree_private.h"
 
 enum {
@@ -12,7 +13,9 @@ enum {
     /* Looking at a row costs one unit, which is about one cache miss. */
     STEP_UNITS = 4096,
     MOVED_BYTES_PER_UNIT = 32,
-    STEPS_PER_ENTRY = 8
+    STEPS_PER_ENTRY = 8,
+    /* Moving what a view sees takes memory until its release. Beyond this amount, only writes make a walk advance. */
+    VIEW_BYTES_MAX = 4 * 1024 * 1024
 };
 
 /* This build finds pointers that are kept for too long: each step moves all that it visits, and the pool overwrites freed blocks. */
@@ -124,31 +127,29 @@ static bool has_view_of_last_round(const struct tree *tree)
     return false;
 }
 
-static bool begin_round(struct tree *tree)
+static bool needs_round(const struct tree *tree)
 {
-    const bool is_sparse = pool_is_sparse(&tree->pool);
     /* Writes between two steps can put a node behind the walk, so a round can miss some. */
     const bool has_missed = tree->pool.closed_chunks > 0 && !tree->sweeping;
-    if (!(is_sparse || has_missed) || has_view_of_last_round(tree))
-        return false;
-    if (is_sparse)
-        pool_close_sparse(&tree->pool);
-    return true;
+    return (has_missed || pool_is_sparse(&tree->pool)) && !has_view_of_last_round(tree);
 }
 
-bool tree_tidy(struct tree *tree)
+/* Does one step, if there is anything to do. */
+static bool do_step(struct tree *tree)
 {
     struct tidy *tidy = &tree->tidy;
     uint64_t done = 0;
-    if (tree->changes_count > 0)
-        return false;
-    if (pool_release_chunk(&tree->pool)) {
+    if (pool_can_release(&tree->pool)) {
+        pool_release_chunk(&tree->pool);
         done = MEM_HUGE_BYTES;
-    } else if (tidy->is_walking || begin_round(tree)) {
+    } else if (tidy->is_walking) {
         done = walk_on(tree) / PACE;
+    } else if (needs_round(tree)) {
+        if (pool_is_sparse(&tree->pool))
+            pool_close_sparse(&tree->pool);
+        tidy->is_walking = true;
+        done = tidy->written; /* only the writes during a walk set its pace */
     } else {
-        if (MOVES_ALL)
-            (void)walk_on(tree);
         tidy->written = 0;
         return false;
     }
@@ -156,12 +157,36 @@ bool tree_tidy(struct tree *tree)
     return true;
 }
 
+bool tree_needs_tidying(const struct tree *tree)
+{
+    const bool views_hold_much = tree->views != NULL && tree->retired_bytes > VIEW_BYTES_MAX;
+    return pool_can_release(&tree->pool) || ((tree->tidy.is_walking || needs_round(tree)) && !views_hold_much);
+}
+
+static void move_all_for_test(struct tree *tree)
+{
+    if (MOVES_ALL && !tree->tidy.is_walking) {
+        (void)walk_on(tree);
+        tree->tidy.is_walking = false;
+    }
+}
+
+bool tree_tidy(struct tree *tree)
+{
+    if (tree->changes_count > 0)
+        return false;
+    move_all_for_test(tree);
+    return tree_needs_tidying(tree) && do_step(tree);
+}
+
 void tree_tidy_for_writes(struct tree *tree)
 {
     const struct tidy *tidy = &tree->tidy;
-    for (size_t steps = 0; MOVES_ALL || tidy->written * PACE >= DUE_BYTES_LEAST; steps++) {
-        const bool is_a_walk_behind = tidy->written * PACE > tree_footprint(tree);
-        if ((steps >= STEPS_PER_ENTRY && !is_a_walk_behind) || !tree_tidy(tree))
+    CHECK_EQ(tree->changes_count, 0);
+    move_all_for_test(tree);
+    for (size_t steps = 0; tidy->written * PACE >= DUE_BYTES_LEAST; steps++) {
+        const bool is_a_walk_behind = tidy->is_walking && tidy->written * PACE > tree_footprint(tree);
+        if ((steps >= STEPS_PER_ENTRY && !is_a_walk_behind) || !do_step(tree))
             return;
     }
 }

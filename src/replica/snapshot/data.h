@@ -20,10 +20,11 @@ struct snapshot_policy {
     uint64_t published_at;      /* boot_ms when the newest snapshot was published, or the core started */
     uint64_t appended_at_snapshot; /* cache.appended when the newest snapshot was frozen */
     uint64_t bytes_at_start;       /* bytes of the log after the newest snapshot that earlier runs wrote */
-    uint64_t work;                 /* machine_job.work of all entries that this run has applied */
-    uint64_t work_at_snapshot;     /* `work` when the newest snapshot was frozen */
-    raft_index idle_index;         /* the last applied entry */
-    uint64_t idle_since;           /* boot_ms since when it has been the last */
+    uint64_t work;             /* Lua instructions that this run has applied, plus the bytes of finished rewrites */
+    uint64_t rewritten;        /* bytes of rows that the unfinished deploy has written */
+    uint64_t work_at_snapshot; /* `work` when the newest snapshot was frozen */
+    raft_index idle_index;     /* the last applied entry */
+    uint64_t idle_since;       /* boot_ms since when it has been the last */
 };
 
 enum writer_state {

@@ -109,6 +109,11 @@ static bool deploy_is_rewriting(const struct replica *replica)
     return replica->machine.migrating || replica->machine.clearing;
 }
 
+static bool rewrite_lacks_headroom(const struct replica *replica)
+{
+    return deploy_is_rewriting(replica) && replica->machine.footprint > memory_share(MEMORY_STATE) / 2;
+}
+
 /* --- the decision --- */
 
 bool snapshot_policy_is_newer(const struct replica *replica, raft_index index)
@@ -173,7 +178,7 @@ enum snapshot_reason snapshot_policy_reason(const struct replica *replica)
     if (reaches(replica, bytes, options->bytes) && bytes >= with_jitter(replica, newest->bytes))
         return SNAPSHOT_DUE_BYTES;
     /* A few small entries can take long to apply, as in a migration, and a restart applies them again. */
-    if (reaches(replica, work, options->work) && work >= replica->machine.bytes && !deploy_is_rewriting(replica))
+    if (reaches(replica, work, options->work) && work >= replica->machine.bytes && !rewrite_lacks_headroom(replica))
         return SNAPSHOT_DUE_WORK;
     if (reaches(replica, entries, options->entries)) /* --snapshot-entries */
         return SNAPSHOT_DUE_ENTRIES;
@@ -196,8 +201,7 @@ uint64_t snapshot_policy_due_at(const struct replica *replica)
 
 bool snapshot_policy_yields_to_deploy(const struct replica *replica)
 {
-    return deploy_is_rewriting(replica) && replica->machine.footprint > memory_share(MEMORY_STATE) / 2 &&
-           snapshot_policy_reason(replica) == SNAPSHOT_NOT_DUE;
+    return rewrite_lacks_headroom(replica) && snapshot_policy_reason(replica) == SNAPSHOT_NOT_DUE;
 }
 
 /* --- events --- */
@@ -234,9 +238,16 @@ void snapshot_policy_allow_final(struct replica *replica)
     replica->snapshots.policy.final_until = replica->now.boot_ms + SNAPSHOT_FINAL_MS;
 }
 
-void snapshot_policy_applied(struct replica *replica, uint64_t work)
+void snapshot_policy_applied(struct replica *replica, uint64_t work, uint64_t rewritten)
 {
-    replica->snapshots.policy.work += work;
+    struct snapshot_policy *policy = &replica->snapshots.policy;
+    policy->work += work;
+    policy->rewritten += rewritten;
+    /* Defaults, index builds and rollbacks spend no budget, but a restart repeats them too. */
+    if (!deploy_is_rewriting(replica)) {
+        policy->work += policy->rewritten;
+        policy->rewritten = 0;
+    }
 }
 
 void snapshot_policy_published(struct replica *replica, uint64_t appended, uint64_t work)

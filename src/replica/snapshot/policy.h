@@ -42,8 +42,8 @@ void snapshot_policy_allow_final(struct replica *replica);
 void snapshot_policy_init(struct replica *replica, uint64_t log_bytes);
 void snapshot_policy_core_started(struct replica *replica);
 void snapshot_policy_turn(struct replica *replica);
-/* Entries were applied, with this machine_job.work (replica/jobs.h). */
-void snapshot_policy_applied(struct replica *replica, uint64_t work);
+/* Entries were applied, with these fields of their machine_job (replica/jobs.h). */
+void snapshot_policy_applied(struct replica *replica, uint64_t work, uint64_t rewritten);
 /* A snapshot was published. Its state was frozen when cache.appended and policy.work had these values. */
 void snapshot_policy_published(struct replica *replica, uint64_t appended, uint64_t work);
 void snapshot_policy_attempt_failed(struct replica *replica);
