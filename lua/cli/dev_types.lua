@@ -6,7 +6,7 @@ local dev_types = {}
 
 local GENERATED = '`tidelock types` has written this' -- that command refuses to overwrite any other file
 
---- Returns a function that checks the types of a deployed module. It reports a file once, until that has been renewed.
+--- Returns a function that checks the types of a deployed module. It reports a file once each time that it becomes out of date.
 ---@param cli table
 ---@return fun(built: table)
 function dev_types.checker(cli)
@@ -15,10 +15,12 @@ function dev_types.checker(cli)
     if built.kind ~= 'machine' then return end
     local path, shape = service_types.path(built.path), built.shape
     local stored = text_file.source(path)
-    if not (stored and stored:find(GENERATED, 1, true)) or stored == reported[path] then return end
-    if stored == service_types.write(shape.name, shape.state, shape.vars, shape.classes) then return end
-    reported[path] = stored
-    cli.say_verbatim('note: ', path, ' is out of date; to renew it, run: tidelock types ', quote(built.path))
+    if not (stored and stored:find(GENERATED, 1, true)) then return end
+    local is_stale = stored ~= service_types.write(shape.name, shape.state, shape.vars, shape.classes)
+    if is_stale and stored ~= reported[path] then
+      cli.say_verbatim('note: ', path, ' is out of date; to renew it, run: tidelock types ', quote(built.path))
+    end
+    reported[path] = is_stale and stored or nil
   end
 end
 
