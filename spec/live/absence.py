@@ -9,6 +9,7 @@ import socket
 import ssl
 import subprocess
 import sys
+import threading
 import time
 from typing import Callable, Iterator
 
@@ -18,6 +19,7 @@ BINARY, PAUSE = os.path.abspath(sys.argv[1]), os.path.abspath('spec/support/paus
 CRASHING = sys.argv[3].removesuffix(sys.argv[1]) + BINARY
 MEMBERS, LONE, NO_MEMBER, ELECTION_SECONDS = (1, 2, 3), 4, 9, 1
 PROTOCOLS = ('rpc', 'admin', 'http', 'webhook', 'websocket', 'redis', 'multi', 'tls')
+PIPELINE = 300  # requests of 1 KB; a new socket receives 128 KB
 ARRANGED = ('webhook', 'redis', 'multi', 'tls')
 AWAY, BEHIND, RIGHT = b'this node was away', b'has not caught up', b'<note=nil tag=red>'
 SERVICE = """return { name = 'notes', version = %d, edition = 2, state = { rows = 'map' },
@@ -64,8 +66,9 @@ def start(node: int, binary: str = BINARY) -> None:
     cluster = ','.join(f'{one}=10.9.0.{one}:7300' for one in (MEMBERS if node != LONE else [LONE]))
     command = (f'nsenter --net=/run/netns/m{node} {binary} start --id {node} --data n{node} --listen 10.9.0.{node}:7300 '
                f'--cluster {cluster} --machine v1.lua --key cluster.key --allow-plain --insecure --memory-bytes 128MiB '
-               f'--election {ELECTION_SECONDS}s --log-level error')
-    nodes[node] = subprocess.Popen(command.split())
+               f'--election {ELECTION_SECONDS}s --log-level warn')
+    with open(f'n{node}.log', 'w') as log:
+        nodes[node] = subprocess.Popen(command.split(), stderr=log)
 
 
 class Client:
@@ -208,6 +211,53 @@ def check_absence(away: Callable[[], contextlib.AbstractContextManager]) -> None
     assert [client.key for client in leaving if has(2, client.key)] == []
     if away is frozen and leader != 1:  # otherwise it may be lost with a link or a term
         wait('the notification', lambda: has(2, notification.key))
+
+
+def send_long_pipeline(client: Client) -> None:
+    """Most of it stays in the sender's socket, and a close waits behind it."""
+    client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
+    call = [0, 1, 'notes.put', [client.key, 'x' * 1000]]
+    text = json.dumps(call).encode()
+    frame = b'\x81\xfe' + len(text).to_bytes(2, 'big') + bytes(4) + text
+    request = frame if client.protocol == 'websocket' else f'notes.put {client.key} {"x" * 1000}\r\n'.encode()
+    client.socket.sendall(request * PIPELINE)
+
+
+def count_refusals() -> tuple[int, int]:
+    """Returns the sums of node 1 in its metrics and in its log."""
+    client = Client(1, 'http')
+    client.socket.sendall(b'GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n')
+    pattern = rb'\ntidelock_abandoned_requests_total (\d+)\n'
+    counted = int(re.findall(pattern, client.read(pattern))[0])
+    with open('n1.log') as log:
+        return counted, sum(int(count) for count in re.findall(r'was away for up to \d+ ms, and refused (\d+) ', log.read()))
+
+
+def check_long_pipelines() -> None:
+    before = count_refusals()[0]
+    redis, tls, websocket, staying = connect(1, ('redis', 'tls', 'websocket', 'redis'))
+    with frozen():
+        for client in redis, tls, websocket, staying:
+            send_long_pipeline(client)
+        redis.half_close()
+        tls.half_close()
+        websocket.socket.sendall(b'\x88\x80\0\0\0\0')
+    for client in redis, tls, websocket:
+        assert client.read(AWAY + b'|<note=', PIPELINE).count(AWAY) == PIPELINE, client.key
+    assert AWAY not in staying.read(b'<note=|-[A-Z]{3,} ', PIPELINE)
+    assert count_refusals()[0] == before + 3 * PIPELINE
+    wait('the refusals in the log', lambda: count_refusals()[1] == before + 3 * PIPELINE)
+
+
+def check_endless_pipeline() -> None:
+    """The node cannot keep all of it. It stops reading ahead, and serves the client."""
+    client, count = Client(1, 'redis'), 400
+    pipeline = (b'*2\r\n$6\r\nEXISTS\r\n$60000\r\n' + bytes(60000) + b'\r\n') * count
+    sender = threading.Thread(target=client.socket.sendall, args=[pipeline])
+    with frozen():
+        sender.start()
+    client.read(b'\n', count)
+    sender.join()
 
 
 def check_behind(restarts: bool) -> None:
@@ -377,6 +427,8 @@ for leader in 1, 2:
         cli(2, f'transfer {leader}')
         cli(2, 'status --wait')
         check(how)
+check_long_pipelines()
+check_endless_pipeline()
 wait('the last write of a closed pipeline', runs_closed_pipeline)
 check_steady_load()
 check_refusals()

@@ -10,6 +10,6 @@ describe('a node that returns', function()
     finally(function() p:close() end)
     local command = '%stimeout 300 /usr/bin/python3 spec/live/absence.py %s %s "%s" 2>&1'
     local status, said = P.sh(command:format(P.APART, P.BIN, p.dir, crashing(p)))
-    assert.equal(0, status, said)
+    assert.equal(0, status, said .. select(2, P.sh(('tail %s/n?.log'):format(p.dir))))
   end)
 end)

@@ -376,6 +376,10 @@ static void write_clients(const struct node *node, struct buffer *out)
     metrics_gauge(out, "tidelock_clients_max", "Connections of clients that this node takes.",
                   (double)node->door.clients_max);
     fair_write_metrics(clients_fair(node->clients), out);
+    metrics_counter(
+        out, "tidelock_abandoned_requests_total",
+        "Requests that were refused because their client closed the connection while this node was away.",
+        (double)node->door.absence.refusals);
     metrics_counter(out, "tidelock_refused_tokens_total", "Clients that have shown an unknown token.",
                     (double)node->metrics->refused_tokens);
     metrics_counter(out, "tidelock_refused_members_total",

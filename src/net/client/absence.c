@@ -1,6 +1,8 @@
 /* net/client/absence.c - see net/client/absence.h. */
 #include "net/client/absence.h"
 
+#include "base/trace.h"
+
 enum {
     SAMPLES_PER_TIMEOUT = 16,       /* so that a busy node skips most updates */
     RETRANSMIT_MS_MAX = 120 * 1000, /* TCP's longest pause between two attempts */
@@ -15,13 +17,33 @@ static void extend_checks(struct absence *absence, uint64_t returned_at, uint64_
 {
     const uint64_t resend_ms = RECONNECT_MS + 3 * away_ms;
     const uint64_t until = returned_at + (resend_ms < RETRANSMIT_MS_MAX ? resend_ms : RETRANSMIT_MS_MAX);
+    if (returned_at >= absence->checks_until || away_ms > absence->away_ms)
+        absence->away_ms = away_ms;
     if (until > absence->checks_until)
         absence->checks_until = until;
+}
+
+void absence_count_refusal(struct absence *absence, uint64_t now)
+{
+    absence->refusals++;
+    absence->refused_at = now;
+}
+
+static void log_refusals(struct absence *absence)
+{
+    const uint64_t count = absence->refusals - absence->logged;
+    absence->logged = absence->refusals;
+    LOG(LOG_WARN, "net",
+        "this node was away for up to %llu ms, and refused %llu %s whose connection was closed by then; a client "
+        "must read its answers before it closes (tidelock help consistency)",
+        (unsigned long long)absence->away_ms, (unsigned long long)count, count == 1 ? "request" : "requests");
 }
 
 void absence_update(struct absence *absence, uint64_t now)
 {
     const uint32_t timeout_ms = absence->timeout_ms;
+    if (absence->refusals > absence->logged && now >= absence->refused_at + timeout_ms)
+        log_refusals(absence);
     if (now < absence->contact_at + timeout_ms / SAMPLES_PER_TIMEOUT)
         return;
     const uint64_t until = absence->contact_until(absence->context);

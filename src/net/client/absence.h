@@ -21,6 +21,10 @@ struct absence {
     uint64_t cutoff;       /* a connection without input since then is an older one; 0: the node was never away */
     uint64_t checks_until; /* input that was sent during the absence has arrived by then */
     bool is_away;
+    uint64_t away_ms;    /* the longest absence since the checks began */
+    uint64_t refusals;   /* of abandoned requests, since the start */
+    uint64_t logged;     /* so many of them are in the log */
+    uint64_t refused_at; /* the last of them */
 };
 
 /* The state of one connection. Zeroed at first. */
@@ -40,5 +44,8 @@ void absence_note_return(struct absence *absence, uint64_t at);
 /* Call it before input is parsed. May set client->abandoned. True: keep the input until client->close_due, and call again. */
 bool absence_delays_input(struct absence *absence, struct absence_client *client,
                           const struct connection *connection, uint64_t now);
+
+/* Counts a refused request. Its sender is gone, so absence_update logs the sum once an election timeout has passed without another. */
+void absence_count_refusal(struct absence *absence, uint64_t now);
 
 #endif

@@ -361,6 +361,21 @@ enum client_code client_check_code(struct client *client, size_t webhook_bytes)
     return CLIENT_CODE_AWAITED;
 }
 
+/* After an absence, holds the client's input until its close has had time to arrive. Returns true if it does. */
+static bool awaits_close(struct client *client, struct slice bytes)
+{
+    struct absence_client *own = &client->absence;
+    const bool delays = absence_delays_input(client->clients->owner.absence, own, client->connection,
+                                             clock_ms(platform_boot_clock));
+    if (own->close_due != 0 && !own->abandoned && client->protocol->has_close != NULL)
+        own->abandoned = client->protocol->has_close(client, bytes);
+    if (!delays)
+        return false;
+    hold(client);
+    connection_read_ahead(client->connection, own->close_due);
+    return true;
+}
+
 /* The `received` function of a client's connection. */
 static size_t flow_received(void *owner, struct connection *connection, struct slice bytes, size_t *need,
                             bool *alive)
@@ -369,12 +384,8 @@ static size_t flow_received(void *owner, struct connection *connection, struct s
     struct clients *clients = client->clients;
     size_t used = 0;
     (void)alive;
-    if (absence_delays_input(clients->owner.absence, &client->absence, connection, clock_ms(platform_boot_clock))) {
-        client->absence.abandoned =
-            client->protocol->has_close != NULL && client->protocol->has_close(client, bytes);
-        hold(client);
+    if (awaits_close(client, bytes))
         return 0;
-    }
     clients->arrival = ++clients->arrivals;
     while (used < bytes.size && !client->stopped && !connection_is_broken(connection)) {
         if (client->fair.account != NULL && bytes.size - used > NET_AT_ONCE_BYTES)
@@ -941,6 +952,14 @@ static bool is_abandoned_write(const struct client *client, struct request *requ
     return false;
 }
 
+static void refuse_abandoned(struct clients *clients, uint64_t number)
+{
+    absence_count_refusal(clients->owner.absence, clock_ms(platform_boot_clock));
+    clients_fail(clients, number, ERROR_NO_LEADER,
+                 "this node was away, and the client has closed its side of the connection: send the request "
+                 "again on a new one");
+}
+
 void client_request(struct client *client, const struct client_call *own, struct request *request)
 {
     struct clients *clients = client->clients;
@@ -971,9 +990,7 @@ void client_request(struct client *client, const struct client_call *own, struct
     if (client->admission != CLIENT_ADMITTED && !client->visits)
         clients->owner.refuse(clients->owner.context, number, client->connection);
     else if (is_abandoned_write(client, request))
-        clients_fail(clients, number, ERROR_NO_LEADER,
-                     "this node was away, and the client has closed its side of the connection: send the request "
-                     "again on a new one");
+        refuse_abandoned(clients, number);
     else if (verdict != FAIR_ADMITTED)
         clients_fail(clients, number, ERROR_BUSY, fair_message(verdict));
     else if (!has_memory)
