@@ -48,19 +48,64 @@ local function ask(node, timeout)
     is_rounded = lines:find '\ntidelock_time_seconds [%d.]+e' ~= nil }
 end
 
+--- Finds the nodes that run at another address than the cluster has for them, as after `members address`. Such a node may have missed that
+--- change, so the newest log decides.
+---@param nodes table[] the statuses of all nodes
+---@return table<integer, string> registered the cluster's address of each, by id
+local function find_misplaced(nodes)
+  local newest, listens, is_reached = nil, {}, {}
+  for _, node in ipairs(nodes) do
+    if not node.down then
+      listens[node.id] = node.via or node.address
+      if not newest or (node.last or 0) > (newest.last or 0) then newest = node end
+    end
+  end
+  local registered = {}
+  for _, member in ipairs(newest and newest.members or {}) do
+    if listens[member.id] and listens[member.id] ~= member.address then registered[member.id] = member.address end
+  end
+  -- This command may reach a node through a tunnel, while the members reach it directly.
+  for _, node in ipairs(nodes) do
+    for _, member in ipairs(node.down and {} or node.members) do
+      if member.id ~= node.id and member.address == registered[member.id] then
+        is_reached[member.id] = is_reached[member.id] or member.linked or (member.complaint or '') ~= ''
+      end
+    end
+  end
+  for id in pairs(registered) do
+    if is_reached[id] ~= false then registered[id] = nil end
+  end
+  return registered
+end
+
+---@param node table its status
+---@param registered string its address in the cluster
+---@param writes boolean whether the cluster serves writes
+---@return string problem
+---@return string advice
+local function explain_misplaced(node, registered, writes)
+  local listens = node.via or node.address
+  local problem = ('it listens at %s, but the other members look for it at %s, and do not reach it'):format(listens, registered)
+  local remedy = writes and ('with --join, or change the address back: tidelock members address %.0f=%s'):format(node.id, shell.quote(listens))
+    or 'with the new addresses of all nodes in --cluster; if it cannot listen there, move all nodes (tidelock help members)'
+  return problem, ('restart it at %s %s. If both addresses lead to it, check firewalls and routes'):format(registered, remedy)
+end
+
 -- Each member dials every other, so a link can fail in one direction alone. Nodes that have not formed a cluster yet have no links,
 -- but they dial.
-local function check_links(nodes, said, add)
+local function check_links(nodes, said, misplaced, add)
   for _, node in ipairs(nodes) do
     for _, member in ipairs(node.down and {} or node.members) do
       local other = nil
       for _, one in ipairs(nodes) do if one.id == member.id then other = one end end
-      local runs, why = other and other ~= node and not other.down, keys.tls_error(said[node.id], member.id)
+      local runs = other and other ~= node and not other.down
+      local why = keys.tls_error(said[node.id], member.id)
       if why and other and (runs or other.refuses) then
         add(node, ('TLS fails on its link to node %.0f at %s: %s'):format(member.id, member.address, why),
           "correct each node's keys or certificates, and " .. keys.RELOAD .. "; a member's certificate must be valid for servers and "
           .. 'for clients (tidelock help security)')
-      elseif runs and not member.linked and (member.complaint or '') == '' and node.role ~= 'forming' and other.role ~= 'forming' then
+      elseif runs and not member.linked and (member.complaint or '') == '' and not misplaced[member.id]
+        and node.role ~= 'forming' and other.role ~= 'forming' then
         add(node, ('it does not reach node %.0f at %s, which runs'):format(member.id, member.address),
           'check the firewalls, routes and name server of its machine')
       end
@@ -108,6 +153,7 @@ function doctor.find(nodes, said, own_keys, sum)
   local function add(node, what, todo)
     findings[#findings + 1] = { node = node.id, what = shell.complete(what), todo = shell.complete(todo) }
   end
+  local misplaced = find_misplaced(nodes)
   local lacks_voter = false
   for _, node in ipairs(nodes) do lacks_voter = lacks_voter or node.voter and overview.is_lost(node, nodes) end
   if lacks_voter or not sum.writes then
@@ -124,7 +170,9 @@ function doctor.find(nodes, said, own_keys, sum)
       add(node, 'it was not checked, because its metrics cannot be read: ' .. node.metrics_error.message, 'correct that, and ask again')
     end
     local cut_off, remedy = overview.why_cut_off(node, nodes)
-    if cut_off and sum.leader ~= 0 and not keys.tls_error(own, sum.leader) then -- check_links reports that cause
+    if misplaced[node.id] then
+      add(node, explain_misplaced(node, misplaced[node.id], sum.writes))
+    elseif cut_off and sum.leader ~= 0 and not keys.tls_error(own, sum.leader) then -- check_links reports that cause
       add(node, 'it ' .. cut_off, overview.waits_for_disk(node, nodes) and remedy or 'check the firewalls and routes between the two')
     end
     if own and own.differs then
@@ -136,7 +184,7 @@ function doctor.find(nodes, said, own_keys, sum)
   end
   local crash, crash_advice = overview.why_crashed(nodes)
   if crash then add({ id = 0 }, crash, crash_advice) end
-  check_links(nodes, said, add)
+  check_links(nodes, said, misplaced, add)
   check_clocks(clocks, add)
   check_versions(nodes, add)
   keys.compare(nodes, said, own_keys, add)

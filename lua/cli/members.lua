@@ -2,6 +2,7 @@
 local wire, client, sys = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.sys'
 local call, status, text, common = require 'cli.call', require 'cli.status', require 'cli.members_text', require 'cli.common_options'
 local membership, join_options, shell = require 'internal.members', require 'cli.join_options', require 'internal.shell'
+local majority = require 'cli.members_majority'
 
 local members = {
   summary = 'list, add, promote and remove members', part = 'Operate', pages = 'members policies',
@@ -22,7 +23,9 @@ local members = {
   },
   paragraphs = { [[The command waits until the change is done, for at most --timeout; for a node that has yet to join, it waits only
     for the invitation. If a policy is deployed (deploy --policy), it may refuse the change.
-    --force skips the policy, and lets a node vote that has not caught up; the history records it.]] },
+    --force skips the policy, and lets a node vote that has not caught up; the history records it.]],
+    [[A node that still runs at its old address is cut off by members address, until it restarts at the new one. If that leaves no
+    majority, the command warns, and makes the change all the same.]] },
   options = {
     { '--why TEXT', 'the reason, for the history' },
     { '--expect ID', 'only if this is the current configuration (members --json shows it)' },
@@ -128,6 +131,9 @@ local function change(options, words, c, deadline, cli)
   local how = { force = options.force, why = options.why, expected = cli.number(options, 'expect', 1, 2^53), at_once = options['no-wait'] }
   local wide, all = widen(c, options, deadline)
   if not wide then return refused(options, all, cli, true) end
+  -- The checks get a small part of the time, so that a hung node cannot make the change time out.
+  local warning = majority.warning(changes, call.addresses(options), math.max(1, math.min(ASK_MS, (deadline - c.now()) / 10)))
+  if warning then cli.say('tidelock: ', warning) end
   local answer, err, index, now = membership.ask(wide, all, changes, how, deadline, function(late) cli.say('tidelock: ', late) end)
   local code = 0
   if not answer then code = refused(options, err, cli, false, now, changes)

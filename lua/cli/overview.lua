@@ -167,6 +167,14 @@ function overview.is_down(node, list) return node.down or node.down_for == 'disk
 ---@return boolean
 function overview.is_lost(node, list) return not node.unreached and overview.is_down(node, list) end
 
+--- Whether a member is up, and has links to and from the leader. After a change of address, these end before the member counts as down.
+---@param node table
+---@param list table[] the statuses of all nodes
+---@return boolean
+function overview.is_linked_with_leader(node, list)
+  return not (overview.is_lost(node, list) or lacks_link(node, find_leader(list)) or lacks_link(leader_status(list), node.id))
+end
+
 --- Explains a node that answers, but is cut off from the leader.
 ---@param node table
 ---@param list table[] the statuses of all nodes

@@ -58,6 +58,34 @@ describe('members of real nodes', function()
     p:says('members remove 1 --timeout 10000', 0, 'done')
   end)
 
+  it('get a new address with a warning if that gives up the majority, and doctor says where they listen', function()
+    begin(5, 3)
+    p:transfer(1)
+    local function doctor_says(text)
+      p:wait(text, function() return select(2, p:run 'doctor'):find(text, 1, true) end)
+      local said = p:says('doctor', 1)
+      assert.falsy(said:find('check the firewalls', 1, true), said)
+    end
+    local said = p:says('members address 2=' .. at(4), 0)
+    assert.falsy(said:find('majority', 1, true), said)
+    doctor_says(('node 2: it listens at %s, but the other members look for it at %s'):format(at(2), at(4)))
+    doctor_says('change the address back: tidelock members address 2=' .. at(2))
+    said = p:says('members address 3=localhost:' .. p.ports[3], 0) -- it answers there already
+    assert.falsy(said:find('majority', 1, true), said)
+    p:says('members address 3=' .. at(3), 0)
+    p:wait('the links of node 3', function() return select(2, p:run 'status'):find('node 1 leads; 2 of 3', 1, true) end)
+    said = p:says('members address 3=' .. at(5) .. ' --no-wait', 0)
+    assert.truthy(said:find(('gives up the majority: node 3 runs at %s, and does not answer at %s'):format(at(3), at(5)), 1, true), said)
+    doctor_says(('restart it at %s with the new addresses of all nodes in --cluster'):format(at(5)))
+    local line = ('--cluster 1=%s,2=%s,3=%s'):format(at(1), at(4), at(5))
+    for id, place in pairs { [2] = 4, [3] = 5 } do
+      p:stop(id, 'KILL')
+      p.ports[id] = p.ports[place]
+      p:start(id, 'n' .. id, line)
+    end
+    p:says('call kv.set a 1 --to ' .. at(1), 0)
+  end)
+
   it('come by the line that is printed, vote, and leave; the history has it all', function()
     begin(4, 3)
     p:says('members history', 0, 'no change was decided yet')
