@@ -19,6 +19,7 @@ local snapshot = {
 }
 
 local ANSWER_MS, SILENCE_SECONDS, LEADERLESS_SECONDS = 1000, 10, 5
+local PING_SECONDS, CONNECTION_SILENCE_SECONDS = 5, 30 -- a node under load may read a waiting connection late
 
 -- Prints progress: on a terminal in one line that changes, otherwise in a new line every 5 seconds. Short work prints nothing. -> tell(what,
 -- percent), clear()
@@ -63,6 +64,22 @@ function snapshot.connect(addresses, cli)
   return best, client.new(found, { timeout = ANSWER_MS }), found
 end
 
+--- Returns a function that pings the waiting connection now and then, and says whether it is silent. Behind a proxy, one connection can go
+--- silent while the node answers on others.
+---@param c table a connected client
+---@return fun(): boolean
+local function watch_connection(c)
+  local sign, heard, pinged = c.sign_at, sys.now(), sys.now()
+  return function()
+    if c.sign_at ~= sign then sign, heard = c.sign_at, sys.now() end
+    if sys.now() > pinged + PING_SECONDS then
+      pinged = sys.now()
+      c:post('tidelock.ping', wire.pack({}), { timeout_ms = ANSWER_MS }, ANSWER_MS)
+    end
+    return sys.now() > heard + CONNECTION_SILENCE_SECONDS
+  end
+end
+
 -- Makes a node take a snapshot, or do another long task (`name`), and waits until it is done. Gives up early if the node knows no leader: it
 -- can neither begin nor publish a snapshot then. -> packed answer, index; or nil, error
 function snapshot.take(c, other, timeout, cli, name)
@@ -70,6 +87,7 @@ function snapshot.take(c, other, timeout, cli, name)
   local deadline = sys.now() + timeout / 1000 + 1
   local id = c:post(name or 'tidelock.snapshot', wire.pack({}), { timeout_ms = timeout }, ANSWER_MS)
   local heard, led = sys.now(), sys.now()
+  local is_silent = watch_connection(c)
   local got, err, value, index
   repeat
     got, err, value, index = c:receive(id, c.now() + 300)
@@ -83,6 +101,7 @@ function snapshot.take(c, other, timeout, cli, name)
         return nil, { code = 'NO_LEADER', message = 'no leader was found in time', definite = name == nil }
       end
       if doing and node.leader ~= 0 then tell(doing, node.snapshot.percent) end
+      if is_silent() then err = 'the connection to the node is silent' end
       if sys.now() > heard + SILENCE_SECONDS then err = 'the node is silent' end
     end
   until got or err ~= 'timeout' or sys.now() > deadline

@@ -97,6 +97,35 @@ describe('backup', function()
   end)
 end)
 
+describe('the wait for a snapshot', function()
+  -- The connection loses the requests whose names match. Each status on the other connection takes 6 s of a generated clock. -> the output
+  local function wait_losing(pattern)
+    local script = p:write('losing.lua', ([[
+      local snapshot, sys = require 'cli.snapshot', require 'tidelock.sys'
+      local cli = { say = function() end }
+      local c, other = snapshot.connect('127.0.0.1:%d', cli)
+      local post, receive, status, now = c.post, c.receive, other.status, 0
+      function sys.now() return now end
+      function c:post(name, ...) return name:find(%q) and -1 or post(self, name, ...) end
+      function c:receive(id) return receive(self, id, self.now() + 30) end
+      function other:status()
+        now = now + 6
+        return status(self) or { leader = 1 }
+      end
+      local _, err = snapshot.take(c, other, 40000, cli)
+      print(err.code, err.message)]]):format(p.ports[1], pattern))
+    return p:says('run ' .. script, 0)
+  end
+
+  it('ends if only its own connection is silent', function()
+    assert.equal('LOST\tno answer: the connection to the node is silent\n', wait_losing '.')
+  end)
+
+  it('lasts until the timeout while the connection answers pings', function()
+    assert.equal('TIMEOUT\tno answer: timeout\n', wait_losing 'snapshot')
+  end)
+end)
+
 describe('snapshot inspect', function()
   it('shows head, maps, hashes and the verdict', function()
     p:says('snapshot inspect ' .. p:path('good'), 0, 'entries      up to ', 'format       rows 1', 'maps         kv.rows 9',
