@@ -35,6 +35,18 @@ describe('the leader', function()
     w:equal()
   end)
 
+  it('names its clock if a token has ended only by that', function()
+    local DAY_MS = 86400000
+    local w = W.formed {}
+    local leader = w:leader()
+    local ends_ms = w:call(leader, 'counter.now').value + DAY_MS
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', HASH, { counter = 'write' }, ends_ms).ok)
+    local function add() return w:wait(w:ask((leader + 1) % 3, { user = 'anna' }, 'counter.add', 'x'), 2000) end
+    assert.is_true(add().ok)
+    C.replica_world_skew(w.world, leader, 2 * DAY_MS)
+    assert.equal(('the token anna was revoked, or has ended by the clock of node %d'):format(leader + 1), add().message)
+  end)
+
   it('takes commands of a client without the key while tokens change without a pause, and keeps the order of who changes them', function()
     local w = W.formed {}
     local leader = w:leader()

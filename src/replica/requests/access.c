@@ -643,8 +643,13 @@ static bool may_still(const struct replica *replica, const struct pending *pendi
         return may(replica, user, &request, pending->batch, why, size);
     if (request.anonymous == REQUEST_ANONYMOUS_OPEN)
         return true;
-    (void)snprintf(why, size, "the token %.*s was revoked, or has ended", (int)request.user.size,
-                   (const char *)request.user.data);
+    /* A token that is still valid by cluster time may have ended only because this node's clock is fast. */
+    char clock[64] = "";
+    if (user_of(replica, &request) == NULL &&
+        access_by_name(replica->applier.access, request.user, replica->machine.now_ms) != NULL)
+        (void)snprintf(clock, sizeof clock, " by the clock of node %llu", (unsigned long long)replica->identity.id);
+    (void)snprintf(why, size, "the token %.*s was revoked, or has ended%s", (int)request.user.size,
+                   (const char *)request.user.data, clock);
     return false;
 }
 
