@@ -8,7 +8,7 @@ local dev_options = { kinds = {} }
 
 -- dev sets these itself, or depends on their defaults: it reads the nodes' logs, and connects without encryption.
 local RESERVED = ' id data listen advertise cluster machine format policy join token-file config zone record http-files log-level log-format '
-  .. 'key tls-cert tls-key tls-ca allow-plain insecure dev-logins cluster-id '
+  .. 'key tls-cert tls-key tls-ca allow-plain insecure dev-logins no-link-deadlines cluster-id '
 
 ---@type cli.Option[]
 local rows = {}

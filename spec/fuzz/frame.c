@@ -23,7 +23,7 @@ static void add(const struct message *message)
 static void honest(void)
 {
     static const uint8_t nil[] = {0xC0};
-    for (int type = MESSAGE_HELLO; type <= MESSAGE_FETCH; type++) {
+    for (int type = MESSAGE_HELLO; type <= MESSAGE_ALIVE; type++) {
         struct message message = {.type = (enum message_type)type, .wall_ms = 1700000000000};
         if (type == MESSAGE_HELLO)
             message.hello = (struct message_hello){.protocol_min = 1,

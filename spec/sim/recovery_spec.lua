@@ -42,18 +42,19 @@ local function play(script, policy)
   p:says('run --mode sim ' .. table.concat(files, ' '), 0)
 end
 
-local function run_seeds(lasting)
+local function run_seeds(kind)
   local failures = {}
   for seed in seeds.each(FIRST, LAST) do
-    local broken = recovery(seed, lasting)
+    local broken = recovery(seed, kind)
     if broken then failures[#failures + 1] = ('seed %d: %s'):format(seed, broken) end
   end
   if #failures > 0 then error(table.concat(failures, '\n'), 0) end
 end
 
 describe('writes resume within seconds', function()
-  it(('after faults of up to ten minutes, seeds %s to %s'):format(FIRST, LAST), function() run_seeds(false) end)
-  it(('beside a minority with lasting faults of nodes and links, seeds %s to %s'):format(FIRST, LAST), function() run_seeds(true) end)
+  it(('after faults of up to ten minutes, seeds %s to %s'):format(FIRST, LAST), function() run_seeds 'passing' end)
+  it(('beside a minority with lasting faults of nodes and links, seeds %s to %s'):format(FIRST, LAST), function() run_seeds 'lasting' end)
+  it(('after a connection has gone silent for good, seeds %s to %s'):format(FIRST, LAST), function() run_seeds 'silent' end)
 
   it('through a follower that has space again, although it has long refused a snapshot', function()
     play [[

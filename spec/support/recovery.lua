@@ -308,11 +308,28 @@ function Seed:run_lasting()
   self:check_writes_for(20 * self.timeout)
 end
 
--- Runs a seed; with `lasting`, one in which a minority never recovers. Returns what it has found broken, or nil.
-return function(seed, lasting)
+-- One connection goes silent for good: an open one, or the next one at an early step. A voter crashes before or after that is noticed.
+function Seed:run_silent()
+  self:form()
+  if self:one_in(3) then self:run_passing_fault(self:draw_victims(true)) end
+  local order = self:draw_order()
+  local from = table.remove(order, self:draw(1, #order))
+  local to, step = self:one_of(order), self:one_in(3) and 0 or self:draw(1, 8)
+  C.replica_world_silence(self.w.world, from, to, step)
+  if step > 0 then C.replica_world_break(self.w.world, from, to) end
+  self:tell('at %d ms silence from %d to %d at step %d', self:now(), from, to, step)
+  self:run_with_writes(self:one_of { 0, 100, 3000, 15000 }, {})
+  for _ = 1, (self.voters - 1) / 2 do self:lose_voter() end
+  self:check_writes_for(20 * self.timeout)
+end
+
+local RUNS = { passing = Seed.run, lasting = Seed.run_lasting, silent = Seed.run_silent }
+
+-- Runs a seed of one of the kinds in RUNS. Returns what it has found broken, or nil.
+return function(seed, kind)
   local self = setmetatable({ prng = core.ffi.new 'struct prng', story = {}, lasting = {}, safety_ms = 0, down_ms = 0 }, Seed)
   C.prng_seed(self.prng, seed)
-  local ok, why = pcall(lasting and self.run_lasting or self.run, self)
+  local ok, why = pcall(RUNS[kind], self)
   local broken = not ok and ('%s (at %d ms, election timeout %d ms, syncs %d ms, %d voters numbered from 0, after %s)')
     :format(why, self:now(), self.timeout, self.sync_ms, self.voters, table.concat(self.story, '; '))
   C.replica_world_free(core.ffi.gc(self.w.world, nil))

@@ -79,7 +79,7 @@ function W.new(options)
   packed = packed or W.bundles { counter = W.counter }
   local o = ffi.new('struct replica_world_options[1]')
   for k, v in pairs { seed = 1, nodes = 3, delay_ms_max = 3, write_ms_max = 2, apply_ms_max = 1, election_ms = 150,
-    heartbeat_ms = 30, lua_bytes_max = LUA_BYTES } do o[0][k] = v end
+    heartbeat_ms = 30, lua_bytes_max = LUA_BYTES, link_deadlines = true } do o[0][k] = v end
   for k, v in pairs(options) do
     if k == 'snapshots' then for name, value in pairs(v) do o[0].snapshots[name] = value end
     elseif k ~= 'bundles' and k ~= 'founders' and k ~= 'runtime' then o[0][k] = v end

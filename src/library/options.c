@@ -182,6 +182,8 @@ const struct option_row option_rows[] = {
     {"heartbeat", "TIME", OPTION_TIME, 0, AT(node.heartbeat_ms),
      .help = "the time between heartbeats; by default 100ms, or a tenth of --election if that is below 200ms or the node is "
              "embedded", 1, 300000},
+    {"no-link-deadlines", "", OPTION_FLAG, 0, AT(node.no_link_deadlines),
+     .help = "keep links to other members however long they are silent; dev and scripts set it for their nodes"},
     {"snapshot-bytes", "SIZE", OPTION_SIZE, OPTION_OFF, AT(node.snapshots.bytes),
      .help = "take a snapshot after this much log, but not less than the last snapshot's size; sooner on a small disk",
      4096, LARGE, NODE_SNAPSHOT_BYTES},

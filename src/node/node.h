@@ -27,8 +27,6 @@ enum {
     NODE_SNAPSHOT_BYTES = 64 * 1024 * 1024,       /* of log after which one is taken by default */
     NODE_SNAPSHOT_REST_MS = 2000, /* without a new entry, after which a shorter log is worth a snapshot */
     NODE_DRAIN_MS = 5000,         /* after node_stop: time for requests in progress */
-    /* if a member's machine acknowledges nothing for this long, its link is dialled again */
-    NODE_LINK_MS = 3000,
     NODE_LOCAL_WAIT_SECONDS = 5,
     NODE_CLIENTS_MAX = 10000, /* client connections, by default */
 
@@ -54,11 +52,12 @@ struct node_options {
     uint64_t cluster_id;         /* the pin: the node runs only in this cluster, and founds none; 0: not given */
     const struct slice *bundles; /* for the first start, in the order of the flags */
     size_t bundles_count;
-    uint32_t heartbeat_ms; /* 0: default */
-    uint32_t election_ms;  /* 0: default */
-    uint64_t memory_bytes; /* of the node; 0: its smallest limit (base/memory_budget.h) */
-    size_t lua_bytes_max;  /* 0: default */
-    size_t clients_max;    /* 0: default. Memory and the limit of open files may allow fewer. */
+    uint32_t heartbeat_ms;  /* 0: default */
+    uint32_t election_ms;   /* 0: default */
+    bool no_link_deadlines; /* see replica_options; `dial` implies it */
+    uint64_t memory_bytes;  /* of the node; 0: its smallest limit (base/memory_budget.h) */
+    size_t lua_bytes_max;   /* 0: default */
+    size_t clients_max;     /* 0: default. Memory and the limit of open files may allow fewer. */
     struct replica_snapshots snapshots;
     enum dialect written_on;     /* see machine_options */
     const char *refused_entries; /* likewise */

@@ -21,6 +21,9 @@ static const double RETURN_SECONDS = 0.002; /* after a member has dialled this n
 
 enum { HUNG_UP_MAX = 8 }; /* takes some 2 seconds: most nodes that just start answer by then */
 enum { PROBES = 4 };
+enum {
+    ACKNOWLEDGE_WAITS = 3
+}; /* a link is dialled again if the peer's machine acknowledges nothing for so many waits */
 
 static void dial_peer(struct node_peer *peer);
 static struct node_peer *find(struct node *node, node_id id);
@@ -34,10 +37,16 @@ static struct node_link *new_link(struct node *node, struct node_peer *peer)
     return link;
 }
 
+/* The wait for one address to accept a connection. A longer election timeout indicates a slower network. */
+static unsigned wait_ms(const struct node *node)
+{
+    return node->options->election_ms > NODE_ELECTION_MS ? node->options->election_ms : NODE_ELECTION_MS;
+}
+
 static void give(struct node_link *link, struct connection *connection)
 {
     link->connection = connection;
-    connection_expect(connection, NODE_LINK_MS);
+    connection_expect(connection, ACKNOWLEDGE_WAITS * wait_ms(link->node));
 }
 
 static void say_back(struct node_peer *peer)
@@ -55,8 +64,10 @@ static void say_refused(struct node_peer *peer, const char *problem)
     secure_dial_failed(peer->node, peer);
     if (++peer->hung_up == HUNG_UP_MAX && !secure_members(peer->node->options) && !peer->silent) {
         LOG(LOG_WARN, "net",
-            "node %llu at %s ends all connections of this node: it is still starting, or it takes only members "
-            "that have the cluster's key (--key), and this node has none (tidelock help security)",
+            "node %llu at %s ends all connections of this node: it is still starting, it is down behind a proxy, "
+            "or it "
+            "takes only members that have the cluster's key (--key), and this node has none (tidelock help "
+            "security)",
             (unsigned long long)peer->id, peer->address);
         peer->silent = true;
     }
@@ -126,9 +137,10 @@ static void on_closed(void *owner, struct connection *connection, const char *wh
 {
     struct node_link *link = owner;
     LOG(LOG_DEBUG, "net", "link %s %s: %s", link->peer != NULL ? "to" : "from", connection_name(connection), why);
+    const bool was_refused = !link->answered && !link_has_timed_out(link->link);
     link_closed(link->node->replica, link->link, node_time());
     if (link->peer != NULL) {
-        if (!link->answered)
+        if (was_refused)
             say_refused(link->peer, connection_tls_problem(connection));
         link->peer->connection = NULL;
         link->peer->node_link = NULL;
@@ -178,7 +190,8 @@ struct dial *peers_dial(struct node_peer *peer, bool probe, void (*done)(void *c
     if (options->dial != NULL)
         return dial_adopt(peer->node->net, options->dial(options->dial_context, peer->id, peer->address), done,
                           context);
-    return dial_start(peer->node->net, probe ? peer->known : peer->address, peer->known, done, context);
+    return dial_start(peer->node->net, probe ? peer->known : peer->address, peer->known, wait_ms(peer->node), done,
+                      context);
 }
 
 static void dial_peer(struct node_peer *peer)

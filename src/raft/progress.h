@@ -42,6 +42,7 @@ struct progress {
     bool voted;              /* for this leader; */
     bool heard;              /* it has answered in this term */
     raft_time contact;       /* heard from last, in this term */
+    raft_time busy;          /* RAFT_EVENT_PEER_BUSY came last, in this term */
     raft_time sent;          /* sent to last */
     raft_time offered;       /* a snapshot was offered last */
     raft_index commit_sent;  /* leader_commit that was sent last */

@@ -369,6 +369,9 @@ static void take_rare_event(struct raft *raft, const struct raft_event *event)
     case RAFT_EVENT_PEER_GONE:
         election_on_evidence(raft, event->peer.peer);
         break;
+    case RAFT_EVENT_PEER_BUSY:
+        replication_peer_busy(raft, event->peer.peer);
+        break;
     case RAFT_EVENT_FORMED:
         election_on_evidence(raft, 0);
         break;

@@ -125,7 +125,18 @@ void replication_peer(struct raft *raft, node_id id, bool up)
 uint64_t replication_contact(const struct raft *raft, node_id voter)
 {
     const struct progress *peer = peers_look(raft, voter);
-    return peer != NULL ? peer->contact : raft->now;
+    if (peer == NULL)
+        return raft->now;
+    return peer->busy > peer->contact ? peer->busy : peer->contact;
+}
+
+void replication_peer_busy(struct raft *raft, node_id id)
+{
+    struct progress *peer = peers_find(raft, id);
+    if (raft->role == RAFT_LEADER && peer != NULL)
+        peer->busy = raft->now;
+    else if (raft->role == RAFT_FOLLOWER && raft->leader == id)
+        replication_accept_leader(raft, id);
 }
 
 /* thesis §6.2: a leader that does not hear from a majority within an election time-out steps down. If it is the new

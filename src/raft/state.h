@@ -342,6 +342,7 @@ void replication_send_all(struct raft *raft);
 void replication_propose(struct raft *raft, uint64_t count);
 void replication_sent(struct raft *raft, node_id peer, uint32_t epoch, raft_index last, uint32_t bytes);
 void replication_peer(struct raft *raft, node_id peer, bool up);
+void replication_peer_busy(struct raft *raft, node_id id);
 void replication_advance_commit(struct raft *raft);
 void replication_told_commit(struct raft *raft, raft_index index);
 void replication_recv_append(struct raft *raft, const struct raft_event *event);

@@ -77,6 +77,7 @@ struct replica_config {
     bool refuses_dev_token;
     bool may_be_displaced;
     bool limits_clock_jumps;
+    bool link_deadlines;
 };
 
 enum { EVENT_LABELS = 8, EVENT_LABEL_BYTES = 64 };

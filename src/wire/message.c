@@ -89,7 +89,7 @@ static uint32_t load32(const uint8_t *at)
 
 static void encode_hello(struct buffer *out, const struct message_hello *hello)
 {
-    pack_array(out, 36);
+    pack_array(out, 38);
     pack_u64(out, hello->protocol_min);
     pack_u64(out, hello->protocol_max);
     pack_u64(out, hello->cluster_id);
@@ -126,6 +126,8 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_boolean(out, hello->repairs);
     pack_boolean(out, hello->has_labels);
     pack_u64(out, hello->runtime_hold);
+    pack_boolean(out, hello->knows_alive);
+    pack_boolean(out, hello->echoes);
 }
 
 static void encode_forward(struct buffer *out, const struct message_forward *forward)
@@ -287,7 +289,7 @@ static void encode_raft(struct buffer *out, const struct message *message)
     }
 }
 
-/* Encodes the messages for comparing, rebuilding, and reading at a follower. */
+/* Encodes the messages for comparing, rebuilding and reading at a follower, and signs of life. */
 static void encode_later(struct buffer *out, const struct message *message)
 {
     switch (message->type) {
@@ -319,6 +321,11 @@ static void encode_later(struct buffer *out, const struct message *message)
         pack_u64(out, message->read.index);
         pack_u64(out, message->read.now_ms);
         pack_boolean(out, message->read.lease);
+        break;
+    case MESSAGE_ALIVE:
+        pack_array(out, 2);
+        pack_u64(out, message->alive.kind);
+        pack_u64(out, message->alive.term);
         break;
     default:
         UNREACHABLE();
@@ -442,6 +449,8 @@ static void decode_hello(struct fields *fields, struct message_hello *hello)
     hello->repairs = fields->left > 0 && field_boolean(fields);
     hello->has_labels = fields->left > 0 && field_boolean(fields);
     hello->runtime_hold = fields->left > 0 ? field_number(fields) : 0;
+    hello->knows_alive = fields->left > 0 && field_boolean(fields);
+    hello->echoes = fields->left > 0 && field_boolean(fields);
     if (hello->from == 0 || hello->to == 0 || hello->protocol_min > hello->protocol_max)
         fields->bad = true;
 }
@@ -578,6 +587,10 @@ static bool decode_later(struct fields *fields, struct message *message)
         message->read.index = field_number(fields);
         message->read.now_ms = field_number(fields);
         message->read.lease = fields->left > 0 && field_boolean(fields);
+        return true;
+    case MESSAGE_ALIVE:
+        message->alive.kind = (enum alive_kind)field_u64(fields, ALIVE_RECEIPT);
+        message->alive.term = field_number(fields);
         return true;
     default:
         return false;

@@ -9,9 +9,9 @@
  * sender's wall clock may have any value (replica/shared/clock.c).
  *
  * Records have their own crc. Bodies are MessagePack lists. A newer version may add fields at the end, and an older
- * node skips them. A link carries messages one way, from the node that dialled it; answers come on the link that the
+ * node skips them. A link carries messages one way, from the node that dialled it; answers other than echoes come on the link that the
  * other node dialled. The first frame each way is HELLO. A node that refuses the link sends the reason in GOODBYE and
- * closes. A node that sends a snapshot dials a second link to the same node, a bulk link. It carries only HELLO and
+ * closes. A node that sends a snapshot dials a second link to the same node, a bulk link. It carries only HELLO, ALIVE and
  * SNAPSHOT_PIECE, so that other messages do not wait behind a large file.
  */
 #ifndef WIRE_MESSAGE_H
@@ -47,7 +47,8 @@ enum message_type {
     MESSAGE_REBUILD = 10,
     MESSAGE_READ = 11,    /* a follower asks the leader for the index at which a query may be answered */
     MESSAGE_READ_AT = 12, /* the answer to READ */
-    MESSAGE_FETCH = 13    /* a node with a damaged log asks for entries; or the answer, with records */
+    MESSAGE_FETCH = 13,   /* a node with a damaged log asks for entries; or the answer, with records */
+    MESSAGE_ALIVE = 14    /* a sign of life, or a question for one */
 };
 
 /* How far the formation of a cluster has come at the sender (replica/shared/formation.h). */
@@ -97,6 +98,19 @@ struct message_hello {
     bool repairs;          /* the sender is repairing its log and makes progress, so elections wait for it */
     bool has_labels;       /* the sender was started with a zone or tags */
     uint64_t runtime_hold; /* the sender's option --runtime; 0: none, or an older version */
+    bool knows_alive;      /* the sender can read ALIVE, which versions up to 0.9.0 cannot */
+    bool echoes;           /* the sender has deadlines for its links; if both sides do, the acceptor echoes */
+};
+
+enum alive_kind {
+    ALIVE_ASK,    /* the dialler asks for an echo */
+    ALIVE_ECHO,   /* the acceptor has read from this connection (replica/links/deadlines.c) */
+    ALIVE_RECEIPT /* a follower is receiving a large frame from its leader (replica/links/slow_frames.c) */
+};
+
+struct message_alive {
+    enum alive_kind kind;
+    raft_term term; /* in a receipt: the follower's term */
 };
 
 /* State digests to compare, sent with AppendEntries and its answer (replica/state/digest_agreement.c). If all fields
@@ -239,6 +253,7 @@ struct message {
         struct message_rebuild rebuild;
         struct message_read read;
         struct message_fetch fetch;
+        struct message_alive alive;
     };
     uint64_t wall_ms; /* in a RAFT message: the sender's wall clock, for cluster time (replica/shared/clock.c) */
     struct message_digests digests; /* in AppendEntries and its answer */

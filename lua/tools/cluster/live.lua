@@ -65,7 +65,7 @@ function node:start()
   if self.pid then error(('node %d runs already'):format(self.id), 2) end
   local backing = self.live
   local words = { sys.exe(), 'start', '--id', tostring(self.id), '--data', self.data, '--listen', self:address(),
-    '--record', backing.events_path, '--dev-logins' }
+    '--record', backing.events_path, '--dev-logins', '--no-link-deadlines' }
   if self.member ~= self:address() then
     words[#words + 1] = '--advertise'
     words[#words + 1] = self.member

@@ -21,7 +21,7 @@
 
 enum { BACKLOG = 1024, ACCEPT_PER_TURN = 64, PORT_WAIT_MS = 500, PORT_STEP_MS = 5 };
 
-static const double DIAL_SECONDS = 1.0;
+static const double ADOPT_SECONDS = 1.0;
 static const double LOOKUP_POLL_SECONDS = 0.02;
 /* How long a dial waits for its lookup; the next dial takes over the lookup or its answer. A join needs several successful
  * dials in a row, so this outlasts the 5 seconds after which a resolver tries its second name server. */
@@ -280,7 +280,8 @@ struct dial {
     const char *why; /* the name's addresses are not known */
     bool refused;    /* by the current address */
     ev_io watcher;
-    ev_timer deadline; /* for the current address */
+    double wait_seconds; /* for each address */
+    ev_timer deadline;   /* for the current address */
     ev_timer poll;
     void (*done)(void *context, int fd, const char *why);
     void *context;
@@ -321,7 +322,7 @@ static void dial_wait(struct dial *dial)
         ev_io_set(&dial->watcher, dial->fd, EV_WRITE);
         ev_io_start(loop, &dial->watcher);
     }
-    ev_timer_set(&dial->deadline, dial->fd >= 0 ? DIAL_SECONDS : 0., 0.);
+    ev_timer_set(&dial->deadline, dial->fd >= 0 ? dial->wait_seconds : 0., 0.);
     ev_timer_start(loop, &dial->deadline);
 }
 
@@ -422,14 +423,16 @@ struct dial *dial_adopt(struct net *net, int fd, void (*done)(void *context, int
     else if (flags >= 0)
         close(fd);
     dial->refused = fd == -ECONNREFUSED;
+    dial->wait_seconds = ADOPT_SECONDS;
     dial_wait(dial);
     return dial;
 }
 
-struct dial *dial_start(struct net *net, const char *address, const char *known,
+struct dial *dial_start(struct net *net, const char *address, const char *known, unsigned wait_ms,
                         void (*done)(void *context, int fd, const char *why), void *context)
 {
     struct dial *dial = dial_new(net, done, context);
+    dial->wait_seconds = wait_ms / 1000.0;
     const bool sound = address_split(address, dial->host, &dial->port) == STATUS_OK;
     if (sound && look_up(dial->host, dial->port, AI_NUMERICHOST, &dial->list) != 0) {
         snprintf(dial->known, sizeof dial->known, "%s", known);

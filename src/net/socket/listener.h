@@ -43,9 +43,9 @@ void listener_close(struct listener *listener);
 /* Begins to connect. Calls `done` once, with the connected non-blocking socket, DIAL_REFUSED or -1, and
  * never before dial_start returns.
  * The dial is freed then. The name is looked up each time, which does not block the loop. All its addresses are
- * tried in order, each for one second. If no address can be found for it, `known` is tried, "10.0.0.3:7301" or "": where
+ * tried in order, each for `wait_ms`. If no address can be found for it, `known` is tried, "10.0.0.3:7301" or "": where
  * this name has led before. `why`: the name has no address, as a short sentence; NULL: it has. */
-struct dial *dial_start(struct net *net, const char *address, const char *known,
+struct dial *dial_start(struct net *net, const char *address, const char *known, unsigned wait_ms,
                         void (*done)(void *context, int fd, const char *why), void *context);
 
 /* Works like dial_start, for a socket that somebody else has connected, or is connecting. Takes `fd`, which may also be a negative

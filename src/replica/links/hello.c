@@ -374,6 +374,9 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
         request_link_new(replica, link->peer);
     peer->hello.repairs = hello->repairs;
     link_peer_starts(replica, hello->from, hello->repairs ? UINT32_MAX : 0);
+    link->knows_alive = hello->knows_alive;
+    if (first)
+        deadline_agree(replica, link, hello);
     link_agreed(replica, link, peer);
     if (first && !link->outgoing)
         link_say_hello(replica, link);

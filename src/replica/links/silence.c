@@ -53,12 +53,19 @@ void link_note_heard(struct replica *replica, struct peer *peer)
         replica->links.last_leader = replica->core.effects.leader;
 }
 
+/* Behind a large frame, acknowledgements may wait in a router's queue, so its bytes count like a heartbeat. */
+static uint64_t heard_at(const struct replica *replica, const struct peer *leader)
+{
+    const uint64_t busy_at = replica->links.probes.busy_at;
+    return busy_at > leader->contact.heard_at ? busy_at : leader->contact.heard_at;
+}
+
 uint64_t silence_wake_at(const struct replica *replica)
 {
     const struct peer *leader = linked_leader(replica);
     if (leader == NULL)
         return UINT64_MAX;
-    const uint64_t missed_at = leader->contact.heard_at + replica->core.options.heartbeat_ms;
+    const uint64_t missed_at = heard_at(replica, leader) + replica->core.options.heartbeat_ms;
     const uint64_t sent_at = replica->links.probes.sent_at;
     const uint64_t at = (sent_at > missed_at ? sent_at : missed_at) + interval_ms(replica);
     /* A learner never gives up its leader, and must not probe for ever. */
@@ -96,7 +103,7 @@ void silence_turn(struct replica *replica)
     const uint32_t interval = interval_ms(replica);
     uint32_t round_trip_ms = 0;
     const bool is_unanswered =
-        probes->sent_at > leader->contact.heard_at &&
+        probes->sent_at > heard_at(replica, leader) &&
         replica->env.is_unanswered(replica->env.context, leader->contact.out, interval, &round_trip_ms);
     probes->unanswered = is_unanswered ? probes->unanswered + 1 : 0;
     /* Two round trips, because Linux may delay an acknowledgement by one. */

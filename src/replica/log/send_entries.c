@@ -1,6 +1,7 @@
 /* replica/log/send_entries.c - AppendEntries to followers: entries from the cache, or read back from the disk. */
 #include "replica/log/log.h"
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
@@ -10,6 +11,8 @@
 #include "replica/shared/shared.h"
 
 enum { ATTACH_PARTS_MAX = 48 };
+/* A follower answers only whole frames, and heartbeats wait behind them, so a frame must cross a slow link quickly. */
+enum { FRAME_BYTES = 128 * 1024 };
 
 static bool operator_awaits_transfer(const struct replica *replica)
 {
@@ -84,14 +87,76 @@ static void want(struct peer *peer, const struct raft_message *raft)
     peer->replication.blocked_append = *raft;
 }
 
+/* The records of an AppendEntries that are yet to be sent. */
+struct unsent_records {
+    struct slice *parts; /* each has whole records */
+    size_t count;
+};
+
+/* Moves records from `unsent` to `frame`: at least one, and then as many as fit. Returns the number of parts, and in
+ * `*last` the last entry. */
+static size_t take_frame(struct unsent_records *unsent, struct slice *frame, struct entry *last)
+{
+    size_t count = 0;
+    size_t bytes = 0;
+    for (; unsent->count > 0; unsent->parts++, unsent->count--) {
+        struct slice *part = unsent->parts;
+        frame[count++] = slice_make(part->data, 0);
+        while (part->size > 0) {
+            struct entry entry;
+            CHECK(entry_peek(*part, &entry) == STATUS_OK);
+            if (bytes > 0 && bytes + entry.size > FRAME_BYTES)
+                return count;
+            *last = entry;
+            *part = slice_make(part->data + entry.size, part->size - entry.size);
+            frame[count - 1].size += entry.size;
+            bytes += entry.size;
+        }
+    }
+    return count;
+}
+
+/* Sends the entries up to `last`, which have `bytes`, as far as the link takes them, and tells the core. To the core
+ * several frames are one message, so its window and the reads from the disk keep their size. False: nothing was sent. */
+static bool send_records(struct replica *replica, const struct raft_message *raft, raft_index last,
+                         struct unsent_records unsent, size_t bytes)
+{
+    struct message message = {.type = MESSAGE_RAFT, .raft = *raft};
+    struct raft_append_entries *append = &message.raft.append_entries;
+    size_t sent_bytes = 0;
+    while (bytes - sent_bytes > FRAME_BYTES) {
+        struct slice frame[ATTACH_PARTS_MAX];
+        struct entry entry = {0};
+        const size_t count = take_frame(&unsent, frame, &entry);
+        append->last_index = entry.index;
+        if (!log_send_raft(replica, &message, frame, count)) {
+            unsent.count = 0;
+            break;
+        }
+        for (size_t i = 0; i < count; i++)
+            sent_bytes += frame[i].size;
+        append->prev_log_index = entry.index;
+        append->prev_log_term = entry.term;
+        message.prev_chain = entry.chain;
+    }
+    append->last_index = last;
+    if (unsent.count > 0 && log_send_raft(replica, &message, unsent.parts, unsent.count))
+        say_sent(replica, raft->to, append->epoch, last, bytes);
+    else if (sent_bytes > 0)
+        say_sent(replica, raft->to, append->epoch, append->prev_log_index, sent_bytes);
+    else
+        return false;
+    return true;
+}
+
 void log_send_append(struct replica *replica, struct raft_message *raft)
 {
     struct raft_append_entries *append = &raft->append_entries;
-    struct message message = {.type = MESSAGE_RAFT, .raft = *raft};
     struct peer *peer = replica_peer(replica, raft->to);
     if (peer == NULL || peer->contact.out == NULL)
         return; /* PEER_UP makes the core ask anew */
     if (append->last_index == append->prev_log_index) {
+        struct message message = {.type = MESSAGE_RAFT, .raft = *raft};
         (void)log_send_raft(replica, &message, NULL, 0);
         return;
     }
@@ -106,10 +171,7 @@ void log_send_append(struct replica *replica, struct raft_message *raft)
     raft_index first = append->prev_log_index + 1;
     raft_index last = attach(replica, first, append->last_index, append->bytes_max, parts, &count, &bytes);
     if (last != 0) {
-        message.raft.append_entries.last_index = last;
-        if (log_send_raft(replica, &message, parts, count))
-            say_sent(replica, raft->to, append->epoch, last, bytes);
-        else
+        if (!send_records(replica, raft, last, (struct unsent_records){parts, count}, bytes))
             want(peer, raft);
         return;
     }
@@ -143,12 +205,9 @@ void log_send_read(struct replica *replica, struct log_job *job)
     if (!replica_leads(replica) || replica->core.effects.term != job->append.term ||
         peer->replication.append_blocked)
         return;
-    struct message message = {.type = MESSAGE_RAFT, .raft = job->append};
-    message.raft.append_entries.last_index = job->got;
     struct slice records = buffer_slice(&job->records);
-    if (log_send_raft(replica, &message, &records, 1))
-        say_sent(replica, job->for_peer, job->epoch, job->got, records.size);
-    else if (peer->contact.out != NULL)
+    if (!send_records(replica, &job->append, job->got, (struct unsent_records){&records, 1}, records.size) &&
+        peer->contact.out != NULL)
         want(peer, &job->append);
 }
 

@@ -97,6 +97,8 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .last_term = last_term_of(replica),
                                .lua_bytes = identity->lua_bytes,
                                .state_bytes = memory_state_limit(),
+                               .knows_alive = true,
+                               .echoes = replica->config.link_deadlines,
                                .repairs = replica->repair.log != NULL && replica->repair.report_at != 0};
     (void)link_send_frame(replica, link, &message, NULL, 0, link->outgoing && !link->mark_sent);
     link->mark_sent = true;

@@ -8,7 +8,7 @@
 #include "tools/sim/cluster/absurd_message.h"
 #include "tools/sim/cluster/world_private.h"
 
-enum { STALL_MS = 5, SPLIT_PARTS = 125000 };
+enum { STALL_MS = 5, SPLIT_PARTS = 125000, PIECES_PER_SECOND = 50 /* on a link with a bandwidth */ };
 
 /* Draws the time that bytes take to reach `end`. */
 static uint64_t delay(const struct world_end *end)
@@ -43,7 +43,32 @@ static struct world_wire *new_wire(struct replica_world *world, uint32_t from, u
     world->wires = wire;
     for (uint32_t side = 0; side < 2; side++)
         wire->ends[side] = (struct world_end){.wire = wire, .side = side, .node = side == 0 ? from : to};
+    if (from != REPLICA_WORLD_NOBODY) {
+        wire->silent_in = world->next_silent_in[from][to];
+        world->next_silent_in[from][to] = 0;
+    }
     return wire;
+}
+
+/* Lets `bytes` arrive at `end`: at once after the delay, or in pieces if the link has a bandwidth. */
+static void add_bytes(struct world_end *end, size_t bytes)
+{
+    const struct replica_world *world = end->wire->world;
+    const uint32_t from = end->wire->ends[1 - end->side].node;
+    const bool outside = from == REPLICA_WORLD_NOBODY || end->node == REPLICA_WORLD_NOBODY;
+    const uint64_t rate = outside ? 0 : world->bandwidth[from][end->node];
+    const uint64_t delay_ms = delay(end);
+    if (end->busy_until_us < world->now * 1000)
+        end->busy_until_us = world->now * 1000;
+    do {
+        const size_t piece_max = rate == 0 ? bytes : rate / PIECES_PER_SECOND + 1;
+        const size_t piece = bytes < piece_max ? bytes : piece_max;
+        end->busy_until_us += rate == 0 ? 0 : piece * 1000000 / rate;
+        const uint64_t at = end->busy_until_us / 1000 + delay_ms;
+        end->last_at = at > end->last_at ? at : end->last_at;
+        add(end, WORLD_BYTES, end->last_at, piece);
+        bytes -= piece;
+    } while (bytes > 0);
 }
 
 /* Bytes on their way to `end`. */
@@ -54,9 +79,7 @@ void world_wires_put(struct world_end *end, const struct slice *parts, size_t co
         buffer_append(&end->stream, parts[i].data, parts[i].size);
         bytes += parts[i].size;
     }
-    uint64_t at = end->wire->world->now + delay(end);
-    end->last_at = at > end->last_at ? at : end->last_at;
-    add(end, WORLD_BYTES, end->last_at, bytes);
+    add_bytes(end, bytes);
     if (end->wire->world->records_messages && bytes > 0)
         world_record_message(end, slice_make(end->stream.data + end->stream.size - bytes, bytes));
 }
@@ -423,11 +446,24 @@ static void accept_end(struct world_end *end)
     arrive(end, 0); /* delivers frames that a stalled wire let overtake this */
 }
 
+/* True if the wire is silent, and so loses the event. */
+static bool swallow(struct world_end *end, const struct world_event *event)
+{
+    struct world_wire *wire = end->wire;
+    if (wire->silent_in > 0 && --wire->silent_in == 0)
+        wire->silent = true;
+    if (!wire->silent)
+        return false;
+    buffer_clear(&end->stream);
+    end->closed = event->kind == WORLD_ACCEPT; /* the node never learns of this connection */
+    return true;
+}
+
 void world_wires_event(struct replica_world *world, const struct world_event *event)
 {
     struct world_end *end = &event->wire->ends[event->side];
     event->wire->events--;
-    if (end->closed)
+    if (end->closed || swallow(end, event))
         return;
     const struct world_node *at = node_of(end);
     if (at != NULL && at->paused_until > world->now) {
@@ -538,6 +574,18 @@ void replica_world_link(struct replica_world *world, uint32_t from, uint32_t to,
                         uint32_t delay_ms_max)
 {
     world->links[from][to] = (struct world_link){latency_ms, delay_ms_max};
+}
+
+void replica_world_silence(struct replica_world *world, uint32_t from, uint32_t to, uint32_t step)
+{
+    world->next_silent_in[from][to] = step;
+    for (struct world_wire *wire = world->wires; wire != NULL && step == 0; wire = wire->next)
+        wire->silent |= wire->ends[0].node == from && wire->ends[1].node == to;
+}
+
+void replica_world_bandwidth(struct replica_world *world, uint32_t from, uint32_t to, uint32_t bytes_per_second)
+{
+    world->bandwidth[from][to] = bytes_per_second;
 }
 
 void replica_world_reject(struct replica_world *world, bool rejects)

@@ -39,11 +39,12 @@ struct replica_world_options {
     /* Of the modules: each machine holds its state against them after each entry, and parks never */
     bool invariants;
     bool no_pre_vote;
-    bool keep_log;      /* for replica_world_log */
-    bool record;        /* for replica_world_take_events */
-    bool offers_writes; /* the log thread begins the next write by itself, as on a real node */
-    bool gathers;       /* a node's turn may come after several things that happened to it, as on a real one */
-    bool at_once;       /* what a node's loop runs of the machine's jobs takes no time, as on a real one */
+    bool link_deadlines; /* as in struct replica_options */
+    bool keep_log;       /* for replica_world_log */
+    bool record;         /* for replica_world_take_events */
+    bool offers_writes;  /* the log thread begins the next write by itself, as on a real node */
+    bool gathers;        /* a node's turn may come after several things that happened to it, as on a real one */
+    bool at_once;        /* what a node's loop runs of the machine's jobs takes no time, as on a real one */
 };
 
 struct replica_world_reply {
@@ -242,6 +243,11 @@ uint32_t replica_world_leader(const struct replica_world *world);
 void replica_world_cut(struct replica_world *world, uint32_t from, uint32_t to, bool cut);
 void replica_world_break(struct replica_world *world, uint32_t from, uint32_t to);
 void replica_world_stall(struct replica_world *world, uint32_t from, uint32_t to, bool stalled);
+/* With `step` 0, the open connections from -> to go silent for good, as behind a proxy that still acknowledges: neither bytes
+ * nor an end pass in either direction. Otherwise the next connection does, at its `step`-th event. Later ones work. */
+void replica_world_silence(struct replica_world *world, uint32_t from, uint32_t to, uint32_t step);
+/* Each connection carries at most so many bytes a second from -> to, from its next frame on; 0: any number. */
+void replica_world_bandwidth(struct replica_world *world, uint32_t from, uint32_t to, uint32_t bytes_per_second);
 /* Whether cuts refuse connections, as a firewall may: false evidence that a node has ended. At first they are silent. */
 void replica_world_reject(struct replica_world *world, bool rejects);
 /* The far end of the link from -> to is gone, and the near one keeps sending until the link breaks. */

@@ -46,7 +46,9 @@ struct world_wire {
     struct replica_world *world;
     uint32_t number;
     bool bulk;
-    uint32_t events; /* in the heap */
+    bool silent;
+    uint32_t silent_in; /* events, until it goes silent; 0: it does not */
+    uint32_t events;    /* in the heap */
     struct world_end {
         struct world_wire *wire;
         uint32_t side;
@@ -60,6 +62,7 @@ struct world_wire {
         struct buffer held;    /* a frame that the next one overtakes */
         struct buffer waiting; /* frames that a script holds back (holding.c) */
         uint64_t last_at;
+        uint64_t busy_until_us; /* with a bandwidth: when the last byte has left */
     } ends[2];
     struct world_wire *next;
 };
@@ -193,6 +196,8 @@ struct replica_world {
     } holds;      /* see holding.h */
     bool rejects; /* cuts refuse connections */
     bool stalled[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
+    uint32_t next_silent_in[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX]; /* see replica_world_silence */
+    uint32_t bandwidth[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
     uint32_t room[REPLICA_WORLD_NODES_MAX]
                  [REPLICA_WORLD_NODES_MAX]; /* bytes of the largest frame that a queue takes; 0: all */
     struct world_request *requests;

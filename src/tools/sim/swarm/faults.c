@@ -364,6 +364,15 @@ static void strike_half_open(field_t *field, const struct strike *strike)
     replica_world_half_open(field->world, strike->node, strike->peer);
 }
 
+/* An even amount silences the open connections. An odd one breaks them, and silences an early step of the next. */
+static void strike_silence(field_t *field, const struct strike *strike)
+{
+    const uint32_t step = strike->amount % 2 == 0 ? 0 : 1 + strike->amount / 2;
+    replica_world_silence(field->world, strike->node, strike->peer, step);
+    if (step > 0)
+        replica_world_break(field->world, strike->node, strike->peer);
+}
+
 static void strike_stall(field_t *field, const struct strike *strike)
 {
     replica_world_stall(field->world, strike->node, strike->peer, true);
@@ -615,6 +624,8 @@ static const struct fault table[] = {
      strike_half_open, strike_break, FAULT_ENDS},
     {"snapshot-rot", "a snapshot file is damaged, on any node", 1000, 1000, SNAPSHOT_FAULT_AMOUNTS - 1,
      snapshot_fault_strike, mend_down, FAULT_OWN},
+    {"silence", "a connection goes silent for good, as behind a proxy; a new one works", 4000, 0, 11,
+     strike_silence, NULL, FAULT_ANY},
 };
 
 size_t faults_count(void)

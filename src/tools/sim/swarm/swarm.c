@@ -171,6 +171,8 @@ static bool may_strike(const struct swarm *swarm, uint32_t place)
 {
     const uint64_t turn = swarm->options.seed % 16;
     const bool restart = fault_at(place)->strike == operator_restart;
+    if (swarm->options.wear != 0 && place == fault_named("silence"))
+        return false; /* it could last into an outage, in which the holder of a write must answer in time (outages.c) */
     if (swarm->options.faults != UINT64_MAX || swarm->options.workload.deploy == NULL)
         return (swarm->options.faults >> place & 1) != 0;
     return turn == 3 ? restart : turn == 11 || !fault_ends(place);
@@ -225,6 +227,7 @@ static void make_world(struct swarm *swarm, struct prng *prng)
         .apply_ms_max = (uint32_t)prng_below(prng, 4),
         .election_ms = (uint32_t)prng_between(prng, 150, 1000),
         .lua_bytes_max = SWARM_LUA_BYTES_MAX,
+        .link_deadlines = true,
         .invariants = swarm->options.invariants,
         .keep_log = swarm->options.workload.begun != NULL || swarm_has_streams(swarm),
         .cache_bytes = prng_below(prng, 2) == 0 ? 0 : (size_t)1 << prng_between(prng, 8, 16)};
