@@ -105,6 +105,7 @@ describe('writes resume within seconds', function()
       for _, nodes in ipairs { 3, 5 } do
         local c = open { nodes = nodes }
         local running = nodes == 3 and 3 or 4
+        writes_within(c, 5000) -- a new cluster deploys its service only once it has heard from all founders
         for id = 1, nodes do c:kill(id) end
         c:hold '*'
         for id = 1, running do c:start(id) end

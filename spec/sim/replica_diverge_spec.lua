@@ -249,7 +249,9 @@ describe('a rebuild', function()
       assert.is_true(w:wait(w:ask(node, { query = true, timeout = 900 }, 'many.get', 'x')).ok)
       if ill == 'dead' then w:start(other) else assert.is_true(rebuild(w, other).ok) end
       w:equal()
-      assert.is_true(rebuild(w, node).ok)
+      w:run(100) -- the leader learns from the next answer that the other node is well again
+      local reply = rebuild(w, node)
+      assert.is_true(reply.ok, reply.message)
       w:equal()
     end
   end)

@@ -140,7 +140,7 @@ describe('a small volume', function()
     local idle = events(3000)
     small(w, follower, disk_bytes(w, follower) + 70000)
     for _ = 1, 40 do assert.is_true(w:call(leader, 'counter.note', ('x'):rep(20000)).ok) end
-    assert.is_true(events(3000) < 1.5 * idle)
+    assert.is_true(events(3000) < 3 * idle) -- each heartbeat repeats the entries, in several frames
     assert.is_true(w:status(follower).up, w:fatal(follower))
     assert.is_true(w:status(follower).last < w:status(leader).last)
     assert.equal(w:status(leader).term, w:status(follower).term)

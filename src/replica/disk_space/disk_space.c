@@ -117,7 +117,10 @@ const struct message *disk_space_admit(struct replica *replica, const struct mes
     if (message->records.size == 0)
         return message;
     if (message->raft.type != RAFT_APPEND_ENTRIES || !disk_space_is_full(replica, message->records.size)) {
-        space->refused_bytes = 0;
+        /* A small frame may follow one that was refused, and then does not show that there is space again. */
+        if (message->raft.type != RAFT_APPEND_ENTRIES ||
+            message->raft.append_entries.prev_log_index <= replica->log.last_index)
+            space->refused_bytes = 0;
         return message;
     }
     /* Each answer makes the leader send the entries again at once. So answer only once per heartbeat interval. */
