@@ -76,8 +76,8 @@ static void close_silent(struct replica *replica, struct link *link)
         LOG(LOG_WARN, "link", "node %llu at %s has given no sign of life on %s for %llu s; this node dials again",
             (unsigned long long)link->peer, peer->member.address,
             link->bulk ? "the link for a snapshot" : "its link", (unsigned long long)silent_ticks_max(replica));
-    link->closing = link->deadline.has_passed = true;
-    replica->env.abort(replica->env.context, link);
+    link->deadline.has_passed = true;
+    link_drop(replica, link);
 }
 
 static void tick(struct replica *replica, struct link *link)

@@ -55,3 +55,9 @@ void link_close(struct replica *replica, struct link *link)
     link->closing = true;
     replica->env.close(replica->env.context, link);
 }
+
+void link_drop(struct replica *replica, struct link *link)
+{
+    link->closing = true;
+    replica->env.drop(replica->env.context, link);
+}

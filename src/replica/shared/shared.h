@@ -156,5 +156,7 @@ bool link_send_piece(struct replica *replica, struct link *link, const struct me
 void link_send_goodbye(struct replica *replica, struct link *link, const struct message *message);
 /* Closes a link once its queue is sent. link_closed follows. */
 void link_close(struct replica *replica, struct link *link);
+/* Like link_close, but does not wait until the queued messages have left. */
+void link_drop(struct replica *replica, struct link *link);
 
 #endif
