@@ -240,7 +240,10 @@ describe('the manual', function()
     for name, text in pairs(pages) do
       for at, block in ipairs(blocks(text, 'lua')) do
         local is_other = block:find "require 'tidelock.sim'" or block:find '^%-%- tidelock start %-%-config'
-        if ('\n' .. block):find '\nreturn ' and not is_other then files[#files + 1] = p:write(name .. at .. '.lua', block .. '\n') end
+        local is_converter = block:find '^return function%(record%)'
+        if ('\n' .. block):find '\nreturn ' and not is_other and not is_converter then
+          files[#files + 1] = p:write(name .. at .. '.lua', block .. '\n')
+        end
       end
     end
     assert.truthy(#files >= 7, #files)

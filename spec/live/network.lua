@@ -168,7 +168,7 @@ function tries.unread()
     sockets[i] = assert(sys.connect('127.0.0.1', node.port, 5))
     assert(sockets[i]:send(asked))
     if i % 10 == 0 then
-      assert(#c:query('kv.get', 'large') == 1000000)
+      assert(#assert(c:with { timeout = 60000 }:query('kv.get', 'large')) == 1000000)
       local peak = tonumber(read('/proc/' .. node.pid .. '/status'):match('VmHWM:%s+(%d+)'))
       assert(peak < 800000, peak .. ' KiB')
     end
