@@ -1,7 +1,7 @@
 # The tests that take too long for `make test-more`.
 ## Long runs
 
-.PHONY: test-moves sim new-seeds soak orders damage overload storm shadow-changes test-page screenshot test-shipping exhaustive ageing
+.PHONY: test-model test-moves sim new-seeds soak orders damage overload storm shadow-changes test-page screenshot test-shipping exhaustive ageing
 
 sim: ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(MAKE) -s spec SPEC=spec/sim
@@ -59,6 +59,9 @@ exhaustive: test-deps all ## sim --exhaustive 4: 20 services with a mistake, the
 
 ageing: test-deps all ## ROUNDS=300 rounds of deploys, sessions, timers, flows and connections; memory, files and rows must not grow
 	@AGEING_ROUNDS=$(or $(ROUNDS),300) $(RUN_SPEC) spec/live/ageing_spec.lua
+
+test-model: $(call provide,busted model) ## all searches of the model of the election, in about five minutes
+	@$(RUN_SPEC) spec/model
 
 # The simulator's seeds must give the same events as in the release, so moving rows changes no result.
 test-moves: $(call provide,busted) ## the state machine's specs and the simulator, in a build that moves all rows after each entry

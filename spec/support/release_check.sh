@@ -11,6 +11,7 @@ recipe test-recipe
 instructions bench-instructions
 ageing ageing
 moves test-moves
+model test-model
 damage damage
 storms storm
 fuzzers fuzz

@@ -28,7 +28,7 @@ jobs_of_test() {
 }
 
 jobs_of_more() {
-  printf 'release:%s\n' spec/*_spec.lua spec/mutants/rows_spec.lua
+  printf 'release:%s\n' spec/*_spec.lua spec/mutants/rows_spec.lua spec/model/small_spec.lua
   printf 'release:%s\n' spec/tsan/{ring,worker,relief}.c # each includes the code that it tests
   if [ -n "${FULL:-}" ]; then
     printf 'release:%s\n' spec/{cli,live}/*_spec.lua "${COMPILER_SPECS[@]}"

@@ -26,13 +26,14 @@ NEEDS_python := /usr/bin/python3:python3 flake8:flake8 mypy:mypy $(WHEEL_NEEDS) 
                 $(call debian_python,pip websockets anyio uvloop jwt cryptography msgpack redis pynvim)
 NEEDS_node   := node:nodejs
 NEEDS_npm    := npm:npm
+NEEDS_model  := rumur:rumur
 NEEDS_nginx  := /usr/sbin/nginx:nginx
 NEEDS_haproxy := /usr/sbin/haproxy:haproxy
 NEEDS_redis-server := redis-server:redis-server
 NEEDS_promtool := promtool:promtool|prometheus
 # `make test` installs the first groups, `make test-more` also the second, and FULL=1 also the servers.
 BASIC_GROUPS := busted utilities
-MORE_GROUPS := lint tools python node npm
+MORE_GROUPS := lint tools python node npm model
 TEST_GROUPS := $(BASIC_GROUPS) $(MORE_GROUPS)
 SERVERS     := nginx haproxy redis-server promtool
 

@@ -29,6 +29,8 @@ local ROWS = {
   -- Documents, data and configuration need no checker, and make parses its own files in every run.
   { paths = 'spec/fixtures *.md *.txt *.svg *.png *.json *.yml *.yaml *.toml *.conf *.cfg *.service *.timer', checkers = {} },
   { paths = '*.mk *.gitignore *.gitattributes *.clang-format', checkers = {} },
+  -- rumur checks the types of a model before each search.
+  { paths = 'spec/model/*.m', checkers = {} },
 }
 
 return {
