@@ -286,12 +286,15 @@ int tidelock_fd(struct tidelock *node);
  *
  * A transport delivers each stream's bytes in order, in both directions, and independently of other streams. When one
  * end closes, it closes the other after the remaining bytes. It also closes a stream whose far side has become
- * unreachable, because the node dials again only then. */
+ * unreachable, because the node dials again only then.
+ *
+ * Elections assume that no message outlives a restart of its receiver. So when a node stops, the transport closes its
+ * streams, and never passes their bytes to the restarted node. */
 bool tidelock_accept(struct tidelock *node, int fd);
 
-/* Tests these rules, by dialling member 1 at `address`. `serve` must make the transport pass that member's streams to
- * tidelock_accept(node, ...), or stop doing so if `node` is NULL. This `node` supports no other function. Each step may take
- * 5 seconds. Returns false after filling `error`, which may be NULL, with the rule that was broken. */
+/* Tests these rules, except the last, by dialling member 1 at `address`. `serve` must make the transport pass that member's
+ * streams to tidelock_accept(node, ...), or stop doing so if `node` is NULL. This `node` supports no other function. Each step
+ * may take 5 seconds. Returns false after filling `error`, which may be NULL, with the rule that was broken. */
 bool tidelock_transport_check(int (*dial)(void *context, uint64_t id, const char *address),
                               void (*serve)(void *context, struct tidelock *node), void *context,
                               const char *address, struct tidelock_error *error);

@@ -1,7 +1,7 @@
 /* raft/ballot.c - counts the answers of an election, although a restarted voter may have lost the end of its log.
  *
  * §5.4.1 relies on each voter's log to contain what the voter has acknowledged. After a start nothing shows that it does,
- * so the answer of such a voter is weaker evidence, and the candidate needs more of it. src/storage/README.md has the
+ * so the answer of such a voter is weaker evidence, and the candidate needs more of it. src/raft/README.md has the
  * rule, and the argument for its safety.
  */
 #include "raft/state.h"

@@ -22,7 +22,7 @@ enum {
     RAFT_PRIORITY_MAX = 100
 };
 
-/* How long elections wait for a voter that makes no progress (src/storage/README.md). */
+/* How long elections wait for a voter that makes no progress (src/raft/README.md). */
 enum {
     RAFT_STALL_MS = 30000,      /* its start or its disk hangs */
     RAFT_UNREACHABLE_MS = 10000 /* it asks for votes, but cannot be answered */

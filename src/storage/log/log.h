@@ -38,7 +38,7 @@
  * first (storage/archive/past.h).
  *
  * Recovery reads all segments. The log ends before the first invalid frame, whatever its bytes look like: a crash may have
- * torn it, or the disk may have lost it, and the election allows for both (src/storage/README.md). It is damage, and not the
+ * torn it, or the disk may have lost it, and the election allows for both (src/raft/README.md). It is damage, and not the
  * end, only if
  *  - something valid proves that the log went on: a later frame that names it as synced, a later segment, a next frame, or
  *    the file `committed` (storage_options); or
