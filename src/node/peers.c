@@ -65,8 +65,7 @@ static void say_refused(struct node_peer *peer, const char *problem)
     if (++peer->hung_up == HUNG_UP_MAX && !secure_members(peer->node->options) && !peer->silent) {
         LOG(LOG_WARN, "net",
             "node %llu at %s ends all connections of this node: it is still starting, it is down behind a proxy, "
-            "or it "
-            "takes only members that have the cluster's key (--key), and this node has none (tidelock help "
+            "or it takes only members that have the cluster's key (--key), and this node has none (tidelock help "
             "security)",
             (unsigned long long)peer->id, peer->address);
         peer->silent = true;

@@ -44,10 +44,23 @@ static void echo(struct replica *replica, struct link *link)
     send_alive(replica, link, ALIVE_ECHO);
 }
 
-void deadline_agree(const struct replica *replica, struct link *link, const struct message_hello *hello)
+static void note_working(struct replica *replica, const struct link *link)
+{
+    struct peer *peer = replica_peer(replica, link->peer);
+    if (peer == NULL || link->bulk || !peer->contact.warned_of_silence)
+        return;
+    peer->contact.silent_links = 0;
+    peer->contact.warned_of_silence = false;
+    LOG(LOG_INFO, "link", "node %llu at %s gives signs of life again", (unsigned long long)link->peer,
+        peer->member.address);
+}
+
+void deadline_agree(struct replica *replica, struct link *link, const struct message_hello *hello)
 {
     const bool echoes = replica->config.link_deadlines && hello->echoes;
     link->deadline = (struct link_deadline){.echoes = echoes, .echoed_at = replica->now.boot_ms};
+    if (link->outgoing && !echoes)
+        note_working(replica, link); /* no echo will come to say so */
 }
 
 void deadline_take_input(struct replica *replica, struct link *link)
@@ -63,19 +76,21 @@ void deadline_take_alive(struct replica *replica, struct link *link, enum alive_
         echo(replica, link);
     } else if (kind == ALIVE_ECHO && link->outgoing) {
         link->deadline.silent_ticks = 0;
-        struct peer *peer = replica_peer(replica, link->peer);
-        if (peer != NULL && !link->bulk)
-            peer->contact.silent_links = 0;
+        note_working(replica, link);
     }
 }
 
 static void close_silent(struct replica *replica, struct link *link)
 {
     struct peer *peer = link->outgoing ? replica_peer(replica, link->peer) : NULL;
-    if (peer != NULL && (link->bulk || peer->contact.silent_links++ == 0))
+    if (peer != NULL && (link->bulk || !peer->contact.warned_of_silence))
         LOG(LOG_WARN, "link", "node %llu at %s has given no sign of life on %s for %llu s; this node dials again",
             (unsigned long long)link->peer, peer->member.address,
             link->bulk ? "the link for a snapshot" : "its link", (unsigned long long)silent_ticks_max(replica));
+    if (peer != NULL && !link->bulk) {
+        peer->contact.silent_links++;
+        peer->contact.warned_of_silence = true;
+    }
     link->deadline.has_passed = true;
     link_drop(replica, link);
 }
