@@ -1,4 +1,5 @@
--- SCAN where a page of `list`, which has the values too, exceeds a limit. redis_reference_spec.lua compares SCAN with Redis.
+-- SCAN where a page of `list`, which has the values too, exceeds a limit, and beside other scans. redis_reference_spec.lua compares
+-- SCAN with Redis.
 local P = require 'spec.support.processes'
 
 describe('SCAN over large values', function()
@@ -53,5 +54,56 @@ describe('SCAN over large values', function()
   it('fails if a single value is too large', function()
     p:says('limits answer_bytes 100000', 0)
     assert.error_matches(function() scan(1000) end, 'an answer of more than 100000 bytes')
+  end)
+end)
+
+describe('a long SCAN', function()
+  local SLOTS = 1024
+  local p
+
+  -- Sends requests on one connection, and returns the cursor of the last reply, and its first key.
+  local function send(requests)
+    local _, said = P.sh(('timeout 100 redis-cli -p %d --csv < %s 2>&1'):format(p.ports[1], p:write('requests', requests)))
+    local cursor, key = ('\n' .. said):match '\n"(%d+)",?"?(%w*)[^\n]*\n$'
+    return assert(cursor, said), key
+  end
+
+  -- Checks the key of the next page, and returns the cursor after it.
+  local function continues(cursor, expected)
+    local next_cursor, key = send(('SCAN %s COUNT 1\n'):format(cursor))
+    assert.equal(expected, key)
+    return next_cursor
+  end
+
+  local function abandon(count) send(('SCAN 0 MATCH b* COUNT 1\n'):rep(count)) end
+
+  before_each(function()
+    p = P.new(1)
+    p:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. p.line)
+    p:ready()
+    assert.same({ 0, 'OK\n' }, { P.sh(('redis-cli -p %d MSET a1 x a2 x a3 x a4 x b1 x'):format(p.ports[1])) })
+  end)
+  after_each(function() p:close() end)
+
+  it('restarts only if as many scans as there are slots were left unfinished since its last page', function()
+    local cursor = continues('0', 'a1')
+    abandon(SLOTS - 1)
+    cursor = continues(cursor, 'a2')
+    abandon(SLOTS - 1)
+    cursor = continues(cursor, 'a3')
+    abandon(SLOTS)
+    continues(cursor, 'a1')
+  end)
+
+  it('is not restarted by scans that have finished', function()
+    local cursor = continues('0', 'a1')
+    abandon(SLOTS - 2)
+    for _ = 1, 3 do
+      local short = send 'SCAN 0 MATCH b* COUNT 1\n'
+      assert.equal('0', (send(('SCAN %s MATCH b*\n'):format(short))))
+    end
+    abandon(1)
+    assert.equal('0', (send 'SCAN 0 MATCH b*\n')) -- a scan of one page needs no slot
+    continues(cursor, 'a2')
   end)
 end)

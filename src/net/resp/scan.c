@@ -3,6 +3,7 @@
  * A page continues after the last key of the previous one. Clients parse cursors as 64-bit integers or as doubles, so a cursor
  * cannot contain that key. It names a slot in which this node keeps the key, and has a hash to verify it. A cursor that does not
  * match, for example after a failover, restarts the scan: Redis allows SCAN to repeat keys, but not to miss any.
+ * A scan takes the slot that has been unused longest when it first needs a cursor, and frees it with its last page.
  *
  * `list` returns the values too, so a page can exceed a limit. The reply is then an empty page, which Redis also allows, and the
  * next one is smaller. Asking again at once is not possible, because an answer must not call back into the replica.
@@ -24,7 +25,8 @@ enum {
 };
 
 struct scans {
-    uint32_t next_slot;
+    uint64_t pages;            /* counts the replies that had a cursor */
+    uint64_t last_used[SLOTS]; /* `pages` at each slot's last reply; 0: the slot is free */
     struct scan_slot {
         uint8_t key[KEY_BYTES_MAX];
         size_t size;
@@ -35,7 +37,7 @@ struct scans {
 
 /* What the answer needs to know of its request. */
 struct scan {
-    uint64_t cursor; /* 0: the scan starts or restarts */
+    uint64_t cursor; /* 0: the scan starts or restarts, and has no slot yet */
     uint32_t slot, restarts, count, count_max;
     size_t pattern_size;
     uint8_t pattern[PATTERN_BYTES_MAX];
@@ -46,6 +48,18 @@ static uint64_t cursor_of(const struct scan_slot *slots, uint32_t slot, uint32_t
 {
     const uint64_t hash = slots[slot].at_start ? 2 : hash64(slots[slot].key, slots[slot].size) >> 24 | 1;
     return (hash * (RESTARTS_MAX + 1) + restarts) * SLOTS + slot;
+}
+
+/* Returns the slot for the cursor of a reply, and marks it as used. */
+static uint32_t use_slot(struct scans *scans, const struct scan *scan)
+{
+    uint32_t slot = scan->slot;
+    if (scan->cursor == 0)
+        for (uint32_t i = 0; i < SLOTS; i++)
+            if (scans->last_used[i] < scans->last_used[slot])
+                slot = i;
+    scans->last_used[slot] = ++scans->pages;
+    return slot;
 }
 
 /* Matches one byte against the element of the pattern at *at, which is not a star, and moves *at past that element. */
@@ -137,14 +151,13 @@ void resp_scan(struct client *client, struct slice name, struct resp_words *word
     scan.restarts = (uint32_t)(cursor / SLOTS % (RESTARTS_MAX + 1));
     const bool continues = (uint64_t)cursor == cursor_of(slots, scan.slot, scan.restarts);
     if (!continues && cursor != 0 && ++scan.restarts > RESTARTS_MAX) {
-        resp_wrong(client, "invalid cursor: this scan was restarted too often; send all its pages to one node");
+        resp_wrong(client, "invalid cursor: this scan was restarted too often; send all its pages to one node, "
+                           "and leave fewer other scans unfinished (tidelock help redis)");
         return;
     }
     if (continues) {
         scan.cursor = (uint64_t)cursor;
         scan.count_max = slots[scan.slot].count_max;
-    } else {
-        scan.slot = scans->next_slot++ % SLOTS;
     }
     if (scan.count_max > 0 && scan.count > scan.count_max)
         scan.count = scan.count_max;
@@ -179,7 +192,7 @@ static void write_head(struct buffer *out, uint64_t cursor, uint32_t keys)
 }
 
 /* Writes the reply for rows [[key, value], ...]. Returns false if they have another shape. */
-static bool write_page(struct buffer *out, struct scan_slot *slots, const struct scan *scan, struct slice rows)
+static bool write_page(struct buffer *out, struct scans *scans, const struct scan *scan, struct slice rows)
 {
     struct pack_reader reader = pack_reader_make(rows);
     struct buffer keys = {0};
@@ -199,12 +212,15 @@ static bool write_page(struct buffer *out, struct scan_slot *slots, const struct
     }
     uint64_t cursor = 0;
     if (valid && key.data != NULL && (examined < count || count >= scan->count)) {
-        memcpy(slots[scan->slot].key, key.data, key.size);
-        slots[scan->slot].size = key.size;
-        slots[scan->slot].at_start = false;
+        const uint32_t slot = use_slot(scans, scan);
+        memcpy(scans->slots[slot].key, key.data, key.size);
+        scans->slots[slot].size = key.size;
+        scans->slots[slot].at_start = false;
         /* Later values may be smaller. */
-        slots[scan->slot].count_max = scan->count_max > 0 ? scan->count + scan->count / 4 + 1 : 0;
-        cursor = cursor_of(slots, scan->slot, scan->restarts);
+        scans->slots[slot].count_max = scan->count_max > 0 ? scan->count + scan->count / 4 + 1 : 0;
+        cursor = cursor_of(scans->slots, slot, scan->restarts);
+    } else if (scan->cursor != 0) {
+        scans->last_used[scan->slot] = 0;
     }
     if (valid) {
         write_head(out, cursor, matched);
@@ -222,12 +238,13 @@ static bool exceeds_limit(struct slice error)
 }
 
 /* Writes an empty page. A scan that has a cursor keeps it, because its slot may have another key by now. */
-static void shrink_page(struct buffer *out, struct scan_slot *slots, const struct scan *scan)
+static void shrink_page(struct buffer *out, struct scans *scans, const struct scan *scan)
 {
-    slots[scan->slot].count_max = (scan->count + 3) / 4;
+    const uint32_t slot = use_slot(scans, scan);
+    scans->slots[slot].count_max = (scan->count + 3) / 4;
     if (scan->cursor == 0)
-        slots[scan->slot].at_start = true;
-    write_head(out, scan->cursor != 0 ? scan->cursor : cursor_of(slots, scan->slot, scan->restarts), 0);
+        scans->slots[slot].at_start = true;
+    write_head(out, scan->cursor != 0 ? scan->cursor : cursor_of(scans->slots, slot, scan->restarts), 0);
 }
 
 void resp_scan_answer(struct client *client, const struct client_call *call, const struct client_answer *answer)
@@ -237,10 +254,10 @@ void resp_scan_answer(struct client *client, const struct client_call *call, con
     struct buffer *out = resp_at(client, call->id);
     const struct scan *scan = (const void *)kept.data;
     if (!answer->ok && scan->count > 1 && exceeds_limit(answer->value))
-        shrink_page(out, scans->slots, scan);
+        shrink_page(out, scans, scan);
     else if (!answer->ok)
         resp_refusal(out, answer->value, answer->definite);
-    else if (!write_page(out, scans->slots, scan, answer->value))
+    else if (!write_page(out, scans, scan, answer->value))
         resp_error(out, slice_text("ERR"),
                    slice_text("SCAN needs a query `list` that returns [[key, value], ...] (tidelock help redis)"));
     buffer_close(&kept);
