@@ -1,6 +1,6 @@
 -- The promises of all clients, on real nodes with faults. Each case runs all drivers at once (conformance/README.md).
 -- DRIVERS=lua,python selects some.
--- Needs: python node npm 0.3.0
+-- Needs: tools python node npm 0.3.0
 local json = require 'dkjson'
 local P = require 'spec.support.processes'
 local closed_port = require 'spec.support.closed_port'
@@ -15,6 +15,7 @@ local ONLY_WORKERS = { asyncio = true, command = true }
 describe('every client', function()
   local p, proxy, addresses, token
   local all_drivers, drivers, programs, case = {}, {}, {}, 0
+  local unavailable -- why a driver is left out
 
   -- Selects the drivers of this case.
   local function without(names)
@@ -122,7 +123,8 @@ describe('every client', function()
     proxy = spawn('proxy', '/usr/bin/python3 ' .. HERE .. 'proxy.py ' .. table.concat(routes, ' '))
     for name, command_of in pairs(support.commands) do
       if support.is_selected(name) then
-        table.insert(all_drivers, spawn(name, command_of(p.dir)))
+        local command, why = command_of(p.dir)
+        if command then table.insert(all_drivers, spawn(name, command)) else unavailable = why end
       end
     end
   end)
@@ -244,6 +246,11 @@ describe('every client', function()
     ask(function() return { op = 'collect', last = -1, timeout = 30000 } end, function(reply)
       assert.same({ 'DENIED', 'DENIED' }, { reply.live.error.code, reply.watch.error.code })
     end)
+    -- In OpenResty, a client notices a connection that was closed a moment ago only by using it, so its first call may be LOST.
+    ask(calling 'c.add', function(reply, driver)
+      local err = reply.results[1].error
+      assert(err.code == 'DENIED' and err.definite or driver.name == 'openresty' and err.code == 'LOST')
+    end)
     fails(calling 'c.add', function(err, driver) assert.same({ 'DENIED', true, '1' }, { err.code, err.definite, query('count', driver) }) end)
   end)
 
@@ -255,7 +262,7 @@ describe('every client', function()
     end
     local function succeeds(name)
       ask(calling(name), function(reply, driver)
-        assert(reply.results[1].value == 1 or driver.name == 'lua') -- its driver opens a session for every call
+        assert(reply.results[1].value == 1 or driver.name == 'lua' or driver.name == 'openresty') -- driver.lua opens a session for every call
       end)
     end
     deploy(1, 'a', 'b')
@@ -289,6 +296,7 @@ describe('every client', function()
   end)
 
   it('fails over with TLS, and refuses a certificate that it does not trust', function()
+    without { asyncio = true, command = true, openresty = true } -- nginx trusts one file for all connections
     local secure = P.new(3)
     finally(function() secure:close() end)
     for _, key in ipairs { 'key', 'other' } do
@@ -507,7 +515,7 @@ describe('every client', function()
       ask(function(driver) return { op = 'progress', open = true, finished = driver.name == 'command' and 1 or 2 } end)
       without { command = true }
       stop { { result = 1 }, { result = 2 } }
-      without { lua = true, javascript = true, python = true, asyncio = true }
+      without { lua = true, openresty = true, javascript = true, python = true, asyncio = true }
       stop { { result = 2 } } -- the first command was killed
     end)
 
@@ -609,6 +617,7 @@ describe('every client', function()
   end)
 
   it('was tested', function()
+    if unavailable then return pending(unavailable) end
     assert(all_drivers[1], 'DRIVERS names no driver')
   end)
 end)

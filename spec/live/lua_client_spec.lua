@@ -1,7 +1,8 @@
--- The client for plain Lua, as `make rock` packs it: under each Lua that is installed, with OpenResty's way of sockets
--- (lua_client/cosockets.lua), and with sockets of its caller. doors_spec.lua compares its answers with those of all other clients.
+-- The client for plain Lua, as `make rock` packs it: under each Lua that is installed, in OpenResty, and with sockets of its caller.
+-- doors_spec.lua compares its answers with those of all other clients.
 -- Needs: tools python 0.2.0
 local P = require 'spec.support.processes'
+local openresty = require 'spec.support.openresty'
 
 -- How each is started: a name, and the words of a shell
 local luas = {}
@@ -127,9 +128,13 @@ describe('the client for plain Lua, on nodes', function()
   local p
   after_each(function() p:close() end)
 
-  local clients = { { 'cosockets', 'luajit spec/live/lua_client/cosockets.lua' },
-    { 'traversals', 'luajit spec/live/lua_client/traversals.lua' },
+  local clients = { { 'traversals', 'luajit spec/live/lua_client/traversals.lua' },
     { 'given_sockets', 'lua5.4 spec/live/lua_client/given_sockets.lua' }, unpack(luas) }
+  local no_openresty
+  setup(function()
+    no_openresty = openresty.missing()
+    if not no_openresty then table.insert(clients, { 'openresty', openresty.command(unpacked.dir) }) end
+  end)
 
   -- Starts the nodes, and a script under each Lua: SCRIPT PORTS NAME DIRECTORY.
   local function start(script)
@@ -152,6 +157,15 @@ describe('the client for plain Lua, on nodes', function()
       return true
     end)
   end
+
+  it("leaves another library's pooled connection alone in OpenResty", function()
+    p = P.new(1)
+    if no_openresty then return pending(no_openresty) end
+    p:start(1, 'n1', '--machine spec/live/lua_client/service.lua --cluster ' .. p.line)
+    p:ready()
+    local command = ('%s timeout 100 %s spec/live/lua_client/pooled.lua %d 2>&1'):format(environment, openresty.command(p.dir), p.ports[1])
+    assert.same({ 0, 'done\n' }, { P.sh(command) })
+  end)
 
   it('loses no command and no event while its leader is killed', function()
     p = P.new(3)

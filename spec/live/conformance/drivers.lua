@@ -3,6 +3,7 @@ local ffi = require 'ffi'
 local json = require 'dkjson'
 local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
+local openresty = require 'spec.support.openresty'
 
 local HERE = 'spec/live/conformance/'
 local PYTHON = 'env PYTHONPATH=src/package/python /usr/bin/python3 -B ' .. HERE .. 'driver.py '
@@ -22,9 +23,14 @@ end
 
 local drivers = { HERE = HERE }
 
--- Each returns the command of its driver.
+-- Each returns the command of its driver, or nil and the reason why this machine cannot run it.
 drivers.commands = {
   lua = function() return P.BIN .. ' run ' .. HERE .. 'driver.lua' end,
+  openresty = function(directory)
+    local why = openresty.missing()
+    if why then return nil, why end
+    return ("env LUA_PATH='src/package/client/?.lua;lua/?.lua;;' %s %sdriver.lua"):format(openresty.command(directory), HERE)
+  end,
   python = function() return PYTHON .. 'blocking' end,
   asyncio = function() return PYTHON .. 'asyncio' end,
   command = function(directory) return ('%scommand %s %s/attempts.socket'):format(PYTHON, P.BIN, directory) end,

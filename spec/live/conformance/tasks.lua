@@ -1,6 +1,6 @@
 -- One task for each driver. The spec replaces MOUNT and OPTIONS. `ended` lists how the tasks of a driver ended, by their numbers.
 local tasks = {}
-for _, name in ipairs { 'asyncio', 'command', 'javascript', 'lua', 'python' } do
+for _, name in ipairs { 'asyncio', 'command', 'javascript', 'lua', 'openresty', 'python' } do
   tasks[name] = { --[[OPTIONS]] }
   tasks[name].done = function(ctx, input, result, err)
     if type(result) == 'string' and #result > 100 then result = #result end

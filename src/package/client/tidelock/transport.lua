@@ -105,7 +105,9 @@ function stream:close() self.socket:close() end
 local function by_ngx(host, port, seconds)
   local new = ngx.socket.tcp()
   new:settimeout(math.max(1, math.ceil(seconds * 1000)))
-  local good, why = new:connect(host:find(':', 1, true) and '[' .. host .. ']' or host, port)
+  -- In the default pool, HOST:PORT, a Redis or HTTP library may have left a connection to this node.
+  local options = { pool = 'tidelock:' .. host .. ':' .. port }
+  local good, why = new:connect(host:find(':', 1, true) and '[' .. host .. ']' or host, port, options)
   if good then return new end
   return nil, why
 end

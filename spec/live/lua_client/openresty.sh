@@ -1,0 +1,25 @@
+#!/bin/sh
+# openresty.sh DIRECTORY SCRIPT ARG...: runs a Lua script in the nginx that spec/support/unpack_openresty.sh has unpacked.
+# LUA_PATH says where the client is. nginx opens no port, and keeps its files in a new folder in DIRECTORY.
+set -eu
+usr=$PWD/build/openresty/usr
+prefix=$(mktemp -d "$1/nginx.XXXXXX")
+shift
+cat > "$prefix/nginx.conf" << END
+load_module $usr/lib/nginx/modules/ndk_http_module.so;
+load_module $usr/lib/nginx/modules/ngx_http_lua_module.so;
+daemon off;
+master_process off;
+pid nginx.pid;
+error_log stderr;
+env PATH;
+events {}
+http {
+  access_log off;
+$(printf '  %s_temp_path temporary;\n' client_body proxy fastcgi uwsgi scgi)
+  lua_socket_log_errors off;
+  lua_package_path "$usr/share/lua/5.1/?.lua;$LUA_PATH";
+  init_worker_by_lua_block { assert(ngx.timer.at(0, dofile 'spec/live/lua_client/openresty.lua', $(printf '[[%s]], ' "$@") nil)) }
+}
+END
+LD_LIBRARY_PATH=$usr/libraries exec "$usr/sbin/nginx" -e stderr -p "$prefix" -c nginx.conf
