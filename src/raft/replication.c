@@ -83,6 +83,14 @@ void replication_propose(struct raft *raft, uint64_t count)
     replication_send_all(raft);
 }
 
+bool raft_is_current(const struct raft *raft, const struct raft_message *append)
+{
+    if (raft->role != RAFT_LEADER || append->term != raft->current_term)
+        return false;
+    const struct progress *peer = peers_look(raft, append->to);
+    return peer != NULL && peer->epoch == append->append_entries.epoch;
+}
+
 void replication_sent(struct raft *raft, node_id id, uint32_t epoch, raft_index last, uint32_t bytes)
 {
     struct progress *peer = peers_find(raft, id);

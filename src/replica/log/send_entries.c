@@ -163,7 +163,7 @@ void log_send_append(struct replica *replica, struct raft_message *raft)
     peer->replication.append_blocked = false; /* drops the earlier message: the core has changed its mind */
     /* Messages gather until the turn, and this log may be another leader's by then: an entry of that does not follow
      * what this message says of the one before it. */
-    if (!replica_leads(replica) || replica->core.effects.term != raft->term)
+    if (!raft_is_current(replica->core.raft, raft))
         return;
     struct slice parts[ATTACH_PARTS_MAX];
     size_t count = 0;
@@ -202,8 +202,7 @@ void log_send_read(struct replica *replica, struct log_job *job)
     if (peer == NULL)
         return;
     peer->replication.reading = false;
-    if (!replica_leads(replica) || replica->core.effects.term != job->append.term ||
-        peer->replication.append_blocked)
+    if (!raft_is_current(replica->core.raft, &job->append) || peer->replication.append_blocked)
         return;
     struct slice records = buffer_slice(&job->records);
     if (!send_records(replica, &job->append, job->got, (struct unsent_records){&records, 1}, records.size) &&
@@ -219,8 +218,7 @@ void log_send_wanted(struct replica *replica)
             continue;
         struct raft_message wanted = peer->replication.blocked_append;
         peer->replication.append_blocked = false;
-        if (replica_leads(replica) && replica->core.effects.term == wanted.term)
-            log_send_append(replica, &wanted);
+        log_send_append(replica, &wanted);
     }
 }
 

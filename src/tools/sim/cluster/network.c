@@ -242,6 +242,9 @@ static void show_witness(const struct world_node *node, const struct slice *part
         if (message.records.size > 0 && (status.role != RAFT_LEADER || status.current_term != message.raft.term))
             checker_break(checker, "entries leave in a term that the node leads no more: node, term",
                           message.raft.from, message.raft.term);
+        else if (message.records.size > 0 && !raft_is_current(replica_raft(node->replica), &message.raft))
+            checker_break(checker, "entries leave that were meant for an earlier link: node, follower",
+                          message.raft.from, message.raft.to);
     }
     buffer_close(&frame);
 }
