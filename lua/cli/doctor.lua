@@ -105,7 +105,7 @@ local function check_links(nodes, said, misplaced, add)
           "correct each node's keys or certificates, and " .. keys.RELOAD .. "; a member's certificate must be valid for servers and "
           .. 'for clients (tidelock help security)')
       elseif runs and not member.linked and (member.complaint or '') == '' and not misplaced[member.id]
-        and node.role ~= 'forming' and other.role ~= 'forming' then
+        and (member.silent_links or 0) < 2 and node.role ~= 'forming' and other.role ~= 'forming' then
         add(node, ('it does not reach node %.0f at %s, which runs'):format(member.id, member.address),
           'check the firewalls, routes and name server of its machine')
       end

@@ -190,6 +190,17 @@ describe('a slow link', function()
     end)
   end
 
+  -- Followers must not keep following the queued frames of a leader that has given up for lack of their receipts.
+  it('leaves no cluster without a leader when the grace runs out just below the least rate', function()
+    for _, rate in ipairs { 22000, 25000, 28000, 30000 } do
+      local w, leader, one, other = formed { seed = rate }
+      set_bandwidth(w, leader, { one, other }, rate)
+      for _ = 1, 100 do note(w, leader, 50000) end
+      w:until_true('the grace runs out', function() return w:leader() ~= leader end, 120000)
+      assert.is_true(has_leader_within(w, leader, 6 * ELECTION_MS), rate)
+    end
+  end)
+
   it('renews no lease and confirms no read', function()
     local w, leader, one, other = formed {}
     assert.is_true(w:call(leader, 'tidelock.limits', 'lease_drift_ms', 10).ok)

@@ -5,7 +5,8 @@
  *
  * A leader on a nearly dead link must still be replaced, although one frame after the other arrives. So each link keeps a
  * debt: the time that it has spent on unfinished frames. Finished frames pay it off by their size, and so does idle time.
- * The grace ends while the debt is at its limit.
+ * Once the debt has reached its limit, there is no grace until it is paid in full. With short gaps in the grace, the
+ * leader could step down while its followers keep following the frames that it has queued.
  */
 #include "replica/links/links.h"
 
@@ -61,11 +62,12 @@ void slow_frames_take_input(struct replica *replica, struct link *link, size_t f
     const uint64_t elapsed_ms = now - slow->input_at;
     const uint64_t debt_ms = was_unfinished ? slow->debt_ms + elapsed_ms : pay(slow->debt_ms, elapsed_ms);
     slow->debt_ms = pay(debt_ms < limit_ms ? debt_ms : limit_ms, finished_bytes * election_ms / BYTES_PER_ELECTION);
+    slow->is_exhausted = slow->debt_ms > 0 && (slow->is_exhausted || debt_ms >= limit_ms);
     slow->input_at = now;
     slow->is_unfinished = is_unfinished;
     if (!was_unfinished)
         slow->counted_at = now;
-    else if (is_unfinished && slow->debt_ms < limit_ms)
+    else if (is_unfinished && !slow->is_exhausted)
         grant_grace(replica, link);
 }
 
