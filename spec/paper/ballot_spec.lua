@@ -154,14 +154,15 @@ describe('a candidate', function()
 end)
 
 describe('a voter that still hears from a leader', function()
-  it('keeps its term, and answers only a candidate that is behind', function()
+  it('keeps its term, and tells every candidate at once that it is not covered', function()
     local s = server.new { log = { 1, 1 } }
-    local term = tonumber(s:status().current_term)
-    s:receive(3, APPEND, term, { prev_log_index = 2, prev_log_term = 1 })
-    assert.equal(0, tonumber(s:receive(2, REQUEST_VOTE, term + 1, { last_log_index = 2, last_log_term = 1 }).messages_count))
-    local refusal = only(s:receive(2, REQUEST_VOTE, term + 1, { last_log_index = 1, last_log_term = 1 }))
-    assert.same({ term + 1, false, NOT }, { tonumber(refusal.term), refusal.vote_response.granted, tonumber(refusal.vote_response.cover) })
-    assert.equal(term, tonumber(s:status().current_term))
+    s:receive(3, APPEND, 1, { prev_log_index = 2, prev_log_term = 1 })
+    for last = 1, 3 do
+      local refusal = only(s:receive(2, REQUEST_VOTE, 2, { last_log_index = last, last_log_term = 1 }))
+      assert.same({ 2, false, NOT }, { tonumber(refusal.term), refusal.vote_response.granted, tonumber(refusal.vote_response.cover) })
+      assert.equal(0, tonumber(refusal.after_write))
+      assert.equal(1, tonumber(s:status().current_term))
+    end
   end)
 end)
 

@@ -39,10 +39,10 @@ describe('RequestVote (§5.2, §5.4.1)', function()
     assert.is_true(only(s:receive(3, REQUEST_VOTE, 2, { last_log_index = 9, last_log_term = 2 })).vote_response.granted)
   end)
 
-  it('is ignored while a leader is heard from (§6)', function()
+  it('gets no vote, and changes no term, while a leader is heard from (§6)', function()
     local s = new {}
     s:receive(3, APPEND, 1, { prev_log_index = 1, prev_log_term = 1 })
-    assert.equal(0, tonumber(s:receive(2, REQUEST_VOTE, 9, { last_log_index = 9, last_log_term = 9 }).messages_count))
+    assert.is_false(only(s:receive(2, REQUEST_VOTE, 9, { last_log_index = 9, last_log_term = 9 })).vote_response.granted)
     assert.equal(1, tonumber(s:status().current_term))
   end)
 end)

@@ -64,7 +64,8 @@ describe('leadership transfer (thesis §3.10)', function()
     local s = new { term = 2 }
     s:receive(3, APPEND, 2, { prev_log_index = 1, prev_log_term = 1 })
     local ask = { last_log_index = 1, last_log_term = 1 }
-    assert.equal(0, tonumber(s:receive(2, REQUEST_VOTE, 3, ask).messages_count))
+    assert.is_false(only(s:receive(2, REQUEST_VOTE, 3, ask)).vote_response.granted)
+    assert.equal(2, tonumber(s:status().current_term))
     ask.transfer = true
     assert.is_true(only(s:receive(2, REQUEST_VOTE, 3, ask)).vote_response.granted)
   end)
@@ -199,7 +200,8 @@ describe('a lease (thesis §6.4.1)', function()
     assert.equal(0, tonumber(s.e[0].leader))
     local ask = { last_log_index = 9, last_log_term = 5 }
     s.now = s.now + 99
-    assert.equal(0, tonumber(s:receive(3, REQUEST_VOTE, 6, ask).messages_count))
+    assert.is_false(only(s:receive(3, REQUEST_VOTE, 6, ask)).vote_response.granted)
+    assert.equal(5, tonumber(s:status().current_term))
     s.now = s.now + 1
     assert.is_true(only(s:receive(3, REQUEST_VOTE, 6, ask)).vote_response.granted)
   end)

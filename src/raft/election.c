@@ -453,12 +453,13 @@ void election_recv_request_vote(struct raft *raft, const struct raft_message *me
         response->term = message->term; /* the term it asked about */
 }
 
-/* The candidate takes a silent voter for one that is down. So a voter whose log is ahead must say so. */
+/* The candidate takes a silent voter for one that is down. This voter stays in its term, and may acknowledge more entries
+ * of its leader. So the candidate does not cover it, even if their logs are equal now. */
 void election_ignore_request_vote(struct raft *raft, const struct raft_message *message)
 {
     RAFT_TRACE(raft, "recv RequestVote from %llu term %llu: a leader is alive -> ignore",
                (unsigned long long)message->from, (unsigned long long)message->term);
-    if (ballot_cover(raft, tip_of(&message->request_vote)) != RAFT_COVERS_NOT)
+    if (raft->options.ignores_silently && ballot_cover(raft, tip_of(&message->request_vote)) != RAFT_COVERS_NOT)
         return;
     struct raft_message *response = raft_message_new(raft, RAFT_VOTE_RESPONSE, message->from);
     response->term = message->term;

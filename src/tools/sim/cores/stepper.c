@@ -337,6 +337,7 @@ void stepper_start(struct stepper *stepper, node_id id, raft_index committed, bo
     options.seed += id + 16 * at->lives++;
     if (!stepper->options.unattended)
         options.trace = (struct trace_sink){.line = tell, .context = &at->context};
+    options.ignores_silently = true;
     options.start_wait_ms = again ? stepper->options.start_wait_ms : 0;
     core_node_start(&at->core, &options, stepper->now + at->ahead_ms, committed);
     core_checks_started(stepper->checks, (uint32_t)id - 1);
