@@ -8,7 +8,7 @@
 ---@field replace string takes the place of `find`
 ---@field scenario? string finder: spec/scenario/NAME.txt
 ---@field seed? integer finder: a seed of the simulator
----@field workload? 'wear'|'alarms'|'recovery' with `seed`: runs it as that workload's spec in spec/sim/ does
+---@field workload? 'wear'|'alarms'|'recovery'|'lost_tails' with `seed`: runs it as that workload's spec in spec/sim/ does
 ---@field spec? string finder: spec/NAME_spec.lua
 ---@field case? string with `spec`: a part of the title of the one case to run
 

@@ -1,36 +1,12 @@
 -- Cores under faults, by seed: safety while anything may happen, then heal, then liveness within a bound.
 -- SEEDS=A..B runs others (make sim). A seed that fails is named; it is the whole bug report.
 local core = require 'spec.support.core'
-local ffi = core.ffi
-local C = core.load('cli/native.h', 'spec/support/sim/core_world.h')
-local members, stepper = require 'spec.support.members', require 'tools.native.stepper'
+local cores = require 'spec.support.cores'
+local members = require 'spec.support.members'
+local C, open, run, leader_of, isolate, compact = cores.C, cores.open, cores.run, cores.leader_of, cores.isolate, cores.compact
 
 local seeds = require 'spec.support.seeds'
 local FIRST, LAST, ENOUGH = seeds.covering(30)
-
--- -> { w = the world, s = its stepper, nodes = how many, parked = the ids of those that cannot lead }
-local function open(options)
-  local usual = { seed = 1, nodes = 3, delay_ms_max = 5, write_ms_max = 3, fetch_ms_max = 50, election_ms = 100, heartbeat_ms = 20 }
-  local o = ffi.new('struct core_world_options', usual)
-  for k, v in pairs(options) do o[k] = v end
-  local w = ffi.gc(C.core_world_new(o), C.core_world_free)
-  return { w = w, s = stepper.wrap(C.core_world_stepper(w)), nodes = o.nodes, parked = {} }
-end
-
-local function run(world, ms)
-  local broken = C.core_world_run(world.w, ms)
-  if broken ~= nil then error(ffi.string(broken), 0) end
-end
-
--- Returns the leader of the highest term; nil: there is none.
-local function leader_of(world)
-  local best, term
-  for id = 1, world.nodes do
-    local now = world.s:glance(id)
-    if now.role == 'leader' and (not best or now.term > term) then best, term = id, now.term end
-  end
-  return best
-end
 
 -- Every member has applied the same, one leads, no change is pending, and a fresh entry commits.
 local function live_again(world, seed, settles)
@@ -67,20 +43,6 @@ local function writable(world, seed)
     run(world, 2)
   end
   assert(refused < parts / 10, ('seed %d: nobody took proposals for %d ms of %d'):format(seed, 2 * refused, 2 * parts))
-end
-
-local function isolate(world, id, cut)
-  for other = 1, world.nodes do
-    C.core_world_cut(world.w, id, other, cut)
-    C.core_world_cut(world.w, other, id, cut)
-  end
-end
-
--- Takes a snapshot of what is committed and durable at a node, and keeps some entries behind it.
-local function compact(world, id, keep)
-  local now = world.s:glance(id)
-  local index = now.up and math.min(now.commit, now.durable)
-  if now.up then world.s:compact(id, index, math.max(0, index - keep)) end
 end
 
 -- Gives the world, how many snapshots were taken from a leader, and how many changes of members were appended.

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 
-enum { MILLION = 1000000 };
+enum { MILLION = 1000000, STALL_TIMEOUTS = 4 };
 
 /* When each element of a queue of the stepper is due, in the order of that queue. */
 struct dues {
@@ -23,6 +23,7 @@ struct node {
     struct dues writes;                /* in order */
     uint64_t fetched;                  /* when the snapshot that was offered last is here; 0: none is on its way */
     bool unlinked[CORE_NODES_MAX + 1]; /* its core was told that the link is gone */
+    bool starved;
 };
 
 struct core_world {
@@ -62,13 +63,17 @@ static void draw_messages(struct core_world *world, node_id from, node_id to)
 {
     struct dues *way = &world->ways[from][to];
     while (way->count < stepper_count(world->stepper, from, to)) {
-        if (world->cut[from][to] || prng_chance(&world->prng, world->options.loss)) {
+        const struct raft_message *message = &stepper_message(world->stepper, from, to, way->count)->message;
+        const bool starves = world->nodes[to].starved && message->type == RAFT_APPEND_ENTRIES;
+        if (world->cut[from][to] || starves || prng_chance(&world->prng, world->options.loss)) {
             stepper_drop(world->stepper, from, to, way->count);
             continue;
         }
         if (prng_chance(&world->prng, world->options.duplication))
             stepper_duplicate(world->stepper, from, to, way->count);
-        add_due(way, world->now + prng_between(&world->prng, 1, world->options.delay_ms_max));
+        const bool stalls = world->options.stalls > 0 && prng_chance(&world->prng, world->options.stalls);
+        const uint32_t longest = stalls ? STALL_TIMEOUTS * world->options.election_ms : world->options.delay_ms_max;
+        add_due(way, world->now + prng_between(&world->prng, 1, longest));
     }
 }
 
@@ -205,10 +210,25 @@ const char *core_world_run(struct core_world *world, uint64_t ms)
 
 /* --- what the caller orders --------------------------------------------------------------------------------------- */
 
+static void renew_link(struct core_world *world, node_id from, node_id to)
+{
+    world->nodes[from].unlinked[to] = world->cut[from][to];
+    if (is_up(world, from))
+        stepper_link(world->stepper, from, to, !world->cut[from][to]);
+}
+
 void core_world_start(struct core_world *world, node_id id)
 {
-    if (!is_up(world, id))
-        stepper_start(world->stepper, id, stepper_node(world->stepper, id)->disk_last > 0 ? 1 : 0, true);
+    if (is_up(world, id))
+        return;
+    stepper_start(world->stepper, id, stepper_node(world->stepper, id)->disk_last > 0 ? 1 : 0, true);
+    for (node_id peer = 1; world->options.lossy_logs && peer <= world->options.nodes; peer++) {
+        if (peer == id)
+            continue;
+        world->ways[peer][id].count = 0; /* the stepper has dropped them */
+        renew_link(world, peer, id);
+        renew_link(world, id, peer);
+    }
 }
 
 void core_world_cut(struct core_world *world, node_id from, node_id to, bool cut)
@@ -225,10 +245,15 @@ void core_world_cut(struct core_world *world, node_id from, node_id to, bool cut
         stepper_gone(world->stepper, from, to); /* false evidence, unless that node happens to be down */
 }
 
+void core_world_starve(struct core_world *world, node_id id, bool starved)
+{
+    world->nodes[id].starved = starved;
+}
+
 void core_world_heal(struct core_world *world)
 {
     const uint32_t bearable = world->options.election_ms / 10;
-    world->options.loss = world->options.duplication = world->options.fetch_loss = 0;
+    world->options.loss = world->options.duplication = world->options.fetch_loss = world->options.stalls = 0;
     if (world->options.delay_ms_max > bearable)
         world->options.delay_ms_max = bearable;
     if (world->options.write_ms_max > bearable)
@@ -236,8 +261,14 @@ void core_world_heal(struct core_world *world)
     for (node_id from = 1; from <= world->options.nodes; from++) {
         for (node_id to = 1; to <= world->options.nodes; to++)
             core_world_cut(world, from, to, false);
+        core_world_starve(world, from, false);
         core_world_start(world, from);
     }
+}
+
+struct core_world_options *core_world_options(struct core_world *world)
+{
+    return &world->options;
 }
 
 struct stepper *core_world_stepper(struct core_world *world)
@@ -267,6 +298,7 @@ struct core_world *core_world_new(const struct core_world_options *options)
         .start_wait_ms = options->lease_drift_ms > 0 ? options->election_ms + options->lease_drift_ms : 0,
         .formed = core_members_all(voters),
         .unattended = true,
+        .lossy_logs = options->lossy_logs,
         .cores = {.seed = options->seed,
                   .election_timeout_ms = options->election_ms,
                   .heartbeat_ms = options->heartbeat_ms,
@@ -275,6 +307,7 @@ struct core_world *core_world_new(const struct core_world_options *options)
                   .message_bytes_max = 10000,
                   .uncommitted_entries_max = 1000,
                   .lease_drift_ms = options->lease_drift_ms,
+                  .no_pre_vote = options->no_pre_vote,
                   .follow_priority = options->follow_priority}};
     const raft_term formed = 1; /* of the first entry, the set that the cluster was formed with */
     world->options = *options;

@@ -26,7 +26,10 @@ struct core_world_options {
     uint32_t heartbeat_ms;
     uint32_t drift; /* parts in a million, below 500000: each clock runs slower or faster by up to so much */
     uint32_t lease_drift_ms; /* 0: reads ask a majority */
+    uint32_t stalls;         /* parts in a million, of messages that take up to four election timeouts */
     bool follow_priority;
+    bool no_pre_vote;
+    bool lossy_logs; /* as in struct stepper_options; a start then renews the node's links */
 };
 
 /* All nodes are up at first. */
@@ -45,6 +48,12 @@ void core_world_start(struct core_world *world, node_id id);
 /* Cuts or mends the way from one node to another; the sender's core may hear of it, as of a link that
  * breaks, and then of the new one. */
 void core_world_cut(struct core_world *world, node_id from, node_id to, bool cut);
+
+/* While a node is starved, each AppendEntries that is sent to it is lost. Elections still reach it. */
+void core_world_starve(struct core_world *world, node_id id, bool starved);
+
+/* The options, whose rates of faults and whose delays the caller may change between two runs. */
+struct core_world_options *core_world_options(struct core_world *world);
 
 /* Faults off, all ways mended, all nodes started; messages and writes take no longer than an election can bear: a tenth
  * of it. */

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "tools/sim/cores/core_losses.h"
 
 struct core_checks {
     const struct core_node *nodes[CORE_NODES_MAX];
@@ -15,6 +16,12 @@ struct core_checks {
     raft_term *in;        /* and of the leader that committed it */
     raft_index committed_last;
     node_id *leaders; /* by term, below CORE_LOG_MAX */
+    struct core_losses losses;
+    struct overtaken {
+        raft_term term;     /* this node still led that term when a later leader was elected, */
+        raft_index index;   /* who lacked its entries from here on, */
+        const char *excuse; /* and was allowed to */
+    } overtaken[CORE_NODES_MAX];
     char broken[200];
 };
 
@@ -26,6 +33,7 @@ struct core_checks *core_checks_new(const struct core_node *const *nodes, uint32
     checks->votes_by_hand = votes_by_hand;
     for (uint32_t i = 0; i < count; i++)
         checks->nodes[i] = nodes[i];
+    checks->losses = (struct core_losses){.nodes = checks->nodes, .count = count};
     checks->committed = mem_zalloc(CORE_LOG_MAX, sizeof *checks->committed);
     checks->in = mem_zalloc(CORE_LOG_MAX, sizeof *checks->in);
     checks->leaders = mem_zalloc(CORE_LOG_MAX, sizeof *checks->leaders);
@@ -115,15 +123,49 @@ static void check_elected(struct core_checks *checks, uint32_t at)
         core_checks_break(checks, at, "leads without the votes of a majority, term", node->effects.term);
 }
 
+/* The logs have diverged for good, so the run ends here too. */
+static void allow_loss(struct core_checks *checks, uint32_t at, const char *excuse, raft_index index)
+{
+    char what[120];
+    snprintf(what, sizeof what, "an allowed loss: %s", excuse);
+    core_checks_break(checks, at, what, index);
+}
+
+/* An earlier leader may still count the acknowledgement of an entry that a disk has lost since. */
+static void note_overtaken(struct core_checks *checks, uint32_t at)
+{
+    const struct core_node *node = checks->nodes[at];
+    for (uint32_t i = 0; i < checks->count; i++) {
+        const struct core_node *earlier = checks->nodes[i];
+        if (earlier->effects.role != RAFT_LEADER || earlier->effects.term >= node->effects.term)
+            continue;
+        raft_index index = 1;
+        while (index <= node->last && index <= earlier->last && node->terms[index] == earlier->terms[index])
+            index++;
+        const char *excuse = core_losses_excuse_holder(&checks->losses, at, i);
+        struct overtaken *known = &checks->overtaken[i];
+        if (excuse != NULL && (known->term != earlier->effects.term || index < known->index))
+            *known = (struct overtaken){.term = earlier->effects.term, .index = index, .excuse = excuse};
+    }
+}
+
 /* §5.4: a leader's log has all entries that were committed in earlier terms. A late vote may make a leader of a term
  * that is over: that one need not have entries that were committed since. */
 static void check_complete(struct core_checks *checks, uint32_t at)
 {
     const struct core_node *node = checks->nodes[at];
-    for (raft_index index = 1; index <= checks->committed_last; index++)
-        if (checks->in[index] < node->effects.term &&
-            (index > node->last || node->terms[index] != checks->committed[index]))
+    for (raft_index index = 1; index <= checks->committed_last; index++) {
+        const struct core_commit commit = {
+            .index = index, .term = checks->committed[index], .in = checks->in[index]};
+        if (commit.in >= node->effects.term || (index <= node->last && node->terms[index] == commit.term))
+            continue;
+        const char *excuse = core_losses_excuse(&checks->losses, at, commit);
+        if (excuse != NULL)
+            allow_loss(checks, at, excuse, index);
+        else
             core_checks_break(checks, at, "leader completeness: a new leader lacks a committed entry", index);
+        return;
+    }
 }
 
 static void check_leader(struct core_checks *checks, uint32_t at)
@@ -136,14 +178,19 @@ static void check_leader(struct core_checks *checks, uint32_t at)
         *leader = at + 1;
         check_elected(checks, at);
         check_complete(checks, at);
+        note_overtaken(checks, at);
     }
-    if (*leader != at + 1)
-        core_checks_break(checks, at, "election safety: two leaders in a term", node->effects.term);
+    if (*leader == at + 1)
+        return;
+    if (core_losses_worst(&checks->losses) != CORE_LOSS_NONE)
+        check_complete(checks, at); /* the voters before a lost change elect a leader of their own */
+    core_checks_break(checks, at, "election safety: two leaders in a term", node->effects.term);
 }
 
+/* Or it may have had the entry, before its disk lost it. */
 static bool has_durable(const struct core_node *node, raft_index index, raft_term term)
 {
-    return node->disk_last >= index && node->disk_terms[index] == term;
+    return (node->disk_last >= index && node->disk_terms[index] == term) || index <= node->lost_up_to;
 }
 
 static void check_new_commit(struct core_checks *checks, uint32_t at, raft_index index)
@@ -159,6 +206,10 @@ static void check_new_commit(struct core_checks *checks, uint32_t at, raft_index
 static void check_commit(struct core_checks *checks, uint32_t at)
 {
     const struct core_node *node = checks->nodes[at];
+    const struct overtaken *overtaken = &checks->overtaken[at];
+    if (overtaken->excuse != NULL && overtaken->term == node->effects.term &&
+        overtaken->index <= node->effects.commit_index)
+        allow_loss(checks, at, overtaken->excuse, overtaken->index);
     for (raft_index index = 1; index <= node->effects.commit_index; index++) {
         if (index > node->last) {
             core_checks_break(checks, at, "commit beyond the log", index);
@@ -230,6 +281,11 @@ static void check_change(struct core_checks *checks, uint32_t at)
     }
 }
 
+void core_checks_event(struct core_checks *checks, uint32_t at, const struct raft_event *event)
+{
+    core_losses_observe(&checks->losses, at, event);
+}
+
 void core_checks_stepped(struct core_checks *checks, uint32_t at)
 {
     const struct core_node *node = checks->nodes[at];
@@ -247,6 +303,7 @@ void core_checks_started(struct core_checks *checks, uint32_t at)
     const struct core_node *node = checks->nodes[at];
     struct raft_status status;
     raft_get_status(node->raft, &status);
+    checks->losses.candidacies[at] = (struct core_candidacy){0};
     if (status.current_term < node->disk_term)
         core_checks_break(checks, at, "a start forgot the term", node->disk_term);
     else if (status.current_term == node->disk_term && status.voted_for != node->disk_vote)

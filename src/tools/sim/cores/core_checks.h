@@ -30,6 +30,9 @@ void core_checks_started(struct core_checks *checks, uint32_t node);
 void core_checks_stepped(struct core_checks *checks, uint32_t node);
 void core_checks_sent(struct core_checks *checks, uint32_t node, const struct raft_message *message);
 
+/* Before core_checks_stepped, if disks may lose entries: the event of that step. */
+void core_checks_event(struct core_checks *checks, uint32_t node, const struct raft_event *event);
+
 /* A read that began when `floor` was committed is answered at `index`. */
 void core_checks_read(struct core_checks *checks, uint32_t node, raft_index floor, raft_index index);
 

@@ -40,10 +40,13 @@ void core_node_start(struct core_node *node, const struct raft_options *options,
     CHECK(node->raft == NULL);
     node->raft = raft_new(options);
     node->persisted = 0;
+    node->election_timeout_ms = options->election_timeout_ms;
     node->base = node->disk_base;
     node->last = node->disk_last;
     memcpy(node->terms, node->disk_terms, (size_t)(node->disk_last + 1) * sizeof *node->terms);
     raft_restore_vote(node->raft, node->disk_term, node->disk_vote);
+    if (node->starts_unconfirmed)
+        raft_restore_unconfirmed(node->raft, node->owed_term, node->owed_index);
     if (node->base > 0)
         raft_restore_base(node->raft, node->base, node->terms[node->base]);
     for (raft_index index = node->base + 1; index <= node->last; index++)
@@ -54,10 +57,31 @@ void core_node_start(struct core_node *node, const struct raft_options *options,
 
 void core_node_crash(struct core_node *node)
 {
+    if (node->raft != NULL && !raft_owes(node->raft))
+        node->owed_term = node->owed_index = 0;
     if (node->raft != NULL)
         raft_free(node->raft);
     node->raft = NULL;
     memset(&node->effects, 0, sizeof node->effects);
+}
+
+void core_node_lose(struct core_node *node, uint64_t count, enum core_loss loss)
+{
+    CHECK(node->raft == NULL);
+    const raft_index least = node->disk_snapshot > 1 ? node->disk_snapshot : 1;
+    const raft_index last = node->disk_last;
+    if (loss == CORE_LOSS_NONE || count == 0 || last <= least)
+        return;
+    node->disk_last = last - least > count ? last - count : least;
+    node->lost_up_to = last > node->lost_up_to ? last : node->lost_up_to;
+    node->worst_loss = loss > node->worst_loss ? loss : node->worst_loss;
+    const raft_term term = loss == CORE_LOSS_KNOWN_END ? node->disk_terms[last] : node->disk_term + 1;
+    const raft_index index = loss == CORE_LOSS_KNOWN_END ? last : 0;
+    const bool owes_more = term != node->owed_term ? term > node->owed_term : index > node->owed_index;
+    if (loss != CORE_LOSS_SILENT && owes_more) {
+        node->owed_term = term;
+        node->owed_index = index;
+    }
 }
 
 static raft_term *copy_of(const raft_term *terms, size_t count)

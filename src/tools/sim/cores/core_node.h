@@ -13,6 +13,14 @@
 
 enum { CORE_NODES_MAX = 7, CORE_LOG_MAX = 1 << 16 }; /* entries are numbered up to CORE_LOG_MAX - 1 */
 
+/* What a node finds after its disk has lost the end of its log; from the least serious to the most. */
+enum core_loss {
+    CORE_LOSS_NONE,
+    CORE_LOSS_KNOWN_END,   /* evidence of the loss, and of where the log ended */
+    CORE_LOSS_UNKNOWN_END, /* evidence of the loss alone */
+    CORE_LOSS_SILENT
+};
+
 struct core_node {
     struct raft *raft;            /* NULL: down */
     struct core_members *members; /* its world's */
@@ -28,6 +36,12 @@ struct core_node {
     raft_term disk_term;
     node_id disk_vote;
     uint64_t persisted; /* the last write that the core was told of */
+    uint32_t election_timeout_ms;
+    bool starts_unconfirmed; /* raft_restore_unconfirmed, with the next two */
+    raft_term owed_term;
+    raft_index owed_index;
+    enum core_loss worst_loss;
+    raft_index lost_up_to; /* the highest index that this disk has ever lost */
 };
 
 /* A write on its way to the disk. */
@@ -53,6 +67,9 @@ void core_node_start(struct core_node *node, const struct raft_options *options,
 
 /* The core is gone, and with it what is not durable. */
 void core_node_crash(struct core_node *node);
+
+/* The disk of a node that is down loses up to `count` entries at the end of its log; never entry 1, nor a snapshot's. */
+void core_node_lose(struct core_node *node, uint64_t count, enum core_loss loss);
 
 /* Takes the write that the last step asked for into the log; false if it asked for none. `snapshot`: that of
  * SNAPSHOT_READY, if that was the event; else NULL. */

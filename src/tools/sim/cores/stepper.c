@@ -264,6 +264,8 @@ static void stepper_step(struct stepper *stepper, node_id id, struct raft_event 
     const char *wrong = raft_invariants(at->core.raft, &before);
     if (wrong != NULL)
         core_checks_break(stepper->checks, (uint32_t)id - 1, wrong, 0);
+    if (stepper->options.lossy_logs)
+        core_checks_event(stepper->checks, (uint32_t)id - 1, event);
     take_effects(stepper, id);
 }
 
@@ -337,8 +339,12 @@ void stepper_start(struct stepper *stepper, node_id id, raft_index committed, bo
     options.seed += id + 16 * at->lives++;
     if (!stepper->options.unattended)
         options.trace = (struct trace_sink){.line = tell, .context = &at->context};
-    options.ignores_silently = true;
+    options.ignores_silently = !stepper->options.lossy_logs;
     options.start_wait_ms = again ? stepper->options.start_wait_ms : 0;
+    at->core.starts_unconfirmed = again && stepper->options.lossy_logs;
+    for (node_id from = 1; at->core.starts_unconfirmed && from <= stepper->options.nodes; from++)
+        while (stepper_count(stepper, from, id) > 0)
+            stepper_drop(stepper, from, id, 0);
     core_node_start(&at->core, &options, stepper->now + at->ahead_ms, committed);
     core_checks_started(stepper->checks, (uint32_t)id - 1);
     take_effects(stepper, id);
@@ -408,6 +414,13 @@ void stepper_link(struct stepper *stepper, node_id id, node_id peer, bool up)
 void stepper_gone(struct stepper *stepper, node_id id, node_id peer)
 {
     struct raft_event event = {.type = RAFT_EVENT_PEER_GONE, .peer = {.peer = peer}};
+    stepper_step(stepper, id, &event);
+    stepper_settle(stepper, id);
+}
+
+void stepper_peer_starts(struct stepper *stepper, node_id id, node_id peer, uint32_t ms)
+{
+    struct raft_event event = {.type = RAFT_EVENT_PEER_STARTS, .peer_starts = {.peer = peer, .for_ms = ms}};
     stepper_step(stepper, id, &event);
     stepper_settle(stepper, id);
 }
@@ -694,6 +707,12 @@ void stepper_fail_disk(struct stepper *stepper, node_id id)
 void stepper_fail_read(struct stepper *stepper, node_id id)
 {
     stepper_actor(stepper, id)->read_fails = true;
+}
+
+void stepper_lose(struct stepper *stepper, node_id id, uint64_t count, enum core_loss loss)
+{
+    CHECK(stepper->options.lossy_logs);
+    core_node_lose(&stepper_actor(stepper, id)->core, count, loss);
 }
 
 void stepper_copy_disk(struct stepper *stepper, node_id id)

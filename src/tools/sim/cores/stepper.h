@@ -25,6 +25,9 @@ struct stepper_options {
     struct raft_options cores;        /* id, trace and start_wait_ms are the stepper's */
     /* Nobody reads the narrative, and all messages are the nodes' own: so the checks look for a leader's votes, too */
     bool unattended;
+    /* Disks may lose the end of a log (stepper_lose), so the cores run as those of real nodes: one that restarts is
+     * unconfirmed, the messages on their way to it are dropped, and none ignores a vote request silently */
+    bool lossy_logs;
 };
 
 /* A message on its way. */
@@ -85,6 +88,9 @@ void stepper_link(struct stepper *stepper, node_id id, node_id peer, bool up);
 
 /* The node gets evidence, true or false, that the peer's process has ended (RAFT_EVENT_PEER_GONE). */
 void stepper_gone(struct stepper *stepper, node_id id, node_id peer);
+
+/* The node hears that the peer is starting, for `ms` from now; 0: it has finished (RAFT_EVENT_PEER_STARTS). */
+void stepper_peer_starts(struct stepper *stepper, node_id id, node_id peer, uint32_t ms);
 
 void stepper_step_down(struct stepper *stepper, node_id id, const char *why);
 
@@ -172,6 +178,10 @@ void stepper_fail_read(struct stepper *stepper, node_id id);
 void stepper_copy_disk(struct stepper *stepper, node_id id);
 void stepper_set_back(struct stepper *stepper, node_id id);
 void stepper_wipe(struct stepper *stepper, node_id id);
+
+/* With `lossy_logs`: core_node_lose. A leader that then lacks a committed entry fails the checks, in either case; the
+ * sentence says "an allowed loss" if tools/sim/cores/core_losses.h excuses it. */
+void stepper_lose(struct stepper *stepper, node_id id, uint64_t count, enum core_loss loss);
 
 /* While they are held, a message with entries waits until these are read from the node's disk, the latest for each
  * peer. Then it is sent if the node still leads that term, and SENT comes. Messages without entries go. */
