@@ -180,6 +180,15 @@ describe('a voter that has promised a lease', function()
     s:persist()
     assert_refuses(CONFIRMED)
   end)
+
+  it('stores the term and gives evidence if it has restarted and knows no leader, so that the election need not wait', function()
+    local s = server.new { lease = 10, start_wait = 110, unconfirmed = {} }
+    local effects = s:receive(2, REQUEST_VOTE, 2, { last_log_index = 1, last_log_term = 1 })
+    local refusal = only(effects)
+    assert.same({ false, UNCONFIRMED }, { refusal.vote_response.granted, tonumber(refusal.vote_response.cover) })
+    assert.same({ 2, 0 }, { tonumber(effects.write.term), tonumber(effects.write.voted_for) })
+    assert.equal(tonumber(effects.write.number), tonumber(refusal.after_write))
+  end)
 end)
 
 describe('an unconfirmed voter', function()

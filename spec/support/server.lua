@@ -40,7 +40,7 @@ function server.new(options)
   options = options or {}
   local o = ffi.new('struct raft_options[1]', { { id = options.id or 1, seed = 3, election_timeout_ms = 100, heartbeat_ms = 20,
     window_messages = 8, window_bytes = 100000, message_bytes_max = 10000, uncommitted_entries_max = 100,
-    lease_drift_ms = options.lease or 0 } })
+    lease_drift_ms = options.lease or 0, start_wait_ms = options.start_wait or 0 } })
   local self = setmetatable({ now = 1000, e = ffi.new('struct raft_effects[1]'), written = 0 }, server)
   self.raft = ffi.gc(C.raft_new(o), C.raft_free)
   C.raft_restore_vote(self.raft, options.term or 1, options.vote or 0)

@@ -287,7 +287,11 @@ static bool check_term(struct raft *raft, const struct raft_message *message)
     if (pre_vote)
         return true; /* thesis §9.6: a pre-vote's term is only a question */
     bool transfer = message->type == RAFT_REQUEST_VOTE && message->request_vote.transfer;
-    if (message->type == RAFT_REQUEST_VOTE && !transfer && election_sticks_to_leader(raft, message->from)) {
+    /* After a restart, a promise may bind a server that has no leader to protect. It takes the term, and refuses its
+     * vote. That refusal is evidence (ballot.c), whereas an ignored request would cost the candidate a timeout. */
+    bool only_promised = raft->unconfirmed && raft->leader == 0;
+    if (message->type == RAFT_REQUEST_VOTE && !transfer && !only_promised &&
+        election_sticks_to_leader(raft, message->from)) {
         /* §6: a server that hears from a leader does not help to replace it, not even by taking over the term. */
         election_ignore_request_vote(raft, message);
         return false;
