@@ -22,6 +22,7 @@
 -- it sends a command without a session on a connection that replaces another.
 local transport, wire, read_addresses = require 'tidelock.transport', require 'tidelock.wire', require('tidelock.address').list
 local slips, identity = require 'tidelock.options', require 'tidelock.identity'
+local silence = require 'tidelock.silence'
 local check_options = slips.check
 
 ---@class tidelock.error it prints as "CODE: message"
@@ -110,9 +111,32 @@ local function failure(code, message, definite)
   return wire.error { code = code, message = message, definite = definite }
 end
 
+-- Tells the other clients of the process about the current address, if this client shares what it finds.
+---@param tell fun(name: string) a function of tidelock.silence
+local function share(self, tell)
+  if self.link and self.link.shares then tell(self.list[self.at].name) end
+end
+
+-- Returns the first position after `last` that is not in `tried`. Addresses that were silent a moment ago come last.
+---@param last integer
+---@param tried table<integer, true>
+---@return integer? position nil: all were tried
+local function next_position(self, last, tried)
+  local shares, silent = self.link and self.link.shares, nil
+  for step = 0, #self.list - 1 do
+    local at = (last + step) % #self.list + 1
+    if not tried[at] then
+      if not (shares and silence.is_recent(self.list[at].name)) then return at end
+      silent = silent or at
+    end
+  end
+  return silent
+end
+
 -- Makes a client with this token alone. It shares `link` with its subscriptions: cluster (the id that it keeps), pin, seen (the ids that
 -- addresses last gave), follows (it accepts any cluster), tells_nobody (nodes give their id only for a credential), successor (the cluster
--- that had replaced it at the last WRONG_CLUSTER).
+-- that had replaced it at the last WRONG_CLUSTER), shares (it uses tidelock.silence; not with a clock of its own, which may be simulated, nor
+-- in a script's cluster, where each client stands for a process).
 local function make(addresses, options, token, is_visitor)
   if addresses and type(addresses) ~= 'string' then
     error(("the addresses come first, as a string 'HOST:PORT,...' or nil, not as a %s; the options come last"):format(type(addresses)), 2)
@@ -125,11 +149,14 @@ local function make(addresses, options, token, is_visitor)
   local pin = options.cluster_id or not is_own and client.cluster_id or nil
   if pin then pin, why = identity.read(pin) end
   if why then return nil, why end
-  return setmetatable({ list = list, at = 1, id = 0, timeout = options.timeout or 5000, dial = dial, now = options.now,
+  local self = setmetatable({ list = list, id = 0, timeout = options.timeout or 5000, dial = dial, now = options.now,
     seeds = options.discover and list, sleep = options.sleep,
-    link = { silences = 0, cluster = pin, pin = pin, seen = {}, follows = is_own and not pin, tells_nobody = is_encrypted },
+    link = { silences = 0, cluster = pin, pin = pin, seen = {}, follows = is_own and not pin, tells_nobody = is_encrypted,
+      shares = not options.now and not is_own },
     token = type(token) == 'string' and token:gsub('%s+$', '') or nil,
     login = type(token) == 'function' and require 'tidelock.login'.new(token) or nil }, client)
+  self.at = next_position(self, 0, {})
+  return self
 end
 
 ---@class tidelock.client_options
@@ -285,20 +312,22 @@ end
 -- Returns another client of one address, which asks nothing by itself.
 local function probe(self, address)
   return setmetatable({ list = { address }, at = 1, id = 0, dial = self.dial, token = self.token, now = self.now,
-    link = { silences = 0, seen = self.link.seen, follows = true } }, getmetatable(self))
+    link = { silences = 0, seen = self.link.seen, follows = true, shares = self.link.shares } }, getmetatable(self))
 end
 
 -- Asks the other addresses for their clusters, each for `ms`, until more than half agree. -> the id that most have; nil: a tie
 local function vote(self, ms)
   local seen, began = self.link.seen, self.now()
-  for i, address in ipairs(self.list) do
-    if select(2, identity.most(seen)) > #self.list / 2 then break end
-    if i ~= self.at then
-      local other = probe(self, address)
-      other.token = self.link.tells_nobody and self.token or nil
-      if other:connect(ms / 1000) then ask_cluster(other, ms) end
-      other:close()
-    end
+  local asked = { [self.at] = true }
+  while select(2, identity.most(seen)) <= #self.list / 2 do
+    local at = next_position(self, 0, asked)
+    if not at then break end
+    asked[at] = true
+    local other = probe(self, self.list[at])
+    other.token = self.link.tells_nobody and self.token or nil
+    if other:connect(ms / 1000) then ask_cluster(other, ms) end
+    if other.silent then share(other, silence.note) end
+    other:close()
   end
   self.looked_up = (self.looked_up or 0) + self.now() - began -- a hung address must not use up the request's time
   return (identity.most(seen))
@@ -385,6 +414,7 @@ function client:connect(seconds)
   end
   if self.socket and not self.left and not is_goodbye(self.input) and self.socket:is_open() then return identify(self, seconds) end
   self:close()
+  share(self, silence.renew)
   local address, began = self.list[self.at], self.now()
   local socket, why, looked_up, reason = self.dial(address.host, address.port, seconds)
   self.reason, self.silent = reason, reason == 'timeout'
@@ -523,6 +553,7 @@ function client:receive(id, deadline)
       if bytes == '' then return nil, 'the connection was closed' end
       add_input(self, bytes)
       self.sign_at = self.now()
+      share(self, silence.forget)
     end
   end
 end
@@ -620,6 +651,7 @@ function client:attempt(name, args, options, deadline, how)
   if ok and slowness > 1 then self.looked_up = before + self.now() - began end
   deadline = deadline + (self.looked_up or 0) - before
   if not ok and self.link and self.silent then self.link.silences = self.link.silences + 1 end
+  if not ok and self.silent then share(self, silence.note) end
   -- One node may not know a new token yet; none of them means it. A renewed credential gets a round of its own.
   if not ok and (self.denials or 0) >= #self.list * (self.login and 2 or 1) then
     return 'answered', wire.pack { code = 'DENIED', message = why, definite = true }
@@ -641,6 +673,7 @@ function client:attempt(name, args, options, deadline, how)
     return self:attempt(name, args, options, deadline, how)
   end
   if got then return 'answered', err, value, index end
+  if self.silent then share(self, silence.note) end
   self:close()
   if self.left then return 'unreached', err end
   return not sent and 'unsent' or err == 'timeout' and 'timeout' or 'lost', err
@@ -691,6 +724,7 @@ function client:raw(name, args, options, is_query)
     return nil, failure('TOO_LARGE', ('the arguments are larger than %d MiB'):format(bytes_max / 1024 / 1024), true)
   end
   local deadline, tried = self.now() + self.timeout, 0
+  local round = {} -- the positions that were tried in this round
   local last, unsure = failure('NO_LEADER', 'no server answered', true), false
   local refused, stray -- by a server: these say more than that another one cannot be reached
   self.looked_up, self.sent, self.unknown = 0, options, 0 -- a script's recording reads the last two
@@ -718,7 +752,9 @@ function client:raw(name, args, options, is_query)
     end
     unsure = unsure or not is_query and how ~= 'unsent' and last.definite == false
     if how ~= 'unsent' and how ~= 'unreached' and last.definite == false then self.unknown = self.unknown + 1 end
-    self.at, tried = self.at % #self.list + 1, tried + 1
+    round[self.at], tried = true, tried + 1
+    if not next_position(self, self.at, round) then round = {} end
+    self.at = next_position(self, self.at, round)
     -- The first pauses are short, because the followers of a killed leader elect another within milliseconds.
     if how == 'answered' or how == 'unreached' then self.sleep(math.min(20, tried)) end
   end

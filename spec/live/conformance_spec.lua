@@ -56,7 +56,8 @@ describe('every client', function()
     ask(function(driver)
       driver.key, driver.count = ('%s_%d_'):format(driver.name, case), 0
       return { op = 'connect', addresses = driver.addresses or options.addresses or { addresses[1] }, token = options.token or token,
-        discover = driver.discover, ca = options.ca, worker = options.worker, timeout = options.timeout or 30000, ttl = options.ttl or 60000 }
+        discover = driver.discover, ca = options.ca, worker = options.worker, timeout = options.timeout or 30000, ttl = options.ttl or 60000,
+        cluster_id = options.cluster_id }
     end)
     if options.follow then ask(function(driver) return { op = 'follow', key = driver.key } end) end
     for _, driver in ipairs(drivers) do driver.follows = options.follow end
@@ -288,6 +289,74 @@ describe('every client', function()
     ask(calling 'c.add') -- this discovers the address
     own:stop(1, 'KILL')
     fails(calling 'c.add', function(_, driver) assert.equal('0\n', other:says('query c.count --timeout 60000 ' .. driver.key, 0)) end)
+  end)
+
+  describe('that is made for each request', function()
+    -- Gives each driver a proxy of its own, whose addresses are new to its process. They lead to the nodes in the given order.
+    local function use_new_addresses(order)
+      for _, driver in ipairs(drivers) do
+        local routes = {}
+        driver.addresses, driver.discover = {}, false
+        for i, id in ipairs(order) do
+          local port = closed_port()
+          driver.addresses[i], routes[i] = '127.0.0.1:' .. port, port .. '=' .. p.ports[id]
+        end
+        driver.proxy = spawn('proxy' .. #programs, '/usr/bin/python3 ' .. HERE .. 'proxy.py ' .. table.concat(routes, ' '))
+      end
+      for _, driver in ipairs(drivers) do set_faults({}, driver.proxy) end
+    end
+
+    -- Makes a client and a request. Passes `check` the positions of the addresses to which the client has connected, in that order.
+    local function request(cluster_id, check)
+      connect { cluster_id = cluster_id }
+      add(1)
+      for _, driver in ipairs(drivers) do
+        driver.proxy.send {}
+        check(driver.proxy.receive().accepted, driver)
+      end
+    end
+
+    after_each(function()
+      for _, driver in ipairs(drivers) do driver.addresses, driver.discover, driver.proxy = nil, nil, nil end
+    end)
+
+    for frozen, order in ipairs { { 1, 2, 3 }, { 2, 1, 3 } } do
+      for _, pin in ipairs { 'with', 'without' } do
+        it(('avoids address %d of three while it is frozen, %s a pinned cluster'):format(frozen, pin), function()
+          local cluster_id = pin == 'with' and assert(p:says('status --json --timeout 60000', 0):match '"cluster":%s*"(%x+)"') or nil
+          p:transfer(2)
+          use_new_addresses(order)
+          P.pause(p.pids[1].pid)
+          request(cluster_id, function(accepted, driver)
+            assert.equal(1, accepted[1], driver.name)
+            driver.waits = 0
+          end)
+          for _ = 1, 10 do
+            request(cluster_id, function(accepted, driver)
+              -- The vote of Lua asks one address after the other. The other clients ask all at once, and do not wait for the last.
+              local awaited = driver.name == 'lua' and table.concat(accepted) or tostring(accepted[1])
+              if awaited:find(frozen) then driver.waits = driver.waits + 1 end
+            end)
+          end
+          -- A silent address is tried again after 10 s, and when a healthy node on a busy machine has seemed silent too.
+          for _, driver in ipairs(drivers) do assert(driver.waits <= 4, ('%s has waited %d times'):format(driver.name, driver.waits)) end
+        end)
+      end
+    end
+
+    it('returns to the first address after its node has recovered #long', function()
+      p:transfer(2)
+      use_new_addresses { 1, 2, 3 }
+      P.pause(p.pids[1].pid)
+      request(nil, function() end)
+      signal(1, 'CONT')
+      local gives_up = os.time() + 120
+      repeat
+        assert(os.time() < gives_up, 'a client still avoids the address')
+        local has_returned = true
+        request(nil, function(accepted) has_returned = has_returned and accepted[1] == 1 end)
+      until has_returned
+    end)
   end)
 
   it('ignores the newline after a token that was read from a file', function()

@@ -15,6 +15,7 @@ local modules = {
   ['tidelock.node_stream'] = 'src/package/client/tidelock/node_stream.lua',
   ['tidelock.options'] = 'lua/tidelock/options.lua',
   ['tidelock.session'] = 'lua/tidelock/session.lua',
+  ['tidelock.silence'] = 'lua/tidelock/silence.lua',
   ['tidelock.subscription'] = 'lua/tidelock/subscription.lua',
   ['tidelock.test'] = 'src/package/client/tidelock/test.lua',
   ['tidelock.transport'] = 'src/package/client/tidelock/transport.lua',

@@ -19,7 +19,7 @@ function ops.connect(request)
     return output:read '*a', output:close()
   end
   client = assert(clients.new(table.concat(request.addresses, ','),
-    { timeout = request.timeout, token = request.login and login or request.token:match '.+', ca = request.ca,
+    { timeout = request.timeout, token = request.login and login or request.token:match '.+', ca = request.ca, cluster_id = request.cluster_id,
       discover = not request.worker and request.discover ~= false or nil }))
   session, ttl, streams, lives = nil, request.ttl, {}, {}
   return {}

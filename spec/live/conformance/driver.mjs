@@ -42,10 +42,10 @@ async function handle(seen, input, { key, attempt, signal }) {
 
 const ops = {
   async connect(request) {
-    const { addresses, login, ca, ttl, timeout, discover } = connected = request
+    const { addresses, login, ca, ttl, timeout, discover, cluster_id: clusterId } = connected = request
     const token = login ? async () => (await promisify(exec)(login)).stdout : request.token
     await db?.close()
-    db = connect(addresses, { token, timeout, ttl, discover, ca: ca && readFileSync(ca) })
+    db = connect(addresses, { token, timeout, ttl, discover, ...clusterId && { clusterId }, ca: ca && readFileSync(ca) })
     streams = {}
     liveErrors = []
   },

@@ -34,7 +34,7 @@ class Driver:
     db = None
     changed = threading.Condition()
 
-    def connect(self, addresses, timeout, ttl, token, ca=None, worker=False, discover=True, login=None):
+    def connect(self, addresses, timeout, ttl, token, ca=None, worker=False, discover=True, login=None, **pin):
         self.connected = addresses, timeout, ttl, token, ca
         if self.db:
             self.db.close()
@@ -42,7 +42,7 @@ class Driver:
         if login:
             def token(_):
                 return subprocess.check_output(login, shell=True, text=True)
-        self.db = tidelock.connect(addresses, token=token, ca=ca, timeout=timeout / 1000, session_ttl=ttl / 1000, discover=discover)
+        self.db = tidelock.connect(addresses, token=token, ca=ca, timeout=timeout / 1000, session_ttl=ttl / 1000, discover=discover, **pin)
 
     def consume(self, items, stream):
         try:

@@ -4,7 +4,8 @@ A JSON line on stdin sets the faults, and is answered: `isolated` is a node that
 `refuse` disconnects all clients. An answer that contains lose-always, or a lose-once-WORD not seen before, closes its connection; with
 `lose_reports`, so does the answer that a report has counted. With `until`, the reply waits until a client of each address was sent that text.
 `delay_ms` delays all data, in each direction. `bytes_per_second` and `latency_ms` make each connection a slow link, and the
-reply's `bytes` counts all that was forwarded. LAG_MS in the environment delays what the other members send to node 1.
+reply's `bytes` counts all that was forwarded. Its `accepted` lists the addresses, from 1, of the connections since the last reply.
+LAG_MS in the environment delays what the other members send to node 1.
 """
 import asyncio
 import json
@@ -15,7 +16,7 @@ import sys
 
 LAG = int(os.environ.get('LAG_MS', 0)) / 1000
 faults, connections, lost, heard = {}, {}, set(), set()
-forwarded = 0
+forwarded, accepted = 0, []
 
 
 def is_cut(sender, receiver):
@@ -49,6 +50,7 @@ async def pump(reader, writer, client_of, lag=0):
 
 
 async def forward(node, port, reader, writer):
+    accepted.append(node)
     try:
         start, sender = await reader.readexactly(1), None
         if start == b'\xc1':  # a member: its HELLO has the cluster's id at byte 22, and then its own (wire/message.c)
@@ -81,6 +83,7 @@ async def main():
             if 'until' not in faults or len(heard) == len(sys.argv[1:]):
                 break
             await asyncio.sleep(0.01)
-        print(json.dumps({'bytes': forwarded}), flush=True)
+        print(json.dumps({'bytes': forwarded, 'accepted': accepted}), flush=True)
+        accepted.clear()
 
 asyncio.run(main())

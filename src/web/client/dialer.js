@@ -3,6 +3,7 @@ import { backoff, failure, host, messageOf, notify, now } from './common.js'
 import { ClusterChoice, clusterOf } from './cluster.js'
 import { Connection, discard } from './connection.js'
 import { Credentials, identityOf } from './credentials.js'
+import { nextAddress, noteSilence, silences } from './silence.js'
 /** @import { TidelockError } from './common.js' */
 /** @import { Engine } from './engine.js' */
 /** @import { Options, State } from '../client.js' */
@@ -38,6 +39,8 @@ export class Dialer {
   timeouts = 0 // those that ended in silence
   denials = 0 // those that refused the token
   downSince = now() // the last moment with a connection
+  /** @type {Set<string>} the addresses of this round of attempts */
+  tried = new Set()
   /** @type {any} */
   timer
   /** @type {(url: string) => any} */
@@ -72,7 +75,7 @@ export class Dialer {
     if (this.state === 'closed') return
     if (problem) return this.redial(problem)
     if (!Socket) return this.engine.close(failure('BAD_REQUEST', 'this client needs the package ws here: run npm install ws'))
-    const url = this.url = this.urls[(this.urls.indexOf(this.url) + 1) % this.urls.length]
+    const url = this.url = nextAddress(this.urls, this.url, this.tried)
     if (this.cluster.id) this.cluster.answers.delete(url) // before that, a node that dies must not end a tie
     try {
       this.openSocket = url => new Socket(`${url}?announce=1`, ...Socket === host.WebSocket ? [] : [{ ca: this.options.ca }])
@@ -149,8 +152,10 @@ export class Dialer {
    */
   examine(connection, { leader, addresses, current, down_for: downFor }) {
     connection.silence = undefined
+    silences.delete(connection.url)
     connection.current = current
     connection.healthy = current && Boolean(leader)
+    if (connection.healthy) this.tried = new Set([connection.url])
     if (connection.healthy) for (const worker of this.engine.workers) worker.inOutage = false
     if (this.discover && addresses.length > 0) this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
     if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = 0
@@ -188,6 +193,7 @@ export class Dialer {
       if (now() - connection.silence.since < patience || ++connection.silence.ticks < 2) return
       if (this.probe(connection)) return
       this.timeouts++
+      noteSilence(connection.url)
       connection.close('the node does not answer')
     } else if (connection && now() - connection.pingedAt >= interval) {
       connection.pingedAt = now()
