@@ -339,7 +339,7 @@ local function in_session(c, name, packed, flags, note)
 end
 
 function call.go(list, cli, is_query)
-  local began = sys.now()
+  local began = client.now() - client.lookups_ms
   local line, bad = words.read(list, is_query)
   if not line then cli.stop(2, bad) end
   if line.help then
@@ -368,7 +368,8 @@ function call.go(list, cli, is_query)
     cli.stop(2, name, NEEDS_MOUNT)
   else packed = pack_args(given, declared, cli) end
   local timeout = cli.timeout(options) or DEFAULT_MS
-  local c = call.client(options, cli, math.max(1, timeout - (sys.now() - began) * 1000))
+  local spent = client.now() - client.lookups_ms - began
+  local c = call.client(options, cli, math.max(1, timeout - spent))
   if options.live then return require 'cli.query'.follow(c, name, packed, options, cli) end
   c.traceparent = options.traceparent or os.getenv('TRACEPARENT')
   local flags = call.session_flags(options, timeout, cli)

@@ -55,11 +55,11 @@ end
 ---@param word string the id as it was typed
 ---@param cli table
 function cancel_warnings.of_one(c, mount, kind, word, cli)
-  local deadline = c.now() + c.timeout
+  local deadline = c:clock() + c.timeout
   c.timeout = math.ceil(c.timeout / 4)
   if kind == 'flow' then cancel_warnings.of_flows(c, mount, { word }, cli) end
   if kind == 'task' then of_task(c, mount, word, cli) end
-  c.timeout = math.max(c.timeout, math.ceil(deadline - c.now()))
+  c.timeout = math.max(c.timeout, math.ceil(deadline - c:clock()))
 end
 
 return cancel_warnings

@@ -69,13 +69,13 @@ end
 
 -- Prints repeatedly what the change waits for. -> tell, for membership.await; clear, for the end
 local function show_progress(c, deadline, cli)
-  local told, terminal, shown = c.now(), sys.isatty(2), false
+  local told, terminal, shown = c:clock(), sys.isatty(2), false
   local function tell()
-    if c.now() - told <= (terminal and 1000 or TELL_MS) then return end
+    if c:clock() - told <= (terminal and 1000 or TELL_MS) then return end
     local progress = text.progress((membership.look(c, 'tidelock.members', deadline)))
     if terminal then io.stderr:write('\r', 'decided; ', progress, ' \27[K')
     else cli.say('tidelock: the change is decided, and not done yet; ', progress) end
-    told, shown = c.now(), terminal
+    told, shown = c:clock(), terminal
   end
   return tell, function() if shown then io.stderr:write('\r\27[K') end end
 end
@@ -132,7 +132,7 @@ local function change(options, words, c, deadline, cli)
   local wide, all = widen(c, options, deadline)
   if not wide then return refused(options, all, cli, true) end
   -- The checks get a small part of the time, so that a hung node cannot make the change time out.
-  local warning = majority.warning(changes, call.addresses(options), math.max(1, math.min(ASK_MS, (deadline - c.now()) / 10)))
+  local warning = majority.warning(changes, call.addresses(options), math.max(1, math.min(ASK_MS, (deadline - c:clock()) / 10)))
   if warning then cli.say('tidelock: ', warning) end
   local answer, err, index, now = membership.ask(wide, all, changes, how, deadline, function(late) cli.say('tidelock: ', late) end)
   local code = 0
@@ -168,7 +168,7 @@ function members.run(options, words, cli)
   call.check_read(options, cli)
   local timeout = options.timeout or lists and 5000 or 30000
   local c = call.client(options, cli, timeout)
-  if not lists then return change(options, words, c, c.now() + timeout, cli) end
+  if not lists then return change(options, words, c, c:clock() + timeout, cli) end
   local code = print_read(words[1] and 'tidelock.members_history' or 'tidelock.members', options, c, cli)
   c:close()
   return code

@@ -44,10 +44,10 @@ function transfer.run(options, rest, cli)
   end
   local timeout = cli.number(options, 'timeout', 1, 600000) or DEFAULT_MS
   local c, told = call.client(options, cli, timeout), false
-  local deadline = c.now() + timeout
+  local deadline = c:clock() + timeout
   while true do
     local value, err, index = c:raw('tidelock.transfer', wire.pack { id }, {})
-    if value or not may_pass(err) or c.now() + LOOK_MS >= deadline then
+    if value or not may_pass(err) or c:clock() + LOOK_MS >= deadline then
       c:close()
       local code = call.finish(options, value, value and index or err, cli)
       if not value and not options.json then explain(err, call.addresses(options), cli) end
@@ -56,7 +56,7 @@ function transfer.run(options, rest, cli)
     if not told then cli.say(('tidelock: node %.0f has yet to answer; waiting for it'):format(id)) end
     told = true
     c.sleep(LOOK_MS)
-    c.timeout = math.max(math.min(timeout, ATTEMPT_MS), math.floor(deadline - c.now()))
+    c.timeout = math.max(math.min(timeout, ATTEMPT_MS), math.floor(deadline - c:clock()))
   end
 end
 

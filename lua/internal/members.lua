@@ -15,18 +15,18 @@ members.ANSWER_MS = 5000
 
 -- Makes a client whose requests end at the command's own deadline.
 local function within(c, deadline)
-  c.timeout = math.max(1, math.floor(deadline - c.now()))
+  c.timeout = math.max(1, math.floor(deadline - c:clock()))
   return c
 end
 
 -- Reads from one node if no majority confirms a read. This is safe: applied entries are committed, so the node never says "done" too early. ->
 -- the result of the query `name`; nil, error
 function members.look(c, name, deadline)
-  local value = within(c, math.min(deadline, c.now() + ASK_MS)):query(name)
+  local value = within(c, math.min(deadline, c:clock() + ASK_MS)):query(name)
   if value then return value end
   c.read = 'stale'
   local err
-  value, err = within(c, math.min(deadline, c.now() + ASK_MS)):query(name)
+  value, err = within(c, math.min(deadline, c:clock() + ASK_MS)):query(name)
   c.read = nil
   return value, err
 end
@@ -34,7 +34,7 @@ end
 -- Returns the members, as soon as a node can tell. -> the result of tidelock.members; nil, error
 function members.find(c, deadline)
   local all, err
-  repeat all, err = members.look(c, 'tidelock.members', deadline) until all or not client.may_pass(err) or c.now() >= deadline
+  repeat all, err = members.look(c, 'tidelock.members', deadline) until all or not client.may_pass(err) or c:clock() >= deadline
   return all, err
 end
 
@@ -76,22 +76,22 @@ end
 -- result of tidelock.members
 function members.ask(c, all, changes, options, deadline, tell)
   local awaited, told, waits = {}, {}, not options.at_once and not options.force and not options.expected
-  local patience = c.now() + members.ANSWER_MS
-  local least = math.min(ASK_MS, deadline - c.now()) -- for the last attempt: with a few ms it would run out, and hide the leader's refusal
+  local patience = c:clock() + members.ANSWER_MS
+  local least = math.min(ASK_MS, deadline - c:clock()) -- for the last attempt: with a few ms it would run out, and hide the leader's refusal
   while true do
     local id, what, late
-    local patient = waits and c.now() < patience
+    local patient = waits and c:clock() < patience
     if waits then id, what, late = find_coming(all, changes, awaited, patient) end
     if id then
       if not told[id] then tell(('node %.0f has yet to %s; waiting for it'):format(id, what)) end
       told[id], awaited[id] = true, awaited[id] or what ~= 'answer' or nil
     else
-      local answer, err, index = within(c, math.max(deadline, c.now() + least)):call('tidelock.members_change', changes,
+      local answer, err, index = within(c, math.max(deadline, c:clock() + least)):call('tidelock.members_change', changes,
         { force = options.force or false, expected = options.expected or 0, why = options.why })
       if answer or not may_pass(err, next(awaited) ~= nil, patient) then return answer, err, index, all end
       late = err
     end
-    if c.now() + LOOK_MS >= deadline then return nil, late, nil, all end
+    if c:clock() + LOOK_MS >= deadline then return nil, late, nil, all end
     c.sleep(LOOK_MS)
     all = members.look(c, 'tidelock.members', deadline) or all
   end
@@ -108,7 +108,7 @@ function members.await(c, index, deadline, tell)
     if line and line.done ~= nil then return line end
     tell()
     c.sleep(LOOK_MS)
-  until c.now() >= deadline
+  until c:clock() >= deadline
 end
 
 -- Returns an error if the decision's line is missing, or says that the decision was not carried out; nil: it was
@@ -121,7 +121,7 @@ end
 
 -- Does a whole change within `timeout` ms: sends it, and waits until the decision is carried out. -> the answer, nil, index; nil, error
 function members.change(c, changes, options, timeout)
-  local deadline = c.now() + timeout
+  local deadline = c:clock() + timeout
   local all, why = members.find(c, deadline)
   if not all then return nil, why end
   local answer, err, index = members.ask(c, all, changes, options, deadline, function() end)

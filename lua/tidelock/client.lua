@@ -43,6 +43,13 @@ client.__index = client
 function client.now() return transport.now() * 1000 end
 function client.sleep(ms) transport.sleep(ms / 1000) end
 
+-- The ms that the name lookups of this process have added to timeouts.
+client.lookups_ms = 0
+
+--- Returns the time in ms without that of name lookups, for a command whose timeout spans several requests. A lease needs client.now.
+---@return number
+function client:clock() return self.now() - (self.dial and client.lookups_ms or 0) end
+
 -- The default ports of nodes; `tidelock dev` uses them.
 client.DEFAULT_PORTS = { 7301, 7302, 7303 }
 
@@ -397,8 +404,19 @@ local function identify(self, seconds)
   return true
 end
 
--- Connects to the current server, if there is no connection. The time of the name lookup does not count towards `seconds`; it is added to
--- self.looked_up (ms). self.reached: some server has taken a connection.
+-- Adds the time of a name lookup to the request's timeout, in self.looked_up. Only the first lookup of each address counts, because a
+-- request to nodes that are down would otherwise hardly ever end.
+---@param name string
+---@param ms number
+local function add_lookup(self, name, ms)
+  self.resolved = self.resolved or {}
+  if self.resolved[name] then return end
+  self.resolved[name] = true
+  self.looked_up, client.lookups_ms = (self.looked_up or 0) + ms, client.lookups_ms + ms
+end
+
+-- Connects to the current server, if there is no connection. The time of the name lookup does not count towards `seconds`.
+-- self.reached: some server has taken a connection.
 -- self.reason: why the transport failed since, if it did: 'refused', 'timeout', 'tls', 'lookup', 'stray' or 'other'. self.silent: the
 -- last wait for the server has timed out. -> true; nil, why, a packed error if there is one for the caller
 function client:connect(seconds)
@@ -418,12 +436,15 @@ function client:connect(seconds)
   local address, began = self.list[self.at], self.now()
   local socket, why, looked_up, reason = self.dial(address.host, address.port, seconds)
   self.reason, self.silent = reason, reason == 'timeout'
-  self.looked_up = (self.looked_up or 0) + looked_up * 1000
+  -- The socket libraries of plain Lua do not tell the lookup's time, but nothing else takes them longer than `seconds`.
+  local lookup_ms, took = looked_up * 1000, self.now() - began
+  if looked_up == 0 and took > seconds * 1000 then lookup_ms = socket and took or took - seconds * 1000 end
+  add_lookup(self, address.name, lookup_ms)
   self.absent_since = not socket and reason ~= 'timeout' and (self.absent_since or self.now()) or nil
   if not socket then return nil, reason == 'lookup' and why or address.name .. ': ' .. why end
   self.socket, self.input, self.sign_at, self.left, self.reached = socket, '', nil, nil, true
   self.partial = nil
-  local ok, problem, err = admit(self, seconds, began)
+  local ok, problem, err = admit(self, seconds, began + lookup_ms)
   if ok and identify(self, seconds) then return discover(self, seconds) end
   self:close()
   return nil, problem, err
@@ -445,7 +466,9 @@ function client:remind()
   local absent = self.absent_since and now >= self.absent_since + ABSENT_MS
   if not notice or now < notice.at and not absent then return false end
   self.notice = nil
+  local before = client.lookups_ms
   notice.tell()
+  self.looked_up = (self.looked_up or 0) + client.lookups_ms - before
   return true
 end
 
@@ -649,7 +672,8 @@ function client:attempt(name, args, options, deadline, how)
   end
   -- On a long link, a new connection can take all of the timeout, so that no request would ever be sent.
   if ok and slowness > 1 then self.looked_up = before + self.now() - began end
-  deadline = deadline + (self.looked_up or 0) - before
+  local added = (self.looked_up or 0) - before
+  deadline, how.leave_at = deadline + added, how.leave_at and how.leave_at + added
   if not ok and self.link and self.silent then self.link.silences = self.link.silences + 1 end
   if not ok and self.silent then share(self, silence.note) end
   -- One node may not know a new token yet; none of them means it. A renewed credential gets a round of its own.
@@ -727,7 +751,7 @@ function client:raw(name, args, options, is_query)
   local round = {} -- the positions that were tried in this round
   local last, unsure = failure('NO_LEADER', 'no server answered', true), false
   local refused, stray -- by a server: these say more than that another one cannot be reached
-  self.looked_up, self.sent, self.unknown = 0, options, 0 -- a script's recording reads the last two
+  self.looked_up, self.resolved, self.sent, self.unknown = 0, nil, options, 0 -- a script's recording reads the last two
   if self.seeds == self.list then self:connect(math.min(1000, self.timeout / 2) / 1000) end -- `manner` needs the number of addresses
   while self.now() < deadline + self.looked_up do
     self:remind()

@@ -107,7 +107,7 @@ function subscription.new(kind, client, self)
     if is_user_limit(self.refusal) then limited = limited + 1 end
     if limited > #own.list then return nil, self.refusal end -- each node counts for itself
     back_off(self)
-    if own.now() >= deadline then
+    if own.now() >= deadline + (own.looked_up or 0) then
       local why = self.refusal and self.refusal.message or self.outage.why
       local err = wire.error { code = 'NO_LEADER', message = 'no node could be watched: ' .. why, definite = true }
       if not (client.waits and own.reached) then return nil, err end

@@ -3,6 +3,7 @@ import { backoff, failure, host, messageOf, notify, now } from './common.js'
 import { ClusterChoice, clusterOf } from './cluster.js'
 import { Connection, discard } from './connection.js'
 import { Credentials, identityOf } from './credentials.js'
+import { Handshakes } from './handshakes.js'
 import { nextAddress, noteSilence, silences } from './silence.js'
 /** @import { TidelockError } from './common.js' */
 /** @import { Engine } from './engine.js' */
@@ -41,6 +42,7 @@ export class Dialer {
   downSince = now() // the last moment with a connection
   /** @type {Set<string>} the addresses of this round of attempts */
   tried = new Set()
+  handshakes = new Handshakes()
   /** @type {any} */
   timer
   /** @type {(url: string) => any} */
@@ -87,8 +89,12 @@ export class Dialer {
 
   /** @type {(url: string, onClose: (error: TidelockError) => void, onOpen: (connection: Connection) => Promise<void>) => Connection} */
   open(url, onClose, onOpen) {
-    const connection = new Connection(this.openSocket(url), url, onClose)
-    connection.socket.onopen = () => onOpen(connection).catch(error => connection.close(error.message))
+    const old = this.handshakes.take(url)
+    const connection = new Connection(old?.socket ?? this.openSocket(url), url, onClose)
+    const begin = () => connection.closed || onOpen(connection).catch(error => connection.close(error.message))
+    if (old) connection.dialedAt = old.dialedAt
+    if (old?.socket.readyState) queueMicrotask(begin)
+    else connection.socket.onopen = begin
     return connection
   }
 
@@ -156,6 +162,7 @@ export class Dialer {
     connection.current = current
     connection.healthy = current && Boolean(leader)
     if (connection.healthy) this.tried = new Set([connection.url])
+    if (connection.healthy) this.handshakes.clear()
     if (connection.healthy) for (const worker of this.engine.workers) worker.inOutage = false
     if (this.discover && addresses.length > 0) this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
     if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = 0
@@ -194,6 +201,7 @@ export class Dialer {
       if (this.probe(connection)) return
       this.timeouts++
       noteSilence(connection.url)
+      if (this.state !== 'closed') this.handshakes.keep(connection)
       connection.close('the node does not answer')
     } else if (connection && now() - connection.pingedAt >= interval) {
       connection.pingedAt = now()

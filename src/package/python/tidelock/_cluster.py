@@ -23,7 +23,7 @@ class ClusterChoice:
         self.pinned, self.id, self._given, self._ask = bool(pin), (pin or '').lower(), given, ask
         self.answers: dict[str, str] = {}  # the id with which each address has last answered
 
-    async def admit(self, url: str, id: str, urls: list[str], took: float) -> None:
+    async def admit(self, url: str, id: str, urls: list[str], took: float, lookup_seconds: float = 0) -> None:
         """Raises an error unless the client may use the node at `url`, which has answered with `id`."""
         old, answers, others = self.id, self.answers, [one for one in urls if one != url]
         if id == NO_CLUSTER:  # it may yet form another cluster
@@ -39,7 +39,7 @@ class ClusterChoice:
             # Clients continue in a restored cluster. Only its addresses tell it from a stray one.
             for one in others:
                 answers.pop(one, None)
-            await self._survey(others, took, lambda: old in answers.values())
+            await self._survey(others, took, lambda: old in answers.values(), 2 * lookup_seconds)  # all must answer
             if old not in answers.values() and all(answers.get(one) == id for one in self._given):
                 self.id = id
                 logging.getLogger('tidelock').warning(
@@ -47,7 +47,7 @@ class ClusterChoice:
         if id != self.id:
             raise Error('WRONG_CLUSTER', 'it is not a member of this cluster')
 
-    async def _survey(self, urls: list[str], took: float, decided: Callable[[], bool]) -> None:
+    async def _survey(self, urls: list[str], took: float, decided: Callable[[], bool], extra: float = 0) -> None:
         left, changed = set(urls), Signal()
 
         async def ask(url: str) -> None:
@@ -59,7 +59,7 @@ class ClusterChoice:
 
         tasks = [asyncio.create_task(ask(url)) for url in left]
         try:
-            await changed.until(lambda: not left or decided(), monotonic() + min(max(SURVEY_SECONDS[0], 2 * took), SURVEY_SECONDS[1]))
+            await changed.until(lambda: not left or decided(), monotonic() + extra + min(max(SURVEY_SECONDS[0], 2 * took), SURVEY_SECONDS[1]))
         finally:
             for task in tasks:
                 task.cancel()

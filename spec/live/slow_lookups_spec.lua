@@ -1,0 +1,101 @@
+-- Clients and commands whose name lookups take 5 s, as when the first name server is down.
+-- Needs: python node npm
+local P = require 'spec.support.processes'
+local closed_port = require 'spec.support.closed_port'
+local support = require 'spec.live.conformance.drivers'
+
+local RESOLVER = [[
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <netdb.h>
+#include <string.h>
+#include <unistd.h>
+int getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **list)
+{
+    __typeof__(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
+    if (host != NULL && strstr(host, ".test") != NULL && write(2, "lookup\n", 7) > 0) {
+        sleep(5);
+        host = "127.0.0.1";
+    }
+    return real(host, service, hints, list);
+}
+]]
+local TIMEOUT_MS = 4000 -- shorter than a lookup
+
+local function count_lookups(log) return select(2, log:gsub('lookup\n', '')) end
+
+describe('with slow name lookups,', function()
+  local p, slowly, drivers
+
+  local function start(directory)
+    p:start(1, directory, ('--machine %sservice.lua --cluster %s --http-host a.test --http-host b.test'):format(support.HERE, p.line))
+    p:ready()
+  end
+
+  local function addresses(...)
+    local list = {}
+    for i, host in ipairs { ... } do list[i] = ('%s.test:%d'):format(host, p.ports[1]) end
+    return list
+  end
+
+  local function connect(names, list)
+    for i, name in ipairs(names) do drivers[i] = support.spawn(p, name, slowly .. support.commands[name](p.dir)) end
+    local request = { op = 'connect', addresses = list, token = '', discover = false, timeout = TIMEOUT_MS, ttl = 60000 }
+    support.ask(drivers, function() return request end)
+  end
+
+  -- Repeats a call until it succeeds in each driver.
+  local function await_success()
+    local gives_up = os.time() + 90
+    repeat
+      local failure
+      support.ask(drivers, function(driver) return { op = 'call', name = 'c.add', args = { driver.name }, count = 1 } end,
+        function(reply, driver) failure = reply.results[1].error and driver.name .. ': ' .. reply.results[1].error.code or failure end)
+      assert(not failure or os.time() < gives_up, failure)
+    until not failure
+  end
+
+  local function query(to)
+    local pipe = assert(io.popen(('%s%s query c.count key --json --timeout %d --to %s 2>&1'):format(slowly, P.BIN, TIMEOUT_MS, to)))
+    local output = pipe:read '*a'
+    pipe:close()
+    return output
+  end
+
+  before_each(function()
+    p, drivers = P.new(1), {}
+    local source = p:write('resolver.c', RESOLVER)
+    assert(P.sh(('cc -shared -fPIC -o %s.so %s -ldl'):format(source, source)) == 0)
+    slowly = ('env LD_PRELOAD=%s.so '):format(source)
+    start 'n1'
+  end)
+
+  after_each(function()
+    for _, driver in ipairs(drivers) do driver.input:close() end
+    p:close()
+  end)
+
+  it('each client connects, and does not begin the lookup again and again', function()
+    connect({ 'lua', 'python', 'javascript' }, addresses 'a')
+    await_success()
+    for _, driver in ipairs(drivers) do assert(count_lookups(p:read(driver.name .. '.log')) <= 2, driver.name) end
+  end)
+
+  it('a command adds the lookups of all its requests to its timeout', function()
+    assert.matches('"ok":0', query(table.concat(addresses('a', 'b'), ',')))
+  end)
+
+  it('a command gives up on a node that is down', function()
+    local output = query('a.test:' .. closed_port())
+    assert.matches('NO_LEADER', output)
+    assert.is_true(count_lookups(output) <= 2)
+  end)
+
+  it('JavaScript and Python move to a cluster that has replaced theirs #long', function()
+    connect({ 'python', 'javascript' }, addresses('a', 'b'))
+    await_success()
+    p:stop(1, 'KILL')
+    start 'replacement'
+    await_success()
+  end)
+end)
