@@ -148,7 +148,7 @@ for _, version in ipairs { 'new', '0.3.0' } do
           programs[#programs + 1] = drivers.spawn(p, name, drivers.commands[name](p.dir))
           local has_released = not needs.UNUSABLE.history and (name ~= 'lua' or needs.has '0.3.0')
           if version == 'new' and has_released then
-            programs[#programs + 1] = drivers.spawn(p, 'released_' .. name, drivers.released(name, p.dir))
+            programs[#programs + 1] = drivers.spawn(p, 'released_' .. name, drivers.released(name, p.dir, '0.3.0'))
             programs[#programs].released = true
           end
         end

@@ -8,6 +8,7 @@ local openresty = require 'spec.support.openresty'
 local HERE = 'spec/live/conformance/'
 local PYTHON = 'env PYTHONPATH=src/package/python /usr/bin/python3 -B ' .. HERE .. 'driver.py '
 local HUNG_SECONDS = 300
+local COMMITS = { ['0.3.0'] = '3f818255', ['0.9.0'] = '095ee835' }
 
 ffi.cdef [[
 struct driver_poll { int fd; short events, revents; };
@@ -42,12 +43,13 @@ drivers.commands = {
   end,
 }
 
--- Returns the command of a driver for the client of 0.3.0.
-function drivers.released(name, directory)
-  if name == 'lua' then return P.released '0.3.0' .. ' run ' .. HERE .. 'driver.lua' end
-  assert(P.sh(('git archive 3f818255 src/web/client.js src/package/python | tar -xC %s'):format(directory)) == 0)
+-- Returns the command of a driver for the client of a release.
+function drivers.released(name, directory, version)
+  if name == 'lua' then return P.released(version) .. ' run ' .. HERE .. 'driver.lua' end
+  assert(P.sh(('git archive %s src/web src/package | tar -xC %s'):format(COMMITS[version], directory)) == 0)
   if name == 'python' then return (PYTHON:gsub('src/', directory .. '/src/')) .. 'blocking' end
-  assert(P.sh(('cp %s/src/web/client.js %s/released.mjs'):format(directory, directory)) == 0)
+  local joined = version == '0.3.0' and 'cat src/web/client.js' or 'sh src/package/join_client.sh'
+  assert(P.sh(('(cd %s && %s > released.mjs)'):format(directory, joined)) == 0)
   return (drivers.commands.javascript(directory):gsub('client%.mjs$', 'released.mjs'))
 end
 
