@@ -65,18 +65,19 @@ function snapshot.connect(addresses, cli)
 end
 
 --- Returns a function that pings the waiting connection now and then, and says whether it is silent. Behind a proxy, one connection can go
---- silent while the node answers on others.
+--- silent while the node answers on others. Silence counts from a ping, because this process may have been suspended before it.
 ---@param c table a connected client
 ---@return fun(): boolean
 local function watch_connection(c)
-  local sign, heard, pinged = c.sign_at, sys.now(), sys.now()
+  local sign, pinged, unanswered_since = c.sign_at, sys.now(), nil
   return function()
-    if c.sign_at ~= sign then sign, heard = c.sign_at, sys.now() end
+    if c.sign_at ~= sign then sign, unanswered_since = c.sign_at, nil end
     if sys.now() > pinged + PING_SECONDS then
       pinged = sys.now()
+      unanswered_since = unanswered_since or pinged
       c:post('tidelock.ping', wire.pack({}), { timeout_ms = ANSWER_MS }, ANSWER_MS)
     end
-    return sys.now() > heard + CONNECTION_SILENCE_SECONDS
+    return unanswered_since ~= nil and sys.now() > unanswered_since + CONNECTION_SILENCE_SECONDS
   end
 end
 

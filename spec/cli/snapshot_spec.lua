@@ -98,22 +98,24 @@ describe('backup', function()
 end)
 
 describe('the wait for a snapshot', function()
-  -- The connection loses the requests whose names match. Each status on the other connection takes 6 s of a generated clock. -> the output
-  local function wait_losing(pattern)
+  -- The connection loses the requests whose names match. Each status on the other connection takes 6 s of a generated clock, unless
+  -- `steps` gives the seconds of the first ones. -> the output
+  local function wait_losing(pattern, steps)
     local script = p:write('losing.lua', ([[
       local snapshot, sys = require 'cli.snapshot', require 'tidelock.sys'
       local cli = { say = function() end }
       local c, other = snapshot.connect('127.0.0.1:%d', cli)
       local post, receive, status, now = c.post, c.receive, other.status, 0
+      local steps = { %s }
       function sys.now() return now end
       function c:post(name, ...) return name:find(%q) and -1 or post(self, name, ...) end
       function c:receive(id) return receive(self, id, self.now() + 30) end
       function other:status()
-        now = now + 6
+        now = now + (table.remove(steps, 1) or 6)
         return status(self) or { leader = 1 }
       end
       local _, err = snapshot.take(c, other, 40000, cli)
-      print(err.code, err.message)]]):format(p.ports[1], pattern))
+      print(err.code, err.message)]]):format(p.ports[1], steps or '', pattern))
     return p:says('run ' .. script, 0)
   end
 
@@ -123,6 +125,10 @@ describe('the wait for a snapshot', function()
 
   it('lasts until the timeout while the connection answers pings', function()
     assert.equal('TIMEOUT\tno answer: timeout\n', wait_losing 'snapshot')
+  end)
+
+  it('does not take a pause of the command, as by Ctrl-Z, for silence', function()
+    assert.equal('TIMEOUT\tno answer: timeout\n', wait_losing('snapshot', '1, 35'))
   end)
 end)
 
