@@ -7,6 +7,7 @@ local flow_actions = {}
 ---@field compensates boolean the flow declares `cancel`
 ---@field cancelled boolean `cancel` had already taken over
 ---@field repeats boolean continuing will run the last step or tasks again
+---@field late? true continuing will give late results to `cancel`
 
 -- The refusals that concern one flow, so that others may still be reopened.
 local OF_ONE_FLOW = { BUDGET = true, CONFLICT = true, NOT_FOUND = true, QUOTA = true }
@@ -120,9 +121,11 @@ function flow_actions.reopen(c, mount, id, options, cli)
     or 'no step will run again: it has ended with an error of its own, or its task may not be repeated')
   cli.say('to continue it: ', command_for(mount, 'retry', id))
   if not facts.cancelled then cli.say('to cancel it: ', command_for(mount, 'cancel', id)) end
-  if facts.cancelled and not facts.repeats then
-    cli.say('if `cancel` has ended on an unknown outcome, a retry ends in the same way; settle it by hand, and then run: ',
-      command_for(mount, 'cancel', id), ' --force')
+  local force = command_for(mount, 'cancel', id) .. ' --force'
+  if facts.late then
+    cli.say('`cancel` gets the late results that have arrived by then; if you have settled the flow by hand, end it instead: ', force)
+  elseif facts.cancelled and not facts.repeats then
+    cli.say('if `cancel` has ended on an unknown outcome, a retry ends in the same way; settle it by hand, and then run: ', force)
   end
   if facts.compensates then cli.say(COMPENSATION_WARNING) end
   if facts.compensates and facts.repeats and not facts.cancelled then cli.say("if a task's outcome is unknown, retry before you cancel") end
@@ -140,6 +143,7 @@ function flow_actions.reopen_all(c, mount, found, options, cli)
   local selected = cli.count(#found.rows, 'flow')
   local changed, last_index, status, compensates = 0, 0, 0, false
   local cancelled = 0
+  local late = 0
   local refusals = {} ---@type { id: string, code: string, message: string? }[]
   for _, id in ipairs(found.rows) do
     local value, err, index = c:raw(mount .. '.tasks.reopen', wire.pack { id }, {})
@@ -148,7 +152,11 @@ function flow_actions.reopen_all(c, mount, found, options, cli)
       changed = changed + 1
       local facts = select(2, wire.unpack(value)) --[[@as cli.reopened]]
       compensates = compensates or facts.compensates
-      if facts.cancelled then cancelled = cancelled + 1 end
+      if facts.late then
+        late = late + 1
+      elseif facts.cancelled then
+        cancelled = cancelled + 1
+      end
     elseif OF_ONE_FLOW[err.code] then
       refusals[#refusals + 1] = { id = id, code = err.code, message = err.message }
       status = call.exit_code(err)
@@ -169,6 +177,9 @@ function flow_actions.reopen_all(c, mount, found, options, cli)
   end
   if cancelled > 0 then
     cli.say(cli.count(cancelled, 'flow'), ' had been cancelled, so only `cancel` continues; settle unknown outcomes of `run` by hand')
+  end
+  if late > 0 then
+    cli.say(cli.count(late, 'flow'), ' will give late results to `cancel`; end any that you have settled by hand with --cancel ID --force')
   end
   if compensates then cli.say(COMPENSATION_WARNING) end
   return status

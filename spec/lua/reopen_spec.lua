@@ -357,6 +357,94 @@ describe('a reopened flow', function()
   end)
 end)
 
+describe('a `cancel` that has ended on an unknown outcome', function()
+  -- It refunds each charge, and refuses while the outcome of one is unknown. `before` runs first.
+  local function cancelled(runtime, before)
+    local m = machine.new { runtime = runtime, m = module("flow.tasks { { 'job' }, { 'job' } }", 1, ([[
+      m.flows.f = { run = m.flows.f, cancel = function(flow, _, steps)
+        %s
+        for _, step in ipairs(steps) do
+          if step.error and not step.error.definite then error(step.error) end
+        end
+        for _, step in ipairs(steps) do
+          if step.result then flow.task('job', step.result) end
+        end
+      end }]]):format(before or '')) }
+    call(m, 'start', 'a')
+    local charges = take(m, 2)
+    call(m, 'tasks.cancel', 'a')
+    report(m, charges[1], nil, UNKNOWN)
+    report(m, charges[2], nil, DECLINED)
+    assert.same({ 'ended', 'LOST' }, { flow(m).state, flow(m).error.code })
+    return m, charges[1]
+  end
+
+  local CONTINUATIONS = {
+    ['a retry'] = function(m) call(m, 'tasks.retry', 'a') end,
+    ['a cancellation'] = function(m) call(m, 'tasks.cancel', 'a') end,
+  }
+
+  for what, continue in pairs(CONTINUATIONS) do
+    it(('gets the late result at %s, and keeps a definite error, also after a restore'):format(what), function()
+      local m, charge = cancelled()
+      report(m, charge, 'receipt')
+      m = flows.through_snapshot(m)
+      C.machine_hold_work(m.m)
+      call(m, 'tasks.release')
+      assert.is_true(call(m, 'tasks.reopen', 'a').late)
+      continue(m)
+      local refunds = take(m, 2)
+      assert.same({ 1, 'receipt' }, { #refunds, refunds[1].input })
+      report(m, refunds[1], true)
+      assert.same({ 'CANCELLED', 0 }, { flow(m).error.code, m:query('m.tasks.counts').outcomes.job.late })
+    end)
+  end
+
+  it('runs no task again, and gets a result that comes after it was reopened in vain', function()
+    local m, charge = cancelled()
+    reopen_and_retry(m)
+    assert.same({ {}, 'LOST' }, { take(m), flow(m).error.code })
+    report(m, charge, 'receipt')
+    reopen_and_retry(m)
+    assert.equal('receipt', take(m)[1].input)
+  end)
+
+  local function assert_stays_unknown(m)
+    for _ = 1, 2 do
+      reopen_and_retry(m)
+      assert.same({ {}, 'LOST' }, { take(m), flow(m).error.code })
+    end
+  end
+
+  it('gets none once it has made a step', function()
+    local m, charge = cancelled(nil, "flow.step('count', count)")
+    report(m, charge, 'receipt')
+    assert_stays_unknown(m)
+  end)
+
+  it('gets none if the flow has ended before runtime 9, however often it is reopened', function()
+    local m, charge = cancelled(8)
+    assert(m:entry(C.ENTRY_RUNTIME, machine.pack(9)))
+    report(m, charge, 'receipt')
+    assert_stays_unknown(m)
+  end)
+
+  it('gets none that an operator has dismissed', function()
+    local m, charge = cancelled()
+    report(m, charge, 'receipt')
+    assert.is_true(call(m, 'tasks.cancel', charge.id))
+    assert_stays_unknown(m)
+  end)
+
+  it('cannot be reopened after an operator has ended it by force', function()
+    local m, charge = cancelled()
+    call(m, 'tasks.reopen', 'a')
+    call(m, 'tasks.cancel', 'a', true)
+    report(m, charge, 'receipt')
+    assert.same({ 'CONFLICT', {} }, { code(m:call('m.tasks.reopen', 'a')), take(m) })
+  end)
+end)
+
 describe('an operator', function()
   it('ends a sleep or a timeout, and by repeating that no later one', function()
     local m = started "flow.sleep '3d' if not flow.wait('go', '3d') and not input then flow.restart(true) end"

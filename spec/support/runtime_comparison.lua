@@ -168,6 +168,8 @@ local function difference(rules, expected, new)
   if new.charge ~= expected.charge then return ('the charge is %d, not %d'):format(new.charge, expected.charge) end
 end
 
+comparison.difference = difference
+
 local function expect(case, exceptions)
   local expected = comparison.rerun(case, function(m)
     for _, exception in ipairs(exceptions) do

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "rows/host_rows.h"
-#include "state/key.h"
 #include "wire/pack.h"
 
 enum { KEY_BEGIN = 4 };
@@ -406,4 +405,19 @@ bool deadline_lies_within(struct slice what, struct slice lo, struct slice hi, s
     if (pack_rest(&reader).size > 0)
         return false; /* another row has replaced it */
     return (lo.size == 0 || slice_compare(*row, lo) >= 0) && (hi.size == 0 || slice_compare(*row, hi) < 0);
+}
+
+void deadline_bounds_of_range(struct buffer *from, struct buffer *to, struct slice lo, struct slice hi)
+{
+    CHECK(lo.size > 0 && hi.size > 0);
+    row_key_of(from, lo);
+    row_key_of(to, hi);
+}
+
+struct slice deadline_row_of(struct key_reader *reader, struct slice key)
+{
+    struct key_element row;
+    reader->rest = row_key(key);
+    CHECK(key_read(reader, &row) == STATUS_OK && row.type == KEY_TEXT);
+    return row.text;
 }

@@ -18,6 +18,7 @@
 #ifndef ROWS_DEADLINES_H
 #define ROWS_DEADLINES_H
 
+#include "state/key.h"
 #include "state/tree.h"
 
 enum deadline_kind {
@@ -128,5 +129,11 @@ bool deadline_take_row(struct tree *tree, const struct deadline *due, struct sli
  * Both serve rows/visible_rows.c. */
 void deadline_bounds_of_past(struct buffer *from, struct buffer *to, uint64_t now_ms);
 bool deadline_lies_within(struct slice what, struct slice lo, struct slice hi, struct slice *row);
+
+/* Gives the bounds of the rows HOST_DUE_OF that belong to the rows with lo <= key < hi. Neither bound may be empty. */
+void deadline_bounds_of_range(struct buffer *from, struct buffer *to, struct slice lo, struct slice hi);
+
+/* Returns the key of the row to which one of those rows belongs. The result borrows the scratch of `reader`. */
+struct slice deadline_row_of(struct key_reader *reader, struct slice key);
 
 #endif

@@ -17,7 +17,8 @@ enum history_part {
     HISTORY_FLOW,    /* -> the row of the open flow */
     HISTORY_STEPS,   /* position -> the input, or a step */
     HISTORY_SIGNALS, /* name, serial -> a buffered signal */
-    /* position -> the id of a task whose outcome is unknown. An open flow has these for its last tasks, because its steps lack them. */
+    /* position -> the id of a task whose outcome is unknown. An open flow has these for its last tasks, because its steps lack them.
+     * Position 0 is a mark of script/work/reopen.lua. */
     HISTORY_TASKS
 };
 

@@ -1,6 +1,7 @@
 /* rows/visible_rows.c - see rows/visible_rows.h. */
 #include "rows/visible_rows.h"
 
+#include "base/check.h"
 #include "rows/deadlines.h"
 
 static bool is_there(struct rows *rows, uint64_t deadline_ms)
@@ -46,28 +47,74 @@ static uint64_t count_all(const struct rows *rows, struct slice lo, struct slice
     return rows->view != NULL ? view_count(rows->view, lo, hi) : tree_count(rows->tree, lo, hi);
 }
 
-uint64_t rows_each_expired(struct rows *rows, struct slice lo, struct slice hi,
-                           void (*each)(void *context, struct slice key), void *context)
+/* A search for the expired rows with lo <= key < hi. */
+struct search {
+    struct rows *rows;
+    struct slice lo, hi;
+    void (*each)(void *context, struct slice key);
+    void *context;
+    struct buffer from, to; /* the bounds of the host's rows that it reads */
+};
+
+static struct rows_cursor open_search(const struct search *search)
 {
-    struct buffer from = {0};
-    struct buffer to = {0};
+    return rows_open(search->rows, buffer_slice(&search->from), buffer_slice(&search->to), false);
+}
+
+static uint64_t count_search(const struct search *search)
+{
+    return count_all(search->rows, buffer_slice(&search->from), buffer_slice(&search->to));
+}
+
+static void search_cluster(struct search *search)
+{
     struct slice key;
     struct slice what;
-    deadline_bounds_of_past(&from, &to, rows->now_ms);
-    const uint64_t looked = count_all(rows, buffer_slice(&from), buffer_slice(&to));
+    deadline_bounds_of_past(&search->from, &search->to, search->rows->now_ms);
+    struct rows_cursor cursor = open_search(search);
+    while (step(&cursor, &key, &what))
+        if (deadline_lies_within(what, search->lo, search->hi, &key))
+            search->each(search->context, key);
+    rows_close(&cursor);
+}
+
+static void search_range(struct search *search)
+{
+    struct key_reader reader = {0};
+    struct slice key;
+    struct slice value;
+    struct rows_cursor cursor = open_search(search);
+    while (step(&cursor, &key, &value)) {
+        const struct slice row = deadline_row_of(&reader, key);
+        CHECK(get_noting(search->rows, row, &value));
+        if (deadline_split(&value) <= search->rows->now_ms)
+            search->each(search->context, row);
+    }
+    rows_close(&cursor);
+    buffer_close(&reader.scratch);
+}
+
+uint64_t rows_each_expired(struct rows *rows, struct slice lo, struct slice hi, bool by_range,
+                           void (*each)(void *context, struct slice key), void *context)
+{
+    struct search search = {.rows = rows, .lo = lo, .hi = hi, .each = each, .context = context};
+    deadline_bounds_of_past(&search.from, &search.to, rows->now_ms);
+    const uint64_t expired = count_search(&search);
+    uint64_t timed = UINT64_MAX;
+    if (expired > 0 && by_range) {
+        deadline_bounds_of_range(&search.from, &search.to, lo, hi);
+        timed = count_search(&search);
+    }
     struct read_notes *const notes = rows->notes;
     rows->notes = NULL; /* a row that has expired will be removed, and that changes a place that was noted */
-    if (looked > 0) {
-        struct rows_cursor cursor = rows_open(rows, buffer_slice(&from), buffer_slice(&to), false);
-        while (step(&cursor, &key, &what))
-            if (deadline_lies_within(what, lo, hi, &key))
-                each(context, key);
-        rows_close(&cursor);
-    }
+    if (timed < expired)
+        search_range(&search);
+    else if (expired > 0)
+        search_cluster(&search);
     rows->notes = notes;
-    buffer_close(&from);
-    buffer_close(&to);
-    return looked;
+    buffer_close(&search.from);
+    buffer_close(&search.to);
+    return timed < expired ? timed : expired;
 }
 
 static void count_down(void *context, struct slice key)
@@ -76,14 +123,14 @@ static void count_down(void *context, struct slice key)
     --*(uint64_t *)context;
 }
 
-uint64_t rows_count(struct rows *rows, struct slice lo, struct slice hi, uint64_t *looked)
+uint64_t rows_count(struct rows *rows, struct slice lo, struct slice hi, bool by_range, uint64_t *looked)
 {
     uint64_t count = count_all(rows, lo, hi);
     rows->counted = true;
     rows_note_range(rows, lo, hi);
     *looked = 0;
     if (count > 0 && !rows->all)
-        *looked = rows_each_expired(rows, lo, hi, count_down, &count);
+        *looked = rows_each_expired(rows, lo, hi, by_range, count_down, &count);
     return count;
 }
 

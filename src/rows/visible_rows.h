@@ -24,12 +24,13 @@ struct rows {
 /* Finds a visible row: its value, and its deadline (DEADLINE_NEVER: none). */
 bool rows_get(struct rows *rows, struct slice key, struct slice *value, uint64_t *deadline_ms);
 
-/* Counts the visible rows with lo <= key < hi. `looked` gets the number of expired rows that it examined. */
-uint64_t rows_count(struct rows *rows, struct slice lo, struct slice hi, uint64_t *looked);
+/* Counts the visible rows with lo <= key < hi. `looked` gets the result of rows_each_expired. */
+uint64_t rows_count(struct rows *rows, struct slice lo, struct slice hi, bool by_range, uint64_t *looked);
 
 /* Calls `each` for each row with lo <= key < hi that has expired and is still in the tree. It must not change the tree.
- * Returns how many expired rows were examined. */
-uint64_t rows_each_expired(struct rows *rows, struct slice lo, struct slice hi,
+ * Returns how many rows it has examined: all expired rows of the cluster, or with `by_range` (RULE_COUNTS_BY_RANGE) the rows
+ * of the range that have a ttl, if those are fewer. */
+uint64_t rows_each_expired(struct rows *rows, struct slice lo, struct slice hi, bool by_range,
                            void (*each)(void *context, struct slice key), void *context);
 
 /* Like the cursors of the tree and of a view. A zeroed struct is not open. */

@@ -252,8 +252,8 @@ int map_count(lua_State *L)
     uint64_t looked = 0;
     if (counting.count > 0) {
         map_whole(&use, &vm->key, &vm->value);
-        looked =
-            rows_each_expired(&vm->rows, buffer_slice(&vm->key), buffer_slice(&vm->value), take_off, &counting);
+        looked = rows_each_expired(&vm->rows, buffer_slice(&vm->key), buffer_slice(&vm->value),
+                                   vm_has_rule(vm, RULE_COUNTS_BY_RANGE), take_off, &counting);
     }
     buffer_close(&bounds[0]); /* the collector does not know how large they are */
     buffer_close(&bounds[1]);

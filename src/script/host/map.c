@@ -282,7 +282,8 @@ int map_clear(lua_State *L)
     struct slice lo = buffer_slice(&bounds[0]);
     struct slice hi = buffer_slice(&bounds[1]);
     uint64_t looked = 0;
-    uint64_t count = whole ? rows_count(&vm->rows, lo, hi, &looked) : 0;
+    const bool by_range = vm_has_rule(vm, RULE_COUNTS_BY_RANGE);
+    uint64_t count = whole ? rows_count(&vm->rows, lo, hi, by_range, &looked) : 0;
     uint64_t cost = ((whole ? tree_count(vm->tree, lo, hi) : 0) + looked + 1) * MAP_CHARGE_ROW;
     struct tree_cursor *cursor = tree_cursor_open(vm->tree, lo, hi, false);
     struct slice key;
@@ -313,7 +314,8 @@ int map_len(lua_State *L)
     map_default_to_all(L, 2);
     map_prefix(L, &use, 2, &vm->key, &vm->value);
     uint64_t looked = 0;
-    uint64_t count = rows_count(&vm->rows, buffer_slice(&vm->key), buffer_slice(&vm->value), &looked);
+    const bool by_range = vm_has_rule(vm, RULE_COUNTS_BY_RANGE);
+    uint64_t count = rows_count(&vm->rows, buffer_slice(&vm->key), buffer_slice(&vm->value), by_range, &looked);
     budget_charge(L, (looked + 1) * MAP_CHARGE_ROW);
     budget_charge_more(L, MAP_CHARGE_SEEK);
     lua_pushnumber(L, (double)count);

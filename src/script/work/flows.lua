@@ -18,7 +18,7 @@ local UNCERTAIN = 0 -- differs from every host.restored()
 
 -- { state, id } -> { name, since, step }, and further fields by state:
 --   open, failed  version, key, restored, steps (their number), traceparent (of ctx.start), restarts,
---                 cancelled (the number of steps before `cancel` took over), for_user (an end user has caused it), reopened (see reopen.lua)
+--                 cancelled (the number of steps before `cancel` took over), for_user (an end user has caused it), and see reopen.lua
 --   open          timer and due, tasks (for the last steps, the ids of their tasks, or false once they have ended),
 --                 awaits (names of signals), careful (the next steps get an advance each)
 --   failed        error (packed), public (as below, if it was reopened)
@@ -98,8 +98,8 @@ local function replay(id, row, run_step, watch)
   return work.replay(id, row, row.cancelled and (flow.cancel or function() end) or flow.run, run_step, watch)
 end
 
----Appends a step without an outcome, and returns its row.
-local function add_step(id, row, kind, name)
+---Appends a step without an outcome, and returns its row. A task has an `order`.
+local function add_step(id, row, kind, name, order)
   if row.steps - (row.cancelled or 0) >= STEPS_MAX then
     fail('QUOTA', 'the flow has 1,000 steps, which is the limit; let it start over with flow.restart(input)')
   end
@@ -107,7 +107,7 @@ local function add_step(id, row, kind, name)
   host.step(work.shorten(name, NAME_BYTES))
   host.forget_history(id) -- only the last tasks can be repeated
   row.steps, row.step = row.steps + 1, name
-  local saved = { kind = kind, name = name, at = now() }
+  local saved = { kind = kind, name = name, at = now(), key = order and order.key, index = order and order.index }
   steps:put({ id, row.steps }, saved)
   return saved
 end
@@ -217,7 +217,7 @@ function begin.task(_, id, row, step)
   row.tasks = {}
   for i = step.more, #step.argument do
     local order = step.argument[i]
-    add_step(id, row, 'task', order.name)
+    add_step(id, row, 'task', order.name, order)
     host.charge(COST.order)
     table.insert(row.tasks, (task_life.order(order.name, order.input, id, work.task_key(row, row.steps, order.name), is_uncertain(row))))
   end
@@ -552,6 +552,11 @@ local function repeat_tasks(id, row)
   row.tasks = runs and tasks or nil
 end
 
+---Whether a reopened flow will give late results to its `cancel`. Once that has made a step, it must keep seeing the same outcomes.
+---@param row table
+---@return boolean
+function flow_life.offers_late_results(row) return row.unknown ~= nil and row.unknown.last == row.steps and row.cancelled == row.steps end
+
 ---The first advance of a reopened flow. A step that has failed has had no effect, so without its row it simply runs again.
 ---@param id string
 ---@param row table
@@ -562,6 +567,8 @@ function flow_life.continue_reopened(id, row)
     row.steps = row.steps - 1
   elseif last and last.kind == 'task' then
     repeat_tasks(id, row)
+  elseif flow_life.offers_late_results(row) then
+    for position = row.unknown.first, row.steps do use_late_result(id, position, steps:get({ id, position })) end
   end
   row.reopened = nil
   store(id, row, not row.tasks and 0)

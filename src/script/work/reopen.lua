@@ -3,9 +3,15 @@
 -- Reopening only makes the flow `failed`, so its `cancel` sees the steps as they were. When the function continues, flows.lua repeats
 -- what has ended it.
 -- Its field `reopened` has the code with which it had ended, until it has dealt with its last step.
+--
+-- A `cancel` that has made no step gets the late results of the last tasks of `run` (RULE_LATE_RESULTS_TO_CANCEL). A flow that has ended
+-- before that rule may have been settled by hand, so only a mark in the history permits this. Reopening turns the mark into the field
+-- `unknown`, { first, last }, which has the positions of those tasks, and stays with the flow if it ends again.
 local host, _, work = ...
 local fail = host.fail
 local COST, flow_life, flows, steps = work.COST, work.flows, work.flows_map, work.steps
+
+local MARK = 0 -- among the noted tasks, a position that no step has
 
 ---Returns the rows of a flow that may be reopened: as it has ended, and as it was before.
 local function need_history(id)
@@ -25,10 +31,22 @@ local function need_history(id)
   return ended, row
 end
 
+---Returns the position of the first of a flow's last tasks whose outcome is unknown, or nil.
+---@param id string
+---@param row table
+---@return integer?
+local function first_unknown(id, row)
+  for position = 1, row.steps do
+    if host.kept_task(id, position) then return position end
+  end
+  return nil
+end
+
 ---Puts the steps and signals back. A task whose outcome is unknown gets its id, by which a late result is found.
 local function restore_steps(id, row)
   host.charge(COST.item * row.steps)
   host.restore_history(id)
+  if host.kept_task(id, MARK) then row.unknown = { first = first_unknown(id, row), last = row.steps } end
   for position = 1, row.steps do
     local task = host.kept_task(id, position)
     if task then
@@ -41,8 +59,8 @@ local function restore_steps(id, row)
 end
 
 ---@param id string
----@return { compensates: boolean, cancelled: boolean, repeats: boolean } facts for the operator: whether the flow declares `cancel`,
----whether that has taken over, and whether continuing will run the last step or tasks again
+---@return { compensates: boolean, cancelled: boolean, repeats: boolean, late: true? } facts for the operator: whether the flow declares
+---`cancel`, whether that has taken over, whether continuing will run the last step or tasks again, and whether `cancel` will get late results
 function flow_life.reopen(id)
   work.check_string(id, flow_life.ID_BYTES, 'the id', 'BAD_ARGS')
   local ended, row = need_history(id)
@@ -55,7 +73,7 @@ function flow_life.reopen(id)
   flows:put({ 'failed', id }, row)
   host.admit(true)
   return { compensates = flow_life.declared[row.name].cancel ~= nil, cancelled = row.cancelled ~= nil,
-    repeats = flow_life.will_repeat(id, row) }
+    repeats = flow_life.will_repeat(id, row), late = flow_life.offers_late_results(row) or nil }
 end
 
 ---Removes the history of the flow that had this id before. ctx.start cannot, because a migration that fails would not bring it back.
@@ -72,5 +90,6 @@ end
 function work.settle_history(id, row, how)
   if how ~= 'error' then return host.forget_history(id) end
   work.forget_replaced(id, row)
+  if host.gives_late_results_to_cancel and first_unknown(id, row) then host.note_task(id, MARK, 0) end
   host.keep_history(id)
 end

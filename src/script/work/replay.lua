@@ -7,8 +7,8 @@ local NAME_BYTES, SIGNALS_MAX, TASKS_MAX = 100, 16, 100
 
 -- { state, id } -> a flow; flows.lua lists the fields.
 work.flows_map = host.map('flows')
--- { id, 0 } -> the packed input. { id, position } -> { kind, name, at[, signal][, public][, result][, error][, marks][, task] }. `result`
--- and `error` are packed. carried.lua explains `marks`, and reopen.lua `task`.
+-- { id, 0 } -> the packed input. { id, position } -> { kind, name, at[, signal][, public][, result][, error][, ...] }. `result` and `error`
+-- are packed. carried.lua explains the field `marks`, entry_keys.lua `key` and `index`, and reopen.lua `task`.
 local steps = host.map('steps')
 work.steps = steps
 
@@ -67,7 +67,7 @@ local function check_orders(given)
     check_name(rawget(order, 1), 'flow.tasks: the name')
     orders[#orders + 1] = { name = rawget(order, 1), input = rawget(order, 2), label = label }
   end
-  return orders
+  return work.add_entry_keys(orders)
 end
 
 ---Returns the key of a flow's task. A cluster that is restored from a backup derives the same key. It may take another branch, so the key
@@ -174,7 +174,7 @@ function work.replay(id, row, f, run_step, watch)
       local ok, result = pcall(run_step, name, argument)
       is_inside, saved, failure = false, ok and result, not ok and result
     end
-    if saved and (saved.kind ~= kind or saved.name ~= name) then mismatch = 'calls ' .. describe_step(kind, name) end
+    if saved then mismatch = work.find_mismatch(saved, kind, name, argument, more) or mismatch end
     if not saved or mismatch or not run_step and position == row.steps then
       stop = { kind = kind, name = name, argument = argument, more = more }
       return host.suspend()
@@ -193,10 +193,24 @@ function work.replay(id, row, f, run_step, watch)
   if failure then error(failure, 0) end -- here, where the flow's own pcall cannot catch it
   if not stop and position < row.steps then
     position = position + 1
-    mismatch = ok and 'returns' or ('raises "%s"'):format(host.charged(tostring, result):sub(1, 300))
+    mismatch = ok and 'returns there' or ('raises "%s" there'):format(host.charged(tostring, result):sub(1, 300))
   end
   if not mismatch then return stop, ok, result, err end
   local saved = steps:get({ id, position })
-  error({ code = 'SCRIPT_ERROR', message = ('step %d of %s was %s, but version %d %s there'):format(position, row.name,
+  error({ code = 'SCRIPT_ERROR', message = ('step %d of %s was %s, but version %d %s'):format(position, row.name,
     describe_step(saved.kind, saved.name), host.version, mismatch) })
+end
+
+-- Stored errors can name the lines above, so new code belongs here (see flows.lua).
+
+---Compares a saved step with the one that a replay has reached, and returns what the code does instead, or nil if they match.
+---@param saved table
+---@param kind string
+---@param name string
+---@param argument any for a task: all orders of this call
+---@param more any for a task: the index of its order
+---@return string?
+function work.find_mismatch(saved, kind, name, argument, more)
+  if saved.kind ~= kind or saved.name ~= name then return ('calls %s there'):format(describe_step(kind, name)) end
+  return kind == 'task' and work.find_moved_entry(saved, argument, more) or nil
 end
