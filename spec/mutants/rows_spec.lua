@@ -1,5 +1,6 @@
 -- Keeps the tables of mutants in step with the code and the tests. Only `make bugs` runs the mutants.
 local mutants = require 'spec.mutants.init'
+local sh = require 'spec.support.sh'
 
 local function read(path)
   local file = io.open(path)
@@ -39,6 +40,16 @@ describe('each mutant', function()
       local text = read(path)
       if not text then return 'there is no ' .. path end
       if mutant.spec and not text:find(mutant.case, 1, true) then return ('%s has no case "%s"'):format(path, mutant.case) end
+    end)
+  end)
+
+  it('has a workload that passes without the mutant, at the first seed that names it', function()
+    local seen = {}
+    check_each(function(mutant)
+      if not mutant.workload or seen[mutant.workload] then return end
+      seen[mutant.workload] = true
+      local status, said = sh(('luajit spec/mutants/seed.lua %d %s 2>&1'):format(mutant.seed, mutant.workload))
+      if status ~= 0 then return said end
     end)
   end)
 end)

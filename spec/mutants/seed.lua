@@ -8,8 +8,10 @@ local function run_swarm(options)
 end
 
 local broken
-if arg[2] == 'alarms' or arg[2] == 'recovery' then
-  broken = require('spec.support.' .. arg[2])(seed)
+if arg[2] == 'alarms' then
+  broken = require 'spec.support.alarms'(seed)
+elseif arg[2] == 'recovery' then
+  broken = require 'spec.support.recovery'(seed, 'passing')
 elseif arg[2] == 'lost_tails' then -- its seeds are short and rarely fail, so each number stands for many
   local BATCH = 200
   for one = (seed - 1) * BATCH + 1, seed * BATCH do
