@@ -10,6 +10,7 @@ portable test-portable
 recipe test-recipe
 instructions bench-instructions
 ageing ageing
+overload overload
 moves test-moves
 model test-model
 damage damage
