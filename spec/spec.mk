@@ -7,9 +7,9 @@ BUSTED = luajit -joff $$(command -v busted) --lpath='./?.lua;./lua/?.lua' --help
 
 # $(call suite,GROUPS AND VERSIONS) runs the suite with only those. It starts make, so its recipes begin with +.
 suite = GCC='$(GCC)' CLANG='$(CLANG)' MAKE='$(MAKE)' RELEASED_BINARIES='$(call usable_binaries_of,$(1))' \
-        SPEC_WITHOUT='$(filter-out $(1),$(TEST_GROUPS) $(SERVERS) $(VERSIONS))' MORE_NEEDS='$(MORE_NEEDS)' bash spec/support/suite.sh
+        SPEC_WITHOUT='$(filter-out $(1),$(TEST_GROUPS) $(FULL_GROUPS) $(VERSIONS))' MORE_NEEDS='$(MORE_NEEDS)' bash spec/support/suite.sh
 MORE_NEEDS = $(MORE_GROUPS) $(RECENT_VERSIONS)
-ALL_NEEDS  = $(TEST_GROUPS) $(if $(FULL),$(SERVERS) $(VERSIONS),$(RECENT_VERSIONS))
+ALL_NEEDS  = $(TEST_GROUPS) $(if $(FULL),$(FULL_GROUPS) $(VERSIONS),$(RECENT_VERSIONS))
 
 quick: $(call provide,busted) ## the specs that start no real node, with few seeds: under three minutes
 	+@FULL= $(call suite,busted) quick

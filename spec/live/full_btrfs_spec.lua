@@ -1,4 +1,5 @@
 -- Real nodes on a btrfs volume that another program fills. spec/sim/replica_full_spec.lua has the same without root.
+-- Needs: btrfs
 local P = require 'spec.support.processes'
 
 describe('a node', function()
@@ -14,7 +15,7 @@ describe('a node', function()
   end)
 end)
 
-describe('three nodes on a full btrfs volume #long', function()
+describe('three nodes on a full #btrfs volume #long', function()
   local p, holder, volume
 
   local function start(id) p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
@@ -56,7 +57,7 @@ describe('three nodes on a full btrfs volume #long', function()
   end)
 
   it('elect leaders, restart and answer queries', function()
-    if not start_on_btrfs() then return pending 'needs mkfs.btrfs, and the right to mount an image' end
+    if not start_on_btrfs() then return pending 'needs the right to mount an image' end
     for round = 1, 6 do
       local id = round % 3 + 1
       fill()
@@ -70,7 +71,7 @@ describe('three nodes on a full btrfs volume #long', function()
   end)
 
   it('wait for space if a snapshot of the volume retains the ballast', function()
-    if not start_on_btrfs() then return pending 'needs mkfs.btrfs, and the right to mount an image' end
+    if not start_on_btrfs() then return pending 'needs the right to mount an image' end
     assert.equal(0, (P.sh(('nsenter -m -t %d btrfs -q subvolume snapshot -r %s %s'):format(p:read 'holder', p:path 'mnt', p:path 'mnt/old'))))
     p:wait('a write waits', function()
       fill()

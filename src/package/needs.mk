@@ -31,11 +31,12 @@ NEEDS_nginx  := /usr/sbin/nginx:nginx
 NEEDS_haproxy := /usr/sbin/haproxy:haproxy
 NEEDS_redis-server := redis-server:redis-server
 NEEDS_promtool := promtool:promtool|prometheus
-# `make test` installs the first groups, `make test-more` also the second, and FULL=1 also the servers.
+NEEDS_btrfs  := /usr/sbin/mkfs.btrfs:btrfs-progs
+# `make test` installs the first groups, `make test-more` also the second, and FULL=1 also the last.
 BASIC_GROUPS := busted utilities
 MORE_GROUPS := lint tools python node npm model
 TEST_GROUPS := $(BASIC_GROUPS) $(MORE_GROUPS)
-SERVERS     := nginx haproxy redis-server promtool
+FULL_GROUPS := nginx haproxy redis-server promtool btrfs
 
 # If needs.sh has unpacked LuaJIT, all recipes find it before the system's, and so do the specs and the builds of releases. The
 # variables are expanded for each recipe, because the folder can appear while make runs. $(wildcard) would not notice that.
@@ -56,7 +57,7 @@ need = @INSTALL='$(INSTALL)' PKG_CONFIG='$(PKG_CONFIG)' MANAGER='$(notdir $(MANA
 
 # $(call provide,GROUPS) is a target that installs those groups, with one call of apt-get.
 provide = build/.needs.$(subst $() ,+,$(sort $(1)))
-TEST_STAMP := $(call provide,$(TEST_GROUPS) $(if $(or $(FULL),$(filter test-last-release,$(MAKECMDGOALS))),$(SERVERS)))
+TEST_STAMP := $(call provide,$(TEST_GROUPS) $(if $(or $(FULL),$(filter test-last-release,$(MAKECMDGOALS))),$(FULL_GROUPS)))
 
 # With one of these variables, `make test` includes `make test-more`.
 WHOLE_SUITE := $(if $(SPEC),,$(FULL)$(CHECKERS))
@@ -69,7 +70,7 @@ build/.build-deps: Makefile src/package/needs.mk
 
 build/.needs.%: Makefile src/package/needs.mk | build/.build-deps
 	$(call need,$(foreach group,$(subst +, ,$*),$(or $(NEEDS_$(group)),$(error a line "-- Needs:" names "$(group)"; \
-	  write some of these, with spaces between them: $(TEST_GROUPS) $(SERVERS) $(VERSIONS)))))
+	  write some of these, with spaces between them: $(TEST_GROUPS) $(FULL_GROUPS) $(VERSIONS)))))
 
 # Every target that installs or packages a library depends on this one.
 no-unpacked-luajit: deps
@@ -80,4 +81,4 @@ no-unpacked-luajit: deps
 	  'If the conflicting packages are gone, run make clean first. See "Conflicting packages" in lua/help/installing.md'; exit 2; }
 
 test-deps: $(TEST_STAMP)
-install-deps: deps test-deps ## install the Debian packages that building and `make test-more` need (FULL=1: also the servers)
+install-deps: deps test-deps ## install the Debian packages that building and `make test-more` need (FULL=1: also the servers and btrfs-progs)
