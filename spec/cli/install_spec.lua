@@ -70,6 +70,8 @@ describe('the Debian package', function()
       -Iusr/include -L$lib $(PKG_CONFIG_PATH=$lib/pkgconfig pkg-config --cflags --libs tidelock) && LD_LIBRARY_PATH=$lib ./a.out]]))
     local unit = p:read 'lib/systemd/system/tidelock.service'
     assert.equal('/usr/bin/tidelock start --config /etc/tidelock/node.lua', unit:match 'ExecStart=([^\n]*)')
+    assert.equal('/bin/kill', unit:match 'ExecReload=(%S*)')
+    assert.matches(', procps,', needs) -- which has /bin/kill
     sh('test -x ' .. p.dir .. p:read('lib/systemd/system/tidelock-backup.service'):match 'ExecStart=(%S+)')
     assert.matches('OnCalendar=', p:read 'lib/systemd/system/tidelock-backup.timer')
 

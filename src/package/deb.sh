@@ -74,8 +74,9 @@ install -m 755 "$here/debian/postinst" "$here/debian/prerm" "$here/debian/postrm
 mkdir -p "$node/etc/tidelock"
 gzip -9n "$node"/usr/share/man/man?/*
 
-# The console loads libedit when it needs it, so dpkg-shlibdeps does not see that one.
-package tidelock database "$(needs tidelock/usr/bin/tidelock), libedit2, tzdata, systemd | systemd-standalone-sysusers | systemd-sysusers" << END
+# The console loads libedit when it needs it, so dpkg-shlibdeps does not see that one. The unit reloads with the kill of procps.
+not_linked="libedit2, tzdata, procps, systemd | systemd-standalone-sysusers | systemd-sysusers"
+package tidelock database "$(needs tidelock/usr/bin/tidelock), $not_linked" << END
 Raft node whose replicated service is a Lua module
  A service is a module of commands over ordered maps. tidelock runs them in the
  same order on every node, and keeps the nodes identical through crashes,
