@@ -2,7 +2,7 @@
  * types derive from it.
  *
  * To add a function NAME:
- *   1. Add a row below, with RUNTIME_NEWEST's number as its runtime. Released runtimes are frozen (script/language/runtime.h).
+ *   1. Add a row below, with an unreleased runtime, which you may have to open (script/README.md). Released runtimes are frozen.
  *      A member that only workloads have takes runtime 1, because no entry can see it.
  *   2. Write `int ctx_NAME(lua_State *L)` in script/host/ctx.c. Its result may depend on the entry and the state alone, and it charges
  *      the budget for its work (script/language/budget.h). The host has already checked that it may be called.
