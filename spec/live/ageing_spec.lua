@@ -1,5 +1,6 @@
 -- Ages a cluster: each round has a deploy and the clients of ageing/round.lua, with other sizes of rows and strings. The live state stays
 -- small, so the nodes must end up like one that has just restarted from its snapshot. `make ageing` runs ten times as many rounds.
+-- At last all nodes stop for two hours, during which many rows expire.
 --
 -- The nodes have 2 GiB and no ulimit, because a node with little memory, or under `ulimit -v`, uses another allocator.
 local P = require 'spec.support.processes'
@@ -12,6 +13,9 @@ local ROUNDS = tonumber(LONG_ROUNDS or 30)
 -- What an aged node may have beyond a restarted one. The tree tolerates 8 MiB of sparse chunks, and each Lua heap keeps some chunks too.
 -- Files and rows get less than one for each round, so that any regular leak shows.
 local SPARE_MIB, SPARE_FILES, SPARE_ROWS = 40, 4, 8
+
+-- If the timer paid for all expired rows at each count, or at each start of a flow, it would need twice the default budget.
+local BATCHES, PASSES, RECEIPTS, REPORTS, DOCUMENTS = 5, 2000, 200, 200, 100
 
 -- A deploy adds a row to each of two bounded lists: the audit's code changes, and the recent migrations.
 local function listed_rows(deploys) return math.min(deploys, 1000) + math.min(deploys, 32) end
@@ -55,10 +59,38 @@ local function wait_at_most(what, measure)
   if LONG_ROUNDS then print(report) end
 end
 
+-- Stops all nodes, and starts them with clocks that are ahead, as if that time had passed.
+local function stop_all_for(seconds)
+  assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/clock.c'):format(p:path 'clock.so'))))
+  for id = 1, 3 do p:stop(id, 'KILL') end
+  p.binary = ('env LD_PRELOAD=%s CLOCK_FILE=%s %s'):format(p:path 'clock.so', p:write('offset', tostring(seconds)), P.BIN)
+  p.times = '--election 1000' -- restarted voters wait for one timeout
+  for id = 1, 3 do start(id) end
+  p.binary = P.BIN
+  p:ready()
+end
+
+local function counts() return json.decode(p:says('query aged.counts', 0)) end
+
+local function check_full_stop()
+  progress.step 'the full stop'
+  local rows, expired = statuses()[1].rows, counts().expired_rows
+  for batch = 1, BATCHES do p:says(('call aged.issue_passes %d %d %d'):format(batch, PASSES, RECEIPTS), 0) end
+  p:says('call aged.plan_reports ' .. REPORTS, 0)
+  stop_all_for(2 * 3600)
+
+  p:wait('the removal of the passes', function() return counts().expired_rows == expired + BATCHES * PASSES end)
+  local failed = json.decode(p:says('call tidelock.failed_timers aged', 0))
+  assert.same({ lost = 0, rows = {} }, failed)
+  assert.equal(REPORTS * DOCUMENTS, counts().reported_documents)
+  p:wait('the reminders', function() return counts().reminders == REPORTS end)
+  wait_at_most('rows after the full stop', function() return statuses()[1].rows, rows + SPARE_ROWS end)
+end
+
 describe('a cluster that has aged', function()
   after_each(function() p:close() end)
 
-  it('has the memory, open files and rows of a node that restarted from its snapshot', function()
+  it('has the memory, open files and rows of a node that restarted from its snapshot, and no timer fails after a full stop', function()
     p = P.new(3)
     if P.SANITIZED then return pending 'a sanitizer replaces the allocator' end
     p.times = '--election 30000' -- an election would leave the outcome of a round's commands unknown
@@ -82,5 +114,6 @@ describe('a cluster that has aged', function()
       wait_at_most('MiB of node ' .. id, function() return usage_of(id).mib, usage_of(restarted).mib + SPARE_MIB end)
       wait_at_most('open files of node ' .. id, function() return usage_of(id).files, usage_of(restarted).files + SPARE_FILES end)
     end
+    check_full_stop() -- comes last, because a restart makes a node young
   end)
 end)

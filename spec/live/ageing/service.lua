@@ -1,7 +1,7 @@
 -- The service of spec/live/ageing_spec.lua, which deploys it again in each round, with that round's number in the next line.
 local ROUND = 1
 
-local READINGS, CYCLE = 10000, 30
+local READINGS, CYCLE, HOUR = 10000, 30, 3600000
 local AGE = (ROUND - 1) % CYCLE
 
 -- Rows grow through the sizes of small blocks, and then start over. A few are larger than any block of the pool.
@@ -11,7 +11,7 @@ local aged = { name = 'aged', version = ROUND, edition = 2, commands = {}, queri
 
 -- Each version adds a field with a default, so its deploy rewrites all profiles.
 local PROFILE = ('text [field%d:int] field%d:int=%d'):format(ROUND - 1, ROUND, ROUND)
-aged.state = { counts = 'map', readings = 'map', documents = 'map', leases = 'map', visitors = 'map',
+aged.state = { counts = 'map', readings = 'map', documents = 'map', leases = 'map', visitors = 'map', passes = 'map',
   profiles = { row = PROFILE, index = { text = 'text' } } }
 
 local function text(id, bytes) return ('%06d'):format(id) .. ('x'):rep(bytes) end
@@ -57,7 +57,7 @@ function aged.commands.set_timers(ctx, amount)
   for id = 1, amount do
     ctx.after(id % 20, 'ring', text(id, SMALL_BYTES))
     ctx.db.leases:put({ ROUND, id }, text(id, SMALL_BYTES), { ttl = 1 + id % 20 })
-    if ctx.cancel(ctx.after(3600000, 'ring', text(id, SMALL_BYTES))) then count(ctx, 'cancelled_timers') end
+    if ctx.cancel(ctx.after(HOUR, 'ring', text(id, SMALL_BYTES))) then count(ctx, 'cancelled_timers') end
   end
   ctx.emit('timers_set', 'all', text(0, LARGE_BYTES)) -- only one event, because a node keeps up to 16 MiB of them
 end
@@ -107,6 +107,27 @@ function aged.queries.has_flows(ctx, amount)
     if ctx.flow(flow_id(id)) then return true end
   end
   return false
+end
+
+aged.flows.receipt = { keep = '1h', run = function() end }
+aged.flows.reminder = { keep = '50ms', run = function(flow)
+  flow.step('count', function(ctx) count(ctx, 'reminders') end)
+end }
+
+-- Leaves rows and ended flows that expire in an hour.
+function aged.commands.issue_passes(ctx, batch, passes, receipts)
+  for id = 1, passes do ctx.db.passes:put({ batch, id }, true, { ttl = HOUR }) end
+  for id = 1, receipts do ctx.start('receipt', ('receipt-%d-%d'):format(batch, id)) end
+end
+
+-- The timer is due before the passes, so after a long stop it runs while the expired rows still await their removal.
+function aged.commands.plan_reports(ctx, amount) ctx.after(HOUR / 2, 'report', amount) end
+
+function aged.timers.report(ctx, amount)
+  for id = 1, amount do
+    ctx.db.counts:add('reported_documents', ctx.db.documents:len())
+    ctx.start('reminder', 'reminder-' .. id)
+  end
 end
 
 function aged.queries.document(ctx, id) return ctx.db.documents:get(id) or '' end
