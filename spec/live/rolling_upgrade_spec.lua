@@ -8,6 +8,45 @@ local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
 
 local FREQUENT_SNAPSHOTS = '--snapshot-entries 300 --snapshot-keep 100'
 
+-- A flow fails if an entry of flow.tasks gets another entry's result. No worker takes `approve` before the end of the case, so every second
+-- flow stays in the middle of its first flow.tasks until then, while its signals are buffered.
+local TRIPS_SERVICE = [[
+local trips = { name = 'trips', version = VERSION, edition = 2, state = { totals = 'map' }, commands = {}, queries = {}, flows = {} }
+local RETRIED = { lease = '3s', tries = 100, backoff = '10ms' } -- a restart can lose the answer that hands out a task
+trips.tasks = { book = RETRIED, approve = RETRIED }
+
+local function run_all(flow, orders)
+  local results = flow.tasks(orders)
+  for key, order in pairs(orders) do assert(results[key] == order[2], 'an entry has a wrong result') end
+end
+
+function trips.flows.trip(flow, needs_visa)
+  local leg = 0
+  repeat
+    leg = leg + 1
+    local label = ('%s/%d '):format(flow.id, leg)
+    local visa = needs_visa and leg == 1 and { 'approve', label .. 'visa' } or nil
+    run_all(flow, { car = { 'book', label .. 'car' }, room = { 'book', label .. 'room' }, visa = visa })
+    run_all(flow, { { 'book', label .. 'out' }, { 'book', label .. 'back' } })
+    flow.step('count', function(ctx) ctx.db.totals:add('legs', 1) end)
+  until flow.wait 'next' == 'end'
+  flow.step('end', function(ctx) ctx.db.totals:add('ended', 1) end)
+end
+
+local function signal(ctx, count, value)
+  for id = 1, count do assert(ctx.signal('trip-' .. id, 'next', value), 'a flow is lost') end
+end
+
+function trips.commands.advance(ctx, round, count)
+  local older = (round - 1) * count
+  signal(ctx, older, 'leg')
+  for id = older + 1, older + count do ctx.start('trip', 'trip-' .. id, id % 2 == 0) end
+end
+
+function trips.commands.finish(ctx, rounds, count) signal(ctx, rounds * count, 'end') end
+function trips.queries.total(ctx, what) return ctx.db.totals:get(what) or 0 end
+return trips]]
+
 local p, clients, RELEASED
 
 local function form(version, options)
@@ -68,6 +107,11 @@ local function equal()
   end)
 end
 
+local function check_history()
+  P.sh(('cat %s > %s'):format(p:path 'history.*', p:path 'history'))
+  p:says('history check ' .. p:path 'history', 0, 'linearizable')
+end
+
 local function restart(id, binary, options)
   p:stop(id)
   p.binary = binary
@@ -110,8 +154,7 @@ local function upgrades_under_load()
   p:says('query counter.value apples', 0, '3')
   assert.equal(first, p:says(('call --session %s --seq 1 counter.add pears 2'):format(session), 0))
   p:says('query counter.value pears', 0, '2')
-  P.sh(('cat %s > %s'):format(p:path('history.*'), p:path('history')))
-  p:says('history check ' .. p:path('history'), 0, 'linearizable')
+  check_history()
 end
 
 local function keeps_old_version_out()
@@ -143,12 +186,15 @@ for _, version in ipairs(needs.VERSIONS) do
   end)
 end
 
-for _, version in ipairs { '0.8.0', needs.LATEST } do describe('an upgrade from #' .. version .. ' that does not hold the runtime', function()
+for _, version in ipairs { '0.8.0', needs.LATEST } do describe('an upgrade from #' .. version .. ' that holds the runtime', function()
+  local HELD = releases.RUNTIMES[version]
   local OPTIONS = '--snapshot-keep 10 --past-bytes '
   local BALLAST = [[return { name = 'ballast', version = 1, state = { rows = 'map' },
     commands = { fill = function(ctx, part) for i = 1, 10 do ctx.db.rows:put(part * 10 + i, ('x'):rep(100000)) end end } }]]
   local MOST_SNAPSHOTS = 32 -- at 4 MB each, twice what an archive of 64 MiB holds
-  local marks = {} -- marks[n] is an entry at which the counter was n
+  local marks -- marks[n] is an entry at which the counter was n
+
+  before_each(function() marks = {} end)
 
   local function to(id) return ' --to 127.0.0.1:' .. p.ports[id] end
 
@@ -170,12 +216,13 @@ for _, version in ipairs { '0.8.0', needs.LATEST } do describe('an upgrade from 
     for id = 1, 3 do p:says('snapshot' .. to(id), 0) end
   end
 
-  local function roll(binary, archive_size)
+  local function roll(binary, options, after_restart)
     local last = leader()
     for step = 1, 3 do
-      restart((last + step - 1) % 3 + 1, binary, OPTIONS .. archive_size)
+      restart((last + step - 1) % 3 + 1, binary, options)
       await_load()
       mark()
+      if after_restart then after_restart() end
     end
   end
 
@@ -203,12 +250,12 @@ for _, version in ipairs { '0.8.0', needs.LATEST } do describe('an upgrade from 
     for part = 1, 4 do p:says('call ballast.fill ' .. part, 0) end
     begin_clients()
     snapshot()
-    roll(P.BIN, '64MiB')
+    roll(P.BIN, OPTIONS .. '64MiB --runtime ' .. HELD)
     snapshot()
     P.pause(unpack(clients)) -- only snapshots with little log between them are thinned
     thin_archives()
     P.sh('kill -CONT ' .. table.concat(clients, ' '))
-    roll(RELEASED, '128MiB') -- at its limit, 0.8.0 would remove the oldest files
+    roll(RELEASED, OPTIONS .. '128MiB') -- at its limit, 0.8.0 would remove the oldest files
     snapshot()
     end_clients()
     equal()
@@ -220,7 +267,59 @@ for _, version in ipairs { '0.8.0', needs.LATEST } do describe('an upgrade from 
         assert.equal(n, tonumber(said:match '(%d+)\n$'), said)
       end
     end
-    P.sh(('cat %s > %s'):format(p:path 'history.*', p:path 'history'))
-    p:says('history check ' .. p:path 'history', 0, 'linearizable')
+    check_history()
+  end)
+
+  it('keeps open flows on the way there, on the way back, and at the switch to the newest runtime', function()
+    local TRIPS = 4 -- that begin in each round
+    local rounds, deploys = 0, 0
+
+    local function deploy()
+      deploys = deploys + 1
+      p:says('deploy --timeout 60000 ' .. p:write('trips.lua', (TRIPS_SERVICE:gsub('VERSION', deploys))), 0)
+    end
+
+    local function work(task)
+      local script = "require 'tidelock.client'.new():work('trips.%s', function(input) return input end, { concurrency = 8 })"
+      p:background('run ' .. p:write(task .. '.lua', script:format(task)), task)
+    end
+
+    -- Does not wait for the flows, so the next restart finds them at any step.
+    local function next_round()
+      rounds = rounds + 1
+      p:says(('call trips.advance %d %d'):format(rounds, TRIPS), 0)
+    end
+
+    -- A deploy replays all open flows, and the next version must load the snapshots.
+    local function end_stage(runtime)
+      p:wait('runtime ' .. runtime, function() return tonumber((select(2, p:run 'limits runtime'))) == runtime end)
+      deploy()
+      next_round()
+      snapshot()
+      P.pause(unpack(clients))
+      equal()
+      P.sh('kill -CONT ' .. table.concat(clients, ' '))
+    end
+
+    form(version)
+    deploy()
+    work 'book'
+    begin_clients()
+    end_stage(HELD)
+    roll(P.BIN, FREQUENT_SNAPSHOTS .. ' --runtime ' .. HELD, next_round)
+    end_stage(HELD)
+    roll(RELEASED, FREQUENT_SNAPSHOTS, next_round)
+    end_stage(HELD)
+    roll(P.BIN, FREQUENT_SNAPSHOTS, next_round)
+    end_stage(NEWEST)
+    work 'approve'
+    p:says(('call trips.finish %d %d'):format(rounds, TRIPS), 0)
+    p:wait('the end of all flows', function() return tonumber(p:says('query trips.total ended', 0)) == rounds * TRIPS end)
+    end_clients()
+    equal()
+
+    local legs = TRIPS * rounds * (rounds + 1) / 2 -- a trip has one for each round since its start
+    for id = 1, 3 do assert.equal(legs, tonumber(p:says('query trips.total legs --read stale' .. to(id), 0))) end
+    check_history()
   end)
 end) end
