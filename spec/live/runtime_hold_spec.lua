@@ -126,6 +126,19 @@ describe('a hold of the runtime', function()
     check_all_nodes()
   end)
 
+  it('at 8 changes no exit code of doctor or status, also not of those of #0.9.0', function()
+    local released = P.released '0.9.0'
+    local function exit_codes(binary)
+      p.binary = binary
+      return { doctor = p:run 'doctor', status = p:run 'status', wait = p:run 'status --wait' }
+    end
+    form(released, 1, '--runtime 8')
+    local before = exit_codes(released)
+    restart_in_turn(P.BIN, '--runtime 8')
+    assert.same(before, exit_codes(released))
+    assert.same(before, exit_codes(P.BIN))
+  end)
+
   it('is named by doctor and by a refused deploy, until it is lifted', function()
     form('env TIDELOCK_RUNTIME=4 ' .. P.BIN, 1)
     p.binary = P.BIN
@@ -137,6 +150,13 @@ describe('a hold of the runtime', function()
     p:wait('runtime 5', function() return runtime() == 5 end)
     assert.matches('at runtime 5, which has known faults: a deploy may change', doctor())
     p:says('deploy ' .. zoo(1), 0)
+
+    for held = 6, 8 do
+      restart_in_turn(P.BIN, '--runtime ' .. held)
+      p:wait('runtime ' .. held, function() return runtime() == held end)
+      assert.matches(('at runtime %d, which has known faults: `len` and `count` pay'):format(held), doctor())
+      assert.equal(held == 8, doctor():find 'late result' ~= nil)
+    end
 
     restart_in_turn(P.BIN)
     p:wait('the newest runtime', function() return runtime() == NEWEST end)
