@@ -30,7 +30,7 @@ local ROWS = {
   { paths = 'spec/fixtures *.md *.txt *.svg *.png *.json *.yml *.yaml *.toml *.conf *.cfg *.service *.timer', checkers = {} },
   { paths = '*.mk *.gitignore *.gitattributes *.clang-format', checkers = {} },
   -- rumur checks the types of a model before each search.
-  { paths = 'spec/model/*.m', checkers = {} },
+  { paths = 'spec/*.m', checkers = {} },
 }
 
 return {
