@@ -409,6 +409,22 @@ describe('a `cancel` that has ended on an unknown outcome', function()
     assert.equal('receipt', take(m)[1].input)
   end)
 
+  it('gets the late result of a task that was not repeated with its sibling', function()
+    local m = started("error(select(2, flow.tasks { { 'once' }, { 'job' } })[1])", nil, [[
+      m.tasks.once = { tries = 1 }
+      m.flows.f = { run = m.flows.f, cancel = function(flow, _, steps) flow.task('job', steps[1].result or error(steps[1].error)) end }]])
+    local once = call(m, 'once.take', 'lease', 1).tasks[1]
+    call(m, 'once.report', { { id = once.id, key = once.key, attempt = once.attempt, error = UNKNOWN } })
+    report(m, take(m)[1], nil, UNKNOWN)
+    reopen_and_retry(m)
+    local repeated = take(m)[1]
+    call(m, 'tasks.cancel', 'a')
+    report(m, repeated, nil, UNKNOWN)
+    call(m, 'once.report', { { id = once.id, key = once.key, attempt = once.attempt, result = 'receipt' } })
+    reopen_and_retry(m)
+    assert.equal('receipt', assert(take(m)[1], 'no refund').input)
+  end)
+
   local function assert_stays_unknown(m)
     for _ = 1, 2 do
       reopen_and_retry(m)

@@ -42,11 +42,21 @@ local function first_unknown(id, row)
   return nil
 end
 
+---Returns the field `unknown`. If only some of the last tasks were repeated, the history notes only those, so the others are kept from before.
+---@param id string
+---@param row table
+---@return { first: integer, last: integer }
+local function find_unknown(id, row)
+  local first = assert(first_unknown(id, row))
+  if row.unknown and row.unknown.last == row.steps then first = math.min(first, row.unknown.first) end
+  return { first = first, last = row.steps }
+end
+
 ---Puts the steps and signals back. A task whose outcome is unknown gets its id, by which a late result is found.
 local function restore_steps(id, row)
   host.charge(COST.item * row.steps)
   host.restore_history(id)
-  if host.kept_task(id, MARK) then row.unknown = { first = first_unknown(id, row), last = row.steps } end
+  if host.kept_task(id, MARK) then row.unknown = find_unknown(id, row) end
   for position = 1, row.steps do
     local task = host.kept_task(id, position)
     if task then
