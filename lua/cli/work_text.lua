@@ -131,7 +131,7 @@ function work.details(shown)
   for _, signal in ipairs(shown.signals or {}) do lines[#lines + 1] = ('buffered signal %s %s'):format(signal.name, json(signal.value)) end
   if shown.kept then
     lines[#lines + 1] = 'after --reopen, you can retry or cancel it; if it was cancelled before, only its `cancel` continues, '
-      .. 'and you must settle unknown outcomes of `run` by hand'
+      .. 'and the tasks of `run` do not run again'
   elseif shown.kept == false then
     lines[#lines + 1] = 'its input and history are gone: it ended before runtime 8, was too large, or made room for newer ones'
   elseif shown.state == 'ended' then

@@ -18,6 +18,8 @@ const DETAILS = ['tasks', 'unhandled', 'attempts', 'flow', 'version', 'input', '
 /** @type {Record<string, string>} The states that exist from runtime 4 on. */
 const NEWER_LABELS = { late: 'late results', unknown: 'unknown outcomes', error: 'ended with an error', unhandled: 'unhandled signals' }
 const COMPENSATION_WARNING = 'A function "cancel" may repeat a compensation that "run" has made, so read the history before you cancel.'
+const LATE_RESULTS_WARNING = 'Its function "cancel" will get late results at a retry, a cancellation or a deploy. '
+  + 'If you have settled the flow by hand, end it with the option --force of "tidelock tasks --cancel".'
 
 /** @type {(id: string) => any} */
 const $ = id => document.getElementById(`tasks-${id}`)
@@ -67,6 +69,7 @@ function makeReopenButton(mount, { id, name }) {
     if (!facts) return
     const advice = [`The flow ${lineOf(id)} is now among the failed flows, where you can retry or cancel it.`]
     if (!facts.repeats) advice.push('No step will run again: it has ended with an error of its own, or its task may not be repeated.')
+    if (facts.late) advice.push(LATE_RESULTS_WARNING)
     if (facts.compensates) advice.push(COMPENSATION_WARNING)
     setText($('advice'), advice.join(' '))
   }
