@@ -1,6 +1,6 @@
 -- internal/task_order.lua: finds the edits of a literal flow.tasks { NAME = { TASK, ... }, ... } that may give a result to another entry.
 --
--- A flow saves the entries in sorted order, without their names. The cluster compares only the tasks, so it misses a swap of equal ones.
+-- Entries are saved in sorted order. The cluster misses a swap of equal tasks if their names are new, or their steps predate runtime 9.
 local bytecode, literal_calls = require 'tools.check.bytecode', require 'internal.literal_calls'
 local sorted = require 'internal.names'.sorted
 

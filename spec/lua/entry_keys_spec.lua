@@ -53,6 +53,13 @@ local KEPT = {
   ['keys that are no UTF-8'] = { tasks "['\\255'] = *, [''] = *", tasks "['\\255'] = *, [''] = *" },
 }
 
+describe('a flow', function()
+  it('pays nothing for the keys that its steps save', function()
+    local body = tasks(LONGEST .. ', car = *')
+    assert.equal(opened(body, 8).own:spent(), opened(body, 9).own:spent())
+  end)
+end)
+
 describe('a deploy', function()
   for what, case in pairs(MOVED) do
     it(('is refused if %s moves a key of flow.tasks, unless runtime 8 has saved the step'):format(what), function()

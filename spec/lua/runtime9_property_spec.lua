@@ -7,7 +7,7 @@ local seeds = require 'spec.support.seeds'
 local C = require 'spec.support.vm_internals'
 
 local LOGS = 30
-local BYTES_PER_UNIT, NUMBER_BYTES = 16, 8
+local NUMBER_BYTES = 8
 
 local COUNTS_BESIDE_AN_EXPIRED_ROW = [[
 return { name = 'x', version = 1, state = { rows = 'map', others = 'map' }, commands = { run = function(ctx)
@@ -54,11 +54,9 @@ end
 
 local function save_indexes(expected, case)
   for key, index in pairs(new_entries(case, expected.rows)) do
-    local old = expected.rows[key]
-    local step = machine.unpack(old)
+    local step = machine.unpack(expected.rows[key])
     step.index = index
     expected.rows[key] = machine.pack(step)
-    expected.charge = expected.charge + math.floor((#key + #expected.rows[key]) / BYTES_PER_UNIT) - math.floor((#key + #old) / BYTES_PER_UNIT)
   end
 end
 
