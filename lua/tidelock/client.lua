@@ -405,12 +405,15 @@ local function identify(self, seconds)
 end
 
 -- Adds the time of a name lookup to the request's timeout, in self.looked_up. Only the first lookup of each address counts, because a
--- request to nodes that are down would otherwise hardly ever end.
+-- request to nodes that are down would otherwise hardly ever end. A later one extends only its own attempt, by self.repeated_ms.
 ---@param name string
 ---@param ms number
 local function add_lookup(self, name, ms)
   self.resolved = self.resolved or {}
-  if self.resolved[name] then return end
+  if self.resolved[name] then
+    self.repeated_ms = ms
+    return
+  end
   self.resolved[name] = true
   self.looked_up, client.lookups_ms = (self.looked_up or 0) + ms, client.lookups_ms + ms
 end
@@ -420,7 +423,7 @@ end
 -- self.reason: why the transport failed since, if it did: 'refused', 'timeout', 'tls', 'lookup', 'stray' or 'other'. self.silent: the
 -- last wait for the server has timed out. -> true; nil, why, a packed error if there is one for the caller
 function client:connect(seconds)
-  self.reason, self.silent = nil, nil
+  self.reason, self.silent, self.repeated_ms = nil, nil, nil
   if self.login then
     local token, problem = self.login:current()
     if token ~= self.token then self:close() end
@@ -652,6 +655,10 @@ local function is_unknown_option(packed)
   return err.code == 'BAD_REQUEST' and err.index == 0 and err.message:find '^an option is not known' ~= nil
 end
 
+-- Returns the ms by which connecting has extended the current attempt.
+---@param before number self.looked_up at its start
+local function extension(self, before) return (self.looked_up or 0) - before + (self.repeated_ms or 0) end
+
 -- Makes one attempt at the current server. how: patience (ms; nil: there is no other server), again: the request may be sent twice,
 -- wants_leader, leave_at: try another server at this time even if this one is alive, may_end: on a new connection, the server may be ending.
 -- -> 'answered', packed error or nil, packed value, index;
@@ -666,13 +673,13 @@ function client:attempt(name, args, options, deadline, how)
   if refusal then return 'answered', refusal end
   if ok and not how.again and is_in_doubt(self, how) then
     local denied
-    ok, why, denied = self:look(how.patience or math.max(1, deadline - self.now()), how.wants_leader)
+    ok, why, denied = self:look(how.patience or math.max(1, deadline + extension(self, before) - self.now()), how.wants_leader)
     if not ok then self:close() end
     if denied then return 'answered', denied end
   end
   -- On a long link, a new connection can take all of the timeout, so that no request would ever be sent.
   if ok and slowness > 1 then self.looked_up = before + self.now() - began end
-  local added = (self.looked_up or 0) - before
+  local added = extension(self, before)
   deadline, how.leave_at = deadline + added, how.leave_at and how.leave_at + added
   if not ok and self.link and self.silent then self.link.silences = self.link.silences + 1 end
   if not ok and self.silent then share(self, silence.note) end
@@ -753,6 +760,7 @@ function client:raw(name, args, options, is_query)
   local refused, stray -- by a server: these say more than that another one cannot be reached
   self.looked_up, self.resolved, self.sent, self.unknown = 0, nil, options, 0 -- a script's recording reads the last two
   if self.seeds == self.list then self:connect(math.min(1000, self.timeout / 2) / 1000) end -- `manner` needs the number of addresses
+  self.resolved = nil -- if that has failed, the first attempt looks the same address up again
   while self.now() < deadline + self.looked_up do
     self:remind()
     local ends = deadline + self.looked_up

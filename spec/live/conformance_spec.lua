@@ -334,7 +334,8 @@ describe('every client', function()
           for _ = 1, 10 do
             request(cluster_id, function(accepted, driver)
               -- The vote of Lua asks one address after the other. The other clients ask all at once, and do not wait for the last.
-              local awaited = driver.name == 'lua' and table.concat(accepted) or tostring(accepted[1])
+              local is_lua = driver.name == 'lua' or driver.name == 'openresty'
+              local awaited = is_lua and table.concat(accepted) or tostring(accepted[1])
               if awaited:find(frozen) then driver.waits = driver.waits + 1 end
             end)
           end

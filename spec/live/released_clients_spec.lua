@@ -1,4 +1,4 @@
--- The clients of the last release at nodes of this build, and the reverse (conformance/README.md).
+-- The clients of 0.9.0 at nodes of this build, and the reverse (conformance/README.md).
 -- Needs: python node npm 0.9.0
 local P = require 'spec.support.processes'
 local support = require 'spec.live.conformance.drivers'

@@ -8,17 +8,54 @@ local RESOLVER = [[
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <netdb.h>
+#include <poll.h>
 #include <string.h>
 #include <unistd.h>
 int getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **list)
 {
     __typeof__(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
     if (host != NULL && strstr(host, ".test") != NULL && write(2, "lookup\n", 7) > 0) {
-        sleep(5);
+        if (strcmp(host, "hung.test") == 0)
+            poll(&(struct pollfd){.fd = 0}, 1, -1); /* until the driver's input is closed */
+        else
+            sleep(5);
         host = "127.0.0.1";
     }
     return real(host, service, hints, list);
 }
+]]
+
+-- Arguments: the node's address, a closed one. Prints the result of each case. Its lookups only advance the client's clock.
+local SCRIPT = [[
+local clients = require 'tidelock.client'
+local node, closed = arg[1], arg[2]
+local skipped_ms, refusals = 0, 0
+
+local function new_client(addresses, discover)
+  local client = assert(clients.new(addresses, { timeout = 60000, discover = discover, now = function() return clients.now() + skipped_ms end }))
+  local dial = client.dial
+  function client.dial(host, port, seconds)
+    skipped_ms, refusals = skipped_ms + 100000, refusals - 1
+    if refusals >= 0 then return nil, 'refused', 100, 'refused' end
+    local socket, why, _, reason = dial(host, port, seconds)
+    return socket, why, 100, reason
+  end
+  return client
+end
+
+local function report(case, value, err) print(case .. ': ' .. (value and 'done' or tostring(err))) end
+
+report('discovery', new_client(closed .. ',' .. node, true):call('c.add', 'key'))
+
+refusals = 1
+report('second attempt', new_client(node):call('c.add', 'key'))
+
+local client = new_client(node)
+local watch = assert(client:watch 'c.added')
+watch.client.socket:close()
+watch.client.socket, watch.open = nil, nil -- as after the loss of its connection
+assert(client:call('c.add', 'key'))
+report('stream', watch:next(150000))
 ]]
 local TIMEOUT_MS = 4000 -- shorter than a lookup
 
@@ -79,6 +116,27 @@ describe('with slow name lookups,', function()
     connect({ 'lua', 'python', 'javascript' }, addresses 'a')
     await_success()
     for _, driver in ipairs(drivers) do assert(count_lookups(p:read(driver.name .. '.log')) <= 2, driver.name) end
+  end)
+
+  it('JavaScript and Python do not wait for one name if another address answers', function()
+    connect({ 'python', 'javascript' }, { 'hung.test:' .. p.ports[1], '127.0.0.1:' .. p.ports[1] })
+    await_success()
+  end)
+
+  it('no client takes a stray at its first address for the cluster', function()
+    local stray = P.new(1)
+    finally(function() stray:close() end)
+    stray:start(1, 'n1', ('--machine %sservice.lua --cluster %s --http-host a.test'):format(support.HERE, stray.line))
+    stray:ready()
+    local names = { 'lua', 'python', 'javascript' }
+    connect(names, { 'a.test:' .. stray.ports[1], unpack(addresses('a', 'b')) })
+    await_success()
+    for _, name in ipairs(names) do assert.equal('0\n', stray:says('query c.count --timeout 60000 ' .. name, 0), name) end
+  end)
+
+  it('Lua awaits the answer after it has looked an address up again', function()
+    local _, said = P.sh(('%s run %s 127.0.0.1:%d 127.0.0.1:%d 2>&1'):format(P.BIN, p:write('again.lua', SCRIPT), p.ports[1], closed_port()))
+    assert.equal('discovery: done\nsecond attempt: done\nstream: done\n', said)
   end)
 
   it('a command adds the lookups of all its requests to its timeout', function()

@@ -2,13 +2,13 @@
 local ffi = require 'ffi'
 local json = require 'dkjson'
 local P = require 'spec.support.processes'
+local needs = require 'spec.support.needs'
 local npm = require 'spec.support.npm'
 local openresty = require 'spec.support.openresty'
 
 local HERE = 'spec/live/conformance/'
 local PYTHON = 'env PYTHONPATH=src/package/python /usr/bin/python3 -B ' .. HERE .. 'driver.py '
 local HUNG_SECONDS = 300
-local COMMITS = { ['0.3.0'] = '3f818255', ['0.9.0'] = '095ee835' }
 
 ffi.cdef [[
 struct driver_poll { int fd; short events, revents; };
@@ -46,7 +46,7 @@ drivers.commands = {
 -- Returns the command of a driver for the client of a release.
 function drivers.released(name, directory, version)
   if name == 'lua' then return P.released(version) .. ' run ' .. HERE .. 'driver.lua' end
-  assert(P.sh(('git archive %s src/web src/package | tar -xC %s'):format(COMMITS[version], directory)) == 0)
+  assert(P.sh(('git archive %s src/web src/package | tar -xC %s'):format(needs.COMMITS[version], directory)) == 0)
   if name == 'python' then return (PYTHON:gsub('src/', directory .. '/src/')) .. 'blocking' end
   local joined = version == '0.3.0' and 'cat src/web/client.js' or 'sh src/package/join_client.sh'
   assert(P.sh(('(cd %s && %s > released.mjs)'):format(directory, joined)) == 0)

@@ -4,6 +4,7 @@ import asyncio
 import uvloop
 import websockets
 from tidelock._connection import dial
+from tidelock._lookups import Found
 
 
 async def notices_part_of_an_answer():
@@ -13,7 +14,7 @@ async def notices_part_of_an_answer():
         socket.transport.close()
 
     async with websockets.serve(answer, '127.0.0.1', 0) as server:
-        connection = await dial('ws://127.0.0.1:%d' % server.sockets[0].getsockname()[1], None, 60)
+        connection = await dial('ws://127.0.0.1:%d' % server.sockets[0].getsockname()[1], Found(['127.0.0.1']), None, 60)
         connection.heard_at = 0
         connection.send('tidelock.ping', '[]', {})
         await connection.closed.until(lambda: not connection.open)

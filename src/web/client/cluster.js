@@ -1,5 +1,6 @@
 // Decides which cluster a client belongs to.
 import { failure, host, now } from './common.js'
+import { needsLookup } from './handshakes.js'
 /** @import { Connection } from './connection.js' */
 /** @import { Dialer } from './dialer.js' */
 
@@ -38,7 +39,7 @@ export class ClusterChoice {
       // Clients continue in a restored cluster. Only its addresses tell it from a stray one.
       const remains = () => [...answers.values()].includes(old)
       for (const url of urls) if (url !== connection.url) answers.delete(url)
-      await this.survey(connection, remains, connection.ready ? 0 : 2 * (now() - connection.dialedAt)) // all must answer, also after slow lookups
+      await this.survey(connection, remains)
       if (this.id === old && !remains() && seeds.every(url => answers.get(url) === id)) {
         this.id = id
         console.warn(`tidelock: warning: cluster ${id} has replaced ${old} at all addresses, and the client uses it; clusterId prevents that`)
@@ -47,11 +48,14 @@ export class ClusterChoice {
     if (id !== this.id) connection.close('it is not a member of this cluster')
   }
 
-  /** @type {(first: Connection, isDecided: () => boolean, extraMs?: number) => Promise<void>} asks the other addresses at once */
-  async survey(first, isDecided, extraMs = 0) {
+  /** @type {(first: Connection, isDecided: () => boolean) => Promise<void>} asks the other addresses at once */
+  async survey(first, isDecided) {
     if (isDecided()) return
     const { dialer } = this, others = dialer.urls.filter(url => url !== first.url)
-    const wait = extraMs + Math.min(Math.max(SURVEY_MIN_MS, 2 * (now() - first.openedAt)), SURVEY_MAX_MS)
+    // The lookups of the other addresses may be as slow as that of the first.
+    const lookupsMs = !first.ready && needsLookup(first.url) ? 2 * (now() - first.dialedAt) : 0
+    const wait = Math.max(lookupsMs, Math.min(Math.max(SURVEY_MIN_MS, 2 * (now() - first.openedAt)), SURVEY_MAX_MS))
+    first.silence &&= { since: now() + wait, ticks: 0 } // its node has nothing to answer meanwhile
     let left = others.length
     /** @type {any} */
     let timer

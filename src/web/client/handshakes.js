@@ -7,6 +7,9 @@ import { discard } from './connection.js'
 const HANDSHAKE_MS = 10_000 // after this, a new socket is better, because TCP repeats a lost SYN less and less often
 const CONNECTING = 0, OPEN = 1
 
+/** @param {string} url */
+export const needsLookup = url => !/^(\[.*|[\d.]+)$/.test(new URL(url).hostname)
+
 export class Handshakes {
   /** @type {Map<string, { socket: any, dialedAt: number }>} by address */
   kept = new Map()
@@ -14,8 +17,7 @@ export class Handshakes {
   /** @param {Connection} connection about to be closed; it loses its socket if that may be waiting for a lookup */
   keep(connection) {
     const { socket, url, dialedAt } = connection
-    const isNumeric = /^(\[.*|[\d.]+)$/.test(new URL(url).hostname)
-    if (isNumeric || socket.readyState !== CONNECTING) return
+    if (!needsLookup(url) || socket.readyState !== CONNECTING) return
     socket.onopen = null
     connection.socket = undefined
     this.kept.set(url, { socket, dialedAt })

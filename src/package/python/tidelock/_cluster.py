@@ -32,14 +32,14 @@ class ClusterChoice:
             return
         answers[url] = id
         if not old:
-            await self._survey(others, took, lambda: max(collections.Counter(answers.values()).values()) > len(urls) / 2)
+            await self._survey(others, took, lambda: max(collections.Counter(answers.values()).values()) > len(urls) / 2, lookup_seconds)
             (first, most), *rest = collections.Counter(answers.values()).most_common()
             self.id = '' if rest and rest[0][1] == most else first
         elif id != old and not self.pinned and url in self._given:
             # Clients continue in a restored cluster. Only its addresses tell it from a stray one.
             for one in others:
                 answers.pop(one, None)
-            await self._survey(others, took, lambda: old in answers.values(), 2 * lookup_seconds)  # all must answer
+            await self._survey(others, took, lambda: old in answers.values(), lookup_seconds)
             if old not in answers.values() and all(answers.get(one) == id for one in self._given):
                 self.id = id
                 logging.getLogger('tidelock').warning(
@@ -47,7 +47,8 @@ class ClusterChoice:
         if id != self.id:
             raise Error('WRONG_CLUSTER', 'it is not a member of this cluster')
 
-    async def _survey(self, urls: list[str], took: float, decided: Callable[[], bool], extra: float = 0) -> None:
+    async def _survey(self, urls: list[str], took: float, decided: Callable[[], bool], lookup_seconds: float) -> None:
+        """The lookups of the other addresses may be as slow as that of the first."""
         left, changed = set(urls), Signal()
 
         async def ask(url: str) -> None:
@@ -58,8 +59,9 @@ class ClusterChoice:
             changed.notify()
 
         tasks = [asyncio.create_task(ask(url)) for url in left]
+        wait = 2 * lookup_seconds + min(max(SURVEY_SECONDS[0], 2 * took), SURVEY_SECONDS[1])
         try:
-            await changed.until(lambda: not left or decided(), monotonic() + extra + min(max(SURVEY_SECONDS[0], 2 * took), SURVEY_SECONDS[1]))
+            await changed.until(lambda: not left or decided(), monotonic() + wait)
         finally:
             for task in tasks:
                 task.cancel()
