@@ -157,3 +157,28 @@ describe('with slow name lookups,', function()
     await_success()
   end)
 end)
+
+-- Firefox makes one handshake at a time with each IP address, even on different ports.
+it('a page ends its handshake with a silent node before it tries the next address', function()
+  local p = P.new(1)
+  finally(function() p:close() end)
+  assert(P.sh('cp build/src/web/client.js ' .. p:path 'client.mjs') == 0)
+  local script = p:write('page.mjs', [[
+    import { connect } from './client.mjs'
+
+    let first
+    class SilentSocket {
+      readyState = 0
+      constructor() {
+        first ??= this
+        if (first === this) return
+        console.log(first.readyState === 0 ? 'still connecting' : 'closed')
+        process.exit()
+      }
+      close() { this.readyState = 3 }
+    }
+    globalThis.location = new URL('http://a.test/')
+    await connect(['a.test:1', 'a.test:2'], { WebSocket: SilentSocket, timeout: 60000 }).call('c.add', ['key'])
+  ]])
+  assert.equal('closed\n', select(2, P.sh(('node %s 2>&1'):format(script))))
+end)

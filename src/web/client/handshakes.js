@@ -1,6 +1,6 @@
 // Keeps the sockets whose handshake took too long. A WebSocket does not tell whether it still waits for the name server, and a new socket
 // would begin the lookup again. So the next attempt at the same address continues with the old socket.
-import { now } from './common.js'
+import { host, now } from './common.js'
 import { discard } from './connection.js'
 /** @import { Connection } from './connection.js' */
 
@@ -17,6 +17,7 @@ export class Handshakes {
   /** @param {Connection} connection about to be closed; it loses its socket if that may be waiting for a lookup */
   keep(connection) {
     const { socket, url, dialedAt } = connection
+    if (host.location) return // Firefox would hold up the handshakes with all other ports of that machine
     if (!needsLookup(url) || socket.readyState !== CONNECTING) return
     socket.onopen = null
     connection.socket = undefined
