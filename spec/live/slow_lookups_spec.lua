@@ -31,8 +31,10 @@ local clients = require 'tidelock.client'
 local node, closed = arg[1], arg[2]
 local skipped_ms, refusals = 0, 0
 
+local function now() return clients.now() + skipped_ms end
+
 local function new_client(addresses, discover)
-  local client = assert(clients.new(addresses, { timeout = 60000, discover = discover, now = function() return clients.now() + skipped_ms end }))
+  local client = assert(clients.new(addresses, { timeout = 60000, discover = discover, now = now }))
   local dial = client.dial
   function client.dial(host, port, seconds)
     skipped_ms, refusals = skipped_ms + 100000, refusals - 1
