@@ -63,7 +63,7 @@ describe('a change that the leader refuses for now', function()
   it('leaves the leader time to refuse the last attempt, too', function()
     -- A made-up cluster whose time passes at once. Its leader needs 500 ms of time-out.
     local code = [[local now, all = 0, { members = {}, invited = {} }
-      local c = { now = function() return now end, sleep = function(ms) now = now + ms end, query = function() return all end }
+      local c = { clock = function() return now end, sleep = function(ms) now = now + ms end, query = function() return all end }
       function c:call()
         return nil, self.timeout < 500 and { code = "TIMEOUT" } or { code = "CONFLICT", message = "node 4 has not caught up" }
       end

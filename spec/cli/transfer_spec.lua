@@ -12,7 +12,7 @@ local function transfer(options, answers_at, needs)
   p:write('transfer.lua', ([[
 local now, call, wire = 0, require 'cli.call', require 'tidelock.wire'
 function call.client()
-  return { now = function() return now end, sleep = function(ms) now = now + ms end, close = function() end, raw = function(self)
+  return { clock = function() return now end, sleep = function(ms) now = now + ms end, close = function() end, raw = function(self)
     if (self.timeout or math.huge) < %d then return nil, wire.error { code = 'TIMEOUT', message = 'no answer in time', definite = false } end
     if now >= %d then return wire.pack(true), nil, 1 end
     return nil, wire.error { code = 'CONFLICT', message = 'node 3 does not answer: this node leads on', definite = true }

@@ -187,7 +187,7 @@ describe('tidelock tasks', function()
     p:says('tasks shop --reopen lost', 0, 'settle', 'tidelock tasks shop --cancel lost --force')
     p:says('tasks shop --cancel lost --force', 0, 'is cancelled')
     await('tasks shop', '0 open, 0 failed')
-    p:says('tasks shop --code CANCELLED --reopen all --yes', 0, '2 flows had been cancelled')
+    p:says('tasks shop --code CANCELLED --reopen all --yes', 0, '1 flow had been cancelled', '1 flow will give late results')
   end)
 
   it('ends a sleep and a timeout, also after the flow has restarted, but no other wait', function()
