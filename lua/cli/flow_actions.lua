@@ -179,7 +179,8 @@ function flow_actions.reopen_all(c, mount, found, options, cli)
     cli.say(cli.count(cancelled, 'flow'), ' had been cancelled, so only `cancel` continues; settle unknown outcomes of `run` by hand')
   end
   if late > 0 then
-    cli.say(cli.count(late, 'flow'), ' will give late results to `cancel`; end any that you have settled by hand with --cancel ID --force')
+    cli.say(cli.count(late, 'flow'), ' will give late results to `cancel`; end any that you have settled by hand with ',
+      '--flows --cancel ID --force')
   end
   if compensates then cli.say(COMPENSATION_WARNING) end
   return status

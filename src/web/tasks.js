@@ -19,7 +19,7 @@ const DETAILS = ['tasks', 'unhandled', 'attempts', 'flow', 'version', 'input', '
 const NEWER_LABELS = { late: 'late results', unknown: 'unknown outcomes', error: 'ended with an error', unhandled: 'unhandled signals' }
 const COMPENSATION_WARNING = 'A function "cancel" may repeat a compensation that "run" has made, so read the history before you cancel.'
 const LATE_RESULTS_WARNING = 'Its function "cancel" will get late results at a retry, a cancellation or a deploy. '
-  + 'If you have settled the flow by hand, end it with the option --force of "tidelock tasks --cancel".'
+  + 'If you have settled the flow by hand, end it with "tidelock tasks MOUNT --flows --cancel ID --force".'
 
 /** @type {(id: string) => any} */
 const $ = id => document.getElementById(`tasks-${id}`)
