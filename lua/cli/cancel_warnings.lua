@@ -14,7 +14,7 @@ local function has_unknown_outcome(c, mount, history)
   return false
 end
 
---- Warns of unknown outcomes, because a flow can no longer resolve them once it is cancelled.
+--- Warns of unknown outcomes, because their tasks cannot run again once the flow is cancelled.
 ---@param c tidelock.client
 ---@param mount string
 ---@param ids string[]
@@ -31,8 +31,9 @@ function cancel_warnings.of_flows(c, mount, ids, cli)
   end
   if not unknown[1] then return end
   local place = unknown[2] and cli.count(#unknown, 'flow') .. ', such as ' or 'flow '
-  cli.say_verbatim("warning: a task's outcome is unknown in ", place, unknown[1], '; after a cancellation, the task cannot run again, ',
-    'and a late result does not reach the flow. Ask the provider whether it took effect')
+  cli.say_verbatim("warning: a task's outcome is unknown in ", place, unknown[1], '; after a cancellation, the task cannot run again. ',
+    'Ask the provider whether it took effect. From runtime 9, the `cancel` of a reopened flow gets a late result, ',
+    'so end the flow with --force if you settle it by hand')
 end
 
 --- Warns if the id of a task is also that of a flow, which the operator may have meant.

@@ -117,8 +117,11 @@ function flow_actions.reopen(c, mount, id, options, cli)
   local facts = select(2, wire.unpack(value)) --[[@as cli.reopened]]
   local continued = facts.cancelled and 'its `cancel`' or 'it'
   cli.say_verbatim('flow ', id, ' is reopened, and now failed; a retry or the next deploy continues ', continued)
-  cli.say(facts.repeats and 'its last step or failed tasks will run again'
-    or 'no step will run again: it has ended with an error of its own, or its task may not be repeated')
+  if facts.repeats then
+    cli.say 'its last step or failed tasks will run again'
+  elseif not facts.late then
+    cli.say 'no step will run again: it has ended with an error of its own, or its task may not be repeated'
+  end
   cli.say('to continue it: ', command_for(mount, 'retry', id))
   if not facts.cancelled then cli.say('to cancel it: ', command_for(mount, 'cancel', id)) end
   local force = command_for(mount, 'cancel', id) .. ' --force'

@@ -68,8 +68,8 @@ function makeReopenButton(mount, { id, name }) {
     const facts = await act(mount, 'reopen', question, id)
     if (!facts) return
     const advice = [`The flow ${lineOf(id)} is now among the failed flows, where you can retry or cancel it.`]
-    if (!facts.repeats) advice.push('No step will run again: it has ended with an error of its own, or its task may not be repeated.')
     if (facts.late) advice.push(LATE_RESULTS_WARNING)
+    else if (!facts.repeats) advice.push('No step will run again: it has ended with an error of its own, or its task may not be repeated.')
     if (facts.compensates) advice.push(COMPENSATION_WARNING)
     setText($('advice'), advice.join(' '))
   }
