@@ -25,6 +25,7 @@ describe('a cluster on several machines', function()
   end)
 
   it('notices a leader that is unplugged, and takes no stopped one for that', function() try 'unplugged.lua' end)
+  it('finds a node whose name has moved away from a machine that hangs', function() try 'moved_name.lua' end)
 end)
 
 describe('the examples for containers', function()

@@ -136,7 +136,8 @@ static void on_closed(void *owner, struct connection *connection, const char *wh
 {
     struct node_link *link = owner;
     LOG(LOG_DEBUG, "net", "link %s %s: %s", link->peer != NULL ? "to" : "from", connection_name(connection), why);
-    const bool was_refused = !link->answered && !link_has_timed_out(link->link);
+    const bool was_silent = link_has_timed_out(link->link);
+    const bool was_refused = !link->answered && !was_silent;
     link_closed(link->node->replica, link->link, node_time());
     if (link->peer != NULL) {
         if (was_refused)
@@ -146,6 +147,8 @@ static void on_closed(void *owner, struct connection *connection, const char *wh
         /* A peer that closes each link right after the handshake must not cause a busy loop. */
         if (link->answered)
             link->peer->probes = ev_now(link->node->loop) - link->opened_at >= RETRY_SECONDS_MIN ? PROBES : 0;
+        else if (was_silent)
+            link->peer->probes = 0; /* probes skip the lookup, and the name may have moved */
         retry(link->peer);
     }
     link->node->door.links--;
