@@ -90,7 +90,7 @@ end }
 p.queries.get = { args='id:int', run=function(ctx,id) return ctx.state.invoices[id] end }
 return p
 ]])
-    local status, said = sim(('%s %s --call-all --seed 78'):format(booking, pay))
+    local status, said = sim(('%s %s --call-all --seed 33'):format(booking, pay))
     assert.equal(0, status, said)
     assert(tonumber(said:match '1 seed, (%d+) simulated') > 35, 'this seed no longer has a slow transfer: find another')
   end)
