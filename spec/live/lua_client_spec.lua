@@ -147,11 +147,16 @@ describe('the client for plain Lua, on nodes', function()
     end
   end
 
+  -- nginx logs a connection that a stopped node resets, even without lua_socket_log_errors.
+  local function output_of(name)
+    return (p:read(name .. '.said'):gsub('[^\n]*%[error%][^\n]* %a+%(%) failed %([^\n]*\n', ''))
+  end
+
   -- Waits until each script has made its file of this kind. One that has ended must have said that it is done.
   local function wait_for_all(what, ending)
     p:wait(what, function()
       for _, lua in ipairs(clients) do
-        if P.sh('test -s ' .. p:path(lua[1] .. '.status')) == 0 then assert.equal('done\n', p:read(lua[1] .. '.said'), lua[1])
+        if P.sh('test -s ' .. p:path(lua[1] .. '.status')) == 0 then assert.equal('done\n', output_of(lua[1]), lua[1])
         elseif P.sh('test -e ' .. p:path(lua[1] .. ending)) ~= 0 then return false end
       end
       return true

@@ -11,9 +11,9 @@ function shop.commands.fill(ctx) for i = 1, 15 do ctx.db.files:put(i, ('x'):rep(
 return shop
 ]]
 
-local function form(nodes)
+local function form(nodes, words)
   p = P.new(nodes)
-  for id = 1, nodes do p:start(id, 'n' .. id, ('--cluster %s --machine %s'):format(p.line, p:write('shop.lua', SHOP))) end
+  for id = 1, nodes do p:start(id, 'n' .. id, ('--cluster %s --machine %s %s'):format(p.line, p:write('shop.lua', SHOP), words or '')) end
   p:ready()
   p:says('call shop.fill', 0)
 end
@@ -37,11 +37,12 @@ describe('a backup', function()
   end)
 
   it('leaves the oldest state in the archive, for this version and the last #0.9.0', function()
-    form(1)
+    local hold = '--runtime 8' -- the newest that the last version knows
+    form(1, hold)
     p:says('backup ' .. p:path 'first', 0)
     p:stop(1)
     restore('first', 'new') -- so that the log does not begin at entry 1
-    p:start(1, 'new', '--past-bytes 5MiB --cluster ' .. p.line)
+    p:start(1, 'new', hold .. ' --past-bytes 5MiB --cluster ' .. p.line)
     p:ready()
     local indexes = {}
     for value = 1, 7 do
@@ -54,7 +55,7 @@ describe('a backup', function()
       p.binary = binary
       p:says('why shop.stock a --data ' .. p:path 'new', 0, '7 changes')
       P.sh(('rm -f %s/snapshot-*'):format(p:path 'new')) -- the start must read the archive, too
-      p:start(1, 'new', '')
+      p:start(1, 'new', hold)
       p:ready()
       p:says('why shop.stock a', 0, '7 changes')
       p:says('export shop.stock --at ' .. indexes[1], 0, '"value":1')
