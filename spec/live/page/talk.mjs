@@ -77,8 +77,10 @@ await step('shows a held request', async () => {
 })
 
 await step('says why a vote is refused', async () => {
+  await says('#status.prompt', /asked/) // the request shows before the script has reached its prompt
   await press('ArrowRight')
   await seeRefusal()
+  await says('#status.prompt', /refused/)
 })
 
 await step('shows a message in flight, and those of an earlier prompt', async () => {
