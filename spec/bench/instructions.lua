@@ -75,8 +75,8 @@ local CASES = {
 }
 
 --- Starts three nodes under callgrind, which does not count yet. Work that follows the elapsed time is left out, because
---- callgrind multiplies it: the scrub, the counts of tasks (machine_pack_work), the search for late requests (requests_scan), and the
---- list of slow ones (notable_add).
+--- callgrind multiplies it: the scrub, the counts of tasks (machine_pack_work), the search for late requests (requests_scan), the
+--- list of slow ones (notable_add), and the collection of garbage on a node that has become idle (machine_rest).
 ---@param binary string
 ---@param service string
 ---@param dir string
@@ -90,7 +90,7 @@ local function start(binary, service, dir)
   for id, node in ipairs(nodes) do
     node.pid = assert(sys.spawn({ '/usr/bin/env', NO_REP, 'valgrind', '--tool=callgrind', '--instr-atstart=no',
       '--callgrind-out-file=' .. node.profile, '--compress-strings=no', '--toggle-collect=machine_pack_work',
-      '--toggle-collect=requests_scan', '--toggle-collect=notable_add', '--collect-atstart=yes',
+      '--toggle-collect=requests_scan', '--toggle-collect=notable_add', '--toggle-collect=machine_rest', '--collect-atstart=yes',
       binary, 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '127.0.0.1:' .. node.port,
       '--cluster', table.concat(members, ','), '--machine', service, '--heartbeat', '500', '--election', id == 1 and '4000' or '30000',
       '--scrub-rate', 'off' }, dir .. '/log' .. id))
