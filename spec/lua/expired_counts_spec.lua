@@ -88,18 +88,28 @@ describe('a count', function()
   end)
 end)
 
-describe('starting and signalling a flow', function()
-  local function charges_after(ended)
-    local m = machine.new { m = flows.module "if not input then flow.wait 'never' end" }
-    flows.call(m, 'start', 'waiting')
-    for first = 1, ended, 500 do flows.call(m, 'many', first, first + 499) end
+-- The library's own counts are not charged, but they have a limit, so only many of them in one command show what they examine.
+describe('starting and signalling flows', function()
+  local SIGNALS = "function m.commands.signals(ctx, count) for i = 1, count do ctx.signal(('%06d'):format(i), 'other') end end"
+  local MANY = 2000
+
+  -- Returns the outcomes of a command that starts many flows, and of one that signals many.
+  local function outcomes_after(runtime, ended)
+    local m = machine.new { runtime = runtime, m = flows.module(("if input <= %d then flow.wait 'never' end"):format(MANY), 1, SIGNALS) }
+    for first = 1, MANY + ended, 500 do flows.call(m, 'many', first, first + 499) end
+    flows.call(m, 'signals', MANY) -- a count of an empty range examines nothing
     m.now = m.now + 48 * HOUR
-    return select(2, call(m, 'start', 'new')), select(2, call(m, 'signal', 'waiting', 'one')), select(2, call(m, 'signal', 'waiting', 'two'))
+    local started = flows.code(m:call('m.many', MANY + ended + 1, 2 * MANY + ended))
+    local signalled = flows.code(m:call('m.signals', MANY))
+    return { started or 'ok', signalled or 'ok' }
   end
 
-  for _, case in ipairs { { 1000, '' }, { 100000, ' #long' } } do
-    it(('cost no more while %d ended flows have expired%s'):format(case[1], case[2]), function()
-      assert.same({ charges_after(0) }, { charges_after(case[1]) })
-    end)
-  end
+  it('succeeds while many ended flows have expired, where runtime 8 runs out of budget', function()
+    assert.same({ 'BUDGET', 'BUDGET' }, outcomes_after(8, 20000))
+    assert.same({ 'ok', 'ok' }, outcomes_after(9, 20000))
+  end)
+
+  it('succeeds while 100,000 ended flows have expired #long', function()
+    assert.same({ 'ok', 'ok' }, outcomes_after(9, 100000))
+  end)
 end)

@@ -76,7 +76,7 @@ return {
     spec = 'lua/reopen', case = 'after it was reopened in vain' },
   { name = 'flows_pay_for_expired_rows', fault = 'Starting a flow pays for all expired rows of the cluster.',
     file = 'rows/visible_rows.c', find = 'if (expired > 0 && by_range) {', replace = 'if (expired == 0 && by_range) {',
-    spec = 'lua/expired_counts', case = 'cost no more while' },
+    spec = 'lua/expired_counts', case = 'succeeds while many ended flows have expired' },
   { name = 'count_includes_expired_rows', fault = 'A count that examines its own range includes the rows that have expired.',
     file = 'rows/visible_rows.c', find = 'search->each(search->context, row);', replace = '(void)row;',
     spec = 'lua/expired_counts', case = 'gives the number of visible rows' },
