@@ -25,7 +25,7 @@ $(foreach name,DESTDIR PREFIX LIBDIR INCLUDEDIR,$(call check_path,$(name),$(subs
 endif
 
 # The goals are read from the parts, so that a new one is covered too.
-SPEC_PARTS := $(filter spec/%,$(PARTS))
+SPEC_PARTS := $(filter spec/%,$(MAKE_PARTS))
 SPEC_GOALS := $(if $(SPEC_PARTS),build/arm64/.sysroot $(shell sed -n 's/^\([a-z][a-z0-9 -]*\):.*/\1/p' $(SPEC_PARTS)))
 ifneq (,$(filter $(SPEC_GOALS),$(MAKECMDGOALS)))
 # Specs also put these paths into PATH, and into the options of the linker and the sanitizers.
