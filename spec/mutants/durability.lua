@@ -71,7 +71,7 @@ return {
     file = 'storage/storage.c',
     find = 'enum status status = write_end(storage, FRAME_RESET, base);',
     replace = 'enum status status = STATUS_OK;',
-    seed = 7 },
+    seed = 5 },
   { name = 'use_segment_before_name_is_durable', fault = 'A new segment takes entries before its directory entry is durable.',
     file = 'storage/log/tail.c',
     find = 'spare_name, next.number); if (status == STATUS_OK) status = disk->sync_directory(disk);',
