@@ -79,7 +79,8 @@ local function scan(peer, bytes)
   for word, outcome in pairs(OUTCOMES) do
     local at = text:find(word, math.max(1, #peer.rest - #word + 2), true)
     while at do
-      count(outcome, 1)
+      local is_refused_query = peer.sends_queries and outcome == 'BUSY' -- a trial may allow BUSY only for its commands
+      count(is_refused_query and 'BUSY_QUERY' or outcome, 1)
       peer.wanted, at = peer.wanted - 1, text:find(word, at + 1, true)
     end
   end
@@ -137,7 +138,10 @@ end
 local function crowd(clients, times, name, args, is_query, deaf)
   local bytes = {}
   for i, protocol in ipairs(PROTOCOLS) do bytes[i] = encode[protocol](1, name, args, is_query) end
-  for i = 1, clients do open(i % 2 == 0 and leader or follower, bytes[i % 3 + 1], times, times, deaf) end
+  for i = 1, clients do
+    local peer = open(i % 2 == 0 and leader or follower, bytes[i % 3 + 1], times, times, deaf)
+    peer.sends_queries = is_query
+  end
 end
 
 local trials = {}
