@@ -178,6 +178,20 @@ for _, version in ipairs { 'new', '0.3.0' } do
       end
     end
 
+    for _, name in ipairs { 'python', 'javascript' } do
+      it('repeat a request that is refused while its login is renewed, in ' .. name .. (version == 'new' and ' #long' or ''), function()
+        if not drivers.is_selected(name) then return pending 'DRIVERS leaves this client out' end
+        local commands = {
+          python = ('env PYTHONPATH=src/package/python /usr/bin/python3 -B %srenewal.py'):format(HERE),
+          javascript = ('node %srenewal.mjs %s/client.mjs'):format(HERE, p.dir),
+        }
+        set_link { bytes_per_second = LINKS.slow.bytes_per_second, latency_ms = 150 }
+        local mint = ('sh %smint.sh %s renewing_%s'):format(HERE, issuer.key, name)
+        local _, said = P.sh(("timeout 120 %s %s '%s' 2>&1"):format(commands[name], addresses[1], mint))
+        assert.equal('0\n', said)
+      end)
+    end
+
     if version == 'new' then
       it('name the event loop when an asyncio client is used in a second one', function()
         local script = p:write('loops.py', [[

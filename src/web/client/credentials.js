@@ -95,12 +95,13 @@ export class Credentials {
   }
 
   /**
-   * Whether a new token would help. A 0.3.0 node does not say that the old one has expired, so then the clock decides.
+   * Whether a new token would help. A 0.3.0 node does not say that its token has expired, so then the clock decides.
    * @param {{ code: string, index?: number, data?: any }} error
+   * @param {Connection} connection on which it arrived
    */
-  hasExpired({ code, index, data }) {
+  hasExpired({ code, index, data }, connection) {
     if (code !== 'DENIED' || index || typeof this.source !== 'function' || !this.token) return false
-    return data?.credential === 'expired' || Date.now() >= this.expires
+    return data?.credential === 'expired' || Date.now() >= connection.loginExpires
   }
 
   /** @type {(connection: Connection) => Promise<string>} returns the identity that the connection now has */
@@ -112,8 +113,15 @@ export class Credentials {
       this.storage(storage => storage.setItem(this.key, this.guest))
     }
     const token = this.token || this.guest
-    if (token) await connection.ask('tidelock.auth', [token])
+    if (token) await this.authenticate(connection, token)
     return identityOf(token)
+  }
+
+  /** @type {(connection: Connection, token: string) => Promise<void>} */
+  async authenticate(connection, token) {
+    const { expires } = this
+    await connection.ask('tidelock.auth', [token])
+    connection.loginExpires = expires
   }
 
   /**

@@ -132,7 +132,7 @@ export class Dialer {
     connection.holdsAnswers = Boolean(pong.live_sync)
     connection.ready = true
     connection.onError = error => {
-      if (!this.credentials.hasExpired(error)) return false
+      if (!this.credentials.hasExpired(error, connection)) return false
       this.credentials.loaded = false
       connection.close(error.message)
       return true
@@ -239,7 +239,7 @@ export class Dialer {
     if (!await this.credentials.refresh()) return
     const { connection, credentials: { token } } = this
     if (connection?.ready && identityOf(token) === this.engine.identity)
-      connection.ask('tidelock.auth', [token]).then(() => this.engine.lives.reopenDenied(), () => {}) // it may have other roles
+      this.credentials.authenticate(connection, token).then(() => this.engine.lives.reopenDenied(), () => {}) // it may have other roles
     else connection?.close('the login has changed')
   }
 

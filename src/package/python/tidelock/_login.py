@@ -25,7 +25,7 @@ class Login:
         self.source = None if isinstance(source, str) else source
         self.token = source.strip() if isinstance(source, str) else ''
         self.needed = bool(self.source)  # there is no token yet, or a node has refused it
-        self.renew_at = self._expires = math.inf
+        self.renew_at = self.expires = math.inf
 
     async def renew(self) -> None:
         """After a failure the old token stays, and the next renewal is due sooner."""
@@ -41,10 +41,10 @@ class Login:
             raise Error('DENIED', f'cannot get a token: {error}') from error
         finally:
             left = expires - time.time()
-            self._expires = expires if left > 0 else math.inf  # this machine's clock may be wrong
-            self.renew_at = self._expires - min(60, left / 3, left - 1) if left > 0 else math.inf
+            self.expires = expires if left > 0 else math.inf  # this machine's clock may be wrong
+            self.renew_at = self.expires - min(60, left / 3, left - 1) if left > 0 else math.inf
 
-    def has_expired(self, error: Error) -> bool:
-        """Whether a new token would help. A 0.3.0 node does not say that the old one has expired, so then the clock decides."""
+    def has_expired(self, error: Error, expires: float) -> bool:
+        """Whether a new token would help. A 0.3.0 node does not say that its token has expired, so then `expires` decides."""
         said = isinstance(error.data, dict) and error.data.get('credential') == 'expired'
-        return bool(self.source) and error.code == 'DENIED' and not error.index and (said or time.time() >= self._expires)
+        return bool(self.source) and error.code == 'DENIED' and not error.index and (said or time.time() >= expires)
