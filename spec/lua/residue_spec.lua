@@ -20,7 +20,7 @@ local HARMLESS = {
   ['it is output, which the machine takes when the call ends'] = 'vm.events vm.events_count vm.usage vm.why vm.starved',
   ['it is scratch space'] = 'vm.key vm.value vm.filled vm.scratch vm.open vm.copies.ref vm.copies.words vm.copies.capacity',
   ['it only decides where objects lie'] = 'vm.pool vm.lua_bytes vm.gave_large vm.slots_drawn',
-  ['it is a counter, whose value no call sees'] = 'vm.serial vm.spent vm.work vm.mounts_made mount.number',
+  ['it is a counter, whose value no call sees'] = 'vm.serial vm.spent vm.work vm.mounts_made vm.failed_timers_cancelled mount.number',
   ['it only decides how fast a name is found'] = 'vm.recent mount.next',
 }
 
