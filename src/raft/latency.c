@@ -4,6 +4,8 @@
  */
 #include "raft/state.h"
 
+enum { SYNCS_PER_ELECTION = 5 }; /* two for the candidate's vote, two for a voter's, one for the first entry */
+
 /* Times one operation at a time. Operations are numbered, and end in that order. */
 static void measure(struct latency *latency, raft_time now, uint64_t begun, uint64_t ended)
 {
@@ -33,9 +35,9 @@ void latency_measure(struct raft *raft)
         measure(&raft->commit_latency, raft->now, raft->trail.last, raft->commit_index);
 }
 
-raft_time raft_sync_ms(const struct raft *raft)
+raft_time raft_election_cost_ms(const struct raft *raft)
 {
-    return usual_ms(&raft->sync_latency);
+    return SYNCS_PER_ELECTION * usual_ms(&raft->sync_latency);
 }
 
 bool raft_majority_is_slow(const struct raft *raft)

@@ -21,7 +21,6 @@
 #include "replica/shared/shared.h"
 
 enum { PROBES_MIN = 3, PROBES_PER_ELECTION = 20, INTERVAL_MS_MIN = 50 };
-enum { SYNCS_PER_ELECTION = 5 }; /* two for the candidate's vote, two for a voter's, one for the first entry */
 
 static uint32_t interval_ms(const struct replica *replica)
 {
@@ -108,7 +107,7 @@ void silence_turn(struct replica *replica)
     probes->unanswered = is_unanswered ? probes->unanswered + 1 : 0;
     /* Two round trips, because Linux may delay an acknowledgement by one. */
     const bool is_silent = probes->unanswered >= PROBES_MIN + 2 * round_trip_ms / interval;
-    const uint64_t election_ms = SYNCS_PER_ELECTION * raft_sync_ms(replica->core.raft);
+    const uint64_t election_ms = raft_election_cost_ms(replica->core.raft);
     if (!is_silent || probes->unanswered < election_ms / interval) {
         send_probe(replica, leader->member.id);
         return;
