@@ -21,9 +21,9 @@ local function open(options)
   return w
 end
 
-local function replay(w, node)
+local function replay(w, node, ms)
   w:crash(node)
-  C.replica_world_slow_replay(w.world, node, REPLAY_MS / tonumber(C.replica_world_committed(w.world)))
+  C.replica_world_slow_replay(w.world, node, (ms or REPLAY_MS) / tonumber(C.replica_world_committed(w.world)))
   w:start(node)
 end
 
@@ -93,6 +93,23 @@ describe('a node that replays its log', function()
     w:until_true('node 0 leads', function() return w:leader() == 0 end, TIMEOUT_MS + 100)
     w:until_true('node 2 leads', function() return w:leader() == 2 end, 1.5 * TIMEOUT_MS)
     assert.is_true(w:call(2, 'counter.add', 'n').ok)
+  end)
+
+  it('hands over within eight timeouts after the disks have recovered from slow syncs', function()
+    local w = open()
+    local function set_syncs(ms)
+      for node = 0, 2 do C.replica_world_throttle(w.world, node, ms) end
+    end
+    replay(w, 0, 10 * REPLAY_MS)
+    w:run(TIMEOUT_MS)
+    C.replica_world_stall(w.world, 1, 2, true)
+    assert.is_true(w:call(1, 'counter.add', 'n').ok)
+    set_syncs(4 * TIMEOUT_MS)
+    w:crash(1)
+    w:until_true('node 0 leads', function() return w:leader() == 0 end, 60 * TIMEOUT_MS)
+    w:until_true('its first entry is committed', function() return w:status(0).commit == w:status(0).last end, 60 * TIMEOUT_MS)
+    set_syncs(0)
+    w:until_true('node 2 leads', function() return w:leader() == 2 end, 8 * TIMEOUT_MS)
   end)
 
   it('leads without further elections if all voters replay', function()
