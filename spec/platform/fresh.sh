@@ -15,7 +15,8 @@ root=$(realpath -m "$root")
 sh spec/platform/bootstrap.sh "$root" "$suite"
 
 rm -rf "$root/fresh"
-git clone --quiet --no-hardlinks . "$root/fresh/origin"
+# The copy must hold all its objects, because a repository that this one borrows from is not visible in the root.
+git clone --quiet --no-hardlinks --dissociate . "$root/fresh/origin"
 
 # The root shares this machine's network, so it needs the same names and local certificate authorities, and must start no servers.
 cp --parents --dereference --recursive /etc/hosts /etc/resolv.conf $(ls -d /usr/local/share/ca-certificates 2> /dev/null) "$root"
