@@ -11,7 +11,7 @@ TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-per
   -bugprone-suspicious-semicolon,-bugprone-multiple-statement-macro,-bugprone-assert-side-effect,-bugprone-unused-return-value
 
 # `make test-more` lints the files that differ from this commit, at which `make tidy` passed. It moves at each release.
-LINTED := 095ee835
+LINTED := de91ae85
 SINCE  := $(LINTED)
 
 OUTER_PATH := $(OUTER_PATH):$(CURDIR)/build/tools/bin:$(CURDIR)/build/clang-format/bin
