@@ -1,5 +1,5 @@
 -- An operator upgrades a cluster of a released version node by node, the leader last, while clients read and write.
--- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0
+-- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
 local releases = require 'spec.support.releases'
@@ -186,7 +186,7 @@ for _, version in ipairs(needs.VERSIONS) do
   end)
 end
 
-for _, version in ipairs { '0.8.0', needs.LATEST } do describe('an upgrade from #' .. version .. ' that holds the runtime', function()
+for _, version in ipairs { '0.8.0', '0.9.0', needs.LATEST } do describe('an upgrade from #' .. version .. ' that holds the runtime', function()
   local HELD = releases.RUNTIMES[version]
   local OPTIONS = '--snapshot-keep 10 --past-bytes '
   local BALLAST = [[return { name = 'ballast', version = 1, state = { rows = 'map' },
