@@ -218,7 +218,7 @@ it('check declares no table that calls change, even if no generated call does', 
   local set = 'if ctx.now == 5 then push(heap, setmetatable({}, Job)) push(log.lines, 1) end'
   assert.equal('M.constants = { Job = Job }', lines_to_paste(notes(service(top, set, 'return { heap, log }'), '--constants')))
   local _, said = check('--constants', service(top .. ' M.vars = { all = { heap = heap } }', set))
-  assert.matches('calls change heap, so it cannot be a constant', said)
+  assert.matches('m.lua:2 may write to heap; add it to `constants` only if each call leaves it as it was', said)
   assert.not_matches('heap = heap', said)
 end)
 

@@ -92,10 +92,10 @@ describe('a private value of a library', function()
     assert.matches('found nothing', select(2, check('--constants', METATABLE, declared)))
   end)
 
-  it('is located if only a call with arguments leads to it', function()
+  it('is exported if only a call with arguments leads to it', function()
     local library = CLASS .. 'return { new = function(n) return setmetatable({ n + 1 }, Stack) end }'
     local _, said = check('--constants', library, service 'ctx.state.rows[key] = lib.new(1)')
-    assert.matches("'Stack', which lib.lua:2 makes", said, 1, true)
+    assert.matches('at lib.lua:5:\n    lib_constants = { Stack = Stack }', said, 1, true)
     assert.not_matches('found nothing', said)
   end)
 

@@ -15,13 +15,18 @@ local RUNS, STEPS, SPENT_MAX = 3, 120, 5e6
 local OF_SIZE = { BUDGET = true, DEPTH = true, TOO_LARGE = true } -- a declaration changes what a call costs
 local OF_HOST = { SCRIPT_ERROR = true, BAD_ARGS = true }
 
+local CANNOT_START = 'the service starts only with declarations'
+local UNPROVEN = 'no generated call has needed more constants, but other calls may'
+
 -- The host's advice is part of replicated errors, so it cannot change. Where it is wrong, one of these remedies replaces it.
 local HOST_ADVICE = 'add constants = { ([%w_]+) = [%w_]+ } to the service %b()'
 local NOT_COVERED = 'declaring %s does not cover it, so move it into a variable of its own at the top of the file, and add that to `constants`'
 local CHANGED = 'calls change %s, so it cannot be a constant; keep what changes in ctx.state only'
+local WRITTEN = '%s:%d may write to %s; add it to `constants` only if each call leaves it as it was, and keep what changes in ctx.state'
 
 ---@class lint.plan what to paste into a module
 ---@field is lint.module
+---@field bundle string of the module, with the statements of `exports`
 ---@field ending lint.ending
 ---@field holder string? the variable that the file returns
 ---@field variables table<string, lint.declarable> by name
@@ -29,7 +34,9 @@ local CHANGED = 'calls change %s, so it cannot be a constant; keep what changes 
 ---@field declared table<string, string> the code of each constant that the module has
 ---@field added table<string, boolean> by name; false: the host has objected
 ---@field remedies table<string, string> by name, what to do instead of declaring it
+---@field doubtful table<string, boolean> by name; true: calls write to it, and the host decides whether that is a change
 ---@field singletons table<string, lint.declarable> by the variable of ctx.state that begins as a copy of it
+---@field exports lint.export[] what to paste into required files
 ---@field inherits boolean such a copy also gets the methods of later versions
 
 ---@param plan lint.plan
@@ -60,7 +67,7 @@ local function pasted(plan, lines)
   local bundles, holder = trial.bundles_of(plan.is, {}), plan.holder or 'service'
   local opening = plan.holder and '' or ('local service = %s\n'):format(plan.ending.result)
   local text = ('%s%s\nreturn %s'):format(opening, table.concat(lines, '\n'), holder)
-  bundles[plan.is.mount] = declarable.with_ending(plan.is.bundle, plan.ending, text)
+  bundles[plan.is.mount] = declarable.with_ending(plan.bundle, plan.ending, text)
   return bundles
 end
 
@@ -112,6 +119,11 @@ local function revise(plan, objection)
   local variable = plan.variables[name]
   if not variable then return false end
   if not unwanted then
+    if plan.doubtful[name] then
+      plan.doubtful[name] = nil
+      plan.added[name] = nil
+      plan.remedies[name] = nil
+    end
     if plan.added[name] == false or plan.remedies[name] then return false end
     if plan.added[name] then -- the host names a function after its source line, on which another function may begin
       plan.remedies[name] = NOT_COVERED:format(name)
@@ -177,6 +189,7 @@ local function tables_in(value, found)
 end
 
 -- Takes the variables out of the plan that hold a table to which calls write. Generated calls may never reach the write.
+-- A write that restores or repeats a value is no change, and a class has no substitute, so the host may still ask for one.
 ---@param plan lint.plan
 ---@param loaded lint.module the instance that has the plan's variables
 local function exclude_changed(plan, loaded)
@@ -186,18 +199,21 @@ local function exclude_changed(plan, loaded)
     for _, note in ipairs(loaded.notes) do
       if note.kind == 'write' and tables[note.key] then
         plan.added[name] = false
-        plan.remedies[name] = CHANGED:format(name)
+        plan.doubtful[name] = variable.owns['function']
+        plan.remedies[name] = WRITTEN:format(note.file, note.line, name)
       end
     end
   end
 end
 
 -- Returns the plan that reading the code suggests.
+---@param origins table<string, lint.origin>? as for declarable.list
 ---@return lint.plan
-local function first_plan(bundle, is, ending)
-  local list, loaded = declarable.list(bundle, ending)
-  local plan = { is = is, ending = ending, variables = {}, declared = {}, added = {}, remedies = {}, singletons = {}, inherits = true,
-    initials = loaded.table.vars or {}, holder = ending.result:gsub('%-%-[^\n]*', ''):match '^%s*([%a_][%w_]*)[%s;]*$' }
+local function first_plan(bundle, is, ending, origins)
+  local list, loaded = declarable.list(bundle, ending, origins)
+  local plan = { is = is, bundle = bundle, ending = ending, variables = {}, declared = {}, added = {}, remedies = {}, doubtful = {},
+    singletons = {}, exports = {}, inherits = true, initials = loaded.table.vars or {},
+    holder = ending.result:gsub('%-%-[^\n]*', ''):match '^%s*([%a_][%w_]*)[%s;]*$' }
   local is_declared = {}
   for _, variable in ipairs(list) do plan.variables[variable.name] = variable end
   for name, value in next, loaded.table.constants or {} do
@@ -232,6 +248,10 @@ local function text_of(plan, finding, runs, bundles, objections)
   if not plan.holder then lines[#lines + 1] = 'return service' end
   for i, line in ipairs(lines) do lines[i] = '    ' .. escape.line(line) end
   table.insert(lines, 1, ('%s; %s'):format(service.text(finding), place))
+  for _, export in ipairs(plan.exports) do
+    table.insert(lines, escape.line(('  Rows need private values of a file, so put this before its `return` at %s:'):format(export.place)))
+    table.insert(lines, '    ' .. escape.line(export.statement))
+  end
   local is_initial = tables_in(plan.initials, {})
   for _, name in ipairs(sorted(plan.added)) do
     local variable = plan.variables[name]
@@ -274,7 +294,7 @@ end
 local function evidence(plan, runs, bundles)
   local is = plan.is
   local original = trial.bundles_of(is, {})
-  if start_error(original, is.mount) then return at_ending(plan, 'the service starts only with declarations') end
+  if start_error(original, is.mount) then return at_ending(plan, CANNOT_START) end
   -- Any constant changes how ctx.db stores rows, so the answer must also differ from that of a module with an unused one.
   local control = is.table.constants and original or pasted(plan, { (plan.holder or 'service') .. '.constants = { unused = {} }' })
   local step = witness(runs, bundles, { original, control })
@@ -305,17 +325,30 @@ local function add_private(plan)
   settle(plan, private.exposure(expressions))
 end
 
--- Says where a library makes the first private value that rows need and the plan lacks; nil: no file-level local holds one.
+-- Lets each required file export its file-level locals that rows need, if the host asks for one of them.
 ---@param plan lint.plan
----@return string?
-local function locate_private(plan)
-  local bundles = pasted(plan, lines_of(plan))
-  local exposed, origins = private.with_locals_exposed(bundles[plan.is.mount])
-  bundles[plan.is.mount] = exposed
-  local _, objections = try(plan.is, bundles)
-  for _, objection in ipairs(objections) do
-    local origin = origins[objection:match 'constants = { ([%w_]+)']
-    if origin then return ('a row needs %s; declare an expression that has this value, or let that file export it'):format(origin) end
+local function add_exports(plan)
+  local is = plan.is
+  local exposed, origins = private.with_locals_exposed(is.bundle)
+  if not (next(origins) and declarable.ending_of(exposed)) then return end -- a file may have no room for more locals
+  local estimate = first_plan(exposed, is, plan.ending, origins)
+  for global in pairs(origins) do plan.variables[global] = estimate.variables[global] end
+  plan.bundle = exposed
+  settle(plan, '')
+  local wanted = {} -- by file, the set of its locals to export
+  for global, origin in pairs(origins) do
+    if plan.added[global] then wanted[origin.file] = {} end
+  end
+  for global, origin in pairs(origins) do
+    local is_wanted = plan.added[global] or plan.added[global] == nil and estimate.added[global]
+    if is_wanted and wanted[origin.file] then wanted[origin.file][origin.name] = true end
+    plan.added[global] = nil
+    plan.variables[global] = nil
+  end
+  plan.bundle, plan.exports = private.with_exports(is, wanted)
+  for _, export in ipairs(plan.exports) do
+    plan.variables[export.name] = { name = export.name, code = export.name, value = {}, owns = {}, is_likely = true }
+    plan.added[export.name] = true
   end
 end
 
@@ -339,8 +372,6 @@ local function conclude(plan, is_asked)
   plan.inherits = true
   local bundles, runs, objections = settle(plan, '')
   local objection = objections[1]
-  local origin = is_asked and objection and locate_private(plan)
-  objections[1] = origin or objection
   local is_changed = next(plan.singletons) ~= nil
   for _, is_added in pairs(plan.added) do is_changed = is_changed or is_added end
   if runs and next(plan.singletons) then -- a copy that inherits finds the initial value of a field that was set to nil
@@ -348,12 +379,13 @@ local function conclude(plan, is_asked)
     plan.inherits = not witness(runs, pasted(plan, lines_of(plan)), { bundles })
   end
   local proof = is_changed and runs and evidence(plan, runs, bundles)
-  local finding = proof or at_ending(plan, 'no generated call has needed more constants, but other calls may')
+  local is_refused = not runs and objection and constants.is_objection(objection)
+  local finding = proof or at_ending(plan, is_refused and CANNOT_START or UNPROVEN)
   local is_excused = service.is_excused(is, finding)
   if proof and not is_excused then return text_of(plan, finding, runs, bundles, objections), true, objection end
   if not is_asked and (is_excused or not adds_class(plan)) then return nil end
   if not is_changed then
-    local about_library = origin or suggest_private(plan)
+    local about_library = suggest_private(plan)
     local remedy = objection and plan.remedies[objection:match(HOST_ADVICE)]
     finding.text = about_library or remedy or 'found nothing to add to `constants`'
     local declaration = not (about_library or objection) and next(plan.declared) and ':\n    ' .. escape.line(lines_of(plan)[1])
@@ -369,9 +401,10 @@ local function advice(bundle, is, is_asked)
   local plan = first_plan(bundle, is or module.load(bundle), ending)
   if not (is_asked or next(plan.added) or next(plan.declared)) then return nil end
   local lines, is_needed, objection = conclude(plan, is_asked)
-  if not (is_asked and objection) then return lines, is_needed end
+  if not (lines and objection) then return lines, is_needed end
   add_private(plan)
-  return conclude(plan, is_asked), is_needed -- what only a library's private value adds fails nothing
+  add_exports(plan)
+  return conclude(plan, true), is_needed -- what only a library's private value adds fails nothing
 end
 
 --- Replaces the host's advice in an error, if it names a variable that is already declared, or to which calls write. It makes no

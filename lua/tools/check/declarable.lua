@@ -105,7 +105,9 @@ local function claim_contents(owners, value, owner)
 end
 
 -- Removes from source text the mentions of a variable that cannot put it into a row.
-local function without_harmless_uses(source)
+---@param source string
+---@return string
+function declarable.without_harmless_uses(source)
   local code = source:gsub('%-%-[^\n]*', '')
   code = code:gsub('%.copy%s*%(%s*[%w_]+%s*%)', ''):gsub('#%s*[%w_]+', '')
   for _, reader in ipairs { 'pairs', 'concat', 'unpack' } do code = code:gsub(reader .. '%s*%(%s*([%w_]+)', '(%1[]') end
@@ -114,11 +116,12 @@ local function without_harmless_uses(source)
 end
 
 ---@param variable lint.declarable
+---@param name string under which `code` knows it
 ---@param code string of without_harmless_uses
 ---@param owners table<any, lint.declarable>
 ---@return boolean
-local function is_likely(variable, code, owners)
-  local value, mention = variable.value, '%f[%w_.]' .. variable.name .. '%f[^%w_]'
+local function is_likely(variable, name, code, owners)
+  local value, mention = variable.value, '%f[%w_.]' .. name .. '%f[^%w_]'
   local is_passed = code:find(mention .. '[^.[]') ~= nil
   if type(value) == 'function' then return is_passed end
   if getmetatable(value) then return true end
@@ -137,9 +140,10 @@ end
 --- Loads a module into this process.
 ---@param bundle string
 ---@param ending lint.ending
+---@param origins table<string, lint.origin>? by name, the globals that stand for locals of required files
 ---@return lint.declarable[] variables one for each value
 ---@return lint.module is the instance of the module that has these values
-function declarable.list(bundle, ending)
+function declarable.list(bundle, ending, origins)
   local is, variables = load_variables(bundle, ending)
   local service = is.table
   local tidelock, owners, list = { owns = {} }, {}, {}
@@ -156,10 +160,11 @@ function declarable.list(bundle, ending)
       list[#list + 1] = variable
     end
   end
-  local code = without_harmless_uses(ending.head .. ending.result .. '\n')
+  local code = declarable.without_harmless_uses(ending.head .. ending.result .. '\n')
   for _, variable in ipairs(list) do
     claim_contents(owners, variable.value, variable)
-    variable.is_likely = is_likely(variable, code, owners)
+    local origin = origins and origins[variable.name] or { name = variable.name, code = code }
+    variable.is_likely = is_likely(variable, origin.name, origin.code, owners)
   end
   return list, is
 end

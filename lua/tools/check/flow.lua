@@ -232,12 +232,14 @@ end
 function walk:name_table(t) return self.run.names[t] and "the table '" .. self.run.names[t] .. "'" or 'a table of the module' end
 
 -- Handles a write to a table of the module (kind known), or to any table in it (kind inside).
-function walk:write_module(at, one, sure)
+function walk:write_module(at, one, sure, is_change)
   local inside = one.kind == 'inside'
   for t in pairs(inside and collect_tables(one.is, {}) or { [one.is] = true }) do
     self.run.has_new_writes = self.run.has_new_writes or not self.run.module.written[t]
-    self.run.module.written[t], self.result.writes[t] = true, true
+    self.run.module.written[t] = true
+    if is_change then self.result.writes[t] = true end
   end
+  if not is_change then return end
   self:note_write(at, one.is, ('this %s to %s%s'):format(sure and not inside and 'writes' or 'may write', inside and 'what is in ' or '',
     self:name_table(one.is)))
 end
@@ -255,12 +257,15 @@ function walk:look_at_library_writes(at, result, args)
   end
 end
 
--- Handles a write to a table.
-function walk:write(at, object, register)
+-- Handles a write to a table. key, given: what is written, if the instruction shows it.
+function walk:write(at, object, register, key, given)
+  local sets_own_index = key == known '__index' and given == object
   for _, one in value.each(object) do
     local t = (one.kind == 'known' or one.kind == 'inside') and type(one.is) == 'table' and one.is
     if t and (one.kind == 'known' or holds(t, 'table')) then
-      self:write_module(at, one, one == object)
+      local index = rawget(t, '__index')
+      local is_change = not sets_own_index or index ~= nil and not rawequal(index, t) -- as in script/module/pristine.h
+      self:write_module(at, one, one == object, is_change)
     elseif one.kind == 'copy' then
       self.result.changed = self.result.changed or self.code.lines[at]
     elseif one == object and one.kind == 'host' then

@@ -293,7 +293,8 @@ ops.TGETR = ops.TGETV
 
 local function store(walk, state, i, at)
   local object = get(state, i.b)
-  if object.what ~= 'state' then walk:write(at, object, i.b)
+  local key = i.op == 'TSETS' and known(walk.code.constants[i.c]) or nil
+  if object.what ~= 'state' then walk:write(at, object, i.b, key, get(state, i.a))
   elseif i.op == 'TSETS' then host.check_state(walk.run.module, walk:sayer(at), object.of, walk.code.constants[i.c], true) end
   let_go(state, get(state, i.a))
 end

@@ -155,7 +155,7 @@ function library.call(walk, at, name, args, open)
   end
   if zone_argument[name] then check_time_zone(walk, at, name, args[zone_argument[name]]) end
   if writers[name] and args[1] then
-    walk:write(at, args[1])
+    walk:write(at, args[1], nil, name == 'rawset' and args[2] or nil, args[3])
     walk:hand_over(args, 2)
     return { name == 'setmetatable' and (args[1].kind == 'made' and value.table or args[1]) or any }, false
   end

@@ -98,26 +98,70 @@ function private.exposure(expressions)
   return EXPOSURE:format(table.concat(statements, ' '))
 end
 
+---@class lint.origin a file-level local of a required file
+---@field name string
+---@field file string as the bundle names it
+---@field code string the file, as declarable.without_harmless_uses returns it
+
+---@class lint.export a statement with which a required file puts some of its locals into a global
+---@field name string of the global
+---@field statement string
+---@field place string FILE:LINE of the file's `return`
+
+--- Returns a bundle in which each required file runs more statements before its `return`. All lines keep their numbers.
+---@param bundle string
+---@param statements_of fun(file: string, ending: lint.ending): string?
+---@return string
+local function with_statements(bundle, statements_of)
+  local _, opened = wire.unpack(bundle)
+  for _, file in ipairs(opened[5]) do
+    local ending = file[1] ~= opened[4] and declarable.split(file[2])
+    local statements = ending and statements_of(file[1], ending)
+    if ending and statements then file[2] = ('%s %s return %s'):format(ending.head, statements, ending.result) end
+  end
+  return wire.pack(opened)
+end
+
 --- Returns a bundle whose required files put their file-level locals into globals.
 ---@param bundle string
 ---@return string bundle
----@return table<string, string> origins by global, the local's name and line, as part of a sentence
+---@return table<string, lint.origin> origins by global
 function private.with_locals_exposed(bundle)
-  local _, opened = wire.unpack(bundle)
   local origins, count = {}, 0
-  for _, file in ipairs(opened[5]) do
-    local ending = file[1] ~= opened[4] and declarable.split(file[2])
-    local locals = {}
-    for i, name in ipairs(ending and declarable.locals_of(ending) or {}) do
-      local position = file[2]:find('%f[%w_]local%f[%s][%w_, ]-%f[%w_]' .. name .. '%f[^%w_]') or 1
-      local _, newlines = file[2]:sub(1, position):gsub('\n', '')
+  local exposed = with_statements(bundle, function(file, ending)
+    local locals, code = {}, declarable.without_harmless_uses(ending.head)
+    for i, name in ipairs(declarable.locals_of(ending)) do
       count = count + 1
-      origins[PREFIX .. count] = ("'%s', which %s:%d makes"):format(name, source_names.shown(file[1]), newlines + 1)
+      origins[PREFIX .. count] = { name = name, file = file, code = code }
       locals[i] = { name = PREFIX .. count, code = name }
     end
-    if ending then file[2] = ('%s %s return %s'):format(ending.head, private.exposure(locals), ending.result) end
-  end
-  return wire.pack(opened), origins
+    return private.exposure(locals)
+  end)
+  return exposed, origins
+end
+
+--- Returns a bundle whose required files export some of their locals. A global suits every file, whatever the file returns.
+---@param is lint.module
+---@param wanted table<string, table<string, true>> by file, the names of its locals
+---@return string bundle
+---@return lint.export[]
+function private.with_exports(is, wanted)
+  local exports = {}
+  local bundle = with_statements(is.bundle, function(file, ending)
+    if not wanted[file] then return nil end
+    local path = source_names.shown(file)
+    local global = path:gsub('%.lua$', '_constants'):gsub('[^%w]+', '_'):gsub('^%d', '_%0')
+    local earlier, fields = rawget(is.env, global), {}
+    for _, name in ipairs(declarable.locals_of(ending)) do
+      local is_exported = type(earlier) == 'table' and earlier[name] ~= nil -- rows may already have its name
+      if is_exported or wanted[file][name] then table.insert(fields, name .. ' = ' .. name) end
+    end
+    local statement = ('%s = { %s }'):format(global, table.concat(fields, ', '))
+    local _, newlines = ending.head:gsub('\n', '')
+    table.insert(exports, { name = global, statement = statement, place = ('%s:%d'):format(path, newlines + 1) })
+    return statement
+  end)
+  return bundle, exports
 end
 
 return private
