@@ -21,6 +21,7 @@ local KINDS = {
   { pattern = '^service: the command %S+ failed at entry (%d+): ', repeats = 'entry' },
   { pattern = '^service: the query %S+ failed at entry (%d+): ', repeats = 'live' },
   { pattern = '^service: the dry run %S+ failed at entry (%d+): ' },
+  { pattern = '^service: a note at entry (%d+): ', is_note = true },
   { pattern = "^access: an end user's call of .* failed at entry (%d+): ", repeats = 'call' },
   { pattern = '^machine: [^:]* failed at entry (%d+): ', repeats = 'entry' }, -- timers, tasks, flows and callbacks
   { pattern = '^machine: mount %S+ is .* from entry (%d+) on$', repeats = 'entry', is_deploy = true },
@@ -88,8 +89,9 @@ end
 ---@param cluster table
 ---@param cli table of cli/dev_journal.lua
 ---@param resumed? boolean the nodes have just replayed the entries of an earlier run, which has shown their reports
+---@param findings dev_findings.Report prints a note only once, even if `check` has found it too
 ---@return fun(restored?: boolean) poll to call from time to time, and after a restore, which makes the nodes use entry numbers again
-function dev_log.watcher(cluster, cli, resumed)
+function dev_log.watcher(cluster, cli, resumed, findings)
   local offsets, last_entry, of_last_entry, loads, quiet_until = {}, 0, {}, {}, {}
   local period_ends, shown, total, omitted = 0, {}, 0, {}
 
@@ -141,7 +143,9 @@ function dev_log.watcher(cluster, cli, resumed)
       period_ends, shown, total, omitted = sys.now() + PERIOD_S, {}, 0, {}
     end
     for _, report in ipairs(read_reports(cluster, offsets)) do
-      if is_new(report) then
+      if report.kind.is_note then
+        findings()('note: ' .. report.text:match ': (.*)')
+      elseif is_new(report) then
         if report.kind.is_deploy then quiet_until = {} else show(report) end -- new code that fails in the same way is news
       end
     end

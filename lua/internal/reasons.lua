@@ -21,6 +21,7 @@ reasons.PATTERNS = {
   row_not_indexed = { '^the row .* cannot be indexed' },
   row_upgrade = { 'upgrade_row' },
   unknown_name = { ': there is no ', ':page: the page token ', ' has no code: ' },
+  table_as_message = { '^ctx%.fail: the message of an error must be text, got table$' },
   nil_value = { 'a nil value' },
   bad_local = { "local '([%w_]+)'" },
 }

@@ -40,8 +40,11 @@ describe('a field that is nil in a table constructor', function() -- src/script/
 end)
 
 describe('a write to the module', function()
+  local PROVEN = 'note: s.lua:2: s.go() writes to the module, and the answer of a later s.go() shows that the write was forgotten; '
+    .. 'declare the value in `vars`, and keep it in ctx.state (tidelock help services)\n'
+
   for _, case in ipairs {
-    { 'local n = 0', 'n = n + 1 return n', "assigns the variable 'n'" },
+    { 'local n = 0', 'n = n + 1 return n', "assigns the variable 'n'", proof = PROVEN },
     { 'local n = 0', 'return pcall(function() n = 1 end)', "assigns the variable 'n'" },
     { 'local cache', 'if not cache then cache = { 1 } end return cache[1]', "assigns the variable 'cache'" },
     { '', 'total = 1 return total + 1', "assigns the global 'total'" },
@@ -51,12 +54,12 @@ describe('a write to the module', function()
     { 'local id = {}', 'return setmetatable({}, { __call = function() id.n = 1 end })()', "writes to the table 'id'" },
   } do
     it('is a note of check, and no failure: ' .. case[2], function()
-      assert.same({ 0, 'note: s.lua:2: this ' .. case[3] .. RESTORED }, check(case[1], case[2]))
+      assert.same({ 0, 'note: s.lua:2: this ' .. case[3] .. RESTORED .. (case.proof or '') }, check(case[1], case[2]))
     end)
   end
 
   it('is found in an object that is called', function()
-    assert.same({ 0, "note: s.lua:1: this writes to the table 'id'" .. RESTORED },
+    assert.same({ 0, "note: s.lua:1: this writes to the table 'id'" .. RESTORED .. PROVEN },
       check('local id = setmetatable({ n = 0 }, { __call = function(self) self.n = self.n + 1 return self.n end })', 'return id()'))
   end)
 
@@ -67,7 +70,8 @@ describe('a write to the module', function()
 
   it("is noted in the author's other files", function()
     write { ['lib/ids.lua'] = 'local n = 0\nreturn function() n = n + 1 return n end' }
-    assert.same({ 0, "note: lib/ids.lua:2: this assigns the variable 'n'" .. RESTORED }, check("local id = require 'lib.ids'", 'return id()'))
+    assert.same({ 0, "note: lib/ids.lua:2: this assigns the variable 'n'" .. RESTORED .. PROVEN },
+      check("local id = require 'lib.ids'", 'return id()'))
   end)
 
   it('is a note of test, once, and the spec passes', function()

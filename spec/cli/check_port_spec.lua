@@ -1,5 +1,5 @@
 -- `tidelock check` and `tidelock dev` guide the port of a plain Lua program.
-local checker = require 'spec.support.checker'
+local P, checker = require 'spec.support.processes', require 'spec.support.checker'
 
 teardown(checker.close)
 
@@ -98,4 +98,68 @@ describe('a write that the host does not count as a change of a constant', funct
     end
     assert.matches('this writes to', select(2, check('', service('local T = { __index = {} }', 'T.__index = T'))))
   end)
+end)
+
+describe('a second result that only a call shows', function()
+  -- Reading does not follow a method of a stored object.
+  local POINT = 'local Point = {} Point.__index = Point function Point:move(n) return %s end '
+    .. 'M.constants = { Point = Point } M.vars = { point = setmetatable({}, Point) }'
+  local MOVE = 'return ctx.state.point:move(n)'
+  local NOTE = 'note: m.lua:3: commands.go returns a second result, which is dropped; return both in one table, or refuse with '
+    .. '`return nil, reason`\n'
+
+  it('is a note of check', function()
+    assert.same({ 0, NOTE }, { check('--strict', service(POINT:format 'n, n + 1', MOVE)) })
+  end)
+
+  it('is no note if it is nil or a refusal, or if the function is excused', function()
+    assert.same({ 0, '' }, { check('--strict', service(POINT:format 'n, nil', MOVE)) })
+    assert.same({ 0, '' }, { check('--strict', service(POINT:format "n > 1 or nil, n == 1 and 'too few' or nil", MOVE)) })
+    local excused = service(POINT:format 'n, n', MOVE):gsub('function%(ctx, n%)', '%0 -- check: as it is')
+    assert.same({ 0, '' }, { check('--strict', excused) })
+  end)
+
+  it('is noted once by dev, also if no generated call reaches it', function()
+    local p = P.new(0)
+    local say = ' function M.commands.say(_, text) print(text) return 1, 2 end' -- reading finds this one, too
+    local source = service(POINT:format 'n, n * n == 974169 or nil' .. say, MOVE):gsub('1%.%.9', '1..999999')
+    p:background('dev --nodes 1 ' .. p:write('m.lua', source), 'dev', ('TMPDIR=%s '):format(p.dir))
+    finally(function()
+      P.sh('kill -INT ' .. p:read 'dev.group':match '%d+')
+      p:wait('dev has ended', function() return io.open(p:path 'dev.status') end)
+      p:close()
+    end)
+    p:wait('dev is ready', function() return p:read 'dev.said':find 'In a browser' end)
+    local to = p:read 'dev.said':match 'TIDELOCK_TO=(%S+)'
+    local function call(words) return select(2, P.sh(('%s call %s --to %s'):format(P.BIN, words, to))) end
+    local function count(text) return select(2, p:read 'dev.said':gsub(text, '')) end
+    assert.equal(0, count 'commands.go returns')
+    for _ = 1, 2 do assert.equal('987\n', call 'm.go 987') end
+    for _, word in ipairs { 'first', 'finished' } do call('m.say ' .. word) end
+    p:wait('dev has read the log', function() return count 'finished' > 0 end)
+    assert.matches(NOTE, p:read 'dev.said', 1, true)
+    assert.same({ 1, 1 }, { count 'commands.go returns', count 'commands.say returns' })
+  end)
+end)
+
+it('check proves without --strict that a write to a file-level local is lost', function()
+  local source = service('local total = 0', 'total = total + n return total')
+  local status, said = check('', source)
+  assert.equal(0, status)
+  assert.matches('\nnote: m.lua:3: m.go%(%d%) writes to the module, and the answer of a later m.go%(%d%) shows that the write was', said)
+  assert.equal(1, (check('--strict', source)))
+end)
+
+it('check advises err.message if ctx.fail gets the error of a pcall', function()
+  for _, limit in ipairs { 0, 5 } do -- all calls fail, or only some
+    local work = ("local function work(n) if n > %d then error 'too many' end end"):format(limit)
+    local status, said = check('', service(work, "local ok, err = pcall(work, n) if not ok then ctx.fail('X', err) end"))
+    assert.equal(limit == 0 and 1 or 0, status)
+    assert.matches('^[^\n]*got table; if it is the error that pcall has returned, pass err.message\n$', said)
+  end
+end)
+
+it('check names ctx.db to a policy that uses ctx.state', function()
+  local status, said = check('', "return { name = 'p', state = { seen = 'map' }, review = function(ctx) ctx.state.seen.a = 1 end }")
+  assert.same({ 1, "m.lua:1: ctx of a policy has no field 'state'; its maps are in ctx.db, as in ctx.db.NAME:get(key)\n" }, { status, said })
 end)

@@ -26,6 +26,7 @@ local SOURCES = {
     { 'script/host/ctx.c', 'ctx.call: there is no %s', 'a.b' }, { 'script/host/map_page.c', '%s:page: the page token %s', 'rows', 'is odd' },
     { 'machine/apply/refused.c', 'mount %.*s has no code: ', 'kv' },
   },
+  table_as_message = { { 'script/language/errors.c', 'the message of an error must be text, got %s"', 'table', before = 'ctx.fail: ' } },
   nil_value = { { raised = function(x) return x.y end } },
   bad_local = { { raised = function(x) return x + 1 end } },
 }

@@ -70,6 +70,10 @@ local function instead(of) return of == 'where' and 'do it in the loop' or 'make
 -- --- fields ----------------------------------------------------------------------------------------------------------------------
 
 local function field_of_ctx(say, of, name)
+  if of == 'policy' and name == 'state' then
+    say "ctx of a policy has no field 'state'; its maps are in ctx.db, as in ctx.db.NAME:get(key)"
+    return value.any
+  end
   if not fields(of)[name] then
     say(("ctx%s has no field '%s'; %s"):format(of == 'workload' and ' of a workload' or of == 'policy' and ' of a policy' or '', name,
       words.instead(name, fields(of), meant.ctx)))

@@ -24,6 +24,7 @@ local module = {}
 ---@field calls table<string, true> services that it calls and that are there
 ---@field callees table<string, table<string, true>> by function, as 'commands.pay', what it gives to ctx.call
 ---@field library_writes table<string, lint.finding[]> by function, its writes to the module in third-party code
+---@field unread_results table<string, boolean> by function; true: only a call can show whether it returns a second result
 ---@field wants table<string, true> services that it calls and that are not there
 ---@field bundle string
 ---@field sources table<string, string> by file name
@@ -110,7 +111,7 @@ function module.load(bundle, unwrap)
   return { mount = opened[3], kind = opened[2], version = is.version or 1, table = is, env = env, maps = maps, members = members,
     timers = field 'timers', commands = field 'commands', queries = field 'queries', dispatches = is.apply ~= nil, others = {}, calls = {},
     wants = {}, callees = {}, bundle = bundle, sources = files, main = opened[4] .. '.lua', standard = standard,
-    written = {}, library_writes = {}, tasks = field 'tasks', flows = field 'flows',
+    written = {}, library_writes = {}, unread_results = {}, tasks = field 'tasks', flows = field 'flows',
     third_party = find_third_party(files, opened[4] .. '.lua') }
 end
 

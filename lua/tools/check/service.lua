@@ -124,7 +124,9 @@ end
 ---@return lint.finding?
 local function look_at_second_result(is, where, result)
   local line = result.returns and result.returns.second_at
-  if not line or is.third_party[result.file] then return nil end
+  if is.third_party[result.file] then return nil end
+  is.unread_results[where] = result.open and not line
+  if not line then return nil end
   local text = ' returns a second result, which is dropped; return both in one table, or refuse with `return nil, reason`'
   return at_definition({ file = result.file, line = line }, where .. text)
 end

@@ -31,7 +31,7 @@ end
 
 local flags = { copies = C.INSTRUMENT_ROW_COPIES, collect = C.INSTRUMENT_GC_ALWAYS, keep = C.INSTRUMENT_GC_NEVER,
   mixed = C.INSTRUMENT_TABLES_HASHED, roomy = C.INSTRUMENT_TABLES_OVERSIZED, ballast = C.INSTRUMENT_HEAP_FILLED,
-  litter = C.INSTRUMENT_HEAP_SCARCE }
+  litter = C.INSTRUMENT_HEAP_SCARCE, second_results = C.INSTRUMENT_SECOND_RESULTS }
 
 local UPGRADE = 'upgrade this command (tidelock help upgrading)'
 

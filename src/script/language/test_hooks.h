@@ -62,6 +62,9 @@ struct test_hooks {
      * removed. */
     void (*note_nothing)(struct lua_State *L, int function, struct slice key, const char *map);
 
+    /* A command or query has returned a second result, which is dropped. `text` says where, and what to do. */
+    void (*note_dropped)(struct lua_State *L, const char *text);
+
     /* A new line begins to run; `debug` is the hook's lua_Debug. Only if budget.lines is set. */
     void (*note_line)(struct lua_State *L, void *debug);
 

@@ -21,7 +21,8 @@ enum instrument_flags {
     INSTRUMENT_TABLES_HASHED = 8,     /* arguments and rows are tables whose lists lie among the fields */
     INSTRUMENT_TABLES_OVERSIZED = 16, /* ... that have room to spare */
     INSTRUMENT_HEAP_FILLED = 32,      /* the heap is full of other things already */
-    INSTRUMENT_HEAP_SCARCE = 64       /* uncollected garbage leaves each call hardly any memory */
+    INSTRUMENT_HEAP_SCARCE = 64,      /* uncollected garbage leaves each call hardly any memory */
+    INSTRUMENT_SECOND_RESULTS = 128   /* with INSTRUMENT_ROW_COPIES: note a second result that is dropped */
 };
 
 /* Turns on what the flags say, before anything is mounted. 0: nothing, as on a node. */

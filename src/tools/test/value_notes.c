@@ -12,9 +12,10 @@
 #include "script/language/place.h"
 #include "script/language/table_map.h"
 #include "script/module/row_schema_private.h"
+#include "tools/test/instrument.h"
 
 enum { TABLES_MAX = 4096, LEVELS_MAX = 64 };
-enum note_kind { NOTE_CONSTANT, NOTE_REPEATED, NOTE_NOT_FINITE, NOTE_KINDS };
+enum note_kind { NOTE_CONSTANT, NOTE_REPEATED, NOTE_NOT_FINITE, NOTE_DROPPED, NOTE_KINDS };
 enum note_state { NOTE_EMPTY, NOTE_PENDING /* until its call succeeds */, NOTE_READY };
 
 struct value_notes {
@@ -183,6 +184,17 @@ void value_notes_row(lua_State *L, const struct map *map, struct slice key, int 
     lua_pushlstring(L, (const char *)text.data, text.size);
     buffer_close(&text);
     add_note(L, NOTE_NOT_FINITE);
+}
+
+/* --- second results --- */
+
+void value_notes_dropped(lua_State *L, const char *text)
+{
+    if ((vm_of(L)->instruments & INSTRUMENT_SECOND_RESULTS) == 0 || !wants(L, NOTE_DROPPED))
+        return;
+    struct value_notes *notes = vm_of(L)->value_notes;
+    snprintf(notes->texts[NOTE_DROPPED], sizeof notes->texts[NOTE_DROPPED], "note: %s", text);
+    notes->states[NOTE_DROPPED] = NOTE_PENDING;
 }
 
 /* --- the slots --- */

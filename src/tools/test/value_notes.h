@@ -19,5 +19,6 @@ void value_notes_payload(struct lua_State *L, int at);
 void value_notes_revived(struct lua_State *L, const struct vm_mount *mount);
 void value_notes_copied(struct lua_State *L, const struct vm_mount *mount, int at);
 void value_notes_row(struct lua_State *L, const struct map *map, struct slice key, int at);
+void value_notes_dropped(struct lua_State *L, const char *text);
 
 #endif
