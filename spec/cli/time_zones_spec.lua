@@ -1,5 +1,6 @@
 -- Time zones through the commands, with a real node that has no tzdata.
 local P = require 'spec.support.processes'
+local ZONEINFO = require 'spec.support.zoneinfo'
 
 local SERVICE = [[
 return { name = 'office', version = %d, time_zones = { 'Europe/Berlin' },
@@ -30,7 +31,7 @@ describe('a service with time zones', function()
     p:write('office.lua', SERVICE:format(2, 'Europe/Berlin'))
     p:says('deploy ' .. file, 1, 'install the package tzdata')
 
-    P.sh(('install -D /usr/share/zoneinfo/Asia/Tokyo %s'):format(p:path 'tzdata/Europe/Berlin'))
+    P.sh(('install -D %sAsia/Tokyo %s'):format(ZONEINFO, p:path 'tzdata/Europe/Berlin'))
     p:says('deploy --dry-run ' .. file, 0, "keeps the cluster's rules of Europe/Berlin")
     p:says('deploy --dry-run --local-tzdata ' .. file, 0, '~ source tidelock.time_zones')
     p:says('deploy --local-tzdata ' .. file, 0)
@@ -44,7 +45,7 @@ describe('a service with time zones', function()
 
   -- From now on, commands run on a machine whose tzdata has this release, and gives Berlin the rules of `zone`.
   local function move_to(release, zone)
-    P.sh(('install -D /usr/share/zoneinfo/%s %s'):format(zone, p:path(release .. '/Europe/Berlin')))
+    P.sh(('install -D %s %s'):format(ZONEINFO .. zone, p:path(release .. '/Europe/Berlin')))
     p:write(release .. '/tzdata.zi', '# version ' .. release .. '\n')
     p.binary = ('env TZDIR=%s %s'):format(p:path(release), P.BIN)
   end
@@ -89,7 +90,7 @@ describe('a service with time zones', function()
     p = P.new(2)
     local words = ('--cluster %s --machine %s'):format(p.line, p:write('office.lua', SERVICE:format(1, 'Europe/Berlin')))
     p:start(1, 'n1', words)
-    P.sh(('install -D /usr/share/zoneinfo/Asia/Tokyo %s'):format(p:path 'tzdata/Europe/Berlin'))
+    P.sh(('install -D %sAsia/Tokyo %s'):format(ZONEINFO, p:path 'tzdata/Europe/Berlin'))
     p.binary = ('env TZDIR=%s %s'):format(p:path 'tzdata', p.binary)
     p:start(2, 'n2', words)
     p:wait('they refuse each other', function() return p:read 'n2.log':find 'its modules differ[^\n]*the same tzdata' end)

@@ -1,21 +1,26 @@
 /* time_zone.c - TZif files, which arrive in bundles and snapshots: any accepted file gives periods that contain their
  * time, and schedules that move forward. */
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "fuzz.h"
 #include "script/module/cron.h"
 
 static void honest(void)
 {
-    static const char *const paths[] = {"/usr/share/zoneinfo/Europe/Dublin", "/usr/share/zoneinfo/America/Nuuk",
-                                        "/usr/share/zoneinfo/Asia/Kolkata", "/usr/share/zoneinfo/UTC"};
+    static const char *const zones[] = {"Europe/Dublin", "America/Nuuk", "Asia/Kolkata", "UTC"};
+    const char *const given = getenv("TZDIR");
+    const char *const directory = given != NULL && given[0] != 0 ? given : "/usr/share/zoneinfo";
     /* A header with one type and no changes, and its block. Such files are mostly footer, so changes hit that too. */
     static const uint8_t block[54] = {'T', 'Z', 'i', 'f', '3', [39] = 1, [43] = 4, [50] = 'U', 'T', 'C'};
     static const char *const footers[] = {"\nEST5EDT,0/0,J365/25\n",
                                           "\n<+1030>-10:30<+11>-11,M10.1.0/-167,M4.5.6/2:45:10\n"};
     uint8_t bytes[TIME_ZONE_BYTES_MAX];
-    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
-        FILE *file = fopen(paths[i], "rb");
+    for (size_t i = 0; i < sizeof zones / sizeof zones[0]; i++) {
+        char path[PATH_MAX];
+        snprintf(path, sizeof path, "%s/%s", directory, zones[i]);
+        FILE *file = fopen(path, "rb");
         CHECK(file != NULL);
         fuzz_honest(slice_make(bytes, fread(bytes, 1, sizeof bytes, file)));
         fclose(file);

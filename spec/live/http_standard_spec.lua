@@ -211,7 +211,9 @@ describe('a client that offers only TLS 1.2', function()
     p:start(1, 'n1', ('--machine examples/kv.lua --cluster %s --key %s'):format(p.line, p:path 'key'))
     p:says('status --wait --timeout 60000 --cluster-key ' .. p:path 'key', 0)
     local url = (' https://127.0.0.1:%d/livez'):format(p.ports[1])
-    assert.equal(60, (P.sh('curl -s -m 10' .. url))) -- another failure, which must not use up the log line
+    p:says('key new ' .. p:path 'other', 0)
+    local other_authority = p:write('other.crt', (select(2, p:run('key cert ' .. p:path 'other'))))
+    assert.equal(60, (P.sh('curl -s -m 10 --cacert ' .. other_authority .. url))) -- another failure, which must not use up the log line
     for _ = 1, 3 do assert.equal(35, (P.sh('curl -sk -m 60 --tls-max 1.2' .. url))) end
     p:stop(1)
     assert.equal(1, select(2, p:read 'n1.log':gsub('handshake with 127%.0%.0%.1 failed: it offers only TLS 1%.2', '')), p:read 'n1.log')

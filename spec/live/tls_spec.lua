@@ -77,7 +77,8 @@ describe('a cluster with a key', function()
     p:says('watch kv --cluster-key ' .. p:path 'load.lua', 78, 'it is not the key file of a cluster')
     p:says('status --timeout 1000 --cluster-key ' .. p:path 'other', 3, 'does not trust: is it of another key?')
     p:says('status --cluster-key ' .. p:path 'load.lua', 78, 'it is not the key file of a cluster')
-    assert.truthy(curl('', 'https', 1):find('curl: (60)', 1, true)) -- the certificate cannot be verified
+    local other_authority = p:write('other.crt', (select(2, p:run('key cert ' .. p:path 'other'))))
+    assert.truthy(curl('--cacert ' .. other_authority, 'https', 1):find('curl: (60)', 1, true)) -- the certificate cannot be verified
   end)
 
   it('lets pages that a member shows call it, if they came encrypted', function()

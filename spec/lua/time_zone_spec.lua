@@ -2,6 +2,7 @@
 -- Needs: python
 local core, machine, seeds = require 'spec.support.core', require 'spec.support.machine', require 'spec.support.seeds'
 local sh, snapshot = require 'spec.support.sh', require 'spec.support.snapshot'
+local ZONEINFO = require 'spec.support.zoneinfo'
 local ffi, C = core.ffi, core.load('script/extension/bundle_build.h')
 
 local BERLIN, HOUR = 'Europe/Berlin', 3600000
@@ -107,7 +108,7 @@ describe('local times', function()
   it('agree for slim files, whose footer takes over early #python', function()
     local dir = select(2, sh 'mktemp -d'):match '%S+'
     finally(function() sh('rm -rf ' .. dir) end)
-    if sh(('PATH=$PATH:/usr/sbin zic -b slim -d %s /usr/share/zoneinfo/tzdata.zi 2> /dev/null'):format(dir)) ~= 0 then
+    if sh(('PATH=$PATH:/usr/sbin zic -b slim -d %s %stzdata.zi 2> /dev/null'):format(dir, ZONEINFO)) ~= 0 then
       return pending 'zic is not installed'
     end
     local zones = { BERLIN, 'Europe/Dublin', 'America/New_York', 'America/Santiago', 'Australia/Lord_Howe' }
@@ -182,7 +183,7 @@ describe('a schedule in a time zone', function()
 
   -- Deploys the rules of another zone under the name of Berlin.
   local function change_rules(m, text, zone)
-    assert.is_nil(deploy(m, assert(build(text, function() return read('/usr/share/zoneinfo/' .. zone) end))))
+    assert.is_nil(deploy(m, assert(build(text, function() return read(ZONEINFO .. zone) end))))
   end
 
   for _, missed in ipairs { 'once', 'skip', 'all' } do
@@ -228,7 +229,7 @@ describe('a schedule in a time zone', function()
     -- Changes by an hour, by 30 minutes, by two hours, at midnight, and by a whole day.
     for name, year in pairs { [BERLIN] = 2040, ['Australia/Lord_Howe'] = 2026, ['Antarctica/Troll'] = 2026, ['America/Havana'] = 2026,
       ['Pacific/Apia'] = 2011 } do
-      local file, change = read('/usr/share/zoneinfo/' .. name), utc(year, 6, 1, 0) / 1000
+      local file, change = read(ZONEINFO .. name), utc(year, 6, 1, 0) / 1000
       assert.is_true(C.time_zone_parse(core.slice(file), zone))
       for _ = 1, 2 do
         change = tonumber(C.time_zone_period(zone, change)['until'])
