@@ -14,7 +14,8 @@ TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-per
 LINTED := de91ae85
 SINCE  := $(LINTED)
 
-OUTER_PATH := $(OUTER_PATH):$(CURDIR)/build/tools/bin:$(CURDIR)/build/clang-format/bin
+override PATH := $(value PATH):$(CURDIR)/build/tools/bin:$(CURDIR)/build/clang-format/bin
+export PATH
 
 # With CHECKERS=required, a missing checker is a failure instead of a skipped case.
 ifeq ($(CHECKERS),required)

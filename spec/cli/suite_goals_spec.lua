@@ -86,9 +86,9 @@ describe('a copy of the makefiles without the history', function()
 
   it("keeps a compiler's warning without failing, and fails for it with -Werror", function()
     p:write('src/warns.c', 'static int unused;\n')
-    assert.equal(0, (inside 'make -o deps build/release/warns.o'))
+    assert.equal(0, (inside 'make -o build/.luajit build/release/warns.o'))
     assert.equal(0, (inside 'make remove-warned'))
-    local status, said = inside 'make -o deps WERROR=-Werror build/release/warns.o'
+    local status, said = inside 'make -o build/.luajit WERROR=-Werror build/release/warns.o'
     assert.equal(2, status)
     assert.matches('error: .*unused', said)
   end)

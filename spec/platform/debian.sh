@@ -5,7 +5,7 @@ set -eu
 root=$(realpath -m "$1") suite=$2 out=$3 released=${4:+build/released/$4/tidelock}
 sh spec/platform/bootstrap.sh "$root" "$suite"
 mkdir -p "$out/build"
-rm -f "$out/build/.build-deps" # the last build may have used another root
+[ -d "$root/tidelock" ] || rm -f "$out/build/.build-deps" # the last build has used another root
 mkdir -p "$root/tidelock"
 # The mounts end with the namespace, so removing ROOT can never reach the working tree.
 unshare --mount sh -ec '

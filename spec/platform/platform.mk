@@ -20,7 +20,7 @@ PORTABLE_HEADERS = ev.h histedit.h libaio.h llhttp.h gmp.h mpfr.h msgpack openss
 test-portable: deps $(BYTECODE) ## compile all sources for musl and macOS, without linking; needs zig, which conda-forge has (ZIG=its path)
 	@command -v $(ZIG) > /dev/null || { echo "zig is missing: install it, for example from conda-forge, or set ZIG=its path"; exit 2; }
 	@rm -rf build/portable/include && mkdir -p build/portable/include
-	@for dir in /usr/include /usr/include/$(shell $(CC) -print-multiarch); do for name in $(PORTABLE_HEADERS); do \
+	@for dir in /usr/include /usr/include/$(shell $(CC) -print-multiarch) build/unpacked/include; do for name in $(PORTABLE_HEADERS); do \
 	  [ ! -e $$dir/$$name ] || cp -Rp $$dir/$$name build/portable/include; done; done
 	@for target in $(PORTABLE_TARGETS); do $(MAKE) --no-print-directory -j$$(nproc) BUILD=build/portable/$$target LAB=no WERROR=-Werror \
 	  CC="$(ZIG) cc -target $$target $$(echo $$target | sed -n 's/^x86_64.*/-mcrc32/p')" COMPILER=-clang HARDENING= \
@@ -29,7 +29,7 @@ test-portable: deps $(BYTECODE) ## compile all sources for musl and macOS, witho
 portable-objects: $(OBJ)
 
 SYSROOT        := $(CURDIR)/build/arm64/sysroot
-ARM64_PACKAGES  = libc6-dev $(filter lib%-dev,$(subst :, ,$(BUILD_NEEDS))) $(if $(LLHTTP_SRC),,libllhttp-dev)
+ARM64_PACKAGES  = libc6-dev libmsgpack-dev $(filter lib%-dev,$(filter-out $(MSGPACK_PACKAGE),$(subst :, ,$(BUILD_NEEDS)))) $(if $(LLHTTP_SRC),,libllhttp-dev)
 
 build/.arm64-deps: | deps
 	$(call need,aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu /usr/aarch64-linux-gnu/include/stdio.h:libc6-dev-arm64-cross qemu-aarch64:qemu-user)
@@ -93,7 +93,7 @@ test-dist: test-deps all build/.debian-deps build/dist-npm ## as root, try the p
 SUITE ?= trixie
 WHO   := root
 
-test-fresh: build/.debian-deps ## as root, the demo and the tests on a minimal Debian (SUITE=bookworm|trixie|forky, WHO=root|user|container|nginx, FRESH_ROOT=an existing root)
+test-fresh: build/.debian-deps ## as root, the demo and the tests on a minimal Debian (SUITE=bookworm|trixie|forky, WHO=root|user|nobody|container|nginx, FRESH_ROOT=an existing root)
 	@sh spec/platform/fresh.sh '$(SUITE)' '$(WHO)' '$(FRESH_ROOT)'
 
 test-recipe: ## build by the manual's recipe "Without root or apt", and run the demo; needs micromamba

@@ -6,11 +6,11 @@ RELEASED := $(filter-out $(VERSIONS),$(subst :, ,$(RELEASES)))
 RECENT_VERSIONS := 0.9.0 0.10.0
 binaries_of = $(foreach version,$(1),$(patsubst $(version):%,build/released/%/tidelock,$(filter $(version):%,$(RELEASES))))
 # needs.lua knows which releases cannot run on this machine. Use these two only in recipes, where LuaJIT is installed.
-UNUSABLE = $(shell PATH='$(PATH)' luajit -e "for version in pairs(require('spec.support.needs').UNUSABLE) do print(version) end")
+UNUSABLE = $(shell luajit -e "for version in pairs(require('spec.support.needs').UNUSABLE) do print(version) end")
 usable_binaries_of = $(call binaries_of,$(filter-out $(UNUSABLE),$(1)))
 # The first two were written for Debian 12. These flags let them build with the packages and the compiler of this machine.
 RELEASED_FLAGS = CFLAGS='-O0 -g0 -pipe -Wno-implicit-function-declaration' WARN= WERROR= BUILD_NEEDS= LAB=no \
-                 LLHTTP_SRC='$(LLHTTP_SRC)' EV_LIBS='$(EV_LIBS) $(LLHTTP_LIBS)'
+                 LLHTTP='$(abspath $(LLHTTP))' LLHTTP_SRC='$(LLHTTP_SRC)' EV_LIBS='$(EV_LIBS) $(LLHTTP_LIBS)'
 
 .PHONY: released
 

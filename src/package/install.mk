@@ -1,7 +1,7 @@
 # Installs the binary and the files that go with it. The parts of the libraries add theirs to install and uninstall.
 ## Installing
 
-.PHONY: manual install uninstall
+.PHONY: manual install install-command uninstall
 
 # Every binary tests its LuaJIT briefly when it starts. The release also runs the table of programs, which would be slow in the other modes.
 # A binary that fails gets another name, so that nobody starts it by mistake. The shell's 126 means that this machine cannot execute it.
@@ -9,13 +9,13 @@ LUAJIT_CHECK := $(if $(filter release,$(MODE)),src/package/luajit_check/check.lu
 
 all: $(BUILD)/.luajit-accepted
 $(BUILD)/.luajit-accepted: $(BUILD)/tidelock $(wildcard src/package/luajit_check/*)
-	@echo "CHECK $<"
-	@$< run $(LUAJIT_CHECK) < /dev/null; case $$? in \
+	$(call progress,[$(TOTAL)/$(TOTAL)] CHECK,CHECK $<)
+	$(Q)$< run $(LUAJIT_CHECK) < /dev/null; case $$? in \
 	  0) ;; \
 	  126) echo "This is a cross build, so its LuaJIT is not checked. On the target, run: tidelock run src/package/luajit_check/check.lua" ;; \
 	  *) mv $< $<.refused; echo "The binary failed this check, and is now $<.refused"; exit 1 ;; \
 	esac
-	@touch $@
+	$(Q)touch $@
 
 # Files that only editors read.
 TYPES := types base64 csv hash json
@@ -26,21 +26,37 @@ ZSH_FUNCTIONS := zsh/site-functions
 MANUAL = $(BUILD)/man
 
 $(MANUAL)/tidelock.1: $(BUILD)/tidelock src/package/manual.lua
-	@rm -rf $(MANUAL) && mkdir -p $(MANUAL)
-	@$(BUILD)/tidelock run src/package/manual.lua $(MANUAL)
+	$(Q)rm -rf $(MANUAL) && mkdir -p $(MANUAL)
+	$(Q)$(BUILD)/tidelock run src/package/manual.lua $(MANUAL)
 
 manual: $(MANUAL)/tidelock.1 ## make the manual pages, build/release/man
 
-install: no-unpacked-luajit all manual ## install the binary, manual pages, completion, the examples, types for editors: PREFIX=/usr/local DESTDIR=
-	@install -D -m 755 $(BUILD)/tidelock $(DESTDIR)$(PREFIX)/bin/tidelock
-	@for f in $$(find examples -type f) $(addprefix lua/tidelock/,$(TYPES:=.lua)); do \
+# The libraries that a build without root brings with it.
+BUNDLE_DIR = $(DESTDIR)$(PREFIX)/lib/tidelock
+
+# Root installs packages in place of what was unpacked. Whatever happens, it returns what it has built to the owner of the source.
+# The libraries need a second make, because only the first finds out whether the build has a bundle.
+IS_ROOT = $(filter 0,$(shell id -u))
+RETURN_BUILD = chown -hR --from=0 --reference=. build 2> /dev/null || :
+install: | $(filter all core library manual lab site demo test,$(MAKECMDGOALS)) ## install the binary, libtidelock, manual pages, completion and examples: PREFIX=/usr/local DESTDIR=
+	+$(Q)$(if $(IS_ROOT),trap '$(RETURN_BUILD)' EXIT; trap 'exit 130' HUP INT TERM;) \
+	  $(MAKE) --no-print-directory $(if $(IS_ROOT),system-libraries) install-command \
+	  $(if $(LIBRARY_INSTALLS),&& { test -e $(BUNDLE) || $(MAKE) --no-print-directory $(LIBRARY_INSTALLS); })
+
+install-command: all manual
+	$(Q)rm -f $(BUNDLE_DIR)/lib*.so*
+	$(Q)test ! -e $(BUNDLE) || sh src/package/bundle.sh $(BUILD)/tidelock $(BUNDLE_DIR)
+	$(Q)install -D -m 755 $(BUILD)/tidelock $(DESTDIR)$(PREFIX)/bin/tidelock
+	$(Q)for f in $$(find examples -type f) $(addprefix lua/tidelock/,$(TYPES:=.lua)); do \
 	  install -D -m $$(test -x $$f && echo 755 || echo 644) $$f $(DESTDIR)$(PREFIX)/share/tidelock/$$f; done
-	@for f in $(MANUAL)/*; do install -D -m 644 $$f $(SHARE)/man/man$${f##*.}/$${f##*/}; done
-	@install -D -m 644 src/package/tidelock.bash $(SHARE)/bash-completion/completions/tidelock
-	@install -D -m 644 src/package/tidelock.zsh $(SHARE)/$(ZSH_FUNCTIONS)/_tidelock
-	@install -D -m 644 src/package/tidelock.fish $(SHARE)/fish/vendor_completions.d/tidelock.fish
+	$(Q)for f in $(MANUAL)/*; do install -D -m 644 $$f $(SHARE)/man/man$${f##*.}/$${f##*/}; done
+	$(Q)install -D -m 644 src/package/tidelock.bash $(SHARE)/bash-completion/completions/tidelock
+	$(Q)install -D -m 644 src/package/tidelock.zsh $(SHARE)/$(ZSH_FUNCTIONS)/_tidelock
+	$(Q)install -D -m 644 src/package/tidelock.fish $(SHARE)/fish/vendor_completions.d/tidelock.fish
 	@echo "installed $(DESTDIR)$(PREFIX)/bin/tidelock"
 
 uninstall: ## take out what install put in
-	@rm -rf $(DESTDIR)$(PREFIX)/bin/tidelock $(SHARE)/tidelock $(SHARE)/man/man1/tidelock.1 $(SHARE)/man/man7/tidelock-*.7 \
+	$(Q)rm -rf $(DESTDIR)$(PREFIX)/bin/tidelock $(SHARE)/tidelock $(SHARE)/man/man1/tidelock.1 $(SHARE)/man/man7/tidelock-*.7 \
 	  $(SHARE)/bash-completion/completions/tidelock $(SHARE)/$(ZSH_FUNCTIONS)/_tidelock $(SHARE)/fish/vendor_completions.d/tidelock.fish
+	$(Q)rm -f $(BUNDLE_DIR)/lib*.so*
+	$(Q)rmdir $(BUNDLE_DIR) 2> /dev/null || :

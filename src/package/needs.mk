@@ -2,12 +2,13 @@
 # Each of BUILD_NEEDS also has a row in its table for other systems.
 ## Dependencies
 
-.PHONY: test-deps install-deps no-unpacked-luajit
+.PHONY: test-deps install-deps system-libraries
 
-BUILD_NEEDS := $(firstword $(PKG_CONFIG)):pkg-config luajit.pc:LuaJIT:libluajit-5.1-dev msgpack.h:msgpack-c:libmsgpack-dev \
+MSGPACK_PACKAGE := libmsgpack-c-dev|libmsgpack-dev
+BUILD_NEEDS := $(firstword $(PKG_CONFIG)):pkg-config luajit.pc:LuaJIT:libluajit-5.1-dev msgpack.h:msgpack-c:$(MSGPACK_PACKAGE) \
                ev.h:libev:libev-dev libxxhash.pc:xxHash:libxxhash-dev libzstd.pc:zstd:libzstd-dev libcrypto.pc:OpenSSL:libssl-dev \
                wslay/wslay.h:wslay:libwslay-dev llhttp.h:llhttp:libllhttp-dev|node-llhttp histedit.h:libedit:libedit-dev \
-               mpfr.h:MPFR:libmpfr-dev $(or $(TZDIR),/usr/share/zoneinfo)/UTC:tzdata $(if $(filter linux,$(SYSTEM)),libaio.h:libaio:libaio-dev)
+               mpfr.h:MPFR:libmpfr-dev zoneinfo:tzdata $(if $(filter linux,$(SYSTEM)),libaio.h:libaio:libaio-dev)
 LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
 debian_python = $(foreach name,$(1),/usr/lib/python3/dist-packages/$(name):python3-$(name))
 WHEEL_NEEDS := $(call debian_python,build setuptools wheel)
@@ -17,7 +18,7 @@ SITE_NEEDS  := /usr/bin/python3:python3 /usr/lib/python3/dist-packages/markdown_
 # The groups that a spec can name in its line "-- Needs:". Every spec gets `busted`. spec/support/needs.lua reads these lines too.
 NEEDS_busted := luajit:luajit busted:lua-busted gcc:gcc nm:binutils
 NEEDS_lint   := luacheck:lua-check clang-format:clang-format clang-tidy:clang-tidy shellcheck:shellcheck
-NEEDS_utilities := curl:curl pgrep:procps openssl:openssl redis-cli:redis-tools /etc/ssl/certs/ca-certificates.crt:ca-certificates
+NEEDS_utilities := curl:curl pgrep:procps openssl:openssl redis-cli:redis-tools
 NEEDS_tools  := strace:strace zip:zip /usr/sbin/ip:iproute2 /usr/share/i18n/charmaps:locales \
                 groff:groff-base dpkg-shlibdeps:dpkg-dev systemd-sysusers:systemd-standalone-sysusers \
                 hiredis/hiredis.h:libhiredis-dev zlib.h:zlib1g-dev lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket \
@@ -38,21 +39,36 @@ MORE_GROUPS := lint tools python node npm model
 TEST_GROUPS := $(BASIC_GROUPS) $(MORE_GROUPS)
 FULL_GROUPS := nginx haproxy redis-server promtool btrfs
 
-# If needs.sh has unpacked LuaJIT, all recipes find it before the system's, and so do the specs and the builds of releases. The
-# variables are expanded for each recipe, because the folder can appear while make runs. $(wildcard) would not notice that.
-unpacked_first = $(if $(realpath build/unpacked),$(CURDIR)/build/unpacked/$(1)$(if $(2),:))$(2)
-# A value from the environment is not expanded, because it may contain $ORIGIN. To add a folder to PATH, extend OUTER_PATH.
-outer = $(if $(filter environment,$(origin $(1))),$(value $(1)),$($(1)))
-OUTER_PATH            := $(call outer,PATH)
-OUTER_LD_LIBRARY_PATH := $(call outer,LD_LIBRARY_PATH)
-OUTER_PKG_CONFIG_PATH := $(call outer,PKG_CONFIG_PATH)
-override PATH            = $(call unpacked_first,bin,$(OUTER_PATH))
-override LD_LIBRARY_PATH = $(call unpacked_first,lib,$(OUTER_LD_LIBRARY_PATH))
-override PKG_CONFIG_PATH = $(call unpacked_first,lib/pkgconfig,$(OUTER_PKG_CONFIG_PATH))
-export PATH LD_LIBRARY_PATH PKG_CONFIG_PATH
+# These packages also work from build/unpacked, so `make`, `make demo` and `make test` need no root.
+UNPACKABLE = $(filter-out gcc binutils,$(subst |, ,$(subst :, ,$(BUILD_NEEDS) $(NEEDS_busted) $(NEEDS_utilities))))
+# The build uses only C files of these two. Installing them would bring Node and Boost.
+build/.build-deps: SOURCE_PACKAGES := node-llhttp libmsgpack-dev
+LINKED_PACKAGES = $(filter-out libmsgpack%,$(filter %-dev,$(UNPACKABLE)))
+
+# Every recipe and $(shell) finds what is in build/unpacked. The folder can appear while make runs, which $(wildcard) would not notice.
+SHELL = /bin/sh$(if $(realpath build/unpacked), src/package/unpacked_shell.sh)
+
+# This link exists if the build uses unpacked libraries. Its binaries then look for them in ../lib/tidelock, as those of the portable
+# release do, so they need no change when they are installed. Unlike RUNPATH, RPATH also applies to the libraries' own dependencies.
+BUNDLE := build/lib/tidelock
+BUNDLE_RPATH  := -Wl,--disable-new-dtags,-rpath,'$$ORIGIN/../lib/tidelock'
+BUNDLE_LDFLAGS = $(if $(realpath $(BUNDLE)),$(BUNDLE_RPATH))
+
+# libtidelock and the packages are for other programs and machines, so these goals build with the libraries of the system only.
+system-libraries: deps
+ifneq (,$(filter system-libraries install-library install-test-library deb dist,$(MAKECMDGOALS)))
+build/.build-deps: UNPACKABLE :=
+build/.build-deps: CONFLICT_ADVICE := make cannot install or package libtidelock with unpacked libraries. To install only the command, \
+  run make install PREFIX=~/.local without root. See "Conflicting packages" in lua/help/installing.md
+ifneq (,$(realpath $(BUNDLE)))
+build/.build-deps: REPLACE_UNPACKED := yes
+build/.build-deps: FORCE
+endif
+endif
 
 # $(call need,LIST) is the recipe of a stamp, which makes the check free from then on.
-need = @INSTALL='$(INSTALL)' PKG_CONFIG='$(PKG_CONFIG)' MANAGER='$(notdir $(MANAGER_PATH))' $(SHELL) src/package/needs.sh '$(1)' \
+NEED_SETTINGS = $(foreach name,INSTALL PKG_CONFIG UNPACKABLE SOURCE_PACKAGES LINKED_PACKAGES REPLACE_UNPACKED CONFLICT_ADVICE,$(name)='$($(name))')
+need = $(Q)$(NEED_SETTINGS) MANAGER='$(notdir $(MANAGER_PATH))' /bin/sh src/package/needs.sh '$(1)' \
   $(CC) $(EV_CFLAGS) $(LLHTTP_CFLAGS) $(CPPFLAGS) $(CFLAGS) $$($(call search_flags,--cflags-only-I)) $(BREW_CFLAGS) && touch $@
 
 # $(call provide,GROUPS) is a target that installs those groups, with one call of apt-get.
@@ -71,14 +87,6 @@ build/.build-deps: Makefile src/package/needs.mk
 build/.needs.%: Makefile src/package/needs.mk | build/.build-deps
 	$(call need,$(foreach group,$(subst +, ,$*),$(or $(NEEDS_$(group)),$(error a line "-- Needs:" names "$(group)"; \
 	  write some of these, with spaces between them: $(TEST_GROUPS) $(FULL_GROUPS) $(VERSIONS)))))
-
-# Every target that installs or packages a library depends on this one.
-no-unpacked-luajit: deps
-	@test ! -e $(UNPACKED_PC) || { printf '%s\n' \
-	  'make cannot install or package libtidelock, because this build uses the LuaJIT in build/unpacked.' \
-	  'Outside this folder, the library would load the conflicting LuaJIT of the system instead.' \
-	  'The binary contains its LuaJIT, so you can copy it: sudo install $(BUILD)/tidelock /usr/local/bin' \
-	  'If the conflicting packages are gone, run make clean first. See "Conflicting packages" in lua/help/installing.md'; exit 2; }
 
 test-deps: $(TEST_STAMP)
 install-deps: deps test-deps ## install the Debian packages that building and `make test-more` need (FULL=1: also the servers and btrfs-progs)

@@ -39,11 +39,13 @@ site: $(BUILD)/tidelock $(LAB_WEB)/lab.wasm $(LAB_WEB)/lessons.json build/.site-
 
 DIST = build/dist
 # One file of each Debian package whose code or data is compiled into the binary or the lab. The release includes their licences.
-COMPILED_IN = $(LUAJIT_LIBDIR)/libluajit-5.1.a /usr/include/msgpack.h /usr/include/xxhash.h $(if $(LLHTTP_SRC),$(LLHTTP)/llhttp.c) \
+COMPILED_IN = $(LUAJIT_LIBDIR)/libluajit-5.1.a /usr/include/msgpack.h /usr/include/xxhash.h $(if $(LLHTTP_SRC),$(DEBIAN_LLHTTP)/llhttp.c) \
   $(UNICODE)/UnicodeData.txt /usr/lib/wasm32-wasi/libc.a $$($(CLANG) --target=wasm32-wasi -print-libgcc-file-name)
 
-build/.dist-deps: | no-unpacked-luajit
-	$(call need,patchelf:patchelf strip:binutils npm:npm $(call debian_python,wheel) $(UNICODE)/UnicodeData.txt:unicode-data)
+# dist.sh asks dpkg for the licences, so it also needs the two packages that the build only unpacks.
+build/.dist-deps: | system-libraries
+	$(call need,patchelf:patchelf strip:binutils npm:npm $(call debian_python,wheel) $(UNICODE)/UnicodeData.txt:unicode-data \
+	  /usr/include/msgpack.h:$(MSGPACK_PACKAGE) $(if $(LLHTTP_SRC),$(DEBIAN_LLHTTP)/llhttp.c:node-llhttp))
 
 dist: build/.dist-deps build/.site-deps npm wheel rock ## make the portable release for Linux, with the lab, the clients' packages, the source and the website, in build/dist
 	@rm -rf $(DIST)
@@ -55,7 +57,7 @@ dist: build/.dist-deps build/.site-deps npm wheel rock ## make the portable rele
 DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
 DEB = $(BUILD)/deb
 
-build/.deb-deps: | no-unpacked-luajit $(if $(LAB_FILES),build/.lab-deps)
+build/.deb-deps: | system-libraries $(if $(LAB_FILES),build/.lab-deps)
 	$(call need,dpkg-shlibdeps:dpkg-dev strip:binutils)
 
 deb: build/.deb-deps ## make Debian packages of the node, with a systemd unit, and of libtidelock: build/release/deb

@@ -35,6 +35,6 @@ description = {
 }
 dependencies = { 'lua >= 5.1, < 5.5' }
 build = name == 'tidelock'
-  and { type = 'make', build_target = 'no-unpacked-luajit build/release/.luajit-accepted build/release/libtidelock.so', install_pass = false,
+  and { type = 'make', build_target = 'system-libraries build/release/.luajit-accepted build/release/libtidelock.so', install_pass = false,
     install = { bin = { 'build/release/tidelock' }, lib = { libtidelock = 'build/release/libtidelock.so' }, lua = modules } }
   or { type = 'none', install = { lua = modules } }

@@ -15,18 +15,18 @@ all: $(BUILD)/$(TEST_LIBRARY)
 endif
 
 $(BUILD)/$(TEST_LIBRARY): $(filter-out $(BUILD)/embed.o,$(OBJ)) $(TEST_LIBRARY_EMBED)
-	@echo "LINK $@"
-	@$(call embed,$(TEST_LIBRARY_EMBED)) > $(BUILD)/test_library.S
-	@{ echo '{ global: tidelock_test_open; tidelock_version;'; grep -oh '\<C\.[a-z][a-z0-9_]*' $(TEST_LIBRARY_NATIVE) | sort -u \
+	$(linking)
+	$(Q)$(call embed,$(TEST_LIBRARY_EMBED)) > $(BUILD)/test_library.S
+	$(Q){ echo '{ global: tidelock_test_open; tidelock_version;'; grep -oh '\<C\.[a-z][a-z0-9_]*' $(TEST_LIBRARY_NATIVE) | sort -u \
 	  | sed 's/^C\.//; s/$$/;/'; echo 'local: *; };'; } > $(BUILD)/test_library.map
 	$(Q)$(CC) $(SANITIZE) -pthread -shared -Wl,-soname,$(TEST_LIBRARY),--version-script=$(BUILD)/test_library.map,--gc-sections \
 	  -Wl,-Bsymbolic,-z,nodelete $(LDFLAGS_ALL) -o $@ $(filter %.o,$^) $(BUILD)/test_library.S \
 	  $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
 
-install: install-test-library
-install-test-library: no-unpacked-luajit $(BUILD)/$(TEST_LIBRARY)
-	@install -D -m 644 $(BUILD)/$(TEST_LIBRARY) $(DESTDIR)$(LIBDIR)/$(TEST_LIBRARY)
+LIBRARY_INSTALLS += install-test-library
+install-test-library: system-libraries $(BUILD)/$(TEST_LIBRARY)
+	$(Q)install -D -m 644 $(BUILD)/$(TEST_LIBRARY) $(DESTDIR)$(LIBDIR)/$(TEST_LIBRARY)
 
 uninstall: uninstall-test-library
 uninstall-test-library:
-	@rm -f $(DESTDIR)$(LIBDIR)/$(TEST_LIBRARY)
+	$(Q)rm -f $(DESTDIR)$(LIBDIR)/$(TEST_LIBRARY)

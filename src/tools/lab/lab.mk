@@ -23,23 +23,23 @@ build/.lab-deps: | build/.build-deps $(if $(TESTING),$(TEST_STAMP))
 
 # The page brings log_put, by which a failed CHECK says what it found.
 $(LAB_WEB)/lab.wasm: $(LAB_CODE) Makefile src/tools/lab/lab.mk | deps build/.lab-deps
-	@mkdir -p $(@D) && echo log_put > $(LAB_BUILD)/imports
+	$(Q)mkdir -p $(@D) && echo log_put > $(LAB_BUILD)/imports
 	@echo "WASM $@"
 	$(Q)$(CLANG) --target=wasm32-wasi --sysroot=/usr -mexec-model=reactor -std=c11 -D_GNU_SOURCE -DLAB -O1 $(WARN) -Isrc -fvisibility=default \
 	  -Wl,--export-dynamic,--strip-all,--stack-first,-z,stack-size=1048576,--allow-undefined-file=$(LAB_BUILD)/imports -o $@ $(LAB_SRC)
 
 $(LAB_BUILD)/lessons.list: FORCE
-	@mkdir -p $(@D)
-	@echo '$(LESSONS)' | cmp -s - $@ || echo '$(LESSONS)' > $@
+	$(Q)mkdir -p $(@D)
+	$(Q)echo '$(LESSONS)' | cmp -s - $@ || echo '$(LESSONS)' > $@
 
 # A binary without the lab records the lessons. If a scenario ends that process, the build goes on: the specs need it to show why.
 $(LAB_WEB)/lessons.json: $(LESSONS) $(LAB_BUILD)/lessons.list src/tools/lab/lessons.lua $(LAB_CODE) lua/tools/native/stepper.lua \
     $(filter lua/tools/sim/scenario%,$(EMBED)) | $(filter-out $(BUILD)/embed.o,$(OBJ)) $(BUILD)/native.exports $(DECLARATIONS)
 	@echo "RECORD $@"
-	@rm -rf $(@D)/lessons && mkdir -p $(@D)/lessons
-	@$(call embed,$(EMBED) $(DECLARATIONS)) > $(BUILD)/recorder.S
+	$(Q)rm -rf $(@D)/lessons && mkdir -p $(@D)/lessons
+	$(Q)$(call embed,$(EMBED) $(DECLARATIONS)) > $(BUILD)/recorder.S
 	$(Q)$(CC) $(SANITIZE) -pthread $(LD_EXPORTS) $(LDFLAGS_ALL) -o $(BUILD)/recorder $(BUILD)/recorder.S \
 	  $(filter %.o,$|) $(LIBS)
-	@ASAN_OPTIONS=detect_leaks=0 $(BUILD)/recorder run src/tools/lab/lessons.lua $(@D) $(LESSONS) \
+	$(Q)ASAN_OPTIONS=detect_leaks=0 $(BUILD)/recorder run src/tools/lab/lessons.lua $(@D) $(LESSONS) \
 	  || { echo "the lab has no lessons: recording them failed"; echo '[]' > $@; }
-	@rm $(BUILD)/recorder $(BUILD)/recorder.S
+	$(Q)rm $(BUILD)/recorder $(BUILD)/recorder.S
