@@ -7,12 +7,15 @@ case $suite in
   '' | *[!a-z]*) echo "SUITE=$suite is not a codename of Debian: write bookworm, trixie or forky"; exit 2 ;;
 esac
 case $who in
-  root | user | container | nginx) ;;
-  *) echo "WHO=$who is not known: write root, user, container or nginx"; exit 2 ;;
+  root | user | nobody | container | nginx) ;;
+  *) echo "WHO=$who is not known: write root, user, nobody, container or nginx"; exit 2 ;;
 esac
 [ -n "$root" ] || { root=build/fresh/$suite; rm -rf --one-file-system "$root"; }
 root=$(realpath -m "$root")
-sh spec/platform/bootstrap.sh "$root" "$suite"
+# Without root, nobody can add the headers of the C library.
+packages=git,make,gcc
+[ "$who" != nobody ] || packages=$packages,libc6-dev
+sh spec/platform/bootstrap.sh "$root" "$suite" $packages
 
 rm -rf "$root/fresh"
 # The copy must hold all its objects, because a repository that this one borrows from is not visible in the root.

@@ -4,6 +4,7 @@
 #
 #   root       root, in a full clone
 #   user       a user with sudo, in a source archive
+#   nobody     a user without sudo and with empty lists of apt, in a full clone; then both ways to install, and `make test` as root
 #   container  root with the rights that Docker leaves it, in a shallow clone; `make test-more` has all rights
 #   nginx      a user with sudo, in a full clone, on a Debian 12 with nginx's Lua module; no `make test-more`, which installs libtidelock
 set -eu
@@ -31,6 +32,23 @@ fail() {
   exit 1
 }
 
+# Lists the files outside the source tree, except temporary ones, with the times of their last changes.
+outside_files() { find / -xdev \( -path /fresh -o -path /tmp -o -path /var/tmp \) -prune -o -printf '%p %C@\n' | sort; }
+
+# Prints how many cases passed in the last `make test`, and which were skipped.
+cases() {
+  cat build/suite.logs/* | grep -aoE '^[0-9]+ success(es)? /' | awk '{ sum += $1 } END { print sum, "passed" }'
+  cut -f 2,3 build/suite.skipped | sort
+}
+
+# works_without_source PREFIX: runs the demo with the installed command, and checks that no installed file refers to the source.
+works_without_source() {
+  mv $TREE $TREE.away
+  (cd / && as_user "$1/bin/tidelock" demo failover < /dev/null)
+  mv $TREE.away $TREE
+  ! find "$1/bin" "$1/lib" -type f -exec readelf -d {} + 2> /dev/null | grep -E 'fresh|unpacked' || fail "$1 loads from the source tree"
+}
+
 # Linux refuses user namespaces after chroot, as Docker's filter of system calls does.
 in_container() {
   unshare --mount sh -c 'mount --rbind / /mnt && exec chroot /mnt "$@"' sh \
@@ -54,6 +72,38 @@ case $1 in
     as_user git checkout --quiet src/cli/commit # `git archive` has filled it in
     as_user make test-more
     ;;
+  nobody)
+    id tester > /dev/null 2>&1 || useradd --create-home tester
+    rm -rf /var/lib/apt/lists/*_*
+    git clone --quiet $ORIGIN .
+    chown -R tester: /fresh
+    outside_files > /fresh/before
+    as_user make demo
+    as_user make test
+    outside_files | diff /fresh/before - || fail 'these files outside the source tree have changed'
+    cases > /fresh/cases
+    as_user ln -s $TREE/build/release/tidelock /tmp/link
+    as_user /tmp/link version
+
+    as_user make install PREFIX=/home/tester/.local | grep 'get no security updates' || fail 'make install named no bundled library'
+    works_without_source /home/tester/.local
+
+    installed_packages > /fresh/before
+    make install
+    installed_packages > /fresh/after
+    ! grep -vxFf /fresh/after /fresh/before || fail 'these packages were removed'
+    ! grep -E 'nodejs|libboost' /fresh/after || fail 'building has installed these packages'
+    [ ! -e /usr/local/lib/tidelock ] || fail 'root has installed bundled libraries'
+    ! ldd /usr/local/lib/libtidelock.so | grep 'not found' || fail 'libtidelock lacks these libraries'
+    works_without_source /usr/local
+    ! find . ! -user tester | grep . || fail 'root has left these files'
+    as_user make
+    as_user make clean
+
+    make test
+    echo 'the cases without root (<) and as root (>):'
+    cases | diff /fresh/cases - || fail 'they differ'
+    ;;
   container)
     git clone --quiet --depth 1 file://$ORIGIN .
     in_container make demo
@@ -67,9 +117,11 @@ case $1 in
     git clone --quiet $ORIGIN .
     chown -R tester: /fresh
     as_user make demo
-    [ -d build/unpacked ] || fail "make found no conflict with nginx's LuaJIT, so this run does not test one"
+    [ -e build/unpacked/bin/luajit ] || fail "make found no conflict with nginx's LuaJIT, so this run does not test one"
     ! ldd build/release/tidelock | grep luajit || fail 'the binary loads a shared LuaJIT'
-    as_user make install DESTDIR=build/refused 2>&1 | grep 'cannot install or package' || fail 'make install did not refuse'
+    as_user sudo make install DESTDIR=build/refused 2>&1 | grep 'cannot install or package' || fail 'make install did not refuse'
+    as_user make install PREFIX=/home/tester/.local
+    works_without_source /home/tester/.local
     as_user make test
     installed_packages > /fresh/after
     ! grep -vxFf /fresh/after /fresh/before || fail 'these packages were removed'
