@@ -53,7 +53,7 @@ function dev_users.save(list, dir)
   local saved, why = require 'tidelock.cluster_key'.save(path, json.encode(credentials), true)
   if not saved then error(path .. ': ' .. why, 0) end
   if path:sub(1, 1) ~= '/' then path = (require 'tidelock.sys'.cwd() or '.') .. '/' .. path end
-  return ('  export %s=%s\n'):format(VARIABLE, quote(path))
+  return ('export %s=%s\n'):format(VARIABLE, quote(path))
 end
 
 --- Returns the credential for --as, or ends the command.

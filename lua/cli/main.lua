@@ -204,7 +204,8 @@ function cli.encrypt(options)
   if wrong then cli.stop(2, options['cluster-id'] and '--cluster-id: ' or 'TIDELOCK_CLUSTER_ID: ', wrong) end
   if (options['tls-cert'] == nil) ~= (options['tls-key'] == nil) then cli.stop(2, '--tls-cert and --tls-key go together') end
   if options['cluster-key'] or options['tls-ca'] or options['tls-cert'] then
-    transport.files = { key = options['cluster-key'], ca = options['tls-ca'] or os.getenv 'TIDELOCK_TLS_CA' or options['tls-cert'] and 'system',
+    local ca = options['tls-ca'] or (os.getenv 'TIDELOCK_TLS_CA' or ''):match '.+'
+    transport.files = { key = options['cluster-key'], ca = ca or options['tls-cert'] and 'system',
       cert = options['tls-cert'], cert_key = options['tls-key'] }
   end
   local sound, why = transport.dialer {}

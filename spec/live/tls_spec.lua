@@ -211,6 +211,8 @@ describe('a cluster with certificates of an authority', function()
     p:says(('members add 2=127.0.0.1:%d'):format(p.ports[2]) .. first, 0)
     p:start(2, 'n2', '--join 127.0.0.1:' .. p.ports[1] .. shown)
     p:says('status --wait --up 1,2 --timeout 20000', 0) -- a node that is only invited is no member yet
+    p.binary = ('env TIDELOCK_TLS_CA= SSL_CERT_FILE=%s %s'):format(p:path 'ca.crt', P.BIN)
+    p:says('status --wait --timeout 20000' .. first .. shown, 0) -- an empty variable is unset, so the system's certificates count
   end)
 
   it('has them for members, and for who makes the first token', function()
