@@ -119,6 +119,14 @@ end
 -- The codes that both tidelock and services use.
 local SHARED_CODES = { BAD_ARGS = true, CONFLICT = true, DENIED = true, EXISTS = true, NOT_FOUND = true }
 
+---@param err table
+---@param is_builtin boolean? the request was to tidelock itself
+---@return boolean
+local function is_from_service(err, is_builtin)
+  if err.code == 'SCRIPT_ERROR' or wire.error_row(err.code) == nil then return true end
+  return SHARED_CODES[err.code] == true and not is_builtin
+end
+
 -- batch: the packed batch, if the request was one. is_builtin: the request was to tidelock itself, not to a service
 function call.print_error(options, err, cli, batch, is_builtin)
   if options.json then
@@ -127,8 +135,7 @@ function call.print_error(options, err, cli, batch, is_builtin)
     local message = err.message or ''
     local unsaid = err.definite == false and not message:find('outcome is unknown', 1, true)
     local topic = not message:find('(tidelock help ', 1, true) and manual.page_of_error(err)
-    local is_from_service = err.code == 'SCRIPT_ERROR' or wire.error_row(err.code) == nil or SHARED_CODES[err.code] and not is_builtin
-    local say = is_from_service and cli.say_verbatim or cli.say
+    local say = is_from_service(err, is_builtin) and cli.say_verbatim or cli.say
     say(err.code, ': ', batch and err.command and refused_one(err, batch) or '', message, unsaid and '; the outcome is unknown' or '',
       topic and (' (tidelock help %s)'):format(topic) or '')
     -- BUSY blames earlier commands, which may wait for a majority: then the reason has to come last.
@@ -161,6 +168,18 @@ local function say_instead(options, name, cli)
   local text = interface.instead(c, name)
   c:close()
   if text then cli.say('tidelock: ', text) end
+end
+
+--- Advises --as after a failure under dev. Without a credential, the caller is the operator, who passes `allow` but has no ctx.user.
+---@param options table
+---@param name string
+---@param cli table
+local function advise_user(options, name, cli)
+  if client.token or client.given_token() then return end
+  local c = client.new(call.addresses(options), { timeout = LOOK_MS })
+  local expects_user = require 'cli.dev_users'.expects_user(c, name)
+  c:close()
+  if expects_user then cli.say("tidelock: a call without a credential has no ctx.user; to call as one of dev's users, add --as NAME") end
 end
 
 -- Reads the file of --batch. -> its commands, packed
@@ -391,6 +410,8 @@ function call.go(list, cli, is_query)
     end
     if err.code == 'BAD_ARGS' and not options.json and reasons.match(err.message, 'undeclared_arguments') then
       say_usage(name, options, cli, is_query)
+    elseif not options.json and is_from_service(err) then
+      advise_user(options, name, cli)
     end
     if code == 4 and flags.seq then
       cli.say(('tidelock: to learn the outcome, repeat the command with --session %s --seq %.0f: it runs only once')

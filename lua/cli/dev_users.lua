@@ -56,6 +56,23 @@ function dev_users.save(list, dir)
   return ('export %s=%s\n'):format(VARIABLE, quote(path))
 end
 
+--- Tells whether a function is meant for end users, and runs on a node of dev.
+---@param client table without a credential
+---@param name string MOUNT.NAME
+---@return boolean
+function dev_users.expects_user(client, name)
+  local has_dev_token = false
+  for _, token in ipairs(client:query 'tidelock.tokens' or {}) do
+    if token.name == require 'cli.token'.DEV then has_dev_token = true end
+  end
+  local status = has_dev_token and client:status()
+  if not status or status.refuses_dev_logins then return false end -- a restored backup of dev may have the token too
+  local mount, function_name = name:match '^([^.]+)%.(.+)$'
+  local service = (client:query 'tidelock.commands' or {})[mount]
+  local offer = service and (service.commands[function_name] or service.queries[function_name])
+  return offer ~= nil and offer.allow ~= nil
+end
+
 --- Returns the credential for --as, or ends the command.
 ---@param options table
 ---@param cli table

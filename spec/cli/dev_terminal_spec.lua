@@ -20,6 +20,7 @@ function m.flows.trip() error { code = 'SOLD_OUT', message = 'no seat' } end
 m.queries.t_long = function() print('begun') local n = 0 for i = 1, 300000 do n = n + i %% 3 end return n end
 m.queries.t_live = { allow = 'users', args = '', run = function(ctx) if ctx.db.cards:len() > 1 then error('the cause') end return 'fine' end }
 %s
+m.commands.t_fail = function(ctx) ctx.fail('CLOSED', 'not today') end
 return m
 ]]
 
@@ -105,6 +106,18 @@ describe("dev's terminal", function()
     await 'refused\n'
     for name, why in pairs { t_say = 'allow', typo = 'no deployed', ban = 'allow' } do
       assert.equal(1, count("an end user's call of app." .. name .. ' FAILED at entry %d+: DENIED: [^\n]*' .. why), p:read 'said')
+    end
+  end)
+
+  it('advises --as if a function for users has failed without a user', function()
+    local advice = 'add --as NAME'
+    local code, said = P.sh(('%s; %s call app.add x 2>&1'):format(exports:match '[^;]+', P.BIN)) -- without TIDELOCK_DEV_USERS
+    assert.equal(2, code)
+    assert.matches('owner is missing.*no ctx%.user', said)
+    assert.matches(advice, said, 1, true)
+    for _, words in ipairs { 'call app.add', 'call app.add {}', 'call app.add x --json', 'call --as ann app.t_need', 'call app.t_fail' } do
+      assert.matches('%u%u%u', run(words)) -- the code of its error
+      assert.not_matches(advice, run(words), 1, true)
     end
   end)
 
