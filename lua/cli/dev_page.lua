@@ -37,6 +37,7 @@ function dev_page.files(cluster, first)
   local sockets = cluster.to:gsub('[^,]+', 'ws://%0'):gsub(',', ' ')
   return {
     ['/question.json'] = { status = 200, type = 'application/json', body = '{}' }, -- cli/dev_guard.lua replaces it
+    ['/links.json'] = { status = 200, type = 'application/json', body = '[]' },
     ['/project.json'] = { status = 200, type = 'application/json', body = json.encode(project) },
     ['/'] = { status = 200, type = type, policy = policy .. "; frame-src 'self'", body = show },
     ['/node'] = { status = 200, type = type, body = node,
@@ -44,13 +45,26 @@ function dev_page.files(cluster, first)
   }
 end
 
+---@param items table[]
+---@return table answer a JSON array, even if it is empty
+local function list_answer(items)
+  local texts = {}
+  for i, item in ipairs(items) do texts[i] = json.encode(item) end
+  return { status = 200, type = 'application/json', body = '[' .. table.concat(texts, ',') .. ']' }
+end
+
 --- Lets the forms act as dev's users (src/web/act_as.js). cli/file_server.lua refuses other origins and foreign host names.
 ---@param files table<string, table> as dev_page.files has returned them
 ---@param users cli.dev_user[] with their credentials
 function dev_page.add_users(files, users)
-  local list = {}
-  for i, one in ipairs(users) do list[i] = json.encode(one) end
-  files['/users.json'] = { status = 200, type = 'application/json', body = '[' .. table.concat(list, ',') .. ']' }
+  files['/users.json'] = list_answer(users)
+end
+
+--- Replaces the login links that the page shows (src/web/dev.js).
+---@param files table<string, table> as dev_page.files has returned them
+---@param links cli.dev_link[]
+function dev_page.set_links(files, links)
+  files['/links.json'] = list_answer(links)
 end
 
 return dev_page

@@ -1,14 +1,16 @@
--- cli/dev_users.lua: lets `tidelock call --as NAME` act as an end user of `tidelock dev`.
+-- cli/dev_users.lua: lets `tidelock call --as NAME`, or a page, act as an end user of `tidelock dev`.
 --
 -- dev writes its users' credentials to a file, and --as only reads one from there. A node verifies it like any other, so it is worthless
 -- in a cluster that does not trust the secret of this dev.
-local json, quote = require 'tidelock.json', require 'internal.shell'.quote
+local escape, json, quote = require 'internal.escape', require 'tidelock.json', require 'internal.shell'.quote
 
 local dev_users = {}
 
 local VARIABLE, DEFAULT_NAME = 'TIDELOCK_DEV_USERS', 'ann'
+local LINK_PARAMETER = 'tidelock_dev_login' -- the page of cli/new.lua reads it
 
 ---@alias cli.dev_user { name: string, role: string?, credential: string? }
+---@alias cli.dev_link { page: string, user: string, url: string }
 
 --- Returns the first user whom a function admits.
 ---@param list cli.dev_user[]
@@ -54,6 +56,27 @@ function dev_users.save(list, dir)
   if not saved then error(path .. ': ' .. why, 0) end
   if path:sub(1, 1) ~= '/' then path = (require 'tidelock.sys'.cwd() or '.') .. '/' .. path end
   return ('export %s=%s\n'):format(VARIABLE, quote(path))
+end
+
+--- Returns a login link for each user and page. A page that does not mention the link's parameter gets none, because it would run as the
+--- operator. The credential is in the fragment, which browsers do not send.
+---@param list cli.dev_user[]
+---@param files string[][] the name and the bytes of each file of --http-files
+---@param address string of a node
+---@return cli.dev_link[]
+function dev_users.links(list, files, address)
+  local links = {}
+  for _, file in ipairs(files) do
+    local name, bytes = file[1], file[2]
+    if name:find '%.html$' and bytes:find(LINK_PARAMETER, 1, true) then
+      local path = name:gsub('[^%w/._-]', function(letter) return ('%%%02X'):format(letter:byte()) end)
+      for _, one in ipairs(list) do
+        local url = ('http://%s/files/%s#%s=%s'):format(address, path, LINK_PARAMETER, one.credential)
+        table.insert(links, { page = escape.line(name), user = one.name, url = url })
+      end
+    end
+  end
+  return links
 end
 
 --- Tells whether a function is meant for end users, and runs on a node of dev.

@@ -140,6 +140,7 @@ local PAGE = [[
   #error { color: #c00 }
 </style>
 <h1>NAME</h1>
+<p id="user"></p>
 <form>
   <label>Name <input name="thing" value="apples" required></label>
   <button value="add">Add</button>
@@ -151,11 +152,30 @@ local PAGE = [[
 <script type="module">
   import { connect } from '../client.js' // relative, so that it also works below a proxy's path
 
-  // The client finds the other nodes, and runs each command once, even across a failover.
-  const token = document.cookie.match(/\btidelock_token=([^;]+)/)?.[1] // the one that you entered on the node's own page, if any
-  const db = connect(undefined, { token })
+  const isLoopback = ['127.0.0.1', 'localhost', '[::1]'].includes(location.hostname)
   const form = document.querySelector('form')
   const showError = error => { document.querySelector('#error').textContent = error?.message ?? '' }
+
+  function showUser(user) {
+    const advice = isLoopback ? ' To log in, open a link that tidelock dev has printed.' : ''
+    document.querySelector('#user').textContent = user ? `Logged in as ${user}` : `Not logged in.${advice}`
+  }
+  showUser()
+
+  // The client finds the other nodes, and runs each command once, even across a failover. Each tab keeps its own login.
+  const token = document.cookie.match(/\btidelock_token=([^;]+)/)?.[1] // the one that you entered on the node's own page, if any
+  const db = connect(undefined, { keepLogin: true, onUser: showUser, ...token && { token } })
+
+  // `tidelock dev` prints a login link for each of its users. On a public host, such a link could put a visitor into a stranger's account.
+  function logInFromLink() {
+    const credential = new URLSearchParams(location.hash.slice(1)).get('tidelock_dev_login')
+    if (!credential) return
+    history.replaceState(null, '', location.pathname + location.search) // keeps the credential out of bookmarks and copied addresses
+    if (isLoopback) db.logIn(credential).then(() => showError(), showError)
+    else showError(new Error('A login link works only on localhost. Open the address that tidelock dev prints.'))
+  }
+  logInFromLink()
+  addEventListener('hashchange', logInFromLink)
 
   // The callback runs again whenever the result changes, in every open tab.
   db.live('NAME.list', [], rows => {
@@ -268,6 +288,7 @@ return {
     { 'tidelock test stock_spec.lua' },
     { 'tidelock sim stock_scenario.lua' },
     { 'tidelock dev stock.lua' },
+    { 'tidelock new board --web', 'create a service with a web page' },
     { 'tidelock new jobs --from queue', 'begin with a copy of the service queue' },
     { 'tidelock new --from seats,proxies', 'copy these examples and their files to examples/' },
   },
@@ -279,7 +300,8 @@ return {
     other contents.]] },
   options = {
     { '--from SERVICE', 'begin with a service that comes with tidelock, and with its spec: ' .. table.concat(from.names, ' ') },
-    { '--web', 'also write NAME.html, a live page. tidelock dev NAME.lua serves it, and it reloads when you save it' },
+    { '--web', [[also write NAME.html, a live page, and let logged-in users call the service. tidelock dev NAME.lua serves the page, and
+      prints a link to it for each of --users (tidelock help shipping)]] },
     { '--policy', 'write a membership policy and its spec instead of a service (tidelock help policies)' },
     { '--format', 'write a snapshot format and its spec instead of a service (tidelock help formats)' },
     { '--dir DIR', 'write the files there (.)' },
@@ -299,6 +321,7 @@ return {
     if hook and (options.web or options.from) then cli.stop(2, 'new: --web and --from are for services; omit them or --', hook) end
     local texts = hook and require('cli.new_' .. hook) or { module = MODULE, spec = SPEC }
     local module, spec, acts = texts.module, texts.spec, COUNTS
+    if options.web then module = module:gsub('\n  args = ', "\n  allow = 'users', args = ") end
     if options.from then
       module, spec, acts = from.texts(options.from)
       if not module then
@@ -333,6 +356,6 @@ return {
       return
     end
     cli.say('next: tidelock test ', quote(files[2].path), '; tidelock sim ', quote(files[3].path), '; tidelock dev ', quote(files[1].path),
-      ' --data ', quote((files[1].path:gsub('([^/]*)%.lua$', '.%1.dev'))))
+      ' --data ', quote((files[1].path:gsub('([^/]*)%.lua$', '.%1.dev'))), options.web and ' --users ann,bob' or '')
   end,
 }

@@ -1,4 +1,4 @@
-// Starts dev's page: its two views, the strip of nodes, the log, and the question before a risky deploy.
+// Starts dev's page: its two views, the strip of nodes, the login links, the log, and the question before a risky deploy.
 import { log, showLog } from './dev_log.js'
 import { makeStrip } from './dev_nodes.js'
 import { make, setText } from './dom.js'
@@ -40,10 +40,26 @@ function showProject({ id, name, directory }) {
   document.title = `${name} · tidelock dev`
 }
 
+const logins = make('p', { id: 'logins' })
+let shownLogins = ''
+
+/** @param {{ page: string, user: string, url: string }[]} list */
+function showLogins(list) {
+  const text = JSON.stringify(list)
+  if (text === shownLogins) return // a new element would lose the focus, or a click
+  shownLogins = text
+  logins.replaceChildren()
+  for (const [i, { page, user, url }] of list.entries()) {
+    if (page !== list[i - 1]?.page) logins.append(make('span', {}, `Open ${page} as`))
+    logins.append(make('a', { href: url, target: '_blank' }, user))
+  }
+}
+
 async function poll() {
   const read = (/** @type {string} */ path) => fetch(path).then(answer => answer.json()).catch(() => undefined)
-  const [project, open, entries] = await Promise.all([read('project.json'), read('question.json'), read('log.json')])
+  const [project, open, entries, loginLinks] = await Promise.all(['project.json', 'question.json', 'log.json', 'links.json'].map(read))
   if (project) showProject(project)
+  showLogins(loginLinks ?? [])
   questionId = open?.id
   question.hidden = !questionId
   setText(questionText, open?.text ?? '')
@@ -54,7 +70,7 @@ async function poll() {
 }
 
 document.body.prepend(make('div', { id: 'top' },
-  projectName, make('nav', { 'aria-label': 'Views' }, ...links), makeStrip(frame, send), notice, question))
+  projectName, make('nav', { 'aria-label': 'Views' }, ...links), logins, makeStrip(frame, send), notice, question))
 frame.after(log)
 addEventListener('hashchange', showView)
 showView()

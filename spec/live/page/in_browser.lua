@@ -35,17 +35,19 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
-  it('runs the page of tidelock new --web, and reloads it on save', function()
+  it('runs the page of tidelock new --web as two users, and reloads it on save', function()
     local p = P.new(0)
     finally(function() p:close() end)
     p:says('new stock --web --dir ' .. p.dir, 0)
-    p:background('dev ' .. p:path 'stock.lua', 'dev', ('TMPDIR=%s '):format(p.dir))
+    p:background('dev --users ann,bob --http-host stock.localhost ' .. p:path 'stock.lua', 'dev', ('TMPDIR=%s '):format(p.dir))
     local url
     p:wait('the address of the page', function()
       url = p:read 'dev.said':match 'Your page: (%S+)\n'
       return url
     end)
-    local code, said = P.sh(('node spec/live/page/new_web.mjs %s %s %s 2>&1'):format(url, p:path 'stock.html', os.getenv('SHOTS') or ''))
+    local dev_url = p:read 'dev.said':match 'In a browser, (%S+)'
+    local code, said = P.sh(('node spec/live/page/new_web.mjs %s %s %s %s 2>&1'):format(url, dev_url, p:path 'stock.html',
+      os.getenv('SHOTS') or ''))
     assert.equal(0, code, said)
   end)
 
