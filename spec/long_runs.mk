@@ -50,9 +50,8 @@ screenshot: test-deps all build/.page-deps ## make the README's screenshot of de
 	@SHOTS=build/shots $(RUN_SPEC) spec/live/page/in_browser.lua --filter 'votes in the poll'
 	@cp build/shots/poll-has-a-vote.png examples/demos/dev.png
 
-test-shipping: test-deps build/.page-deps ## as root, follow lua/help/shipping.md from the npm packages of `make dist`, in Chromium (SHOTS=FOLDER)
-	@$(MAKE) --no-print-directory dist
-	@sh spec/live/page/shipping.sh $(DIST)/*.tgz
+test-shipping: test-deps all npm build/.page-deps ## as root, follow lua/help/shipping.md with nginx and Vite, in Chromium (SHOTS=FOLDER)
+	@sh spec/live/page/shipping.sh $(BUILD)/tidelock
 
 exhaustive: test-deps all ## sim --exhaustive 4: 20 services with a mistake, their twins, the examples (ONLY="bugs seeds examples")
 	@luajit spec/bench/exhaustive.lua $(BUILD)/tidelock $(ONLY)

@@ -219,6 +219,7 @@ index.terms = {
     change port, dev port, port in use, address in use, port conflict, save data, data disappears, two clusters, hot reload,
     address already in use, eaddrinuse, port taken, custom port, save game, save state, keep state, survive restart, data gone,
     data lost restart, where data stored, storage location]],
+  ['dev#open-your-page-as-a-user'] = [[login link, two tabs, two users]],
   ['dev#call-dev-from-your-own-page'] = [[vite, webpack, localhost, browser dev server]],
   ['dev#run-a-migration-again'] = [[rerun migration, repeat migration, redo migration, wrong migration]],
 
@@ -576,11 +577,12 @@ index.terms = {
   ['shipping'] = [[prototype production, dev to production, web app, full stack, deploy app, publish app, go online, launch, ship,
     put online, web tutorial, first app, deploy to server]],
   ['shipping#write-the-page'] = [[html example, form, vanilla javascript]],
-  ['shipping#pack-it'] = [[move data production, move dev data, vite build, bundle]],
+  ['shipping#pack-it'] = [[move data production, move dev data]],
   ['shipping#start-three-nodes'] = [[move data production, real nodes]],
   ['shipping#trust-a-login-provider'] = [[move prototype users, real login provider]],
   ['shipping#put-nginx-in-front'] = [[nginx, nginx config, custom domain, https, ssl, domain, letsencrypt, lets encrypt, certbot, wss,
     tls]],
+  ['shipping#use-vite'] = [[vite build, bundle]],
 
   ['simulator'] = [[simulator, fuzz, fuzzing, simulate faults, simulate crash, deterministic simulation, fault testing, chaos, test crashes,
     test faults, random testing, simulate partition, simulate service, deterministic testing]],

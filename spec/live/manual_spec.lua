@@ -321,7 +321,7 @@ describe('the manual', function()
         for start in pairs(not_run) do if command.line:sub(1, #start) == start then why = start end end
         if why then left_out[why] = true else commands[#commands + 1] = command end
       end
-      if #commands > 0 and name ~= 'tutorial' and name ~= 'shipping' then -- tutorial_spec.lua and page/shipping.mjs follow those
+      if #commands > 0 and name ~= 'tutorial' and name ~= 'shipping' then -- tutorial_spec.lua and shipping_spec.lua follow those
         it('runs the commands of ' .. name, function()
           for _, command in ipairs(commands) do
             for word, other in pairs(words[name] or {}) do

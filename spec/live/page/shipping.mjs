@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { execSync, spawn } from 'node:child_process'
 import { createSign, generateKeyPairSync } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:https'
 import { openBrowser } from './browser.mjs'
 
 const [manual, shots] = process.argv.slice(2)
@@ -27,15 +28,17 @@ async function type(line) {
 }
 
 function edit(block) {
-  const [, path, action, code] = /^(?:--|<!--) (\S+): (.*?)(?: -->)?\n([^]*)/.exec(block)
-  const above = /^insert above "(.*)"$/.exec(action)?.[1]
-  assert(above || action === 'a new file', action)
-  writeFileSync(path, above ? readFileSync(path, 'utf8').replace(`\n${above}\n`, () => `\n${code}${above}\n`) : code)
+  const [, path, above, code] = /^\S+ (\S+): insert above (?:the first )?"(.*)"(?: -->)?\n([^]*)/.exec(block)
+  const text = readFileSync(path, 'utf8')
+  assert(text.includes(`\n${above}\n`), `${path} has no line ${above}`)
+  writeFileSync(path, text.replace(`\n${above}\n`, () => `\n${code}${above}\n`))
 }
 
 // The login provider.
 const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
-writeFileSync('jwks.json', JSON.stringify({ keys: [{ ...publicKey.export({ format: 'jwk' }), kid: 'one', alg: 'RS256' }] }))
+const keySet = JSON.stringify({ keys: [{ ...publicKey.export({ format: 'jwk' }), kid: 'one', alg: 'RS256' }] })
+const pem = readFileSync('/etc/ssl/private/db.example.pem')
+const provider = createServer({ key: pem, cert: pem }, (_, response) => response.end(keySet)).listen(443, '127.0.0.1')
 function idToken(sub) {
   const signed = [{ alg: 'RS256', kid: 'one' }, { iss: 'https://login.example', aud: 'board', sub, exp: Math.floor(Date.now() / 1000) + 3600 }]
     .map(part => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.')
@@ -43,48 +46,70 @@ function idToken(sub) {
 }
 
 const browser = await openBrowser(shots)
-let page, devCredential
-const shows = text => page.until(`document.getElementById('posts')?.textContent.includes(${JSON.stringify(text)})`)
-async function submit(form, text) {
+const ann = await browser.open('about:blank'), bob = await browser.open('about:blank')
+const links = {}
+const shows = (page, text) => page.until(`document.body?.innerText.includes(${JSON.stringify(text)})`)
+const showsPost = (page, text, author) => page.until(`document.getElementById('posts')?.textContent.split('\\n')
+  .some(line => line.includes(${JSON.stringify(text)}) && line.includes(${JSON.stringify(author)}))`)
+
+async function submit(page, form, text) {
+  await page.until(`document.getElementById('${form}')?.onsubmit != null`)
   await page.run(`document.querySelector('#${form} input').select()`)
   await page.type(text)
   await page.press('Enter')
 }
 
-async function logIn(token) {
-  await submit('login', token)
-  await page.until("document.querySelector('#login input').value === ''")
+async function postBoth(text, issuer) {
+  for (const [page, other, user] of [[ann, bob, 'ann'], [bob, ann, 'bob']]) {
+    await shows(page, `Logged in as ${issuer}|${user}`)
+    await submit(page, 'post', text)
+    await showsPost(other, text, `${issuer}|${user}`)
+  }
 }
 
 // What the reader does and sees at the end of a section.
 const READER = {
-  async 'Run both'(url) {
-    await untilPrinted(/ready in/)
-    devCredential = (await untilPrinted(/(eyJ\S+) +# dev/))[1]
-    page = await browser.open(url)
-    await submit('post', 'as a guest')
-    await shows('log in with')
-    await logIn(devCredential)
-    await submit('post', 'from the prototype')
-    await shows('dev|ann')
+  async 'Start a prototype'() {
+    for (const [user, page] of Object.entries({ ann, bob })) {
+      links[user] = new URL((await untilPrinted(new RegExp(`as ${user}: (\\S+)\\n`)))[1])
+      await page.send('Page.navigate', { url: links[user].href })
+      await shows(page, `Logged in as dev|${user}`)
+    }
   },
-  'Change the schema': () => shows('"likes":0'),
+  'Write the service': () => untilPrinted(/board deployed again/),
+  'Write the page': () => postBoth('from the prototype', 'dev'),
+  'Change the schema': () => shows(ann, '"likes":0'),
+  'Trust a login provider': () => new Promise(resolve => provider.close(resolve)), // nginx needs its port
   async 'Put nginx in front'(url) {
-    await page.go(url)
-    await shows('from the prototype')
-    await submit('login', devCredential)
-    await shows('issuer')
-    await logIn(idToken('bob'))
-    await submit('post', 'in production')
-    await shows('https://login.example|bob')
+    await ann.go(url)
+    await submit(ann, 'login', links.ann.hash.split('=')[1])
+    await shows(ann, 'issuer')
+    await submit(ann, 'login', idToken('ann'))
+    await showsPost(ann, 'from the prototype', 'dev|bob')
+    await bob.send('Page.navigate', { url: `${url}#tidelock_dev_login=${idToken('eve')}` })
+    await bob.until("document.getElementById('post')?.onsubmit != null && location.host === 'db.example'")
+    assert.equal(await bob.run('location.hash + sessionStorage.length'), '0') // a valid credential in a link logs nobody in here
+    await submit(bob, 'login', idToken('bob'))
+    await postBoth('in production', 'https://login.example')
+    for (const name of ['cluster.key', 'prototype.snapshot', 'board.lua'])
+      assert.equal(await ann.run(`fetch('${name}').then(answer => answer.status)`), 404, name)
   },
   async 'Back up'() {
     const [, leader] = /node (\d) leads/.exec(await type('tidelock status'))
     execSync(`kill -9 $(cat node${leader}.pid)`)
-    await submit('post', 'without the leader')
-    await shows('without the leader')
-    assert.equal((await type('tidelock query board.posts')).match(/"author"/g).length, 3)
-    assert.doesNotMatch(await type('git init -q && git add -A --dry-run -- . ":!node_modules"'), /\.key|\.snapshot|data\d|\.dev/)
+    await postBoth('without the leader', 'https://login.example')
+    assert.equal((await type('tidelock query board.posts')).match(/"author"/g).length, 6)
+    assert.doesNotMatch(await type('git init -q && git add -A --dry-run'), /\.key|\.snapshot|data\d|\.dev/)
+  },
+  async 'Use Vite'(url) {
+    await untilPrinted(/ready in/)
+    await ann.send('Page.navigate', { url: url + links.ann.hash })
+    await shows(ann, 'Logged in as dev|ann')
+    await showsPost(ann, 'from the prototype', 'dev|bob')
+    await type('kill %?board.dev; wait %?board.dev; cd ..; tidelock dev board.lua --data .board.dev --http-files web/dist &')
+    const [, built] = await untilPrinted(/Your page: (\S+\/index\.html)\n/)
+    await bob.go(built)
+    await showsPost(bob, 'from the prototype', 'dev|ann')
   },
 }
 
@@ -100,7 +125,7 @@ for (const section of sections) {
         for (const line of block.replace(/^N=1 /, `N=${n} `).trim().split('\n')) await type(line)
     }
     await READER[title]?.(/Open (http\S+?)[.,] /.exec(section)?.[1])
-  }, ...page ? [page] : [])
+  }, ann, bob)
 }
 await browser.close()
 process.exit(0)
