@@ -100,6 +100,7 @@ case $1 in
     as_user make
     as_user make clean
 
+    chown -R root: . # git refuses the history of another user's clone
     make test
     echo 'the cases without root (<) and as root (>):'
     cases | diff /fresh/cases - || fail 'they differ'
