@@ -200,6 +200,19 @@ describe('make', function()
       assert_says(said, '[' .. tree .. '/build/unpacked/share/zoneinfo]')
     end)
 
+    it('finds what it has unpacked with any SHELL', function()
+      local status, said = make(LIBEV, 'SHELL=/bin/bash build/release/program', USER)
+      assert.equal(0, status, said)
+    end)
+
+    it('uninstalls only the libraries that it has bundled', function()
+      assert.equal(0, (make(LIBEV, 'build/release/program', USER)))
+      P.sh(('cd %s && sh src/package/bundle.sh build/release/program ../prefix/lib/tidelock'):format(tree))
+      p:write('prefix/lib/tidelock/libmine.so', '')
+      assert.equal(0, (make(LIBEV, 'uninstall PREFIX=../prefix', USER)))
+      assert.equal('libmine.so\n', (select(2, P.sh('ls ' .. p:path 'prefix/lib/tidelock'))))
+    end)
+
     it('makes no bundle for the tools of the tests', function()
       local status, said, commands = make('absent:lua-busted', '', USER)
       assert.same({ 0, 'update\ndownload libyaml-dev lua-busted\n' }, { status, commands }, said)
@@ -292,6 +305,22 @@ describe('make', function()
         assert.same({ 2, 'update\n' }, { status, commands }, said)
         assert_says(said, 'apt cannot install clang, because that would remove or break these packages:\n  nginx-extras\nmake never')
       end
+    end)
+
+    it('refuses libtidelock with the LuaJIT that version 0.10.0 has unpacked', function()
+      assert.equal(0, (make(LUAJIT, '')))
+      P.sh(('cd %s/build && rm -r lib unpacked/packages .build-deps'):format(tree))
+      assert_says(select(2, make(LUAJIT, 'system-libraries')), 'cannot install or package libtidelock')
+    end)
+
+    it('returns build/ to the owner of the source also if root fails to install, but not the staged files', function()
+      if select(2, P.sh 'id -u') ~= '0\n' or P.sh('chown 65534 ' .. tree) ~= 0 then return pending 'only root may give a file away' end
+      P.sh(('mkdir -p %s/build/stage/usr'):format(tree))
+      local function owners() return (select(2, P.sh(('cd %s && stat -c %%u build build/stage/usr'):format(tree)))) end
+      make('', '-n install DESTDIR=build/stage')
+      assert.equal('0\n0\n', owners())
+      assert.equal(2, (make('', 'install DESTDIR=build/stage')))
+      assert.equal('65534\n0\n', owners())
     end)
 
     it('refuses to install or package a library with the unpacked LuaJIT, until the conflict is gone', function()

@@ -10,7 +10,8 @@ UNUSABLE = $(shell luajit -e "for version in pairs(require('spec.support.needs')
 usable_binaries_of = $(call binaries_of,$(filter-out $(UNUSABLE),$(1)))
 # The first two were written for Debian 12. These flags let them build with the packages and the compiler of this machine.
 RELEASED_FLAGS = CFLAGS='-O0 -g0 -pipe -Wno-implicit-function-declaration' WARN= WERROR= BUILD_NEEDS= LAB=no \
-                 LLHTTP='$(abspath $(LLHTTP))' LLHTTP_SRC='$(LLHTTP_SRC)' EV_LIBS='$(EV_LIBS) $(LLHTTP_LIBS)'
+                 LLHTTP='$(abspath $(LLHTTP))' LLHTTP_CFLAGS='-I$(abspath $(LLHTTP)/../include/llhttp)' \
+                 LLHTTP_SRC='$(LLHTTP_SRC)' EV_LIBS='$(EV_LIBS) $(LLHTTP_LIBS)'
 
 .PHONY: released
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# package/bundle.sh: installs in FOLDER the libraries that BINARY loads from build/unpacked, and names them.
+# package/bundle.sh: installs in FOLDER the libraries that BINARY loads from build/unpacked, and names them, also in FOLDER/bundled.
 #
 #   bundle.sh BINARY FOLDER
 set -eu
@@ -16,6 +16,7 @@ bundled=
 for library in $libedit $(echo "$loaded" | awk '$2 == "=>" { print $1 }' | sort -u); do
   [ -e "$unpacked/$library" ] || continue
   install -D -m 644 "$unpacked/$library" "$folder/$library"
+  echo "$library" >> "$folder/bundled"
   bundled="$bundled $library"
 done
 

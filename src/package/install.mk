@@ -31,20 +31,23 @@ $(MANUAL)/tidelock.1: $(BUILD)/tidelock src/package/manual.lua
 
 manual: $(MANUAL)/tidelock.1 ## make the manual pages, build/release/man
 
-# The libraries that a build without root brings with it.
+# The libraries that a build without root brings with it. bundle.sh lists them, because the folder may have files of the user too.
 BUNDLE_DIR = $(DESTDIR)$(PREFIX)/lib/tidelock
+REMOVE_BUNDLE = test ! -f $(BUNDLE_DIR)/bundled || (cd $(BUNDLE_DIR) && rm -f $$(cat bundled) bundled)
 
 # Root installs packages in place of what was unpacked. Whatever happens, it returns what it has built to the owner of the source.
-# The libraries need a second make, because only the first finds out whether the build has a bundle.
-IS_ROOT = $(filter 0,$(shell id -u))
-RETURN_BUILD = chown -hR --from=0 --reference=. build 2> /dev/null || :
-install: | $(filter all core library manual lab site demo test,$(MAKECMDGOALS)) ## install the binary, libtidelock, manual pages, completion and examples: PREFIX=/usr/local DESTDIR=
-	+$(Q)$(if $(IS_ROOT),trap '$(RETURN_BUILD)' EXIT; trap 'exit 130' HUP INT TERM;) \
+# The libraries need a second make, because only the first finds out whether the build has a bundle. `make -n` runs this recipe too.
+IS_ROOT    = $(filter 0,$(shell id -u))
+IS_DRY_RUN = $(findstring n,$(firstword -$(MAKEFLAGS)))
+RETURN_BUILD = find build -path "$$(realpath -m --relative-to=. $(or $(DESTDIR),$(PREFIX),/))" -prune \
+  -o -user 0 -exec chown -h --reference=. {} + 2> /dev/null || :
+install: | $(filter $(BUILD_GOALS),$(MAKECMDGOALS)) ## install the binary, libtidelock, manual pages, completion and examples: PREFIX=/usr/local DESTDIR=
+	+$(Q)$(if $(IS_ROOT),$(if $(IS_DRY_RUN),,trap '$(RETURN_BUILD)' EXIT; trap 'exit 130' HUP INT TERM;)) \
 	  $(MAKE) --no-print-directory $(if $(IS_ROOT),system-libraries) install-command \
 	  $(if $(LIBRARY_INSTALLS),&& { test -e $(BUNDLE) || $(MAKE) --no-print-directory $(LIBRARY_INSTALLS); })
 
 install-command: all manual
-	$(Q)rm -f $(BUNDLE_DIR)/lib*.so*
+	$(Q)$(REMOVE_BUNDLE)
 	$(Q)test ! -e $(BUNDLE) || sh src/package/bundle.sh $(BUILD)/tidelock $(BUNDLE_DIR)
 	$(Q)install -D -m 755 $(BUILD)/tidelock $(DESTDIR)$(PREFIX)/bin/tidelock
 	$(Q)for f in $$(find examples -type f) $(addprefix lua/tidelock/,$(TYPES:=.lua)); do \
@@ -58,5 +61,5 @@ install-command: all manual
 uninstall: ## take out what install put in
 	$(Q)rm -rf $(DESTDIR)$(PREFIX)/bin/tidelock $(SHARE)/tidelock $(SHARE)/man/man1/tidelock.1 $(SHARE)/man/man7/tidelock-*.7 \
 	  $(SHARE)/bash-completion/completions/tidelock $(SHARE)/$(ZSH_FUNCTIONS)/_tidelock $(SHARE)/fish/vendor_completions.d/tidelock.fish
-	$(Q)rm -f $(BUNDLE_DIR)/lib*.so*
+	$(Q)$(REMOVE_BUNDLE)
 	$(Q)rmdir $(BUNDLE_DIR) 2> /dev/null || :

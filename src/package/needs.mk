@@ -46,7 +46,8 @@ build/.build-deps: SOURCE_PACKAGES := node-llhttp libmsgpack-dev
 LINKED_PACKAGES = $(filter-out libmsgpack%,$(filter %-dev,$(UNPACKABLE)))
 
 # Every recipe and $(shell) finds what is in build/unpacked. The folder can appear while make runs, which $(wildcard) would not notice.
-SHELL = /bin/sh$(if $(realpath build/unpacked), src/package/unpacked_shell.sh)
+GIVEN_SHELL := $(SHELL)
+override SHELL = $(if $(realpath build/unpacked),/bin/sh src/package/unpacked_shell.sh )$(GIVEN_SHELL)
 
 # This link exists if the build uses unpacked libraries. Its binaries then look for them in ../lib/tidelock, as those of the portable
 # release do, so they need no change when they are installed. Unlike RUNPATH, RPATH also applies to the libraries' own dependencies.

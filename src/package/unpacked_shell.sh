@@ -1,6 +1,8 @@
 #!/bin/sh
-# package/unpacked_shell.sh: the shell of make while build/unpacked exists. Compilers, specs and the builds of releases then find
-# what is unpacked there before what the system has.
+# package/unpacked_shell.sh: starts the shell of make while build/unpacked exists. Compilers, specs and the builds of releases then
+# find what is unpacked there before what the system has.
+#
+#   unpacked_shell.sh SHELL ARGUMENT...
 prefix=$PWD/build/unpacked
 
 export PATH="$prefix/bin:$PATH"
@@ -16,4 +18,4 @@ done
 [ ! -d "$prefix/share/zoneinfo" ] || export TZDIR="${TZDIR:-$prefix/share/zoneinfo}"
 [ ! -e "$prefix/etc/ssl/openssl.cnf" ] || export OPENSSL_CONF="${OPENSSL_CONF:-$prefix/etc/ssl/openssl.cnf}"
 
-exec /bin/sh "$@"
+exec "$@"
