@@ -157,7 +157,7 @@ local PAGE = [[
   const showError = error => { document.querySelector('#error').textContent = error?.message ?? '' }
 
   function showUser(user) {
-    const advice = isLoopback ? ' To log in, open a link that tidelock dev has printed.' : ''
+    const advice = isLoopback ? ' Under tidelock dev, calls still run, but without ctx.user. To log in, open a link that it has printed.' : ''
     document.querySelector('#user').textContent = user ? `Logged in as ${user}` : `Not logged in.${advice}`
   }
   showUser()

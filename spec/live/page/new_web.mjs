@@ -28,7 +28,7 @@ const [annsLink, bobsLink] = await dev.run('[...document.querySelectorAll("#logi
 
 await browser.step("the links of dev's page make two windows two users", async () => {
   await shows(dev, '#logins', 'Open stock.html asannbob')
-  await shows(one, '#user', 'Not logged in. To log in, open a link that tidelock dev has printed.')
+  await shows(one, '#user', 'Not logged in. Under tidelock dev, calls still run, but without ctx.user. To log in, open a link that it has printed.')
   await one.send('Page.navigate', { url: annsLink }) // only the fragment changes, so the page is not loaded again
   await other.go('about:blank')
   await other.send('Page.navigate', { url: bobsLink })
