@@ -202,13 +202,28 @@ static void claim_memory(struct building *building)
     building->claimed = building->claim.bytes;
 }
 
-/* A failed allocation would abort the node. The estimate is a low one, so that no snapshot is refused that would fit. */
+/* Returns less than a state can take, so that a start refuses no snapshot that would fit. */
+static uint64_t least_memory(uint64_t rows, uint64_t bytes)
+{
+    enum { POOLED_OVERHEAD_BYTES = 16 };
+    return bytes + rows * (memory_is_scarce() ? ROW_OVERHEAD_BYTES / 2 : POOLED_OVERHEAD_BYTES);
+}
+
+/* Returns what a state really takes. The allocator rounds the size of each row up, which adds up to a sixteenth. */
+static uint64_t expected_memory(uint64_t rows, uint64_t bytes)
+{
+    const uint64_t footprint = bytes + rows * ROW_OVERHEAD_BYTES;
+    return footprint + footprint / 16;
+}
+
+/* A failed allocation would abort the node. One that has a state can do without the snapshot, so it takes no risk. */
 static bool fits_memory(const struct row_source *source, const struct machine_options *options)
 {
-    enum { POOLED_OVERHEAD_BYTES = 16, MIB = 1024 * 1024 };
-    const uint64_t overhead = memory_is_scarce() ? ROW_OVERHEAD_BYTES / 2 : POOLED_OVERHEAD_BYTES;
-    const uint64_t held = options->held_bytes + options->held_rows * overhead;
-    const uint64_t needed = source->head.bytes + source->head.rows * overhead;
+    enum { MIB = 1024 * 1024 };
+    const struct snapshot_head *head = &source->head;
+    const uint64_t held = expected_memory(options->held_rows, options->held_bytes);
+    const uint64_t needed =
+        held > 0 ? expected_memory(head->rows, head->bytes) : least_memory(head->rows, head->bytes);
     if (held + needed <= memory_usable())
         return true;
     snapshot_say(source->why, "%s: its state needs at least %llu MiB, and only %llu MiB are available%s",
