@@ -23,13 +23,16 @@ enum memory_share {
     MEMORY_OUTPUT,     /* answers and notifications that clients have yet to read */
     MEMORY_LOG,        /* recent log entries, including those that are yet to be written or applied */
     MEMORY_LINK,       /* messages on their way to one other member */
-    MEMORY_VIEWS,      /* old rows that only long queries still see */
+    MEMORY_VIEWS,      /* old rows that views may hold beyond the share of the state */
     MEMORY_EVENTS,     /* events kept for watches */
     MEMORY_STREAMS,    /* each of: live queries with their followers, and watches */
     MEMORY_LIVE_READS, /* the keys that live queries have read */
     MEMORY_STATE,      /* the rows of the state: all that the other shares leave */
     MEMORY_SHARES
 };
+
+/* A state within this part of the memory fits twice: beside the old rows of a snapshot, or beside a state that replaces it. */
+enum { MEMORY_HEADROOM_PERCENT = 40 };
 
 struct memory_limit {
     uint64_t bytes;

@@ -73,6 +73,13 @@ static void run_snapshot_job(void *context, void *job)
     snapshot_job_run(job, ((struct node *)context)->snapshot_disk);
 }
 
+/* Until an old state is freed, the new one has less memory than its views count on. */
+static bool snapshot_job_is_urgent(const void *argument)
+{
+    const struct snapshot_job *job = argument;
+    return job->is_urgent || job->type == SNAPSHOT_JOB_FREE;
+}
+
 static void run_transfer_job(void *context, void *job)
 {
     snapshot_job_run(job, ((struct node *)context)->transfer_disk);
@@ -86,6 +93,11 @@ static void snapshot_job_done(void *owner, void *job)
 static void run_view_job(void *context, void *job)
 {
     view_job_run(job, context);
+}
+
+static bool view_job_is_urgent(const void *job)
+{
+    return ((const struct view_job *)job)->is_urgent;
 }
 
 static bool rest_reader(void *context)
@@ -120,12 +132,14 @@ static void drop_view_job(void *job)
 
 const struct worker_ops node_reader_ops = {.name = "tidelock-read",
                                            .nice = 10,
+                                           .is_urgent = view_job_is_urgent,
                                            .run = run_view_job,
                                            .rest = rest_reader,
                                            .done = view_job_done,
                                            .drop = drop_view_job};
 const struct worker_ops node_snapshot_ops = {.name = "tidelock-snap",
                                              .nice = 19,
+                                             .is_urgent = snapshot_job_is_urgent,
                                              .run = run_snapshot_job,
                                              .done = snapshot_job_done,
                                              .drop = drop_snapshot_job};

@@ -4,6 +4,7 @@
 
 #include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
+#include "replica/shared/health.h"
 #include "replica/shared/shared.h"
 #include "replica/state/state.h"
 #include "wire/metrics_write.h"
@@ -79,6 +80,13 @@ static void write_state(const struct replica *replica, struct buffer *out)
     metrics_gauge(out, "tidelock_state_memory_limit_bytes",
                   "The limit state_bytes, which bounds that memory; 0 if there is none.",
                   (double)machine->state_bytes);
+    metrics_counter(
+        out, "tidelock_memory_pauses_total",
+        "Times that this node has applied no entries until a snapshot or a long query released old rows.",
+        (double)replica->applier.pause.count);
+    metrics_counter(out, "tidelock_memory_pause_seconds_total",
+                    "The time of those pauses, including a present one.",
+                    (double)(replica->applier.pause.total_ms + replica_paused_ms(replica)) / 1000);
     metrics_gauge(out, "tidelock_quota_used_bytes", "Bytes of the state that the limit quota bounds.",
                   (double)machine->quota_bytes);
     metrics_gauge(out, "tidelock_lua_memory_bytes", "Memory of the services' Lua.", (double)machine->lua_bytes);

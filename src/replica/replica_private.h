@@ -78,6 +78,7 @@ struct replica_config {
     bool may_be_displaced;
     bool limits_clock_jumps;
     bool link_deadlines;
+    struct tree_room view_room;
 };
 
 enum { EVENT_LABELS = 8, EVENT_LABEL_BYTES = 64 };

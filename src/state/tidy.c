@@ -130,7 +130,7 @@ static bool has_view_of_last_round(const struct tree *tree)
 static bool needs_round(const struct tree *tree)
 {
     /* Writes between two steps can put a node behind the walk, so a round can miss some. */
-    const bool has_missed = tree->pool.closed_chunks > 0 && !tree->sweeping;
+    const bool has_missed = tree->pool.closed_chunks > 0 && tree->released == NULL;
     return (has_missed || pool_is_sparse(&tree->pool)) && !has_view_of_last_round(tree);
 }
 

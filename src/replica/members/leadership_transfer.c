@@ -89,8 +89,9 @@ static enum raft_standing own_standing(struct replica *replica)
         return RAFT_UNABLE; /* the leader does not know, and may prefer it */
     if (!replica_is_parked(replica) && disk_space_was_full(replica))
         return RAFT_LAST_CHOICE; /* it would refuse commands */
+    const bool is_behind = replica->applier.catching_up.is_far_behind || replica_is_paused(replica);
     if (!replica_is_parked(replica))
-        return replica->applier.catching_up.is_far_behind ? RAFT_FAR_BEHIND : RAFT_ABLE;
+        return is_behind ? RAFT_FAR_BEHIND : RAFT_ABLE;
     const bool waits = replica->machine.parked_at == 0 && replica->divergence.state == DIVERGE_NONE;
     return waits && is_common(replica, replica->config.fingerprint, replica->runtime.newest) ? RAFT_LAST_CHOICE
                                                                                              : RAFT_UNABLE;

@@ -14,6 +14,7 @@
 #include "replica/disk_space/disk_space.h"
 #include "replica/reads/reads.h"
 #include "replica/replica_private.h"
+#include "replica/shared/health.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/shared.h"
@@ -285,6 +286,7 @@ void request_peer_ended(struct replica *replica, node_id id)
 static bool is_stuck(const struct replica *replica, const struct read_wait *wait)
 {
     return wait->index > replica->applier.applied + READ_FAR_ENTRIES || disk_space_refuses(replica) ||
+           replica_is_paused(replica) ||
            replica->now.boot_ms > wait->told_at + replica->core.options.election_timeout_ms;
 }
 

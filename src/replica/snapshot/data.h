@@ -50,6 +50,7 @@ struct snapshot_writer {
     struct hash128 digest;
     bool confirmed; /* a majority has that digest; nothing else allows the file to be published */
     struct machine_frozen *frozen;
+    bool is_urgent; /* the frozen state lacked headroom, so its file is written at normal priority */
     struct snapshot_progress progress;
     uint64_t appended;      /* cache.appended when the state was frozen */
     uint64_t work;          /* policy.work when the state was frozen */

@@ -1,0 +1,16 @@
+/* state/room.h - how much memory the views of a tree may hold. tree_make_room (state/tree.h) applies it. */
+#ifndef STATE_ROOM_H
+#define STATE_ROOM_H
+
+#include <stdint.h>
+
+/* A tree is within its room if its views hold at most `views` bytes of old rows, or if all its memory is at most `all`. */
+struct tree_room {
+    uint64_t views; /* 0: there is no bound */
+    uint64_t all;
+    /* The old rows that the view of tree_allow_copy sees do not count for `views` while the tree's footprint is at most this, and
+     * was so when that view was taken. They are at most one copy of the tree. */
+    uint64_t copy_max;
+};
+
+#endif
