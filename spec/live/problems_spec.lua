@@ -99,6 +99,29 @@ describe('the problems of a node', function()
   end)
 end)
 
+describe('a problem with memory', function()
+  -- Returns what the rows say about a status, which is a Lua table as text.
+  local function problem(code, status)
+    local _, said = P.sh(([[%s run -e "for _, found in ipairs(require 'tools.native.problems'(%s)) do
+      if found.code == '%s' then print(found.severity, found.message, found.advice) end end" 2>&1]]):format(P.BIN, status, code))
+    return said
+  end
+
+  it('is a warning during a pause, and a notice for an hour after it', function()
+    assert.matches('^warning.*no entries for 1%.5 s.*40%% of', problem('apply_paused', '{ memory = { pauses = { present_ms = 1500 } } }'))
+    local after = '{ memory = { pauses = { present_ms = 0, last_ms = 1500, total_ms = 4000, last_ago_ms = %d } } }'
+    assert.equal('', problem('apply_paused', after:format(60000)))
+    assert.matches('^notice.*for 1%.5 s, 60 seconds ago.*4%.0 s', problem('memory_pauses', after:format(60000)))
+    assert.equal('', problem('memory_pauses', after:format(3600000)))
+  end)
+
+  it('names what fills the state', function()
+    local full = '{ memory = { state = 9000 }, service = { limits = { state_bytes = 10000 } }, sessions = 7, service_rows = %d }'
+    assert.matches('90%% of the limit state_bytes; at.*\tdelete rows', problem('state_near_limit', full:format(150)))
+    assert.matches('mostly for 7 sessions.*\tlet clients advance done_below', problem('state_near_limit', full:format(1)))
+  end)
+end)
+
 describe('a state above 40 % of the memory', function()
   it('is a notice, which changes no exit code', function()
     local p = P.new(1)
