@@ -80,4 +80,7 @@ void pause_turn(struct replica *replica)
     const bool has_other_cause = pause_allows_entries(replica) && applier->jobs == 0 && !applier->reading;
     if (applier->pause.since != 0 && has_other_cause)
         end_pause(replica);
+    /* Nodes that pause together stop at different entries. A voter that only stops a little later is no successor. */
+    if (replica_is_paused(replica) && replica_paused_ms(replica) < replica->core.options.election_timeout_ms)
+        replica->applier.pause.commit = replica->core.effects.commit_index;
 }
