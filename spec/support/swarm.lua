@@ -8,6 +8,25 @@ C.log_setup(os.getenv('LOG') and C.LOG_DEBUG or C.LOG_ERROR, C.LOG_TEXT)
 
 local M = { C = C }
 local bundles, governed
+local packed -- the bundles of the present run, which C borrows
+
+-- A snapshot format that keeps every row.
+M.FORMAT = [[return { name = 'packed', version = 1,
+  write = function(out, view)
+    for mount, name, map in view:maps() do
+      for key, value, expires in map:pairs() do out:pack { mount, name, key, value, expires } end
+    end
+  end,
+  read = function(inp, ctx)
+    while true do
+      local more, row = inp:unpack()
+      if not more then return true end
+      local mount, name, key, value, expires = unpack(row)
+      ctx.db[mount][name]:put(key, value, expires and { expires = expires })
+    end
+  end }]]
+
+M.PAUSE_COUNTS = { 'begun', 'recalled', 'handovers', 'cancelled', 'formats_given_up', 'installed' }
 
 -- A leader may hand over to a higher priority just after a write. Status is then right that nobody leads, and is compared with a new write.
 local ELECTIONS_MAX = 3
@@ -39,6 +58,14 @@ local function with_policy(list)
   return machine.pack { machine.unpack(list)[1], bundle }
 end
 
+-- Adds a snapshot format in Lua to a list of bundles.
+local function with_format(packed_list)
+  local machine = require 'spec.support.machine'
+  local list = machine.unpack(packed_list)
+  list[#list + 1] = assert(machine.format(M.FORMAT))
+  return machine.pack(list)
+end
+
 function M.run(seed, options, traced)
   if not bundles then
     local buffer = core.buffer()
@@ -47,8 +74,10 @@ function M.run(seed, options, traced)
   end
   local books = ffi.gc(C.builtin_new(seed), C.builtin_free)
   governed = governed or with_policy(bundles)
+  packed = options and options.churn == 2 and governed or bundles
+  if options and options.format then packed = with_format(packed) end
   local o = ffi.new('struct swarm_options', { seed = seed, clients = 8, commands_per_second = 100, fault_ms = 15000,
-    faults = -1ULL, bundles = core.slice(options and options.churn == 2 and governed or bundles), workload = C.builtin_workload(books) })
+    faults = -1ULL, bundles = core.slice(packed), workload = C.builtin_workload(books) })
   for k, v in pairs(options or {}) do o[k] = v end
   local swarm = ffi.gc(C.swarm_new(o), C.swarm_free)
   local r, transcript = ffi.new('struct swarm_report'), traced and core.buffer()
@@ -63,6 +92,9 @@ function M.run(seed, options, traced)
     'removed', 'lost', 'worn', 'erased', 'rotted', 'refusals', 'rescues', 'streams_ended', 'events_watched' }
   for _, name in ipairs(numbers) do out[name] = tonumber(r[name]) end
   out.at = tonumber(C.replica_world_now(C.swarm_world(swarm)))
+  out.pauses = {}
+  for _, name in ipairs(M.PAUSE_COUNTS) do out.pauses[name] = tonumber(C.replica_world_pauses(C.swarm_world(swarm))[name]) end
+  out.round_trips = tonumber(C.replica_world_hooks(C.swarm_world(swarm)).round_trips)
   C.swarm_free(ffi.gc(swarm, nil))
   C.builtin_free(ffi.gc(books, nil))
   return out, traced and core.buffer_text(transcript)

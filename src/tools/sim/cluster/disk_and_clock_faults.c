@@ -284,6 +284,13 @@ void replica_world_slow_snapshots(struct replica_world *world, uint32_t node, ui
     world->nodes[node].snapshot_ms_max = snapshot_ms_max;
 }
 
+void replica_world_hang_snapshots(struct replica_world *world, uint32_t node, uint64_t ms)
+{
+    struct world_thread *thread = &world->nodes[node].snapshots;
+    if (world->now + ms > thread->busy)
+        thread->busy = world->now + ms;
+}
+
 struct sum {
     struct disk *disk;
     uint64_t bytes;

@@ -135,6 +135,21 @@ const struct replica_world_hooks *replica_world_hooks(const struct replica_world
 /* From its next start on the node has so much memory for its services, where the others have options.lua_bytes_max. */
 void replica_world_memory(struct replica_world *world, uint32_t node, size_t lua_bytes_max);
 
+/* From its next start on, the node pauses while its views hold more than this (replica/state/pause.c). The world checks that it
+ * applies no entry meanwhile, and that a pause waits only for the node's own threads. */
+void replica_world_view_room(struct replica_world *world, uint32_t node, struct tree_room room);
+
+/* What such pauses have caused, summed over all nodes and their restarts. */
+struct replica_world_pauses {
+    uint64_t begun;
+    uint64_t recalled;         /* long queries that waited for a reader */
+    uint64_t handovers;        /* that a paused leader began */
+    uint64_t cancelled;        /* snapshots of low priority */
+    uint64_t formats_given_up; /* for the default format */
+    uint64_t installed;        /* leaders' snapshots that arrived during a pause */
+};
+const struct replica_world_pauses *replica_world_pauses(const struct replica_world *world);
+
 /* Sets what a node is started with from now on, if it differs from the others. Without a line it joins:
  * replica_world_joiner. */
 void replica_world_flags(struct replica_world *world, uint32_t node, uint64_t id, const char *line,
@@ -292,6 +307,8 @@ void replica_world_slow_replay(struct replica_world *world, uint32_t node, uint3
 /* Each job of the node's log thread takes `ms` longer. */
 void replica_world_throttle(struct replica_world *world, uint32_t node, uint32_t ms);
 void replica_world_slow_snapshots(struct replica_world *world, uint32_t node, uint32_t snapshot_ms_max);
+/* The snapshot thread of a node begins no new job for `ms`. */
+void replica_world_hang_snapshots(struct replica_world *world, uint32_t node, uint64_t ms);
 void replica_world_pause(struct replica_world *world, uint32_t node, uint64_t ms);
 /* Ends a pause at once: the events that waited for its end come now, in their order. */
 void replica_world_resume(struct replica_world *world, uint32_t node);

@@ -107,6 +107,9 @@ struct world_node {
     uint32_t write_ms_max, apply_ms_max, snapshot_ms_max;
     uint32_t babble; /* parts in a million of its frames are absurd */
     size_t lua_bytes_max;
+    struct tree_room view_room;
+    uint64_t handover_at;  /* the replica's handover.replay_retry_at after its last turn */
+    bool fetched_in_pause; /* it has a leader's whole snapshot to install, and has been paused since */
     uint64_t wake_at;
     bool woken; /* it has its turn now, whatever else may come */
     struct log_job *log_jobs[WORLD_JOBS_MAX];
@@ -176,6 +179,7 @@ struct world_news {
 struct replica_world {
     struct replica_world_options options;
     struct replica_world_hooks hooks;
+    struct replica_world_pauses pauses;
     struct prng prng;
     uint64_t now;
     uint64_t order;
@@ -243,6 +247,19 @@ void world_compare_all(struct replica_world *world);
 void world_hold_leases(struct world_node *node);
 /* Adds the entries that were applied first here to world.log. */
 void world_keep_log(struct replica_world *world, const struct machine_job *job);
+
+/* room_check.c: checks the room before each entry of this job, until it is called with NULL. */
+void world_watch_room(struct world_node *node, const struct machine_job *job);
+
+/* pauses.c: checks that a pause will end. Call it after each turn. */
+void world_check_pause(struct world_node *node);
+/* Returns the job to the replica, and counts a pause that it begins. */
+void world_machine_job_done(struct world_node *node, struct machine_job *job);
+/* A deployed format counts as running from the submission of its job until that is run, so a pause can give it up. */
+void world_begin_format(struct snapshot_job *job);
+void world_run_snapshot_job(struct world_node *node, struct snapshot_job *job);
+/* Call it before the job returns to the replica. */
+void world_count_snapshot_job(struct world_node *node, const struct snapshot_job *job);
 
 /* world_transcript.c; each does nothing when the transcript is off. */
 bool world_tells(struct world_node *node, const char *kind);

@@ -30,6 +30,8 @@ struct sim_disk {
     enum status fail_status;
     uint64_t fail_read;
     char denied[DISK_NAME_MAX];
+    void (*at_next_open)(void *context);
+    void *open_context;
     bool full;
     uint64_t size; /* 0: no bound */
     bool crashed;
@@ -236,6 +238,9 @@ static enum status sim_open(struct disk *disk, const char *text, unsigned flags,
 {
     struct sim_disk *sim_disk = sim(disk);
     struct name *name = directory_find(&sim_disk->names.now, text);
+    if (sim_disk->at_next_open != NULL)
+        sim_disk->at_next_open(sim_disk->open_context);
+    sim_disk->at_next_open = NULL;
     if (sim_disk->crashed || strcmp(text, sim_disk->denied) == 0)
         return STATUS_IO;
     if (name != NULL && (flags & DISK_EXCLUSIVE) != 0)
@@ -553,6 +558,12 @@ void sim_disk_calm(struct disk *disk)
     sim(disk)->fail_at = 0;
     sim(disk)->fail_read = 0;
     sim(disk)->next_write = KEEP;
+}
+
+void sim_disk_at_next_open(struct disk *disk, void (*function)(void *context), void *context)
+{
+    sim(disk)->at_next_open = function;
+    sim(disk)->open_context = context;
 }
 
 void sim_disk_full(struct disk *disk, bool full)

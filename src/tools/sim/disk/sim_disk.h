@@ -31,6 +31,9 @@ void sim_disk_lose_first_sector(struct disk_file *file);
 /* The file of this name cannot be opened, as without permission. "": all can. */
 void sim_disk_deny(struct disk *disk, const char *name);
 
+/* Calls the function once, when a file is next opened: something happens in the middle of a job. NULL: nothing does. */
+void sim_disk_at_next_open(struct disk *disk, void (*function)(void *context), void *context);
+
 /* While it is full, nothing new fits: files cannot be made, and cannot grow. Also after a restart. */
 void sim_disk_full(struct disk *disk, bool full);
 

@@ -626,6 +626,8 @@ static const struct fault table[] = {
      snapshot_fault_strike, mend_down, FAULT_OWN},
     {"silence", "a connection goes silent for good, as behind a proxy; a new one works", 4000, 0, 11,
      strike_silence, NULL, FAULT_ANY},
+    {"tight-memory", "views have almost no room for old rows, and a snapshot keeps one for seconds", 3000,
+     TIGHT_MEMORY_MS_MAX, 4, tight_memory_strike, NULL, FAULT_OWN},
 };
 
 size_t faults_count(void)

@@ -61,6 +61,11 @@ void operator_hand_over(struct fault_field *field, const struct strike *strike);
  * it has ended. */
 void operator_restart(struct fault_field *field, const struct strike *strike);
 
+enum { TIGHT_MEMORY_MS_MAX = 5000 };
+
+/* Begins a snapshot that keeps its view for as long as the strike lasts. With the amount 0, all nodes begin one. */
+void tight_memory_strike(struct fault_field *field, const struct strike *strike);
+
 enum { SNAPSHOT_FAULT_AMOUNTS = 8 };
 
 /* Spoils the newest snapshot of a node that runs: a byte, a stretch, its head, or its end. In half of the strikes the node

@@ -190,7 +190,11 @@ static void draw_script(struct swarm *swarm, struct prng *prng)
         bool on = draw == 0 && !quiet && may_strike(swarm, place) &&
                   (!fault_is_own(place) || swarm->options.workload.deploy != NULL) &&
                   ((swarm->options.churn == 0 && swarm->options.wear == 0) || !fault_destroys(place));
-        if (fault_at(place)->strike == snapshot_fault_strike ? swarm_spoils(swarm) : on)
+        if (fault_at(place)->strike == snapshot_fault_strike)
+            on = swarm_spoils(swarm);
+        if (fault_at(place)->strike == tight_memory_strike)
+            on = swarm_has_tight_memory(swarm);
+        if (on)
             add_strikes(swarm, prng, place);
     }
     sort_script(swarm);
@@ -260,6 +264,7 @@ static void make_world(struct swarm *swarm, struct prng *prng)
         sim_disk_set_size(replica_world_disk(swarm->world, i),
                           prng_between(&swarm->own_prng, SEGMENTS_LEAST, SEGMENTS_MOST) * how.segment_bytes +
                               ROOM_BYTES);
+    swarm_tight_memory_begin(swarm);
     if (swarm->options.churn != 0)
         swarm_members_begin(swarm, swarm->founders);
 }
@@ -378,6 +383,7 @@ void swarm_run_to(struct swarm *swarm, uint64_t at)
     if (broken != NULL)
         swarm_broke(swarm, broken);
     hold_ends(swarm);
+    swarm_check_parking(swarm);
 }
 
 static void trace_strike(struct swarm *swarm, const char *kind, const struct strike *strike)
