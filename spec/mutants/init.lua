@@ -17,7 +17,7 @@ local mutants = {}
 ---@return Mutant[]
 function mutants.all()
   local all = {}
-  for _, subject in ipairs { 'consensus', 'recovery', 'durability', 'exactly_once', 'determinism', 'seals', 'tasks', 'end_users' } do
+  for _, subject in ipairs { 'consensus', 'recovery', 'durability', 'exactly_once', 'determinism', 'seals', 'tasks', 'end_users', 'pauses' } do
     for _, mutant in ipairs(require('spec.mutants.' .. subject)) do all[#all + 1] = mutant end
   end
   return all
