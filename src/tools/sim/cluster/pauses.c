@@ -50,20 +50,21 @@ void world_check_pause(struct world_node *node)
     node->world->pauses.handovers += has_handed_over;
     /* The jobs of threads always end. An entry, a peer or a client may never come. */
     if (!has_work_in_progress(node))
-        world_break(node->world, "a node is paused, and none of its threads will release a view: node, applied",
-                    node->number + 1, replica->applier.applied);
+        checker_break(node->world->checker,
+                      "a node is paused, and none of its threads will release a view: node, applied",
+                      node->number + 1, replica->applier.applied);
 }
 
 /* --- jobs --- */
 
-void world_machine_job_done(struct world_node *node, struct machine_job *job)
+void world_machine_job_done(struct world_node *node, struct machine_job *job, struct replica_time now)
 {
     struct replica_world_pauses *pauses = &node->world->pauses;
     const struct replica *replica = node->replica;
     const uint64_t count_before = replica->applier.pause.count;
     const size_t waiting_before = replica->views.count;
     pauses->installed += job->type == MACHINE_JOB_SWAP && node->fetched_in_pause;
-    replica_machine_done(node->replica, job, world_time(node));
+    replica_machine_done(node->replica, job, now);
     if (replica->applier.pause.count == count_before)
         return;
     pauses->begun++;

@@ -19,8 +19,9 @@ static void check_room(struct machine *machine, const struct entry *entry)
     if (machine->frozen == NULL || tree_savepoint(machine->tree) != 0)
         return;
     if (!is_within_room(machine->tree, &node->view_room))
-        world_break(node->world, "an entry is applied while views hold more than their room: node, entry",
-                    node->number + 1, entry->index);
+        checker_break(node->world->checker,
+                      "an entry is applied while views hold more than their room: node, entry", node->number + 1,
+                      entry->index);
 }
 
 static bool wants_no_lines(struct machine *machine)

@@ -254,7 +254,7 @@ void world_watch_room(struct world_node *node, const struct machine_job *job);
 /* pauses.c: checks that a pause will end. Call it after each turn. */
 void world_check_pause(struct world_node *node);
 /* Returns the job to the replica, and counts a pause that it begins. */
-void world_machine_job_done(struct world_node *node, struct machine_job *job);
+void world_machine_job_done(struct world_node *node, struct machine_job *job, struct replica_time now);
 /* A deployed format counts as running from the submission of its job until that is run, so a pause can give it up. */
 void world_begin_format(struct snapshot_job *job);
 void world_run_snapshot_job(struct world_node *node, struct snapshot_job *job);

@@ -523,6 +523,20 @@ static void mend_slow_snapshots(field_t *field, const struct strike *strike)
     replica_world_slow_snapshots(field->world, strike->node, field->snapshot_ms_max);
 }
 
+/* --- tight memory --- */
+
+bool swarm_has_tight_memory(const struct swarm *swarm)
+{
+    enum { EVERY_SEEDS = 19 };
+    const struct swarm_options *options = &swarm->options;
+    if (options->workload.deploy == NULL)
+        return false;
+    if (options->faults != UINT64_MAX)
+        return (options->faults >> fault_named("tight-memory") & 1) != 0;
+    const bool only_restarts = options->seed % 16 == 3;
+    return options->seed % EVERY_SEEDS == EVERY_SEEDS - 1 && !only_restarts;
+}
+
 /* --- parked nodes ---------------------------------------------------------------------------------------------------------------- */
 
 enum { REBUILD_MS = 20000 };

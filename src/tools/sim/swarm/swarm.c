@@ -264,7 +264,8 @@ static void make_world(struct swarm *swarm, struct prng *prng)
         sim_disk_set_size(replica_world_disk(swarm->world, i),
                           prng_between(&swarm->own_prng, SEGMENTS_LEAST, SEGMENTS_MOST) * how.segment_bytes +
                               ROOM_BYTES);
-    swarm_tight_memory_begin(swarm);
+    if (swarm_has_tight_memory(swarm))
+        swarm_tight_memory_begin(swarm);
     if (swarm->options.churn != 0)
         swarm_members_begin(swarm, swarm->founders);
 }
@@ -375,6 +376,13 @@ static void hold_ends(struct swarm *swarm)
     }
 }
 
+static void check_parking(struct swarm *swarm)
+{
+    char what[400];
+    if (swarm_has_tight_memory(swarm) && swarm_find_needless_parking(swarm, what, sizeof what))
+        swarm_broke(swarm, what);
+}
+
 void swarm_run_to(struct swarm *swarm, uint64_t at)
 {
     if (at <= swarm_now(swarm) || swarm->report->broken != NULL)
@@ -383,7 +391,7 @@ void swarm_run_to(struct swarm *swarm, uint64_t at)
     if (broken != NULL)
         swarm_broke(swarm, broken);
     hold_ends(swarm);
-    swarm_check_parking(swarm);
+    check_parking(swarm);
 }
 
 static void trace_strike(struct swarm *swarm, const char *kind, const struct strike *strike)

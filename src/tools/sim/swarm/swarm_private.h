@@ -166,12 +166,13 @@ void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how);
 /* Whether worn_logs.c damages snapshots in this seed. */
 bool swarm_wears_snapshots(const struct swarm *swarm);
 
-/* tight_memory.c: whether views have a tiny room in this seed: in every nineteenth, and whenever the fault is asked for. */
+/* faults.c: whether views have a tiny room in this seed: in every nineteenth, and whenever the fault is asked for. */
 bool swarm_has_tight_memory(const struct swarm *swarm);
-/* Draws the rooms. Call it before the first start. */
+
+/* tight_memory.c, for those seeds: draws the rooms. Call it before the first start. */
 void swarm_tight_memory_begin(struct swarm *swarm);
-/* Fails such a seed if a node is parked, and no other fault explains that. */
-void swarm_check_parking(struct swarm *swarm);
+/* Returns true, and describes it in `what`, if a node is parked and no other fault explains that. */
+bool swarm_find_needless_parking(const struct swarm *swarm, char *what, size_t what_size);
 
 /* worn_logs.c: before the first start; at each look of the watchman; restarts all nodes, so that they find what is left. */
 void swarm_wear_begin(struct swarm *swarm);

@@ -6,24 +6,12 @@
 #include "tools/sim/swarm/swarm_private.h"
 
 enum {
-    EVERY_SEEDS = 19,
     FEW_ROWS_BYTES = 8 * 1024,
     STATE_BYTES_MIN = 16 * 1024, /* the state of the simulator's own service grows through this range, */
     STATE_BYTES_MAX = 128 * 1024,
     POOL_BYTES_MAX = 4 * 1024 * 1024, /* and the memory that its tree has taken through this one */
     SNAPSHOT_TIMEOUT_MS = 5000
 };
-
-bool swarm_has_tight_memory(const struct swarm *swarm)
-{
-    const struct swarm_options *options = &swarm->options;
-    if (options->workload.deploy == NULL)
-        return false;
-    if (options->faults != UINT64_MAX)
-        return (options->faults >> fault_named("tight-memory") & 1) != 0;
-    const bool only_restarts = options->seed % 16 == 3;
-    return options->seed % EVERY_SEEDS == EVERY_SEEDS - 1 && !only_restarts;
-}
 
 static struct tree_room draw_room(struct prng *prng)
 {
@@ -40,8 +28,6 @@ static struct tree_room draw_room(struct prng *prng)
 
 void swarm_tight_memory_begin(struct swarm *swarm)
 {
-    if (!swarm_has_tight_memory(swarm))
-        return;
     for (uint32_t i = 0; i < swarm->field.nodes; i++)
         replica_world_view_room(swarm->world, i, draw_room(&swarm->own_prng));
     swarm->snapshot_ms += TIGHT_MEMORY_MS_MAX;
@@ -66,18 +52,16 @@ static bool may_park(const struct swarm *swarm, uint32_t node)
     return is_damaged || field->starved[node] || field->rebuilds[node] != 0 || swarm->upgrades;
 }
 
-void swarm_check_parking(struct swarm *swarm)
+bool swarm_find_needless_parking(const struct swarm *swarm, char *what, size_t what_size)
 {
-    if (!swarm_has_tight_memory(swarm))
-        return;
     for (uint32_t i = 0; i < swarm->field.nodes; i++) {
         const struct replica *replica = replica_world_replica(swarm->world, i);
         raft_index index = 0;
         const char *why = replica != NULL ? replica_parked(replica, &index) : NULL;
         if (why == NULL || may_park(swarm, i))
             continue;
-        char what[400];
-        snprintf(what, sizeof what, "node %u has parked, though it only had to pause: %s", i + 1, why);
-        swarm_broke(swarm, what);
+        snprintf(what, what_size, "node %u has parked, though it only had to pause: %s", i + 1, why);
+        return true;
     }
+    return false;
 }
