@@ -376,6 +376,16 @@ describe('a job that a pause cuts', function()
     assert.equal(1, counted(w, 'begun'))
   end)
 
+  it('is not given again before a view is released', function()
+    local w = formed { nodes = 1, apply_ms_max = 5 }
+    pause(w, { 0 }, 1000)
+    w:run(50)
+    for _ = 1, 500 do
+      assert.equal(0, tonumber(replica(w, 0).applier.jobs))
+      w:run(1)
+    end
+  end)
+
   it('may hold an entry that a SKIP names during the pause', function()
     local w, leader = formed()
     local node, other = followers(leader)
