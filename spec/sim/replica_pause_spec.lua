@@ -287,7 +287,7 @@ describe('a pause', function()
   end
 end)
 
-describe('a snapshot during a pause', function()
+describe('a snapshot', function()
   local function with_format(options, room)
     options.nodes = 1
     local w = formed(options, room)
@@ -304,7 +304,7 @@ describe('a snapshot during a pause', function()
     return w:wait(snapshot)
   end
 
-  it('keeps its deployed format for 2 s', function()
+  it('keeps its deployed format for 2 s of a pause', function()
     local w = with_format {}
     local reply = write_beside_snapshot(w, 1950)
     assert.is_true(reply.ok)
@@ -325,7 +325,7 @@ describe('a snapshot during a pause', function()
     assert.is_nil(w:snapshot(0).value.format_failed)
   end)
 
-  it('causes none within copy_max', function()
+  it('causes no pause within copy_max', function()
     local w = with_format({}, { views = 1, copy_max = 2 ^ 30 })
     local snapshot = hold_view(w, 0, 5000)
     assert.is_true(w:call(0, 'counter.fill').ok)
@@ -346,6 +346,16 @@ describe('a snapshot during a pause', function()
     assert.is_true(tonumber(C.replica_paused_ms(replica(w, 0))) > 4000)
     assert.is_true(reply.ok)
     assert.is_nil(reply.value.format_failed)
+  end)
+
+  it('may begin while a long query still shares the view of the last one', function()
+    local w = formed({ nodes = 1, view_ms_max = 1000000 }, { views = 2 ^ 30 })
+    local first = hold_view(w, 0, 100)
+    w:ask(0, { query = true }, 'counter.slowly', 'a')
+    assert.is_true(w:wait(first).ok)
+    assert.equal(2, w:wait(add(w, 0)).value)
+    assert.is_true(w:snapshot(0).ok)
+    assert.equal(1, tonumber(replica(w, 0).views.querying))
   end)
 
   it('begins again at normal priority if the state outgrows copy_max', function()

@@ -80,8 +80,9 @@ struct view *tree_view(struct tree *tree)
 
 void tree_allow_copy(struct tree *tree, const struct view *view)
 {
-    CHECK(view == tree->views && view->retired_count == 0 && tree->copy == NULL);
+    CHECK(view == tree->views && view->retired_count == 0);
     tree->copy = view;
+    tree->copied_bytes = 0;
     tree->copy_footprint = tree_footprint(tree);
 }
 
