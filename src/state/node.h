@@ -19,7 +19,9 @@
 
 enum {
     NODE_MAX = TREE_NODE_BYTES / 32, /* rows of a leaf, children of an inner node */
-    NODE_MIN = NODE_MAX / 4,         /* a node with fewer rows or children looks for a neighbour to merge with */
+    NODE_MIN = NODE_MAX / 4,         /* the fewest that a split gives to a node */
+    /* A node with fewer looks for a neighbour to merge with. So two neighbours hold more than this together, in any order of deletion. */
+    NODE_THIN = NODE_MAX / 2,
     /* A full leaf gives rows to one that is at most NODE_SHARE_FAR away, and has NODE_SHARE_MIN places for each step. */
     NODE_SHARE_MIN = (NODE_MAX + 31) / 32,
     NODE_SHARE_FAR = 4,
