@@ -139,7 +139,9 @@ static bool do_step(struct tree *tree)
 {
     struct tidy *tidy = &tree->tidy;
     uint64_t done = 0;
-    if (pool_can_release(&tree->pool)) {
+    if (pool_has_holes(&tree->pool)) {
+        pool_release_holes(&tree->pool);
+    } else if (pool_can_release(&tree->pool)) {
         pool_release_chunk(&tree->pool);
         done = MEM_HUGE_BYTES;
     } else if (tidy->is_walking) {
@@ -160,7 +162,8 @@ static bool do_step(struct tree *tree)
 bool tree_needs_tidying(const struct tree *tree)
 {
     const bool views_hold_much = tree->views != NULL && tree->retired_bytes > VIEW_BYTES_MAX;
-    return pool_can_release(&tree->pool) || ((tree->tidy.is_walking || needs_round(tree)) && !views_hold_much);
+    const bool can_release = pool_has_holes(&tree->pool) || pool_can_release(&tree->pool);
+    return can_release || ((tree->tidy.is_walking || needs_round(tree)) && !views_hold_much);
 }
 
 static void move_all_for_test(struct tree *tree)
@@ -184,6 +187,9 @@ void tree_tidy_for_writes(struct tree *tree)
     const struct tidy *tidy = &tree->tidy;
     CHECK_EQ(tree->changes_count, 0);
     move_all_for_test(tree);
+    /* Deletes make no step due, but a trim would take long if it waited for the holes of many entries. */
+    if (pool_has_holes(&tree->pool))
+        pool_release_holes(&tree->pool);
     for (size_t steps = 0; tidy->written * PACE >= DUE_BYTES_LEAST; steps++) {
         const bool is_a_walk_behind = tidy->is_walking && tidy->written * PACE > tree_footprint(tree);
         if ((steps >= STEPS_PER_ENTRY && !is_a_walk_behind) || !do_step(tree))
