@@ -301,7 +301,7 @@ describe('the state tree', function()
     assert.is_true(left < held and left > held * 0.9)
     local second = C.tree_view(tree)
     local shown = view_range(second, '', '', false)
-    put(2000, 3000)
+    put(2000, 2050) -- a commit sweeps a few blocks for each change
     local steps = 0
     while C.tree_sweep(tree, 100) do steps = steps + 1 end
     assert.is_true(steps > 40)

@@ -7,8 +7,6 @@
 #include "base/memory.h"
 #include "state/tree_private.h"
 
-enum { SWEPT_FOR_ROOM = 256 };
-
 /* A view can hold millions of small rows, so an element of its list is only a pointer. Its lowest bit marks a node. */
 enum { IS_NODE = 1 };
 
@@ -39,6 +37,7 @@ static void retire(struct tree *tree, uintptr_t retired)
     const struct block block = block_of(retired);
     hold(tree->views, retired);
     tree->retired_count++;
+    tree->newly_retired++;
     tree->retired_bytes += block.bytes;
     if (tree->copy != NULL && block.born <= tree->copy->epoch)
         tree->copied_bytes += block.bytes;
@@ -78,14 +77,6 @@ struct view *tree_view(struct tree *tree)
     return view;
 }
 
-void tree_allow_copy(struct tree *tree, const struct view *view)
-{
-    CHECK(view == tree->views && view->retired_count == 0);
-    tree->copy = view;
-    tree->copied_bytes = 0;
-    tree->copy_footprint = tree_footprint(tree);
-}
-
 void tree_view_release(struct tree *tree, struct view *view)
 {
     struct view **at = &tree->views;
@@ -94,10 +85,8 @@ void tree_view_release(struct tree *tree, struct view *view)
         at = &(*at)->next;
     }
     *at = view->next;
-    if (tree->copy == view) {
-        tree->copy = NULL;
-        tree->copied_bytes = 0;
-    }
+    if (tree->copy == view)
+        tree->copy = NULL; /* copied_bytes stays, or the next entry would wait until the whole copy is swept */
     if (view->retired_count == 0) {
         mem_free(view);
         return;
@@ -131,6 +120,8 @@ static size_t sweep_view(struct tree *tree, struct view *released, size_t most)
         }
         tree->retired_count--;
         tree->retired_bytes -= block.bytes;
+        if (tree->copy == NULL)
+            tree->copied_bytes -= block.bytes < tree->copied_bytes ? block.bytes : tree->copied_bytes;
         pool_free(&tree->pool, block.pointer, block.bytes);
     }
     return count;
@@ -150,26 +141,7 @@ bool tree_sweep(struct tree *tree, size_t most)
     return tree->released != NULL;
 }
 
-/* --- the bound -------------------------------------------------------------------------------------------------------- */
-
 uint64_t tree_view_bytes(const struct tree *tree)
 {
     return tree->retired_bytes;
-}
-
-static bool is_within(const struct tree *tree, const struct tree_room *room)
-{
-    const bool allows_copy = tree->copy_footprint <= room->copy_max && tree_footprint(tree) <= room->copy_max;
-    const uint64_t view_bytes = tree->retired_bytes - (allows_copy ? tree->copied_bytes : 0);
-    const uint64_t all_bytes = pool_taken_bytes(&tree->pool) + tree->retired_count * sizeof(uintptr_t);
-    return view_bytes <= room->views || all_bytes <= room->all;
-}
-
-bool tree_make_room(struct tree *tree, const struct tree_room *room)
-{
-    if (tree->retired_bytes == 0 || room->views == 0)
-        return true;
-    while (!is_within(tree, room) && tree->released != NULL)
-        (void)tree_sweep(tree, SWEPT_FOR_ROOM);
-    return is_within(tree, room);
 }

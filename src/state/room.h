@@ -9,7 +9,8 @@ struct tree_room {
     uint64_t views; /* 0: there is no bound */
     uint64_t all;
     /* The old rows that the view of tree_allow_copy sees do not count for `views` while the tree's footprint is at most this, and
-     * was so when that view was taken. They are at most one copy of the tree. */
+     * was so when that view was taken. They are at most one copy of the tree. After the view's release, this allowance shrinks by
+     * each byte that is freed. */
     uint64_t copy_max;
 };
 
