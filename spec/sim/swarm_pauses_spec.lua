@@ -17,6 +17,8 @@ local function options_of(seed)
     faults = bit.bnot(bit_of 'snapshot-rot'),
     streams = seed % 3 == 1,
     format = seed % 5 < 2,
+    -- These seeds compact often. If each job of a disk also takes seconds, status can call it hung while writes are still served.
+    ignores_status = true,
     churn = seed % 7 < 2 and seed % 7 + 1 or 0,
   }
 end

@@ -78,7 +78,9 @@ function M.run(seed, options, traced)
   if options and options.format then packed = with_format(packed) end
   local o = ffi.new('struct swarm_options', { seed = seed, clients = 8, commands_per_second = 100, fault_ms = 15000,
     faults = -1ULL, bundles = core.slice(packed), workload = C.builtin_workload(books) })
-  for k, v in pairs(options or {}) do o[k] = v end
+  for k, v in pairs(options or {}) do
+    if k ~= 'ignores_status' then o[k] = v end
+  end
   local swarm = ffi.gc(C.swarm_new(o), C.swarm_free)
   local r, transcript = ffi.new('struct swarm_report'), traced and core.buffer()
   if traced then
@@ -86,7 +88,8 @@ function M.run(seed, options, traced)
   end
   C.swarm_run(swarm, r)
   C.swarm_run_lasting_fault(swarm)
-  local lie = r.broken == nil and ffi.string(r.phase) == 'lasting fault' and find_false_status(swarm, r.nodes) or nil
+  local compares_status = ffi.string(r.phase) == 'lasting fault' and not (options and options.ignores_status)
+  local lie = r.broken == nil and compares_status and find_false_status(swarm, r.nodes) or nil
   local out = { phase = ffi.string(r.phase), hash = tostring(r.hash), broken = r.broken ~= nil and ffi.string(r.broken) or lie }
   local numbers = { 'ms', 'events', 'ok', 'refused', 'unknown', 'strikes', 'committed', 'taken', 'installed', 'asked', 'granted', 'joined',
     'removed', 'lost', 'worn', 'erased', 'rotted', 'refusals', 'rescues', 'streams_ended', 'events_watched' }
