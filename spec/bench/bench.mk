@@ -56,7 +56,7 @@ bench-transfers: $(PROGRAM) $(LOADGEN) build/.peers-deps ## transfers between ac
 bench-snapshot: $(PROGRAM) $(LOADGEN) build/.redis-deps ## latency during a snapshot, beside Redis' BGSAVE, and during its transfer
 	@$(RUN_BENCH) spec/bench/snapshot.lua $(LOADGEN)
 
-bench-memory: $(PROGRAM) build/.redis-deps ## memory after rows grow, shrink and are rewritten, beside Redis, and with a full state (ONLY=pattern)
+bench-memory: $(PROGRAM) build/.redis-deps ## memory after rows grow, shrink and are rewritten, beside Redis, and its peak during snapshots (ONLY=pattern)
 	@$(RUN_BENCH) spec/bench/memory.lua
 
 # --- tidelock alone ---------------------------------------------------------------------------------------------------

@@ -5,6 +5,7 @@ local measure = require 'measure'
 ---@field name string
 ---@field run fun(server: table)
 ---@field factor? number the manual's bound is this multiple of the state, plus 32 MiB; nil: the manual gives none
+---@field bounds_peak? boolean that bound also holds for the peak
 ---@field memory_mib? integer of the node; 2 GiB by default
 ---@field node_only? boolean Redis has nothing like it
 
@@ -86,6 +87,24 @@ local function large_then_small(server)
   put(server, count, 0.9 * ROWS, 200)
 end
 
+-- A time series, of which only one sample in 60 is kept.
+local function thin_in_order(node)
+  local batch = 10 * STEP
+  for first = 0, 30 * ROWS - 1, batch do
+    put(node, first, batch, 2)
+    if first > 0 then node:each('keep', first - batch, batch, batch, 60) end
+  end
+end
+
+-- The large rows come from malloc and their parts from the pool, so the parts cannot use the holes.
+local function split(size)
+  return function(node)
+    local count = rows_in(14 * SMALL_BYTES, size)
+    put(node, 0, count, size)
+    node:each('split', 0, count, step_for(size), 2000)
+  end
+end
+
 local function rewrite(count, size)
   return function(server)
     put(server, 0, count, size)
@@ -132,19 +151,6 @@ end
 
 local function full_restart(node) rewrite(full_count(node), FULL_SIZE)(node) end
 
-local function snapshot_under_writes(node, count)
-  put(node, 0, count, FULL_SIZE)
-  local snapshot = node:spawn('snapshot', '--timeout', '10m')
-  measure.wait('a snapshot begins', 600, function() return node:status().snapshot.doing ~= '' end)
-  put_scattered(node, count, FULL_SIZE)
-  node:finish('snapshot', snapshot)
-end
-
-local function full_snapshot(node) snapshot_under_writes(node, full_count(node)) end
-
--- The state leaves the headroom that the manual asks for.
-local function headroom(node) snapshot_under_writes(node, rows_in(0.4 * node.memory_mib * 2 ^ 20, FULL_SIZE)) end
-
 ---@type bench.workload[]
 local workloads = {
   { name = 'empty', factor = 1.5, run = function() end },
@@ -161,6 +167,9 @@ local workloads = {
   { name = 'rewrite200', factor = 1.5, run = rewrite(ROWS, 200) },
   { name = 'rewrite20000', run = rewrite(math.floor(ROWS / 16), 20000) },
   { name = 'strings', factor = 1.5, run = strings },
+  { name = 'thin_in_order', factor = 2, node_only = true, run = thin_in_order },
+  { name = 'split6000', factor = 1.5, bounds_peak = true, node_only = true, run = split(6000) },
+  { name = 'split100000', factor = 1.5, bounds_peak = true, node_only = true, run = split(100000) },
   { name = 'large_commands', factor = 1.5, node_only = true, run = large_calls('call', 'strings') },
   { name = 'large_queries', factor = 1.5, node_only = true, run = large_calls('query', 'read_strings') },
   { name = 'busy_grow', factor = 1.5, node_only = true, run = never_idle(grow) },
@@ -168,8 +177,7 @@ local workloads = {
   { name = 'busy_halve', factor = 1.5, node_only = true, run = never_idle(halve) },
 }
 
-local FULL = { { 'full_grow', full_grow }, { 'full_deploy', full_deploy }, { 'full_restart', full_restart },
-  { 'full_snapshot', full_snapshot }, { 'headroom', headroom } }
+local FULL = { { 'full_grow', full_grow }, { 'full_deploy', full_deploy }, { 'full_restart', full_restart } }
 for gib = 1, 2 do
   for _, case in ipairs(FULL) do
     table.insert(workloads, { name = ('%s_%dg'):format(case[1], gib), run = case[2], memory_mib = gib * 1024, node_only = true,
