@@ -41,7 +41,7 @@ IS_ROOT    = $(filter 0,$(shell id -u))
 IS_DRY_RUN = $(findstring n,$(firstword -$(MAKEFLAGS)))
 RETURN_BUILD = find build -path "$$(realpath -m --relative-to=. $(or $(DESTDIR),$(PREFIX),/))" -prune \
   -o -user 0 -exec chown -h --reference=. {} + 2> /dev/null || :
-install: | $(filter $(BUILD_GOALS),$(MAKECMDGOALS)) ## install the binary, libtidelock, manual pages, completion and examples: PREFIX=/usr/local DESTDIR=
+install: | $(filter $(BUILD_GOALS) test,$(MAKECMDGOALS)) ## install the binary, libtidelock, manual pages, completion and examples: PREFIX=/usr/local DESTDIR=
 	+$(Q)$(if $(IS_ROOT),$(if $(IS_DRY_RUN),,trap '$(RETURN_BUILD)' EXIT; trap 'exit 130' HUP INT TERM;)) \
 	  $(MAKE) --no-print-directory $(if $(IS_ROOT),system-libraries) install-command \
 	  $(if $(LIBRARY_INSTALLS),&& { test -e $(BUNDLE) || $(MAKE) --no-print-directory $(LIBRARY_INSTALLS); })
