@@ -209,11 +209,11 @@ static uint64_t least_memory(uint64_t rows, uint64_t bytes)
     return bytes + rows * (memory_is_scarce() ? ROW_OVERHEAD_BYTES / 2 : POOLED_OVERHEAD_BYTES);
 }
 
-/* Returns what a state really takes. The allocator rounds the size of each row up, which adds up to a sixteenth. */
+/* Returns what a state really takes. The allocator rounds the size of larger rows up, by half a cache line on average. */
 static uint64_t expected_memory(uint64_t rows, uint64_t bytes)
 {
-    const uint64_t footprint = bytes + rows * ROW_OVERHEAD_BYTES;
-    return footprint + footprint / 16;
+    const uint64_t rounding = bytes / 16 < rows * 32 ? bytes / 16 : rows * 32;
+    return bytes + rows * ROW_OVERHEAD_BYTES + rounding;
 }
 
 /* A failed allocation would abort the node. One that has a state can do without the snapshot, so it takes no risk. */
