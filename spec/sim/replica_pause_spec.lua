@@ -337,10 +337,13 @@ describe('a snapshot', function()
   it('keeps its format within copy_max, however long a query makes the pause', function()
     local w = with_format({ view_ms_max = 1000000 }, { views = 1, copy_max = 2 ^ 30 })
     local snapshot = hold_view(w, 0, 5000)
-    w:wait(add(w, 0))
-    w:ask(0, { query = true }, 'counter.slowly', 'a')
-    w:run(20)
-    add(w, 0)
+    -- Each query holds its own version of all rows, so together they hold more than one copy.
+    for _ = 1, 8 do
+      w:ask(0, PATIENT, 'counter.fill')
+      w:run(20)
+      w:ask(0, { query = true }, 'counter.slowly', 'a')
+      w:run(20)
+    end
     add(w, 0)
     local reply = w:wait(snapshot)
     assert.is_true(tonumber(C.replica_paused_ms(replica(w, 0))) > 4000)

@@ -202,7 +202,7 @@ describe('the memory of a tree', function()
           release_any()
         end
         if not copy and view_bytes() == 0 then copy_bytes = 0 end
-        local allowance = tonumber(room.views) + (footprint() <= room.copy_max and copy_bytes or 0)
+        local allowance = tonumber(room.views) + (footprint() <= room.copy_max and math.max(copy_bytes, footprint()) or 0)
         assert(view_bytes() <= allowance or C.pool_taken_bytes(pool) <= room.all, 'the views exceed their room')
       end
 
@@ -286,8 +286,9 @@ describe('the old rows of views', function()
     set(1, SIZE + 1)
     end_entry()
     assert.is_false(has_room { views = 1, copy_max = before })
-    set(1, nil)
+    for id = 1, COUNT / 2 do set(id, nil) end
     end_entry()
+    assert.is_true(has_room { views = 1, copy_max = before })
     assert.is_false(has_room { views = 1, copy_max = before - 1 })
     release(view)
   end)
@@ -297,12 +298,18 @@ describe('the old rows of views', function()
     local held = view_bytes()
     assert.is_true(has_room { views = 1, copy_max = footprint() })
     assert.equal(held, view_bytes())
-    while C.tree_sweep(tree, 4096) do end
-    local view = take_view()
-    set(1, SIZE)
-    end_entry()
+  end)
+
+  it('may be one copy together for other views of a small tree', function()
+    local first = take_view()
+    set_all(math.floor(COUNT * 0.6), SIZE)
+    assert.is_true(has_room { views = 1, copy_max = footprint() })
+    assert.is_false(has_room { views = 1, copy_max = footprint() - 1 })
+    local second = take_view()
+    set_all(math.floor(COUNT * 0.6), SIZE)
     assert.is_false(has_room { views = 1, copy_max = footprint() })
-    release(view)
+    release(first)
+    release(second)
   end)
 
   -- A long query can share the view of a snapshot, and keep it until the next snapshot has begun.

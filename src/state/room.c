@@ -12,12 +12,20 @@ void tree_allow_copy(struct tree *tree, const struct view *view)
     tree->copy_footprint = tree_footprint(tree);
 }
 
+/* Returns the bytes of the one old copy that the views of a small tree may hold. */
+static uint64_t copy_bytes(const struct tree *tree, const struct tree_room *room)
+{
+    const uint64_t footprint = tree_footprint(tree);
+    if (footprint > room->copy_max)
+        return 0;
+    const uint64_t copied = tree->copy_footprint <= room->copy_max ? tree->copied_bytes : 0;
+    return copied > footprint ? copied : footprint;
+}
+
 static bool is_within(const struct tree *tree, const struct tree_room *room)
 {
-    const bool allows_copy = tree->copy_footprint <= room->copy_max && tree_footprint(tree) <= room->copy_max;
-    const uint64_t view_bytes = tree->retired_bytes - (allows_copy ? tree->copied_bytes : 0);
     const uint64_t all_bytes = pool_taken_bytes(&tree->pool) + tree->retired_count * sizeof(uintptr_t);
-    return view_bytes <= room->views || all_bytes <= room->all;
+    return tree->retired_bytes <= room->views + copy_bytes(tree, room) || all_bytes <= room->all;
 }
 
 bool tree_make_room(struct tree *tree, const struct tree_room *room)

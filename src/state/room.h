@@ -8,9 +8,9 @@
 struct tree_room {
     uint64_t views; /* 0: there is no bound */
     uint64_t all;
-    /* The old rows that the view of tree_allow_copy sees do not count for `views` while the tree's footprint is at most this, and
-     * was so when that view was taken. They are at most one copy of the tree. After the view's release, this allowance shrinks by
-     * each byte that is freed. */
+    /* While the tree's footprint is at most this, its views may together hold one old copy beyond `views`. That is as much as the
+     * footprint, or all that the view of tree_allow_copy sees, if that is more and the footprint was within this bound when the view
+     * was taken. After the view's release, the second amount shrinks by each byte that is freed. */
     uint64_t copy_max;
 };
 
