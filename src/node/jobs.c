@@ -95,11 +95,6 @@ static void run_view_job(void *context, void *job)
     view_job_run(job, context);
 }
 
-static bool view_job_is_urgent(const void *job)
-{
-    return ((const struct view_job *)job)->is_urgent;
-}
-
 static bool rest_reader(void *context)
 {
     return reader_rest(context);
@@ -132,7 +127,6 @@ static void drop_view_job(void *job)
 
 const struct worker_ops node_reader_ops = {.name = "tidelock-read",
                                            .nice = 10,
-                                           .is_urgent = view_job_is_urgent,
                                            .run = run_view_job,
                                            .rest = rest_reader,
                                            .done = view_job_done,

@@ -28,8 +28,6 @@ bool snapshot_writer_is_late(const struct replica *replica);
 
 /* Returns the memory that views may hold now. */
 struct tree_room snapshot_view_room(const struct replica *replica);
-/* True if a state of this footprint fits twice, so that its snapshot causes no pause. */
-bool snapshot_has_headroom(const struct replica *replica, uint64_t footprint);
 
 /* The steps of an attempt return here: the state is frozen; the file is written; a majority has agreed on `digest`; the
  * file is published. */

@@ -14,7 +14,6 @@
 #include "replica/shared/gate.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/snapshot/writer.h"
 
 enum { QUERY_READERS = REPLICA_READERS - 1 /* one is left for what looks after the state */ };
 
@@ -69,7 +68,6 @@ void long_query_add(struct replica *replica, const struct machine_query_item *it
 
 void long_query_submit(struct replica *replica, struct view_job *job)
 {
-    job->is_urgent = !snapshot_has_headroom(replica, replica->machine.footprint);
     replica->views.out++;
     replica->views.looking |= job->type != VIEW_JOB_QUERY;
     replica->env.view(replica->env.context, job);
