@@ -144,7 +144,7 @@ static bool is_allowed(const struct replica *replica)
     return replica->core.raft != NULL && replica->applier.applied > 0 &&
            snapshot_policy_is_newer(replica, replica->applier.applied) && !replica_is_parked(replica) &&
            !replica_is_unverified(replica) && !yields_to_transfer(replica) &&
-           (!replica->shutdown.stopping || is_final) && !snapshots_installing(&replica->snapshots);
+           (!replica->shutdown.stopping || is_final) && replica->snapshots.receive.state < RECEIVE_BUILDING;
 }
 
 enum snapshot_reason snapshot_policy_reason(const struct replica *replica)

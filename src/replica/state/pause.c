@@ -50,9 +50,8 @@ static void end_pause(struct replica *replica)
     pause->long_ms = took_ms;
     pause->long_at = replica->now.boot_ms;
     LOG(LOG_INFO, "replica",
-        "this node applied no entries for %llu ms, because the old rows that a snapshot or a long query was "
-        "reading "
-        "had filled its memory (tidelock help limits)",
+        "this node applied no entries for %llu ms, because the old rows that a snapshot or a long query "
+        "was reading had filled its memory (tidelock help limits)",
         (unsigned long long)took_ms);
 }
 

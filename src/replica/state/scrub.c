@@ -25,11 +25,16 @@ static uint64_t slice_bytes(const struct replica *replica)
     return bytes < SLICE_BYTES_MIN ? SLICE_BYTES_MIN : bytes < SLICE_BYTES_MAX ? bytes : SLICE_BYTES_MAX;
 }
 
-/* A snapshot checks all rows too, and may take all the memory for old rows. A scrub beside it would cause a pause. */
+/* Such a snapshot may need all the memory for old rows, so a scrub beside it would cause a pause. It checks all rows too. */
+static bool snapshot_holds_much(const struct replica *replica)
+{
+    return replica->snapshots.writer.frozen != NULL && replica->machine.view_bytes > replica->machine.footprint / 2;
+}
+
 static bool may_scrub(const struct replica *replica)
 {
     return replica->scrubber.rate != 0 && replica->applier.applied > 0 && !replica_is_parked(replica) &&
-           !replica->scrubber.busy && !replica->shutdown.stopping && replica->snapshots.writer.frozen == NULL;
+           !replica->scrubber.busy && !replica->shutdown.stopping && !snapshot_holds_much(replica);
 }
 
 uint64_t replica_scrubbed(const struct replica *replica)
