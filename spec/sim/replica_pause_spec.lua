@@ -163,6 +163,16 @@ describe('a paused leader', function()
     end
   end)
 
+  it('releases its own clients when it has handed over', function()
+    local w, leader = formed()
+    local command = pause(w, { leader }, 15000)
+    w:run(50)
+    local query = w:ask(leader, { query = true, timeout = 20000 }, 'counter.value', 'a')
+    assert.equal('LOST', w:wait(command).code)
+    assert.equal(3, w:wait(query).value)
+    assert.is_true(is_paused(w, leader))
+  end)
+
   it('stays when all nodes are paused', function()
     local w, leader = formed()
     local term = w:status(leader).term

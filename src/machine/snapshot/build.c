@@ -230,7 +230,8 @@ static bool fits_memory(const struct row_source *source, const struct machine_op
                  source->name, (unsigned long long)(needed / MIB),
                  (unsigned long long)(memory_usable() > held ? (memory_usable() - held) / MIB : 0),
                  held >= MIB ? " beside the present state" : "");
-    snapshot_say(source->why, "; give the node more memory (tidelock help limits)");
+    snapshot_say(source->why, "; give the node more memory%s (tidelock help limits)",
+                 held >= MIB ? ", or replace it with an empty one" : "");
     return false;
 }
 

@@ -309,7 +309,7 @@ static bool refuse_snapshot(struct replica *replica, const struct read_wait *wai
 /* The first run of a live query stays here: it tells this node's machine which rows to follow. */
 static bool any_node_answers(const struct pending *request)
 {
-    return request->forward && !request->snapshot && !request->ready && request->live == 0;
+    return request->forward && !request->stale && !request->snapshot && !request->ready && request->live == 0;
 }
 
 void read_pass_on(struct replica *replica)
@@ -319,7 +319,9 @@ void read_pass_on(struct replica *replica)
         return;
     for (size_t i = 0; i < replica->reads.count; i++) {
         const struct read_wait *wait = &replica->reads.list[i];
-        if (wait->leader == 0 || wait->index <= replica->applier.applied || !is_stuck(replica, wait))
+        /* A read without `leader` got its index while this node led. */
+        const bool may_pass = wait->leader != 0 || replica_is_paused(replica);
+        if (!may_pass || wait->index <= replica->applier.applied || !is_stuck(replica, wait))
             continue;
         struct pending *request = request_of(replica, wait->token);
         if (request == NULL || request->state != REQUEST_READING || refuse_snapshot(replica, wait, request) ||

@@ -91,6 +91,8 @@ struct waiting {
 
 /* Entries first..last were applied, or the machine parked before them: ends their requests. */
 void requests_applied(struct replica *replica, raft_index first, raft_index last, const struct machine_job *job);
+/* Ends with LOST the requests whose entries are in the log, because this node will not apply them soon. */
+void requests_fail_proposed(struct replica *replica, const char *why);
 /* Takes all requests that wait, the oldest first. The caller frees the list. */
 struct waiting *requests_take_waiting(struct replica *replica, size_t *count);
 /* Something has changed that may let a waiting request proceed: the next turn routes them all again. */

@@ -21,6 +21,8 @@
 #include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/shared/health.h"
+#include "replica/shared/questions.h"
+#include "replica/shared/request_table.h"
 
 enum { LONG_PAUSE_MS = 100 };
 
@@ -77,8 +79,12 @@ void pause_turn(struct replica *replica)
     const struct applier *applier = &replica->applier;
     /* Something else keeps the entries from the machine now: it has parked, for example, or its state was replaced. */
     const bool has_other_cause = pause_allows_entries(replica) && applier->jobs == 0 && !applier->reading;
-    if (applier->pause.since != 0 && has_other_cause)
+    const bool applies_again =
+        catching_up_at(replica) > applier->applied; /* in a job that may take long to return */
+    if (replica_is_paused(replica) && (has_other_cause || applies_again))
         end_pause(replica);
+    if (replica_has_paused_long(replica) && !replica_leads(replica) && replica->core.effects.leader != 0)
+        requests_fail_proposed(replica, "this node waits for memory, and no longer leads; the outcome is unknown");
     /* Nodes that pause together stop at different entries. A voter that only stops a little later is no successor. */
     if (replica_is_paused(replica) && replica_paused_ms(replica) < replica->core.options.election_timeout_ms)
         replica->applier.pause.commit = replica->core.effects.commit_index;

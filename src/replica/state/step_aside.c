@@ -14,12 +14,7 @@ void step_aside(struct replica *replica)
     struct raft_event down = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "parked"}};
     replica_step(replica, &down);
     requests_retry_waiting(replica);
-    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.proposed_count > 0; i++) {
-        struct pending *request = &replica->requests.slots[i];
-        if (request->state == REQUEST_PROPOSED && request->index > 0)
-            request_fail(replica, request, ERROR_LOST,
-                         "this node parked before it could answer; the outcome is unknown");
-    }
+    requests_fail_proposed(replica, "this node parked before it could answer; the outcome is unknown");
     for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++)
         if (replica->requests.slots[i].state == REQUEST_SNAPSHOT)
             request_fail(replica, &replica->requests.slots[i], ERROR_PARKED, "this node has parked; ask another");
