@@ -51,7 +51,7 @@ end
 function overlap:sample(counts)
   local status = self.node:status()
   self.state_bytes = math.max(self.state_bytes, status.memory.state)
-  if status.memory.pauses then self:note_pauses(status.memory.pauses) end
+  if status.memory_pauses then self:note_pauses(status.memory_pauses) end
   if self.taking and status.snapshot.taken > self.taking.taken then self:note_end(status.snapshot) end
   local is_counted = not counts or counts(status)
   if status.snapshot.doing == 'taking' and is_counted then self:note_progress(status) end

@@ -67,7 +67,7 @@ describe('a node whose rows are rewritten during a snapshot', function()
     begin_snapshot(10)
     fill(1, 10, 'b')
     fill(1, 10, 'c')
-    assert.same({ 0, 0 }, { status().memory.pauses.count, status().snapshot.index })
+    assert.same({ 0, 0 }, { status().memory_pauses.count, status().snapshot.index })
     assert.is_true(snapshot_nice() > 0)
   end)
 
@@ -76,7 +76,7 @@ describe('a node whose rows are rewritten during a snapshot', function()
     assert.equal(0, snapshot_nice())
     fill(1, 13, 'b')
     assert_given_up()
-    local pauses = status().memory.pauses
+    local pauses = status().memory_pauses
     assert.is_true(pauses.total_ms >= 2000 and pauses.present_ms == 0, json.encode(pauses))
     p:says('doctor --json', 1, '"code":"memory_pauses"', '"code":"format_failed"')
     local _, metrics = P.sh(('curl -s 127.0.0.1:%d/metrics'):format(p.ports[1]))

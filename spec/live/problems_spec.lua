@@ -108,8 +108,8 @@ describe('a problem with memory', function()
   end
 
   it('is a warning during a pause, and a notice for an hour after it', function()
-    assert.matches('^warning.*no entries for 1%.5 s.*40%% of', problem('apply_paused', '{ memory = { pauses = { present_ms = 1500 } } }'))
-    local after = '{ memory = { pauses = { present_ms = 0, last_ms = 1500, total_ms = 4000, last_ago_ms = %d } } }'
+    assert.matches('^warning.*no entries for 1%.5 s.*40%% of', problem('apply_paused', '{ memory_pauses = { present_ms = 1500 } }'))
+    local after = '{ memory_pauses = { present_ms = 0, last_ms = 1500, total_ms = 4000, last_ago_ms = %d } }'
     assert.equal('', problem('apply_paused', after:format(60000)))
     assert.matches('^notice.*for 1%.5 s, 60 seconds ago.*4%.0 s', problem('memory_pauses', after:format(60000)))
     assert.equal('', problem('memory_pauses', after:format(3600000)))
