@@ -323,6 +323,38 @@ describe('the old rows of views', function()
   end)
 end)
 
+-- A snapshot keeps the few rows that are left in the chunks of the last copy. Their free space must still serve the next copy.
+describe('snapshots that follow each other', function()
+  local COUNT, SIZE = 40000, 1000
+
+  local function rewrite_most()
+    for id = 1, COUNT do
+      if id % 50 ~= 0 then set(id, SIZE) end
+      if id % 100 == 0 then end_entry() end
+    end
+  end
+
+  before_each(open_tree)
+  after_each(close_tree)
+
+  for when, steps in pairs { ['before'] = 0, ['after'] = 2 } do
+    it(('take two copies, if one begins %s the tree has closed its sparse chunks'):format(when), function()
+      set_all(COUNT, SIZE)
+      local one_copy = tonumber(C.pool_taken_bytes(pool))
+      for _ = 1, 3 do
+        local view = C.tree_view(tree)
+        C.tree_allow_copy(tree, view)
+        rewrite_most()
+        local taken = tonumber(C.pool_taken_bytes(pool))
+        C.tree_view_release(tree, view)
+        assert(taken <= 2.2 * one_copy, ('the tree takes %.2f copies'):format(taken / one_copy))
+        while steps > 0 and C.tree_sweep(tree, 4096) do end
+        for _ = 1, steps do C.tree_tidy(tree) end
+      end
+    end)
+  end
+end)
+
 describe('the holes that rows leave in the heap', function()
   -- Runs `code` in a process that owns its allocator, as a node does. Returns the numbers that it prints.
   local function measure(is_scarce, code)

@@ -7,6 +7,10 @@ enum { SWEPT_FOR_ROOM = 256 };
 void tree_allow_copy(struct tree *tree, const struct view *view)
 {
     CHECK(view == tree->views && view->retired_count == 0);
+    /* This view would keep the closed chunks in use for long, and their free space would serve nothing. */
+    pool_reopen(&tree->pool);
+    tree->tidy.is_walking = false;
+    buffer_clear(&tree->tidy.from);
     tree->copy = view;
     tree->copied_bytes = 0;
     tree->copy_footprint = tree_footprint(tree);
@@ -19,7 +23,8 @@ static uint64_t copy_bytes(const struct tree *tree, const struct tree_room *room
     if (footprint > room->copy_max)
         return 0;
     const uint64_t copied = tree->copy_footprint <= room->copy_max ? tree->copied_bytes : 0;
-    return copied > footprint ? copied : footprint;
+    const uint64_t shared = tree->pool.closed_chunks == 0 ? footprint : 0; /* closed chunks can waste as much */
+    return copied > shared ? copied : shared;
 }
 
 static bool is_within(const struct tree *tree, const struct tree_room *room)

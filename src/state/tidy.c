@@ -131,7 +131,8 @@ static bool needs_round(const struct tree *tree)
 {
     /* Writes between two steps can put a node behind the walk, so a round can miss some. */
     const bool has_missed = tree->pool.closed_chunks > 0 && tree->released == NULL;
-    return (has_missed || pool_is_sparse(&tree->pool)) && !has_view_of_last_round(tree);
+    /* A round beside a snapshot could free no chunk that the snapshot sees, and would only close their free space. */
+    return tree->copy == NULL && (has_missed || pool_is_sparse(&tree->pool)) && !has_view_of_last_round(tree);
 }
 
 /* Does one step, if there is anything to do. */
