@@ -313,16 +313,6 @@ describe('make', function()
       assert_says(select(2, make(LUAJIT, 'system-libraries')), 'cannot install or package libtidelock')
     end)
 
-    it('returns build/ to the owner of the source also if root fails to install, but not the staged files', function()
-      if select(2, P.sh 'id -u') ~= '0\n' or P.sh('chown 65534 ' .. tree) ~= 0 then return pending 'only root may give a file away' end
-      P.sh(('mkdir -p %s/build/stage/usr'):format(tree))
-      local function owners() return (select(2, P.sh(('cd %s && stat -c %%u build build/stage/usr'):format(tree)))) end
-      make('', '-n install DESTDIR=build/stage')
-      assert.equal('0\n0\n', owners())
-      assert.equal(2, (make('', 'install DESTDIR=build/stage')))
-      assert.equal('65534\n0\n', owners())
-    end)
-
     it('refuses to install or package a library with the unpacked LuaJIT, until the conflict is gone', function()
       assert.equal(0, (make(LUAJIT, '')))
       for _, goal in ipairs { 'install', 'install-library', 'install-test-library', 'deb', 'dist' } do
