@@ -286,6 +286,20 @@ void world_env_close(void *context, struct link *link)
     ((struct world_node *)context)->close_asked = true;
 }
 
+/* Only a link with a bandwidth has a queue. Its bytes are lost, so the end of the connection need not wait for them. */
+void world_env_drop(void *context, struct link *link)
+{
+    const struct world_end *end = link_context(link);
+    struct world_end *other = &end->wire->ends[1 - end->side];
+    const uint64_t now = end->wire->world->now;
+    if (other->busy_until_us > now * 1000) {
+        buffer_clear(&other->stream);
+        other->gap = true;
+        other->last_at = now;
+    }
+    world_env_close(context, link);
+}
+
 /* A stall in either direction stops acknowledgements. The kernel of a paused node still sends them. */
 bool world_env_is_unanswered(void *context, struct link *link, uint32_t ms, uint32_t *round_trip_ms)
 {

@@ -313,6 +313,7 @@ struct slice world_frame_at(const struct buffer *frames, size_t at, struct messa
 void world_wires_put(struct world_end *end, const struct slice *parts, size_t count);
 bool world_env_send(void *context, struct link *link, const struct slice *parts, size_t parts_count);
 void world_env_close(void *context, struct link *link);
+void world_env_drop(void *context, struct link *link);
 bool world_env_is_unanswered(void *context, struct link *link, uint32_t ms, uint32_t *round_trip_ms);
 void world_wires_dial(struct world_node *node);
 void world_wires_dial_bulk(struct world_node *node, node_id peer);
