@@ -99,14 +99,22 @@ describe('the problems of a node', function()
   end)
 end)
 
-describe('a problem with memory', function()
-  -- Returns what the rows say about a status, which is a Lua table as text.
-  local function problem(code, status)
-    local _, said = P.sh(([[%s run -e "for _, found in ipairs(require 'tools.native.problems'(%s)) do
-      if found.code == '%s' then print(found.severity, found.message, found.advice) end end" 2>&1]]):format(P.BIN, status, code))
-    return said
-  end
+-- Returns what the rows say about a status, which is a Lua table as text.
+local function problem(code, status)
+  local _, said = P.sh(([[%s run -e "for _, found in ipairs(require 'tools.native.problems'(%s)) do
+    if found.code == '%s' then print(found.severity, found.message, found.advice) end end" 2>&1]]):format(P.BIN, status, code))
+  return said
+end
 
+describe('a slow link', function()
+  it('is a warning that names the other node', function()
+    local status = "{ members = { { id = 1, slow_link_ms = 0 }, { id = 2, address = 'b:7301', slow_link_ms = %d } } }"
+    assert.matches('^warning\tfor 7 s, the link to node 2 at b:7301 .*more bandwidth', problem('link_slow', status:format(7000)))
+    assert.equal('', problem('link_slow', status:format(0)))
+  end)
+end)
+
+describe('a problem with memory', function()
   it('is a warning during a pause, and a notice for an hour after it', function()
     assert.matches('^warning.*no entries for 1%.5 s.*40%% of', problem('apply_paused', '{ memory_pauses = { present_ms = 1500 } }'))
     local after = '{ memory_pauses = { present_ms = 0, last_ms = 1500, total_ms = 4000, last_ago_ms = %d } }'

@@ -55,6 +55,7 @@ describe('writes resume within seconds', function()
   it(('after faults of up to ten minutes, seeds %s to %s'):format(FIRST, LAST), function() run_seeds 'passing' end)
   it(('beside a minority with lasting faults of nodes and links, seeds %s to %s'):format(FIRST, LAST), function() run_seeds 'lasting' end)
   it(('after a connection has gone silent for good, seeds %s to %s'):format(FIRST, LAST), function() run_seeds 'silent' end)
+  it(("after the leader's links have become too slow, seeds %s to %s"):format(FIRST, LAST), function() run_seeds 'degraded' end)
 
   it('through a follower that has space again, although it has long refused a snapshot', function()
     play [[

@@ -136,7 +136,8 @@ describe('a slow link', function()
     local first = term(w, leader)
     set_bandwidth(w, leader, { one, other }, 1000000 / 7)
     for _ = 1, 3 do assert.is_true(w:wait(note(w, leader, 1000000), 8000).ok) end
-    assert.same({ first, leader, {} }, { term(w, one), w:leader(), warnings })
+    assert.same({ first, leader }, { term(w, one), w:leader() })
+    for _, warning in ipairs(warnings) do assert.matches('messages wait in its queue', warning) end
   end)
 
   it('causes no election while the only follower forwards a large command', function()

@@ -6,6 +6,7 @@ local C = core.load('base/prng.h', 'tools/sim/cluster/holding.h')
 
 local BOUND = { timeouts = 8, syncs = 16, trips = 20, ms = 3000 }
 local DOWN_TIMEOUTS = 10 -- until a node with a hung disk counts as down
+local GIVE_UP_TIMEOUTS = 10 -- until a leader that serves nobody on its slow links steps down
 local LONGEST_MS, REPLAY_MS, WRITE_MS_MAX = 600000, 60000, 2
 local STEP_MS, STEPS_OF_FAULTS, WRITES_DURING_FAULTS = 50, 2000, 200
 -- A held disk or a pause can be ended at any time, so they are begun for longer than a seed runs.
@@ -227,9 +228,13 @@ function Seed:run_faults()
   return true
 end
 
+function Seed:bound_ms()
+  return BOUND.timeouts * self.timeout + BOUND.syncs * (self.sync_ms + 2 * WRITE_MS_MAX) + BOUND.trips * self.trip_ms + BOUND.ms
+end
+
 -- Each running node gets a write several times in an election timeout, because a request may wait at a node that is still sick.
 function Seed:check_writes_for(ms)
-  local bound = BOUND.timeouts * self.timeout + BOUND.syncs * (self.sync_ms + 2 * WRITE_MS_MAX) + BOUND.trips * self.trip_ms + BOUND.ms
+  local bound = self:bound_ms()
   local written_at, calm_at, requests = self:now(), self:now() + ms, {}
   while written_at <= calm_at do
     local node = self:draw(0, self.voters - 1)
@@ -323,7 +328,46 @@ function Seed:run_silent()
   self:check_writes_for(20 * self.timeout)
 end
 
-local RUNS = { passing = Seed.run, lasting = Seed.run_lasting, silent = Seed.run_silent }
+-- Writes more than a degraded link carries, through any node, and checks the gaps between successes.
+function Seed:overload(ms, load)
+  local ends_at, written_at, requests = self:now() + ms, self:now(), {}
+  while self:now() < ends_at do
+    local node = self:draw(0, self.voters - 1)
+    if self:is_up(node) then requests[self.w:ask(node, { timeout = load.timeout }, 'counter.note', load.text)] = true end
+    self.w:run(load.every_ms)
+    for request in pairs(requests) do
+      if C.replica_world_settled(self.w.world, request) then
+        if C.replica_world_reply(self.w.world, request).ok then written_at = self:now() end
+        requests[request] = nil
+      end
+    end
+    if self:now() - written_at > load.gap_ms then error(('writes stop for more than %d ms'):format(load.gap_ms), 0) end
+  end
+end
+
+-- The leader's links carry only a part of the load, for good. Some seeds meet a passing fault first, and another while the queues are full.
+function Seed:run_degraded()
+  self:form()
+  if self:one_in(3) then
+    self:run_passing_fault(self:draw_victims(true))
+    self:check_writes_for(4 * self.timeout)
+  end
+  local load = { text = ('x'):rep(self:draw(15000, 30000)), every_ms = self:draw(150, 300), timeout = self:draw(4, 6) * self.timeout }
+  load.gap_ms = self:bound_ms() + load.timeout + GIVE_UP_TIMEOUTS * self.timeout
+  local leader, rate = self:draw_order()[1], math.floor(#load.text * 1000 / load.every_ms * self:draw(30, 70) / 100)
+  for peer = 0, self.voters - 1 do C.replica_world_bandwidth(self.w.world, leader, peer, rate) end
+  self:tell('at %d ms %d bytes a second from %d', self:now(), rate, leader)
+  if self:one_in(3) then
+    local ms = self:draw(0, 20 * self.timeout)
+    self:overload(ms, load)
+    self:run_passing_fault(self:draw_victims(true))
+    -- A leader that is elected again must first send what it has accepted so far.
+    load.gap_ms = load.gap_ms + ms / load.every_ms * #load.text * 1000 / rate - ms
+  end
+  self:overload(load.gap_ms + 15 * self.timeout, load)
+end
+
+local RUNS = { passing = Seed.run, lasting = Seed.run_lasting, silent = Seed.run_silent, degraded = Seed.run_degraded }
 
 -- Runs a seed of one of the kinds in RUNS. Returns what it has found broken, or nil.
 return function(seed, kind)

@@ -284,8 +284,9 @@ describe('a peer frame', function()
       assert.same({ is_new and 77 or 0, not is_new }, { tonumber(answer.applies_next), answer.disk.slow })
       local order = there_and_back(function(m)
         m.type, m.raft.type, m.raft.from, m.raft.to, m.is_automatic = 3, C.RAFT_TIMEOUT_NOW, 1, 2, is_new
+        m.is_optional = is_new
       end)
-      assert.equal(is_new, order.is_automatic)
+      assert.same({ is_new, is_new }, { order.is_automatic, order.is_optional })
     end
   end)
 

@@ -280,9 +280,11 @@ static void encode_raft(struct buffer *out, const struct message *message)
         encode_snapshot(out, &message->snapshot);
         break;
     case RAFT_TIMEOUT_NOW:
-        encode_raft_head(out, message->is_automatic ? 1 : 0, message);
-        if (message->is_automatic)
+        encode_raft_head(out, message->is_automatic ? 2 : 0, message);
+        if (message->is_automatic) {
             pack_boolean(out, true);
+            pack_boolean(out, message->is_optional);
+        }
         break;
     default:
         UNREACHABLE();
@@ -552,6 +554,7 @@ static void decode_raft(struct fields *fields, struct message *message)
         break;
     case RAFT_TIMEOUT_NOW:
         message->is_automatic = fields->left > 0 && field_boolean(fields);
+        message->is_optional = fields->left > 0 && field_boolean(fields);
         break;
     default:
         fields->bad = true;
@@ -685,6 +688,7 @@ enum status message_decode(struct slice bytes, struct message *message, size_t *
     message->disk = (struct message_disk){0};
     message->applies_next = 0;
     message->is_automatic = false;
+    message->is_optional = false;
     message->snapshot = (struct message_snapshot){0};
     if (!decode_body(slice_make(at + MESSAGE_HEADER_BYTES, body), message))
         return STATUS_INVALID;

@@ -264,6 +264,7 @@ struct message {
     bool closing;
     struct message_disk disk; /* in the answer to AppendEntries */
     bool is_automatic; /* in TimeoutNow: no operator has asked for this transfer; older versions do not say */
+    bool is_optional;  /* in an automatic TimeoutNow: the leader could stay; older versions do not say */
     /* In the answer to AppendEntries: the first entry that the sender has not applied; 0: an older version. */
     raft_index applies_next;
     struct message_snapshot snapshot; /* in INSTALL_SNAPSHOT and FETCH: the file that is offered */

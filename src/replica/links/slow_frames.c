@@ -12,6 +12,7 @@
 
 #include "replica/log/log.h"
 #include "replica/replica_private.h"
+#include "replica/shared/link_delay.h"
 #include "replica/shared/shared.h"
 
 enum {
@@ -73,6 +74,9 @@ void slow_frames_take_input(struct replica *replica, struct link *link, size_t f
 
 void slow_frames_take_receipt(struct replica *replica, const struct link *link, raft_term term)
 {
-    if (replica->core.effects.role == RAFT_LEADER && term == replica->core.effects.term)
-        tell_core(replica, link->peer);
+    const struct peer *peer = replica_peer(replica, link->peer);
+    if (peer == NULL || replica->core.effects.role != RAFT_LEADER || term != replica->core.effects.term)
+        return;
+    link_delay_answered(replica, peer, 0);
+    tell_core(replica, link->peer);
 }

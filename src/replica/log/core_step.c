@@ -42,6 +42,8 @@ void replica_step(struct replica *replica, struct raft_event *event)
     if (broken != NULL)
         check_failed(__FILE__, __LINE__, broken);
 #endif
+    if (effects->transfer == RAFT_TRANSFER_BEGUN)
+        replica->core.transfers_unasked = event->type != RAFT_EVENT_TRANSFER;
     log_take_effects(replica, &effects->write, replica->core.incoming);
     recorder_after_step(replica);
     if (replica->spans != NULL)

@@ -33,6 +33,7 @@ struct raft_core {
     struct outbox outbox;                        /* These messages leave at the end of the turn. */
     struct outbox held;                          /* These messages wait for a write. */
     bool delay_campaign;                         /* The node is parked, and campaigns only if no other node does. */
+    bool transfers_unasked;                      /* The core has begun the last transfer by itself. */
 };
 
 /* Where the log ended at some time. */

@@ -22,6 +22,16 @@ static bool operator_awaits_transfer(const struct replica *replica)
     return replica->change.transferring && !replica->change.by_policy;
 }
 
+/* True if only a priority or a policy prefers the successor, and this leader could go on serving. */
+static bool transfer_is_optional(struct replica *replica)
+{
+    const struct peer *self = replica_peer(replica, replica->identity.id);
+    const bool can_serve = self != NULL && members_votes(self) && health_own(replica) == DOWN_NOT &&
+                           raft_get_standing(replica->core.raft, replica->identity.id) == RAFT_ABLE;
+    const bool is_by_policy = replica->change.transferring && replica->change.by_policy;
+    return can_serve && (replica->core.transfers_unasked || is_by_policy);
+}
+
 bool log_send_raft(struct replica *replica, struct message *message, const struct slice *records, size_t count)
 {
     const struct raft_append_entries *append = &message->raft.append_entries;
@@ -36,8 +46,10 @@ bool log_send_raft(struct replica *replica, struct message *message, const struc
         message->disk.slow = health_is_slow(replica);
         message->applies_next = replica->applier.applied + 1;
     }
-    if (message->raft.type == RAFT_TIMEOUT_NOW)
+    if (message->raft.type == RAFT_TIMEOUT_NOW) {
         message->is_automatic = !operator_awaits_transfer(replica);
+        message->is_optional = message->is_automatic && transfer_is_optional(replica);
+    }
     if (message->raft.type == RAFT_APPEND_ENTRIES)
         (void)log_find_chain(replica, append->prev_log_index, append->prev_log_term, &message->prev_chain);
     return link_send_message(replica, message->raft.to, message, records, count);

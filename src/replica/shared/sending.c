@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "replica/replica_private.h"
+#include "replica/shared/link_delay.h"
 #include "replica/shared/recorder.h"
 
 bool link_send_frame(struct replica *replica, struct link *link, const struct message *message,
@@ -34,6 +35,8 @@ bool link_send_message(struct replica *replica, node_id id, const struct message
         return false;
     if (message->type == MESSAGE_RAFT)
         recorder_sent(replica, peer);
+    if (message->type == MESSAGE_RAFT && message->raft.type == RAFT_APPEND_ENTRIES)
+        link_delay_sent(replica, peer->contact.out, message->raft.append_entries.round);
     struct message stamped = *message;
     stamped.wall_ms = replica->now.wall_ms;
     return link_send_frame(replica, peer->contact.out, &stamped, records, records_count, false);
