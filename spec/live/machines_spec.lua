@@ -25,6 +25,7 @@ describe('a cluster on several machines', function()
   end)
 
   it('notices a leader that is unplugged, and takes no stopped one for that', function() try 'unplugged.lua' end)
+  it('leaves a link with echoes to its deadline while packets are lost, and any other to the kernel', function() try 'lost_packets.lua' end)
   it('finds a node whose name has moved away from a machine that hangs', function() try 'moved_name.lua' end)
 end)
 

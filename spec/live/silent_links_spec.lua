@@ -165,6 +165,43 @@ describe('an open link has no deadline', function()
   end)
 end)
 
+describe('a link that breaks again and again', function()
+  it('is logged with its reason, at most once in 10 seconds', function()
+    local BREAKS, QUIET_S = 5, 10
+    local p = start_cluster {}
+    p:wait_linked()
+    local began = os.time()
+    for _ = 1, BREAKS do
+      p:order 'redial(3, 1e9)' -- a trap that never springs
+      p:wait_linked()
+    end
+    local log = p:read 'n1.log'
+    local _, lines = log:gsub(('a link with node 3 at 127.0.0.1:%d broke: '):format(p.relay_ports[3]), '')
+    assert.is_true(lines >= 1 and lines <= 1 + (os.time() + 1 - began) / QUIET_S, log)
+    assert.is_true(p:has_logged(1, 'broke: closed by the other side') or p:has_logged(1, 'broke: Connection reset by peer'), log)
+  end)
+end)
+
+describe('a node that was frozen while another restarted', function()
+  it('does not take the handshakes that have waited for those of a copy', function()
+    local p = start_cluster {}
+    p:wait_linked()
+    local function wait_dialled(times)
+      local opened = p:count('opened', 1)
+      p:wait('node 1 is dialled', function() return p:count('opened', 1) >= opened + times end)
+    end
+    p:stop(2, 'KILL') -- so that only node 3 dials
+    P.pause(p.pids[1].pid)
+    wait_dialled(1)
+    p:stop(3, 'KILL')
+    p:start_nodes(3)
+    wait_dialled(1)
+    P.sh('kill -CONT ' .. p.pids[1].pid)
+    p:store(1, 1)
+    assert.is_nil(p:read('n1.log'):find 'refused node', p:read 'n1.log')
+  end)
+end)
+
 describe('a slow link', function()
   for _, tls in ipairs { false, true } do
     -- The long election timeout outlasts a stall of the relay on a busy machine.

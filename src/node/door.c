@@ -382,21 +382,18 @@ static bool adopt(void *context, struct connection *connection, enum sniff_proto
         connection_queued(connection);
         return false; /* members retry */
     }
-    if (protocol == SNIFF_PEER) {
-        peers_adopt(node, connection);
-    } else {
-        const bool full = node_places_taken(node) > node->door.clients_max;
-        if (full && !node->door.said)
-            LOG(LOG_WARN, "net",
-                "%zu clients are connected, the most that this node takes: it refuses further ones",
-                node->door.clients_max);
-        node->door.said = full;
-        enum client_admission admission = full ? CLIENT_VISITOR : CLIENT_ADMITTED;
-        if ((full && protocol == SNIFF_RESP) || !secure_admits_client(node, connection))
-            admission = CLIENT_REFUSED;
-        connection_bound_unsent(connection, node->door.unsent_max);
-        clients_adopt(node->clients, connection, protocol_of(protocol), admission);
-    }
+    if (protocol == SNIFF_PEER)
+        return peers_adopt(node, connection);
+    const bool full = node_places_taken(node) > node->door.clients_max;
+    if (full && !node->door.said)
+        LOG(LOG_WARN, "net", "%zu clients are connected, the most that this node takes: it refuses further ones",
+            node->door.clients_max);
+    node->door.said = full;
+    enum client_admission admission = full ? CLIENT_VISITOR : CLIENT_ADMITTED;
+    if ((full && protocol == SNIFF_RESP) || !secure_admits_client(node, connection))
+        admission = CLIENT_REFUSED;
+    connection_bound_unsent(connection, node->door.unsent_max);
+    clients_adopt(node->clients, connection, protocol_of(protocol), admission);
     return true;
 }
 

@@ -43,11 +43,13 @@ struct node_peer {
     char tls_error[160];         /* why TLS failed on the last attempt; "": it did not */
     bool said_tls_error;
     ev_timer retry;
-    bool plain;          /* the next connection is tried without TLS */
-    bool silent;         /* a log line has reported that it does not answer */
-    unsigned hung_up;    /* connections in a row that the peer has ended without an answer */
-    unsigned probes;     /* attempts without a pause that are left, after a link has broken */
-    double wait_seconds; /* pause before the next attempt; doubles up to a bound */
+    bool plain;           /* the next connection is tried without TLS */
+    bool silent;          /* a log line has reported that it does not answer */
+    unsigned hung_up;     /* connections in a row that the peer has ended without an answer */
+    unsigned probes;      /* attempts without a pause that are left, after a link has broken */
+    double wait_seconds;  /* pause before the next attempt; doubles up to a bound */
+    uint64_t quiet_until; /* no broken link is logged before this boot_ms */
+    unsigned unlogged;    /* broken links since the last one that was logged */
 };
 
 /* A peer link's connection, incoming or outgoing. */
@@ -58,6 +60,7 @@ struct node_link {
     struct node_peer *peer; /* NULL: incoming */
     double opened_at;       /* outgoing: by the clock of the loop */
     bool answered;          /* the peer accepts the link; incoming: this node does */
+    bool has_echoes;        /* its deadline has replaced the kernel's timeout */
 };
 
 /* Progress of a starting node that reads its files (starting.c). */
@@ -224,7 +227,7 @@ struct dial *peers_dial(struct node_peer *peer, bool probe, void (*done)(void *c
 /* Dials a member again, for a bulk link. */
 void peers_dial_bulk(struct node *node, node_id id);
 
-/* Takes an incoming connection that began as a peer link. */
-void peers_adopt(struct node *node, struct connection *connection);
+/* Takes an incoming connection that began as a peer link. Returns false if the peer has already closed it. */
+bool peers_adopt(struct node *node, struct connection *connection);
 
 #endif

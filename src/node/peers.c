@@ -21,9 +21,10 @@ static const double RETURN_SECONDS = 0.002; /* after a member has dialled this n
 
 enum { HUNG_UP_MAX = 8 }; /* takes some 2 seconds: most nodes that just start answer by then */
 enum { PROBES = 4 };
-enum {
-    ACKNOWLEDGE_WAITS = 3
-}; /* a link is dialled again if the peer's machine acknowledges nothing for so many waits */
+enum { QUIET_MS = 10000 }; /* between two log lines about broken links with one peer */
+
+/* The kernel closes a link whose output stays unacknowledged for so many waits (wait_ms). */
+enum { ACKNOWLEDGE_WAITS = 3, ACKNOWLEDGE_WAITS_WITH_ECHOES = 120 };
 
 static void dial_peer(struct node_peer *peer);
 static struct node_peer *find(struct node *node, node_id id);
@@ -47,6 +48,38 @@ static void give(struct node_link *link, struct connection *connection)
 {
     link->connection = connection;
     connection_expect(connection, ACKNOWLEDGE_WAITS * wait_ms(link->node));
+}
+
+/* On a congested link, the kernel's timeout can expire although the link makes progress. With echoes, it only has to
+ * clear away an incoming link whose dialler never returns. A link now outlasts a short partition, so the kernel must
+ * resend as often as this node would dial. */
+static void rely_on_deadline(struct node_link *link)
+{
+    link->has_echoes = true;
+    connection_expect(link->connection, ACKNOWLEDGE_WAITS_WITH_ECHOES * wait_ms(link->node));
+    connection_bound_resend_pause(link->connection, wait_ms(link->node));
+}
+
+/* Reports the end of a working link. Only the link that this node keeps to a peer is not expected to be closed. */
+static void say_broken(const struct node_link *link, const char *why)
+{
+    const node_id id = link_member(link->link);
+    const bool is_expected = link->node->ending || (link->peer == NULL && connection_is_closing(link->connection));
+    struct node_peer *peer = id != 0 ? find(link->node, id) : NULL;
+    if (peer == NULL || is_expected)
+        return;
+    const uint64_t now = node_time().boot_ms;
+    if (now < peer->quiet_until) {
+        peer->unlogged++;
+        return;
+    }
+    char others[64] = "";
+    if (peer->unlogged > 0)
+        snprintf(others, sizeof others, " (and %u more since the last report)", peer->unlogged);
+    LOG(LOG_INFO, "link", "a link with node %llu at %s broke: %s%s", (unsigned long long)id, peer->address, why,
+        others);
+    peer->quiet_until = now + QUIET_MS;
+    peer->unlogged = 0;
 }
 
 static void say_back(struct node_peer *peer)
@@ -93,6 +126,8 @@ static size_t on_received(void *owner, struct connection *connection, struct sli
 {
     struct node_link *link = owner;
     size_t used = link_receive(link->node->replica, link->link, bytes, node_time(), need, alive);
+    if (!link->has_echoes && link_has_echoes(link->link))
+        rely_on_deadline(link);
     struct node_peer *peer = link->peer;
     if (peer != NULL)
         peer->hung_up = 0; /* it says something, be it a refusal */
@@ -138,6 +173,10 @@ static void on_closed(void *owner, struct connection *connection, const char *wh
     LOG(LOG_DEBUG, "net", "link %s %s: %s", link->peer != NULL ? "to" : "from", connection_name(connection), why);
     const bool was_silent = link_has_timed_out(link->link);
     const bool was_refused = !link->answered && !was_silent;
+    if (!was_silent) /* the replica reports silence */
+        say_broken(link, why);
+    /* The kernel keeps sending the output of a closed socket. That output must not arrive minutes later. */
+    connection_expect(connection, ACKNOWLEDGE_WAITS * wait_ms(link->node));
     link_closed(link->node->replica, link->link, node_time());
     if (link->peer != NULL) {
         if (was_refused)
@@ -234,12 +273,16 @@ static void on_retry(struct ev_loop *loop, ev_timer *watcher, int events)
     dial_peer(peer);
 }
 
-void peers_adopt(struct node *node, struct connection *connection)
+bool peers_adopt(struct node *node, struct connection *connection)
 {
+    /* Its HELLO may have waited in the accept queue while the peer restarted, and would then seem to come from a copy. */
+    if (connection_peer_has_closed(connection))
+        return false;
     struct node_link *link = new_link(node, NULL);
     give(link, connection);
     connection_set_owner(connection, &link_ops, link, REPLICA_LINK_QUEUE_MAX);
     link->link = link_opened(node->replica, 0, false, connection, node_time());
+    return true;
 }
 
 /* Stops dialling a peer. If it has a link, the link ends after its queued output was sent. */

@@ -2,10 +2,12 @@
 #include "net/socket/stream.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -148,5 +150,5 @@ void stream_name(int fd, char *text, size_t size)
 const char *stream_problem(const struct stream *stream)
 {
     const char *problem = stream->tls != NULL ? tls_problem(stream->tls) : "";
-    return problem[0] != 0 ? problem : "broken";
+    return problem[0] != 0 ? problem : strerror(errno);
 }

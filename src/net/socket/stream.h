@@ -60,7 +60,7 @@ void stream_bound_unsent(int fd, size_t bytes);
 /* Writes the other side's address to `text`: "127.0.0.1:40112", "[::1]:40112". */
 void stream_name(int fd, char *text, size_t size);
 
-/* Why it is broken; "broken" if the socket does not say more. */
+/* Why it is broken. Call it right after the read or write that has failed, because it reads errno. */
 const char *stream_problem(const struct stream *stream);
 
 #endif
