@@ -119,25 +119,35 @@ describe('a leader without a majority that takes entries', function()
 end)
 
 describe('a node that has to apply its log again', function()
-  it('says how far it is, and does not count as up #long', function()
+  it('says how far it is, and does not count as up', function()
     local function again()
       p:stop(3, 'KILL')
       p:start(3, 'n3', '--machine examples/kv.lua --snapshot-bytes off --cluster ' .. p.line .. PATIENT)
     end
     again()
+    -- The loop makes the command too long for the node's own loop, which must go on answering while the command is held.
     p:write('burn.lua', "return { name = 'burn', version = 1, state = { rows = 'map' }, commands = { run = function(ctx) "
-      .. 'local list = {} for i = 1, 1000 do list[i] = i end for _ = 1, 6000 do ctx.db.rows:put(1, list) end end } }')
+      .. 'local sum = 0 for i = 1, 100000 do sum = sum + i end ctx.db.rows:put(1, math.atan2(sum, 3)) end } }')
     p:says('deploy ' .. p:path 'burn.lua', 0)
-    for _ = 1, 12 do p:says('call burn.run --timeout 60000', 0) end -- half a second each
+    for _ = 1, 12 do p:says('call burn.run', 0) end
+    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/stepped_commands.c'):format(p:path 'stepped.so'))))
+    p.binary = ('env LD_PRELOAD=%s HOLD=%s STEP=%s %s'):format(p:path 'stepped.so', p:write('hold', ''), p:path 'step', P.BIN)
     again()
-    local seen, count = {}, 0
-    p:wait('it says how far it is, and gets further', function()
-      local said = select(2, p:run('status'))
-      local at = said:find(' leads; 2 of 3 nodes are up', 1, true)
-        and said:match('node 3 %(.-%) is catching up: it has applied (%d+) of %d+ entries\n')
-      if at and not seen[at] then seen[at], count = true, count + 1 end
-      return count == 3
-    end)
+    p.binary = P.BIN
+    local reached = 0
+    for _ = 1, 3 do
+      p:write('step', '')
+      p:wait('a command has passed', function() return P.sh('test -e ' .. p:path 'step') ~= 0 end)
+      p:wait('it says that it has got further', function()
+        local said = select(2, p:run('status'))
+        local at = said:find(' leads; 2 of 3 nodes are up', 1, true)
+          and tonumber(said:match('node 3 %(.-%) is catching up: it has applied (%d+) of %d+ entries\n'))
+        if not at or at <= reached then return false end
+        reached = at
+        return true
+      end)
+    end
+    os.remove(p:path 'hold')
     p:says('status --wait --timeout 60000', 0, ' leads; all 3 nodes are up\n')
   end)
 end)
