@@ -96,6 +96,15 @@ local function read_config(path, options, cli)
   if line then warn_in(options['log-format'])('--config ' .. why) end
 end
 
+--- Explains why a node cannot read a file that its operator sees. systemd sets INVOCATION_ID for the processes of a unit.
+---@param path string
+---@return string
+local function home_hint(path)
+  local is_in_home = path:find '^/home/' or path:find '^/root/'
+  local is_hidden = os.getenv 'INVOCATION_ID' and is_in_home and not has_file(path:match '^(.*)/(.*)$')
+  return is_hidden and '; if the unit hides home directories (ProtectHome), move the file to /etc/tidelock' or ''
+end
+
 -- Checks each module in a separate process, because a file can crash the parser. Then bundles it here. warn(text): called for what can only
 -- fail
 function start.bundle(words, cli, exit, warn)
@@ -107,7 +116,7 @@ function start.bundle(words, cli, exit, warn)
     end
     if not check.survives(word) then cli.stop(exit, word, ': LuaJIT itself cannot load this file') end
     local bytes, why = node.bundle(name or '', path or word, name and 'machine' or 'any')
-    if not bytes then cli.stop(exit, cli.lines(check.explained(why, name, path or word))) end
+    if not bytes then cli.stop(exit, cli.lines(check.explained(why, name, path or word)), home_hint(path or word)) end
     bundles[i], list[i] = bytes, { bundle = bytes, path = path or word }
   end
   if warn then check.warn(list, warn) end

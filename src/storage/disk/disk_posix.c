@@ -668,7 +668,7 @@ static enum status take_lock(struct posix_disk *made, const char *path, struct b
         say(why,
             errno == EROFS
                 ? "cannot lock data directory %s: %s: repair the file system if it has failed, and mount it "
-                  "for writing"
+                  "for writing; under systemd, add the directory to ReadWritePaths"
                 : "cannot lock data directory %s: %s",
             path, strerror(errno));
         return STATUS_IO;
@@ -725,9 +725,11 @@ enum status disk_posix_open(const char *path, bool create, bool lock, struct dis
 {
     bool made_here = create && mkdir(path, 0750) == 0;
     if (create && !made_here && errno != EEXIST) {
-        bool parent = errno == ENOENT;
         say(why, "cannot make data directory %s: %s", path,
-            parent ? "its parent directory does not exist" : strerror(errno));
+            errno == ENOENT  ? "its parent directory does not exist"
+            : errno == EROFS ? "Read-only file system: mount it for writing; under systemd, create the directory, "
+                               "and add it to ReadWritePaths"
+                             : strerror(errno));
         return STATUS_NOT_FOUND;
     }
     int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
