@@ -68,6 +68,7 @@ int ask_open(struct ask *ask, struct node *node)
     if (keys->cluster_key == NULL && keys->certificate == NULL)
         return NODE_EXIT_OK;
     struct tls_files files = {keys->cluster_key, keys->certificate, keys->private_key, .trusted = keys->trusted};
+    secure_lend_files(node, &files);
     if (!secure_members(node->options)) { /* links between members are plain, but this node asks as a client */
         files.trusts_system = authority[0] == 0 || strcmp(authority, "system") == 0;
         files.trusted = files.trusts_system ? NULL : authority;

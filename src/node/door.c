@@ -139,7 +139,7 @@ static bool is_page_of_member(const struct node *node, struct slice origin, bool
     const char *scheme = encrypted ? "https://" : "http://";
     const size_t skipped = strlen(scheme);
     char address[NET_HOST_MAX];
-    if (node->options->http_files.count == 0 || origin.size <= skipped || origin.size >= sizeof address ||
+    if (node->http_files.count == 0 || origin.size <= skipped || origin.size >= sizeof address ||
         memcmp(origin.data, scheme, skipped) != 0)
         return false;
     origin = slice_make(origin.data + skipped, origin.size - skipped);
@@ -323,7 +323,7 @@ void door_take_clients(struct node *node)
                                         .absence = &node->door.absence,
                                         .settings = {.resp_mount = node->options->resp_mount,
                                                      .resp_clients = &node->door.resp_clients,
-                                                     .files = &node->options->http_files}};
+                                                     .files = &node->http_files}};
     node->clients = clients_new(node->net, &owner);
     fair_configure(clients_fair(node->clients), 0, node->door.clients_max);
 }

@@ -77,8 +77,9 @@ struct node_options {
     const char *record;               /* the file for the events of this node (node/event_file.h); NULL: none */
     const char *trace; /* the file for the spans of sampled requests (node/span_file.h); NULL: none */
     enum log_level log_level;
-    /* Called for node_reload: reads the configuration and `http_files` again. Returns false if that cannot be done. */
-    bool (*reload)(void *context, enum log_level *level);
+    /* Called for node_reload: reads the configuration and `http_files` again. Returns false if that cannot be done. It runs on a thread
+     * of its own, which may outlive the node. The node uses the earlier `files` until some time after the call. */
+    bool (*reload)(void *context, enum log_level *level, struct operator_files *files);
     void *reload_context;
     const char *program; /* without `owns_process`: the tidelock binary for tidelock.why; NULL: it is refused */
     /* Gets the log lines up to `log_level`, from any of the node's threads, and from several at once. NULL: silence. */

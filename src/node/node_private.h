@@ -13,6 +13,7 @@
 #include "node/door.h"
 #include "node/first_token.h"
 #include "node/node.h"
+#include "node/reread.h"
 #include "node/rest.h"
 #include "node/secure.h"
 #include "node/service_manager.h"
@@ -96,6 +97,9 @@ struct node {
     bool address_may_be_late; /* as after a boot; at a first start, a missing address is more likely mistyped */
     struct tls_context *tls;  /* NULL: without TLS */
     struct keys_state keys;
+    struct key_files *key_files; /* NULL until secure.c has read them */
+    struct reread keys_reread, config_reread;
+    struct operator_files http_files; /* those of the options, or of the last reload */
     struct door door;
     char address[MEMBER_ADDRESS_BYTES]; /* where the others look for this node, as far as it knows; "": unknown */
     struct disk *disk;                  /* for the log thread, once it runs */

@@ -5,12 +5,13 @@
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "base/memory.h"
 #include "net/tls/tls.h"
 #include "node/node_private.h"
 
@@ -18,6 +19,12 @@ enum {
     /* A node's own certificate gets the addresses that the machine has by then. It is valid for much longer. */
     RENEW_SECONDS = 24 * 60 * 60,
     SET_BACK_SECONDS = 60 * 60 /* a clock that is so much behind itself was wrong when the certificate was made */
+};
+
+/* The contents of the files of struct node_keys. They outlast a restart within the process, because the files may be gone by then. */
+struct key_files {
+    size_t count;
+    struct pem_file list[4];
 };
 
 static void add_name(struct buffer *names, const char *name)
@@ -73,14 +80,15 @@ static void find_names(const struct node *node, struct buffer *names)
     buffer_append_byte(names, 0);
 }
 
-static bool is_exposed(const char *path)
+static bool is_exposed(const struct node_keys *keys, const struct pem_file *file)
 {
-    struct stat file;
     char quoted[512];
-    if (path == NULL || stat(path, &file) != 0 || (file.st_mode & S_IROTH) == 0)
+    const bool is_secret = (keys->cluster_key != NULL && strcmp(file->path, keys->cluster_key) == 0) ||
+                           (keys->private_key != NULL && strcmp(file->path, keys->private_key) == 0);
+    if (!is_secret || !file->is_exposed)
         return false;
-    LOG(LOG_WARN, "net", "the mode of %s lets every user read the private key in it: chmod o= %s", path,
-        escape_shell(quoted, sizeof quoted, path));
+    LOG(LOG_WARN, "net", "the mode of %s lets every user read the private key in it: chmod o= %s", file->path,
+        escape_shell(quoted, sizeof quoted, file->path));
     return true;
 }
 
@@ -98,61 +106,151 @@ static void warn_of_end(const struct node *node)
         node->options->keys.certificate, date);
 }
 
-/* Takes the result of an attempt to read the keys, whose files are in use from here on if it went well. */
-static void note(struct node *node, bool loaded)
+static void warn_of_files(struct node *node)
 {
-    const struct node_keys *keys = &node->options->keys;
-    node->keys.read_s = (int64_t)time(NULL);
-    node->keys.failed = !loaded;
-    if (!loaded)
-        return;
-    const bool cluster = is_exposed(keys->cluster_key);
-    node->keys.exposed = is_exposed(keys->private_key) || cluster;
+    node->keys.exposed = false;
+    for (size_t i = 0; i < node->key_files->count; i++)
+        node->keys.exposed |= is_exposed(&node->options->keys, &node->key_files->list[i]);
     warn_of_end(node);
 }
 
-static enum status load(const struct node *node, struct tls_context **context, struct buffer *why)
+/* Makes the keys of new connections, with a new certificate of the node's own. It opens no file. */
+static enum status use(struct node *node, const struct key_files *loaded, struct buffer *why)
 {
     const struct node_keys *keys = &node->options->keys;
+    struct tls_context *context = NULL;
     struct buffer names = {0};
-    *context = NULL;
-    if (keys->cluster_key == NULL && keys->certificate == NULL)
-        return STATUS_OK;
     find_names(node, &names);
     const struct tls_files files = {.cluster_key = keys->cluster_key,
                                     .certificate = keys->certificate,
                                     .private_key = keys->private_key,
                                     .trusted = keys->trusted,
-                                    .names = (const char *)names.data};
-    enum status status = tls_context_new(&files, context, why);
+                                    .names = (const char *)names.data,
+                                    .loaded = loaded->list,
+                                    .loaded_count = loaded->count};
+    const enum status status = tls_context_new(&files, &context, why);
     buffer_close(&names);
+    node->keys.renewed_s = (int64_t)time(NULL);
+    if (status == STATUS_OK) {
+        tls_context_free(node->tls);
+        node->tls = context;
+    }
     return status;
 }
 
-bool secure_reload(struct node *node)
+/* Like `use`, for a node that has keys to fall back on. */
+static bool try_to_use(struct node *node, const struct key_files *files)
 {
-    struct tls_context *context = NULL;
     struct buffer why = {0};
-    const bool loaded = load(node, &context, &why) == STATUS_OK;
-    if (loaded) {
-        tls_context_free(node->tls);
-        node->tls = context;
-    } else {
+    const bool is_used = use(node, files, &why) == STATUS_OK;
+    if (!is_used)
         LOG(LOG_WARN, "net", "the keys were not read again, and stay as they were: %.*s", (int)why.size,
             (const char *)why.data);
-    }
-    note(node, loaded);
     buffer_close(&why);
-    return loaded;
+    return is_used;
+}
+
+static void read_files(void *job)
+{
+    struct key_files *files = job;
+    for (size_t i = 0; i < files->count; i++)
+        pem_file_read(&files->list[i]);
+}
+
+static void free_files(void *job)
+{
+    secure_free_files(job);
+}
+
+static void *copy_files(struct node *node)
+{
+    struct key_files *copy = mem_alloc(sizeof *copy);
+    *copy = *node->key_files;
+    for (size_t i = 0; i < copy->count; i++) {
+        const struct slice text = buffer_slice(&copy->list[i].text);
+        copy->list[i].text = (struct buffer){0};
+        buffer_append(&copy->list[i].text, text.data, text.size);
+    }
+    return copy;
+}
+
+static void take_files(struct node *node, void *job, const char *cause)
+{
+    struct key_files *files = job;
+    if (node->tls == NULL) /* the next secure_open asks again */
+        return;
+    node->keys.failed = !try_to_use(node, files);
+    if (node->keys.failed)
+        return;
+    const struct key_files old = *node->key_files;
+    *node->key_files = *files;
+    *files = old;
+    warn_of_files(node);
+    if (cause[0] == 0)
+        return;
+    for (size_t i = 0; i < files->count; i++)
+        if (node->key_files->list[i].is_drained)
+            LOG(LOG_INFO, "net", "%s: nothing was written to the pipe %s, so its earlier content stays in use",
+                cause, files->list[i].path);
+    LOG(LOG_INFO, "net", "%s: the keys were read again; new connections use them", cause);
+}
+
+static void report_late(struct node *node)
+{
+    node->keys.failed = true;
+    for (size_t i = 0; i < node->key_files->count; i++)
+        LOG(LOG_WARN, "net", "the keys stay as they were until their files can be read: check whether %s hangs",
+            node->key_files->list[i].path);
+}
+
+const struct reread_ops *secure_reread_ops(void)
+{
+    static const struct reread_ops ops = {copy_files, read_files, take_files, free_files, report_late};
+    return &ops;
+}
+
+static const struct key_files *read_once(struct node *node)
+{
+    const struct node_keys *keys = &node->options->keys;
+    const char *const paths[] = {keys->cluster_key, keys->certificate, keys->private_key, keys->trusted};
+    if (node->key_files != NULL)
+        return node->key_files;
+    struct key_files *files = mem_zalloc(1, sizeof *files);
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
+        if (paths[i] != NULL)
+            snprintf(files->list[files->count++].path, sizeof files->list[0].path, "%s", paths[i]);
+    read_files(files);
+    node->key_files = files;
+    return files;
+}
+
+void secure_lend_files(struct node *node, struct tls_files *files)
+{
+    const struct key_files *loaded = read_once(node);
+    files->loaded = loaded->list;
+    files->loaded_count = loaded->count;
+}
+
+void secure_free_files(struct key_files *files)
+{
+    for (size_t i = 0; files != NULL && i < files->count; i++)
+        pem_file_close(&files->list[i]);
+    mem_free(files);
+}
+
+void secure_reload(struct node *node, const char *cause)
+{
+    (void)try_to_use(node, node->key_files);
+    reread_request(&node->keys_reread, cause);
 }
 
 /* Each new connection gets a certificate that is valid by this machine's clock, also if that was wrong when the node
  * started. */
 static void renew(struct node *node)
 {
-    const int64_t age = (int64_t)time(NULL) - node->keys.read_s;
+    const int64_t age = (int64_t)time(NULL) - node->keys.renewed_s;
     if (node->tls != NULL && (age >= RENEW_SECONDS || age <= -SET_BACK_SECONDS))
-        (void)secure_reload(node);
+        secure_reload(node, "");
 }
 
 const char *secure_objection(const struct node_keys *keys)
@@ -170,9 +268,15 @@ const char *secure_objection(const struct node_keys *keys)
 
 int secure_open(struct node *node)
 {
-    if (load(node, &node->tls, node->why) != STATUS_OK)
+    const bool was_read = node->key_files != NULL;
+    if (read_once(node)->count == 0)
+        return NODE_EXIT_OK;
+    if (use(node, node->key_files, node->why) != STATUS_OK)
         return NODE_EXIT_CONFIG;
-    note(node, true);
+    if (was_read) /* the files may have changed while the node joined, or before it restarted */
+        reread_request(&node->keys_reread, "");
+    else
+        warn_of_files(node);
     return NODE_EXIT_OK;
 }
 

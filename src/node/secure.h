@@ -8,9 +8,12 @@
 #include "net/socket/stream.h"
 
 struct connection;
+struct key_files;
 struct node;
 struct node_options;
 struct node_peer;
+struct reread_ops;
+struct tls_files;
 
 /* Paths of PEM files (lua/help/security.md); NULL: not given. */
 struct node_keys {
@@ -23,22 +26,27 @@ struct node_keys {
 
 /* The part of a node that says how its keys are, for the operator. */
 struct keys_state {
-    int64_t read_s;  /* when they were read last, also if that failed; Unix time by this machine's clock */
-    int64_t plain_s; /* when the last request of a client came without TLS; 0: none has come */
-    bool failed;     /* the last attempt failed, and the older ones are in use */
-    bool exposed;    /* the mode of a private key lets every user read it */
+    int64_t renewed_s; /* when the node last renewed its certificate; Unix time by this machine's clock */
+    int64_t plain_s;   /* when the last request of a client came without TLS; 0: none has come */
+    bool failed;       /* the last attempt failed, and the older ones are in use */
+    bool exposed;      /* the mode of a private key lets every user read it */
 };
 
 /* Returns NULL, or why these options do not go together. */
 const char *secure_objection(const struct node_keys *keys);
 
-/* Reads the keys. Returns an exit code. */
+/* Lends `files` the contents of the node's key files. Only the first call reads them, and may block. */
+void secure_lend_files(struct node *node, struct tls_files *files);
+void secure_free_files(struct key_files *files);
+
+/* Begins and ends the use of the keys. secure_open returns an exit code. */
 int secure_open(struct node *node);
 void secure_close(struct node *node);
 
-/* Reads the keys again, for connections that begin from here on. Returns false, and keeps the old ones, if that fails;
- * the log has the reason. */
-bool secure_reload(struct node *node);
+/* Renews the node's own certificate from the key in memory, and begins to read the files again. If that fails, the old keys stay, and
+ * the log has the reason. `cause`: as for reread_request. */
+void secure_reload(struct node *node, const char *cause);
+const struct reread_ops *secure_reread_ops(void);
 
 /* When the certificate of a file ends, as Unix time in seconds; INT64_MAX: there is none. */
 int64_t secure_certificate_ends(const struct node *node);

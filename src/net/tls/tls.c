@@ -61,22 +61,32 @@ static enum status refuse(struct buffer *why, const char *path, const char *text
     return STATUS_INVALID;
 }
 
-static enum status read_file(const char *path, struct buffer *text, struct buffer *why)
+static enum status copy_text(const struct pem_file *file, struct buffer *text, struct buffer *why)
 {
-    FILE *file = fopen(path, "re");
-    if (file == NULL && errno == EACCES)
-        return refuse(why, path, "Permission denied: the user who runs this must be able to read the file (chown)");
-    if (file == NULL)
-        return refuse(why, path, strerror(errno));
-    const size_t got = fread(buffer_reserve(text, TLS_FILE_BYTES_MAX + 1), 1, TLS_FILE_BYTES_MAX + 1, file);
-    const bool failed = ferror(file) != 0;
-    const int error = errno;
-    (void)fclose(file);
-    text->size = got;
-    if (failed)
-        return refuse(why, path, strerror(error));
-    return got > TLS_FILE_BYTES_MAX ? refuse(why, path, "it is too long for a file of keys or certificates")
-                                    : STATUS_OK;
+    if (file->error == EACCES)
+        return refuse(why, file->path,
+                      "Permission denied: the user who runs this must be able to read the file (chown)");
+    if (file->error == EFBIG)
+        return refuse(why, file->path, "it is too long for a file of keys or certificates");
+    if (file->error != 0)
+        return refuse(why, file->path, strerror(file->error));
+    (void)buffer_reserve(text, file->text.size + 1); /* OpenSSL takes no NULL for an empty text */
+    buffer_append(text, file->text.data, file->text.size);
+    return STATUS_OK;
+}
+
+static enum status read_file(const struct tls_files *files, const char *path, struct buffer *text,
+                             struct buffer *why)
+{
+    for (size_t i = 0; i < files->loaded_count; i++)
+        if (strcmp(files->loaded[i].path, path) == 0)
+            return copy_text(&files->loaded[i], text, why);
+    struct pem_file file = {0};
+    (void)snprintf(file.path, sizeof file.path, "%s", path);
+    pem_file_read(&file);
+    const enum status status = copy_text(&file, text, why);
+    pem_file_close(&file);
+    return status;
 }
 
 /* --- what is shown ---------------------------------------------------------------------------------------------------------- */
@@ -110,7 +120,7 @@ static enum status read_cluster_key(struct tls_context *context, const struct tl
 {
     struct buffer text = {0};
     struct buffer problem = {0};
-    enum status status = read_file(files->cluster_key, &text, why);
+    enum status status = read_file(files, files->cluster_key, &text, why);
     if (status == STATUS_OK && cluster_key_read(buffer_slice(&text), &context->cluster, &problem) != STATUS_OK) {
         buffer_append_byte(&problem, 0);
         status = refuse(why, files->cluster_key, (const char *)problem.data);
@@ -168,7 +178,7 @@ static STACK_OF(X509) * read_certificates(const struct buffer *text)
 static enum status read_given(struct tls_context *context, const struct tls_files *files, struct buffer *why)
 {
     struct buffer text = {0};
-    enum status status = read_file(files->certificate, &text, why);
+    enum status status = read_file(files, files->certificate, &text, why);
     if (status == STATUS_OK) {
         context->given_chain = read_certificates(&text);
         context->given = context->given_chain != NULL ? sk_X509_shift(context->given_chain) : NULL;
@@ -177,7 +187,7 @@ static enum status read_given(struct tls_context *context, const struct tls_file
     }
     buffer_clear(&text);
     if (status == STATUS_OK)
-        status = read_file(files->private_key, &text, why);
+        status = read_file(files, files->private_key, &text, why);
     if (status == STATUS_OK) {
         BIO *in = BIO_new_mem_buf(text.data, (int)text.size);
         CHECK(in != NULL);
@@ -204,14 +214,14 @@ static void trust(struct tls_context *context, X509 *certificate)
     CHECK(SSL_CTX_add1_to_CA_list(context->ssl, certificate) == 1);
 }
 
-static enum status read_trusted(struct tls_context *context, const char *path, struct buffer *why)
+static enum status read_trusted(struct tls_context *context, const struct tls_files *files, struct buffer *why)
 {
     struct buffer text = {0};
-    enum status status = read_file(path, &text, why);
+    enum status status = read_file(files, files->trusted, &text, why);
     STACK_OF(X509) *list = status == STATUS_OK ? read_certificates(&text) : NULL;
     buffer_close(&text);
     if (status == STATUS_OK && list == NULL)
-        return refuse(why, path, no_certificate);
+        return refuse(why, files->trusted, no_certificate);
     for (int i = 0; i < sk_X509_num(list); i++)
         trust(context, sk_X509_value(list, i));
     sk_X509_pop_free(list, X509_free);
@@ -264,7 +274,7 @@ enum status tls_context_new(const struct tls_files *files, struct tls_context **
     if (status == STATUS_OK && files->certificate != NULL)
         status = read_given(context, files, why);
     if (status == STATUS_OK && files->trusted != NULL)
-        status = read_trusted(context, files->trusted, why);
+        status = read_trusted(context, files, why);
     if (status != STATUS_OK) {
         tls_context_free(context);
         return status;

@@ -12,14 +12,12 @@
 
 #include "base/slice.h"
 #include "base/status.h"
+#include "net/tls/pem_file.h"
 
 struct tls_context;
 struct tls;
 
-enum {
-    TLS_FIRST_BYTE = 0x16,          /* how a connection with TLS begins */
-    TLS_FILE_BYTES_MAX = 256 * 1024 /* of a file with keys or certificates */
-};
+enum { TLS_FIRST_BYTE = 0x16 }; /* how a connection with TLS begins */
 
 /* Paths of PEM files; NULL: not given. */
 struct tls_files {
@@ -29,6 +27,8 @@ struct tls_files {
     const char *trusted; /* without `cluster_key`: certificates that may have signed what the other side shows */
     const char *names;   /* of a node, for the certificates that it makes itself: "db1.example,10.0.0.5" */
     bool trusts_system;  /* of a client: it trusts the authorities that this machine trusts */
+    const struct pem_file *loaded; /* files that are in memory, and are not opened again */
+    size_t loaded_count;
 };
 
 /* Reads the files. OK; or INVALID with a sentence in `why` that names the file. */
