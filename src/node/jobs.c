@@ -6,12 +6,15 @@
 #include "node/node_private.h"
 #include "node/thread.h"
 
-static void run_log_job(void *context, void *job)
+static void run_log_job(void *context, void *argument)
 {
     struct node *node = context;
+    struct log_job *job = argument;
     const uint64_t began = thread_clock_us();
     log_job_run(job, node->storage, node->disk);
-    ((struct log_job *)job)->took_us = thread_clock_us() - began;
+    job->took_us = thread_clock_us() - began;
+    if (job->type == LOG_JOB_WRITE && node->storage != NULL)
+        storage_note_write_time(node->storage, job->took_us);
 }
 
 static bool idle_log(void *context)

@@ -101,6 +101,7 @@ static void end_oldest(struct log_appends *appends)
     log_job_end(flight->job, appends->storage, &flight->append, written);
     flight->job->took_us = thread_clock_us() - flight->began_us;
     overlap_note(&appends->overlap, flight->beside, flight->job->took_us);
+    storage_note_write_time(appends->storage, flight->job->took_us);
     appends->counts.all += flight->job->status == STATUS_OK;
     appends->oldest = (appends->oldest + 1) % OUT_MAX;
     worker_note_trial(appends->thread, flight->quick);

@@ -11,8 +11,7 @@
 enum {
     FILLED_PARTS = 4,         /* a segment is packed if its entries fill at most one of so many parts */
     SEGMENT_BLOCKS_LEAST = 8, /* a packed one takes three or more */
-    STEP_BYTES = 1024 * 1024,
-    STEP_PARTS = 4, /* or such a part of a small segment */
+    STEP_PARTS = 4,           /* a step reads at most such a part of a segment */
     MERGED_BYTES = 64 * 1024,
     MERGED_PARTS = 16 /* likewise */
 };
@@ -235,7 +234,7 @@ static enum status take_blocks(struct storage *storage, const char *name, struct
 static enum status read_step(struct storage *storage, const char *name, struct pass *pass)
 {
     const uint64_t from = pass->offset;
-    const size_t size = part_of(storage->tail.segment_bytes, STEP_PARTS, STEP_BYTES);
+    const size_t size = part_of(storage->tail.segment_bytes, STEP_PARTS, tail_step_bytes(&storage->tail));
     size_t needed = 0;
     enum status status = take_blocks(storage, name, pass, size, &needed);
     if (status == STATUS_OK && needed > 0)

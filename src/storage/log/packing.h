@@ -23,7 +23,7 @@
 /* True if a segment is being packed, or is worth it. */
 bool storage_wants_packing(const struct storage *storage);
 
-/* Does one step, which reads at most 1 MiB or one frame. Packing begins only if it leaves `leave` bytes of the volume
+/* Does one step, which reads at most tail_step_bytes or one frame. Packing begins only if it leaves `leave` bytes of the volume
  * free, beside the log's next segment. *more: this segment needs another step.
  *
  * Returns OK, also if nothing is to do. Otherwise storage_why has a sentence, and the log goes on as it was:

@@ -9,6 +9,11 @@
 #include "storage/disk/ballast.h"
 
 enum { PREPARE_BYTES = 1024 * 1024, FIRST_SEGMENT_BYTES = 2 * PREPARE_BYTES, LARGE_FRAME_BYTES = 128 * 1024 };
+enum {
+    STEP_BYTES_LEAST = 64 * 1024,
+    STEP_FRAMES = 16,       /* the spare needs two bytes for each appended one, so this leaves a wide margin */
+    STEP_BYTES_PER_US = 256 /* what a modest disk transfers */
+};
 
 static const char spare_name[] = "log-spare";
 static const char free_prefix[] = "log-free-";
@@ -127,7 +132,24 @@ static enum status allocate_spare(struct tail *tail, uint64_t bytes)
     return status;
 }
 
-enum status tail_prepare(struct tail *tail, uint64_t bytes, bool *more)
+size_t tail_step_bytes(const struct tail *tail)
+{
+    const uint64_t to_keep_up = STEP_FRAMES * tail->last_frame_bytes;
+    const uint64_t worth_the_wait = frame_space(STEP_BYTES_PER_US * tail->write_us);
+    const uint64_t wanted = to_keep_up > worth_the_wait ? to_keep_up : worth_the_wait;
+    if (wanted < STEP_BYTES_LEAST)
+        return STEP_BYTES_LEAST;
+    return wanted < PREPARE_BYTES ? (size_t)wanted : PREPARE_BYTES;
+}
+
+void tail_note_write_time(struct tail *tail, uint64_t took_us)
+{
+    /* With this cap, one write that was held up does not make the disk look slow. */
+    const uint64_t cap_us = 2 * tail->write_us + 100;
+    tail->write_us = (7 * tail->write_us + (took_us < cap_us ? took_us : cap_us)) / 8;
+}
+
+enum status tail_prepare(struct tail *tail, uint64_t bytes, size_t step_bytes, bool *more)
 {
     struct disk *disk = tail->disk;
     *more = false;
@@ -148,7 +170,7 @@ enum status tail_prepare(struct tail *tail, uint64_t bytes, bool *more)
     enum status status = prefers_allocating(tail) ? allocate_spare(tail, bytes) : STATUS_UNSUPPORTED;
     if (status != STATUS_UNSUPPORTED)
         return status == STATUS_OK ? status : give_spare_up(tail, status);
-    size_t size = PREPARE_BYTES;
+    size_t size = step_bytes;
     if (bytes - tail->spare_bytes < size)
         size = (size_t)(bytes - tail->spare_bytes);
     status = disk->write_at(disk, tail->spare, tail->spare_bytes, zeros(), size);
@@ -205,7 +227,7 @@ enum status tail_finish_spare(struct tail *tail, uint64_t need)
     if (bytes < least)
         bytes = least;
     while (more && status == STATUS_OK)
-        status = tail_prepare(tail, bytes, &more);
+        status = tail_prepare(tail, bytes, PREPARE_BYTES, &more);
     return status;
 }
 

@@ -20,8 +20,10 @@ struct tail {
     struct disk_file *file; /* the last segment; NULL: none yet */
     enum status unnamed;    /* not OK: it was removed, and this is why it is not back (storage/repair/removed.h) */
     struct segment segment;
-    uint64_t offset; /* where the next frame goes */
-    uint64_t number; /* write number of the last frame */
+    uint64_t offset;           /* where the next frame goes */
+    uint64_t number;           /* write number of the last frame */
+    uint64_t last_frame_bytes; /* with its padding */
+    uint64_t write_us;         /* how long recent writes took; 0 if nobody measures them */
     struct disk_file *spare;
     uint64_t spare_bytes;               /* size of the spare so far */
     bool spare_failed;                  /* do not try again until a spare is needed */
@@ -35,9 +37,16 @@ struct tail {
 /* Writes zeros to a range of a direct file. */
 enum status tail_zero(struct disk *disk, struct disk_file *file, uint64_t offset, uint64_t bytes) MUST_USE;
 
-/* Extends the spare to `bytes`, and writes at most 1 MiB a call. *more: call again. After a failure, the spare is
- * removed, which frees its disk space. */
-enum status tail_prepare(struct tail *tail, uint64_t bytes, bool *more) MUST_USE;
+/* Returns how much one step of zeroing or packing may write or read: whole blocks, from 64 KiB to 1 MiB. An append waits for the
+ * step in progress, so steps are small. They grow with the frames, to keep up with them. They also grow on a slow disk, where a
+ * small step takes as long as a large one. */
+size_t tail_step_bytes(const struct tail *tail);
+
+void tail_note_write_time(struct tail *tail, uint64_t took_us);
+
+/* Extends the spare to `bytes`, and writes at most `step_bytes` a call, which must not exceed 1 MiB. *more: call again. After a
+ * failure, the spare is removed, which frees its disk space. */
+enum status tail_prepare(struct tail *tail, uint64_t bytes, size_t step_bytes, bool *more) MUST_USE;
 
 /* Removes the spare, and sets spare_failed. There must be one. */
 void tail_drop_spare(struct tail *tail);
