@@ -26,16 +26,16 @@ local function read(path)
     local function field(name) return tonumber(line:match('"' .. name .. '":([-%d.]+)')) end
     local peer = line:match('"peer":"([%w-]+)"')
     if peer then
-      local outstanding = field('outstanding')
+      local outstanding = field('outstanding') or 'steady'
       local key = peer .. ' ' .. outstanding
       if not seen[peer] and peer ~= 'tidelock' and not is_variant[peer] then peers[#peers + 1] = peer end
-      if not seen[outstanding] then rows[#rows + 1] = outstanding end
+      if not seen[outstanding] and outstanding ~= 'steady' then rows[#rows + 1] = outstanding end
       seen[peer], seen[outstanding] = true, true
       add(runs, key, { round = field('round'), rate = field('ops_s'), p50 = field('p50_us'), p99 = field('p99_us'),
-        other = field('other_cpu'), cpu = field('peer_cpu') / field('ops_s') })
+        p999 = field('p999_us'), other = field('other_cpu'), cpu = field('peer_cpu') / field('ops_s') })
       add(others, 1, field('other_cpu'))
       local lost = field('errors') + field('unanswered')
-      if lost > 0 then bad[#bad + 1] = ('%s at %d, round %d: %d'):format(peer, outstanding, field('round'), lost) end
+      if lost > 0 then bad[#bad + 1] = ('%s at %s, round %d: %d'):format(peer, outstanding, field('round'), lost) end
     end
   end
 end
@@ -67,8 +67,8 @@ local function ratios(upper, lower, outstanding, name)
 end
 
 --- Returns the range of the ratios between the two clusters of tidelock. Either could be the divisor, so it holds the inverses too.
----@param outstanding integer
----@param name 'rate'|'cpu'
+---@param outstanding integer|'steady'
+---@param name 'rate'|'cpu'|'p99'
 ---@return number? low nil: no round has both runs
 ---@return number? high
 local function noise(outstanding, name)
@@ -122,6 +122,24 @@ local function print_cpu()
   end
 end
 
+local function print_latency()
+  if not seen.steady then return end
+  local all = { 'tidelock', unpack(peers) }
+  for _, variant in ipairs(variants) do all[#all + 1] = variant.peer end
+  all[#all + 1] = 'itself'
+  print('\nLatency at a steady rate, in us, counted from when each command was due.\n')
+  report.head { 'System', 'p50', 'p99', 'p99.9', "tidelock's p99 / this one" }
+  for _, peer in ipairs(all) do
+    local key = peer .. ' steady'
+    if runs[key] then
+      local cells = { (names[peer] or peer) .. (disturbed(key) and ' *' or '') }
+      for _, percentile in ipairs { 'p50', 'p99', 'p999' } do cells[#cells + 1] = thousands(middle(key, percentile)) end
+      cells[#cells + 1] = peer ~= 'tidelock' and ratio('tidelock', peer, 'steady', 'p99') or ''
+      report.row(cells)
+    end
+  end
+end
+
 local function print_variants()
   local shown = {}
   for _, variant in ipairs(variants) do
@@ -146,6 +164,7 @@ print('Durable commands a second (p50, p99 in us), and tidelock / peer from runs
   .. '* beside a run of it something else used half a core or more.\n')
 print_table()
 print_cpu()
+print_latency()
 print_variants()
 report.machine()
 for line in io.lines(arg[2]) do print(line) end
