@@ -426,10 +426,9 @@ static bool admits_member(void *context, const struct connection *connection)
 }
 
 /* A full node accepts one connection a turn, so that each is read and told why before the spare places run out. */
-bool door_accepted(void *context, int fd)
+static bool admit(struct node *node, int fd)
 {
     static const struct sniff_owner owner = {.admits_member = admits_member, .adopt = adopt};
-    struct node *node = context;
     const bool full = node_places_taken(node) >= node->door.clients_max && !clients_drop_stranger(node->clients);
     if (strangers(node) >= node->door.clients_max + UNKNOWN_MAX && !clients_drop_visitor(node->clients))
         close(fd);
@@ -437,4 +436,56 @@ bool door_accepted(void *context, int fd)
         sniff_accept(node->net, secure_accepted(node, fd), full ? SILENCE_FULL_SECONDS : SILENCE_SECONDS, &owner,
                      node);
     return !full;
+}
+
+static bool awaits_reread(const struct node *node)
+{
+    return reread_is_recent(&node->keys_reread) || reread_is_recent(&node->config_reread);
+}
+
+static void on_held_look(struct ev_loop *loop, ev_timer *watcher, int events)
+{
+    (void)events;
+    struct node *node = watcher->data;
+    const int *fds = (const int *)(const void *)node->door.held.data;
+    if (node->ending || (awaits_reread(node) && node_time().boot_ms < node->door.held_until))
+        return;
+    ev_timer_stop(loop, watcher);
+    for (size_t i = 0; i < node->door.held.size / sizeof *fds; i++)
+        (void)admit(node, fds[i]);
+    buffer_close(&node->door.held);
+}
+
+static void hold(struct node *node, int fd)
+{
+    static const double LOOK_SECONDS = 0.002;
+    struct door *door = &node->door;
+    if (door->held.size == 0) {
+        door->held_until = node_time().boot_ms + REREAD_RECENT_MS;
+        ev_timer_init(&door->held_look, on_held_look, LOOK_SECONDS, LOOK_SECONDS);
+        door->held_look.data = node;
+        ev_timer_start(node->loop, &door->held_look);
+    }
+    buffer_append(&door->held, &fd, sizeof fd);
+    if (node->listener != NULL) /* held connections are not counted, so they must stay few */
+        listener_pause(node->listener);
+}
+
+bool door_accepted(void *context, int fd)
+{
+    struct node *node = context;
+    secure_renew_if_due(node);
+    if (!awaits_reread(node))
+        return admit(node, fd);
+    hold(node, fd);
+    return false;
+}
+
+void door_close_held(struct node *node)
+{
+    const int *fds = (const int *)(const void *)node->door.held.data;
+    ev_timer_stop(node->loop, &node->door.held_look);
+    for (size_t i = 0; i < node->door.held.size / sizeof *fds; i++)
+        (void)close(fds[i]);
+    buffer_close(&node->door.held);
 }

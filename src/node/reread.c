@@ -55,6 +55,11 @@ static bool is_awaited(const struct reread *reread)
     return is_busy(reread) && reread->waited < LATE_SECONDS;
 }
 
+bool reread_is_recent(const struct reread *reread)
+{
+    return is_busy(reread) && 1000 * reread->waited < REREAD_RECENT_MS;
+}
+
 static void advance(struct reread *reread)
 {
     struct node *node = reread->node;

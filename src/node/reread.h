@@ -11,7 +11,7 @@
 
 struct node;
 
-enum { REREAD_CAUSE_BYTES = 32 };
+enum { REREAD_CAUSE_BYTES = 32, REREAD_RECENT_MS = 500 };
 
 /* `read` and `free` may run after the node has ended, so they use only the job, and do not log. The others run on the loop. */
 struct reread_ops {
@@ -39,6 +39,9 @@ void reread_detach(struct reread *reread);
 
 /* `cause` names who has asked, for the log; "": the node itself. */
 void reread_request(struct reread *reread, const char *cause);
+
+/* True if a read is under way, and has taken less than REREAD_RECENT_MS. */
+bool reread_is_recent(const struct reread *reread);
 
 /* Leaves a read that has not ended to its thread. */
 void reread_abandon(struct reread *reread);

@@ -244,9 +244,7 @@ void secure_reload(struct node *node, const char *cause)
     reread_request(&node->keys_reread, cause);
 }
 
-/* Each new connection gets a certificate that is valid by this machine's clock, also if that was wrong when the node
- * started. */
-static void renew(struct node *node)
+void secure_renew_if_due(struct node *node)
 {
     const int64_t age = (int64_t)time(NULL) - node->keys.renewed_s;
     if (node->tls != NULL && (age >= RENEW_SECONDS || age <= -SET_BACK_SECONDS))
@@ -311,7 +309,6 @@ void secure_requested(struct node *node, bool encrypted)
 
 struct stream secure_accepted(struct node *node, int fd)
 {
-    renew(node);
     return (struct stream){.fd = fd, .offers = node->tls != NULL ? tls_context_keep(node->tls) : NULL};
 }
 

@@ -48,6 +48,10 @@ void secure_close(struct node *node);
 void secure_reload(struct node *node, const char *cause);
 const struct reread_ops *secure_reread_ops(void);
 
+/* Call this for each new connection, so that it gets a certificate that is valid by this machine's clock, also if that was wrong
+ * when the node started. */
+void secure_renew_if_due(struct node *node);
+
 /* When the certificate of a file ends, as Unix time in seconds; INT64_MAX: there is none. */
 int64_t secure_certificate_ends(const struct node *node);
 

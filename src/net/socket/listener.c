@@ -129,6 +129,12 @@ bool address_is_hidden_loopback(const char *host, char digits[NET_HOST_MAX])
 
 /* --- listening ---------------------------------------------------------------------------------------------------- */
 
+void listener_pause(struct listener *listener)
+{
+    ev_io_stop(net_loop(listener->net), &listener->watcher);
+    ev_timer_again(net_loop(listener->net), &listener->pause);
+}
+
 static void refuse_for_want_of_descriptors(struct listener *listener)
 {
     if (listener->spare >= 0)
@@ -138,8 +144,7 @@ static void refuse_for_want_of_descriptors(struct listener *listener)
         close(fd);
     listener->spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
     LOG(LOG_WARN, "net", "out of file descriptors: a connection was refused; raise the limit (ulimit -n)");
-    ev_io_stop(net_loop(listener->net), &listener->watcher);
-    ev_timer_again(net_loop(listener->net), &listener->pause);
+    listener_pause(listener);
 }
 
 static void on_acceptable(struct ev_loop *loop, ev_io *watcher, int events)

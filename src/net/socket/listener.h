@@ -37,6 +37,9 @@ bool address_is_hidden_loopback(const char *host, char digits[NET_HOST_MAX]);
 enum status listener_open(struct net *net, const char *address, bool (*accepted)(void *context, int fd),
                           void *context, struct listener **listener, struct buffer *why) MUST_USE;
 
+/* Leaves new connections in the kernel's queue for a tenth of a second. */
+void listener_pause(struct listener *listener);
+
 /* Stops listening. NULL is allowed. */
 void listener_close(struct listener *listener);
 
