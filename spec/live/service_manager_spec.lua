@@ -48,6 +48,21 @@ describe('a node under a service manager', function()
     assert.falsy(manager:has('READY=1', before + 1))
   end)
 
+  it('announces a reload that is requested while another is under way', function()
+    p = P.new(1)
+    manager = Manager.new(p:path 'notify')
+    local pipe = p:path 'config'
+    local feed = ([[timeout 60 sh -c 'echo "return {}" > %s' > /dev/null 2>&1 & true]]):format(pipe)
+    P.sh(('mkfifo %s; %s'):format(pipe, feed))
+    start(1, 'NOTIFY_SOCKET=' .. p:path 'notify', ('--machine examples/kv.lua --cluster %s --config %s'):format(p.line, pipe))
+    p:wait('it is ready', function() return manager:has 'READY=1' end)
+    for _ = 1, 2 do -- the pipe has no writer, so the first read does not end
+      local before = #manager:read()
+      P.sh('kill -HUP ' .. p.pids[1].pid)
+      p:wait('the announcement', function() return manager:has('RELOADING=1', before + 1) end)
+    end
+  end)
+
   it('says again what a full socket did not take', function()
     p = P.new(2)
     manager = Manager.new(p:path 'notify')

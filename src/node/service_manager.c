@@ -32,8 +32,10 @@ static bool tell(struct service_manager *manager, const char *message)
 
 static void pay(struct service_manager *manager)
 {
-    if (manager->owes && tell(manager, "READY=1"))
+    if (manager->owes && tell(manager, "READY=1")) {
         manager->owes = false;
+        manager->started = true;
+    }
     if (manager->ready && !manager->owes)
         ev_timer_stop(manager->loop, &manager->ask);
 }
@@ -185,12 +187,12 @@ void service_manager_reloading(struct service_manager *manager)
 {
     struct timespec now;
     char message[80];
-    if (!manager->ready || manager->owes) /* READY=1 would end the start, not the reload */
+    if (!manager->started) /* READY=1 would end the start, not the reload */
         return;
     clock_gettime(CLOCK_MONOTONIC, &now);
     snprintf(message, sizeof message, "RELOADING=1\nMONOTONIC_USEC=%llu",
              (unsigned long long)now.tv_sec * 1000000 + (unsigned long long)now.tv_nsec / 1000);
-    manager->owes = tell(manager, message);
+    manager->owes |= tell(manager, message);
 }
 
 void service_manager_reloaded(struct service_manager *manager)

@@ -31,6 +31,7 @@ struct service_manager {
     ev_timer beat; /* runs if a watchdog watches this node */
     bool asking;   /* the node's own tidelock.ready has no answer yet */
     bool ready;    /* the node has been ready */
+    bool started;  /* READY=1 has been sent at least once */
     bool owes;     /* READY=1 has to be sent, and could not be sent yet */
     bool stopping;
     bool said_lost;          /* a log line has reported that the socket does not take anything */
