@@ -79,7 +79,7 @@ describe('the housekeeping of the log', function()
     assert.is_true(steps >= 2 * MIB / (64 * KIB), steps .. ' steps for the first segment, which has 2 MiB')
   end)
 
-  for _, bytes in ipairs { 100, 10 * KIB, 60 * KIB, 120 * KIB } do
+  for _, bytes in ipairs { 100, KIB, 10 * KIB, 60 * KIB, 120 * KIB } do
     it(('has the next segment ready if appends grow to %d bytes, with one step for three of them'):format(bytes), function()
       append_until_segments(2, 100)
       for _ = 1, SEGMENT / 2 / (4 * KIB) - 2 do append(100) end

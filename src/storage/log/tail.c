@@ -11,7 +11,7 @@
 enum { PREPARE_BYTES = 1024 * 1024, FIRST_SEGMENT_BYTES = 2 * PREPARE_BYTES, LARGE_FRAME_BYTES = 128 * 1024 };
 enum {
     STEP_BYTES_LEAST = 64 * 1024,
-    STEP_FRAMES = 16,       /* the spare needs two bytes for each appended one, so this leaves a wide margin */
+    STEP_FRAMES = 128,      /* frames grow when commands queue up, and fewer steps then leave more time for them */
     STEP_BYTES_PER_US = 256 /* what a modest disk transfers */
 };
 
@@ -134,7 +134,7 @@ static enum status allocate_spare(struct tail *tail, uint64_t bytes)
 
 size_t tail_step_bytes(const struct tail *tail)
 {
-    const uint64_t to_keep_up = STEP_FRAMES * tail->last_frame_bytes;
+    const uint64_t to_keep_up = frame_space(STEP_FRAMES * tail->last_frame_bytes);
     const uint64_t worth_the_wait = frame_space(STEP_BYTES_PER_US * tail->write_us);
     const uint64_t wanted = to_keep_up > worth_the_wait ? to_keep_up : worth_the_wait;
     if (wanted < STEP_BYTES_LEAST)

@@ -22,7 +22,7 @@ struct tail {
     struct segment segment;
     uint64_t offset;           /* where the next frame goes */
     uint64_t number;           /* write number of the last frame */
-    uint64_t last_frame_bytes; /* with its padding */
+    uint64_t last_frame_bytes; /* without its padding */
     uint64_t write_us;         /* how long recent writes took; 0 if nobody measures them */
     struct disk_file *spare;
     uint64_t spare_bytes;               /* size of the spare so far */
