@@ -34,6 +34,8 @@ local function explain(err, addresses, cli)
     end
     local problem = node.id == id and overview.find(node, 'removed_file_held', 'disk_hung', 'disk_full')
     if problem then cli.say(('tidelock: node %.0f (%s): %s; %s'):format(id, node.address, problem.message, problem.advice)) end
+    local slow_link = overview.find(node, 'link_slow')
+    if slow_link then cli.say(('tidelock: node %.0f (%s): %s; %s'):format(node.id, node.address, slow_link.message, slow_link.advice)) end
   end
 end
 
