@@ -145,7 +145,7 @@ local function print_variants()
   for _, variant in ipairs(variants) do
     if seen[variant.peer] and seen.tidelock then shown[#shown + 1] = variant end
   end
-  if #shown == 0 then return end
+  if #shown == 0 or #rows == 0 then return end
   print('\nOther protocols and builds, as ratios to tidelock by MessagePack-RPC without TLS. Its own row has the noise.\n')
   report.head { 'Outstanding', 'Variant', 'Commands/s (p50, p99 us)', 'Ratio of rates', 'Ratio of CPU time per command' }
   for _, outstanding in ipairs(rows) do
