@@ -43,6 +43,11 @@ end
 
 local TS_WRAPPERS = { list = 'Array<%s>', map = 'Record<string, %s>', optional = '%s | null' }
 
+-- The keywords that cannot label an element of a tuple. Those of strict mode cannot even follow `...`. All can name a property.
+local TS_STRICT = ' await implements interface let package private protected public static yield '
+local TS_RESERVED = TS_STRICT .. 'break case catch class const continue debugger default delete do else enum export extends finally for if '
+  .. 'in instanceof return super switch throw try var while with '
+
 local ts_type
 
 ---@param fields table[]
@@ -82,7 +87,9 @@ local function ts_tuple(args, count, named)
   for i = 1, count do
     local arg = args[i]
     local optional = arg.optional and not arg.rest
-    out[i] = ('%s%s%s: %s%s'):format(arg.rest and '...' or '', arg.name:gsub('[^%w_]', '_'), optional and not named and '?' or '',
+    local label, reserved = arg.name:gsub('[^%w_]', '_'), arg.rest and TS_STRICT or TS_RESERVED
+    if reserved:find(' ' .. label .. ' ', 1, true) then label = label .. '_' end
+    out[i] = ('%s%s%s: %s%s'):format(arg.rest and '...' or '', label, optional and not named and '?' or '',
       ts_type(arg, true), optional and ' | null' or '')
   end
   if named then out[#out + 1] = 'named: ' .. ts_record({ unpack(args, count + 1) }, true) end

@@ -2,11 +2,25 @@
 --
 --   local text = require 'internal.service_types'.write('stock', { counts = 'map', users = 'name age:int [email]' })
 local api, deploy, schema = require 'tidelock.api', require 'internal.deploy', require 'internal.schema'
-local sorted = require 'internal.names'.sorted
+local quote, sorted = require 'internal.escape'.lua, require 'internal.names'.sorted
 
 local service_types = {}
 
 local HEAD = '-- `tidelock types` has written this: types of the service' -- what begins otherwise is not overwritten
+
+local SCOPES = { package = true, private = true, protected = true, public = true }
+
+-- Returns the annotation of a field. lua-language-server reads the name of a scope as that scope, unless just one word follows it.
+---@param name string
+---@param text string the type, and a description
+---@param optional? boolean
+---@return string
+local function field_line(name, text, optional)
+  local is_word = name:find '^[%a_\128-\255][%w_.*\128-\255-]*$'
+  local key = is_word and name or '[' .. quote(name) .. ']'
+  if SCOPES[name] and (optional or text:find '[^%w_.]') then key = 'public ' .. name end
+  return ('---@field %s%s %s'):format(key, optional and '?' or '', text)
+end
 
 -- Says the bounds of a field for people: 'from 1 to 80 bytes'.
 local function bounds(field)
@@ -36,8 +50,7 @@ function service_types.class(map, class, out)
   local lines = { '---@class ' .. class }
   for _, name in ipairs(sorted(map.fields)) do
     local field = map.fields[name]
-    lines[#lines + 1] = ('---@field %s%s %s%s'):format(name, field.optional and '?' or '', type_of(field, class .. '.' .. name, out),
-      bounds(field))
+    lines[#lines + 1] = field_line(name, type_of(field, class .. '.' .. name, out) .. bounds(field), field.optional)
   end
   if map.open then lines[#lines + 1] = '---@field [string] tidelock.value' end
   out[#out + 1] = table.concat(lines, '\n')
@@ -78,17 +91,18 @@ end
 function service_types.write(service, state, vars, classes)
   local out, db, members = {}, { ('---@class %s.db'):format(service) }, { ('---@class %s.ctx.state'):format(service) }
   for _, name in ipairs(sorted(vars or {})) do -- false and nil stand for "none", so such a variable may get any value
-    members[#members + 1] = ('---@field %s %s'):format(name, (vars[name] == 'boolean' or vars[name] == 'nil') and 'any' or vars[name])
+    members[#members + 1] = field_line(name, (vars[name] == 'boolean' or vars[name] == 'nil') and 'any' or vars[name])
   end
   for _, map in ipairs(sorted(state)) do
     local class, row = service .. '.' .. map, 'any'
     if type(state[map]) == 'string' then
       row = type_of(schema.row(state[map]), class .. '.row', out)
+      if map == 'db' or map == 'ctx' or class == 'string.buffer' then class = class .. '.map' end -- taken below, or by LuaJIT
       out[#out + 1] = ('---@class %s: tidelock.map\n%s'):format(class, service_types.members('map', class, row))
     end
-    db[#db + 1] = ('---@field %s %s'):format(map, type(state[map]) == 'string' and class or 'tidelock.map')
+    db[#db + 1] = field_line(map, type(state[map]) == 'string' and class or 'tidelock.map')
     if map ~= 'vars' or not next(vars or {}) then
-      members[#members + 1] = ('---@field %s table<tidelock.key, %s>'):format(map, classes and classes[map] ~= nil and 'any' or row)
+      members[#members + 1] = field_line(map, ('table<tidelock.key, %s>'):format(classes and classes[map] ~= nil and 'any' or row))
     end
   end
   out[#out + 1] = table.concat(db, '\n')
