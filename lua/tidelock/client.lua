@@ -215,6 +215,16 @@ function client:prefer_discovery()
   if self.seeds == nil and self.dial then self.seeds, self.list.may_be_proxy = self.list, true end -- a simulated client does not dial
 end
 
+--- After a failure, moves to a given address instead of a discovered one, once for each of them. If none is a member's own, they may be
+--- balancers or tunnels: those still work after a dropped connection, while the members' addresses may be out of reach.
+---@return boolean moved
+function client:retry_given()
+  local given, retries = self.seeds, self.retries or 0
+  if not given or given.has_member or self.silent or #self.list <= #given or self.at > #given or retries >= #given then return false end
+  self.at, self.retries = self.at % #given + 1, retries + 1
+  return true
+end
+
 --- For a worker, after WRONG_CLUSTER: moves a client without a pin to the cluster that has replaced its own at all given addresses.
 ---@return boolean moved
 function client:follow_successor()
@@ -268,7 +278,7 @@ local function use_members(self, node)
   for _, member in ipairs(node.members) do
     local address = (read_addresses(member.address) or {})[1]
     if address then address.cluster = node.cluster end
-    if address and (position[address.name] or math.huge) <= given then self.seeds.may_be_proxy = nil end
+    if address and (position[address.name] or math.huge) <= given then self.seeds.may_be_proxy, self.seeds.has_member = nil, true end
     add(address)
   end
   if self.seeds.may_be_proxy then return end
@@ -693,6 +703,7 @@ function client:attempt(name, args, options, deadline, how)
   if not sent then deadline = self.now() end -- the server may have sent the reason
   local got, err, value, index = await_answer(self, id, deadline + 250, how.again and sent and how or {}, #args >= LARGE_BYTES)
   self.awaited, self.early = nil, nil
+  if got and not err then self.retries = nil end
   if got and self.link and self.now() - sent_at < QUICK_MS then self.link.silences = 0 end
   if got and err and self.login and self.login:has_expired((select(2, wire.unpack(err)))) then
     self.login:refuse(self.token)
@@ -784,9 +795,11 @@ function client:raw(name, args, options, is_query)
     end
     unsure = unsure or not is_query and how ~= 'unsent' and last.definite == false
     if how ~= 'unsent' and how ~= 'unreached' and last.definite == false then self.unknown = self.unknown + 1 end
-    round[self.at], tried = true, tried + 1
-    if not next_position(self, self.at, round) then round = {} end
-    self.at = next_position(self, self.at, round)
+    if not self:retry_given() then
+      round[self.at], tried = true, tried + 1
+      if not next_position(self, self.at, round) then round = {} end
+      self.at = next_position(self, self.at, round)
+    end
     -- The first pauses are short, because the followers of a killed leader elect another within milliseconds.
     if how == 'answered' or how == 'unreached' then self.sleep(math.min(20, tried)) end
   end

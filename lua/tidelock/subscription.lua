@@ -21,7 +21,7 @@ local function unpacked(bytes) return select(2, wire.unpack(bytes)) end
 local function leave(self)
   self.client:unwatch()
   self.open = nil
-  self.client.at = self.client.at % #self.client.list + 1
+  if not self.client:retry_given() then self.client.at = self.client.at % #self.client.list + 1 end
 end
 
 -- Pauses after a failed attempt. The first pauses are short, because another node or a new leader is usually ready within milliseconds.

@@ -172,6 +172,14 @@ describe('the client for plain Lua, on nodes', function()
     assert.same({ 0, 'done\n' }, { P.sh(command) })
   end)
 
+  it('returns to its balancer after a dropped connection, before it tries the members', function()
+    p = P.new(1)
+    p:start(1, 'n1', '--machine spec/live/lua_client/service.lua --cluster ' .. p.line)
+    p:ready()
+    local command = ('%s timeout 100 lua5.4 spec/live/lua_client/balancer.lua %d 2>&1'):format(environment, p.ports[1])
+    assert.same({ 0, 'done\n' }, { P.sh(command) })
+  end)
+
   it('loses no command and no event while its leader is killed', function()
     p = P.new(3)
     start 'work.lua'
