@@ -1,6 +1,6 @@
 -- The client for plain Lua, as `make rock` packs it: under each Lua that is installed, in OpenResty, and with sockets of its caller.
 -- doors_spec.lua compares its answers with those of all other clients.
--- Needs: tools python 0.2.0
+-- Needs: tools utilities python 0.2.0
 local P = require 'spec.support.processes'
 local openresty = require 'spec.support.openresty'
 
@@ -200,5 +200,54 @@ describe('the client for plain Lua, on nodes', function()
     p:ready()
     p:write('restarted', '')
     wait_for_all('all are done', '.status')
+  end)
+end)
+
+describe("the manual's function for TLS", function()
+  local p, token
+
+  -- Starts a node with the cluster's own certificate, and one whose certificate is trusted too, but is for another name.
+  setup(function()
+    p = P.new(2)
+    local key = p:path 'key'
+    p:says('key new ' .. key, 0)
+    assert.equal(0, (P.sh(('openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout @.key -out @.crt '
+      .. '-subj /CN=other.example -addext subjectAltName=DNS:other.example 2>&1'):gsub('@', p:path 'other'))))
+    p:write('cluster.crt', p:says('key cert ' .. key, 0) .. p:read 'other.crt')
+    for id, words in ipairs { '', ('--tls-cert @.crt --tls-key @.key'):gsub('@', p:path 'other') .. '' } do
+      p:start(id, 'n' .. id, ('--machine spec/live/lua_client/service.lua --cluster %s --key %s %s'):format(p.line, key, words))
+    end
+    local node = (' --cluster-key %s --to 127.0.0.1:%d'):format(key, p.ports[1])
+    token = p:says('token add shop --role admin' .. node, 0):match '%S+'
+  end)
+  teardown(function() p:close() end)
+
+  -- Returns a function that queries node `id` with the first Lua example under this heading.
+  local function asker(heading, command)
+    local file = assert(io.open 'lua/help/clients.md')
+    local source = file:read '*a':match('### ' .. heading .. '\n.-```lua\n(.-local function connect.-\nend\n)')
+    file:close()
+    local path = p:write('connect.lua', source:gsub('cluster%.crt', p:path 'cluster.crt') .. 'return connect')
+    return function(host, id, ms)
+      return select(2, P.sh(('TRUSTED=%s %s timeout 100 %s spec/live/lua_client/manual_tls.lua %s %s:%d %s %d 2>&1')
+        :format(p:path 'cluster.crt', environment, command, path, host, p.ports[id], token, ms or 2000)))
+    end
+  end
+
+  it('checks the name or address with LuaSec', function()
+    local ask = asker('Use TLS or other sockets in Lua', 'lua5.4')
+    for _, host in ipairs { 'localhost', '127.0.0.1' } do
+      assert.equal('0\n', ask(host, 1, 30000))
+      assert.matches('the certificate is not for ' .. host, ask(host, 2), 1, true)
+    end
+  end)
+
+  it('checks the name in OpenResty, and refuses a numeric address', function()
+    local missing = openresty.missing()
+    if missing then return pending(missing) end
+    local ask = asker('Run in OpenResty', openresty.command(p.dir))
+    assert.equal('0\n', ask('localhost', 1, 30000))
+    assert.matches('certificate host mismatch', ask('localhost', 2))
+    assert.matches('certificate host mismatch', ask('127.0.0.1', 1))
   end)
 end)

@@ -22,7 +22,7 @@ NEEDS_utilities := curl:curl pgrep:procps openssl:openssl redis-cli:redis-tools
 NEEDS_tools  := strace:strace zip:zip /usr/sbin/ip:iproute2 /usr/share/i18n/charmaps:locales \
                 groff:groff-base dpkg-shlibdeps:dpkg-dev systemd-sysusers:systemd-standalone-sysusers \
                 hiredis/hiredis.h:libhiredis-dev zlib.h:zlib1g-dev lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket \
-                faketime:faketime libclang_rt.asan-x86_64.a:libclang-rt-dev $(LAB_NEEDS)
+                /usr/share/lua/5.4/ssl.lua:lua-sec faketime:faketime libclang_rt.asan-x86_64.a:libclang-rt-dev $(LAB_NEEDS)
 NEEDS_python := /usr/bin/python3:python3 flake8:flake8 mypy:mypy $(WHEEL_NEEDS) $(SITE_NEEDS) \
                 $(call debian_python,pip websockets anyio uvloop jwt cryptography msgpack redis pynvim)
 NEEDS_node   := node:nodejs

@@ -1,6 +1,7 @@
 #!/bin/sh
 # openresty.sh DIRECTORY SCRIPT ARG...: runs a Lua script in the nginx that spec/support/unpack_openresty.sh has unpacked.
 # LUA_PATH says where the client is. nginx opens no port, and keeps its files in a new folder in DIRECTORY.
+# TRUSTED may name a file of certificates for TLS.
 set -eu
 usr=$PWD/build/openresty/usr
 prefix=$(mktemp -d "$1/nginx.XXXXXX")
@@ -18,6 +19,7 @@ http {
   access_log off;
 $(printf '  %s_temp_path temporary;\n' client_body proxy fastcgi uwsgi scgi)
   lua_socket_log_errors off;
+  ${TRUSTED:+lua_ssl_protocols TLSv1.3; lua_ssl_trusted_certificate $TRUSTED;}
   lua_package_path "$usr/share/lua/5.1/?.lua;$LUA_PATH";
   init_worker_by_lua_block { assert(ngx.timer.at(0, dofile 'spec/live/lua_client/openresty.lua', $(printf '[[%s]], ' "$@") nil)) }
 }

@@ -138,8 +138,10 @@ function transport.dialer(options)
   local now = options.now or function() return transport.now() * 1000 end
   return function(host, port, seconds)
     local new, why = connect(host, port, math.max(seconds, 0.001))
-    if not new then return nil, 'connect: ' .. (timeouts[why] and 'timed out' or tostring(why)), 0, timeouts[why] and 'timeout' or 'other' end
-    return setmetatable({ socket = new, now = now, counts_ms = new.setkeepalive ~= nil, early = '' }, stream), nil, 0
+    if new then return setmetatable({ socket = new, now = now, counts_ms = new.setkeepalive ~= nil, early = '' }, stream), nil, 0 end
+    if timeouts[why] then return nil, 'connect: timed out', 0, 'timeout' end
+    -- The client reports a failure of TLS rather than the timeout of its last attempt.
+    return nil, 'connect: ' .. tostring(why), 0, tostring(why):find 'certificate' and 'tls' or 'other'
   end
 end
 
