@@ -57,12 +57,10 @@ export class ClusterChoice {
     const wait = Math.max(lookupsMs, Math.min(Math.max(SURVEY_MIN_MS, 2 * (now() - first.openedAt)), SURVEY_MAX_MS))
     first.silence &&= { since: now() + wait, ticks: 0 } // its node has nothing to answer meanwhile
     let left = others.length
-    /** @type {any} */
-    let timer
     /** @type {Connection[]} */
     const connections = []
     await new Promise(resolve => {
-      timer = setTimeout(resolve, left && wait)
+      dialer.engine.pause(left && wait).then(resolve)
       for (const url of others) connections.push(dialer.open(url, () => { if (--left === 0 || isDecided()) resolve(0) }, async connection => {
         const token = dialer.credentials.token || dialer.credentials.guest
         const id = await clusterOf(connection) ?? await connection.ask('tidelock.auth', [token]).then(() => clusterOf(connection))
@@ -70,7 +68,6 @@ export class ClusterChoice {
         connection.close('it has answered')
       }))
     })
-    clearTimeout(timer)
     for (const connection of connections) connection.close('it is too late')
   }
 

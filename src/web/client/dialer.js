@@ -5,6 +5,7 @@ import { Connection, discard } from './connection.js'
 import { Credentials, identityOf } from './credentials.js'
 import { Handshakes } from './handshakes.js'
 import { nextAddress, noteSilence, silences } from './silence.js'
+import { Sockets } from './sockets.js'
 /** @import { TidelockError } from './common.js' */
 /** @import { Engine } from './engine.js' */
 /** @import { Options, State } from '../client.js' */
@@ -19,14 +20,6 @@ function socketUrl(address, tls) {
   const url = new URL(address.includes('://') ? address.replace(/^http/i, 'ws') : `${tls ? 'wss' : 'ws'}://${address}`)
   if (!/^wss?:$/.test(url.protocol)) throw new TypeError(`${address} is not an address: use HOST:PORT or an http or https URL`)
   return `${url.origin}${url.pathname.replace(/\/?$/, '/')}v1/socket`
-}
-
-/** @param {Options} options */
-async function socketClass({ WebSocket, ca }, name = 'ws') {
-  if (WebSocket) return WebSocket
-  if (host.WebSocket && (!ca || !host.process?.versions?.node)) return host.WebSocket
-  // The name is a parameter, because a bundler that folds a constant then demands the package.
-  return (await import(/* webpackIgnore: true */ /* @vite-ignore */ name)).default
 }
 
 // Keeps one connection open, and replaces it when its node dies, hangs or cannot serve.
@@ -45,8 +38,8 @@ export class Dialer {
   handshakes = new Handshakes()
   /** @type {any} */
   timer
-  /** @type {(url: string) => any} */
-  openSocket = () => {}
+  /** @type {string[]} discovered addresses that may be out of reach. One gets an attempt only after it has accepted a handshake. */
+  doubtful = []
 
   /**
    * @param {readonly string[]} addresses
@@ -65,32 +58,51 @@ export class Dialer {
     this.discover = options.discover !== false && this.seeds.every(url => url === socketUrl(new URL(url).origin, this.tls))
     this.url = ''
     this.credentials = new Credentials(options, [...this.seeds].sort()[0])
-    this.socketClass = socketClass(options)
+    this.sockets = new Sockets(engine)
     this.dial()
   }
 
   async dial() {
     clearTimeout(this.timer)
     this.timer = undefined
-    const Socket = await this.socketClass.catch(() => undefined)
+    await this.sockets.loaded
     const problem = await this.credentials.load().catch(error => failure('DENIED', `cannot get a token: ${messageOf(error)}`))
     if (this.state === 'closed') return
     if (problem) return this.redial(problem)
-    if (!Socket) return this.engine.close(failure('BAD_REQUEST', 'this client needs the package ws here: run npm install ws'))
-    const url = this.url = nextAddress(this.urls, this.url, this.tried)
+    if (!this.sockets.Socket) return this.engine.close(failure('BAD_REQUEST', 'this client needs the package ws here: run npm install ws'))
+    const candidates = this.urls.filter(url => !this.doubtful.includes(url) || this.handshakes.isOpen(url))
+    const url = this.url = nextAddress(candidates, this.url, this.tried)
     if (this.cluster.id) this.cluster.answers.delete(url) // before that, a node that dies must not end a tie
     try {
-      this.openSocket = url => new Socket(`${url}?announce=1`, ...Socket === host.WebSocket ? [] : [{ ca: this.options.ca }])
       this.connection = this.open(url, error => this.redial(error), one => this.greet(one).catch(error => this.refused(one, error)))
     } catch (error) {
       this.redial(failure('NO_LEADER', `${url}: ${/** @type {Error} */ (error).message}`))
     }
+    for (const other of this.doubtful) if (other !== url && this.state !== /** @type {State} */ ('closed')) this.scout(other)
+  }
+
+  /** @param {string} url Begins a handshake beside the current attempt, which yields to it only if its own address was silent before. */
+  scout(url) {
+    this.handshakes.begin(url, () => this.sockets.open(url), () => {
+      const { connection } = this
+      if (connection && !connection.socket.readyState && silences.has(connection.url)) connection.close('the node does not answer')
+    })
+  }
+
+  /** @param {string[]} members their URLs */
+  learn(members) {
+    this.urls = [...new Set([...this.seeds, ...members])]
+    const isDirect = members.some(url => this.seeds.includes(url)) // otherwise a balancer or a tunnel may be the only way to them
+    // Firefox makes one handshake at a time with each machine, so a silent member would hold up the others there.
+    const mustTakeTurns = host.location && new Set(members.map(url => new URL(url).hostname)).size < members.length
+    this.doubtful = isDirect || mustTakeTurns ? [] : members
+    if (isDirect) for (const url of members) this.sockets.prepare(url)
   }
 
   /** @type {(url: string, onClose: (error: TidelockError) => void, onOpen: (connection: Connection) => Promise<void>) => Connection} */
   open(url, onClose, onOpen) {
     const old = this.handshakes.take(url)
-    const connection = new Connection(old?.socket ?? this.openSocket(url), url, onClose)
+    const connection = new Connection(old?.socket ?? this.sockets.open(url), url, onClose)
     const begin = () => connection.closed || onOpen(connection).catch(error => connection.close(error.message))
     if (old) connection.dialedAt = old.dialedAt
     if (old?.socket.readyState) queueMicrotask(begin)
@@ -164,7 +176,7 @@ export class Dialer {
     if (connection.healthy) this.tried = new Set([connection.url])
     if (connection.healthy) this.handshakes.clear()
     if (connection.healthy) for (const worker of this.engine.workers) worker.inOutage = false
-    if (this.discover && addresses.length > 0) this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
+    if (this.discover && addresses.length > 0) this.learn(addresses.map(one => socketUrl(one, this.tls)))
     if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = 0
     if (connection.healthy && now() - connection.pingedAt < PATIENCE_MS / 2) this.timeouts = 0 // a slow link still needs the patience
     // A node whose disk hangs is current, because it forwards requests. Another node is better, if there is one.
@@ -225,7 +237,7 @@ export class Dialer {
     const silence = { since: now(), ticks: 0, probed: true }
     connection.silence = silence
     discard(connection.probe)
-    const socket = connection.probe = this.openSocket(connection.url)
+    const socket = connection.probe = this.sockets.open(connection.url)
     socket.onerror = () => {}
     socket.onopen = () => {
       silence.probed = false

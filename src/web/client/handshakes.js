@@ -1,5 +1,6 @@
 // Keeps the sockets whose handshake took too long. A WebSocket does not tell whether it still waits for the name server, and a new socket
-// would begin the lookup again. So the next attempt at the same address continues with the old socket.
+// would begin the lookup again. So the next attempt at the same address continues with the old socket. The same goes for the
+// handshakes that find out whether a discovered address is within reach.
 import { host, now } from './common.js'
 import { discard } from './connection.js'
 /** @import { Connection } from './connection.js' */
@@ -22,6 +23,23 @@ export class Handshakes {
     socket.onopen = null
     connection.socket = undefined
     this.kept.set(url, { socket, dialedAt })
+  }
+
+  /** @type {(url: string, open: () => any, onOpen: () => void) => void} begins a handshake, unless one is kept */
+  begin(url, open, onOpen) {
+    try {
+      const handshake = this.take(url) ?? { socket: open(), dialedAt: now() }
+      handshake.socket.onerror = () => {}
+      handshake.socket.onopen = onOpen
+      this.kept.set(url, handshake)
+    } catch {
+      // A page may be forbidden to use the address, which is then out of reach.
+    }
+  }
+
+  /** @param {string} url */
+  isOpen(url) {
+    return this.kept.get(url)?.socket.readyState === OPEN
   }
 
   /** @param {string} url */

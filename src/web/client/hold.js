@@ -100,7 +100,7 @@ class Tenure {
         this.checkLimit()
         await this.acquire().catch(error => {
           if (this.gaveUp || !isTransient(error)) throw error
-          return new Promise(resolve => setTimeout(resolve, 100))
+          return this.engine.pause(100)
         })
       }
       if (this.claim.signal?.aborted) this.checkLimit()
@@ -179,8 +179,7 @@ class Tenure {
   keep(lease, renew) {
     let renewing = false
     const timer = setInterval(async () => {
-      if (!lease.isAlive()) return clearInterval(timer)
-      if (renewing || lease.age() < lease.ttl / 4) return
+      if (!lease.isAlive() || renewing || lease.age() < lease.ttl / 4) return
       const sentAt = moment()
       renewing = true
       try {
@@ -191,6 +190,7 @@ class Tenure {
       }
       renewing = false
     }, Math.min(250, lease.ttl / 20))
+    lease.lost.signal.addEventListener('abort', () => clearInterval(timer))
   }
 
   async release() {

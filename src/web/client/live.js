@@ -143,7 +143,6 @@ export class LiveQueries {
   /** @param {number} attempts */
   retryLater(attempts) {
     this.timer = setTimeout(() => this.retry(attempts + 1), 4 * backoff(attempts + 4))
-    this.timer.unref?.() // a closed client must not keep Node running
   }
 
   /**

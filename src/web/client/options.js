@@ -15,7 +15,7 @@ export const OPTIONS = {
   connect: { token: 'string|function', guest: 'boolean', timeout: 'ms', discover: 'boolean', tls: 'boolean', ca: 'string|bytes|list', ttl: 'ms',
     keepLogin: 'boolean', clusterId: 'string', onState: 'function', onUser: 'function', onSessionLost: 'function', WebSocket: 'function' },
   call: { timeout: 'ms', read: 'read', traceparent: 'string' },
-  watch: { from: 'string', prefix: 'string|bytes', onStart: 'function', onError: 'function' },
+  watch: { from: 'string|number', prefix: 'string|bytes', onStart: 'function', onError: 'function' },
   work: { concurrency: 'number', onError: 'function' },
   whileHolding: { acquire: 'function', holder: 'list', field: 'string', renew: 'function', release: 'function',
     repeat: 'boolean', ticket: 'boolean', timeout: 'ms', signal: 'signal' },

@@ -20,8 +20,8 @@ export class Sequencer {
   window = WINDOW // after a stall it grows from 1 with each answer, so that refused attempts do not use up a user's rate
   stalled = false
   stalls = 0 // since the last answer
-  /** @type {any} the pause after a stall */
-  timer
+  /** @type {Promise<void> | undefined} after a stall */
+  pause
   /** @type {Session | undefined} */
   session
   /** @type {string | undefined} a lost session that the cluster may still have */
@@ -66,10 +66,10 @@ export class Sequencer {
   stall() {
     if (this.stalled) return
     this.stalled = true
-    this.timer = setTimeout(() => {
-      this.timer = undefined
+    this.pause = this.engine.pause(backoff(this.stalls++)).then(() => {
+      this.pause = undefined
       this.engine.flush()
-    }, backoff(this.stalls++))
+    })
   }
 
   rewind() {
@@ -88,7 +88,7 @@ export class Sequencer {
   /** @param {Connection} connection */
   flush(connection) {
     if (this.unsent.size > 0 || this.stalled) this.session?.isAlive()
-    if (this.stalled && !this.timer && this.inFlight.size === 0) this.rewind()
+    if (this.stalled && !this.pause && this.inFlight.size === 0) this.rewind()
     for (const call of this.unsent) {
       const { engine, session } = this
       if (this.stalled || !call.kind || this.inFlight.size >= this.window) return

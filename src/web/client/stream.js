@@ -38,7 +38,7 @@ export class Stream {
     this.engine = engine
     this.name = name
     this.args = args
-    this.position = from
+    this.position = typeof from === 'number' ? String(from) : from
     this.onItem = onItem
     this.onStart = onStart
     this.onError = onError ?? (error => console.error(error))

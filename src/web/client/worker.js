@@ -250,7 +250,7 @@ export class TaskWorker {
   postpone(attempt, error) {
     if (!attempt.pause) this.tell(attempt, 'QUOTA', `the worker keeps the outcome until there is room: ${error.message}`)
     attempt.pause = Math.min(2 * (attempt.pause ?? 50), 5000)
-    setTimeout(() => this.report([attempt]).then(() => this.advance()), attempt.pause)
+    this.engine.pause(attempt.pause).then(() => this.report([attempt])).then(() => this.advance())
   }
 
   /** @param {number} leaseMs a deploy may change it */
@@ -286,7 +286,7 @@ export class TaskWorker {
         for (const one of batch) one.repeated ||= !error.definite
         if (this.engine.dialer.state === 'closed' || isFinal(error.code)) throw error
         this.warn(error)
-        await new Promise(resolve => setTimeout(resolve, backoff(failures)))
+        await this.engine.pause(backoff(failures))
       }
     }
   }

@@ -1,0 +1,34 @@
+-- The JavaScript client among busy threads, balancers and several classes of WebSocket (clients/surroundings.mjs).
+-- Needs: node npm
+local P = require 'spec.support.processes'
+local npm = require 'spec.support.npm'
+
+local function run(case, has_tls)
+  local p, addresses = P.new(3), {}
+  finally(function() p:close() end)
+  local key = has_tls and '--key ' .. p:path 'key' or ''
+  if has_tls then
+    p:says('key new ' .. p:path 'key', 0)
+    p:write('crt', (select(2, p:run('key cert ' .. p:path 'key'))))
+    p.binary = ('env TIDELOCK_KEY=%s %s'):format(p:path 'key', P.BIN)
+  end
+  for id = 1, 3 do
+    p:start(id, 'n' .. id, ('--machine spec/live/conformance/service.lua --cluster %s %s'):format(p.line, key))
+    addresses[id] = '127.0.0.1:' .. p.ports[id]
+  end
+  p:ready()
+  if has_tls then p:write('token', p:says('token add app --role c=write --timeout 60000', 0):match 'tidelock_%w+') end
+  assert(P.sh(('cp build/src/web/client.js %s && ln -s %s/node_modules %s'):format(p:path 'client.mjs', npm(), p.dir)) == 0)
+  local flag = P.sh 'node --experimental-websocket -e 0 2> /dev/null' == 0 and '--experimental-websocket' or ''
+  local command = 'UV_THREADPOOL_SIZE=4 timeout 120 node --no-warnings %s spec/live/clients/surroundings.mjs %s %s %d %s 2>&1'
+  local status, said = P.sh(command:format(flag, case, p.dir, p.pids[1].pid, table.concat(addresses, ' ')))
+  assert.same({ 0, 'done\n' }, { status, said })
+end
+
+describe('the JavaScript client', function()
+  it('fails over by name with TLS while the thread pool is full', function() run('pool', true) end)
+  it('returns to a balancer without waiting for private addresses', function() run 'balancer' end)
+  it('leaves a frozen member that it knows by another name', function() run 'alias' end)
+  it('prefers ws, unless the program has replaced the global WebSocket or configured a proxy', function() run 'choice' end)
+  it('watches from the index of a request', function() run 'from' end)
+end)
