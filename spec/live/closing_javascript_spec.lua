@@ -25,7 +25,8 @@ for _, class in ipairs { 'ws', 'built-in' } do
         if class == 'ws' then assert(P.sh(('ln -s %s/node_modules %s'):format(npm(), p.dir)) == 0) end
         p:ready()
         local lingers = class == 'built-in' and nodes == 'frozen'
-        local status, said = P.sh(('timeout 120 node %s %sclosing.mjs %s %d %s %s %d %s 2>&1'):format(flag or '', HERE, p:path 'client.mjs',
+        local command = 'NODE_PATH= timeout 120 node --no-global-search-paths %s %sclosing.mjs %s %d %s %s %d %s 2>&1'
+        local status, said = P.sh(command:format(flag or '', HERE, p:path 'client.mjs',
           seed, fault, tostring(lingers), p.pids[1].pid, table.concat(addresses, ' ')))
         assert.same({ 0, 'nothing is left\n' }, { status, said }, 'seed ' .. seed)
       end

@@ -27,6 +27,7 @@ end
 
 describe('the JavaScript client', function()
   it('fails over by name with TLS while the thread pool is full', function() run('pool', true) end)
+  it('connects and fails over by numeric addresses while the thread pool is full', function() run 'start' end)
   it('returns to a balancer without waiting for private addresses', function() run 'balancer' end)
   it('leaves a frozen member that it knows by another name', function() run 'alias' end)
   it('prefers ws, unless the program has replaced the global WebSocket or configured a proxy', function() run 'choice' end)

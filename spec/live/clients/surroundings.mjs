@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, open, openSync, readFileSync } from 'node:fs'
+import { open, openSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import net from 'node:net'
 
@@ -21,13 +21,23 @@ async function failsOver(given, signal, options, meanwhile) {
   await db.close()
 }
 
+const fifo = `${folder}/fifo`
+const freePool = () => openSync(fifo, 'r+') // it stays open, so that no reader blocks again
+
+function fillPool() {
+  execFileSync('mkfifo', [fifo])
+  for (let thread = 0; thread < 4; thread++) open(fifo, 'r', () => {})
+}
+
 const cases = {
+  async start() {
+    fillPool()
+    await failsOver(addresses, 'SIGKILL').finally(freePool)
+  },
+
   async pool() {
-    const fifo = `${folder}/fifo`
-    execFileSync('mkfifo', [fifo])
-    const fillPool = () => Array.from({ length: 4 }, () => open(fifo, 'r', () => {}))
     const options = { ca: readFileSync(`${folder}/crt`), token: readFileSync(`${folder}/token`, 'utf8'), discover: false }
-    await failsOver(named, 'SIGKILL', options, fillPool).finally(() => closeSync(openSync(fifo, 'r+')))
+    await failsOver(named, 'SIGKILL', options, fillPool).finally(freePool)
   },
 
   alias: () => failsOver(named[0], 'SIGSTOP'),

@@ -6,6 +6,7 @@ export const TEMPORARY = ['NO_LEADER', 'PARKED', 'BUSY', 'TIMEOUT', 'LOST']
 /** @type {any} */
 export const host = globalThis
 export const now = () => performance.now()
+export const MODULE_URL = import.meta.url // inside `new URL`, bundlers would take it for a file to copy
 
 export class TidelockError extends Error {
   /** @param {{ code: string, message: string, data?: any, definite?: boolean, index?: number, command?: number }} fields */

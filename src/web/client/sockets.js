@@ -1,5 +1,5 @@
 // Chooses the class of WebSocket, and opens sockets with it.
-import { host } from './common.js'
+import { MODULE_URL, host } from './common.js'
 import { needsLookup } from './handshakes.js'
 /** @import { Engine } from './engine.js' */
 
@@ -11,6 +11,12 @@ const lookups = new Map()
 
 /** @type {(name: string) => Promise<any>} The name is a parameter, because a bundler that folds a constant then demands the module. */
 const importOptional = name => import(/* webpackIgnore: true */ /* @vite-ignore */ name).catch(() => undefined)
+
+// Unlike `import`, `require` does not wait for Node's thread pool.
+async function requireWs(name = 'ws') {
+  const { createRequire } = await importOptional('node:module')
+  return createRequire(MODULE_URL)(name)
+}
 
 /** @param {any} http Returns true if the global WebSocket is Node's own, and the program has given it no proxy or TLS settings. */
 function isPlainWebSocket(http) {
@@ -40,7 +46,7 @@ export class Sockets {
     if (WebSocket) return
     const needsWs = !this.Socket || ca && hasNodeModules
     if (!needsWs && !(isNode && isPlainWebSocket(await importOptional('node:http')))) return
-    const ws = (await importOptional('ws'))?.default
+    const ws = isNode && await requireWs().catch(() => undefined) || (await importOptional('ws'))?.default
     if (ws || needsWs) this.Socket = ws
     if (ws && isNode) this.dns = (await importOptional('node:dns'))?.default
   }
