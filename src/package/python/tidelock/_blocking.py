@@ -45,6 +45,7 @@ class _Loop(asyncio.SelectorEventLoop):
         self.thread.start()
 
     async def getaddrinfo(self, *args: Any, **options: Any) -> Any:
+        """asyncio calls this even for a numeric address, if it is an IPv6 address with a zone."""
         return await _in_thread(lambda: socket.getaddrinfo(*args, **options))
 
     def run(self, start: Callable[[], Awaitable[T]]) -> T:
@@ -61,9 +62,15 @@ class _Loop(asyncio.SelectorEventLoop):
             future.cancel()  # after Ctrl-C, the request must not be retried
 
 
-@functools.cache
+_loops: dict[int, _Loop] = {}
+_loop_locks: dict[int, threading.Lock] = {}  # one for each process, because a fork can inherit a lock that is held
+
+
 def _loop_of(pid: int) -> _Loop:
-    return _Loop()
+    with _loop_locks.setdefault(pid, threading.Lock()):
+        if pid not in _loops:
+            _loops[pid] = _Loop()
+        return _loops[pid]
 
 
 def _release(loop: _Loop, client: aio.Client) -> None:

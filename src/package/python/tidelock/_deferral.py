@@ -12,7 +12,12 @@ class _Completion(asyncio.Future[None]):
         super().__init__()
         self._request, self._timeout = request, timeout
         self._limit: asyncio.TimerHandle | None = None
-        request.add_done_callback(lambda _: self.set_result(None))
+        request.add_done_callback(self._complete)
+
+    def _complete(self, request: asyncio.Task[Any]) -> None:
+        if self._limit:
+            self._limit.cancel()
+        self.set_result(None)
 
     def cancel(self, msg: Any = None) -> bool:
         self._limit = self._limit or self.get_loop().call_later(self._timeout, self._request.cancel)

@@ -1,11 +1,16 @@
 """Name lookups, which may outlast the attempt to connect that began them."""
 import asyncio
+import concurrent.futures
 import contextlib
 import ipaddress
-from socket import NI_NUMERICHOST, NI_NUMERICSERV, SOCK_STREAM, getnameinfo
+import os
+import socket
+import threading
 from time import monotonic
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
+
+THREADS_MAX = 64
 
 
 class Found(NamedTuple):
@@ -13,26 +18,52 @@ class Found(NamedTuple):
     seconds: float = 0  # that the lookup took
 
 
-async def _look_up(name: str, port: int) -> Found:
+_running: dict[str, concurrent.futures.Future[Found]] = {}  # by name, for all clients; like _silence, it has no lock
+if hasattr(os, 'register_at_fork'):
+    os.register_at_fork(after_in_child=_running.clear)
+
+
+def _resolve(name: str, lookup: concurrent.futures.Future[Found]) -> None:
     began = monotonic()
-    entries: list[Any] = await asyncio.get_running_loop().getaddrinfo(name, port, type=SOCK_STREAM)
-    return Found([getnameinfo(address, NI_NUMERICHOST | NI_NUMERICSERV)[0] for *_, address in entries], monotonic() - began)
+    try:
+        entries: list[Any] = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
+        hosts = [socket.getnameinfo(address, socket.NI_NUMERICHOST | socket.NI_NUMERICSERV)[0] for *_, address in entries]
+        lookup.set_result(Found(hosts, monotonic() - began))
+    except Exception as error:
+        lookup.set_exception(error)
+    finally:
+        del _running[name]
+
+
+def _look_up(name: str) -> concurrent.futures.Future[Found]:
+    """Each name gets one thread, because the application can occupy all threads of the event loop's executor."""
+    new: concurrent.futures.Future[Found] = concurrent.futures.Future()
+    new.set_running_or_notify_cancel()  # so that one client cannot cancel it for the others
+    lookup = _running.setdefault(name, new)
+    if lookup is new:
+        try:
+            if len(_running) > THREADS_MAX:
+                raise RuntimeError(f'{THREADS_MAX} other names are still being looked up; check the name server')
+            threading.Thread(target=_resolve, args=(name, lookup), name='tidelock lookup', daemon=True).start()
+        except RuntimeError as error:
+            del _running[name]
+            lookup.set_exception(error)
+    return lookup
 
 
 class Lookups:
     """A slow lookup must neither hold up the other addresses nor begin again, so the next attempt at its address continues with it."""
 
     def __init__(self) -> None:
-        self._kept: dict[str, asyncio.Task[Found]] = {}  # by URL
+        self._kept: dict[str, asyncio.Future[Found]] = {}  # by URL
 
     async def find(self, url: str, timeout: float | None = None) -> Found:
-        parts = urlsplit(url)
-        name, port = parts.hostname or '', parts.port or (443 if parts.scheme == 'wss' else 80)
+        name = urlsplit(url).hostname or ''
         with contextlib.suppress(ValueError):
             return Found([str(ipaddress.ip_address(name))])
         if url not in self._kept:
-            self._kept[url] = asyncio.create_task(_look_up(name, port))
-            self._kept[url].add_done_callback(lambda task: task.cancelled() or task.exception())  # or asyncio logs an unused failure
+            self._kept[url] = asyncio.wrap_future(_look_up(name))
+            self._kept[url].add_done_callback(lambda done: done.cancelled() or done.exception())  # or asyncio logs an unused failure
         lookup = self._kept[url]
         await asyncio.wait([lookup], timeout=timeout)
         if not lookup.done():

@@ -188,7 +188,7 @@ class Sequencer:
                 raise
             id, sent_at = await self._ask('open', [int(self._ttl * 1000)], deadline)  # before runtime 4
         self._session = Session(id, self._ttl, sent_at)
-        self._keeper = asyncio.create_task(self._keep(self._session))
+        self._keeper = self._link.spawn(self._keep(self._session))
 
     async def _keep(self, session: Session) -> None:
         """Commands renew the session too, but do not count: a deploy may have turned one into a query, which renews nothing."""

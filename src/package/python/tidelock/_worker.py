@@ -95,7 +95,7 @@ class Worker:
         self._in_outage = False  # likewise, although the codes of an outage vary
         self._has_callback, self._quiet_until = bool(on_error), 0.0
         self._logged_codes: set[str] = set()
-        self._main = asyncio.get_running_loop().create_task(self._work())
+        self._main = link.spawn(self._work())
 
     async def stop(self) -> None:
         """Takes no more tasks, and waits until the running ones are reported."""
@@ -275,7 +275,8 @@ class Worker:
                 await asyncio.gather(*(self._report([one]) for one in batch))
                 return
             if error.code == 'QUOTA':
-                return self._spawn(self._postpone(batch[0], error))
+                self._link.spawn(self._postpone(batch[0], error))
+                return
             if error.code in UNACCEPTABLE and not batch[0].rejected:
                 self._reject(batch[0], error)
                 return await self._report(batch)
