@@ -120,6 +120,15 @@ describe('a cluster with a key', function()
     assert.equal(1, select(2, p:read('n3.log'):gsub('denied tidelock.status[^\n]*the token worker', '')))
   end)
 
+  it("does not log the ping without a token by which a client asks for the cluster's id", function()
+    local url = ('https://127.0.0.1:%d/v1/tidelock/'):format(p.ports[2])
+    for _, name in ipairs { 'ping', 'status' } do
+      assert.matches('DENIED', select(2, P.sh(("curl -sS -m 60 --cacert %s --json '[]' %s%s"):format(p:path 'crt', url, name))))
+    end
+    assert.matches('denied tidelock.status', p:read 'n2.log')
+    assert.no.matches('denied tidelock.ping', p:read 'n2.log')
+  end)
+
   it('logs a few denied requests, each in one line', function()
     local function lines() return select(2, p:read('n3.log'):gsub('access: denied', '')) end
     add_token('reader', '--role kv=read')

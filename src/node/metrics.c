@@ -250,8 +250,10 @@ static void count_error(struct metrics *metrics, const struct client_mark *mark,
     const bool service_failed = row == error_row(ERROR_SCRIPT_ERROR) || row == error_row(ERROR_BUDGET);
     if (mark->webhook && (service_failed || row == error_row(ERROR_BUSY)))
         count_failed_delivery(metrics, command, row->name);
-    /* An error with an index comes from a service or a policy. A refused token has its line already. */
+    /* An error with an index comes from a service or a policy. A refused token has its line already.
+     * Clients ping without their token to learn the cluster's id, which the denial carries. */
     if (row == error_row(ERROR_DENIED) && answer->index == 0 &&
+        !slice_equal(buffer_slice(&command->name), slice_text("tidelock.ping")) &&
         !slice_equal(buffer_slice(&command->name), slice_text("tidelock.auth")))
         log_denial(metrics, buffer_slice(&command->name), from, message);
 }
