@@ -13,14 +13,29 @@ local function check(svg)
   end
 end
 
+--- Returns the shapes that are visible when the one that contains `text` appears, joined.
+local function frame_with(svg, text)
+  local function appearance(shape) return tonumber(shape:match 'values="none;[^"]*" keyTimes="0;([^;"]+)' or 0) end
+  local moment, visible = appearance(svg:match('[^\n]*' .. text)), {}
+  for shape in svg:gmatch '[^\n]+' do
+    local next_value, display = (shape:match 'values="([^"]*)"' or ''):gmatch '%a+', 'inline'
+    for time in (shape:match 'keyTimes="([^"]*)"' or ''):gmatch '[^;]+' do
+      if tonumber(time) <= moment then display = next_value() end
+    end
+    visible[#visible + 1] = display == 'inline' and shape or nil
+  end
+  return table.concat(visible)
+end
+
 describe('an animation', function()
   local p
   before_each(function() p = P.new(0) end)
   after_each(function() p:close() end)
 
-  local function draw(source)
+  local function draw(source, nodes)
     p:says(('run --mode sim --seed 1 %s %s'):format(p:write('talk.lua', "local c = require 'tidelock.cluster' "
-      .. "{ title = 'A talk', machines = { kv = 'examples/kv.lua' } }\n" .. source .. '\nc:report { svg = arg[1] }'), p:path 'talk.svg'), 0)
+      .. ("{ title = 'A talk', nodes = %d, machines = { kv = 'examples/kv.lua' } }\n"):format(nodes or 3)
+      .. source .. '\nc:report { svg = arg[1] }'), p:path 'talk.svg'), 0)
     return p:read 'talk.svg'
   end
 
@@ -43,6 +58,31 @@ describe('an animation', function()
     check(svg)
     assert.matches('ends<', svg)
   end)
+
+  it('shows a step with its effect, and no answer of a wiped node', function()
+    local svg = draw [[
+      c:show('kv.get', 'colour')
+      assert(c:call('kv.set', 'colour', 'green'))
+      c:sleep(500)
+      local leader = c:leader()
+      c:step('The leader dies', function() leader:kill() end)
+      c:step('It loses its disk', function() c:wipe(leader) end)
+      c:prompt('Next, it restarts')
+      c:sleep(500)]]
+    assert.matches('class="node down"', frame_with(svg, 'The leader dies'))
+    assert.equal(3, select(2, frame_with(svg, 'The leader dies'):gsub('green', '')))
+    assert.equal(2, select(2, frame_with(svg, 'It loses its disk'):gsub('green', '')))
+  end)
+
+  for _, nodes in ipairs { 3, 5, 7 } do
+    it(('has its clock below the answers of %d nodes'):format(nodes), function()
+      local svg = draw("c:show('kv.get', 'a') assert(c:call('kv.set', 'a', 'a long answer')) c:sleep(500)", nodes)
+      local clock, lowest = tonumber(svg:match 'y="(%d+)">[%d.]+ s<'), 0
+      for y in svg:gmatch 'y="(%d+)">[^<]*a long answer' do lowest = math.max(lowest, tonumber(y)) end
+      assert.is_true(lowest > 0 and lowest + 16 <= clock, lowest)
+      assert.is_true(clock < tonumber(svg:match 'height="(%d+)"'))
+    end)
+  end
 
   it('shows that a service is gone', function()
     assert.matches('UNKNOWN_COMMAND', draw "c:show('kv.count') c:wait_equal() c:sleep(200) assert(c:undeploy('kv')) c:sleep(500)")

@@ -6,6 +6,7 @@ local escape, states = require 'internal.escape', require 'tools.cluster.termina
 local animation = {}
 
 local WIDTH, HEIGHT, RADIUS = 760, 360, 27 -- pixels; the radius is that of a node
+local CLOCK_ROOM = 48 -- pixels below the baseline of the last node's row, for a long answer and the clock
 local FRAMES, FRAME_MS = 40, 150 -- evenly spaced frames, and how long each is shown
 local CAPTIONS_MAX, CAPTION_MS, END_MS = 20, 1500, 3000 -- steps and notes that get a frame of their own, and the time to read them
 -- Characters that fit in a line, also in a wide font, and the pixels between lines.
@@ -150,25 +151,36 @@ local function draw_logs(state, count, longest)
 end
 
 --- Plays the lines, and calls frame(state, at, ms) for each frame, where `ms` is how long to show it.
+--- A step's title announces what happens next, so its long frame comes at its end: before the next step, note or prompt.
 ---@param lines table[]
 ---@param frame fun(state: table, at: number, ms: number)
 local function sample(lines, frame)
   local state = states.picture() --[[@as table]]
   local interval, taken, captions = math.max(1, lines[#lines].at) / FRAMES, 0, 0
+  local is_step_unread = false
+  local function pause(at)
+    captions = captions + 1
+    if captions <= CAPTIONS_MAX then frame(state, at, CAPTION_MS) end
+  end
   state.removed, state.step, state.note = {}, lines[1].title, ''
   for _, line in ipairs(lines) do
     while (taken + 1) * interval < line.at do
       taken = taken + 1
       frame(state, taken * interval, FRAME_MS)
     end
-    local members = state.members
+    local members, what = state.members, line.kind == 'script' and line.what or line.kind
+    if is_step_unread and (what == 'step' or what == 'note' or what == 'prompt') then
+      pause(line.at)
+      is_step_unread = false
+    end
     states.update(state, line)
     for id in pairs(line.kind == 'members' and members or {}) do state.removed[id] = not state.members[id] end
-    if line.kind == 'script' and (line.what == 'step' or line.what == 'note') then
-      if line.what == 'step' then state.step, state.note = line.text, '' else state.note = line.text end
-      captions = captions + 1
-      if captions <= CAPTIONS_MAX then frame(state, line.at, CAPTION_MS) end
-    elseif line.kind == 'ended' and not line.ok then state.step, state.note = 'The script failed', line.text or '' end
+    if what == 'step' then
+      state.step, state.note, is_step_unread = line.text, '', true
+    elseif what == 'note' then
+      state.note = line.text
+      pause(line.at)
+    elseif what == 'ended' and not line.ok then state.step, state.note = 'The script failed', line.text or '' end
   end
   frame(state, lines[#lines].at, END_MS)
 end
@@ -198,11 +210,13 @@ function animation.svg(lines)
   end
   local extra = 0 -- the picture grows upwards, to fit its tallest heading
   sample(lines, function(state) extra = math.max(extra, (select(2, draw_heading(state, 0)))) end)
+  local bottom = math.max(HEIGHT, row_y(count, count) + CLOCK_ROOM)
   local places, layers, times, total = places_of(count), { {}, {}, {} }, {}, 0
   sample(lines, function(state, at, ms)
     local links, nodes = draw_cluster(state, places)
     local texts = draw_heading(state, -extra)
-    texts[#texts + 1] = draw_logs(state, count, longest) .. ('<text class="soft right" x="740" y="345">%.1f s</text>'):format(at / 1000)
+    local clock = ('<text class="soft right" x="740" y="%d">%.1f s</text>'):format(bottom - 15, at / 1000)
+    texts[#texts + 1] = draw_logs(state, count, longest) .. clock
     for layer, shapes in ipairs { links, nodes, texts } do
       for _, shape in ipairs(shapes) do
         if not times[shape] then times[shape] = {} table.insert(layers[layer], shape) end
@@ -215,8 +229,8 @@ function animation.svg(lines)
   end)
   local top = row_y(0, count) + 6
   local parts = { ('<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 %d %d %d" role="img"><title>%s</title>')
-      :format(WIDTH, HEIGHT + extra, -extra, WIDTH, HEIGHT + extra, xml(lines[1].title, 200)), '<style>' .. STYLE .. '</style>',
-    ('<rect class="back" x=".5" y="%g" width="%d" height="%d" rx="8"/>'):format(0.5 - extra, WIDTH - 1, HEIGHT + extra - 1),
+      :format(WIDTH, bottom + extra, -extra, WIDTH, bottom + extra, xml(lines[1].title, 200)), '<style>' .. STYLE .. '</style>',
+    ('<rect class="back" x=".5" y="%g" width="%d" height="%d" rx="8"/>'):format(0.5 - extra, WIDTH - 1, bottom + extra - 1),
     ('<g class="soft"><text x="395" y="%d">log</text><text class="right" x="635" y="%d">commit</text>'
       .. '<text class="right" x="740" y="%d">%s</text></g>'):format(top, top, top, xml(label or '', 13)) }
   for id = 1, count do parts[#parts + 1] = ('<text x="330" y="%d">node %d</text>'):format(row_y(id, count), id) end

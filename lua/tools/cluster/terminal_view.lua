@@ -80,6 +80,7 @@ function terminal_view.update(picture, line)
   elseif kind == 'progress' then node.last, node.commit = line.last, line.commit
   elseif kind == 'stopped' and node then node.role, node.paused, node.has_answered = 'down', nil, {}
   elseif kind == 'script' and node and (line.what == 'pause' or line.what == 'resume') then node.paused = line.what == 'pause'
+  elseif kind == 'script' and node and line.what == 'wipe' then node.term, node.answers, node.values = nil, {}, {}
   elseif kind == 'pin' then picture.pins[line.pin] = shorten(line.label)
   elseif kind == 'shown' then take_answer(node, line)
   elseif kind == 'links' then picture.cut = line.cut
