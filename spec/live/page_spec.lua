@@ -75,6 +75,17 @@ describe('the page', function()
     end
   end)
 
+  it('takes the header and the palette of every page from one style sheet', function()
+    for name, text in pairs(files) do
+      if name:find '%.html$' then
+        assert.truthy(text:match('<link rel="stylesheet" href="([^"]+)"'):find 'style%.css$', name)
+        assert.truthy(text:find '<header class="top">%s*<%w+ class="brand">tidelock', name)
+      elseif name ~= 'style.css' then
+        for variable in files['style.css']:gmatch '%-%-%a+:' do assert.falsy(text:find(variable, 1, true), name .. ' sets ' .. variable) end
+      end
+    end
+  end)
+
   it('has lines that fit', function()
     for name, text in pairs(files) do
       for line in text:gmatch '[^\n]+' do assert.truthy(#line <= 144 or name == 'icon.svg', name .. ': ' .. line) end

@@ -9,7 +9,7 @@ const VIEWS = { service: 'Service', cluster: 'Cluster' }
 const frame = /** @type {HTMLElement} */ (document.querySelector('iframe'))
 const links = Object.entries(VIEWS).map(([view, title]) => make('a', { id: `view-${view}`, href: `#${view}-view` }, title))
 const notice = make('p', { id: 'notice', role: 'status' })
-const projectName = make('b', { id: 'project' }, 'tidelock dev')
+const projectName = make('b', { id: 'project' }, 'dev')
 let refusal = { text: '', until: 0 }
 
 // The view is in the address, so it survives a reload, and two tabs can show one each.
@@ -69,8 +69,8 @@ async function poll() {
   setTimeout(poll, POLL_MS)
 }
 
-document.body.prepend(make('div', { id: 'top' },
-  projectName, make('nav', { 'aria-label': 'Views' }, ...links), logins, makeStrip(frame, send), notice, question))
+document.body.prepend(make('header', { id: 'top', class: 'top' }, make('span', { class: 'brand' }, 'tidelock'),
+  projectName, make('nav', { class: 'tabs', 'aria-label': 'Views' }, ...links), logins, makeStrip(frame, send), notice, question))
 frame.after(log)
 addEventListener('hashchange', showView)
 showView()

@@ -225,7 +225,7 @@ function beginFree([seedWord, nodesWord, unsafe]) {
 function showPage(page, trouble = '') {
   document.body.dataset.page = page
   setText(byId('trouble'), trouble)
-  for (const link of byId('modes').children) link.setAttribute('aria-current', link.dataset.pages.split(' ').includes(page) && 'page')
+  for (const link of byId('modes').children) link.ariaCurrent = link.dataset.pages.split(' ').includes(page) ? 'page' : null
 }
 
 async function open() {

@@ -33,7 +33,7 @@ export const shorten = (text, max = LINE_MAX) =>
 export const lineOf = value => escapeInvisible(shorten(JSON.stringify(value, replacer)))
 
 /** @param {HTMLElement} element */
-export const highlight = element => element.animate({ backgroundColor: 'var(--changed)', offset: 0 }, { duration: 2000, easing: 'ease-in' })
+export const highlight = element => element.animate({ backgroundColor: 'var(--marked)', offset: 0 }, { duration: 2000, easing: 'ease-in' })
 
 /**
  * Returns the local date and time for a number that looks like milliseconds or seconds since 1970, or ''.

@@ -159,12 +159,11 @@ end
 ---@param lines table[]
 ---@return string
 function report.page(lines)
+  local icon = 'data:image/svg+xml;base64,' .. base64.encode(web_file 'icon.svg')
   return (web_file 'run.html'
-    :gsub('<link rel="icon" href="([^"]+)">', function(name)
-      return ('<meta http-equiv="Content-Security-Policy" content="%s">\n  <link rel="icon" href="data:image/svg+xml;base64,%s">')
-        :format(POLICY, base64.encode(web_file(name)))
-    end)
+    :gsub('<link rel="icon"', ('<meta http-equiv="Content-Security-Policy" content="%s">\n  %%0'):format(POLICY))
     :gsub('<link rel="stylesheet" href="([^"]+)">', function(name) return '<style>\n' .. web_file(name) .. '</style>' end)
+    :gsub('icon%.svg', icon)
     :gsub('<script type="module" src="([^"]+)"></script>', function(name)
       return ('<script type="importmap">{"imports": {\n%s}}</script>\n<script type="module">import "%s"</script>\n')
         :format(table.concat(add_module(name, {}, {}), ',\n'), name)

@@ -78,7 +78,9 @@ def record_demo(out: Path, binary: Path, name: str) -> None:
     run(binary, 'sim', script, '--seed', '1', '--html', file)
     html = replace_once(file.read_text(encoding='utf-8'), '<a href="../">Cluster</a>', '')
     to_script = link('Script', example_path(script), demo_path(name))
-    write(file, replace_once(html, '<h1 id="title">', f'<a href="index.html">Demos</a> {to_script} <h1 id="title">'))
+    brand = link('tidelock', HOME, demo_path(name), ' class="brand"')
+    tabs = f'<nav class="tabs" aria-label="Site"><a href="index.html">Demos</a> {to_script}</nav>'
+    write(file, replace_once(html, '<span class="brand">tidelock</span>', brand + tabs))
 
 
 def copy_lab(out: Path, built: Path) -> None:
@@ -111,7 +113,7 @@ def build(binary: Path, lab: Path, out: Path, *archives: Path) -> None:
     for name in contents['demos']:
         record_demo(out, binary, name)
     copy_lab(out, lab)
-    for file in [HERE / 'site.css', HERE / 'search.js', WEB / 'icon.svg', LUNR, Path('LICENSE'), *archives]:
+    for file in [HERE / 'site.css', HERE / 'search.js', WEB / 'style.css', WEB / 'icon.svg', LUNR, Path('LICENSE'), *archives]:
         write(out / file.name, file.read_bytes())
     write(out / 'lunr.LICENSE', Path('/usr/share/doc/libjs-lunr/copyright').read_bytes())
 

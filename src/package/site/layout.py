@@ -111,12 +111,13 @@ def framed(page: Page, books: list[Book], version: str, has_download: bool) -> s
 <meta name="color-scheme" content="light dark">
 <title>{escape(title)}</title>
 <link rel="icon" href="{relative('icon.svg', page.path)}">
+<link rel="stylesheet" href="{relative('style.css', page.path)}">
 <link rel="stylesheet" href="{relative('site.css', page.path)}">
 </head>
 <body>
-<header>
-<a class="home" href="{relative(HOME, page.path)}"><img src="{relative('icon.svg', page.path)}" alt="">tidelock <small>{version}</small></a>
-<nav aria-label="Site">{' '.join(tabs)} <a class="to-contents" href="#site-contents">Contents</a></nav>
+<header class="top">
+<a class="brand" href="{relative(HOME, page.path)}">tidelock <small>{version}</small></a>
+<nav class="tabs" aria-label="Site">{' '.join(tabs)} <a class="to-contents" href="#site-contents">Contents</a></nav>
 <form role="search" action="{relative(SEARCH, page.path)}"><input type="search" name="q" placeholder="Search" aria-label="Search"></form>
 </header>
 <main>
