@@ -15,16 +15,16 @@ RUN_PEERS = BIN=$(CURDIR)/$(PEERS_BUILD) PROGRAM=$(abspath $(PROGRAM)) exec bash
 
 PEERS_NEEDS := etcd:etcd-server etcdctl:etcd-client raft.h:libraft-dev uv.h:libuv1-dev redis-server:redis-server redis-cli:redis-tools
 
-build/.peers-deps:
+build/.peers-deps: | deps
 	$(call need,$(PEERS_NEEDS))
 
-build/.redis-deps:
+build/.redis-deps: | deps
 	$(call need,redis-server:redis-server)
 
-build/.valgrind-deps:
+build/.valgrind-deps: | deps
 	$(call need,valgrind:valgrind)
 
-build/.trace-deps:
+build/.trace-deps: | deps
 	$(call need,perf:linux-perf /usr/sbin/filefrag:e2fsprogs)
 
 ifeq ($(PGO),use)
