@@ -14,6 +14,10 @@ local function from_binary(expression)
   return lines_of(("%s run -e \"local manual = require 'cli.manual' %s\""):format(P.BIN, expression))
 end
 
+local function text_of(html)
+  return (html:gsub('<.->', ''):gsub('&(.-);', { amp = '&', lt = '<', gt = '>', quot = '"', ['#39'] = "'", ['#x27'] = "'" }))
+end
+
 -- Returns the path from the top of the site; nil if the address leaves the site, or would not work under every path.
 local function resolve(address, page)
   if address == '' then return page end
@@ -83,9 +87,9 @@ describe('the website', function()
     assert.is_true(count > 500, count)
   end)
 
-  it('leads from the README through every page of the manual, in order', function()
+  it("leads from the manual's index through each of its pages, in order", function()
     local wanted = from_binary "for _, part in ipairs(manual.parts) do print(table.concat(part.topics, '\\n')) end"
-    local visited, page = {}, 'index.html'
+    local visited, page = {}, 'manual/index.html'
     while files[page]:find 'rel="next"' and #visited <= #wanted do
       page = resolve(files[page]:match '<a href="([^"]*)" rel="next"', page)
       visited[#visited + 1] = page:match '^manual/(.*)%.html$'
@@ -110,11 +114,10 @@ describe('the website', function()
   end)
 
   it('has a page for each example, with its whole text and a command that copies it', function()
-    local entities = { amp = '&', lt = '<', gt = '>', quot = '"', ['#39'] = "'" }
     for _, path in ipairs(lines_of "find examples -type f | grep -vE '/[.]|[.](md|svg|png|pyc)$'") do
       local blocks = {}
       for html in assert(files[path .. '.html'], path):gmatch '<pre.-</pre>' do
-        blocks[#blocks + 1] = html:gsub('<.->', ''):gsub('&(.-);', entities)
+        blocks[#blocks + 1] = text_of(html)
       end
       p:says(blocks[1]:match '^tidelock ([^\n]*)' .. ' --dir ' .. p.dir, 0)
       assert.equal(p:read(path), blocks[2], path)
@@ -129,13 +132,13 @@ describe('the website', function()
 
   it('begins with a service that runs, a demo and the download, and with no command that needs a clone', function()
     local first_screen = files['index.html']:match '<main>(.-)<h2'
-    assert.matches('href="demos/failover.html">Play', first_screen, 1, true)
-    assert.matches('href="download.html">Download', first_screen, 1, true)
+    assert.matches('href="demos/failover.html"[^>]*>Play', first_screen)
+    assert.matches('href="download.html"[^>]*>Download', first_screen)
     assert.not_matches('make', first_screen, 1, true)
-    local service = p:write('counter.lua', (first_screen:match '<pre.-</pre>':gsub('<.->', ''):gsub('&#39;', "'")))
+    local service = p:write('poll.lua', text_of(first_screen:match '<pre.-</pre>'))
     p:says('check --strict ' .. service, 0)
-    local script = "local h = require 'tidelock.test'.host(arg[1]) h:call('counter.add', 3) print(h:query 'counter.total')"
-    assert.matches('^3%s', p:says(('run %s %s'):format(p:write('add.lua', script), service), 0))
+    local script = "local h = require 'tidelock.test'.host(arg[1]) h:call('poll.vote', 'tea') print(h:query('poll.result', 'tea').votes)"
+    assert.matches('^1%s', p:says(('run %s %s'):format(p:write('add.lua', script), service), 0))
   end)
 
   it('offers the archives that it is given', function()
@@ -165,7 +168,7 @@ describe('the website', function()
     assert.matches('&lt;', files['manual/shipping.html'], 1, true)
     for path, text in pairs(files) do
       if path:find '^manual/.*html$' or path:find '^commands/' or path:find '^examples/.*html$' then
-        assert.is_nil(text:find '<script', path)
+        assert.is_nil(text:gsub('<script defer src="[./]*copy.js">', '', 1):find '<script', path)
       end
     end
   end)
@@ -178,4 +181,105 @@ describe('the website', function()
       assert.matches(('href="%s"'):format(path:match '[^/]*$'), files['demos/index.html'], 1, true)
     end
   end)
+
+  it("has a gallery with each demo's title, sentence and still frame", function()
+    local cards = {}
+    for card in files['demos/index.html']:gmatch '<li class="card">.-</li>' do cards[card:match 'href="(%w+)%.html"'] = card end
+    for _, line in ipairs(lines_of(P.BIN .. ' demo 2> /dev/null')) do
+      local name, sentence = line:match '^(%w+) +.(.*)'
+      local title = files[('demos/%s.html'):format(name)]:match 'id="recording">\n[^\n]*"title":"(.-)"'
+      assert.equal(title, text_of(cards[name]:match '<h2>.-</h2>'))
+      assert.matches(sentence .. '.', text_of(cards[name]), 1, true)
+      local frame = files['demos/' .. cards[name]:match 'src="(.-)"']
+      assert.matches('class="node ', frame, 1, true)
+      assert.not_matches('<animate', frame, 1, true)
+    end
+    local shown = files['demos/failover.svg']:gsub('<g display="none">[^\n]*', '')
+    assert.matches('class="node down"', shown, 1, true)
+    assert.matches('class="node leader"', shown, 1, true)
+  end)
+
+  it('names the pages of the manual by their titles', function()
+    local sidebar = files['manual/tutorial.html']:match '<nav id="site%-contents".*'
+    for _, name in ipairs(lines_of 'ls lua/help') do
+      local address = name:gsub('md$', 'html'):gsub('%p', '%%%0')
+      assert.equal(files['manual/' .. name]:match '^# ([^\n]*)', text_of(sidebar:match('<a href="' .. address .. '".-</a>')))
+    end
+  end)
+
+  it("keeps the anchors of the README's sections on the home page", function()
+    for _, heading in ipairs(lines_of "sed -n 's/^##* //p' README.md") do
+      assert.is_true(leads_somewhere('index.html#' .. heading:lower():gsub('%?', ''):gsub(' ', '-'), ''), heading)
+    end
+  end)
+
+  it('describes its pages for previews', function()
+    assert.matches('name="description" property="og:description" content="tidelock is a Raft node', files['index.html'], 1, true)
+    for _, path in ipairs { 'index.html', 'demos/index.html', 'manual/tasks.html', 'commands/dev.html' } do
+      assert.matches('property="og:description" content="%a', files[path])
+      assert.is_true(leads_somewhere(files[path]:match 'property="og:image" content="(.-)"', path), path)
+    end
+  end)
+end)
+
+describe('the website of a changed source', function()
+  local p, readme
+
+  setup(function()
+    p = P.new(0)
+    lines_of(('mkdir %s && cp -r README.md LICENSE lua examples src spec %s'):format(p:path 'tree', p:path 'tree'))
+    readme = p:read 'tree/README.md'
+  end)
+
+  teardown(function() p:close() end)
+
+  local function build(changes)
+    local text = readme
+    for old, new in pairs(changes) do
+      local count
+      text, count = text:gsub(old, new, 1)
+      assert.equal(1, count, old)
+    end
+    p:write('tree/README.md', text)
+    return P.sh(([[binary=$(realpath %s) lab=$PWD/build/lab/src/web; cd %s && rm -rf site &&
+      SITE_URL=https://example.org/t/ /usr/bin/python3 -B src/package/site/build.py "$binary" "$lab" site 2>&1]]):format(P.BIN, p:path 'tree'))
+  end
+
+  it("shows the README's figures and new sections, and keeps the text of all sources as text", function()
+    local MARKUP = '<i x="y">&c'
+    local session = '\n```console\n$ ' .. MARKUP .. '\n```\n'
+    p:write('tree/lua/help/tasks.md', p:read 'tree/lua/help/tasks.md':gsub('^# ', '# ' .. MARKUP) .. session)
+    p:write('tree/examples/demos/split.lua', (p:read 'tree/examples/demos/split.lua':gsub("title = '", '%0' .. MARKUP)))
+    local code, said = build {
+      ['| 64 outstanding |[^\n]*'] = '| ' .. MARKUP .. ' | 1,000 | 4,000 | 500 |',
+      ['a %*%*Raft'] = '%0 ' .. MARKUP,
+      ['%[Prototype'] = '%0 ' .. MARKUP,
+      ['\n## Speed'] = '\n## Thanks\n\nTo all.\n%0',
+    }
+    assert.equal(0, code, said)
+    local home = p:read 'tree/site/index.html'
+    assert.matches('0%.250">1,000<.-1%.000">4,000<.-0%.125">500<', home)
+    assert.matches('id="thanks".-To all', home)
+    assert.matches('og:image" content="https://example.org/t/examples/demos/dev.png"', home, 1, true)
+    assert.equal('tidelock: Raft ' .. MARKUP, text_of(home:match '<title>(.-) node'))
+    for _, path in ipairs { 'index.html', 'demos/index.html', 'manual/index.html', 'manual/tasks.html', 'manual/flows.html' } do
+      local html = p:read('tree/site/' .. path)
+      assert.matches(MARKUP, text_of(html:match '<body>.*'), 1, true)
+      assert.not_matches('<i x', html, 1, true)
+    end
+  end)
+
+  for wanted, changes in pairs {
+    ['the section "Speed"'] = { ['## Speed'] = '## Pace' },
+    ['a table of pauses under "Speed"'] = { ['\n| Pause in writes.-\n\n'] = '\n' },
+    ['a number in place of "fast"'] = { ['| 64 outstanding | [%d,]+'] = '| 64 outstanding | fast' },
+    ['the code of examples/poll.lua under "Three Lua modules"'] = { ['```lua\n%-%- examples/poll.-```'] = '' },
+    ['a list of exactly three uses'] = { ['%- %[Prototype[^\n]*\n'] = '' },
+  } do
+    it('is not built if the README lacks ' .. wanted, function()
+      local code, said = build(changes)
+      assert.equal(1, code, said)
+      assert.matches('README.md lacks ' .. wanted, said, 1, true)
+    end)
+  end
 end)

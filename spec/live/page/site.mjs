@@ -55,14 +55,94 @@ await resize(1280)
 
 await step('has a service, the animation and a way to install on its first screen', async () => {
   await page.go(`${top}index.html`)
-  await says('main pre', /counter.commands.add/)
+  await says('main pre', /poll.commands.vote/)
   for (const selector of ['main pre', 'main img', '.actions [href$="installing.html"]']) {
     const bottom = await run(`document.querySelector('${selector}').getBoundingClientRect().bottom`)
     assert.ok(bottom <= 720, `${selector} ends at ${bottom}`)
   }
+  assert.equal(await run('document.querySelector("#site-contents")'), null)
+})
+
+await step('draws each bar in proportion to its figure', async () => {
+  const groups = await run(`[...document.querySelectorAll('.chart dl')].map(group => [...group.querySelectorAll('dd')]
+    .map(bar => [Number(bar.textContent.replaceAll(',', '')), parseFloat(getComputedStyle(bar, '::before').width)]))`)
+  assert.equal(groups.length, 5)
+  for (const bars of groups) {
+    const [largest, longest] = bars.reduce((a, b) => a[0] > b[0] ? a : b)
+    assert.ok(longest > 50, `the longest bar has ${longest} pixels`)
+    for (const [figure, width] of bars) assert.ok(Math.abs(width - longest * figure / largest) < 1, `${figure} has ${width} pixels`)
+  }
+})
+
+// Returns the faults of a page's layout: boxes that overlap or are cut, and missing pictures. On a phone, code and tables may scroll.
+function faultsOfLayout(isPhone) {
+  const all = selector => [...document.querySelectorAll(selector)].filter(one => one.checkVisibility())
+  const name = one => one.textContent.slice(0, 40) || one.outerHTML.slice(0, 80)
+  const boxes = all('header a:not(.to-contents), header input, h1, h2, h3, main p, pre, .copy, figcaption, dt, dd, .drawing, .cards div, .table')
+  const faults = []
+  for (const [i, one] of boxes.entries()) {
+    const a = one.getBoundingClientRect()
+    if (a.left < 0 || a.right > innerWidth) faults.push(`outside: ${name(one)}`)
+    if (one.scrollWidth > one.clientWidth + 1 && !(isPhone && one.matches('pre, .table'))) faults.push(`cut: ${name(one)}`)
+    for (const other of boxes.slice(i + 1)) {
+      const b = other.getBoundingClientRect()
+      const depth = Math.min(a.right - b.left, b.right - a.left, a.bottom - b.top, b.bottom - a.top)
+      if (depth > 1) faults.push(`overlap: ${name(one)}, ${name(other)}`)
+    }
+  }
+  for (const image of all('img')) if (!image.naturalWidth) faults.push(`missing: ${image.src}`)
+  for (const frame of all('.frame')) if (frame.scrollHeight > frame.clientHeight + 1) faults.push(`cut: ${name(frame)}`)
+  return faults
+}
+
+for (const [width, scheme] of [[1280, 'dark'], [390, 'dark'], [390, 'light'], [1280, 'light']]) {
+  for (const path of ['index.html', 'demos/index.html', 'manual/concepts.html']) {
+    await step(`lays out ${path.replace('/', ' ')} at ${width} in ${scheme}`, async () => {
+      await resize(width)
+      await page.send('Emulation.setEmulatedMedia', { features: [{ name: 'prefers-color-scheme', value: scheme }] })
+      await page.go(top + path)
+      assert.deepEqual(await run(`(${faultsOfLayout})(${width < 500})`), [])
+      const [red] = (await run('getComputedStyle(document.documentElement).backgroundColor')).match(/\d+/)
+      assert.equal(red < 128 ? 'dark' : 'light', scheme)
+      await checkRequests()
+    })
+  }
+}
+
+await step('has three demos in a row of the gallery, and opens one by keyboard', async () => {
+  await page.go(`${top}demos/index.html`)
+  assert.equal(await run('[...document.querySelectorAll(".card")].filter(card => card.offsetTop < 360).length'), 3)
+  await run('document.querySelector(".summary a").focus()')
+  await page.press('Tab')
+  await page.press('Tab')
+  await page.press('Enter')
+  await says('#title', /A checkout/)
+})
+
+await step('copies code by keyboard, and only the commands of a session', async () => {
+  await page.send('Browser.grantPermissions', { permissions: ['clipboardReadWrite', 'clipboardSanitizedWrite'] })
+  await page.go(`${top}manual/tutorial.html`)
+  async function copy(text) {
+    await run(`[...document.querySelectorAll('pre')].find(block => block.textContent.includes(${JSON.stringify(text)})).focus()`)
+    await page.press('Tab')
+    await page.press('Enter')
+    await until('document.activeElement.parentElement.querySelector("output").textContent === "Copied"')
+    return run('navigator.clipboard.readText()')
+  }
+  assert.equal(await copy('$ tidelock check stock.lua'), 'tidelock check stock.lua\ntidelock test order_spec.lua')
+  assert.match(await copy('& DEV=$!'), /^tidelock dev stock.lua > dev.log 2>&1 & DEV=\$!\ntidelock status --wait\ntidelock call/)
+  assert.equal(await copy('kill $DEV'), 'kill $DEV; wait $DEV')
+  assert.match(await copy('an excerpt'), /^-- stock.lua: an excerpt\nstock.queries.get = \{\n {2}args.*\n\}$/s)
+})
+
+await step('says so if the browser refuses to copy', async () => {
+  await page.send('Browser.grantPermissions', { permissions: [] })
+  await run('document.querySelector(".copy").click()')
+  await says('.code output', /refused/)
 })
 
 await step('reaches the navigation from the header by keyboard', async () => {
+  await page.go(`${top}manual/tutorial.html`)
   await run('document.querySelector(".to-contents").previousElementSibling.focus()')
   await page.press('Tab')
   assert.ok(await run('document.activeElement.matches(".to-contents") && document.activeElement.offsetWidth > 20'))
@@ -159,10 +239,11 @@ await step("shows a recording's logs on a phone", async () => {
 await step('works from a folder', async () => {
   await page.go(pathToFileURL(join(site, 'index.html')).href)
   await follow('tutorial', 'manual/tutorial.html')
+  await until('Boolean(document.querySelector(".copy"))')
   await search('delete old rows')
   await says('#results a', /old rows|expir/i)
   await follow('Demos', 'demos/index.html')
-  await follow('split', 'demos/split.html')
+  await follow('A split vote', 'demos/split.html')
   await says('#world', /seed 1/)
   assert.deepEqual(browser.said, [])
   await follow('Demos', 'demos/index.html')

@@ -4,19 +4,22 @@
 
 LAB is the folder with the lab's core and lessons. OUT is a folder that does not exist yet.
 RELEASE and SOURCE are the archives that the site of `make dist` offers.
+The variable SITE_URL may name the address at which the site will be published, for the picture in previews of links.
 """
 import json
 import re
 import shutil
 import subprocess
 import sys
+from html import escape
 from pathlib import Path
 
 from commands import CommandPage
-from contents import Contents, Page, demo_path, example_path, relative
+from contents import Contents, Page, demo_path, example_path, frame_path, relative
 from documents import Document
 from download import download_page
 from example_pages import example_page
+from gallery import gallery_page
 from home import home_page
 from layout import HOME, LAB, SEARCH, books_of, framed, link
 from plain_text import plain_texts
@@ -46,17 +49,18 @@ def write(path: Path, content: str | bytes) -> None:
     path.write_bytes(content.encode() if isinstance(content, str) else content)
 
 
-def render_documents(out: Path, contents: Contents) -> list[Page]:
-    """Renders the README, the manual and every page that they lead to, and copies their images."""
+def render_documents(out: Path, contents: Contents) -> tuple[list[Page], list[str]]:
+    """Renders the README, the manual and every page that they lead to, and copies their images. Also returns the README's blocks."""
     sources = ['README.md'] + [f'lua/help/{topic}.md' for part in contents['parts'] for topic in part['topics']]
-    pages = []
+    pages, documents = [], []
     for source in sources:  # the list grows meanwhile
         document = Document(source, contents)
+        documents.append(document)
         pages.append(document.render())
         sources += [linked for linked in dict.fromkeys(document.linked) if linked not in sources]
         for image in document.images:
             write(out / image, Path(image).read_bytes())
-    return pages
+    return pages, documents[0].blocks
 
 
 def replace_once(html: str, old: str, new: str) -> str:
@@ -72,8 +76,10 @@ def run(binary: Path, *arguments: str | Path) -> str:
     return ended.stdout
 
 
-def record_demo(out: Path, binary: Path, name: str) -> None:
+def record_demo(out: Path, binary: Path, name: str) -> str:
+    """Writes the page that plays a demo, and a frame of the same recording. Returns the demo's title."""
     file = out / demo_path(name)
+    file.parent.mkdir(exist_ok=True)
     script = f'examples/demos/{name}.lua'
     run(binary, 'sim', script, '--seed', '1', '--html', file)
     html = replace_once(file.read_text(encoding='utf-8'), '<a href="../">Cluster</a>', '')
@@ -81,6 +87,9 @@ def record_demo(out: Path, binary: Path, name: str) -> None:
     brand = link('tidelock', HOME, demo_path(name), ' class="brand"')
     tabs = f'<nav class="tabs" aria-label="Site"><a href="index.html">Demos</a> {to_script}</nav>'
     write(file, replace_once(html, '<span class="brand">tidelock</span>', brand + tabs))
+    frame = json.loads(run(binary, 'run', HERE / 'frame.lua', file))
+    write(out / frame_path(name), frame['svg'])
+    return str(frame['title'])
 
 
 def copy_lab(out: Path, built: Path) -> None:
@@ -98,22 +107,22 @@ def copy_lab(out: Path, built: Path) -> None:
 
 def build(binary: Path, lab: Path, out: Path, *archives: Path) -> None:
     contents: Contents = json.loads(run(binary, 'run', HERE / 'contents.lua'))
-    books = books_of(contents)
-    pages = render_documents(out, contents) + [CommandPage(name, contents).render() for name in contents['commands']]
-    pages = [home_page(page, has_download=bool(archives)) if page.path == HOME else page for page in pages]
+    (readme, *pages), readme_blocks = render_documents(out, contents)
+    home = home_page(readme_blocks, has_download=bool(archives))
+    books = books_of(contents, {page.path: page.title for page in pages})
+    pages += [CommandPage(name, contents).render() for name in contents['commands']]
     if archives:
         pages.append(download_page(*archives))
     examples = [example_page(source, contents) for source in contents['examples']]
-    demos = [Page(demo_path(name), f'Demo: {name}', summary) for name, summary in contents['demos'].items()]
-    write(out / 'sections.js', search_index(pages + demos, contents))
-    for page in [*pages, *examples, *(book.index() for book in books), Page(SEARCH, 'Search', SEARCH_BODY)]:
+    gallery = gallery_page({name: record_demo(out, binary, name) for name in contents['demos']}, contents)
+    demos = [Page(demo_path(name), f'Demo: {name}', escape(summary)) for name, summary in contents['demos'].items()]
+    write(out / 'sections.js', search_index([readme, *pages, *demos], contents))
+    for page in [home, gallery, *pages, *examples, *(book.index() for book in books), Page(SEARCH, 'Search', SEARCH_BODY)]:
         write(out / page.path, framed(page, books, contents['version'], has_download=bool(archives)))
     for path, text in plain_texts(contents).items():
         write(out / path, text)
-    for name in contents['demos']:
-        record_demo(out, binary, name)
     copy_lab(out, lab)
-    for file in [HERE / 'site.css', HERE / 'search.js', WEB / 'style.css', WEB / 'icon.svg', LUNR, Path('LICENSE'), *archives]:
+    for file in [*HERE.glob('*.css'), *HERE.glob('*.js'), WEB / 'style.css', WEB / 'icon.svg', LUNR, Path('LICENSE'), *archives]:
         write(out / file.name, file.read_bytes())
     write(out / 'lunr.LICENSE', Path('/usr/share/doc/libjs-lunr/copyright').read_bytes())
 

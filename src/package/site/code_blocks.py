@@ -10,15 +10,19 @@ from pygments.lexers import get_lexer_by_name
 
 # Debian 12's Pygments has no lexer for TSX.
 LEXERS = {'tsx': 'ts', '': 'text'}
+COMMAND = re.compile(r'^\$ ((?:.*\\\n)*.*)', re.MULTILINE)  # after a prompt, with the lines that continue it
 
 
 def code_block(code: str, language: str) -> str:
+    """Returns a block to which copy.js adds a button. Of a session in a terminal, that button copies only the commands."""
+    commands = '\n'.join(COMMAND.findall(code)) if language == 'console' else ''
     # The lexer for consoles takes every line without a prompt for output.
-    if language == 'console' and not re.search(r'^\$ ', code, re.MULTILINE):
+    if language == 'console' and not commands:
         language = 'sh'
     lexer = get_lexer_by_name(LEXERS.get(language, language))
     spans = highlight(code, lexer, HtmlFormatter(nowrap=True))
-    return f'<pre tabindex="0"><code>{spans}</code></pre>\n'
+    to_copy = f' data-commands="{escape(commands)}"' if commands else ''
+    return f'<div class="code"{to_copy}><pre tabindex="0"><code>{spans}</code></pre></div>\n'
 
 
 def inline_code(code: str) -> str:

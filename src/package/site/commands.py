@@ -3,7 +3,7 @@ import re
 from html import escape
 
 from code_blocks import code_block, inline_code
-from contents import Contents, HelpSection, Page, Row, command_path, explanation_of, relative, topic_path
+from contents import Contents, HelpSection, Page, Row, capitalized, command_path, explanation_of, relative, topic_path
 
 # What a terminal shows as it is, and a page as code: text in backticks, a reference to the manual, and an option.
 CODE = re.compile(r'`([^`]+)`|(tidelock help [a-z-]+|(?<![\w-])--[a-z][a-z0-9-]*)')
@@ -58,10 +58,6 @@ class CommandPage:
         html = inline_code(text)
         target = explanation_of(text, self.contents)
         return f'<a href="{relative(target, self.path)}">{html}</a>' if target and target != self.path else html
-
-
-def capitalized(text: str) -> str:
-    return text[:1].upper() + text[1:]
 
 
 def shell_lines(rows: list[Row]) -> str:

@@ -44,6 +44,11 @@ class Page:
     path: str  # from the top of the site
     title: str
     body: str  # HTML
+    description: str = ''  # for search engines and previews of links
+
+
+def capitalized(text: str) -> str:
+    return text[:1].upper() + text[1:]
 
 
 def topic_path(place: str) -> str:
@@ -57,6 +62,10 @@ def command_path(name: str) -> str:
 
 def demo_path(name: str) -> str:
     return f'demos/{name}.html'
+
+
+def frame_path(name: str) -> str:
+    return f'demos/{name}.svg'
 
 
 def example_path(source: str) -> str:

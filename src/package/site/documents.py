@@ -42,6 +42,7 @@ class Document:
         self.contents = contents
         self.linked: list[str] = []  # Markdown files
         self.images: list[str] = []
+        self.blocks: list[str] = []  # the HTML of each heading, paragraph, list, table and code block
         self.anchors: Counter[str] = Counter()
 
     def render(self) -> Page:
@@ -50,7 +51,9 @@ class Document:
         adapt_tables(tokens)
         for token, following in zip(tokens, tokens[1:] + tokens[-1:]):
             self.adapt_block(token, following)
-        return Page(self.path, title, MARKDOWN.renderer.render(tokens, MARKDOWN.options, {}))
+        ends = [i + 1 for i, token in enumerate(tokens) if token.level == 0 and token.nesting <= 0]
+        self.blocks = [MARKDOWN.renderer.render(tokens[start:end], MARKDOWN.options, {}) for start, end in zip([0, *ends], ends)]
+        return Page(self.path, title, ''.join(self.blocks))
 
     def adapt_block(self, token: Token, following: Token) -> None:
         if token.type == 'heading_open':
