@@ -459,7 +459,8 @@ describe('report', function()
     for _, text in ipairs { [["title":"\u003cb>"]], [[\u003c/script>&\"]], [[Grüße \\xff\\x01 \u003c!--]], '"role":"leader","term":2' } do
       assert.truthy(lines:find(text, 1, true), text)
     end
-    for _, bad in ipairs { 'http:', 'https:', 'src=', '<link rel="stylesheet"', 'url%(', '@import' } do assert.falsy(page:find(bad), bad) end
+    for _, bad in ipairs { 'http:', 'https:', 'src=', '<link rel="stylesheet"', '@import' } do assert.falsy(page:find(bad), bad) end
+    for address in page:gmatch 'url(%b())' do assert.matches('^%(data:', address) end
     assert.truthy(page:find('</html>\n$'))
     local svg = read 'r.svg'
     for _, text in ipairs { '>&lt;/script&gt;&amp;&quot;<', [[>Grüße \xff\x01 &lt;!--?<]], 'class="node down"', '>term 2<', '<animate ' } do
