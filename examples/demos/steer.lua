@@ -8,11 +8,9 @@ c:show { 'ops.wishes', label = 'wish', text = function(wishes) return ('wants %s
 local function resize(size)
   assert(c:call('ops.resize', size))
   local voters = c:wait(size .. ' voters', 60000, function()
-    local now = c:query('tidelock.members')
-    if not now or now.joint then return false end
     local ids = {}
-    for _, member in ipairs(now.members) do
-      if member.role == 'voter' then ids[#ids + 1] = member.id end
+    for _, member in ipairs(c:members()) do
+      if member.voter then ids[#ids + 1] = member.id end
     end
     return #ids == size and ids
   end)
