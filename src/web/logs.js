@@ -5,6 +5,7 @@ import { emsOf } from './text_width.js'
 
 const SINGLE = 12, SINGLE_MAX = 32 // the last entries have a column each, if there is room: without and with routine entries
 const THIN = 0.45, ARGUMENTS_MAX = 7 // widths, in em of the table's type, like all widths here
+const WIDER_ARGUMENTS = [Infinity, 14, 10] // arguments take the room that the columns leave
 const PADDING = 0.8, BADGE_PADDING = 0.8 // of a cell and of its term
 // The cluster's other entries are routine. A bundle is a service that the nodes were started with.
 const NAMED = { '(batch)': 'batch', '(bundle)': 'deploy', '(deploy)': 'deploy', '(import)': 'import', '(due)': 'timer' }
@@ -24,6 +25,14 @@ export const withoutService = command => command.replace(/^[^ .(]+\./, '')
 export class Commands {
   /** @type {Map<string, { index: number, text: string, detail?: string }>} */ texts = new Map()
   /** @type {Map<string, { term: number, text: string, was?: string }>} by node and index; `was` has been overwritten */ held = new Map()
+  /** @type {Set<number | undefined>} the entries that have changed the members; recordings before 0.11.0 have no index */ changes = new Set()
+  /** @type {string | undefined} as in a configuration's detail */ voters
+
+  /** @param {number | undefined} index of a configuration @param {number[]} voters */
+  addMembers(index, voters) {
+    this.changes.add(index)
+    this.voters = `voters ${voters.join(' ')}`
+  }
 
   /** @param {Line} line of kind `progress` */
   add({ node, last, runs, commands, details }) {
@@ -67,6 +76,16 @@ function logOf({ id, last = 0, commit = 0, snapshot = 0, unsynced = 0, running, 
 }
 
 /**
+ * A configuration with the same voters and learners is routine: it changes only priorities or the like. Its detail names no learners.
+ * @param {number} index @param {string | undefined} detail @param {string | undefined} before the previous detail @param {Commands} commands
+ */
+function configurationText(index, detail, before, { changes, voters }) {
+  if (detail?.includes('+')) return 'joint'
+  if (changes.has(index) || changes.has(undefined)) return detail === before ? 'conf' : detail
+  return detail === (before ?? voters) ? undefined : detail
+}
+
+/**
  * Returns what an entry's cell says, or undefined if the entry is routine.
  * @param {Log} log @param {number} index @param {Commands} commands
  */
@@ -76,8 +95,7 @@ function wordsOf(log, index, commands) {
   if (text === '(noop)') return termAt(log, index - 1) === termAt(log, index) ? undefined : 'no-op' // later ones are seals
   if (text.startsWith('(') && text !== '(configuration)') return NAMED[/** @type {keyof NAMED} */ (text)]
   const earlier = detail ? commands.before(log, index) : []
-  if (text === '(configuration)' && detail?.includes('+')) return 'joint'
-  if (text === '(configuration)') return detail !== earlier.filter(one => one.text === text).at(-1)?.detail ? detail : 'conf' // the same voters
+  if (text === '(configuration)') return configurationText(index, detail, earlier.filter(one => one.text === text).at(-1)?.detail, commands)
   const first = earlier.find(one => one.detail === detail) // with the same session and seq; only that one runs
   if (first) return `retry of #${first.index}`
   // Before the commit, a node may have another entry there. A query that was sent with c:call has the index of another call's entry.
@@ -96,7 +114,7 @@ const textAt = (log, [first, last], commands) => first < last ? `${(last - first
   : wordsOf(log, first, commands)
 
 /** @param {Log[]} logs @param {number[]} column @param {Commands} commands @param {boolean} hasTwoLines */
-function widthAt(logs, column, commands, hasTwoLines) {
+function widthAt(logs, column, commands, hasTwoLines, argumentsMax = ARGUMENTS_MAX) {
   const [first, last] = column, holders = logs.filter(log => first <= log.last)
   const texts = holders.map(log => textAt(log, column, commands))
   const overwritten = holders.map(log => commands.overwrittenAt(log, column))
@@ -105,8 +123,8 @@ function widthAt(logs, column, commands, hasTwoLines) {
     if (first <= log.base) return emsOf('snapshot')
     const [name, args] = split(texts[i] ?? '')
     const head = emsOf(`${termAt(log, first)}${name}${overwritten[i]}`) + BADGE_PADDING * (overwritten[i] ? 2 : 1)
-    const tail = Math.min(emsOf(args), ARGUMENTS_MAX)
-    return hasTwoLines ? Math.max(head, Math.min(tail, ARGUMENTS_MAX - 2)) : head + tail
+    const tail = Math.min(emsOf(args), argumentsMax)
+    return hasTwoLines ? Math.max(head, Math.min(tail, argumentsMax - 2)) : head + tail
   })
   return Math.ceil(2 * (Math.max(emsOf(`…${last}`), ...widths) + PADDING)) / 2
 }
@@ -175,8 +193,12 @@ export function drawLogs({ nodes, commands, callers }, room, hasTwoLines) {
   const fit = (/** @type {number[][]} */ some) => some.reduce((sum, one) => sum + widthOfColumn(one), 0) <= room
   // A row with nothing but stripes would look wiped.
   const showsEachLog = (/** @type {number[][]} */ some) => some.some(one => one[0] <= shortest && widthOfColumn(one) !== THIN)
+  // Nodes describe only the last entries of a burst. The others are folded, because their cells would be blank.
+  const isBlank = (/** @type {number} */ index) => commands.texts.size > 0 && logs.every(log => wordsOf(log, index, commands) === '')
+  const longest = Math.max(...ends)
   let most = 0
-  for (let cells = 0; cells < SINGLE && most < SINGLE_MAX; most++) if (widthOfColumn(Array(2).fill(Math.max(...ends) - most)) !== THIN) cells++
+  for (let cells = 0; cells < SINGLE && most < SINGLE_MAX && !(most > 0 && isBlank(longest - most)); most++)
+    if (widthOfColumn([longest - most, longest - most]) !== THIN) cells++
   // What all nodes have committed gives way first, then the single entries, so that the place where logs differ stays in sight.
   /** @type {number[][]} */ let columns = []
   for (let single = most; single > 0 && !(columns.length > 0 && fit(columns)); single--) {
@@ -184,10 +206,11 @@ export function drawLogs({ nodes, commands, callers }, room, hasTwoLines) {
     while (columns[1]?.[1] <= agreed && showsEachLog(columns.slice(1)) && !fit(columns)) columns.shift()
   }
   while (columns.length > 1 && !fit(columns)) columns.shift()
-  const widths = columns.map(widthOfColumn)
+  const wider = WIDER_ARGUMENTS.map(most => columns.map(column => widthAt(logs, column, commands, hasTwoLines, most)))
+  const widths = wider.find(some => some.reduce((a, b) => a + b, 0) <= room) ?? columns.map(widthOfColumn)
   return {
-    heads: columns.map(([first, last], i) => makeCell('th', widths[i], { scope: 'col', title: indexesOf(first, last) },
-      widths[i] === THIN ? '' : first === last ? `#${first}` : `…${last}`)),
+    heads: columns.map(([first, last], i) => widths[i] === THIN ? makeCell('td', THIN)
+      : makeCell('th', widths[i], { scope: 'col', title: indexesOf(first, last) }, first === last ? `#${first}` : `…${last}`)),
     rows: logs.map(log => cellsOf(log, columns, widths, commands)),
   }
 }

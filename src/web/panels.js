@@ -57,7 +57,7 @@ function drawPanel({ title, heads, rows }, crowded) {
     rows.some(row => row.cells.some(cell => cell[mark])) ? make('span', { class: mark }, text) : ''
   const legend = make('small', {}, crowded && rows.length > 1 ? `${count} rows, marked ones first` : '',
     explain('changed', 'just changed'), explain('differs', 'differs'))
-  const head = make('tr', {}, make('th'), ...heads.map(({ id, role, old }) =>
+  const head = make('tr', {}, make('td'), ...heads.map(({ id, role, old }) =>
     make('th', { scope: 'col', class: classOfRole(role) }, `node ${id} `, make('small', {}, old ? `${role}, last answer` : role))))
   const body = ordered.slice(0, ROWS_MAX).map(({ name, cells }) =>
     make('tr', {}, make('th', { scope: 'row' }, make('div', {}, escapeInvisible(name))), ...cells.map(drawCell)))

@@ -280,6 +280,7 @@ export class Scene {
     const voters = Array.from(line.voters ?? []), learners = Array.from(line.learners ?? []) // an empty Lua table may arrive as {}
     if (this.members) this.mark(line, 'change', `voters ${voters.join(' ')}${learners.length > 0 ? `, learners ${learners.join(' ')}` : ''}`)
     this.members = { ...line, voters, learners }
+    this.commands.addMembers(line.index, voters)
     for (const node of this.nodes) node.joint = undefined // a removed node may never hear that it is over
     for (const node of this.nodes) {
       node.wasMember ||= voters.includes(node.id) || learners.includes(node.id) && node.running !== undefined
@@ -294,6 +295,7 @@ export class Scene {
       for (const node of this.nodes) node.unsynced = 0
       this.callers.refused = []
       this.commands.held.clear()
+      this.commands.changes.clear()
     }
     if (line.what === 'note') return keep(this.notes, text, NOTES_MAX)
     if (line.what === 'step') {

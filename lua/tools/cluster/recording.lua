@@ -87,7 +87,7 @@ function merge.members(self, event, at)
   self.members = names
   for id in pairs(self.removed) do self.removed[id] = true end
   for id in names:gmatch '%d+' do self.removed[tonumber(id)] = false end
-  append(self, { kind = 'members', voters = event.voters, learners = event.learners }, at)
+  append(self, { kind = 'members', index = event.index, voters = event.voters, learners = event.learners }, at)
 end
 
 -- A node that catches up passes through changes that have ended.
