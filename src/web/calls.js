@@ -5,10 +5,11 @@ import { withoutService } from './logs.js'
 import { along, arrowHead, pointText, RING } from './picture.js'
 import { textOf } from './scene.js'
 import { LINE, TEXT } from './stage.js'
-import { shortenTo, widthOf } from './text_width.js'
+import { shortenTo, widthOf, wrapTo } from './text_width.js'
 
 const LISTED = 8 // rows
-const CARDS_MAX = 4, WIDTH_MIN = 256, WIDTH_MAX = 384, WIDTH_STEP = 32, GAP = 8 // in the picture's units
+const CARDS_MAX = 4, RESULT_LINES_MAX = 3
+const WIDTH_MIN = 256, NAMES_WIDTH_MAX = 384, WIDTH_MAX = 512, WIDTH_STEP = 32, GAP = 8 // in the picture's units
 const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
 
 /** @typedef {import('./callers.js').Call} Call */
@@ -16,6 +17,7 @@ const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
 /** @typedef {import('./picture.js').Picture} Picture */
 /** @typedef {import('./picture.js').Point} Point */
 /** @typedef {import('./scene.js').Scene} Scene */
+/** @typedef {{ caller: Caller, below: string[], lines: number }} Card `below` has the lines of a result that is too long for the first */
 
 /** @type {WeakMap<Picture, { arrows: SVGElement, cards: SVGElement }>} */
 const layers = new WeakMap()
@@ -51,17 +53,33 @@ export function listCalls(list, { open, callers }) {
 /** @param {number} lines */
 const heightOf = lines => lines * LINE + GAP
 
+/** Returns the call that a card shows. A worker that has ended has none. @param {Caller} caller */
+const callOf = ({ call, state = 'running' }) => state === 'running' ? call : undefined
+
+/** Returns a card's first line: the name, and the result or a worker's state. @param {Caller} caller */
+function headOf(caller) {
+  const call = callOf(caller), showsState = !call || caller.task && call.outcome === 'ok'
+  return [caller.name || 'clients', showsState ? caller.state ?? '' : resultText(call)]
+}
+
+/** Returns the width of a column of cards that holds these lines. @param {string[]} lines @param {number} most */
+function widthFor(lines, most) {
+  const needed = Math.min(most, Math.max(WIDTH_MIN, ...lines.map(line => widthOf(line, TEXT) + 3 * GAP)))
+  return lines.length > 0 ? Math.ceil(needed / WIDTH_STEP) * WIDTH_STEP : 0
+}
+
 /**
- * Returns the room that the cards want, and the least height, at which they have no details. They are wide enough for the names of callers
- * and commands.
+ * Returns the room that the cards want. They need `x` for the names of callers and commands, and `wholeX` to cut nothing. At `leastY`,
+ * they have no details. Recent calls count too, so that the width does not change with each call of a load.
  * @param {Scene} scene
  */
 export function cardsSize({ callers }) {
   const shown = callers.recent(CARDS_MAX)
   const names = shown.flatMap(({ name, call, task }) => [`${name} ✓`, `${textOf(call?.name ?? task ?? '')} …`])
-  const needed = Math.min(WIDTH_MAX, Math.max(WIDTH_MIN, ...names.map(name => widthOf(name, TEXT) + 3 * GAP)))
-  const x = shown.length > 0 ? Math.ceil(needed / WIDTH_STEP) * WIDTH_STEP : 0
-  return { x, y: shown.length * (heightOf(3) + GAP), leastY: shown.length * (heightOf(2) + GAP) }
+  const recent = shown.flatMap(caller => callers.calls.filter(call => (call.client ?? '') === caller.name).map(call => ({ ...caller, call })))
+  const whole = [...shown, ...recent].flatMap(one => [headOf(one).join('  '), one.call && !one.task ? withoutService(callText(one.call)) : ''])
+  return { x: widthFor(names, NAMES_WIDTH_MAX), wholeX: widthFor([...names, ...whole], WIDTH_MAX),
+    y: shown.length * (heightOf(3) + GAP), leastY: shown.length * (heightOf(2) + GAP) }
 }
 
 /** Returns as many of a call's details as fit. @param {Call} call @param {number} room */
@@ -80,21 +98,31 @@ function cardText(call, room) {
 /** Tells whether a client got its answer before this round. A worker's card shows its state. @param {Caller} caller @param {Scene} scene */
 const isEarlier = ({ call, task }, { round }) => !task && call !== undefined && call.outcome !== 'waiting' && call.round < round
 
-/** @param {Caller} caller @param {Point} place @param {number} width @param {number} lines 3, or 2 without details @param {boolean} earlier */
-function drawCard({ name, call, task, state }, { x, y }, width, lines, earlier) {
-  const gone = state !== undefined && state !== 'running', shown = gone ? undefined : call, room = width - 2 * GAP
+/**
+ * Shares out the lines that the cards can have beyond two each: first to results that do not fit beside the name, then to details.
+ * @param {Caller[]} callers @param {number} room the width of a line @param {number} spare lines @returns {Card[]}
+ */
+function planCards(callers, room, spare) {
+  const long = callers.filter(caller => callOf(caller) && widthOf(headOf(caller).join(''), TEXT) + GAP > room).slice(0, spare)
+  const most = Math.min(RESULT_LINES_MAX, Math.floor(spare / long.length))
+  const results = callers.map(caller => long.includes(caller) ? wrapTo(headOf(caller)[1], TEXT, room, most) : [])
+  const hasDetails = results.flat().length + callers.length - long.length <= spare
+  return callers.map((caller, i) => ({ caller, below: results[i], lines: 2 + (results[i].length || Number(hasDetails)) }))
+}
+
+/** @param {Card} card @param {Point} place @param {number} width @param {boolean} earlier */
+function drawCard({ caller, below, lines }, { x, y }, width, earlier) {
+  const { task, state = 'running' } = caller, call = callOf(caller), room = width - 2 * GAP
   const text = (/** @type {string} */ looks, /** @type {number} */ line, content = '', most = room) => line > lines ? undefined
     : draw('text', { class: looks, x: looks === 'result' ? width - GAP : GAP, y: line * LINE - 1 }, shortenTo(content, TEXT, most))
-  const result = (!shown ? state : task && shown.outcome === 'ok' ? state : resultText(shown)) ?? ''
-  const reserved = shown && lines > 2 ? TEXT : Math.min(widthOf(result, TEXT), room / 2) + GAP // for a result that cannot move down
-  const title = shortenTo(name || 'clients', TEXT, room - reserved), beside = room - widthOf(title, TEXT) - GAP
-  const isBelow = shown !== undefined && lines > 2 && widthOf(result, TEXT) > beside // a longer result takes the place of the details
-  const tone = gone ? 'gone' : earlier ? 'earlier' : shown?.outcome ?? ''
-  return draw('g', { class: `caller ${tone}`, 'data-name': name, transform: `translate(${x} ${y})` },
+  const [name, whole] = headOf(caller), result = call && below.length > 0 ? SIGNS[call.outcome] : whole
+  const title = shortenTo(name, TEXT, room - Math.min(widthOf(result, TEXT), room / 2) - GAP)
+  const tone = state !== 'running' ? 'gone' : earlier ? 'earlier' : call?.outcome ?? ''
+  return draw('g', { class: `caller ${tone}`, 'data-name': caller.name, transform: `translate(${x} ${y})` },
     draw('rect', { width, height: heightOf(lines), rx: task ? 1 : 10 }), text('who', 1, title),
-    isBelow ? text('result', 1, SIGNS[shown.outcome]) : text('result', 1, result, Math.ceil(beside)),
-    text('what', 2, shown && !task ? cardText(shown, room) : shown?.name ?? task),
-    isBelow ? text('long', 3, result) : text('how', 3, shown && detailsOf(shown, room)))
+    text('result', 1, result, Math.ceil(room - widthOf(title, TEXT) - GAP)),
+    text('what', 2, call && !task ? cardText(call, room) : call?.name ?? task),
+    ...below.length > 0 ? below.map((line, i) => text('long', 3 + i, line)) : [text('how', 3, call && detailsOf(call, room))])
 }
 
 /** Finds the control point of the flattest curve around nodes and labels. @param {Point} from @param {Point} to @param {Point[]} places */
@@ -120,17 +148,20 @@ function drawArrow(from, node, call, places) {
  * Draws the callers that were active last at the left of the nodes. If the picture is low, their cards lose the details.
  * @param {Picture} picture @param {Scene} scene @param {import('./stage.js').Layout} layout
  */
-export function drawCallers(picture, scene, { frame: [, , , room], cardsLeft }) {
+export function drawCallers(picture, scene, { frame: [, , , room], cardsLeft, cardsWidth }) {
   const layer = layers.get(picture) ?? { arrows: draw('g'), cards: draw('g', { class: 'callers' }) }
   if (!layers.has(picture)) picture.nodes[0].element.before(layer.arrows, layer.cards)
   layers.set(picture, layer)
-  const wanted = cardsSize(scene), width = wanted.x - GAP, lines = wanted.y <= room + 1 ? 3 : 2, pitch = heightOf(lines) + GAP
-  const shown = scene.callers.recent(CARDS_MAX)
-  const places = shown.map((_, i) => ({ x: cardsLeft + GAP / 2, y: (i - shown.length / 2) * pitch + GAP / 2 }))
-  layer.cards.replaceChildren(...shown.map((caller, i) => drawCard(caller, places[i], width, lines, isEarlier(caller, scene))))
-  layer.arrows.replaceChildren(...shown.flatMap(({ call, state = 'running' }, i) => {
-    if (!call || isEarlier(shown[i], scene)) return []
-    const node = state === 'running' && (call.outcome !== 'ok' || scene.nodes[call.to - 1]?.running) && picture.places[call.to - 1]
+  const shown = scene.callers.recent(CARDS_MAX), width = cardsWidth - GAP
+  const spareLines = Math.max(0, Math.floor((room + 1 - shown.length * (heightOf(2) + GAP)) / LINE))
+  const cards = planCards(shown, width - 2 * GAP, spareLines)
+  const heightOfAll = (/** @type {Card[]} */ some) => some.reduce((sum, card) => sum + heightOf(card.lines) + GAP, 0)
+  const places = cards.map((_, i) => ({ x: cardsLeft + GAP / 2, y: heightOfAll(cards.slice(0, i)) - heightOfAll(cards) / 2 + GAP / 2 }))
+  layer.cards.replaceChildren(...cards.map((card, i) => drawCard(card, places[i], width, isEarlier(card.caller, scene))))
+  layer.arrows.replaceChildren(...cards.flatMap(({ caller, lines }, i) => {
+    const call = callOf(caller)
+    if (!call || isEarlier(caller, scene)) return []
+    const node = (call.outcome !== 'ok' || scene.nodes[call.to - 1]?.running) && picture.places[call.to - 1]
     return node ? [drawArrow({ x: places[i].x + width, y: places[i].y + heightOf(lines) / 2 }, node, call, picture.places)] : []
   }))
 }

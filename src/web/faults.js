@@ -1,7 +1,7 @@
 // Draws lasting faults into a picture: badges beside nodes, and the direction of a fault on a link. lua/tools/cluster/faults.lua names them.
 import { draw } from './dom.js'
 import { durationText } from './lab_words.js'
-import { along, arrowHead, pointText, RING } from './picture.js'
+import { along, arrowHead, LANE, pointText, RING } from './picture.js'
 import { widthOf } from './text_width.js'
 
 const LINE = 12 // the height of a badge's letters
@@ -20,21 +20,23 @@ const amountOf = ({ ms, share }) => ms ? durationText(ms) : share ? `${Number((1
  * Draws badges in a stack. An amount has its own line, so that a badge fits beside a link.
  * @param {Mark[]} marks @param {number} zoom
  * @param {{ corner: Point, right: number, down: number }} side where the stack begins; `right` is 1, or -1 to extend left; `down` likewise
+ * @param {Point} [node] If room is short, a badge may move around this node: to its inner side, or to the opposite one.
  */
-function drawStack(marks, zoom, { corner, right, down }) {
+function drawStack(marks, zoom, { corner, right, down }, node) {
   let used = 0
   return marks.map(mark => {
     const lines = [String(mark.mark), amountOf(mark)].filter(Boolean), width = widthOf(lines[0], LINE) + 8, height = lines.length * LINE + 4
     const x = corner.x + zoom * right * width / 2, y = corner.y + zoom * (down * (used + height / 2) - height / 2)
     used += height + 2
-    return draw('g', { class: `badge ${lines[0].replaceAll(' ', '-')}`, transform: `translate(${x} ${y}) scale(${zoom})` },
+    const moves = node && JSON.stringify([{ x: node.x - x, y: node.y + down * (RING + 4) - corner.y }, { x: 2 * (node.x - x), y: 0 }])
+    return draw('g', { class: `badge ${lines[0].replaceAll(' ', '-')}`, transform: `translate(${x} ${y}) scale(${zoom})`, 'data-moves': moves },
       draw('rect', { x: -width / 2, width, height, rx: 4 }), ...lines.map((line, i) => draw('text', { y: LINE * (i + 1) }, line)))
   })
 }
 
 /** Draws one direction of a link as an arrow, which ends early at a bar if nothing arrives. @param {Point} from @param {Point} to */
 function drawLane(from, to, looks = 'open') {
-  const start = along(from, to, RING + 4, 6), end = along(to, from, RING + 4, -6), blocked = looks === 'cut' || looks === 'held'
+  const start = along(from, to, RING + 4, LANE), end = along(to, from, RING + 4, -LANE), blocked = looks === 'cut' || looks === 'held'
   const gap = blocked ? 14 : 0, bar = blocked ? `M${pointText(along(end, start, 11, 6))}L${pointText(along(end, start, 11, -6))}` : ''
   return draw('g', { class: `lane ${looks}` }, draw('path', { class: 'shaft', d: `M${pointText(start)}L${pointText(along(end, start, gap))}` }),
     draw('path', { d: arrowHead(end, start, gap) + bar }))
@@ -65,6 +67,7 @@ export function showFaults(picture, isCut, held, marks) {
   }
   picture.placeSigns()
   const { zoom, corner } = picture
-  layer.replaceChildren(...places.flatMap((place, i) => drawStack(marks.filter(mark => mark.node === i + 1), zoom, picture.sideOf(place))),
+  layer.replaceChildren(
+    ...places.flatMap((place, i) => drawStack(marks.filter(mark => mark.node === i + 1), zoom, picture.sideOf(place), place)),
     ...drawStack(marks.filter(mark => !mark.node && !mark.from), zoom, { corner, right: 1, down: 1 }))
 }

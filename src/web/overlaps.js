@@ -1,4 +1,5 @@
 // Leaves out the minor labels and the messages of a picture that would cover something more important, or that its edge would cut off.
+// A label first tries the other places in its `data-moves`, a JSON list of offsets.
 // A text's box follows from its position, its size and text_width.js. The browser's own box would differ between fonts and browsers.
 import { widthOf } from './text_width.js'
 
@@ -34,12 +35,24 @@ function cornersOf(part) {
 
 /** Returns the box around a text or a group, or nothing if it is empty. @param {Element} element @returns {Placed[]} */
 function place(element) {
-  const parts = element.matches('text') ? [element] : [...element.querySelectorAll('text, rect, circle, path')]
+  const parts = element.matches('text, circle') ? [element] : [...element.querySelectorAll('text, rect, circle, path')]
   const corners = /** @type {SVGGraphicsElement[]} */ (parts).flatMap(cornersOf)
   if (corners.length === 0) return []
   const xs = corners.map(({ x }) => Math.round(x)) // browsers compute with different precision
   const ys = corners.map(({ y }) => Math.round(y))
   return [{ element, box: { left: Math.min(...xs), right: Math.max(...xs), top: Math.min(...ys), bottom: Math.max(...ys) } }]
+}
+
+/** Moves a label to the first of its other places that suits, if any. @param {Placed} label @param {(box: Box) => boolean} suits */
+function move({ element, box }, suits) {
+  const { dataset, style } = /** @type {SVGElement} */ (element)
+  for (const { x, y } of JSON.parse(dataset.moves ?? '[]')) {
+    const moved = { left: box.left + x, right: box.right + x, top: box.top + y, bottom: box.bottom + y }
+    if (!suits(moved)) continue
+    style.translate = `${x}px ${y}px`
+    return { element, box: moved }
+  }
+  return { element, box }
 }
 
 /** Narrows each text that the font makes wider than its room. @param {SVGSVGElement} svg */
@@ -56,10 +69,13 @@ function squeezeTexts(svg) {
 export function hideOverlaps(svg) {
   const edge = svg.viewBox.baseVal
   const boxesOf = (/** @type {string} */ selector) => [...svg.querySelectorAll(selector)].flatMap(place)
+  const isInside = (/** @type {Box} */ { left, right, top, bottom }) =>
+    left >= edge.x && right <= edge.x + edge.width && top >= edge.y && bottom <= edge.y + edge.height
   const isFree = (/** @type {Box} */ box, /** @type {Placed[]} */ others) =>
-    box.left >= edge.x && box.right <= edge.x + edge.width && others.every(other => other.box === box || !intersect(box, other.box))
+    isInside(box) && others.every(other => other.box === box || !intersect(box, other.box))
   svg.classList.remove('terse')
   for (const element of svg.querySelectorAll('.covered')) element.classList.remove('covered')
+  for (const element of svg.querySelectorAll('[data-moves]')) /** @type {SVGElement} */ (element).style.translate = ''
   const withTerms = boxesOf(ESSENTIAL)
   svg.classList.toggle('terse', withTerms.some(({ element, box }) => element.matches('.label') && !isFree(box, withTerms)))
   const kept = boxesOf(ESSENTIAL)
@@ -67,12 +83,15 @@ export function hideOverlaps(svg) {
     if (isFree(one.box, rivals)) list.push(one)
     else one.element.classList.add('covered')
   }
-  for (const label of ABOVE_MESSAGES.flatMap(boxesOf)) keepIfFree(label, kept)
+  const bodies = boxesOf('.body')
+  const keepOrMove = (/** @type {Placed} */ label) =>
+    keepIfFree(isFree(label.box, kept) ? label : move(label, box => isFree(box, [...kept, ...bodies])), kept)
+  for (const label of ABOVE_MESSAGES.flatMap(boxesOf)) keepOrMove(label)
   // Messages may lie on each other, and the one on top keeps its sign.
   const labels = [...kept]
   for (const message of boxesOf('.message')) keepIfFree(message, labels, kept)
   /** @type {Placed[]} */ const signs = []
   for (const sign of boxesOf('.message:not(.covered) text').reverse()) keepIfFree(sign, signs)
-  for (const label of BELOW_MESSAGES.flatMap(boxesOf)) keepIfFree(label, kept)
+  for (const label of BELOW_MESSAGES.flatMap(boxesOf)) keepOrMove(label)
   squeezeTexts(svg)
 }

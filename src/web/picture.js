@@ -4,9 +4,11 @@ import { widthOf } from './text_width.js'
 
 export const NODE = 27, RING = NODE + 5 // radii
 const REACH = 64 // how far a badge extends outwards from the centre of its node
-const SIGN_SIZE = 12, SIGN_SHIFTS = [0, 18, -18, 36, -36] // of a link's sign: its font, and how far it may move along the link
+const SIGN_SIZE = 12, SIGN_SHIFTS = [0, 0.1, -0.1, 0.2, -0.2, 0.3, -0.3] // of a link's sign: its font, and its moves, in lengths of the link
+export const LANE = 6 // from the middle of a link to the arrow of each direction
 
 /** @typedef {{ x: number, y: number }} Point */
+/** @typedef {Point & { halfX: number, halfY: number }} Area a rectangle, by its centre and half of its size */
 /** @typedef {{ id: number, role: string, term?: number, voted?: number, quorums: (number[] | undefined)[] }} Shown a node; `voted` is its
  *   vote in that term, and as a candidate it needs a majority of each of the `quorums`: the old voters, if any, and the new ones */
 /** @typedef {{ node: (id: number, byKey: boolean, cluster?: number) => void,
@@ -49,6 +51,17 @@ export const pointText = ({ x, y }) => `${x} ${y}`
 /** Returns the path of an arrow's head that ends `distance` before `to`. @param {Point} to @param {Point} from @param {number} distance */
 export const arrowHead = (to, from, distance) =>
   `M${[[9, 4], [0, 0], [9, -4]].map(([back, aside]) => pointText(along(to, from, distance + back, aside))).join('L')}`
+
+/** @param {Area} one @param {Area} other */
+const overlap = (one, other) => Math.abs(one.x - other.x) < one.halfX + other.halfX && Math.abs(one.y - other.y) < one.halfY + other.halfY
+
+/** Tells whether the line between two points comes closer to an area than `margin`. @param {Point[]} ends @param {Area} area */
+function crosses([from, to], area, margin = 0) {
+  const dx = to.x - from.x, dy = to.y - from.y
+  const bounds = { x: from.x + dx / 2, y: from.y + dy / 2, halfX: Math.abs(dx) / 2 + margin, halfY: Math.abs(dy) / 2 + margin }
+  const across = Math.abs(dx * (area.y - from.y) - dy * (area.x - from.x))
+  return overlap(bounds, area) && across < area.halfX * Math.abs(dy) + area.halfY * Math.abs(dx) + margin * Math.hypot(dx, dy)
+}
 
 export class Picture {
   /**
@@ -98,18 +111,17 @@ export class Picture {
   drawLabels(id, { y }) {
     const above = y < -1 // labels point away from the links
     const term = draw('text', { class: 'term', y: 15 }), role = draw('text', { class: 'role', y: above ? -RING - 8 : RING + 17 })
-    const answer = draw('text', { class: 'answer', y: above ? -RING - 26 : RING + 38 })
-    return { term, role, answer, texts: [draw('text', { class: 'id', y: 1 }, String(id)), term, role, answer] }
+    return { term, role, texts: [draw('text', { class: 'id', y: 1 }, String(id)), term, role] }
   }
 
-  /** @param {number} id @param {Point} place */
+  /** A screen reader names a node by its visible texts. @param {number} id @param {Point} place */
   drawNode(id, { x, y }) {
-    const { term, role, answer, texts } = this.drawLabels(id, { x, y })
+    const { term, role, texts } = this.drawLabels(id, { x, y })
     const timer = draw('circle', { class: 'timer', r: RING, pathLength: 100, transform: 'rotate(-90)', 'stroke-dasharray': '0 100' })
     const element = this.group({ class: 'node', id: `${this.prefix}node-${id}`, transform: `translate(${x} ${y})` },
-      byKey => this.on?.node(id, byKey), draw('circle', { class: 'halo', r: RING + 4 }), draw('circle', { class: 'body', r: NODE }),
-      timer, ...texts)
-    return { element, term, role, answer, timer }
+      byKey => this.on?.node(id, byKey), draw('circle', { class: 'halo', r: RING + 4 }),
+      draw('circle', { class: 'body', r: NODE, role: 'img', 'aria-label': 'Node' }), timer, ...texts)
+    return { element, term, role, timer }
   }
 
   /** @param {number} a @param {number} b */
@@ -121,20 +133,38 @@ export class Picture {
     const sign = draw('text', { x: middle.x, y: middle.y + 5 * this.zoom }), title = draw('title'), lanes = draw('g')
     const element = this.group({ class: 'link', id: `${this.prefix}link-${a}-${b}` }, () => this.on?.link(a, b),
       title, line('reach'), line('wire'), lanes, sign)
-    return { a, b, element, sign, title, lanes, middle }
+    return { a, b, element, sign, title, lanes, middle, ends: [from, to] }
   }
 
-  /** Moves each sign along its link to where it covers no other. */
+  /**
+   * Returns the places for a link's sign, the best first. If the link has an arrow for each direction, they lie beside it, clear of all
+   * links with a fault and of as many others as possible.
+   * @param {ReturnType<Picture['drawLink']>} link @returns {Area[]}
+   */
+  placesForSign({ sign, middle, lanes, ends: [from, to] }) {
+    const size = SIGN_SIZE * this.zoom, halfX = widthOf(sign.textContent, size) / 2 + 2, halfY = 0.6 * size
+    const length = Math.hypot(to.x - from.x, to.y - from.y)
+    const at = (/** @type {number} */ aside) => SIGN_SHIFTS.map(shift => ({ ...along(middle, to, shift * length, aside), halfX, halfY }))
+    if (!lanes.firstChild) return at(0)
+    const clear = LANE + 1 + (halfX * Math.abs(to.y - from.y) + halfY * Math.abs(to.x - from.x)) / length
+    const outwards = from.x * to.y > from.y * to.x ? -clear : clear
+    const crossed = (/** @type {Area} */ area) => this.links.filter(link => crosses(link.ends, area)).length
+    return [...at(outwards), ...at(-outwards)]
+      .filter(area => !this.links.some(link => link.sign.textContent && crosses(link.ends, area, LANE)))
+      .filter(area => !this.places.some(node => overlap({ ...node, halfX: NODE, halfY: NODE }, area)))
+      .sort((one, other) => crossed(one) - crossed(other))
+  }
+
+  /** Moves each sign to where it covers no other. Without such a place, the link's own looks must do. */
   placeSigns() {
-    /** @type {(Point & { width: number })[]} */ const taken = []
-    for (const { b, sign, middle } of this.links.filter(link => link.sign.textContent)) {
-      const size = SIGN_SIZE * this.zoom, width = widthOf(sign.textContent, size) + 4
-      const choices = SIGN_SHIFTS.map(shift => along(middle, this.places[b - 1], shift * this.zoom))
-      const isFree = (/** @type {Point} */ { x, y }) =>
-        taken.every(other => Math.abs(other.y - y) > 1.2 * size || Math.abs(other.x - x) > (other.width + width) / 2)
-      const place = choices.find(isFree) ?? middle
-      taken.push({ ...place, width })
-      sign.setAttribute('transform', `translate(${place.x - middle.x} ${place.y - middle.y})`)
+    /** @type {Area[]} */ const taken = []
+    for (const link of this.links.filter(one => one.sign.textContent)) {
+      const { sign, middle } = link, [best, ...others] = this.placesForSign(link).filter(area => !taken.some(one => overlap(one, area)))
+      sign.style.display = best ? '' : 'none'
+      if (!best) continue
+      taken.push(best)
+      sign.setAttribute('transform', `translate(${best.x - middle.x} ${best.y - middle.y})`)
+      sign.dataset.moves = JSON.stringify(others.map(({ x, y }) => ({ x: x - best.x, y: y - best.y })))
     }
   }
 
@@ -146,7 +176,7 @@ export class Picture {
     this.votes.replaceChildren(...nodes.flatMap(node => votesFor(node).filter(voter => voter !== node).map(voter => {
       const from = this.places[voter.id - 1], to = this.places[node.id - 1]
       const inwards = from.x * to.y > from.y * to.x ? 17 : -17 // the labels of the nodes are outside
-      return draw('g', { 'aria-label': `Node ${voter.id} has voted for node ${node.id}` },
+      return draw('g', { role: 'img', 'aria-label': `Node ${voter.id} has voted for node ${node.id}` },
         draw('path', { d: `M${pointText(along(from, to, RING + 3))}L${pointText(along(to, from, RING + 3))}${arrowHead(to, from, RING + 3)}` }),
         draw('text', { ...along(from, to, Math.hypot(to.x - from.x, to.y - from.y) / 2, inwards), dy: 3 * this.zoom }, 'vote'))
     })))
@@ -177,7 +207,6 @@ export class Picture {
     const needed = old ? `, needs ${old} old and ${current} new` : current ? `, needs ${current}` : ''
     const tally = votes > 0 ? `${votes} vote${votes > 1 ? 's' : ''}${needed}` : ''
     node.element.setAttribute('class', `node ${classOfRole(role)}`)
-    node.element.setAttribute('aria-label', [`Node ${id}`, role, inTerm, tally].filter(Boolean).join(', '))
     setText(node.term, inTerm)
     setText(node.role, role === 'leader' ? '★ leader' : tally || role)
   }
@@ -191,8 +220,6 @@ export class Picture {
     // An unchanged element stays, so that a click on it is not lost.
     if (sign.textContent !== text) lanes.replaceChildren(...arrows)
     setText(sign, text)
-    const isLevel = Math.abs(this.places[a - 1].y - this.places[b - 1].y) < 1 // its sign would hide both arrows
-    sign.setAttribute('dy', arrows.length > 0 && isLevel ? String(22 * this.zoom) : '0')
     setText(title, `${!this.on ? 'The' : looks === 'cut' ? 'Reconnect the' : 'Cut the'} link between ${a} and ${b}`)
   }
 }

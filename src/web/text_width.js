@@ -31,3 +31,18 @@ export function shortenTo(text, size, width) {
   while (most > 1 && widthOf(shorten(text, most), size) > width) most = Math.min(most - 1, Math.floor(most * 0.95))
   return shorten(text, most)
 }
+
+/**
+ * Breaks a text into lines, if possible after a comma or between words. The last line is shortened if the rest does not fit.
+ * @param {string} text @param {number} size of the font @param {number} width @param {number} most lines @returns {string[]}
+ */
+export function wrapTo(text, size, width, most) {
+  const characters = [...shorten(text)]
+  let used = 0
+  const end = characters.findIndex(character => (used += widthOf(character, size)) > width)
+  if (end < 1 || most === 1) return [shortenTo(text, size, width)]
+  const fitting = characters.slice(0, end).join('')
+  const cut = [',', ' '].map(mark => fitting.lastIndexOf(mark) + 1).find(length => length > fitting.length / 2)
+  const line = fitting.slice(0, cut)
+  return [line.trimEnd(), ...wrapTo(text.slice(line.length).trimStart(), size, width, most - 1)]
+}

@@ -12,11 +12,10 @@ import { showPanels, SKEW_MS } from './panels.js'
 import { classOfRole } from './picture.js'
 import { drawRegions, orderOf } from './regions.js'
 import { textOf } from './scene.js'
-import { layOut, Stage, TEXT, TYPE } from './stage.js'
+import { layOut, Stage, TYPE } from './stage.js'
 import { showNotes } from './story.js'
-import { emsOf, shortenTo } from './text_width.js'
+import { emsOf } from './text_width.js'
 
-const ANSWER_WIDTH = 360 // in the picture's units
 const PINS_SHARE = 0.5 // of the table's width, at most
 const VOTE_EMS = 5.5
 const WIDTH_STEP = 2 // widths in em are multiples of this, so that the layout stays put while a counter runs
@@ -178,10 +177,10 @@ export class Viewer {
   /** @param {Scene} scene of one cluster @param {import('./clusters.js').View} view @param {string[]} focus */
   showPicture(scene, view, focus) {
     const count = scene.nodes.length, [pin] = focus.includes('replicas') ? [] : shortPins(scene).keys()
-    const answers = scene.nodes.map(node => shortenTo(answerText(node.answers.get(pin)), TEXT, ANSWER_WIDTH))
+    const answers = scene.nodes.map(node => answerOf(scene, node, pin))
     const zones = scene.nodes.map((_, i) => textOf(scene.cluster?.zones?.[i] ?? ''))
     const layout = layOut(view.figure, { count, cards: cardsSize(scene), least: focus.length > 0 ? TYPE.focused : TYPE.small,
-      answerWidth: pin === undefined ? 0 : TEXT * roomFor(['0', ...answers]),
+      answers: pin === undefined ? [] : answers.map(({ text }) => shorten(text)),
       hasSides: zones.some(Boolean) || scene.faults.some(mark => mark.node) })
     if (view.shape !== JSON.stringify([zones, layout])) {
       view.shape = JSON.stringify([zones, layout])
@@ -191,11 +190,7 @@ export class Viewer {
     const quorums = scene.joint ?? [undefined, scene.members?.voters]
     view.picture.showNodes(scene.nodes.map(node =>
       ({ id: node.id, role: scene.roleOf(node), term: node.term, voted: node.vote?.voted, quorums })))
-    for (const node of scene.nodes) {
-      const { answer } = view.picture.nodes[node.id - 1]
-      answer.setAttribute('class', answerOf(scene, node, pin).looks)
-      setText(answer, shortenTo(answers[node.id - 1], TEXT, layout.answerRoom))
-    }
+    answers.forEach((answer, i) => view.picture.showAnswer(i + 1, answer, layout))
     view.picture.showPin(scene.pins.get(pin) ?? '')
     drawCallers(view.picture, scene, layout)
     view.picture.showJoint(scene.joint)

@@ -300,10 +300,34 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     local p = P.new(0)
     finally(function() p:close() end)
     record_demos(p)
+    for _, name in ipairs { 'one_bad_switch', 'labels' } do
+      p:says(('sim spec/live/page/%s.lua --seed 1 --html %s.html'):format(name, p:path(name)), 0)
+    end
     local code, said = P.sh(('node spec/live/page/same_texts.mjs %s %s %s/*.html 2>&1'):format(require 'spec.support.npm'(),
       os.getenv('SHOTS') or '-', p.dir))
     assert.equal(0, code, said)
     assert.matches('compared [1-9]%d+ texts in the picture of failover', said)
+  end)
+
+  it('cuts no name, result or pinned value of any demo', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    record_demos(p)
+    p:says('sim spec/live/page/one_bad_switch.lua --seed 1 --html ' .. p:path 'one_bad_switch.html', 0)
+    p:background(('run examples/demos/checkout.lua --show=%d'):format(p.ports[1]), 'show') -- only its show has two clusters
+    p:wait('the address of the show', function() return p:read 'show.said':find 'http://' end)
+    local code, said = P.sh(('node spec/live/page/whole_texts.mjs %s http://127.0.0.1:%d/ %s/*.html 2>&1'):format(os.getenv('SHOTS') or '-',
+      p.ports[1], p.dir))
+    assert.equal(0, code, said)
+    for _, name in ipairs { 'show', 'checkout', 'one_bad_switch' } do assert.matches('read [1-9]%d+ texts of ' .. name, said) end
+  end)
+
+  it('wraps or moves the labels of a picture', function()
+    local p = P.new(0)
+    finally(function() p:close() end)
+    p:says('sim spec/live/page/labels.lua --seed 1 --html ' .. p:path 'labels.html', 0)
+    local code, said = P.sh(('node spec/live/page/labels.mjs %s %s 2>&1'):format(p:path 'labels.html', os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
   end)
 
   it("runs a show, dev's page and the lab in Firefox", function()
