@@ -120,13 +120,14 @@ describe('a cluster with a key', function()
     assert.equal(1, select(2, p:read('n3.log'):gsub('denied tidelock.status[^\n]*the token worker', '')))
   end)
 
-  it("does not log the ping without a token by which a client asks for the cluster's id", function()
-    local url = ('https://127.0.0.1:%d/v1/tidelock/'):format(p.ports[2])
-    for _, name in ipairs { 'ping', 'status' } do
-      assert.matches('DENIED', select(2, P.sh(("curl -sS -m 60 --cacert %s --json '[]' %s%s"):format(p:path 'crt', url, name))))
+  it('logs one denied ping a minute, because a client that lacks a token may send nothing else', function()
+    local url = ('https://127.0.0.1:%d/v1/tidelock/ping'):format(p.ports[1])
+    local began = os.time()
+    for _ = 1, 12 do
+      assert.matches('DENIED', select(2, P.sh(("curl -sS -m 60 --cacert %s --json '[]' %s"):format(p:path 'crt', url))))
     end
-    assert.matches('denied tidelock.status', p:read 'n2.log')
-    assert.no.matches('denied tidelock.ping', p:read 'n2.log')
+    local _, lines = p:read('n1.log'):gsub('denied tidelock.ping from 127.0.0.1', '')
+    assert.is_true(lines >= 1 and lines <= 1 + (os.time() + 1 - began) / 60, lines .. ' lines')
   end)
 
   it('logs a few denied requests, each in one line', function()

@@ -142,6 +142,7 @@ struct metrics {
     uint64_t refused_members;
     uint64_t denials; /* since denials_since_us */
     uint64_t denials_since_us;
+    uint64_t pings_quiet_until_us;
     uint64_t backup_s;  /* since the Unix epoch; 0: none */
     uint64_t now_us;    /* 0: the clock is to be read again */
     uint64_t started_s; /* since the Unix epoch */
@@ -213,6 +214,13 @@ static void log_denial(struct metrics *metrics, struct slice what, const char *f
 {
     enum { LINES_MAX = 10, PERIOD_US = 60 * 1000 * 1000 };
     char text[NOTABLE_MESSAGE_BYTES];
+    /* Clients with a valid token first ping without it, to learn the cluster's id, so pings must not use up the lines.
+     * But a client that lacks a token may send nothing else. */
+    if (slice_equal(what, slice_text("tidelock.ping"))) {
+        if (now_us(metrics) < metrics->pings_quiet_until_us)
+            return;
+        metrics->pings_quiet_until_us = now_us(metrics) + PERIOD_US;
+    }
     if (metrics->denials == 0 || now_us(metrics) - metrics->denials_since_us >= PERIOD_US) {
         metrics->denials = 0;
         metrics->denials_since_us = now_us(metrics);
@@ -250,10 +258,8 @@ static void count_error(struct metrics *metrics, const struct client_mark *mark,
     const bool service_failed = row == error_row(ERROR_SCRIPT_ERROR) || row == error_row(ERROR_BUDGET);
     if (mark->webhook && (service_failed || row == error_row(ERROR_BUSY)))
         count_failed_delivery(metrics, command, row->name);
-    /* An error with an index comes from a service or a policy. A refused token has its line already.
-     * Clients ping without their token to learn the cluster's id, which the denial carries. */
+    /* An error with an index comes from a service or a policy. A refused token has its line already. */
     if (row == error_row(ERROR_DENIED) && answer->index == 0 &&
-        !slice_equal(buffer_slice(&command->name), slice_text("tidelock.ping")) &&
         !slice_equal(buffer_slice(&command->name), slice_text("tidelock.auth")))
         log_denial(metrics, buffer_slice(&command->name), from, message);
 }
