@@ -27,7 +27,7 @@ describe('the Python client', function()
 
   it('fails over although addresses are silent and threads are busy', function()
     local advertised = closed_port()
-    p:start(1, 'n1', ('--cluster 1=127.0.0.1:%d --advertise 127.0.0.1:%d'):format(advertised, advertised) .. SERVICE)
+    p:start(1, 'n1', ('--cluster 1=127.0.0.1:%d --advertise 127.0.0.1:%d --http-host db.invalid'):format(advertised, advertised) .. SERVICE)
     p:ready()
     succeeds(('python/failover.py %d %d'):format(p.ports[1], advertised))
   end)

@@ -12,20 +12,24 @@ from unittest.mock import patch
 import tidelock
 
 node_port, advertised_port = map(int, sys.argv[1:])
+SLOW_SECONDS = 2  # more than twice the client's first patience
 
 
 class Forwarder:
-    """Is 'open', 'silent' or 'dropping' for new connections."""
+    """Is 'open', 'slow', 'silent' or 'dropping' for new connections."""
 
     def __init__(self, mode):
-        self.mode, self.writers, self.dropped = mode, [], asyncio.Semaphore(0)
+        self.mode, self.readers, self.writers, self.dropped = mode, [], [], asyncio.Semaphore(0)
+        self.is_frozen, self.ignored = False, 0  # the requests that have arrived on frozen connections
 
     async def accept(self, reader, writer):
+        self.readers.append(reader)
         self.writers.append(writer)
         if self.mode == 'dropping':
             writer.close()
             self.dropped.release()
-        elif self.mode == 'open':
+        elif self.mode != 'silent':
+            await asyncio.sleep(SLOW_SECONDS if self.mode == 'slow' else 0)
             node_reader, node_writer = await asyncio.open_connection('127.0.0.1', node_port)
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.gather(self.pump(reader, node_writer), self.pump(node_reader, writer))
@@ -33,7 +37,10 @@ class Forwarder:
     async def pump(self, reader, writer):
         with contextlib.closing(writer), contextlib.suppress(OSError):
             while data := await reader.read(65536):
-                writer.write(data)
+                if self.is_frozen:
+                    self.ignored += reader in self.readers
+                else:
+                    writer.write(data)
 
     def drop(self, mode):
         self.mode = mode
@@ -74,6 +81,36 @@ class Failover(unittest.IsolatedAsyncioTestCase):
         given.drop('silent')
         self.assertEqual(0, await db.c.count('none'))
 
+    async def test_a_frozen_given_address_is_pinged_only_once(self):
+        await self.forwarder('open', advertised_port)
+        given, states = await self.forwarder('open'), asyncio.Queue()
+        self.enterContext(patch('tidelock._link.PATIENCE_SECONDS', 3))
+        await self.enterAsyncContext(tidelock.aio.connect(f'127.0.0.1:{given.port}', on_state=states.put_nowait))
+        self.assertEqual('connected', await states.get())
+        given.mode, given.is_frozen = 'silent', True
+        self.assertEqual(['connecting', 'connected'], [await states.get(), await states.get()])
+        self.assertEqual(1, given.ignored)
+
+    async def test_a_slow_member_replaces_a_dead_given_address(self):
+        await self.forwarder('slow', advertised_port)
+        given = await self.forwarder('open')
+        db = await self.enterAsyncContext(tidelock.aio.connect(f'127.0.0.1:{given.port}', timeout=60))
+        self.assertEqual(0, await db.c.count('none'))
+        given.drop('dropping')
+        self.assertEqual(0, await db.c.count('none'))
+
+    async def test_a_replaced_getaddrinfo_gets_the_arguments_that_asyncio_passes(self):
+        original, hosts = socket.getaddrinfo, {('db.invalid', node_port): '127.0.0.1'}
+        with patch.object(socket, 'getaddrinfo', lambda *args: original(hosts[args[:2]], *args[1:])):
+            await self.connect(f'db.invalid:{node_port}')
+
+    async def test_a_replaced_resolver_of_the_event_loop_is_used(self):
+        async def resolve(name, port, **options):
+            return socket.getaddrinfo('127.0.0.1', port, **options)
+
+        with patch.object(asyncio.get_running_loop(), 'getaddrinfo', resolve):
+            await self.connect(f'db.invalid:{node_port}')
+
     async def test_a_busy_executor_does_not_delay_a_lookup(self):
         loop, finish = asyncio.get_running_loop(), threading.Event()
         self.addCleanup(finish.set)
@@ -88,7 +125,8 @@ class Failover(unittest.IsolatedAsyncioTestCase):
             for names, expected in (['one'] * 100, 1), (range(100), 64):
                 for name in names:
                     async with tidelock.aio.connect(f'{name}.invalid:1'):
-                        await asyncio.sleep(0)
+                        for _ in range(3):  # the turns in which the client begins its lookup
+                            await asyncio.sleep(0)
                 threads = [thread for thread in threading.enumerate() if thread.name == 'tidelock lookup']
                 self.assertEqual(expected, len(threads))
             finish.set()

@@ -18,51 +18,60 @@ class Found(NamedTuple):
     seconds: float = 0  # that the lookup took
 
 
-_running: dict[str, concurrent.futures.Future[Found]] = {}  # by name, for all clients; like _silence, it has no lock
+_running: dict[tuple[str, int], concurrent.futures.Future[Any]] = {}  # by name and port, for all clients; like _silence, it has no lock
 if hasattr(os, 'register_at_fork'):
     os.register_at_fork(after_in_child=_running.clear)
 
 
-def _resolve(name: str, lookup: concurrent.futures.Future[Found]) -> None:
-    began = monotonic()
-    try:
-        entries: list[Any] = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
-        hosts = [socket.getnameinfo(address, socket.NI_NUMERICHOST | socket.NI_NUMERICSERV)[0] for *_, address in entries]
-        lookup.set_result(Found(hosts, monotonic() - began))
+def _resolve(name: str, port: int, lookup: concurrent.futures.Future[Any]) -> None:
+    try:  # a program's replacement of this function may accept only the positional arguments that asyncio passes
+        lookup.set_result(socket.getaddrinfo(name, port, 0, socket.SOCK_STREAM, 0, 0))
     except Exception as error:
         lookup.set_exception(error)
     finally:
-        del _running[name]
+        del _running[name, port]
 
 
-def _look_up(name: str) -> concurrent.futures.Future[Found]:
-    """Each name gets one thread, because the application can occupy all threads of the event loop's executor."""
-    new: concurrent.futures.Future[Found] = concurrent.futures.Future()
+def _resolve_in_thread(name: str, port: int) -> concurrent.futures.Future[Any]:
+    """Each address gets one thread, because the application can occupy all threads of the event loop's executor."""
+    new: concurrent.futures.Future[Any] = concurrent.futures.Future()
     new.set_running_or_notify_cancel()  # so that one client cannot cancel it for the others
-    lookup = _running.setdefault(name, new)
+    lookup = _running.setdefault((name, port), new)
     if lookup is new:
         try:
             if len(_running) > THREADS_MAX:
                 raise RuntimeError(f'{THREADS_MAX} other names are still being looked up; check the name server')
-            threading.Thread(target=_resolve, args=(name, lookup), name='tidelock lookup', daemon=True).start()
+            threading.Thread(target=_resolve, args=(name, port, lookup), name='tidelock lookup', daemon=True).start()
         except RuntimeError as error:
-            del _running[name]
+            del _running[name, port]
             lookup.set_exception(error)
     return lookup
+
+
+async def _look_up(name: str, port: int) -> Found:
+    began, resolver = monotonic(), asyncio.get_running_loop().getaddrinfo
+    module = getattr(resolver, '__module__', None) or 'uvloop'  # older versions of uvloop name none
+    if module.split('.')[0] in ('asyncio', 'uvloop', 'tidelock'):
+        entries = await asyncio.wrap_future(_resolve_in_thread(name, port))
+    else:  # the program has given the loop a resolver, which may know other names than the system's
+        entries = await resolver(name, port, type=socket.SOCK_STREAM)
+    hosts = [socket.getnameinfo(address, socket.NI_NUMERICHOST | socket.NI_NUMERICSERV)[0] for *_, address in entries]
+    return Found(hosts, monotonic() - began)
 
 
 class Lookups:
     """A slow lookup must neither hold up the other addresses nor begin again, so the next attempt at its address continues with it."""
 
     def __init__(self) -> None:
-        self._kept: dict[str, asyncio.Future[Found]] = {}  # by URL
+        self._kept: dict[str, asyncio.Task[Found]] = {}  # by URL
 
     async def find(self, url: str, timeout: float | None = None) -> Found:
-        name = urlsplit(url).hostname or ''
+        parts = urlsplit(url)
+        name, port = parts.hostname or '', parts.port or (443 if parts.scheme == 'wss' else 80)
         with contextlib.suppress(ValueError):
             return Found([str(ipaddress.ip_address(name))])
         if url not in self._kept:
-            self._kept[url] = asyncio.wrap_future(_look_up(name))
+            self._kept[url] = asyncio.create_task(_look_up(name, port))
             self._kept[url].add_done_callback(lambda done: done.cancelled() or done.exception())  # or asyncio logs an unused failure
         lookup = self._kept[url]
         await asyncio.wait([lookup], timeout=timeout)
