@@ -2,6 +2,7 @@
 // PID is the node at the first address.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import dns from 'node:dns'
 import { once } from 'node:events'
 import { open, openSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -29,15 +30,97 @@ function fillPool() {
   for (let thread = 0; thread < 4; thread++) open(fifo, 'r', () => {})
 }
 
+const secure = () => ({ ca: readFileSync(`${folder}/crt`), token: readFileSync(`${folder}/token`, 'utf8'), discover: false })
+
+// Forwards to the first node after `delay` ms, or never. `drop` ends the open connections.
+async function forwarder(host = '127.0.0.1', port = 0) {
+  const sockets = []
+  const server = net.createServer(near => {
+    sockets.push(near.on('error', () => {}))
+    if (server.delay === Infinity) return
+    setTimeout(() => near.pipe(net.connect(addresses[0].split(':')[1], '127.0.0.1').on('error', () => {}).unref()).pipe(near), server.delay)
+  })
+  server.on('connection', socket => socket.unref())
+  await once(server.listen(port, host).unref(), 'listening')
+  return Object.assign(server, { delay: 0, port: server.address().port, drop: () => sockets.splice(0).forEach(one => one.destroy()) })
+}
+
+// The client's clock stops after `ms`, so a client that needs to wait longer never ends.
+function limitClock(ms) {
+  const now = performance.now.bind(performance), limit = now() + ms
+  performance.now = () => Math.min(now(), limit)
+}
+
+// The name moves from a forwarder to the node itself. The program's own `dns.lookup` gives its answers through `deliver`.
+async function followsName(deliver, onMove) {
+  const old = await forwarder('127.0.0.2', addresses[0].split(':')[1])
+  let address = '127.0.0.2'
+  dns.lookup = (name, { all }, done) => deliver(() => all ? done(null, [{ address, family: 4 }]) : done(null, address, 4))
+  const db = connect(named[0], { timeout: 30_000, ...secure() })
+  await db.c.add('key')
+  address = '127.0.0.1'
+  onMove(old)
+  old.drop()
+  assert.equal((await db.c.add('key')).n, 2)
+  await db.close()
+}
+
 const cases = {
   async start() {
     fillPool()
     await failsOver(addresses, 'SIGKILL').finally(freePool)
   },
 
-  async pool() {
-    const options = { ca: readFileSync(`${folder}/crt`), token: readFileSync(`${folder}/token`, 'utf8'), discover: false }
-    await failsOver(named, 'SIGKILL', options, fillPool).finally(freePool)
+  pool: () => failsOver(named, 'SIGKILL', secure(), fillPool).finally(freePool),
+
+  synchronous: () => followsName(answer => answer(), old => old.close()),
+
+  moved: () => followsName(answer => setTimeout(answer, 500), old => {
+    old.delay = Infinity
+    old.once('connection', () => limitClock(9000))
+  }),
+
+  async vanished() {
+    const given = await forwarder(), db = connect(`127.0.0.1:${given.port}`, { timeout: 30_000 })
+    await db.c.add('key')
+    limitClock(0)
+    given.delay = Infinity
+    given.drop()
+    assert.equal((await db.c.add('key')).n, 2)
+    await db.close()
+  },
+
+  // A tunnel is silent once, and then slow. At this end of it, the members' addresses belong to a server that is quick but useless.
+  async tunnel() {
+    const tunnel = await forwarder(), stranger = new Ws.Server({ host: '127.0.0.1', port: 0 })
+    await once(stranger.on('connection', socket => socket.close()), 'listening')
+    class WebSocket extends Ws {
+      constructor(url) {
+        super(url.includes(`:${tunnel.port}/`) ? url : `ws://127.0.0.1:${stranger.address().port}`)
+      }
+    }
+    const db = connect(`127.0.0.1:${tunnel.port}`, { timeout: 30_000, WebSocket })
+    await db.c.add('key')
+    tunnel.delay = Infinity
+    tunnel.once('connection', () => { tunnel.delay = 300 })
+    tunnel.drop()
+    assert.equal((await db.c.add('key')).n, 2)
+    await db.close()
+    stranger.close()
+  },
+
+  async options() {
+    let given
+    class WebSocket extends Ws {
+      constructor(url, options) {
+        super(url)
+        given = options
+      }
+    }
+    const db = connect(addresses, { WebSocket })
+    await db.c.count('key')
+    await db.close()
+    assert.deepEqual(Object.keys(given), ['ca'])
   },
 
   alias: () => failsOver(named[0], 'SIGSTOP'),
@@ -87,6 +170,8 @@ const cases = {
     const keys = [2, 1].map(version => Symbol.for(`undici.globalDispatcher.${version}`)), key = keys.find(one => globalThis[one])
     const direct = globalThis[key]
     globalThis[key] = new class ProxyAgent { dispatch = (...args) => direct.dispatch(...args) }
+    assert.equal(await usesWs(), false)
+    globalThis[key] = new direct.constructor({ factory: () => direct }) // a factory may return a proxy for each origin
     assert.equal(await usesWs(), false)
   },
 

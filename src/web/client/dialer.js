@@ -38,8 +38,8 @@ export class Dialer {
   handshakes = new Handshakes()
   /** @type {any} */
   timer
-  /** @type {string[]} discovered addresses that may be out of reach. One gets an attempt only after it has accepted a handshake. */
-  doubtful = []
+  /** @type {Set<string>} the discovered addresses that are worth waiting for. The others must first accept a handshake. */
+  reachable = new Set()
 
   /**
    * @param {readonly string[]} addresses
@@ -70,7 +70,7 @@ export class Dialer {
     if (this.state === 'closed') return
     if (problem) return this.redial(problem)
     if (!this.sockets.Socket) return this.engine.close(failure('BAD_REQUEST', 'this client needs the package ws here: run npm install ws'))
-    const candidates = this.urls.filter(url => !this.doubtful.includes(url) || this.handshakes.isOpen(url))
+    const candidates = this.urls.filter(url => this.seeds.includes(url) || this.reachable.has(url))
     const url = this.url = nextAddress(candidates, this.url, this.tried)
     if (this.cluster.id) this.cluster.answers.delete(url) // before that, a node that dies must not end a tie
     try {
@@ -78,14 +78,15 @@ export class Dialer {
     } catch (error) {
       this.redial(failure('NO_LEADER', `${url}: ${/** @type {Error} */ (error).message}`))
     }
-    for (const other of this.doubtful) if (other !== url && this.state !== /** @type {State} */ ('closed')) this.scout(other)
+    for (const other of this.urls) if (!candidates.includes(other) && this.state !== /** @type {State} */ ('closed')) this.scout(other)
   }
 
-  /** @param {string} url Begins a handshake beside the current attempt, which yields to it only if its own address was silent before. */
+  /** @param {string} url Begins a handshake beside the current attempt. A given address yields to it only once, in case it is a stranger's. */
   scout(url) {
     this.handshakes.begin(url, () => this.sockets.open(url), () => {
       const { connection } = this
-      if (connection && !connection.socket.readyState && silences.has(connection.url)) connection.close('the node does not answer')
+      this.reachable.add(url)
+      if (connection && !connection.socket.readyState && this.seeds.includes(connection.url)) connection.close('a member has answered first')
     })
   }
 
@@ -95,7 +96,7 @@ export class Dialer {
     const isDirect = members.some(url => this.seeds.includes(url)) // otherwise a balancer or a tunnel may be the only way to them
     // Firefox makes one handshake at a time with each machine, so a silent member would hold up the others there.
     const mustTakeTurns = host.location && new Set(members.map(url => new URL(url).hostname)).size < members.length
-    this.doubtful = isDirect || mustTakeTurns ? [] : members
+    if (isDirect || mustTakeTurns) this.reachable = new Set(members)
     if (isDirect) for (const url of members) this.sockets.prepare(url)
   }
 
@@ -175,6 +176,7 @@ export class Dialer {
     connection.healthy = current && Boolean(leader)
     if (connection.healthy) this.tried = new Set([connection.url])
     if (connection.healthy) this.handshakes.clear()
+    if (connection.healthy) this.reachable.clear()
     if (connection.healthy) for (const worker of this.engine.workers) worker.inOutage = false
     if (this.discover && addresses.length > 0) this.learn(addresses.map(one => socketUrl(one, this.tls)))
     if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = 0
@@ -213,7 +215,8 @@ export class Dialer {
       if (this.probe(connection)) return
       this.timeouts++
       noteSilence(connection.url)
-      if (this.state !== 'closed') this.handshakes.keep(connection)
+      // A socket that has used the name's last address may be waiting for a machine that no longer exists.
+      if (this.state !== 'closed' && !this.sockets.mayUseLastAddress(connection.url)) this.handshakes.keep(connection)
       connection.close('the node does not answer')
     } else if (connection && now() - connection.pingedAt >= interval) {
       connection.pingedAt = now()

@@ -38,11 +38,6 @@ export class Handshakes {
   }
 
   /** @param {string} url */
-  isOpen(url) {
-    return this.kept.get(url)?.socket.readyState === OPEN
-  }
-
-  /** @param {string} url */
   take(url) {
     const old = this.kept.get(url)
     this.kept.delete(url)

@@ -22,8 +22,9 @@ async function requireWs(name = 'ws') {
 function isPlainWebSocket(http) {
   const isOwn = http?.WebSocket ? host.WebSocket === http.WebSocket : /\bwebidl\b/.test(String(host.WebSocket)) // older Nodes do not export it
   const agent = host[Symbol.for('undici.globalDispatcher.2')] ?? host[Symbol.for('undici.globalDispatcher.1')]
-  const settings = Object.getOwnPropertySymbols(agent ?? {}).find(key => key.description === 'options')
-  return isOwn && (!agent || agent.constructor.name === 'Agent' && !(settings && agent[settings].connect))
+  if (!isOwn || !agent) return isOwn
+  const { options, factory } = Object.fromEntries(Object.getOwnPropertySymbols(agent).map(key => [key.description, agent[key]]))
+  return agent.constructor.name === 'Agent' && !options?.connect && factory?.name === 'defaultFactory'
 }
 
 export class Sockets {
@@ -54,9 +55,10 @@ export class Sockets {
   /** @param {string} url */
   open(url) {
     const { Socket, engine: { options: { ca } } } = this
-    const lookup = this.mayUseLastAddress(url) ? this.lookUpInTime : undefined
+    const lookup = this.mayUseLastAddress(url) && { lookup: this.lookUpInTime }
+    const tls = ca && { tls: { ca } } // Bun 1.3 reads only this
     const takesOptions = Socket !== host.WebSocket || this.dns
-    return new Socket(`${url}?announce=1`, ...takesOptions ? [{ ca, tls: { ca }, lookup }] : []) // Bun 1.3 reads only `tls`
+    return new Socket(`${url}?announce=1`, ...takesOptions ? [{ ca, ...tls, ...lookup }] : [])
   }
 
   /** @param {string} url An old address may belong to a stranger by now. Only the check of its certificate keeps the token from it. */
@@ -77,11 +79,10 @@ export class Sockets {
     lookups.set(name, entry)
     return entry.pending ??= new Promise((resolve, reject) => {
       this.dns.lookup(name, { all: true, hints: this.dns.ADDRCONFIG }, (/** @type {any} */ error, /** @type {any[]} */ found) => {
-        entry.pending = undefined
         if (error) reject(error)
         else resolve(entry.last = found)
       })
-    })
+    }).finally(() => { entry.pending = undefined })
   }
 
   /** @type {(name: string, options: { all?: boolean }, done: Function) => void} the option `lookup` of Node's sockets */
