@@ -136,11 +136,18 @@ class Failover(unittest.IsolatedAsyncioTestCase):
 
 
 class Threads(unittest.TestCase):
+    def test_a_replaced_getaddrinfo_gets_keywords_from_the_blocking_client(self):
+        original = socket.getaddrinfo
+        with patch.object(socket, 'getaddrinfo', lambda name, port, **options: original('127.0.0.1', port, **options)):
+            with tidelock.connect(f'db.invalid:{node_port}', timeout=20) as db:
+                self.assertEqual(0, db.c.count('none'))
+
     def test_racing_threads_start_one_loop(self):
-        start = tidelock._blocking._Loop
+        start, before = tidelock._blocking._Loop, threading.enumerate()
+        self.enterContext(patch.dict(tidelock._blocking._loops, clear=True))
         with patch('tidelock._blocking._Loop', lambda: time.sleep(0.05) or start()), concurrent.futures.ThreadPoolExecutor(8) as pool:
             list(pool.map(lambda _: tidelock.connect(f'127.0.0.1:{node_port}').close(), range(8)))
-        self.assertEqual(1, [thread.name for thread in threading.enumerate()].count('tidelock'))
+        self.assertEqual(1, [thread.name for thread in threading.enumerate() if thread not in before].count('tidelock'))
 
 
 unittest.main(argv=sys.argv[:1])

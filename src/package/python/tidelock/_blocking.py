@@ -6,7 +6,6 @@ import functools
 import inspect
 import math
 import os
-import socket
 import threading
 import weakref
 from time import monotonic
@@ -15,6 +14,7 @@ from typing import Any, Awaitable, Callable, Iterable, Sequence, TypeVar, cast
 from . import aio
 from ._hold import Held, Holder, Tenure
 from ._link import Authority, State
+from ._lookups import resolve_in_thread
 from ._options import ABSENT, visitor_token
 from ._streams import Event
 from ._values import Error
@@ -45,8 +45,7 @@ class _Loop(asyncio.SelectorEventLoop):
         self.thread.start()
 
     async def getaddrinfo(self, *args: Any, **options: Any) -> Any:
-        """asyncio calls this even for a numeric address, if it is an IPv6 address with a zone."""
-        return await _in_thread(lambda: socket.getaddrinfo(*args, **options))
+        return await resolve_in_thread(*args, **options)
 
     def run(self, start: Callable[[], Awaitable[T]]) -> T:
         if self.pid != os.getpid() or threading.current_thread() is self.thread:

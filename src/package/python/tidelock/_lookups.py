@@ -23,16 +23,16 @@ if hasattr(os, 'register_at_fork'):
     os.register_at_fork(after_in_child=_running.clear)
 
 
-def _resolve(name: str, port: int, lookup: concurrent.futures.Future[Any]) -> None:
-    try:  # a program's replacement of this function may accept only the positional arguments that asyncio passes
-        lookup.set_result(socket.getaddrinfo(name, port, 0, socket.SOCK_STREAM, 0, 0))
+def _resolve(lookup: concurrent.futures.Future[Any], name: str, port: int, *args: int, **options: int) -> None:
+    try:
+        lookup.set_result(socket.getaddrinfo(name, port, *args, **options))
     except Exception as error:
         lookup.set_exception(error)
     finally:
         del _running[name, port]
 
 
-def _resolve_in_thread(name: str, port: int) -> concurrent.futures.Future[Any]:
+def resolve_in_thread(name: str, port: int, *args: int, **options: int) -> asyncio.Future[Any]:
     """Each address gets one thread, because the application can occupy all threads of the event loop's executor."""
     new: concurrent.futures.Future[Any] = concurrent.futures.Future()
     new.set_running_or_notify_cancel()  # so that one client cannot cancel it for the others
@@ -41,19 +41,19 @@ def _resolve_in_thread(name: str, port: int) -> concurrent.futures.Future[Any]:
         try:
             if len(_running) > THREADS_MAX:
                 raise RuntimeError(f'{THREADS_MAX} other names are still being looked up; check the name server')
-            threading.Thread(target=_resolve, args=(name, port, lookup), name='tidelock lookup', daemon=True).start()
+            threading.Thread(target=_resolve, args=(lookup, name, port, *args), kwargs=options, name='tidelock lookup', daemon=True).start()
         except RuntimeError as error:
             del _running[name, port]
             lookup.set_exception(error)
-    return lookup
+    return asyncio.wrap_future(lookup)
 
 
 async def _look_up(name: str, port: int) -> Found:
     began, resolver = monotonic(), asyncio.get_running_loop().getaddrinfo
     module = getattr(resolver, '__module__', None) or 'uvloop'  # older versions of uvloop name none
-    if module.split('.')[0] in ('asyncio', 'uvloop', 'tidelock'):
-        entries = await asyncio.wrap_future(_resolve_in_thread(name, port))
-    else:  # the program has given the loop a resolver, which may know other names than the system's
+    if module.split('.')[0] in ('asyncio', 'uvloop'):  # a replaced socket.getaddrinfo may accept only the arguments that asyncio passes
+        entries = await resolve_in_thread(name, port, 0, socket.SOCK_STREAM, 0, 0)
+    else:  # the blocking client's resolver, or the program's own, which may know other names than the system's
         entries = await resolver(name, port, type=socket.SOCK_STREAM)
     hosts = [socket.getnameinfo(address, socket.NI_NUMERICHOST | socket.NI_NUMERICSERV)[0] for *_, address in entries]
     return Found(hosts, monotonic() - began)
