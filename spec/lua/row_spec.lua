@@ -441,7 +441,8 @@ describe('the interface of a mount', function()
         { name = 'item', type = 'text' }, { name = 'count', type = 'int', least = 1, optional = true, default = '1' },
         { name = 'left', type = 'ms', most = 1000, optional = true }, { name = 'f', type = 'flag', optional = true },
         { name = 'more', type = 'map', rest = true } } } },
-      maps = { seen = {}, sums = { row = { type = 'int', least = 0 } }, orders = { row = { type = 'map', open = true, fields = {
+      maps = { seen = {}, sums = { row = { type = 'int', least = 0 } },
+        orders = { order = { 'item', 'at', 'lines' }, row = { type = 'map', open = true, fields = {
         { name = 'at', type = 'map', optional = true, fields = { { name = 'zip', type = 'int' } } }, { name = 'item', type = 'text' },
         { name = 'lines', type = 'map', list = true, fields = {
           { name = 'sku', type = 'text', list = true, least = 1, most = 9, most_count = 5 } } } } } } } }, got)

@@ -65,10 +65,12 @@ static struct row_field *find_or_add(struct row_schema *schema, struct row_field
     if (++schema->count > ROW_FIELDS_MAX)
         return NULL;
     fields->list = mem_realloc(fields->list, (fields->count + 1) * sizeof *fields->list);
-    memmove(&fields->list[at + 1], &fields->list[at], (fields->count++ - at) * sizeof *fields->list);
+    memmove(&fields->list[at + 1], &fields->list[at], (fields->count - at) * sizeof *fields->list);
     struct row_field *field = &fields->list[at];
-    *field = (struct row_field){.name_size = (uint8_t)name.size, .type = type_of_kind(TYPE_ANY)};
+    *field = (struct row_field){
+        .name_size = (uint8_t)name.size, .place = (uint8_t)fields->count, .type = type_of_kind(TYPE_ANY)};
     memcpy(field->name, name.data, name.size);
+    fields->count++;
     return field;
 }
 
@@ -745,4 +747,20 @@ static void describe(const struct row_field *field, bool open, bool with_default
 void row_schema_describe(const struct row_schema *schema, bool with_defaults, struct buffer *out)
 {
     describe(&schema->row, schema->open, with_defaults, out);
+}
+
+bool row_schema_has_fields(const struct row_schema *schema)
+{
+    return schema->row.inside.count > 0;
+}
+
+void row_schema_describe_order(const struct row_schema *schema, struct buffer *out)
+{
+    const struct row_fields *fields = &schema->row.inside;
+    const char *names[ROW_FIELDS_MAX] = {NULL};
+    for (size_t i = 0; i < fields->count; i++)
+        names[fields->list[i].place] = fields->list[i].name;
+    pack_array(out, (uint32_t)fields->count);
+    for (size_t i = 0; i < fields->count; i++)
+        pack_name(out, names[i]);
 }

@@ -16,6 +16,7 @@ struct row_fields {
 struct row_field {
     char name[ROW_NAME_BYTES];
     uint8_t name_size;
+    uint8_t place; /* how many fields of the same map the declaration names before it */
     bool declared; /* else it is there for the fields inside it */
     bool optional;
     struct type type;
