@@ -1,4 +1,4 @@
--- cli/dev_page.lua: the page of `tidelock dev`: a frame with a node's page, the log, and the live show (src/web/dev.js).
+-- cli/dev_page.lua: the page of `tidelock dev`: a frame with a node's page (src/web/framed.js), and the live show (src/web/dev.js).
 --
 -- dev serves both, so the page does not depend on any node. The frame calls the chosen node directly, with the rights of any other client.
 local deploy, json, pages = require 'internal.deploy', require 'tidelock.json', require 'tidelock.pages'
@@ -18,6 +18,11 @@ local function describe_project(cluster)
   return { id = id, name = name, directory = directory }
 end
 
+--- dev's page has one main landmark around both of its parts, so they must not bring their own.
+---@param html string
+---@return string
+local function without_main(html) return (html:gsub('<(/?)main', '<%1div')) end
+
 --- Returns what the audience's server answers in place of its own files, by path.
 ---@param cluster table
 ---@param first string [MOUNT=]FILE of the service that the page opens on
@@ -28,12 +33,12 @@ function dev_page.files(cluster, first)
   local built = deploy.build(first, 'machine', true)
   local frame = ('<iframe title="Services and data" src="node" data-nodes="%s" data-project="%s" data-mount="%s"></iframe>')
     :format(cluster.to, project.id, built and built.mount or '')
-  local node = assert(pages.web '/page/index.html'):gsub('<body', '%0 class="framed"')
-    :gsub('</head>', '<link rel="stylesheet" href="page/framed.css">%0')
-    :gsub('(<aside>.*</aside>)(.*)</main>', '%2%1</main>') -- the service comes first, also for the Tab key
-    :gsub('(<ul id="problems".-</ul>)(.-)(<section id="timers%-section")', '%2%1%3') -- below the rows, because the log shows failures first
-  show = show:gsub('<script', '<script type="module" src="page/dev.js"></script>%0', 1) -- first, so that it misses no scene
-    :gsub('</head>', '<link rel="stylesheet" href="page/dev.css">%0'):gsub('</body>', frame .. '%0')
+  local node = without_main(assert(pages.web '/page/index.html'))
+    :gsub('</head>', '<link rel="stylesheet" href="page/framed.css"><script type="module" src="page/framed.js"></script>%0')
+  show = without_main(show)
+    :gsub('<script', '<script type="module" src="page/dev.js"></script>%0', 1) -- first, so that it misses no scene
+    :gsub('</head>', '<link rel="stylesheet" href="page/dev.css">%0')
+    :gsub('<body>', '%0<main>'):gsub('</body>', frame .. '</main>%0')
   local sockets = cluster.to:gsub('[^,]+', 'ws://%0'):gsub(',', ' ')
   return {
     ['/question.json'] = { status = 200, type = 'application/json', body = '{}' }, -- cli/dev_guard.lua replaces it

@@ -15,7 +15,7 @@ let chosen = operator
 let clicked = operator // differs from `chosen` while a guest's credential is on its way
 let storageKey = '' // names the cluster, because the next run of dev at this port knows neither the guest nor the users
 
-export const chooser = make('section', { id: 'act-as', class: 'bar', role: 'group', 'aria-label': 'Act as', hidden: true })
+export const chooser = make('div', { id: 'act-as', class: 'bar', role: 'group', 'aria-label': 'Act as', hidden: true })
 
 /** Returns the chosen caller's client at the chosen node. */
 export const actingClient = () => chosen.credential ? clientWith(chosen.credential) : db
@@ -30,7 +30,7 @@ export const actingNote = () => chooser.hidden ? '' : `, as ${chosen.name}`
 export function actingHint({ code, message }, { allow }) {
   if (!chosen.credential) return ''
   if (code === 'DENIED' && !allow) return 'This function has no `allow`, so only the operator may call it.'
-  return message.endsWith('only its operators can see why') ? 'The log below has the cause.' : ''
+  return message.endsWith('only its operators can see why') ? 'The log has the cause.' : ''
 }
 
 /** @param {Identity} identity */
@@ -62,7 +62,8 @@ function addButton(identity) {
   const accesskey = buttons.size < ACCESS_KEYS_MAX && buttons.size + 1
   // An access key would move the focus to a button, but not to a span, whose click reaches the button too.
   const label = make('span', { accesskey }, identity.role ? `${identity.name} (${identity.role})` : identity.name)
-  buttons.set(identity, make('button', { type: 'button', title: accesskey && `Access key ${accesskey}`, click: () => click(identity) }, label))
+  const title = accesskey && `Access key ${accesskey}`
+  buttons.set(identity, make('button', { type: 'button', class: 'chip', title, click: () => click(identity) }, label))
 }
 
 /**

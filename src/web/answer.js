@@ -2,7 +2,7 @@
 import { replacer } from './client.js'
 import { escapeInvisible, make } from './dom.js'
 
-const WIDTH = 76, SHOWN_MAX = 100_000 // characters
+const WIDTH = 48, SHOWN_MAX = 100_000 // characters
 
 // Lays a value out as JSON, in lines no longer than needed.
 export function layOut(value, indent = '') {
@@ -20,15 +20,18 @@ export function textOf(value) {
   return text.length <= SHOWN_MAX ? text : `${text.slice(0, SHOWN_MAX)}\n... and ${text.length - SHOWN_MAX} more characters`
 }
 
+// The keyboard can reach a long text, in order to scroll it.
+const makeBlock = text => make('pre', { tabindex: 0 }, text)
+
 // note: when and where the value is from.
 export function showValue(output, value, note) {
   output.className = 'good'
-  output.replaceChildren(make('small', {}, `✓ ${note}`), make('pre', {}, textOf(value)))
+  output.replaceChildren(make('small', {}, `✓ ${note}`), makeBlock(textOf(value)))
 }
 
 export function showRefusal(output, { code, message, data, definite }, note) {
   const effect = definite ? 'refused, without effect' : 'the outcome is unknown: it may have run'
   output.className = 'bad'
-  output.replaceChildren(make('small', {}, `✕ ${note ?? effect}`), make('pre', {}, escapeInvisible(`${code}: ${message}`)),
-    ...(data === undefined || data === null ? [] : [make('pre', {}, textOf(data))]))
+  output.replaceChildren(make('small', {}, `✕ ${note ?? effect}`), makeBlock(escapeInvisible(`${code}: ${message}`)),
+    ...(data === undefined || data === null ? [] : [makeBlock(textOf(data))]))
 }

@@ -12,7 +12,6 @@ import { askForToken } from './token.js'
 /** @typedef {import('./rows.js').Row} Row */
 /** @typedef {{ mount: string, map: string, count: number, hash: string }} MapInfo */
 
-const ROWS_MIN = 10, ROWS_MAX = 100 // of a page
 const VARIABLES_MAX = 12 // above the table; the map `vars` has all
 
 /** @type {(id: string) => any} */
@@ -35,7 +34,7 @@ let indexesOf = '' // the map and code whose indexes are offered
 let declared = []
 let requests = 0 // only the answer to the latest request is shown
 let denied = false
-let pageRows = ROWS_MIN
+let pageRows = 10
 
 /**
  * Returns the keys that a typed word may mean, the most likely one first: 42 is a number or a string.
@@ -95,9 +94,9 @@ async function offerIndexes(map) {
   if (name === indexesOf) return
   const value = await db.call('tidelock.code', [map.mount, 'interface'], STALE)
   if (map.mount !== chosen?.mount || map.map !== chosen.map) return
-  /** @type {string[]} */
-  const indexes = value.maps[map.map]?.indexes ?? []
-  declared = value.maps[map.map]?.row?.fields?.map((/** @type {{ name: string }} */ field) => field.name) ?? []
+  /** @type {{ indexes?: string[], order?: string[], row?: { fields?: { name: string }[] } }} */
+  const { indexes = [], order, row } = value.maps[map.map] ?? {}
+  declared = order ?? row?.fields?.map(field => field.name) ?? [] // a node before 0.11.0 does not report the order
   const by = $('by').value
   $('by').replaceChildren($('by').options[0], ...indexes.map(index => make('option', { value: index }, `index ${index}`)))
   $('by').value = indexes.includes(by) ? by : ''
@@ -164,7 +163,7 @@ function openingMap(all) {
 function showMaps(maps) {
   buttons = new Map(maps.map(map => {
     const name = `${map.mount}.${map.map}`
-    const button = buttons.get(name) ?? make('button', { type: 'button', 'aria-pressed': 'false' }, name, ' ', make('small'))
+    const button = buttons.get(name) ?? make('button', { type: 'button', class: 'chip', 'aria-pressed': 'false' }, name, ' ', make('small'))
     button.onclick = () => choose(map)
     setText(button.lastChild, map.count.toLocaleString('en'))
     return [name, button]
@@ -198,17 +197,13 @@ export async function showData({ id, applied }) {
   await refreshRow()
 }
 
-// A page has as many rows as fit the table. Each is as high as the header.
-function fitRows() {
-  const rowHeight = $('columns').getBoundingClientRect().height
-  if (rowHeight === 0) return
-  const fitting = Math.floor($('table').offsetHeight / rowHeight - 1.5) // the header, and a scroll bar that depends on the rows
-  const before = pageRows
-  pageRows = Math.min(Math.max(fitting, ROWS_MIN), ROWS_MAX)
-  if (pageRows !== before) load(false)
+/** @param {number} count */
+export function setPageRows(count) {
+  if (count === pageRows) return
+  pageRows = count
+  load(false)
 }
 
-for (const id of ['table', 'columns']) new ResizeObserver(fitRows).observe($(id))
 $('search').addEventListener('input', () => turnTo([]))
 $('search').addEventListener('submit', (/** @type {Event} */ event) => event.preventDefault())
 $('first').addEventListener('click', () => turnTo([]))

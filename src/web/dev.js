@@ -1,5 +1,4 @@
-// Starts dev's page: its two views, the strip of nodes, the login links, the log, and the question before a risky deploy.
-import { log, showLog } from './dev_log.js'
+// Starts dev's page: its two views, the strip of nodes, the login links, and the question before a risky deploy.
 import { makeStrip } from './dev_nodes.js'
 import { make, setText } from './dom.js'
 
@@ -9,7 +8,7 @@ const VIEWS = { service: 'Service', cluster: 'Cluster' }
 const frame = /** @type {HTMLElement} */ (document.querySelector('iframe'))
 const links = Object.entries(VIEWS).map(([view, title]) => make('a', { id: `view-${view}`, href: `#${view}-view` }, title))
 const notice = make('p', { id: 'notice', role: 'status' })
-const projectName = make('b', { id: 'project' }, 'dev')
+const projectName = make('h1', { id: 'project' }, 'dev')
 let refusal = { text: '', until: 0 }
 
 // The view is in the address, so it survives a reload, and two tabs can show one each.
@@ -57,21 +56,19 @@ function showLogins(list) {
 
 async function poll() {
   const read = (/** @type {string} */ path) => fetch(path).then(answer => answer.json()).catch(() => undefined)
-  const [project, open, entries, loginLinks] = await Promise.all(['project.json', 'question.json', 'log.json', 'links.json'].map(read))
+  const [project, open, loginLinks] = await Promise.all(['project.json', 'question.json', 'links.json'].map(read))
   if (project) showProject(project)
   showLogins(loginLinks ?? [])
   questionId = open?.id
   question.hidden = !questionId
   setText(questionText, open?.text ?? '')
-  if (entries) showLog(entries)
   const refused = performance.now() < refusal.until ? refusal.text : ''
-  setText(notice, entries ? refused : 'No connection to tidelock dev. Trying again …')
+  setText(notice, project ? refused : 'No connection to tidelock dev. Trying again …')
   setTimeout(poll, POLL_MS)
 }
 
 document.body.prepend(make('header', { id: 'top', class: 'top' }, make('span', { class: 'brand' }, 'tidelock'),
   projectName, make('nav', { class: 'tabs', 'aria-label': 'Views' }, ...links), logins, makeStrip(frame, send), notice, question))
-frame.after(log)
 addEventListener('hashchange', showView)
 showView()
 poll()

@@ -3,6 +3,8 @@ import { escapeInvisible, make, setText } from './dom.js'
 
 /** @typedef {{ number: number, at: number, kind: string, text: string }} Entry */
 
+const POLL_MS = 500
+const SHORT = 120 // characters of an entry that needs no scroll bar, and so no stop of the Tab key
 const PLACE = /((?<![\w./-])[\w./-]+\.lua:\d+)/
 const list = make('ol', { tabindex: 0, 'aria-labelledby': 'log-title' })
 const filter = make('input', { id: 'log-filter', type: 'search', placeholder: 'Filter by text or kind', 'aria-label': 'Filter the log' })
@@ -12,18 +14,21 @@ export const log = make('section', { id: 'log', role: 'log' }, make('div', {}, m
 /** @type {Map<string, HTMLElement>} The key has the time, because the next run of dev uses the same numbers. */
 let items = new Map()
 let follows = true // the user has not scrolled back
+let height = 0 // of the list, which changes with the rows above it; that scrolls it too
 
 /** @param {Entry} entry */
 function itemOf({ at, kind, text }) {
   const parts = escapeInvisible(text).split(PLACE).map((part, i) => i % 2 === 1 ? make('b', {}, part) : part)
-  return make('li', { class: kind },
-    make('time', {}, new Date(at * 1000).toLocaleTimeString('en-GB')), make('span', {}, kind), make('pre', {}, ...parts))
+  const mayScroll = text.length > SHORT || text.includes('\n')
+  return make('li', { class: kind }, make('time', {}, new Date(at * 1000).toLocaleTimeString('en-GB')), make('span', {}, kind),
+    make('pre', { tabindex: mayScroll && 0 }, ...parts))
 }
 
 const newestTop = () => [...items.values()].filter(item => !item.hidden).at(-1)?.offsetTop ?? 0
 
 // The newest entry shows from its first line, which names the failure, even if its traceback does not fit.
 function follow() {
+  height = list.clientHeight
   if (follows) list.scrollTop = newestTop()
 }
 
@@ -41,7 +46,7 @@ function applyFilter() {
 }
 
 /** Leaves the entries that stay untouched, so that selected text stays selected. @param {Entry[]} entries */
-export function showLog(entries) {
+function showLog(entries) {
   const before = items
   items = new Map()
   for (const entry of entries) {
@@ -52,8 +57,15 @@ export function showLog(entries) {
   if ([...items.keys()].some(key => !before.has(key))) applyFilter()
 }
 
+async function poll() {
+  const entries = await fetch('log.json').then(answer => answer.json()).catch(() => undefined) // dev.js reports a lost connection
+  if (entries) showLog(entries)
+  setTimeout(poll, POLL_MS)
+}
+
 filter.addEventListener('input', applyFilter)
 list.addEventListener('scroll', () => {
-  if (list.clientHeight > 0) follows = list.scrollTop + list.clientHeight > newestTop()
+  if (list.clientHeight === height) follows = list.scrollTop + height > newestTop()
 })
 new ResizeObserver(follow).observe(list)
+poll()

@@ -12,7 +12,7 @@ export function makeForm(mount, name, offer, reads, oldInputs) {
   const answer = make('output')
   const usage = make('small')
   const typed = name === '*' ? make('input', { autocomplete: 'off', spellcheck: 'false' }) : undefined
-  const run = make('button', {}, reads ? 'Ask' : 'Run')
+  const run = make('button', { class: 'primary' }, reads ? 'Ask' : 'Run')
   const live = reads ? make('button', { type: 'button', 'aria-pressed': 'false', click: toggle }, 'Follow') : undefined
   let stop // ends the live query, if there is one
   let denied = false // the live query has ended because of its caller, so it begins again for the next one
@@ -77,9 +77,9 @@ export function makeForm(mount, name, offer, reads, oldInputs) {
 
   addEventListener('clientchange', changed)
   const element = make('form', { class: 'offer', 'aria-label': `${mount}.${name}`, submit, change: changed },
-    make('p', {}, make('b', {}, name), ' ', offer.help ?? '', usage),
-    make('div', { class: 'fields' }, typed && make('label', {}, make('span', {}, 'name'), typed), ...fields.labels),
-    make('div', { class: 'actions' }, run, live),
+    make('p', {}, make('b', {}, name), ' ', make('i', {}, reads ? 'query' : 'command'), ' ', offer.help ?? '', ' ', usage),
+    make('div', { class: 'fields' }, typed && make('label', {}, make('span', {}, 'name'), typed), ...fields.labels,
+      make('div', { class: 'actions' }, run, live)),
     answer)
   return { element, usage, inputs: fields.inputs, close }
 }

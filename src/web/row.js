@@ -1,9 +1,9 @@
 // The dialog for one row: its current value, and its history as `tidelock why` finds it.
-import { replacer, reviver } from './client.js'
+import { reviver } from './client.js'
 import { db } from './connection.js'
-import { escapeInvisible, make, setText } from './dom.js'
+import { make, setText } from './dom.js'
 import { partsOf, textOf } from './parts.js'
-import { lineOf, readRows, shorten } from './rows.js'
+import { jsonOf, lineOf, readRows, shorten } from './rows.js'
 import { makeTree } from './tree.js'
 
 /** @typedef {import('./rows.js').Row} Row */
@@ -87,7 +87,7 @@ async function searchHistory(older) {
 export function openRow({ mount, map }, key) {
   open = { mount, map, key }
   setText($('title'), `${mount}.${map}`)
-  setText($('key'), escapeInvisible(JSON.stringify(key, replacer)))
+  setText($('key'), jsonOf(key))
   tree = makeTree()
   $('value').replaceChildren(tree.element)
   setText($('why'), 'Show history')

@@ -26,6 +26,9 @@ export async function readRows({ mount, map }, options) {
 export const shorten = (text, max = LINE_MAX) =>
   text.length <= max ? text : `${text.slice(0, max)}… (${text.length.toLocaleString('en')} characters)`
 
+/** @type {(value: unknown) => string} */
+export const jsonOf = value => escapeInvisible(JSON.stringify(value, replacer))
+
 /**
  * Returns the beginning of a value as one line of JSON.
  * @param {unknown} value

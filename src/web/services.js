@@ -3,6 +3,7 @@ import { chooseDefault, chooser, offerIdentities } from './act_as.js'
 import { byMount, db, STALE } from './connection.js'
 import { make, setText } from './dom.js'
 import { makeForm } from './form.js'
+import { offerFunctions, pick, picker } from './picker.js'
 import { readUsage } from './usage.js'
 
 const USAGE_EVERY = 5 // seconds
@@ -21,16 +22,26 @@ function formOf(mount, name, offer, reads, kept) {
   return form.element
 }
 
-function makeSection(mount, offered, kept) {
-  const group = (title, offers, reads) => {
-    const elements = Object.keys(offers).filter(name => !offers[name].internal).map(name => formOf(mount, name, offers[name], reads, kept))
-    return elements.length > 0 ? [make('h3', {}, title), ...elements] : []
+// Returns the service's forms by kind, without empty groups.
+function groupsOf(mount, offered, kept) {
+  const group = (kind, offers, reads) => {
+    const names = Object.keys(offers).filter(name => !offers[name].internal)
+    const entries = names.map(name => [`${mount}.${name}`, formOf(mount, name, offers[name], reads, kept)])
+    return { title: `${mount}: ${kind}`, forms: new Map(entries) }
   }
+  const anyName = offered.open ? { '*': { help: 'the service takes any name' } } : {}
+  return [group('commands', { ...offered.commands, ...anyName }, false), group('queries', offered.queries, true)]
+    .filter(one => one.forms.size > 0)
+}
+
+function makeService(mount, offered, kept) {
+  const groups = groupsOf(mount, offered, kept)
   const module = offered.name === mount ? '' : `${offered.name} `
-  return make('section', { id: `service-${mount}`, 'aria-label': mount },
-    make('h2', {}, mount, ' ', make('small', {}, `${module}version ${offered.version}`)),
-    ...group('Queries', offered.queries, true), ...group('Commands', offered.commands, false),
-    ...(offered.open ? group('Any other name', { '*': { help: 'the service takes any name' } }, false) : []))
+  const element = make('div', { id: `service-${mount}`, class: 'service' },
+    make('h2', {}, mount, ' ', make('small', {}, `${module}version ${offered.version}`)), ...groups.flatMap(group => [...group.forms.values()]))
+  const [first] = groups[0]?.forms.keys() ?? []
+  const link = make('a', { href: `#service-${mount}`, click: () => first && pick(first) }, mount)
+  return { groups, element, link }
 }
 
 function showAll(services) {
@@ -38,12 +49,13 @@ function showAll(services) {
   const focused = document.activeElement
   const list = document.getElementById('services'), { scrollTop } = list
   const mounts = Object.keys(services).sort(byMount)
-  const sections = mounts.map(mount => makeSection(mount, services[mount], kept))
+  const made = mounts.map(mount => makeService(mount, services[mount], kept))
   for (const [key, { form }] of forms) if (kept.get(key)?.form !== form) form.close()
   forms = kept
-  list.replaceChildren(chooser, ...(sections.length > 0 ? sections
-    : [make('section', {}, 'No service runs here. Deploy one: ', make('code', {}, 'tidelock deploy FILE'))]))
-  document.getElementById('places').replaceChildren(...mounts.map(mount => make('a', { href: `#service-${mount}` }, mount)))
+  offerFunctions(made.flatMap(service => service.groups))
+  list.replaceChildren(chooser, picker, ...(made.length > 0 ? made.map(service => service.element)
+    : [make('p', {}, 'No service runs here. Deploy one: ', make('code', {}, 'tidelock deploy FILE'))]))
+  document.getElementById('places').replaceChildren(...made.map(service => service.link))
   focused.focus({ preventScroll: true }) // moving an element takes the focus from it
   list.scrollTop = scrollTop
 }

@@ -41,7 +41,7 @@ const filters = [undefined, ...TASK_STATES, ...FLOW_STATES].map((state, i) => {
   const own = { state, flows: i > TASK_STATES.length || undefined }
   const click = () => { filter = own; turnTo([]) }
   const label = NEWER_LABELS[state ?? ''] ?? `${state ?? 'all'} ${own.flows ? 'flows' : 'tasks'}`
-  return { ...own, button: make('button', { type: 'button', click }, `${label} `, make('small')) }
+  return { ...own, button: make('button', { type: 'button', class: 'chip', click }, `${label} `, make('small')) }
 })
 
 /**

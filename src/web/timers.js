@@ -112,7 +112,7 @@ async function hasSchedule(mounts) {
 export async function showTimers({ id, applied, timers, timers_failed, service }) {
   const mounts = Object.keys(service.mounts ?? {}).sort(byMount), chosen = $('mount').value
   const isIdle = frameElement && timers + timers_failed === 0 && !await hasSchedule(service.mounts ?? {})
-  $('section').hidden = mounts.length === 0 || isIdle // on dev's page, the forms need the space
+  $('section').hidden = mounts.length === 0 || isIdle // dev's page then has no tab for timers
   if ($('section').hidden) return
   if (mounts.join() !== [...$('mount').options].map(option => option.value).join())
     $('mount').replaceChildren(...mounts.map(mount => make('option', { selected: mount === chosen }, mount)))

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { get } from 'node:http'
 import { openBrowser } from './browser.mjs'
+import { pick } from './dev_page.mjs'
 
 const [address, node, folder] = process.argv.slice(2)
 const browser = await openBrowser(folder), page = await browser.open('about:blank'), { run, until, send } = page
@@ -46,6 +47,7 @@ await step('each user, whom live queries follow', async () => {
 await step('a user with a role, and another by an access key', async () => {
   await run(`${inForm('audit', 'button')}.click()`)
   await answers('audit', /as bob"staff"/)
+  await pick(page, 'club.write')
   await run(`${inForm('write', 'input')}.focus()`)
   await send('Input.dispatchKeyEvent', { type: 'keyDown', key: '3', code: 'Digit3', text: '3', unmodifiedText: '3', modifiers: 1 })
   await answers('mine', /as ann"apples"/)

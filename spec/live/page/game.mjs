@@ -14,7 +14,7 @@ const FRAME = 'document.querySelector("iframe").contentDocument'
 const find = (selector, root = 'document') => `${root}.querySelector(${JSON.stringify(selector)})`
 const all = (selector, root = 'document') => `[...${root}.querySelectorAll(${JSON.stringify(selector)})]`
 const says = (element, pattern) => until(`${pattern}.test(${element}?.textContent)`)
-const logs = (kind, pattern) => until(`${all(`#log .${kind} pre`)}.some(one => ${pattern}.test(one.textContent))`)
+const logs = (kind, pattern) => until(`${all(`#log .${kind} pre`, FRAME)}.some(one => ${pattern}.test(one.textContent))`)
 const step = (what, work) => browser.step(`game ${what}`, work, page)
 
 async function pressButton(selector, text) {
@@ -50,12 +50,12 @@ function saveWith(right, wrong) {
   return original.split(right)[0].split('\n').length
 }
 
-const deploys = count => until(`${all('#log .saved')}.length === ${count}`)
+const deploys = count => until(`${all('#log .saved', FRAME)}.length === ${count}`)
 
 // The place is marked, and the user sees it without scrolling.
-const pointsAt = line => until(`${all('#log li:last-child b')}.some(place => {
+const pointsAt = line => until(`${all('#log li:last-child b', FRAME)}.some(place => {
   const { x, y, height } = place.getBoundingClientRect()
-  return place.textContent.endsWith('game.lua:${line}') && document.elementFromPoint(x + 1, y + height / 2) === place })`)
+  return place.textContent.endsWith('game.lua:${line}') && ${FRAME}.elementFromPoint(x + 1, y + height / 2) === place })`)
 
 await step('begins without rows', async () => {
   await send('Emulation.setDeviceMetricsOverride', { width: 1280, height: 720, deviceScaleFactor: 1, mobile: false })
@@ -85,7 +85,7 @@ await step('keeps hostile strings as text', async () => {
   assert.equal(await run(`document.images.length + ${FRAME}.images.length`), 0)
   await call('ann', 'open', `\u202e${'long '.repeat(900)}`)
   await logs('print', /opens \\xe2\\x80\\xaelong .* \.\.\. \(cut\)$/)
-  assert.ok(await run(`${find('#log li:last-child')}.offsetHeight < 70`))
+  assert.ok(await run(`${find('#log li:last-child', FRAME)}.offsetHeight < 70`))
 })
 
 await step('shows the line of a save that does not load', async () => {
@@ -96,7 +96,7 @@ await step('shows the line of a failed call', async () => {
   const line = saveWith('if board[line[1]] == mark', 'if board.cells[line[1]] == mark')
   await deploys(1)
   assert.doesNotMatch(await call('bob', 'move', 2, 1), /next/)
-  await says(find('[aria-label="game.move"] output', FRAME), /The log below has the cause/)
+  await says(find('[aria-label="game.move"] output', FRAME), /The log has the cause/)
   await logs('error', /game\.move FAILED.*\nservice traceback:[^]*has_line/)
   await pointsAt(line)
 })
@@ -107,12 +107,14 @@ await step('shows the line of a failed timer', async () => {
   for (const [user, cell] of [['bob', 1], ['ann', 5], ['bob', 2], ['ann', 9], ['bob', 3]]) await call(user, 'move', 2, cell)
   await logs('error', /timer.*rank.* FAILED/)
   await pointsAt(line)
-  await says(find('#data-section + #problems', FRAME), /rank/)
+  await says(find('#panel + #problems', FRAME), /rank/)
 })
 
 await step('continues after the fix, and without the leader', async () => {
   const field = find('[aria-label="game.move"] input', FRAME), forms = find('#services', FRAME)
   const typing = `[${field}.value, ${FRAME}.activeElement === ${field}, document.activeElement.tagName, ${forms}.scrollTop]`
+  await page.resize(1280, 500) // so that the forms scroll
+  await until(`${forms}.scrollHeight > ${forms}.clientHeight + 40`)
   await run(`${field}.focus(); ${field}.value = '77'; ${forms}.scrollTop = 40`)
   saveWith('cell:int(1..9)', 'cell:int(1..9) [remark]')
   await deploys(3)

@@ -423,6 +423,17 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it("shows typed cells, one of many functions, and whole panels on dev's page", function()
+    local p = P.new(0)
+    finally(function() p:close() end)
+    assert.equal(0, (P.sh('cp spec/live/page/workbench.lua ' .. p.dir)))
+    p:background('dev --nodes 1 ' .. p:path 'workbench.lua', 'dev', ('TMPDIR=%s '):format(p.dir))
+    p:wait('dev is ready', function() return p:read 'dev.said':find 'In a browser' end)
+    local code, said = P.sh(('node spec/live/page/workbench.mjs %s %s %s %s 2>&1'):format(p:read 'dev.said':match 'In a browser, (%S+)',
+      p:read 'dev.said':match 'TIDELOCK_TO=([^,%s]+)', p:path 'workbench.lua', os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+  end)
+
   it("plays a game on dev's page, and finds the mistakes in it", function()
     local p = P.new(0)
     finally(function() p:close() end)

@@ -14,6 +14,7 @@ const FRAME = 'document.querySelector("iframe")?.contentDocument'
 const find = (selector, root = FRAME) => `${root}?.querySelector(${JSON.stringify(selector)})`
 const says = (selector, pattern, root) => until(`${pattern}.test(${find(selector, root)}?.innerText.replace(/\\s+/g, ' ').trim())`)
 const click = selector => until(`(button => button && !button.click())(${find(selector)})`)
+const showTab = id => click(`#panel [href="#${id}"]:not([hidden])`)
 const step = (what, work) => browser.step(`project ${what}`, work, page)
 const resize = (width, height) => page.send('Emulation.setDeviceMetricsOverride', { width, height, deviceScaleFactor: 1, mobile: false })
 
@@ -58,8 +59,9 @@ await step('has a name, and no form for an internal command', async () => {
   await page.go(`http://127.0.0.1:${port}/`)
   await says('#project', /: rooms\.lua$/, 'document')
   await says('#service-rooms', /book/)
-  await says('#timers-rows', /^\S+ sweep next run/) // a schedule is enough for the box to appear
-  assert.ok(await run(`${find('#timers-section')}.checkVisibility()`))
+  await showTab('timers-section') // a schedule is enough for the tab to appear
+  await says('#timers-rows', /^\S+ sweep next run/)
+  await showTab('data-section')
   assert.match(await run('document.title'), /rooms\.lua/)
   assert.equal(await run(find('[aria-label="rooms.release"]')), null)
   await run('frames[0].confirm = () => true')
@@ -69,16 +71,16 @@ await step('has a name, and no form for an internal command', async () => {
 await step('shows a date beside a time', async () => {
   await book('<img src=x>', 1)
   await says('#data-rows', /held/)
-  const [time, ...added] = await run(`(cells => [cells[1].textContent, ...cells.map(cell => getComputedStyle(cell, '::after').content)])(
+  const [time, ...added] = await run(`(cells => [cells[3].textContent, ...cells.map(cell => getComputedStyle(cell, '::after').content)])(
     [...${FRAME}.querySelectorAll('#data-rows code')])`)
-  assert.deepEqual(added, ['none', `"${await run(`new Date(${time}).toLocaleString()`)}"`, 'none', 'none'])
+  assert.deepEqual(added, ['none', 'none', 'none', `"${await run(`new Date(${time}).toLocaleString()`)}"`])
 })
 
 await step('runs the reminder now, which fails', async () => {
+  await showTab('timers-section')
   await says('#timers-rows', /remind pending until .*\[1,"<img src=x>"\]/)
   await click('[aria-label^="Run now: rooms.remind"]')
   await says('#timers-rows', /remind failed .*not paid yet/)
-  await run(`${find('#timers-section')}.scrollIntoView()`)
 })
 
 await step('is paid through a tunnel, and retries the reminder', async () => {
@@ -94,7 +96,7 @@ await step('cancels a timer, and only runs a schedule', async () => {
   await click('#timers-rows tr:last-child [aria-label^="Cancel: rooms.remind"]')
   await says('#timers-rows', /^\S+ sweep next run [^[]*\[\] Run now$/)
   await click('[aria-label^="Run now: rooms.sweep"]')
-  await says('#log', /swept/, 'document')
+  await says('#log', /swept/)
 })
 
 await step('turns the pages of timers', async () => {
@@ -106,22 +108,21 @@ await step('turns the pages of timers', async () => {
 })
 
 await step('fills the height with rows', async () => {
-  await run(`${FRAME}.body.scrollTo(0, 0)`)
+  await showTab('data-section')
   for (const height of [1400, 900]) {
     await resize(1400, height)
-    await until(`(box => {
-      const free = box.clientHeight - box.firstElementChild.offsetHeight
-      return box.clientHeight > ${height - 550} && box.clientHeight < ${height} && free >= 0 && free < 40 })(${find('#data-table')})`)
+    await until(`(box => box.clientHeight > ${height - 450} && box.scrollHeight === box.clientHeight)(${find('#data-table')})
+      && ${find('#log')}.offsetHeight < 180`)
   }
 })
 
 await step('filters the log, which has the findings of check', async () => {
-  await says('#log', /check \S+ rooms\.first\(\) fails on the initial state/, 'document')
-  await run('document.getElementById("log-filter").focus()')
+  await says('#log', /check \S+ rooms\.first\(\) fails on the initial state/)
+  await run(`${find('#log-filter')}.focus()`)
   await page.type('print BOB')
   await book('carl', 1)
-  await until('document.getElementById("log").textContent.includes("carl")')
-  await says('#log', /^Log \d+ of \d+ hidden \S+ print \S+ booked by bob$/, 'document')
+  await until(`${find('#log')}.textContent.includes('carl')`)
+  await says('#log', /^Log \d+ of \d+ hidden \S+ print \S+ booked by bob$/)
 })
 
 await step('gives way to another on its port', async () => {
@@ -137,7 +138,8 @@ await step('opens on a map of the first service, with its form on the screen', a
   await resize(1280, 720)
   await says('#data-maps [aria-pressed=true]', /^poll\.votes 0$/)
   await says('#data-variables', /total = 0/)
-  assert.equal(await run(`${find('#timers-section')}.checkVisibility()`), false)
+  assert.equal(await run(`${find('[href="#timers-section"]')}.checkVisibility()`), false)
+  await until(`${find('[aria-label="poll.vote"]')}.checkVisibility()`)
   for (const view of ['service', 'cluster']) {
     await run(`document.getElementById('view-${view}').click()`)
     await until(`document.body.dataset.view === '${view}'`)

@@ -26,7 +26,7 @@ await browser.step('the page works below a prefix', async () => {
   await page.until(`document.querySelectorAll("#members tr").length === 2 && ${FORM}`)
   await page.run(`${FORM}.querySelector('input').value = 'k'; ${FORM}.querySelector('[aria-pressed]').click()`)
   await page.until(`${ANSWER} === '"before"'`)
-  await page.until(`${ROWS} === '"k""before"'`)
+  await page.until(`${ROWS} === 'kbefore'`)
 }, page)
 
 const guests = await browser.open(`https://127.0.0.1:${plain}/db/page/lab.html`)
@@ -62,7 +62,7 @@ await browser.step('and while there is no leader', () => member.until('cookie.re
 await browser.step('then all are current again', async () => {
   await member.until('cookie.last === "after" && address.last === "after"')
   await guests.until('proxied.last === "after" && document.querySelectorAll("li span").length === 2')
-  await page.until(`${ANSWER} === '"after"' && ${ROWS} === '"k""after"'`)
+  await page.until(`${ANSWER} === '"after"' && ${ROWS} === 'kafter'`)
 }, page, guests)
 
 await browser.close()

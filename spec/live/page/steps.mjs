@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { openBrowser } from './browser.mjs'
+import { pick } from './dev_page.mjs'
 import { followGuests } from './guests.mjs'
 import { showRecorded } from './recorded.mjs'
 
@@ -55,6 +56,7 @@ await step('sends any name to a service that takes any', async () => {
 })
 
 await step('leads to the argument that was refused', async () => {
+  await pick(page, 'bank.open', 'document')
   await run('send("bank.open", "ada", "-1")')
   await until('answer("bank.open")?.startsWith("BAD_ARGS: argument \'amount\'")')
   assert.equal(await run('document.activeElement === form("bank.open").querySelectorAll("input")[1]'), true)
