@@ -47,8 +47,8 @@ test-page: test-deps all build/.firefox-deps ## a node's pages, the lab, the web
 
 screenshot: test-deps all build/.page-deps ## make the README's screenshot of dev's page, in a headless Chromium
 	@mkdir -p build/shots
-	@SHOTS=build/shots $(RUN_SPEC) spec/live/page/in_browser.lua --filter 'votes in the poll'
-	@cp build/shots/poll-has-a-vote.png examples/demos/dev.png
+	@SHOTS=build/shots $(RUN_SPEC) spec/live/page/in_browser.lua --filter 'books a train'
+	@cp build/shots/dev-at-work.png examples/demos/dev.png
 
 test-shipping: test-deps all npm build/.page-deps ## as root, follow lua/help/shipping.md with nginx and Vite, in Chromium (SHOTS=FOLDER)
 	@sh spec/live/page/shipping.sh $(BUILD)/tidelock

@@ -410,16 +410,16 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
-  it("votes in the poll on dev's page", function()
+  it("books a train on dev's page after the leader has died", function()
     local p = P.new(0)
     finally(function() p:close() end)
-    local project = p:path 'tidelock' -- the page shows the name of this folder
-    p:says('new --from poll --dir ' .. project, 0)
+    local project = p:path 'travel' -- the page shows the name of this folder
+    assert.equal(0, (P.sh(('mkdir %s && cp spec/live/page/trains.lua %s'):format(project, project))))
     p.binary = ('env -C %s "$(realpath %s)"'):format(project, P.BIN)
-    p:background('dev examples/poll.lua', 'dev', ('TMPDIR=%s '):format(p.dir))
+    p:background('dev trains.lua --users ann,bob', 'dev', ('TMPDIR=%s '):format(p.dir))
     p:wait('dev is ready', function() return p:read 'dev.said':find 'In a browser' end)
     local address = p:read 'dev.said':match 'In a browser, (%S+)'
-    local code, said = P.sh(('node spec/live/page/poll.mjs %s %s 2>&1'):format(address, os.getenv('SHOTS') or ''))
+    local code, said = P.sh(('node spec/live/page/screenshot.mjs %s %s 2>&1'):format(address, os.getenv('SHOTS') or ''))
     assert.equal(0, code, said)
   end)
 
