@@ -109,6 +109,11 @@ class Blocking(unittest.TestCase):
         self.assertLess(int(watch.value.key), 45)
         self.assertEqual(list(range(60)), [int(watch.next(60).key) for _ in range(60)])
 
+    def test_an_unreadable_authority_is_named(self):
+        with self.assertRaises(FileNotFoundError) as caught:
+            tidelock.connect(ca='missing.crt')
+        self.assertRegex(caught.exception.__notes__[0], "'missing.crt': set ca")
+
     def test_tls_is_verified_and_never_downgraded(self):
         self.assertRaises(ValueError, tidelock.connect, 'http://' + os.environ['TIDELOCK_TO'])
         with tidelock.connect(ca='system') as db, self.assertRaises(tidelock.Error) as caught:
