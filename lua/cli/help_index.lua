@@ -84,6 +84,8 @@ index.terms = {
   ['bench#measure-your-own-service'] = [[benchmark service, benchmark command, load test service]],
   ['bench#read-the-result'] = [[percentiles, p99, histogram]],
 
+  ['building#build-with-the-libraries-of-conda-forge'] = [[conda, micromamba]],
+
   ['calling'] = [[cli, command line, shell, bash, terminal, call command, list commands, list services, run query, invoke, send command,
     call service, execute command, cli usage, describe command, json output, call timeout]],
   ['calling#pass-arguments'] = [[pass arguments, json argument, cli arguments, pass table, pass json, stdin, quoting]],
@@ -392,7 +394,7 @@ index.terms = {
 
   ['installing#from-source'] = [[install, build, compile, dependencies, requirements, uninstall, completion, shell completion, man pages,
     make, build error, build source, setup, install tidelock, path, gcc, update path]],
-  ['installing#without-root-or-apt'] = [[without root, no sudo, conda, fedora, arch]],
+  ['installing#without-root-or-apt'] = [[without root, no sudo, fedora, arch]],
   ['installing#from-the-portable-release'] = [[binary, download, prebuilt, tarball, static binary, portable, offline install]],
   ['installing#as-a-debian-package'] = [[deb, apt, apt install]],
   ['installing#supported-systems'] = [[macos, mac, osx, windows, wsl, ubuntu, alpine, arm, arm64, raspberry pi, platforms, homebrew,

@@ -58,6 +58,7 @@ local REFERENCE = { title = 'Reference',
   'errors      error codes and exit codes',
   'limits      limits on sizes, counts and times',
   'protocol    MessagePack-RPC, and the admin requests',
+  'building    libraries from conda-forge; LuaJIT with extensions',
   'old-versions  upgrading from older releases' }
 
 manual.parts = { START, WRITE, CALL, OPERATE, TOOLS, REFERENCE } ---@type { title: string, topics: string[] }[]

@@ -96,7 +96,7 @@ WHO   := root
 test-fresh: build/.debian-deps ## as root, the demo and the tests on a minimal Debian (SUITE=bookworm|trixie|forky, WHO=root|user|nobody|container|nginx, FRESH_ROOT=an existing root)
 	@sh spec/platform/fresh.sh '$(SUITE)' '$(WHO)' '$(FRESH_ROOT)'
 
-test-recipe: ## build by the manual's recipe "Without root or apt", and run the demo; needs micromamba
+test-recipe: ## build by the manual's recipe for conda-forge, and run the demo; needs micromamba
 	@sh spec/platform/recipe.sh
 
 test-last-release: test-deps released ## the last release's own specs of the public interface, against HEAD (FILES="SPEC ...": only those)

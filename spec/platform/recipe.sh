@@ -1,5 +1,5 @@
 #!/bin/sh
-# recipe.sh: runs the commands of "Without root or apt" in lua/help/installing.md on a copy of the working tree, and then the demo.
+# recipe.sh: runs the recipe for conda-forge in lua/help/building.md on a copy of the working tree, and then the demo.
 set -eu
 command -v micromamba > /dev/null || { echo "micromamba is missing: install it from conda-forge, and put it on the PATH"; exit 2; }
 home=$PWD/build/recipe
@@ -8,7 +8,7 @@ mkdir -p "$home/tree"
 git ls-files -z | tar --null -T - -c | tar -x -C "$home/tree"
 awk '/^```/ { code = !code; next }
      /^#/ && !code { section = $0 }
-     code && section == "### Without root or apt"' lua/help/installing.md > "$home/commands"
+     code && section == "## Build with the libraries of conda-forge"' lua/help/building.md > "$home/commands"
 cd "$home/tree"
 unset MAKEFLAGS MAKELEVEL MAKEOVERRIDES MODE
 HOME=$home INSTALL=no LAB=no sh -ex "$home/commands"
