@@ -200,7 +200,7 @@ index.terms = {
     release, delete service, deployed version, version number, live deploy, deploy running, push code, ship code, change code,
     update running, rolling deploy, deploy without restart, list deployed, download code, multiple services, deploy ci, deploy fails,
     bump version, code upgrade, versioning]],
-  ['deploy#stop-at-a-warning'] = [[fail on warning, fail-on-warning, review json]],
+  ['deploy#stop-at-a-warning'] = [[fail on warning, fail-on-warning]],
   ['deploy#change-a-schema'] = [[add field, add column, new field, schema change, schema evolution, schema migration, migration,
     default values, alter table, change field type, delete field, change schema, add property, add field existing rows]],
   ['deploy#migrate-existing-rows'] = [[migration, data migration, schema migration, backfill]],
@@ -233,6 +233,7 @@ index.terms = {
 
   ['errors'] = [[error codes, exit codes, list errors, definite, NO_LEADER, BUSY, SCRIPT_ERROR, timeout error, unknown command,
     UNKNOWN_COMMAND, session expired, timeout, retryable errors, exit status, not leader, error reference, conflict]],
+  ['errors#warnings-of-a-deploy'] = [[review json, warning kinds]],
   ['errors#errors-from-a-service'] = [[return error, raise error, throw, throw error, custom error, error handling, reject, reject command,
     refuse, abort command, fail command, ctx.fail, error message, exception, illegal move, invalid move, reject move, status code, 404, 403,
     error codes, not found, abort, assert, error, fail, refuse command, user error, validation error, business error, deny, reject request,

@@ -55,7 +55,7 @@ local REFERENCE = { title = 'Reference',
   'api         module fields, ctx, maps, the Lua dialect, libraries',
   'configuration  the options of a node, and environment variables',
   'status      the fields of tidelock status --json',
-  'errors      error codes and exit codes',
+  'errors      error codes, exit codes, and the warnings of a deploy',
   'limits      limits on sizes, counts and times',
   'protocol    MessagePack-RPC, and the admin requests',
   'building    libraries from conda-forge; LuaJIT with extensions',
@@ -93,8 +93,10 @@ manual.aliases = {
 --- Sections that released versions have on another page: by the former PAGE#ANCHOR, the page that has this anchor now.
 ---@type table<string, string>
 manual.moved = {
+  ['objects#give-a-class-to-plain-rows'] = 'api',
+  ['objects#what-constants-change'] = 'api',
   ['services#change-a-constant'] = 'objects',
-  ['services#give-a-class-to-plain-rows'] = 'objects',
+  ['services#give-a-class-to-plain-rows'] = 'api',
   ['sessions#queue-by-ticket'] = 'clients',
   ['sessions#run-a-function-with-a-lock-or-as-the-leader'] = 'clients',
   ['users#open-a-talk-to-its-audience'] = 'demos',

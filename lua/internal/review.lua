@@ -1,6 +1,6 @@
 -- internal/review.lua: the review of a deploy: what it changes for stored data, and one list of warnings, for deploy, rehearse and dev.
 --
--- To add a warning, add a function to CHECKS, and its kind to lua/help/deploy.md. Any request may fail, because the node is older or the
+-- To add a warning, add a function to CHECKS, and its kind to lua/help/errors.md. Any request may fail, because the node is older or the
 -- deployer lacks a role.
 local constant_changes, deploy, escape = require 'internal.constant_changes', require 'internal.deploy', require 'internal.escape'
 local runtime_needs, stored_names = require 'internal.runtime_needs', require 'internal.stored_names'
