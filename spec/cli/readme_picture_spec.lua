@@ -74,6 +74,20 @@ describe('an animation', function()
     assert.equal(2, select(2, frame_with(svg, 'It loses its disk'):gsub('green', '')))
   end)
 
+  it('shows the answer of a wiped node again after a restore', function()
+    local svg = draw [[
+      c:show('kv.get', 'colour')
+      assert(c:call('kv.set', 'colour', 'green'))
+      c:sleep(500)
+      local follower = c:node(c:leader().id % 3 + 1)
+      follower:kill()
+      c:wipe(follower)
+      assert(c:restore(c:leader()))
+      c:sleep(2000)
+      c:step('All have it', function() c:sleep(500) end)]]
+    assert.equal(3, select(2, frame_with(svg, 'All have it'):gsub('green', '')))
+  end)
+
   for _, nodes in ipairs { 3, 5, 7 } do
     it(('has its clock below the answers of %d nodes'):format(nodes), function()
       local svg = draw("c:show('kv.get', 'a') assert(c:call('kv.set', 'a', 'a long answer')) c:sleep(500)", nodes)

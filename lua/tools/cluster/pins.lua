@@ -21,6 +21,10 @@ function pins.new(cluster)
   local self = setmetatable({ cluster = cluster, list = {}, busy = {}, silent = {}, next_at = 0 }, pins)
   cluster.recording:follow(function(line)
     if line.kind == 'progress' or line.kind == 'state' or line.what == 'resume' then self.due, self.silent[line.node] = true, nil end
+    -- Pictures clear the answers of a wiped node, so its next ones must be recorded even if they are the same.
+    if line.kind == 'script' and line.what == 'wipe' then
+      for _, pin in ipairs(self.list) do pin.answers[line.node] = nil end
+    end
   end)
   function cluster.recording.on_frame() self:refresh(call, true) end
   return self
