@@ -2,6 +2,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import functools
 import socket
 import sys
 import threading
@@ -109,6 +110,17 @@ class Failover(unittest.IsolatedAsyncioTestCase):
             return socket.getaddrinfo('127.0.0.1', port, **options)
 
         with patch.object(asyncio.get_running_loop(), 'getaddrinfo', resolve):
+            await self.connect(f'db.invalid:{node_port}')
+
+    async def test_a_wrapper_around_the_resolver_of_the_event_loop_is_used(self):
+        loop = asyncio.get_running_loop()
+        original = loop.getaddrinfo
+
+        @functools.wraps(original)
+        async def resolve(name, port, **options):
+            return await original('127.0.0.1', port, **options)
+
+        with patch.object(loop, 'getaddrinfo', resolve):
             await self.connect(f'db.invalid:{node_port}')
 
     async def test_a_busy_executor_does_not_delay_a_lookup(self):

@@ -51,7 +51,9 @@ def resolve_in_thread(name: str, port: int, *args: int, **options: int) -> async
 async def _look_up(name: str, port: int) -> Found:
     began, resolver = monotonic(), asyncio.get_running_loop().getaddrinfo
     module = getattr(resolver, '__module__', None) or 'uvloop'  # older versions of uvloop name none
-    if module.split('.')[0] in ('asyncio', 'uvloop'):  # a replaced socket.getaddrinfo may accept only the arguments that asyncio passes
+    is_wrapper = hasattr(resolver, '__wrapped__')  # functools.wraps copies the module's name
+    if module.split('.')[0] in ('asyncio', 'uvloop') and not is_wrapper:
+        # A replaced socket.getaddrinfo may accept only the arguments that asyncio passes.
         entries = await resolve_in_thread(name, port, 0, socket.SOCK_STREAM, 0, 0)
     else:  # the blocking client's resolver, or the program's own, which may know other names than the system's
         entries = await resolver(name, port, type=socket.SOCK_STREAM)
