@@ -448,6 +448,12 @@ describe('the interface of a mount', function()
           { name = 'sku', type = 'text', list = true, least = 1, most = 9, most_count = 5 } } } } } } } }, got)
   end)
 
+  it('leaves the order of fields out of the answer for all mounts, which must stay as small as it was', function()
+    local all = machine.new { m = "return { name = 'm', version = 1, state = { t = { row = 'b a' } }, commands = { c = function() end } }" }
+      :query('tidelock.commands')
+    assert.same({ row = { type = 'map', fields = { { name = 'a', type = 'text' }, { name = 'b', type = 'text' } } } }, all.m.maps.t)
+  end)
+
   it('says that a service takes any name, and that there is none', function()
     assert.is_true(of("return { name = 'm', version = 1, apply = function() end }").open)
     assert.equal('NOT_FOUND', select(2, of("return { name = 'm', version = 1, apply = function() end }", 'x')).code)
