@@ -33,7 +33,7 @@ function cancel_warnings.of_flows(c, mount, ids, cli)
   local place = unknown[2] and cli.count(#unknown, 'flow') .. ', such as ' or 'flow '
   cli.say_verbatim("warning: a task's outcome is unknown in ", place, unknown[1], '; after a cancellation, the task cannot run again. ',
     'Ask the provider whether it took effect. From runtime 9, the `cancel` of a reopened flow gets a late result, ',
-    'so end the flow with --force if you settle it by hand')
+    'so if you settle the flow by hand, end it with --settle')
 end
 
 --- Warns if the id of a task is also that of a flow, which the operator may have meant.

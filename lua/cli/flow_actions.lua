@@ -1,4 +1,4 @@
--- cli/flow_actions.lua: the parts of `tidelock tasks` that read kept histories, reopen flows, and end their sleeps and timeouts.
+-- cli/flow_actions.lua: the parts of `tidelock tasks` that read kept histories, reopen and settle flows, and end their sleeps and timeouts.
 local call, shell, wire = require 'cli.call', require 'internal.shell', require 'tidelock.wire'
 
 local flow_actions = {}
@@ -19,7 +19,7 @@ local COMPENSATION_WARNING = 'warning: `cancel` may repeat a compensation that `
 ---@param id string
 ---@return string
 local function command_for(mount, action, id)
-  local flag = action ~= 'reopen' and id:find '^%d+$' and ' --flows' or ''
+  local flag = (action == 'retry' or action == 'cancel') and id:find '^%d+$' and ' --flows' or ''
   return ('tidelock tasks %s%s --%s %s'):format(mount, flag, action, shell.quote(id))
 end
 
@@ -34,7 +34,7 @@ end
 local function refused(c, mount, err, options, cli, is_query)
   if err.code == 'UNKNOWN_COMMAND' and c:query(mount .. '.tasks.counts') then
     err.message = ('%s needs runtime 8; upgrade all members to version 0.8.0 or later, and end any hold of --runtime (tidelock help upgrading)')
-      :format(options.reopen and '--reopen' or '--flows --run')
+      :format(options.reopen and '--reopen' or options.settle and '--settle' or '--flows --run')
   elseif err.code == 'UNKNOWN_COMMAND' then
     err.message = ('no service with tasks or flows runs as %s; see tidelock tasks'):format(mount)
   end
@@ -65,11 +65,13 @@ end
 ---@param mount string
 ---@param id string
 ---@param err tidelock.error
-function flow_actions.explain_not_found(c, mount, id, err)
+---@param is_forced? boolean
+function flow_actions.explain_not_found(c, mount, id, err, is_forced)
   local shown = c:query(mount .. '.tasks.show', id, 1)
   if not shown and id == 'all' then err.message = err.message .. '; to select many, add --flows and --state or --name' end
   if not (shown and shown.kept) then return end
   err.message = ('%s; the flow of this ID has ended with an error, so first run: %s'):format(err.message, command_for(mount, 'reopen', id))
+  if is_forced then err.message = ('%s; to end it for good in one step: %s'):format(err.message, command_for(mount, 'settle', id)) end
 end
 
 --- Says how to reopen flows, if the first page of those that ended with an error has one with a history.
@@ -132,6 +134,29 @@ function flow_actions.reopen(c, mount, id, options, cli)
   end
   if facts.compensates then cli.say(COMPENSATION_WARNING) end
   if facts.compensates and facts.repeats and not facts.cancelled then cli.say("if a task's outcome is unknown, retry before you cancel") end
+  return 0
+end
+
+--- Ends a flow for good, without its `cancel`. One that has ended with an error is reopened in the same entry, because a deploy
+--- after a separate reopening would continue it.
+---@param c tidelock.client
+---@param mount string
+---@param id string
+---@param options table<string, any>
+---@param cli table
+---@return integer status
+function flow_actions.settle(c, mount, id, options, cli)
+  local reopen, cancel = mount .. '.tasks.reopen', mount .. '.tasks.cancel'
+  local value, err, index = c:raw(cancel, wire.pack { id, true }, {})
+  if err and err.code == 'NOT_FOUND' then
+    value, err, index = c:raw('tidelock.batch', wire.pack { { reopen, { id } }, { cancel, { id, true } } }, {})
+  end
+  if not value then return refused(c, mount, assert(err), options, cli) end
+  if options.json then
+    call.print_answer(options, wire.pack(true), index)
+  else
+    cli.say_verbatim('flow ', id, ' is settled: it has ended with CANCELLED, and cannot be reopened')
+  end
   return 0
 end
 

@@ -1,4 +1,4 @@
--- cli/tasks.lua: lists and shows the tasks, flows and timers of services, and runs, retries, reopens, cancels or releases them.
+-- cli/tasks.lua: lists and shows the tasks, flows and timers of services, and runs, retries, reopens, cancels, settles or releases them.
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local call, escape, work, common = require 'cli.call', require 'internal.escape', require 'cli.work_text', require 'cli.common_options'
 local failed_timers, packed = require 'internal.failed_timers', require 'tools.packed'
@@ -18,17 +18,18 @@ local tasks = {
     { 'tidelock tasks shop --name mail --state failed --retry all', 'retry all failed tasks of one name' },
     { 'tidelock tasks shop --reopen order-5', 'reopen a flow that ended with an error' },
     { 'tidelock tasks shop --code UNAVAILABLE --reopen all', 'reopen all flows that ended with this error' },
+    { 'tidelock tasks shop --settle order-5', 'end a flow for good, after you have settled its order by hand' },
     { 'tidelock tasks shop --flows --run order-5', "end a flow's sleep or timeout now" },
     { 'tidelock tasks shop --timers --retry all', 'retry its failed timers and hooks' },
     { 'tidelock tasks shop --pending', 'its pending timers and schedules' },
     { 'tidelock tasks shop --pending --run 17', 'run a pending timer now' },
     { 'tidelock tasks shop --pending --name remind --cancel all', 'cancel all pending timers of one name' },
   },
-  paragraphs = { [[With a MOUNT, the command needs the role deploy for it. An ID of digits names a task, unless you add --flows or --reopen. Any
-    other ID names a flow. With --name, --state, --code, --timers, --pending or --reopen, the ID `all` selects what the list holds at that
-    moment, except schedules; the command shows the count, and asks first. --reopen all continues after a flow that it cannot reopen, and then
-    exits with the code of that refusal.]],
-    [[--cancel warns if a flow has the same ID as the task, or if a task of the flow has an unknown outcome.]] },
+  paragraphs = { [[With a MOUNT, the command needs the role deploy for it. An ID of digits names a task, unless you add --flows, --reopen or
+    --settle. Any other ID names a flow. With --name, --state, --code, --timers, --pending or --reopen, the ID `all` selects what the list
+    holds at that moment, except schedules; the command shows the count, and asks first. --reopen all continues after a flow that it cannot
+    reopen, and then exits with the code of that refusal.]],
+    [[--cancel warns if a flow has the same ID as the task, or, without --force, if a task of the flow has an unknown outcome.]] },
   options = {
     { '--flows', 'list flows instead of tasks' },
     { '--timers', 'list failed timers and hooks instead of tasks; an ID names one of them' },
@@ -43,6 +44,7 @@ local tasks = {
     { '--run ID', "with --pending: run a timer now, or add one run of a schedule. With --flows: end one flow's sleep or timeout" },
     { '--cancel ID', 'end a task or flow with the error CANCELLED, or discard a failed or pending timer, or a failed or late task' },
     { '--force', 'with --cancel: end a flow at once, without running its function cancel' },
+    { '--settle ID', 'end one flow for good, without its function cancel, even if it has already ended with an error' },
     { '--yes', 'do not ask for confirmation; `all` needs it without a terminal' },
     { '--release', 'let workers take tasks again after a restore' },
     common.to(), common.timeout '5s',
@@ -350,7 +352,7 @@ local function change_all(c, mount, action, options, cli)
   if not found then return call.refused(options, explain(assert(err), mount, options), cli, true) end
   local selected, changed, last_index = cli.count(#found.rows, noun), 0, 0
   c.notice = nil -- a long run is no sign of trouble
-  if action == 'cancel' and noun == 'flow' then cancel_warnings.of_flows(c, mount, found.rows, cli) end
+  if action == 'cancel' and noun == 'flow' and not options.force then cancel_warnings.of_flows(c, mount, found.rows, cli) end
   if found.rows[1] and not options.yes then
     if action == 'reopen' then flow_actions.say_codes(found.by_code, cli) end
     if not (sys.isatty(0) and sys.isatty(2)) then cli.stop(2, 'this would ', action, ' ', selected, ' of ', mount, '; add --yes') end
@@ -385,19 +387,23 @@ end
 
 ---@param c tidelock.client
 ---@param mount string
----@param action 'run'|'retry'|'reopen'|'cancel'|'release'
+---@param action 'run'|'retry'|'reopen'|'cancel'|'settle'|'release'
 ---@param options table<string, any>
 ---@param cli table
 ---@return integer status
 local function change(c, mount, action, options, cli)
   local word = action ~= 'release' and options[action] or nil ---@type string?
   if action == 'reopen' then return flow_actions.reopen(c, mount, options.reopen, options, cli) end
+  if action == 'settle' then return flow_actions.settle(c, mount, options.settle, options, cli) end
   if action == 'run' and options.flows then return flow_actions.run(c, mount, options.run, options, cli) end
   local id = word and read_id(word, options, cli)
   local kind = timer_flag(options) and 'timer' or type(id) == 'string' and 'flow' or 'task'
-  if word and action == 'cancel' then cancel_warnings.of_one(c, mount, kind, word, cli) end
+  local is_forced_flow = kind == 'flow' and options.force
+  if word and action == 'cancel' and not is_forced_flow then cancel_warnings.of_one(c, mount, kind, word, cli) end
   local value, err, index = c:raw(request(mount, action, id, options))
-  if word and err and err.code == 'NOT_FOUND' and not timer_flag(options) then flow_actions.explain_not_found(c, mount, word, err) end
+  if word and err and err.code == 'NOT_FOUND' and not timer_flag(options) then
+    flow_actions.explain_not_found(c, mount, word, err, options.force)
+  end
   if not value then return call.refused(options, explain(assert(err), mount, options), cli) end
   if action == 'release' and value == wire.pack(true) then cli.say(NEW_KEYS_WARNING) end
   if options.json then call.print_answer(options, value, index) return 0 end
@@ -420,15 +426,16 @@ function tasks.run(options, words, cli)
   if options.flows and not flag and options.run and (options.run == 'all' or selection) then
     cli.stop(2, '--flows --run takes no `all`, --name or --state; name one flow, like: tidelock tasks shop --flows --run order-5')
   end
-  for _, name in ipairs { 'run', 'retry', 'reopen', 'cancel', 'release' } do
+  for _, name in ipairs { 'run', 'retry', 'reopen', 'cancel', 'settle', 'release' } do
     if options[name] and (action or of_list) then
-      cli.stop(2, '--', name, ' cannot be combined with --', action or of_list, not action and selection and name ~= 'release'
+      local takes_all = name ~= 'release' and name ~= 'settle'
+      cli.stop(2, '--', name, ' cannot be combined with --', action or of_list, not action and selection and takes_all
         and ('; for the whole selection, write --%s all'):format(name) or '')
     end
     action = options[name] and name or action
   end
   if id and (action or selection) then cli.stop(2, 'an ID after the mount shows it, and cannot be combined with --', action or selection) end
-  for _, name in ipairs { 'flows', 'state', 'code', 'force', 'reopen', 'release' } do
+  for _, name in ipairs { 'flows', 'state', 'code', 'force', 'reopen', 'settle', 'release' } do
     if flag and options[name] then cli.stop(2, flag, ' cannot be combined with --', name) end
   end
   if options.pending and (options.timers or options.retry or id) then
