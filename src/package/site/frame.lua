@@ -10,7 +10,7 @@ file:close()
 -- A card of the gallery has its own title and sentence, so the frame has no captions.
 local lines, shown = {}, nil
 for text in recording:gmatch '[^\n]+' do
-  local line = json.decode(text)
+  local line = assert(json.decode(text))
   if line.what ~= 'step' and line.what ~= 'note' then lines[#lines + 1] = line end
   if line.kind == 'prompt' then shown = #lines end
 end
