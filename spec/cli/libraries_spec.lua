@@ -105,7 +105,7 @@ describe('a cluster', function()
     p:ready()
     p:says('code export s ' .. p:path 'out', 0)
     for path, text in pairs(files) do assert.equal(text .. (text:find '\n$' and '' or '\n'), p:read('out/s/' .. path)) end
-    p:says('deploy ' .. p:path 'out/s/s.lua', 0, 'this very code is in force')
+    p:says('deploy ' .. p:path 'out/s/s.lua', 0, 'this code is already deployed')
   end)
 
   it('on runtime 2 refuses a module that needs runtime 3, and deploy says so #0.2.0', function()

@@ -97,7 +97,7 @@ describe('the review of a deploy', function()
       assert.equal('shifted replaced', kinds(words .. ' --fail-on-warning', failed))
       assert.equal('shifted replaced', kinds(words, 0))
     end
-    p:says('deploy --fail-on-warning ' .. edited, 0, 'this very code')
+    p:says('deploy --fail-on-warning ' .. edited, 0, 'already deployed')
   end)
 
   it('begins with what rows will see, and then lists other changes, and additions in one line', function()

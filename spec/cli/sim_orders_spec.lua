@@ -168,8 +168,8 @@ the invariant of lease does not hold: a has lost a lease before its end
       says(bank .. plan(text), 78, why)
     end
     bug 'pool'
-    for step, why in pairs { ['{ again = 1 }'] = 'steps[1]: again: wants the number of an earlier step',
-      ['{ wait = -1 }'] = 'wants a whole number', ['{ sleep = 1 }'] = 'wants call, again, wait, failover or crash' } do
+    for step, why in pairs { ['{ again = 1 }'] = 'steps[1]: again: expects the number of an earlier step',
+      ['{ wait = -1 }'] = 'expects a whole number', ['{ sleep = 1 }'] = 'expects call, again, wait, failover or crash' } do
       says(write('script.lua', ("assert(require 'tidelock.sim'.play { service = 'pool.lua', steps = { %s } })"):format(step)), 1, why)
     end
   end)

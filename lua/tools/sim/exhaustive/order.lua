@@ -64,7 +64,7 @@ function play.again(w, state, step)
         :format(step.again) .. order.call_text(request.call) .. outcome(ok, answer)
     end
   end
-  error(('steps[%d]: again: wants the number of an earlier step that has a fault, and has not come again yet'):format(state.steps + 1), 0)
+  error(('steps[%d]: again: expects the number of an earlier step that has a fault, and has not come again yet'):format(state.steps + 1), 0)
 end
 
 function play.wait(w, state, step)
@@ -112,13 +112,13 @@ function order.read(space, list)
     local where, kind = ('steps[%d]'):format(i), type(given) == 'table' and kind_of(given)
     local function hold(good, text) if not good then error(where .. ': ' .. text, 0) end end
     local function is_whole(value, low, high) return type(value) == 'number' and value % 1 == 0 and value >= low and value <= high end
-    hold(kind, 'wants call, again, wait, failover or crash')
+    hold(kind, 'expects call, again, wait, failover or crash')
     for name in pairs(given) do
       hold(name == kind or kind == 'call' and (name == 'client' or name == 'fault'), ('%s does not go with %s'):format(tostring(name), kind))
     end
-    hold(kind == 'call' or is_whole(given[kind], 0, 2 ^ 53 - 1), kind .. ': wants a whole number')
-    hold(kind ~= 'wait' or given.wait <= world.WAIT_MAX, 'wait: wants at most ten years, in ms')
-    hold(given.fault == nil or notes[given.fault], "fault: wants 'lost' or 'late'")
+    hold(kind == 'call' or is_whole(given[kind], 0, 2 ^ 53 - 1), kind .. ': expects a whole number')
+    hold(kind ~= 'wait' or given.wait <= world.WAIT_MAX, 'wait: expects at most ten years, in ms')
+    hold(given.fault == nil or notes[given.fault], "fault: expects 'lost' or 'late'")
     hold(given.client == nil or is_whole(given.client, 1, space.clients > 0 and space.clients or math.huge), 'client: there is no such client')
     steps[i] = { [kind] = kind == 'call' and spaces.call(space, given.call, where) or given[kind], client = given.client, fault = given.fault }
     hold(not (given.fault and steps[i].call.query), 'a query has no fault')

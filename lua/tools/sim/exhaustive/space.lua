@@ -20,7 +20,7 @@ local function is_whole(value, low, high) return type(value) == 'number' and val
 
 -- Returns the whole name of a command or query. where: the place in the plan, for errors
 local function full(self, name, where)
-  if type(name) ~= 'string' then refuse("%s: wants the name of a command, as in { 'pay', 7 }", where) end
+  if type(name) ~= 'string' then refuse("%s: expects the name of a command, as in { 'pay', 7 }", where) end
   local whole = name:find('.', 1, true) and name or self.mount .. '.' .. name
   if not self.offers[whole] and not self.open[whole:match '^[^.]*'] then refuse('%s: there is no command or query %s', where, whole) end
   return whole
@@ -46,11 +46,11 @@ local function fill(self, slot, value, where)
 end
 
 local function form_of(self, list, where)
-  if type(list) ~= 'table' then refuse("%s: wants a call, as in { 'pay', 7 }", where) end
+  if type(list) ~= 'table' then refuse("%s: expects a call, as in { 'pay', 7 }", where) end
   local form = { name = full(self, list[1], where), slots = {} }
   local last = 1
   for at in pairs(list) do
-    last = is_whole(at, 1, ARGUMENTS_MAX + 1) and math.max(last, at) or refuse('%s: wants up to %d arguments, by place', where, ARGUMENTS_MAX)
+    last = is_whole(at, 1, ARGUMENTS_MAX + 1) and math.max(last, at) or refuse('%s: expects up to %d arguments, by place', where, ARGUMENTS_MAX)
   end
   for i = 2, last do form.slots[i - 1] = fill(self, { values = {}, sources = {} }, list[i], where) end
   return form
@@ -60,7 +60,7 @@ end
 function space.call(self, list, where)
   local form, values = form_of(self, list, where), {}
   for i, slot in ipairs(form.slots) do
-    values[i] = #slot.values == 1 and #slot.sources == 0 and slot.values[1] or refuse('%s: wants plain values, not a choice', where)
+    values[i] = #slot.values == 1 and #slot.sources == 0 and slot.values[1] or refuse('%s: expects plain values, not a choice', where)
   end
   return forms.call(self.offers, form, values, #values)
 end
@@ -74,7 +74,7 @@ local function give_values(self, values)
       local own = form.name:match '[^.]*$' .. '.' .. (slot.name or '')
       local key = values[own] and own or values[slot.name] and slot.name
       if key then
-        if type(values[key]) ~= 'table' or getmetatable(values[key]) or #values[key] == 0 then refuse('values: %s: wants a list', key) end
+        if type(values[key]) ~= 'table' or getmetatable(values[key]) or #values[key] == 0 then refuse('values: %s: expects a list', key) end
         slot.values, slot.rank, unused[key], unused[slot.name] = {}, nil, nil, nil
         for _, value in ipairs(values[key]) do fill(self, slot, value, 'values: ' .. key) end
       end
@@ -86,12 +86,12 @@ end
 local function check_plan(plan)
   for name, value in pairs(plan) do
     if not FIELDS[name] then refuse('a plan has no field %s; there are before calls values once waits clients', tostring(name)) end
-    if type(value) ~= FIELDS[name] then refuse('%s: wants a %s', name, FIELDS[name]) end
+    if type(value) ~= FIELDS[name] then refuse('%s: expects a %s', name, FIELDS[name]) end
   end
-  if plan.calls and plan.values then refuse('values is for calls that are made up: say calls or values') end
-  if plan.clients and not is_whole(plan.clients, 1, CLIENTS_MAX) then refuse('clients: wants a whole number from 1 to %d', CLIENTS_MAX) end
+  if plan.calls and plan.values then refuse('values only applies to generated calls; give either calls or values') end
+  if plan.clients and not is_whole(plan.clients, 1, CLIENTS_MAX) then refuse('clients: expects a whole number from 1 to %d', CLIENTS_MAX) end
   for i, ms in ipairs(plan.waits or {}) do
-    if not is_whole(ms, 1, world.WAIT_MAX) then refuse('waits[%d]: wants whole ms, from 1 to ten years', i) end
+    if not is_whole(ms, 1, world.WAIT_MAX) then refuse('waits[%d]: expects whole ms, from 1 to ten years', i) end
   end
 end
 
