@@ -1,7 +1,8 @@
 -- One service through every client that we know: each is told the same, in the form of its protocol. doors/steps.lua has what is asked
 -- and answered. A browser goes through it in `make test-page`.
--- Needs: tools python node npm
+-- Needs: tools python node npm other-luas
 local P = require 'spec.support.processes'
+local needs = require 'spec.support.needs'
 local npm = require 'spec.support.npm'
 local steps = require 'spec.live.doors.steps'
 
@@ -63,12 +64,14 @@ local clients = {
     { by_redis, function(step) return step.resp3 or step.redis end, by_redis } },
 }
 
-for name in ('lua5.1 lua5.2 lua5.3 lua5.4 luajit'):gmatch '%S+' do
-  if P.sh('command -v ' .. name .. ' > /dev/null') == 0 then
-    clients[name] = { P.BIN .. ' run spec/live/doors/own.lua PORT FILE.lines ' .. name, { by_rpc }, either_time_out }
-  else
-    it('the same service answers alike to ' .. name, function() pending(name .. ' is not installed') end)
-  end
+local luas = { 'lua5.1', 'lua5.4', 'luajit' }
+if needs.has 'other-luas' then
+  luas = { 'lua5.2', 'lua5.3', unpack(luas) }
+else
+  pending 'the same service answers alike to Lua 5.2 and 5.3 #other-luas'
+end
+for _, name in ipairs(luas) do
+  clients[name] = { P.BIN .. ' run spec/live/doors/own.lua PORT FILE.lines ' .. name, { by_rpc }, either_time_out }
 end
 
 describe('the same service answers alike', function()

@@ -1,18 +1,19 @@
--- The client for plain Lua, as `make rock` packs it: under each Lua that is installed, in OpenResty, and with sockets of its caller.
+-- The client for plain Lua, as `make rock` packs it: under each version of Lua, in OpenResty, and with sockets of its caller.
 -- doors_spec.lua compares its answers with those of all other clients.
--- Needs: tools utilities python 0.2.0
+-- Needs: tools utilities python other-luas 0.2.0
 local P = require 'spec.support.processes'
+local needs = require 'spec.support.needs'
 local openresty = require 'spec.support.openresty'
 
 -- How each is started: a name, and the words of a shell
 local luas = {}
-for name in ('lua5.1 lua5.2 lua5.3 lua5.4 luajit'):gmatch '%S+' do
-  if P.sh('command -v ' .. name .. ' > /dev/null') == 0 then
-    luas[#luas + 1] = { name, name }
-  else
-    it('the client works in ' .. name, function() pending(name .. ' is not installed') end)
-  end
+local names = { 'lua5.1', 'lua5.4', 'luajit' }
+if needs.has 'other-luas' then
+  names = { 'lua5.2', 'lua5.3', unpack(names) }
+else
+  pending 'the client works in Lua 5.2 and 5.3 #other-luas'
 end
+for i, name in ipairs(names) do luas[i] = { name, name } end
 
 -- The environment of such a command: it finds the rock's modules, and no others of tidelock.
 local environment, unpacked

@@ -8,6 +8,7 @@ esac
 TABLE="browser test-page
 portable test-portable
 recipe test-recipe
+arm64 test-arm64
 instructions bench-instructions
 ageing ageing
 overload overload

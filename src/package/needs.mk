@@ -33,11 +33,12 @@ NEEDS_haproxy := /usr/sbin/haproxy:haproxy
 NEEDS_redis-server := redis-server:redis-server
 NEEDS_promtool := promtool:promtool|prometheus
 NEEDS_btrfs  := /usr/sbin/mkfs.btrfs:btrfs-progs
+NEEDS_other-luas := lua5.2:lua5.2 lua5.3:lua5.3
 # `make test` installs the first groups, `make test-more` also the second, and FULL=1 also the last.
 BASIC_GROUPS := busted utilities
 MORE_GROUPS := lint tools python node npm model
 TEST_GROUPS := $(BASIC_GROUPS) $(MORE_GROUPS)
-FULL_GROUPS := nginx haproxy redis-server promtool btrfs
+FULL_GROUPS := nginx haproxy redis-server promtool btrfs other-luas
 
 # These packages also work from build/unpacked, so `make`, `make demo` and `make test` need no root.
 UNPACKABLE = $(filter-out gcc binutils,$(subst |, ,$(subst :, ,$(BUILD_NEEDS) $(NEEDS_busted) $(NEEDS_utilities))))
@@ -90,4 +91,4 @@ build/.needs.%: Makefile src/package/needs.mk | build/.build-deps
 	  write some of these, with spaces between them: $(TEST_GROUPS) $(FULL_GROUPS) $(VERSIONS)))))
 
 test-deps: $(TEST_STAMP)
-install-deps: deps test-deps ## install the Debian packages that building and `make test-more` need (FULL=1: also the servers and btrfs-progs)
+install-deps: deps test-deps ## install the Debian packages that building and `make test-more` need (FULL=1: also the servers, btrfs-progs, and Lua 5.2 and 5.3)
