@@ -42,7 +42,7 @@ export const highlight = element => element.animate({ backgroundColor: 'var(--ma
  * Returns the local date and time for a number that looks like milliseconds or seconds since 1970, or ''.
  * @param {string} text
  */
-export function dateOf(text) {
+function dateOf(text) {
   const time = [Number(text), Number(text) * 1000].find(ms => ms >= TIMES_FROM && ms < TIMES_UNTIL)
   return time ? new Date(time).toLocaleString() : ''
 }

@@ -76,10 +76,11 @@ export function showTable(map, rows, declared, live) {
     const id = JSON.stringify([map.mount, map.map, row.by, row.key]), text = textOf(values[i])
     const line = lines.get(id) ?? makeLine(map, row)
     line.cells = new Map(columns.map(({ name, isNumeric, decimals }) => {
-      const cell = line.cells.get(name) ?? make('td', { class: fields.has(name) && 'field' }, make('code'))
+      const cell = line.cells.get(name) ?? make('td', {}, make('code'))
       const literal = texts[i].get(name) ?? ''
       if (live && literal && !line.cells.has(name)) highlight(cell)
       cell.classList.toggle('numeric', isNumeric)
+      cell.classList.toggle('field', fields.has(name) && !row.packed) // MessagePack hides which fields the row has
       showCell(cell, literal, decimals)
       return [name, cell]
     }))

@@ -1,6 +1,6 @@
 -- The service of workbench.mjs: values that look alike, and three functions. The case adds more by replacing the last line.
 local bench = { name = 'bench', version = 1, edition = 2, commands = {}, queries = {},
-  state = { things = { row = 'zone [value:any] [amount:number] ...' } } }
+  state = { things = { row = 'zone [value:any] [amount:number] ...' }, trees = { row = 'name root:any' } } }
 
 function bench.init(ctx)
   local things = ctx.state.things
@@ -10,6 +10,9 @@ function bench.init(ctx)
   things.d = { zone = 'nil' }
   things.e = { zone = ' padded', value = 'true' }
   things.f = { zone = 'a\nb', value = '{}' }
+  local root = {}
+  for _ = 1, 28 do root = { root } end
+  ctx.state.trees.deep = { name = 'oak', root = root }
 end
 
 bench.commands.add = { args = 'key', help = '<img src=x> adds', run = function(ctx, key)

@@ -150,5 +150,12 @@ await step("shares the table and the list of functions with the node's page", as
   assert.deepEqual(await visibleForms('document'), ['bench.add'])
 })
 
+await step('does not call the fields of a row missing if it cannot read them', async () => {
+  await run(`${all('.chip', 'document')}.find(chip => chip.textContent.startsWith('bench.trees')).click()`)
+  await until(`document.getElementById('data-rows').textContent.includes('MessagePack')`)
+  const marks = await run(`${all('#data-rows td code', 'document')}.map(code => getComputedStyle(code, '::before').content)`)
+  assert.deepEqual(marks, Array(4).fill('none'))
+})
+
 await browser.close()
 assert.deepEqual(browser.said, [])
