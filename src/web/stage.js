@@ -7,6 +7,7 @@ export const TEXT = 20, LINE = 24 // in the picture's units, as in stage.css
 const REACH = { role: 90, label: 145, side: 205 } // from a node's centre to the end of its role, of that with the term, and of a badge or zone
 const SCALE_MAX = 1.6
 const ANSWER_WIDTH_MAX = 360, ANSWER_WIDTH_STEP = 2 * TEXT, ANSWER_LINES_MAX = 3 // with steps, the layout stays put while a counter runs
+const WRAPPING_NODES_MAX = 6 // with more nodes, the further lines of an answer would reach that of the node below
 export const TYPE = { small: 0.875, focused: 1.25 } // in rem, as --small in viewer.css and focus.css
 const FLATNESS_MAX = 4.8, STEEPNESS_MAX = 1.1 // of the ellipse
 
@@ -110,7 +111,7 @@ export function layOut(figure, needs) {
   const cutsAnswer = (/** @type {Layout} */ { answerRoom, answerLines }) =>
     needs.answers.some(answer => wrapTo(answer, TEXT, answerRoom, answerLines + 1).length > answerLines)
   let layout = plan(room, needs, needs.answers.length > 0 ? 1 : 0)
-  while (layout.answerLines < ANSWER_LINES_MAX && cutsAnswer(layout)) {
+  while (needs.count <= WRAPPING_NODES_MAX && layout.answerLines < ANSWER_LINES_MAX && cutsAnswer(layout)) {
     const higher = plan(room, needs, layout.answerLines + 1)
     if (higher.scale < Math.min(layout.scale, scaleOf(needs.least))) break
     layout = higher

@@ -326,7 +326,9 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     local p = P.new(0)
     finally(function() p:close() end)
     p:says('sim spec/live/page/labels.lua --seed 1 --html ' .. p:path 'labels.html', 0)
-    local code, said = P.sh(('node spec/live/page/labels.mjs %s %s 2>&1'):format(p:path 'labels.html', os.getenv('SHOTS') or ''))
+    p:says('sim spec/live/page/seven.lua --seed 1 --html ' .. p:path 'seven.html', 0)
+    local code, said = P.sh(('node spec/live/page/labels.mjs %s %s %s 2>&1'):format(p:path 'labels.html', p:path 'seven.html',
+      os.getenv('SHOTS') or ''))
     assert.equal(0, code, said)
   end)
 

@@ -1,12 +1,12 @@
 // Checks at the prompts of labels.lua that labels wrap or move instead of being cut or hidden, and that they say what they belong to.
 //
-//   node spec/live/page/labels.mjs REPORT [FOLDER_FOR_PICTURES]
+//   node spec/live/page/labels.mjs REPORT REPORT_OF_SEVEN_NODES [FOLDER_FOR_PICTURES]
 import assert from 'node:assert/strict'
 import { pathToFileURL } from 'node:url'
 import { openBrowser } from './browser.mjs'
 import { settle, visibleTexts } from './screen.mjs'
 
-const [report, folder] = process.argv.slice(2)
+const [report, reportOfSeven, folder] = process.argv.slice(2)
 const browser = await openBrowser(folder), page = await browser.open('about:blank')
 await page.send('Emulation.setEmulatedMedia', { features: [{ name: 'prefers-reduced-motion', value: 'reduce' }] })
 await page.resize(1280, 720)
@@ -60,6 +60,16 @@ await browser.step('labels of wiped disks move into the picture', async () => {
 await browser.step('labels of tables are not empty', async () => {
   assert.equal(await page.run(`document.querySelectorAll('thead th:empty').length`), 0)
 })
+
+await browser.step('labels of seven nodes do not wrap into each other', async () => {
+  await page.go(pathToFileURL(reportOfSeven).href)
+  await next('seven')
+  const boxes = await page.run(`[...document.querySelectorAll('.node .answer')]
+    .map(line => ({ node: line.parentElement.id, ...line.getBoundingClientRect().toJSON() }))`)
+  assert.ok(boxes.length >= 7)
+  const meet = (a, b) => a.node !== b.node && a.left < b.right && b.left < a.right && Math.abs(a.top - b.top) < a.height * 0.7
+  assert.deepEqual(boxes.filter(a => boxes.some(b => meet(a, b))).map(box => box.node), [])
+}, page)
 
 await browser.close()
 assert.deepEqual(browser.said, [])
