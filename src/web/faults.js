@@ -20,7 +20,7 @@ const amountOf = ({ ms, share }) => ms ? durationText(ms) : share ? `${Number((1
  * Draws badges in a stack. An amount has its own line, so that a badge fits beside a link.
  * @param {Mark[]} marks @param {number} zoom
  * @param {{ corner: Point, right: number, down: number }} side where the stack begins; `right` is 1, or -1 to extend left; `down` likewise
- * @param {Point} [node] If room is short, a badge may move around this node: to its inner side, or to the opposite one.
+ * @param {Point} [node] If room is short, a badge moves to the inner or the opposite side of this node, or without a node, down.
  */
 function drawStack(marks, zoom, { corner, right, down }, node) {
   let used = 0
@@ -28,7 +28,8 @@ function drawStack(marks, zoom, { corner, right, down }, node) {
     const lines = [String(mark.mark), amountOf(mark)].filter(Boolean), width = widthOf(lines[0], LINE) + 8, height = lines.length * LINE + 4
     const x = corner.x + zoom * right * width / 2, y = corner.y + zoom * (down * (used + height / 2) - height / 2)
     used += height + 2
-    const moves = node && JSON.stringify([{ x: node.x - x, y: node.y + down * (RING + 4) - corner.y }, { x: 2 * (node.x - x), y: 0 }])
+    const moves = JSON.stringify(!node ? [{ x: 0, y: zoom * (height + 2) }]
+      : [{ x: node.x - x, y: node.y + down * (RING + 4) - corner.y }, { x: 2 * (node.x - x), y: 0 }])
     return draw('g', { class: `badge ${lines[0].replaceAll(' ', '-')}`, transform: `translate(${x} ${y}) scale(${zoom})`, 'data-moves': moves },
       draw('rect', { x: -width / 2, width, height, rx: 4 }), ...lines.map((line, i) => draw('text', { y: LINE * (i + 1) }, line)))
   })

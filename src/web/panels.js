@@ -60,7 +60,7 @@ function drawPanel({ title, heads, rows }, crowded) {
   const head = make('tr', {}, make('td'), ...heads.map(({ id, role, old }) =>
     make('th', { scope: 'col', class: classOfRole(role) }, `node ${id} `, make('small', {}, old ? `${role}, last answer` : role))))
   const body = ordered.slice(0, ROWS_MAX).map(({ name, cells }) =>
-    make('tr', {}, make('th', { scope: 'row' }, make('div', {}, escapeInvisible(name))), ...cells.map(drawCell)))
+    make('tr', {}, name === '' ? make('td') : make('th', { scope: 'row' }, make('div', {}, escapeInvisible(name))), ...cells.map(drawCell)))
   return make('section', { class: 'replicas' }, make('h3', {}, shorten(title), legend),
     make('div', {}, make('table', {}, make('thead', {}, head), make('tbody', {}, ...body))))
 }

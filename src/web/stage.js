@@ -125,8 +125,8 @@ export class Stage extends Picture {
   /** The term stands beside the role, because large type does not fit into the circle. @param {number} id @param {Point} place */
   drawLabels(id, { y }) {
     const above = y < -1
-    const role = draw('tspan', { class: 'role' }), term = draw('tspan', { class: 'term', dx: 8 })
-    const label = draw('text', { class: 'label', y: above ? -RING - 9 : RING + 21 }, role, term)
+    const role = draw('tspan', { class: 'role' }), term = draw('tspan', { class: 'term' })
+    const label = draw('text', { class: 'label', y: above ? -RING - 9 : RING + 21 }, role, ' ', term)
     return { role, term, texts: [draw('text', { class: 'id', y: 10 }, String(id)), label] }
   }
 
