@@ -8,6 +8,7 @@ import { LINE, TEXT } from './stage.js'
 import { shortenTo, widthOf, wrapTo } from './text_width.js'
 
 const LISTED = 8 // rows
+const LIST_MAX = 100 // characters of a result
 const CARDS_MAX = 4, RESULT_LINES_MAX = 3
 const WIDTH_MIN = 256, NAMES_WIDTH_MAX = 384, WIDTH_MAX = 512, WIDTH_STEP = 32, GAP = 8 // in the picture's units
 const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
@@ -25,8 +26,12 @@ const layers = new WeakMap()
 /** In recordings of 0.3.0, a reply whose request was left out has no name. @param {Call} call */
 const callText = ({ name = 'a call', args }) => shorten([name, ...Array.from(args ?? [])].map(textOf).join(' '))
 
-/** Leaves out the quotes of field names, to save room. @param {unknown} value */
-const valueText = value => typeof value === 'string' ? value : textOf(value).replace(/([{,])"(\w+)":/g, '$1 $2: ').replace(/}$/, ' }')
+/** To save room, leaves out the quotes of field names, and counts the items of a long list, as a report does. @param {unknown} value */
+function valueText(value) {
+  const text = textOf(value)
+  if (Array.isArray(value) && value.length > 1 && text.length > LIST_MAX) return `(${value.length} items)`
+  return typeof value === 'string' ? text : text.replace(/([{,])"(\w+)":/g, '$1 $2: ').replace(/}$/, ' }')
+}
 
 /** @param {Call} call */
 const resultText = ({ outcome, value = null }) => shorten(outcome === 'waiting' ? outcome : outcome === 'unknown' ? 'no answer'
@@ -78,6 +83,7 @@ export function cardsSize({ callers }) {
   const names = shown.flatMap(({ name, call, task }) => [`${name} ✓`, `${textOf(call?.name ?? task ?? '')} …`])
   const recent = shown.flatMap(caller => callers.calls.filter(call => (call.client ?? '') === caller.name).map(call => ({ ...caller, call })))
   const whole = [...shown, ...recent].flatMap(one => [headOf(one).join('  '), one.call && !one.task ? withoutService(callText(one.call)) : ''])
+    .filter(line => widthOf(line, TEXT) < RESULT_LINES_MAX * WIDTH_MAX) // a longer one is cut in any case
   return { x: widthFor(names, NAMES_WIDTH_MAX), wholeX: widthFor([...names, ...whole], WIDTH_MAX),
     y: shown.length * (heightOf(3) + GAP), leastY: shown.length * (heightOf(2) + GAP) }
 }

@@ -69,9 +69,9 @@ function measureNodes({ count, answers, hasSides }, answerLines) {
 /** Returns the largest scale at which an extent fits. @param {Point} room @param {Point} extent */
 const scaleToFit = (room, extent) => Math.min(room.x / extent.x, room.y / extent.y)
 
-/** @param {Point} room @param {Measures} nodes @param {Needs} needs */
+/** The type exceeds its least size only if the cards stay whole. @param {Point} room @param {Measures} nodes @param {Needs} needs */
 function chooseScale(room, { smallest, pleasant }, { cards, least }) {
-  const wanted = scaleToFit(room, { x: pleasant.x + cards.x, y: Math.max(pleasant.y, cards.y) })
+  const wanted = scaleToFit(room, { x: pleasant.x + cards.wholeX, y: Math.max(pleasant.y, cards.y) })
   const most = scaleToFit(room, { x: smallest.x + cards.x, y: Math.max(smallest.y, cards.leastY) })
   return Math.min(clamp(wanted, scaleOf(least), SCALE_MAX), most) || 1 // a hidden figure has no size
 }
@@ -92,7 +92,7 @@ function plan(room, needs, answerLines) {
   const nodes = measureNodes(needs, answerLines)
   const scale = chooseScale(room, nodes, needs)
   const size = { x: room.x / scale, y: room.y / scale }
-  const cardsWidth = clamp(Math.floor(size.x - nodes.pleasant.x), needs.cards.x, needs.cards.wholeX)
+  const cardsWidth = clamp(Math.round(size.x - nodes.pleasant.x), needs.cards.x, needs.cards.wholeX)
   const { radii, marginX } = spread({ x: size.x - cardsWidth, y: size.y }, nodes)
   const frame = [-(size.x + cardsWidth) / 2, -size.y / 2, size.x, size.y].map(value => Number(value.toFixed(1)))
   const cardsLeft = Math.round(-nodes.span.x * radii.x / 2 - marginX - cardsWidth)

@@ -309,18 +309,21 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.matches('compared [1-9]%d+ texts in the picture of failover', said)
   end)
 
-  it('cuts no name, result or pinned value of any demo', function()
-    local p = P.new(1)
-    finally(function() p:close() end)
-    record_demos(p)
-    p:says('sim spec/live/page/one_bad_switch.lua --seed 1 --html ' .. p:path 'one_bad_switch.html', 0)
-    p:background(('run examples/demos/checkout.lua --show=%d'):format(p.ports[1]), 'show') -- only its show has two clusters
-    p:wait('the address of the show', function() return p:read 'show.said':find 'http://' end)
-    local code, said = P.sh(('node spec/live/page/whole_texts.mjs %s http://127.0.0.1:%d/ %s/*.html 2>&1'):format(os.getenv('SHOTS') or '-',
-      p.ports[1], p.dir))
-    assert.equal(0, code, said)
-    for _, name in ipairs { 'show', 'checkout', 'one_bad_switch' } do assert.matches('read [1-9]%d+ texts of ' .. name, said) end
-  end)
+  -- A show differs from a recording: it may run on real processes, has all clusters, and gets whole results.
+  for script in select(2, P.sh 'ls examples/demos/*.lua spec/live/page/one_bad_switch.lua'):gmatch '%S+' do
+    local name = script:match '([^/]+)%.lua$'
+    it('cuts no name, result or pinned value of the talk ' .. name, function()
+      local p = P.new(1)
+      finally(function() p:close() end)
+      local report = p:path(name .. '.html')
+      p:says(('sim %s --seed 1 --html %s'):format(script, report), 0)
+      p:background(('run %s --show=%d'):format(script, p.ports[1]), 'show', ('TMPDIR=%s '):format(p.dir))
+      p:wait('the address of the show', function() return p:read 'show.said':find 'http://' end)
+      local code, said = P.sh(('node spec/live/page/whole_texts.mjs http://127.0.0.1:%d/ %s %s 2>&1'):format(p.ports[1], report,
+        os.getenv('SHOTS') or ''))
+      assert.equal(0, code, said)
+    end)
+  end
 
   it('wraps or moves the labels of a picture', function()
     local p = P.new(0)
