@@ -48,12 +48,20 @@ function trips.queries.total(ctx, what) return ctx.db.totals:get(what) or 0 end
 return trips]]
 
 local p, clients, RELEASED
+local environment -- begins each command line
 
-local function form(version, options)
+local function form(version, options, has_tls)
   local examples = 'spec/fixtures/' .. version .. '/examples'
   RELEASED = P.released(version)
   p, clients = P.new(3), {}
   p.binary = RELEASED
+  environment = ''
+  if has_tls then
+    p:says('key new ' .. p:path 'key', 0)
+    p.times = p.times .. ' --key ' .. p:path 'key' -- every start has these options
+    environment = ('export TIDELOCK_CLUSTER_KEY=%s; '):format(p:path 'key')
+    function p:run(words, before) return P.run(self, words, environment .. (before or '')) end
+  end
   for id = 1, 3 do
     p:start(id, 'n' .. id, ('--machine @/kv.lua --machine @/queue.lua --machine @/counter.lua '):gsub('@', examples)
       .. (options or FREQUENT_SNAPSHOTS) .. ' --cluster ' .. p.line)
@@ -66,7 +74,7 @@ local function begin_clients()
   local to = p.line:gsub('%d=', '')
   for i, binary in ipairs { RELEASED, P.BIN, P.BIN } do
     local pid = p:path('client' .. i .. '.pid')
-    P.sh(('%s run spec/live/history_client.lua %s 1-%d %s > /dev/null 2>&1 & echo $! > %s'):format(binary, to, i,
+    P.sh(environment .. ('%s run spec/live/history_client.lua %s 1-%d %s > /dev/null 2>&1 & echo $! > %s'):format(binary, to, i,
       p:path('history.' .. i), pid))
     clients[i] = p:read('client' .. i .. '.pid'):match('%d+')
   end
@@ -112,8 +120,8 @@ local function check_history()
   p:says('history check ' .. p:path 'history', 0, 'linearizable')
 end
 
-local function restart(id, binary, options)
-  p:stop(id)
+local function restart(id, binary, options, signal)
+  p:stop(id, signal)
   p.binary = binary
   p:start(id, 'n' .. id, options)
   p:ready()
@@ -216,10 +224,11 @@ for _, version in ipairs { '0.8.0', '0.9.0', needs.LATEST } do describe('an upgr
     for id = 1, 3 do p:says('snapshot' .. to(id), 0) end
   end
 
-  local function roll(binary, options, after_restart)
+  -- The leader goes last, and ends by leader_signal.
+  local function roll(binary, options, after_restart, leader_signal)
     local last = leader()
     for step = 1, 3 do
-      restart((last + step - 1) % 3 + 1, binary, options)
+      restart((last + step - 1) % 3 + 1, binary, options, step == 3 and leader_signal or nil)
       await_load()
       mark()
       if after_restart then after_restart() end
@@ -270,7 +279,7 @@ for _, version in ipairs { '0.8.0', '0.9.0', needs.LATEST } do describe('an upgr
     check_history()
   end)
 
-  it('keeps open flows on the way there, on the way back, and at the switch to the newest runtime', function()
+  local function keeps_flows_and_commands(has_tls)
     local TRIPS = 4 -- that begin in each round
     local rounds, deploys = 0, 0
 
@@ -301,16 +310,36 @@ for _, version in ipairs { '0.8.0', '0.9.0', needs.LATEST } do describe('an upgr
       P.sh('kill -CONT ' .. table.concat(clients, ' '))
     end
 
-    form(version)
+    local function roll_under_pipeline(binary, options, leader_signal)
+      local name = 'pipeline' .. rounds
+      local function acknowledged() return tonumber(p:read(name .. '.said'):match '(%d+)\n$') or 0 end
+      local function await_progress()
+        local before = acknowledged()
+        p:wait('answers to the pipeline', function() return acknowledged() > before end)
+      end
+      local function after_restart()
+        next_round()
+        await_progress()
+      end
+      p:background(('run spec/live/pipelined_client.lua %s %s'):format(name, p:path(name .. '.stop')), name)
+      await_progress()
+      roll(binary, options, after_restart, leader_signal)
+      p:write(name .. '.stop', '')
+      p:wait('the end of the pipeline', function() return P.sh('test -s ' .. p:path(name .. '.status')) == 0 end)
+      assert.equal('0\n', p:read(name .. '.status'), p:read(name .. '.said'))
+      assert.equal(acknowledged(), tonumber(p:says('query counter.value ' .. name, 0)))
+    end
+
+    form(version, nil, has_tls)
     deploy()
     work 'book'
     begin_clients()
     end_stage(HELD)
-    roll(P.BIN, FREQUENT_SNAPSHOTS .. ' --runtime ' .. HELD, next_round)
+    roll_under_pipeline(P.BIN, FREQUENT_SNAPSHOTS .. ' --runtime ' .. HELD, 'KILL')
     end_stage(HELD)
-    roll(RELEASED, FREQUENT_SNAPSHOTS, next_round)
+    roll_under_pipeline(RELEASED, FREQUENT_SNAPSHOTS, 'KILL')
     end_stage(HELD)
-    roll(P.BIN, FREQUENT_SNAPSHOTS, next_round)
+    roll_under_pipeline(P.BIN, FREQUENT_SNAPSHOTS)
     end_stage(NEWEST)
     work 'approve'
     p:says(('call trips.finish %d %d'):format(rounds, TRIPS), 0)
@@ -321,5 +350,10 @@ for _, version in ipairs { '0.8.0', '0.9.0', needs.LATEST } do describe('an upgr
     local legs = TRIPS * rounds * (rounds + 1) / 2 -- a trip has one for each round since its start
     for id = 1, 3 do assert.equal(legs, tonumber(p:says('query trips.total legs --read stale' .. to(id), 0))) end
     check_history()
+  end
+
+  it('keeps open flows on the way there, on the way back, and at the switch to the newest runtime', function()
+    keeps_flows_and_commands(false)
   end)
+  if version == needs.LATEST then it('keeps them with TLS too', function() keeps_flows_and_commands(true) end) end
 end) end
