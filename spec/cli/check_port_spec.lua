@@ -90,6 +90,21 @@ describe('a write that the host does not count as a change of a constant', funct
     end)
   end
 
+  for _, write in ipairs { 'self.__index = self', "self.__index = self self.kind = 'plain'" } do
+    it('leaves the missing declaration a note, also with --strict: ' .. write, function()
+      local class = ("local Account = { kind = 'plain' } function Account:new() %s return setmetatable({}, self) end"):format(write)
+      local status, said = check('--strict', service(class, 'if n > 5 then ctx.state.rows[n] = Account:new() end'))
+      assert.equal(0, status, said)
+      assert.matches(DECLARATION, said, 1, true)
+    end)
+  end
+
+  it('does not excuse the missing declaration of another class', function()
+    local classes = 'local Account, Card = {}, {} Card.__index = Card function Account:new() self.__index = self end'
+    local status, said = check('--strict', service(classes, 'Account:new() if n > 5 then ctx.state.rows[n] = setmetatable({}, Card) end'))
+    assert.equal(1, status, said)
+  end)
+
   it('is told from a change', function()
     for _, write in ipairs { "self.kind = 'other'", 'self.tags.__index = self' } do
       local _, said = check('--constants', bank('self.__index = self ' .. write))

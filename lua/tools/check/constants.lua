@@ -35,6 +35,7 @@ local WRITTEN = '%s:%d may write to %s; add it to `constants` only if each call 
 ---@field added table<string, boolean> by name; false: the host has objected
 ---@field remedies table<string, string> by name, what to do instead of declaring it
 ---@field doubtful table<string, boolean> by name; true: calls write to it, and the host decides whether that is a change
+---@field written table<string, true> by name, the variables to which calls write, even if that changes nothing
 ---@field singletons table<string, lint.declarable> by the variable of ctx.state that begins as a copy of it
 ---@field exports lint.export[] what to paste into required files
 ---@field inherits boolean such a copy also gets the methods of later versions
@@ -196,8 +197,12 @@ local function exclude_changed(plan, loaded)
   service.look(loaded)
   for name, variable in pairs(plan.variables) do
     local tables = tables_in(variable.value, {})
+    for class in pairs(loaded.sets_own_index) do
+      if tables[class] then plan.written[name] = true end
+    end
     for _, note in ipairs(loaded.notes) do
       if note.kind == 'write' and tables[note.key] then
+        plan.written[name] = true
         plan.added[name] = false
         plan.doubtful[name] = variable.owns['function']
         plan.remedies[name] = WRITTEN:format(note.file, note.line, name)
@@ -212,7 +217,7 @@ end
 local function first_plan(bundle, is, ending, origins)
   local list, loaded = declarable.list(bundle, ending, origins)
   local plan = { is = is, bundle = bundle, ending = ending, variables = {}, declared = {}, added = {}, remedies = {}, doubtful = {},
-    singletons = {}, exports = {}, inherits = true, initials = loaded.table.vars or {},
+    written = {}, singletons = {}, exports = {}, inherits = true, initials = loaded.table.vars or {},
     holder = ending.result:gsub('%-%-[^\n]*', ''):match '^%s*([%a_][%w_]*)[%s;]*$' }
   local is_declared = {}
   for _, variable in ipairs(list) do plan.variables[variable.name] = variable end
@@ -394,6 +399,19 @@ local function conclude(plan, is_asked)
   return text_of(plan, finding, runs or {}, bundles, objections), false, objection
 end
 
+-- Whether the service needs a declaration other than those of the variables to which calls write. Services that lack only those have
+-- passed --strict in released versions, and they may be correct, so they get a note.
+---@param plan lint.plan as first_plan has returned it
+---@return boolean?
+local function needs_unwritten(plan)
+  for name in pairs(plan.written) do
+    plan.added[name] = false
+    plan.doubtful[name] = nil
+  end
+  local _, is_needed = conclude(plan)
+  return is_needed
+end
+
 local function advice(bundle, is, is_asked)
   local ending = declarable.ending_of(bundle)
   if not ending and is_asked then error('the file must run to a `return` that is outside any block', 0) end
@@ -401,6 +419,7 @@ local function advice(bundle, is, is_asked)
   local plan = first_plan(bundle, is or module.load(bundle), ending)
   if not (is_asked or next(plan.added) or next(plan.declared)) then return nil end
   local lines, is_needed, objection = conclude(plan, is_asked)
+  if is_needed and next(plan.written) then is_needed = needs_unwritten(first_plan(bundle, plan.is, ending)) end
   if not (lines and objection) then return lines, is_needed end
   add_private(plan)
   add_exports(plan)

@@ -239,7 +239,10 @@ function walk:write_module(at, one, sure, is_change)
     self.run.module.written[t] = true
     if is_change then self.result.writes[t] = true end
   end
-  if not is_change then return end
+  if not is_change then
+    if self.final and not self.run.module.third_party[self.code.file] then self.run.module.sets_own_index[one.is] = true end
+    return
+  end
   self:note_write(at, one.is, ('this %s to %s%s'):format(sure and not inside and 'writes' or 'may write', inside and 'what is in ' or '',
     self:name_table(one.is)))
 end

@@ -33,6 +33,7 @@ local module = {}
 ---@field standard table<any, string> the names of the sandbox's functions and libraries: 'table.insert'
 ---@field notes lint.finding[] of static analysis; tools/check/service.lua sets them
 ---@field written table<table, true> tables of the module that calls may change; tools/check/flow.lua adds them
+---@field sets_own_index table<table, true> classes to which the author's code assigns `self.__index = self` during calls
 
 local function set_of(list)
   local out = {}
@@ -111,7 +112,7 @@ function module.load(bundle, unwrap)
   return { mount = opened[3], kind = opened[2], version = is.version or 1, table = is, env = env, maps = maps, members = members,
     timers = field 'timers', commands = field 'commands', queries = field 'queries', dispatches = is.apply ~= nil, others = {}, calls = {},
     wants = {}, callees = {}, bundle = bundle, sources = files, main = opened[4] .. '.lua', standard = standard,
-    written = {}, library_writes = {}, unread_results = {}, tasks = field 'tasks', flows = field 'flows',
+    written = {}, sets_own_index = {}, library_writes = {}, unread_results = {}, tasks = field 'tasks', flows = field 'flows',
     third_party = find_third_party(files, opened[4] .. '.lua') }
 end
 
