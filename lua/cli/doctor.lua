@@ -17,12 +17,13 @@ local doctor = {
   },
   exits = [[0 all is well, 1 there are findings, 3 no node answers, 7 the nodes deny access. Notices about the cluster, such as flows that ended
     with an error, may be normal for a service: they are listed, and the exit code stays 0. So it does for notices about clients, such as
-    failed webhooks.]],
+    failed webhooks, and for link_slow, apply_paused and memory_pauses, which a burst of load can cause.]],
 }
 
 local CLOCK_MS = 500 -- a larger difference between clocks is a finding
 local TOKEN_NOTICE_MS = 30 * 86400000 -- as for certificates
 local ROUNDED_CLOCK_MS = 10000 -- releases before 0.4.0 write their time with nine digits
+local OF_BURSTS = { link_slow = true, apply_paused = true, memory_pauses = true } -- a healthy cluster can report these under load
 
 -- Reads metrics -> { name = value }; with labels, the name has them: 'tidelock_member_linked{member="2"}'
 local function read_metrics(lines)
@@ -215,6 +216,16 @@ local function check_tokens(leader, timeout, findings)
   end
 end
 
+---@param findings cli.finding[]
+---@return integer
+function doctor.exit_code(findings)
+  for _, one in ipairs(findings) do
+    local may_be_normal = one.node == 0 and one.severity == 'notice' or OF_BURSTS[one.code]
+    if not may_be_normal then return 1 end
+  end
+  return 0
+end
+
 function doctor.run(options, rest, cli)
   if rest[1] then cli.stop(2, 'doctor takes no arguments') end
   local timeout = cli.number(options, 'timeout', 1, 600000) or 2000
@@ -231,10 +242,7 @@ function doctor.run(options, rest, cli)
   for _, node in ipairs(nodes) do
     if is_admin and sum.writes and node.id == sum.leader and not node.down then check_tokens(node, timeout, findings) end
   end
-  local code = 0
-  for _, one in ipairs(findings) do
-    if one.node ~= 0 or one.severity ~= 'notice' then code = 1 end
-  end
+  local code = doctor.exit_code(findings)
   -- Strangers can cause these notices, so they must not decide the exit code.
   for _, one in ipairs(status.findings(nodes, 'clients')) do findings[#findings + 1] = one end
   if options.json then

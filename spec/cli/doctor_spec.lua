@@ -118,6 +118,13 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
     assert.equal(it .. 'this command used that\n', plain 'own.plain = true')
   end)
 
+  it('exits with 0 for what a burst of load causes', function()
+    local script = "print(require 'cli.doctor'.exit_code { { node = 1, code = '%s', severity = 'warning' } })"
+    for code, wanted in pairs { link_slow = '0\n', apply_paused = '0\n', memory_pauses = '0\n', link_silent = '1\n' } do
+      assert.same({ 0, wanted }, { P.sh(('%s run -e "%s" 2>&1'):format(P.BIN, script:format(code))) })
+    end
+  end)
+
   it('asks a real cluster', function()
     local p = P.new(2)
     finally(function() p:close() end)
