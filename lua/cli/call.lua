@@ -175,6 +175,8 @@ end
 ---@param name string
 ---@param cli table
 local function advise_user(options, name, cli)
+  local _, _, is_encrypted = require 'tidelock.transport'.dialer {}
+  if is_encrypted then return end -- dev has no TLS, and other nodes would log and count these questions as denials
   if client.token or client.given_token() then return end
   local c = client.new(call.addresses(options), { timeout = LOOK_MS })
   local expects_user = require 'cli.dev_users'.expects_user(c, name)

@@ -232,7 +232,7 @@ function start.run(options, rest, cli)
   local _, code, why = node.run(options, { bundles = bundles_of(options, cli), http_files = shown, reload = read_again })
   if code == 0 or why == '' then return code end
   if options.join then -- a refusal may name a command, which needs the options by which this node has reached the cluster
-    local default_ca = (os.getenv 'TIDELOCK_TLS_CA' or ''):match '.+' or 'system'
+    local default_ca = os.getenv 'TIDELOCK_TLS_CA' or 'system'
     local trusted = options['tls-ca'] or options['tls-cert'] and not options.key and default_ca or nil
     shell.remember { to = options.join, ['cluster-key'] = options.key, ['tls-ca'] = trusted, ['token-file'] = options['token-file'],
       ['tls-cert'] = options['tls-ca'] and options['tls-cert'], ['tls-key'] = options['tls-ca'] and options['tls-key'] }

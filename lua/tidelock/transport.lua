@@ -19,14 +19,10 @@ function transport.poll(sockets, seconds) return sys.poll(sockets, seconds) end
 -- The files of clients that name none, instead of those of the environment: { key = FILE, ca = FILE, cert = FILE, cert_key = FILE }
 transport.files = nil
 
--- Returns transport.files, or those of the environment. An empty TIDELOCK_CLUSTER_KEY counts as unset, except for the command of
--- `tidelock watch`, whose TIDELOCK_KEY is the key of an event.
+-- Returns transport.files, or those of the environment. TIDELOCK_CLUSTER_KEY comes first, also if it is empty: for the command of
+-- `tidelock watch`, TIDELOCK_KEY is the key of an event.
 function transport.default_files()
-  if transport.files then return transport.files end
-  local key = os.getenv 'TIDELOCK_CLUSTER_KEY'
-  local is_watch_command = os.getenv 'TIDELOCK_TOPIC' ~= nil
-  if key == '' and not is_watch_command then key = nil end
-  return { key = key or os.getenv 'TIDELOCK_KEY', ca = os.getenv 'TIDELOCK_TLS_CA' }
+  return transport.files or { key = os.getenv('TIDELOCK_CLUSTER_KEY') or os.getenv('TIDELOCK_KEY'), ca = os.getenv('TIDELOCK_TLS_CA') }
 end
 
 local contexts = {} -- for TLS, by the files

@@ -45,6 +45,16 @@ describe('a cluster with a key', function()
     return select(2, P.sh(('curl -sS -m 60 %s %s://localhost:%d/v1/kv/get?key=a 2>&1'):format(words, scheme, p.ports[id])))
   end
 
+  it('counts no denial when a service refuses an anonymous call', function()
+    p:write('crt', select(2, p:run('key cert ' .. p:path 'key')))
+    local key = ' --cluster-key ' .. p:path 'key'
+    local at_first = ' --to 127.0.0.1:' .. p.ports[1]
+    local function denials() return (assert(p:says('query tidelock.metrics' .. at_first .. key, 0):match '{code="DENIED"} (%d+)')) end
+    local before = denials()
+    assert.matches('NOT_FOUND', (select(2, p:run('call kv.cas absent 1 2 --tls-ca ' .. p:path 'crt' .. at_first))))
+    assert.equal(before, denials())
+  end)
+
   it('serves clients that trust its certificates, on every door', function()
     local _, certificates = p:run('key cert ' .. p:path 'key')
     p:write('crt', certificates)
@@ -52,7 +62,8 @@ describe('a cluster with a key', function()
     p:says('token add anonymous --role kv=read --cluster-key ' .. p:path 'key', 0)
     assert.equal('b\n', (select(2, p:run('query kv.get a --tls-ca ' .. p:path 'crt'))))
     assert.equal('b\n', (select(2, p:run('query kv.get a', ('TIDELOCK_KEY=%s '):format(p:path 'key')))))
-    assert.equal('b\n', (select(2, p:run('query kv.get a', ('TIDELOCK_CLUSTER_KEY= TIDELOCK_KEY=%s '):format(p:path 'key')))))
+    local hidden_key = ('TIDELOCK_CLUSTER_KEY= TIDELOCK_KEY=%s '):format(p:path 'key')
+    assert.matches('DENIED', (select(2, p:run('call kv.set a c', hidden_key .. ('TIDELOCK_TLS_CA=%s '):format(p:path 'crt')))))
     assert.equal('"b"\n', curl('--cacert ' .. p:path 'crt', 'https', 2))
     assert.equal('b\n', (select(2, P.sh(('redis-cli --tls --cacert %s -p %d get a 2>&1'):format(p:path 'crt', p.ports[3])))))
   end)
@@ -212,8 +223,16 @@ describe('a cluster with certificates of an authority', function()
     p:says(('members add 2=127.0.0.1:%d'):format(p.ports[2]) .. first, 0)
     p:start(2, 'n2', '--join 127.0.0.1:' .. p.ports[1] .. shown)
     p:says('status --wait --up 1,2 --timeout 20000', 0) -- a node that is only invited is no member yet
-    p.binary = ('env TIDELOCK_TLS_CA= SSL_CERT_FILE=%s %s'):format(p:path 'ca.crt', P.BIN)
-    p:says('status --wait --timeout 20000' .. first .. shown, 0) -- an empty variable is unset, so the system's certificates count
+  end)
+
+  it('is not expected by a command with an empty TIDELOCK_TLS_CA, which warns that --tls-cert is unused', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    certify(p)
+    p:start(1, 'n1', SET .. '--cluster ' .. p.line)
+    p:ready()
+    p.binary = 'env TIDELOCK_TLS_CA= ' .. P.BIN
+    p:says(('status --tls-cert %s --tls-key %s'):format(p:path 'node.crt', p:path 'node.key'), 0, 'connects without TLS')
   end)
 
   it('has them for members, and for who makes the first token', function()
