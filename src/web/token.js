@@ -20,7 +20,7 @@ export function askForToken(refusal) {
     remember(field.value.trim())
     location.reload()
   }
-  document.querySelector('header').after(make('form', { id: 'token', submit },
+  document.querySelector('header').after(make('form', { id: 'token', 'aria-label': 'Access', submit },
     make('label', { for: field.id }, 'Token'), field, make('button', {}, 'Enter'), make('small', { role: 'alert' }, refusal.message)))
   field.focus()
 }

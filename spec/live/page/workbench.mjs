@@ -24,10 +24,14 @@ const TABLE = [
   ['e', '" padded"', '"true"', '', '', ''],
   ['f', '"a\\nb"', '"{}"', '', '', '']]
 
+function save(addedCode) {
+  writeFileSync(`${file}.new`, original.replace(/return bench\n$/, `${addedCode}return bench\n`))
+  renameSync(`${file}.new`, file)
+}
+
 async function addQueries(...names) {
   const queries = names.map(name => `bench.queries.${name} = { args = '', run = function() return 1 end }\n`)
-  writeFileSync(`${file}.new`, original.replace(/return bench\n$/, `${queries.join('')}return bench\n`))
-  renameSync(`${file}.new`, file)
+  save(queries.join(''))
   await until(`${all('.offer')}.length === ${3 + names.length}`)
 }
 
@@ -155,6 +159,17 @@ await step('does not call the fields of a row missing if it cannot read them', a
   await until(`document.getElementById('data-rows').textContent.includes('MessagePack')`)
   const marks = await run(`${all('#data-rows td code', 'document')}.map(code => getComputedStyle(code, '::before').content)`)
   assert.deepEqual(marks, Array(4).fill('none'))
+})
+
+await step('keeps the rows in sight beside many maps and variables', async () => {
+  const names = Array.from({ length: 40 }, (_, i) => `a_rather_long_name_${i}`)
+  const declarations = names.map(name => `bench.state.${name}_map = 'map'\nbench.vars.${name} = 0\n`)
+  save(`bench.vars = {}\n${declarations.join('')}`)
+  await page.go(address)
+  await until(`${all('#data-variables button')}.length === 12 && ${all('#data-rows tr')}.length >= 5`)
+  const [row, table, panel] = await Promise.all(['#data-rows tr:nth-child(5)', '#data-table', '#panel'].map(boxOf))
+  assert.ok(row.bottom <= table.bottom && table.bottom <= panel.bottom)
+  await checkPanels()
 })
 
 await browser.close()
