@@ -38,6 +38,13 @@ use_earlier_releases() {
   git ls-files spec/support/released.mk | xargs -r sed -i -E "/^RELEASES :=/s/ [^ ]+:$release\$//"
 }
 
+# A spec cannot use the programs of a group that it does not declare, and the release's specs know only the release's groups.
+use_released_groups() {
+  [ -e spec/support/needs.lua ] || return 0
+  git show "$release:src/package/needs.mk" > build/released-needs.mk
+  sed -i "s|read 'src/package/needs.mk'|read 'build/released-needs.mk'|" spec/support/needs.lua
+}
+
 public_specs() {
   git ls-tree -r --name-only "$release" spec/cli | grep '_spec\.lua$'
   git grep -LE "$INTERNALS" "$release" -- 'spec/live/*_spec.lua' 'spec/lua/*_spec.lua' | cut -d: -f2
@@ -70,6 +77,7 @@ sed -n 's/^hangs: //p' "$results/cases" > "$results/hanging"
 build_tree
 use_released_manual
 use_earlier_releases
+use_released_groups
 if [ $# = 0 ]; then
   public_specs > "$results/files"
   cp "$results/listed" "$results/expected"
