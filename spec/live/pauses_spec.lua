@@ -71,7 +71,13 @@ describe('a node whose rows are rewritten during a snapshot', function()
     assert.is_true(snapshot_nice() > 0)
   end)
 
-  it('pauses above that, gives the format up, and says so', function()
+  it('keeps its format above that, while the state and the old rows are within 80%', function()
+    begin_snapshot(13)
+    fill(1, 7, 'b')
+    assert.same({ 0, 0 }, { status().memory_pauses.count, status().snapshot.index })
+  end)
+
+  it('pauses above 80%, gives the format up, and says so', function()
     begin_snapshot(13)
     assert.equal(0, snapshot_nice())
     fill(1, 13, 'b')
@@ -83,7 +89,7 @@ describe('a node whose rows are rewritten during a snapshot', function()
     assert.is_true(tonumber(metrics:match '\ntidelock_memory_pause_seconds_total (%S+)') >= 2)
     assert.matches('applied no entries for %d+ ms', p:read 'n1.log')
     local peak_mib = tonumber(select(2, P.sh(('cat /proc/%d/status'):format(p.pids[1].pid))):match 'VmHWM:%s*(%d+)') / 1024
-    assert.is_true(peak_mib < status().service.limits.state_bytes / 2 ^ 20 + 96 + 19, peak_mib)
+    assert.is_true(peak_mib < 0.8 * 512 + 48 + 19, peak_mib)
   end)
 
   it('begins a snapshot of low priority again if the state outgrows 40% meanwhile', function()

@@ -79,6 +79,7 @@ struct replica_config {
     bool limits_clock_jumps;
     bool link_deadlines;
     struct tree_room view_room;
+    uint64_t format_room_bytes;
 };
 
 enum { EVENT_LABELS = 8, EVENT_LABEL_BYTES = 64 };
