@@ -175,8 +175,6 @@ end
 ---@param name string
 ---@param cli table
 local function advise_user(options, name, cli)
-  local _, _, is_encrypted = require 'tidelock.transport'.dialer {}
-  if is_encrypted then return end -- dev has no TLS, and other nodes would log and count these questions as denials
   if client.token or client.given_token() then return end
   local c = client.new(call.addresses(options), { timeout = LOOK_MS })
   local expects_user = require 'cli.dev_users'.expects_user(c, name)
@@ -412,7 +410,7 @@ function call.go(list, cli, is_query)
     end
     if err.code == 'BAD_ARGS' and not options.json and reasons.match(err.message, 'undeclared_arguments') then
       say_usage(name, options, cli, is_query)
-    elseif not options.json and is_from_service(err) then
+    elseif not options.json and is_from_service(err) and not reasons.match(err.message, 'needs_token') then
       advise_user(options, name, cli)
     end
     if code == 4 and flags.seq then

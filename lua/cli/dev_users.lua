@@ -84,12 +84,14 @@ end
 ---@param name string MOUNT.NAME
 ---@return boolean
 function dev_users.expects_user(client, name)
+  -- Other nodes may refuse the list of tokens, and would log and count that as a denial.
+  local status = client:status()
+  if not (status and status.dev_logins) then return false end
   local has_dev_token = false
   for _, token in ipairs(client:query 'tidelock.tokens' or {}) do
     if token.name == require 'cli.token'.DEV then has_dev_token = true end
   end
-  local status = has_dev_token and client:status()
-  if not status or status.refuses_dev_logins then return false end -- a restored backup of dev may have the token too
+  if not has_dev_token then return false end
   local mount, function_name = name:match '^([^.]+)%.(.+)$'
   local service = (client:query 'tidelock.commands' or {})[mount]
   local offer = service and (service.commands[function_name] or service.queries[function_name])

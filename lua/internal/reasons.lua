@@ -15,6 +15,7 @@ reasons.PATTERNS = {
   rebuild_lacks_majority = { '^without this node no majority can agree' },
   archived_elsewhere = { '^(.*); another node may have it$' },
   not_query = { ' is a command: call it$' },
+  needs_token = { '^this needs a token with the role ' },
   undeclared_arguments = { "^argument '[%w_]+': ", '^argument %d+: ', "^there is no argument '", '^too many arguments: at most %d+$' },
   returns_nothing = { 'a module returns a table, not nothing$' },
   slow_load = { 'is spent while the module is loaded' },

@@ -13,6 +13,7 @@ local SOURCES = {
   rebuild_lacks_majority = { { 'replica/state/rebuild.c', 'without this node no majority can agree on a snapshot' } },
   archived_elsewhere = { { 'storage/archive/past_read.c', 'file %s: entry %llu is damaged; another node may have it"', 'log-1', 7 } },
   not_query = { { 'machine/query.c', '%.*s is a command: call it"', 'kv.set' } },
+  needs_token = { { 'replica/requests/access.c', 'this needs a token with the role %s%s', 'write', ' for kv' } },
   undeclared_arguments = {
     { 'script/module/args_push.c', "argument '%s': %s", 'key', 'is missing' },
     { 'script/module/args_push.c', 'argument %u: %s', 1, 'is no value' },

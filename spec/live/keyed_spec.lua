@@ -59,6 +59,24 @@ describe('a cluster that had a key', function()
   end)
 end)
 
+describe('an anonymous call that fails', function()
+  for _, case in ipairs { { 'kv=write', 'NOT_FOUND', 0 }, { 'kv=read', 'DENIED', 1 }, { 'other=work', 'DENIED', 1 } } do
+    local role, code, denials = unpack(case)
+    it(('causes no further denial with the role %s'):format(role), function()
+      local p = processes.new(1)
+      finally(function() p:close() end)
+      p:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. p.line)
+      p:ready()
+      local as_admin = ' --token-file ' .. p:write('admin', p:says('token add root --role admin', 0):match '%S+')
+      p:says('token add anonymous --role ' .. role .. as_admin, 0)
+      local function count() return tonumber(p:says('query tidelock.metrics' .. as_admin, 0):match '{code="DENIED"} (%d+)') end
+      local before = count()
+      assert.matches(code, (select(2, p:run 'call kv.cas absent 1 2')))
+      assert.equal(before + denials, count())
+    end)
+  end
+end)
+
 describe('the logins of dev', function()
   it("are refused by a node that dev did not start, unlike those of an operator's issuer named dev", function()
     local p = processes.new(1)

@@ -122,7 +122,9 @@ static struct pack_fields pack_status(struct node *node, const struct request *r
         pack_put_u64(status, "at_client_limit", node->door.clients_max);
     if (replica_misses_key(node->replica))
         pack_put_boolean(status, "key_missing", true);
-    if (!node->options->dev_logins && login_has_dev_key(replica_issuers(node->replica)))
+    if (node->options->dev_logins)
+        pack_put_boolean(status, "dev_logins", true);
+    else if (login_has_dev_key(replica_issuers(node->replica)))
         pack_put_boolean(status, "refuses_dev_logins", true);
     if (node->joining != NULL && node->joining->stray.address[0] != 0)
         pack_put_string(status, "stray_at_join", node->joining->stray.why);
