@@ -137,6 +137,16 @@ function flow_actions.reopen(c, mount, id, options, cli)
   return 0
 end
 
+---@param c tidelock.client
+---@param mount string
+---@param id string
+---@return boolean
+local function has_ended_for_good(c, mount, id)
+  local shown = c:query(mount .. '.tasks.show', id, 1)
+  if not shown or shown.state ~= 'ended' then return false end
+  return shown.error ~= nil and shown.error.code == 'CANCELLED' and shown.kept == nil
+end
+
 --- Ends a flow for good, without its `cancel`. One that has ended with an error is reopened in the same entry, because a deploy
 --- after a separate reopening would continue it.
 ---@param c tidelock.client
@@ -147,13 +157,26 @@ end
 ---@return integer status
 function flow_actions.settle(c, mount, id, options, cli)
   local reopen, cancel = mount .. '.tasks.reopen', mount .. '.tasks.cancel'
+  local shown, problem = c:query(mount .. '.tasks.show', id, 1)
+  if not shown then return refused(c, mount, assert(problem), options, cli, true) end
   local value, err, index = c:raw(cancel, wire.pack { id, true }, {})
   if err and err.code == 'NOT_FOUND' then
     value, err, index = c:raw('tidelock.batch', wire.pack { { reopen, { id } }, { cancel, { id, true } } }, {})
   end
-  if not value then return refused(c, mount, assert(err), options, cli) end
+  -- A repetition succeeds, because the answer to the first attempt may have been lost.
+  local is_repeated = err and err.code == 'CONFLICT' and has_ended_for_good(c, mount, id)
+  if err and not is_repeated then
+    err.message = err.message and err.message:gsub('so it cannot be reopened$', 'so there is nothing to settle')
+    return refused(c, mount, err, options, cli)
+  end
+  if value and shown.tasks and shown.tasks[1] then
+    cli.say('warning: the flow was waiting for a task. If a worker has already taken it, it can still take effect; ',
+      'look for its result with: tidelock tasks ', mount, ' --state late')
+  end
   if options.json then
-    call.print_answer(options, wire.pack(true), index)
+    call.print_answer(options, wire.pack(not is_repeated), index)
+  elseif is_repeated then
+    cli.say_verbatim('flow ', id, ' was already settled, or cancelled to its end; nothing was changed')
   else
     cli.say_verbatim('flow ', id, ' is settled: it has ended with CANCELLED, and cannot be reopened')
   end

@@ -44,7 +44,7 @@ local tasks = {
     { '--run ID', "with --pending: run a timer now, or add one run of a schedule. With --flows: end one flow's sleep or timeout" },
     { '--cancel ID', 'end a task or flow with the error CANCELLED, or discard a failed or pending timer, or a failed or late task' },
     { '--force', 'with --cancel: end a flow at once, without running its function cancel' },
-    { '--settle ID', 'end one flow for good, without its function cancel, even if it has already ended with an error' },
+    { '--settle ID', 'end one flow for good and discard its history, without its function cancel, even if it has ended with an error' },
     { '--yes', 'do not ask for confirmation; `all` needs it without a terminal' },
     { '--release', 'let workers take tasks again after a restore' },
     common.to(), common.timeout '5s',
@@ -452,7 +452,8 @@ function tasks.run(options, words, cli)
   if flag and not mount then cli.stop(2, 'name the mount, like: tidelock tasks shop ', flag) end
   if options.force and not options.cancel then cli.stop(2, '--force needs --cancel') end
   if not mount and (action or options.flows or of_list) then
-    cli.stop(2, 'name the mount, like: tidelock tasks shop --', action == 'release' and action or action and action .. ' 17' or 'state failed')
+    local example_id = (action == 'reopen' or action == 'settle') and ' order-5' or action == 'release' and '' or ' 17'
+    cli.stop(2, 'name the mount, like: tidelock tasks shop --', action and action .. example_id or 'state failed')
   end
   if options.code then
     options.flows = true

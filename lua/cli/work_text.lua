@@ -135,7 +135,7 @@ function work.details(shown)
   elseif shown.kept == false then
     lines[#lines + 1] = 'its input and history are gone: it ended before runtime 8, was too large, or made room for newer ones'
   elseif shown.state == 'ended' then
-    lines[#lines + 1] = 'its input and history are gone: only a flow that ends with an error keeps them, from runtime 8 on'
+    lines[#lines + 1] = 'its input and history are gone: only a flow that can be reopened keeps them, from runtime 8 on'
   end
   return lines
 end
