@@ -28,7 +28,9 @@ static uint64_t slice_bytes(const struct replica *replica)
 /* Such a snapshot may need all the memory for old rows, so a scrub beside it would cause a pause. It checks all rows too. */
 static bool snapshot_holds_much(const struct replica *replica)
 {
-    return replica->snapshots.writer.frozen != NULL && replica->machine.view_bytes > replica->machine.footprint / 2;
+    const bool can_pause = replica->config.view_room.views != 0;
+    return can_pause && replica->snapshots.writer.frozen != NULL &&
+           replica->machine.view_bytes > replica->machine.footprint / 2;
 }
 
 static bool may_scrub(const struct replica *replica)
