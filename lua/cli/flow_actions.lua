@@ -159,9 +159,9 @@ function flow_actions.settle(c, mount, id, options, cli)
   local reopen, cancel = mount .. '.tasks.reopen', mount .. '.tasks.cancel'
   local shown, problem = c:query(mount .. '.tasks.show', id, 1)
   if not shown then return refused(c, mount, assert(problem), options, cli, true) end
-  local value, err, index = c:raw(cancel, wire.pack { id, true }, {})
+  local _, err, index = c:raw(cancel, wire.pack { id, true }, {})
   if err and err.code == 'NOT_FOUND' then
-    value, err, index = c:raw('tidelock.batch', wire.pack { { reopen, { id } }, { cancel, { id, true } } }, {})
+    _, err, index = c:raw('tidelock.batch', wire.pack { { reopen, { id } }, { cancel, { id, true } } }, {})
   end
   -- A repetition succeeds, because the answer to the first attempt may have been lost.
   local is_repeated = err and err.code == 'CONFLICT' and has_ended_for_good(c, mount, id)
@@ -169,8 +169,9 @@ function flow_actions.settle(c, mount, id, options, cli)
     err.message = err.message and err.message:gsub('so it cannot be reopened$', 'so there is nothing to settle')
     return refused(c, mount, err, options, cli)
   end
-  if value and shown.tasks and shown.tasks[1] then
-    cli.say('warning: the flow was waiting for a task. If a worker has already taken it, it can still take effect; ',
+  local may_have_task = is_repeated or shown.tasks and shown.tasks[1]
+  if may_have_task then
+    cli.say('warning: if a worker has already taken a task of this flow, it can still take effect; ',
       'look for its result with: tidelock tasks ', mount, ' --state late')
   end
   if options.json then
