@@ -28,7 +28,7 @@ static uint64_t slice_bytes(const struct replica *replica)
 /* Such a snapshot may need all the memory for old rows, so a scrub beside it would cause a pause. It checks all rows too. */
 static bool snapshot_holds_much(const struct replica *replica)
 {
-    const bool can_pause = replica->config.view_room.views != 0;
+    const bool can_pause = replica->config.view_room.views != 0; /* most simulated nodes cannot */
     return can_pause && replica->snapshots.writer.frozen != NULL &&
            replica->machine.view_bytes > replica->machine.footprint / 2;
 }
