@@ -112,6 +112,22 @@ describe('a node that replays its log', function()
     w:until_true('node 2 leads', function() return w:leader() == 2 end, 8 * TIMEOUT_MS)
   end)
 
+  it('keeps the leadership on slow disks if its replay ends sooner than an election would', function()
+    local w = open()
+    replay(w, 0, 9 * TIMEOUT_MS)
+    w:run(TIMEOUT_MS)
+    C.replica_world_stall(w.world, 1, 2, true)
+    assert.is_true(w:call(1, 'counter.add', 'n').ok)
+    for node = 0, 2 do C.replica_world_throttle(w.world, node, TIMEOUT_MS) end
+    w:crash(1)
+    w:until_true('node 0 leads', function() return w:leader() == 0 end, 8 * TIMEOUT_MS)
+    local before = term(w)
+    w:until_true('node 2 has applied the first entry', function() return w:status(2).applied == w:status(0).last end, 8 * TIMEOUT_MS)
+    assert.is_true(w:report(0).catching_up_blocks_writes)
+    w:run(10 * TIMEOUT_MS)
+    assert.same({ 0, before }, { w:leader(), term(w) })
+  end)
+
   it('leads without further elections if all voters replay', function()
     local w = open()
     for node = 0, 2 do replay(w, node) end
