@@ -50,7 +50,8 @@ class Blocking(unittest.TestCase):
         self.assertEqual({'a': 1}, self.db.box.echo(a=1))
 
     def test_keywords_are_not_marked_for_a_node_that_does_not_announce_it(self):
-        unknown = property(lambda _: {'by_name'}, lambda *_: None)
+        # A connection that opens meanwhile outlives the patch, so it must still get its own attribute.
+        unknown = property(lambda _: {'by_name'}, lambda connection, value: vars(connection).update(unknown_options=value))
         with unittest.mock.patch('tidelock._connection.Connection.unknown_options', unknown, create=True):
             self.assertEqual({'id': 1, 'meta': {'title': 'x'}}, self.db.box.bind(1, title='x'))
 
