@@ -80,12 +80,14 @@ describe('a link that goes silent in a proxy', function()
         p:transfer(1)
         for _ = 1, 3 do p:store(1, 500000) end
         for id = 1, 2 do p:says('snapshot --to 127.0.0.1:' .. p.ports[id], 0) end
-        p:order(('trap(3, { beside = 2, %s })'):format(trap))
+        p:stop(2, 'KILL') -- so that only node 1 dials, and its second link is the one for the snapshot
+        p:order(('trap(3, { beside = 1, %s })'):format(trap))
         p:start_nodes(3)
       end
       for _, p in ipairs(clusters) do
         wait_logged(p, 3, 'installed the snapshot')
-        assert.is_true(p:has_logged(1, SILENT .. ' on the link for a snapshot') or p:has_logged(2, SILENT .. ' on the link for a snapshot'))
+        assert.is_true(p:has_logged(1, SILENT .. ' on the link for a snapshot'), p:read 'n1.log')
+        p:start_nodes(2)
         p:stop(1, 'KILL')
         p:store(3, 1)
       end

@@ -12,7 +12,7 @@ local BURST_S = 0.1 -- a direction that was idle may send this much at once
 ---@class relay.Trap when a connection goes silent
 ---@field turns? integer after its sides have taken so many turns to send
 ---@field bytes? integer after it has carried so many bytes
----@field beside? integer the trap waits for a connection that begins while so many others to the node are open
+---@field beside? integer the trap waits for a connection that begins while so many others to the node are in use
 
 ---@class relay.Connection
 ---@field node integer
@@ -100,7 +100,11 @@ end
 ---@return relay.Trap?
 local function take_trap(node)
   local traps = nodes[node].traps
-  if traps[1] and #open_connections(node) > (traps[1].beside or 0) then return table.remove(traps, 1) end
+  local in_use = 0
+  for _, connection in ipairs(open_connections(node)) do
+    if connection.bytes > 0 then in_use = in_use + 1 end
+  end
+  if traps[1] and in_use >= (traps[1].beside or 0) then return table.remove(traps, 1) end
 end
 
 ---@return boolean is_open
