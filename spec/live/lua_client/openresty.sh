@@ -19,9 +19,23 @@ http {
   access_log off;
 $(printf '  %s_temp_path temporary;\n' client_body proxy fastcgi uwsgi scgi)
   lua_socket_log_errors off;
-  ${TRUSTED:+lua_ssl_protocols TLSv1.3; lua_ssl_trusted_certificate $TRUSTED;}
   lua_package_path "$usr/share/lua/5.1/?.lua;$LUA_PATH";
-  init_worker_by_lua_block { assert(ngx.timer.at(0, dofile 'spec/live/lua_client/openresty.lua', $(printf '[[%s]], ' "$@") nil)) }
+  # The nginx of Debian testing crashes at its start if this level has both init_worker_by_lua and lua_ssl_trusted_certificate.
+  # So the worker sends itself a request, and the script's timer inherits the settings of that location.
+  init_worker_by_lua_block {
+    assert(ngx.timer.at(0, function()
+      local socket = assert(ngx.socket.connect [[unix:$prefix/start]])
+      assert(socket:send 'GET /\n')
+      socket:receive '*a'
+    end))
+  }
+  server {
+    listen unix:$prefix/start;
+    location / {
+      ${TRUSTED:+lua_ssl_protocols TLSv1.3; lua_ssl_trusted_certificate $TRUSTED;}
+      content_by_lua_block { assert(ngx.timer.at(0, dofile 'spec/live/lua_client/openresty.lua', $(printf '[[%s]], ' "$@") nil)) }
+    }
+  }
 }
 END
 LD_LIBRARY_PATH=$usr/libraries exec "$usr/sbin/nginx" -e stderr -p "$prefix" -c nginx.conf
