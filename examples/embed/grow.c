@@ -2,6 +2,7 @@
  *     cc -pthread grow.c $(pkg-config --cflags --libs tidelock) && ./a.out */
 #include <stdatomic.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "memory_disk.h"
 #include "pair_transport.h"
@@ -22,10 +23,11 @@ static void on_answer(void *result, const struct tidelock_answer *answer)
     *(atomic_long *)result = answer->code != NULL ? -1 : atol(answer->value);
 }
 
-/* Calls `name`, or deploys the source `args` if that is NULL. All of these requests are idempotent, so it repeats them. */
+/* Calls `name`, or deploys the source `args` if that is NULL. All of these requests are idempotent, so it repeats them.
+ * The clock limits that, because the other thread's answers end each wait early. */
 static long call(struct tidelock *node, const char *name, const char *args)
 {
-    for (int attempt = 0; attempt < 600; attempt++, tidelock_poll(node, 50)) {
+    for (const time_t deadline = time(NULL) + 60; time(NULL) < deadline; tidelock_poll(node, 50)) {
         atomic_long result = -2;
         if ((name != NULL ? tidelock_call(node, name, args, NULL, on_answer, &result)
                           : tidelock_deploy(node, &(struct tidelock_service){.source = args}, NULL, on_answer,
