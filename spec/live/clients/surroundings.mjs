@@ -48,7 +48,7 @@ async function forwarder(host = '127.0.0.1', port = 0) {
 // The client's clock stops after `ms`, so a client that needs to wait longer never ends.
 function limitClock(ms) {
   const now = performance.now.bind(performance), limit = now() + ms
-  performance.now = () => Math.min(now(), limit)
+  Object.defineProperty(performance, 'now', { value: () => Math.min(now(), limit), configurable: true }) // read-only in Node.js 18
 }
 
 // The name moves from a forwarder to the node itself. The program's own `dns.lookup` gives its answers through `deliver`.
