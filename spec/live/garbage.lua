@@ -1,8 +1,11 @@
 -- garbage.lua: random and mutated bytes on every port of a cluster; honest clients must not notice.
 --
---   tidelock run spec/live/garbage.lua FRAMES
+--   tidelock run spec/live/garbage.lua FRAMES [GROWTH_KIB]
+--
+-- GROWTH_KIB limits how much each node's memory may grow. Omit it for a build with a sanitizer, whose allocator holds freed blocks back.
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local frames = tonumber(arg[1])
+local growth_kib = arg[2] and assert(tonumber(arg[2])) or math.huge
 local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'live', direct = true }
 math.randomseed(7)
 
@@ -52,7 +55,7 @@ local ok, why = pcall(function()
   for id, node in ipairs(c:nodes()) do
     assert(node:alive(), 'node ' .. id .. ' died')
     local now = memory(node)
-    assert(now < rss[id] + 20000, ('node %d grew from %d to %d KiB'):format(id, rss[id], now))
+    assert(now < rss[id] + growth_kib, ('node %d grew from %d to %d KiB'):format(id, rss[id], now))
   end
   assert(not select(2, c:call('kv.set', 'a', 2)))
 end)

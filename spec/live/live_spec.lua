@@ -1,4 +1,6 @@
 -- live_spec.lua: real processes on loopback, driven by scripts that the binary itself runs.
+local P = require 'spec.support.processes'
+
 local CLOSED = '127.0.0.1:' .. require 'spec.support.closed_port'()
 local tidelock = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 
@@ -46,7 +48,13 @@ describe('three real nodes', function()
   end)
 
   it('survive thousands of random and mutated frames', function()
-    local code, text = run('run spec/live/garbage.lua 3000', require 'spec.support.processes'.NODE_BUILD .. '/tidelock')
+    local code, text = run('run spec/live/garbage.lua 3000', P.NODE_BUILD .. '/tidelock')
+    assert.equal(0, code, text)
+  end)
+
+  it('do not grow in memory under random and mutated frames', function()
+    if tidelock:find 'asan' then return pending 'a sanitizer replaces the allocator' end
+    local code, text = run('run spec/live/garbage.lua 3000 20000')
     assert.equal(0, code, text)
   end)
 
