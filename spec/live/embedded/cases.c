@@ -350,7 +350,7 @@ static void many_threads(void)
         EXPECT(callbacks[i] == 1 && results[i + 1] == 1);
 }
 
-static atomic_bool racing = true;
+static atomic_bool racing;
 
 static void count_outcome(void *context, const struct tidelock_answer *answer)
 {
@@ -380,11 +380,14 @@ static void end_race(void *context, const struct tidelock_error *why)
 
 static void begin_race(void)
 {
+    const int enough = succeeded + 3000;
+    stops = 0;
+    racing = true;
     options.on_stop = end_race;
     open_node();
     for (int i = 0; i < THREADS; i++)
         EXPECT(pthread_create(&threads[i], NULL, call_until_stopped, NULL) == 0);
-    while (succeeded < 3000)
+    while (succeeded < enough)
         EXPECT(tidelock_poll(node, -1) >= 0);
 }
 
@@ -407,7 +410,7 @@ static void race_with_close(void)
     check_race();
 }
 
-static void race_with_failure(void)
+static void fail_disk_in_race(void)
 {
     struct rlimit limit;
     EXPECT(getrlimit(RLIMIT_FSIZE, &limit) == 0);
@@ -415,11 +418,21 @@ static void race_with_failure(void)
     EXPECT(setrlimit(RLIMIT_FSIZE, &(struct rlimit){1000, limit.rlim_max}) == 0); /* the log's writes fail */
     while (tidelock_poll(node, -1) >= 0)
         continue;
-    EXPECT(reason.code == TIDELOCK_FAILED && reason.message[0] != 0 && unknown > 0);
+    EXPECT(reason.code == TIDELOCK_FAILED);
+    EXPECT(reason.message[0] != 0);
     EXPECT(tidelock_call(node, "kv.count", NULL, NULL, note, NULL) == 0);
     tidelock_close(node);
     EXPECT(setrlimit(RLIMIT_FSIZE, &limit) == 0);
     check_race();
+}
+
+/* If this thread stalls, the callers wait for it to poll, and the write that fails can be a seal's, with no call in
+ * flight. Such a round is checked like any other, but the case needs one that leaves an outcome unknown. */
+static void race_with_failure(void)
+{
+    for (int round = 0; round < 10 && unknown == 0; round++)
+        fail_disk_in_race();
+    EXPECT(unknown > 0);
 }
 
 static void close_inside(void *context, const struct tidelock_answer *answer)
