@@ -53,7 +53,7 @@ describe('three real nodes', function()
   end)
 
   it('do not grow in memory under random and mutated frames', function()
-    if tidelock:find 'asan' then return pending 'a sanitizer replaces the allocator' end
+    if tidelock:find '[at]san' then return pending 'a sanitizer replaces the allocator' end
     local code, text = run('run spec/live/garbage.lua 3000 20000')
     assert.equal(0, code, text)
   end)

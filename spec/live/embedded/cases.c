@@ -497,7 +497,6 @@ static void note_drop(void *context, int level, const char *line)
 static void unpolled(void)
 {
     struct seen live = {0};
-    struct rusage usage;
     char *args = large_arguments(900000);
     EXPECT(sem_init(&dropped, 0, 0) == 0);
     options.log = note_drop;
@@ -511,7 +510,10 @@ static void unpolled(void)
     for (; accepted < 2000; accepted++) /* 1.8 GB of answers */
         EXPECT(tidelock_query(node, "kv.get", "[\"large\"]", PATIENT, count_outcome, NULL) != 0);
     EXPECT(sem_wait(&dropped) == 0);
+#ifndef __SANITIZE_ADDRESS__ /* ASan holds freed blocks back, so the peak would not be the library's */
+    struct rusage usage;
     EXPECT(getrusage(RUSAGE_SELF, &usage) == 0 && usage.ru_maxrss < 256 * 1024);
+#endif
     SAME(await(&live, 2), "LOST");
     SAME(call("kv.count", NULL, NULL), "1");
     EXPECT(answered == accepted && succeeded < accepted && unknown == 0 && stops == 0);
