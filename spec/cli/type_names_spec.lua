@@ -75,7 +75,14 @@ describe('generated types #long', function()
     end
     p:write('new/uses.lua', table.concat(lines, '\n') .. '\nreturn uses\n')
     local _, said = P.sh(('lua-language-server --check @/new --checklevel Hint --logpath @/log --metapath @/meta 2>&1'):gsub('@', p.dir))
-    assert.equal(mistakes, select(2, said:gsub('param%-type%-mismatch', '')), said)
+    -- On a busy machine the server checks a file more than once and prints its warnings again, so each line counts once.
+    local is_reported, reported = {}, 0
+    for line, code in said:gmatch 'uses%.lua:(%d+):.-%((%l+%-[%l-]+)%)' do
+      assert.equal('param-type-mismatch', code, said)
+      if not is_reported[line] then reported = reported + 1 end
+      is_reported[line] = true
+    end
+    assert.equal(mistakes, reported, said)
     assert.truthy(said:find('%f[%d]' .. mistakes .. ' problems'), said)
   end)
 end)
