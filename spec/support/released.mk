@@ -1,9 +1,9 @@
 # The releases, built from this repository's history: specs run them beside this build. spec/support/needs.lua reads the lists too.
-RELEASES := 0.1.0:02f887f 0.2.0:21ac385f 0.3.0:3f818255 0.4.0:9aa50b23 0.5.0:65fc317e 0.6.0:1e2a450c 0.7.0:46c15993 0.8.0:f08dbfbd 0.9.0:095ee835 0.10.0:de91ae85
+RELEASES := 0.1.0:02f887f 0.2.0:21ac385f 0.3.0:3f818255 0.4.0:9aa50b23 0.5.0:65fc317e 0.6.0:1e2a450c 0.7.0:46c15993 0.8.0:f08dbfbd 0.9.0:095ee835 0.10.0:de91ae85 0.11.0:d2ce2776
 VERSIONS := $(foreach release,$(RELEASES),$(firstword $(subst :, ,$(release))))
 RELEASED := $(filter-out $(VERSIONS),$(subst :, ,$(RELEASES)))
 # `make test-more` upgrades from the latest release, and from the last one with an older runtime than that.
-RECENT_VERSIONS := 0.9.0 0.10.0
+RECENT_VERSIONS := 0.9.0 0.11.0
 binaries_of = $(foreach version,$(1),$(patsubst $(version):%,build/released/%/tidelock,$(filter $(version):%,$(RELEASES))))
 # needs.lua knows which releases cannot run on this machine. Use these two only in recipes, where LuaJIT is installed.
 UNUSABLE = $(shell luajit -e "for version in pairs(require('spec.support.needs').UNUSABLE) do print(version) end")

@@ -32,7 +32,7 @@ extern "C" {
 struct tidelock;
 struct tidelock_disk;
 
-/* Returns the library's version, such as "0.11.0". */
+/* Returns the library's version, such as "0.12.0". */
 const char *tidelock_version(void);
 
 /* --- opening and closing -------------------------------------------------------------------------------------- */

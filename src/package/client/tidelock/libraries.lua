@@ -2,7 +2,7 @@
 local libraries = {}
 
 -- The rock's minor version. Later libraries keep their interface, but earlier ones may lack a part of it.
-local SERIES = '0.11'
+local SERIES = '0.12'
 
 ---@param version string
 ---@return integer rank greater for a later minor version
