@@ -12,7 +12,7 @@ for folder in output_of('dirname src/replica/*/*.c | uniq'):gmatch('([%w_]+)\n')
 
 -- Returns the compiler's command for code of `owner`, in which the parts of all other folders are const.
 local function compiler(owner)
-  local words = { [[cc -fsyntax-only -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='""' -Isrc -Werror '-DOWNED_BY(folder)=OWNER_##folder']] }
+  local words = { [[$CC -fsyntax-only -std=c23 -D_GNU_SOURCE -DTIDELOCK_VERSION='""' -Isrc -Werror '-DOWNED_BY(folder)=OWNER_##folder']] }
   for _, folder in ipairs(folders) do words[#words + 1] = ('-DOWNER_%s=%s'):format(folder, folder == owner and '' or 'const') end
   return table.concat(words, ' ')
 end

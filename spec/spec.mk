@@ -6,7 +6,7 @@
 BUSTED = luajit -joff $$(command -v busted) --lpath='./?.lua;./lua/?.lua' --helper=spec/support/helper.lua
 
 # $(call suite,GROUPS AND VERSIONS) runs the suite with only those. It starts make, so its recipes begin with +.
-suite = GCC='$(GCC)' CLANG='$(CLANG)' MAKE='$(MAKE)' RELEASED_BINARIES='$(call usable_binaries_of,$(1))' \
+suite = CLANG='$(CLANG)' MAKE='$(MAKE)' RELEASED_BINARIES='$(call usable_binaries_of,$(1))' \
         SPEC_WITHOUT='$(filter-out $(1),$(TEST_GROUPS) $(FULL_GROUPS) $(VERSIONS))' MORE_NEEDS='$(MORE_NEEDS)' bash spec/support/suite.sh
 MORE_NEEDS = $(MORE_GROUPS) $(RECENT_VERSIONS)
 ALL_NEEDS  = $(TEST_GROUPS) $(if $(FULL),$(FULL_GROUPS) $(VERSIONS),$(RECENT_VERSIONS))
@@ -32,10 +32,15 @@ endif
 # Removes what was compiled with warnings, so that the suite compiles it again with -Werror. The lab keeps no warnings.
 remove-warned:
 	@rm -f $(LAB_WEB)/lab.wasm
-	@find build/release build/asan build/checked* build/*.warnings -name '*.warnings' -size +0 2> /dev/null | sed 's/\.warnings$$//' | xargs -r rm -f
+	@find build/release build/asan build/checked build/*.warnings -name '*.warnings' -size +0 2> /dev/null | sed 's/\.warnings$$//' | xargs -r rm -f
 
 ifneq ($(and $(TESTING),$(filter 0 no false,$(FULL))),)
 $(error FULL=$(FULL) would turn the full suite on: write FULL=1, or leave it out)
+endif
+
+# The specs preload GCC's sanitizers, and read its diagnostics.
+ifneq ($(and $(IS_CLANG),$(filter test test-more,$(TESTING))),)
+$(error this target needs GCC 16, but CC is $(CC). See "The compiler" in lua/help/installing.md. A plain `make test` also works with clang)
 endif
 
 # This check precedes the installation of packages. A clone that has the first release has the later ones too.
@@ -51,7 +56,7 @@ ifneq (,$(findstring address,$(SANITIZE)))
 SPEC_ENV = ASAN_OPTIONS=detect_leaks=0 UBSAN_OPTIONS=print_stacktrace=1 \
            LD_PRELOAD=$(shell $(CC) -print-file-name=libasan.so)
 endif
-RUN_SPEC = TIDELOCK_BUILD=$(BUILD) CC='$(CC)' $(SPEC_ENV) $(BUSTED)
+RUN_SPEC = TIDELOCK_BUILD=$(BUILD) $(SPEC_ENV) $(BUSTED)
 
 SPECS      = $(or $(SPEC),spec/unit)
 SPEC_FILES = $(shell find $(wildcard $(SPECS)) /dev/null -name '*_spec.lua')

@@ -161,7 +161,7 @@ describe('the source', function()
     end)))
     copy:close()
 
-    local compile = ([[cc -fsyntax-only -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='""' -I%s -Isrc $(pkg-config --cflags luajit)]])
+    local compile = ([[$CC -fsyntax-only -std=c23 -D_GNU_SOURCE -DTIDELOCK_VERSION='""' -I%s -Isrc $(pkg-config --cflags luajit)]])
       :format(directory)
     local units = lines_of(("grep -rl --include='*.d' script/language/layout.h %s"):format(BUILD))
     local paths, found = {}, {}

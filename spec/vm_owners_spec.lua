@@ -20,7 +20,7 @@ end
 -- Returns the compiler's command for code of `owner`, in which the fields of all other folders are const.
 local function compiler(owner)
   local words = {
-    [[gcc -fsyntax-only -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='""' -Isrc $(pkg-config --cflags luajit) -ftrack-macro-expansion=0]],
+    [[$CC -fsyntax-only -std=c23 -D_GNU_SOURCE -DTIDELOCK_VERSION='""' -Isrc $(pkg-config --cflags luajit) -ftrack-macro-expansion=0]],
     [['-DOWNED_BY(folder)=OWNER_##folder']],
   }
   for folder in pairs(FOLDERS) do

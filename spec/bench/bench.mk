@@ -91,7 +91,7 @@ bench-durable: $(PROGRAM) build/.trace-deps ## trace the disk (as root): each wr
 # The releases that specs run are not optimized. These get the hardening of this build, which costs 2 to 4 % of the instructions.
 build/optimized/%/tidelock: spec/bench/bench.mk | deps
 	@echo "BUILD $@"
-	@sh spec/support/build_release.sh $* $@ $(MAKE) CC=$(GCC) $(subst -O0 -g0,$(HARDENING),$(RELEASED_FLAGS))
+	@sh spec/support/build_release.sh $* $@ $(MAKE) $(subst -O0 -g0,$(HARDENING),$(RELEASED_FLAGS))
 
 BASELINES ?= build/optimized/$(lastword $(RELEASED))/tidelock
 

@@ -58,7 +58,7 @@ case ${2##*/} in
     touch "$lib/libluajit-5.1.a"
     printf '%s\n' prefix=/usr 'libdir=${prefix}/lib/x86_64-linux-gnu' 'Name: LuaJIT' 'Description: a mock' 'Version: 2.1' \
       'Cflags: -I${prefix}/include' > "$lib/pkgconfig/luajit.pc" ;;
-  libev4_*) echo 'int absent(void) { return 7; }' | gcc -shared -fPIC -Wl,-soname,libabsent.so.4 -o "$lib/libabsent.so.4" -x c - ;;
+  libev4_*) echo 'int absent(void) { return 7; }' | $CC -shared -fPIC -Wl,-soname,libabsent.so.4 -o "$lib/libabsent.so.4" -x c - ;;
   libev-dev_*)
     echo 'int absent(void);' | install -D /dev/stdin "$3/usr/include/x86_64-linux-gnu/absent.h"
     ln -s /lib/x86_64-linux-gnu/libabsent.so.4 "$lib/libabsent.so" ;;
@@ -95,7 +95,8 @@ describe('make', function()
   local function make(needs, goal, environment)
     p:write('commands', '')
     local status, said = P.sh(([[cd '%s' && env -i PATH=%s:"$PATH" COMMANDS=%s PKG_CONFIG_LIBDIR=/absent LD_LIBRARY_PATH="$LD_LIBRARY_PATH" \
-      CONFLICTS='libluajit-5.1-dev luajit' %s make -f Makefile -f ../show.mk -o build/.luajit BUILD_NEEDS='%s' build/.build-deps %s 2>&1]])
+      CC="$CC" CONFLICTS='libluajit-5.1-dev luajit' %s \
+      make -f Makefile -f ../show.mk -o build/.luajit BUILD_NEEDS='%s' build/.build-deps %s 2>&1]])
       :format(tree, p:path 'mock', p:path 'commands', environment or '', needs, goal))
     return status, said, p:read 'commands'
   end

@@ -37,8 +37,8 @@ describe('a build', function()
   before_each(function()
     p = P.new(0)
     p:write('cc', COMPILER)
-    assert.equal(0, (P.sh(([[cp --parents Makefile $(find src -name "*.mk") %s && cd %s && chmod +x cc && mkdir examples &&
-      touch $(seq -f src/f%%03g.c %d)]]):format(p.dir, p.dir, SOURCES))))
+    assert.equal(0, (P.sh(([[cp --parents Makefile $(find src -name "*.mk") src/package/compiler.sh %s && cd %s &&
+      chmod +x cc && mkdir examples && touch $(seq -f src/f%%03g.c %d)]]):format(p.dir, p.dir, SOURCES))))
   end)
   after_each(function() p:close() end)
 

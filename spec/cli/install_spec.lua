@@ -81,7 +81,7 @@ describe('the Debian package', function()
     assert.matches('libluajit%-5.1%-2', sh(('dpkg-deb -f %s Depends'):format(shared)))
     assert.matches('^libtidelock0 %(= ', sh(('dpkg-deb -f %s Depends'):format(dev)))
     sh(('dpkg-deb -x %s %s && dpkg-deb -x %s %s'):format(shared, p.dir, dev, p.dir))
-    assert.equal('5\n', sh('cd ' .. p.dir .. [[ && lib=$(dirname usr/lib/*/libtidelock.so) && gcc usr/share/tidelock/examples/embed/counter.c \
+    assert.equal('5\n', sh('cd ' .. p.dir .. [[ && lib=$(dirname usr/lib/*/libtidelock.so) && $CC usr/share/tidelock/examples/embed/counter.c \
       -Iusr/include -L$lib $(PKG_CONFIG_PATH=$lib/pkgconfig pkg-config --cflags --libs tidelock) && LD_LIBRARY_PATH=$lib ./a.out]]))
     local unit = p:read 'lib/systemd/system/tidelock.service'
     assert.equal('/usr/bin/tidelock start --config /etc/tidelock/node.lua', unit:match 'ExecStart=([^\n]*)')

@@ -1,5 +1,6 @@
 -- A LuaJIT whose layout is not the one of script/language/layout.h. Only one LuaJIT is here, so the headers are changed instead.
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 
 local MAIN = [[
 #include <lauxlib.h>
@@ -61,8 +62,8 @@ local function check_with(script, main)
   p:write('main.c', (main or MAIN) .. 'void ties_avoid_at(lua_State *L, int at) {}') -- rounding is not part of the layout
   local status, said = P.sh((([[(mkdir -p DIR/script/language &&
     cp src/script/language/layout.h src/script/language/stack.h DIR/script/language && sed -i '%s' DIR/script/language/*.h &&
-    cc -IDIR -Isrc -ffunction-sections -Wl,--gc-sections $(cat build/.luajit) -o DIR/check DIR/main.c src/script/language/stack.c \
-      $(pkg-config --cflags --libs luajit) &&
+    $CC -std=gnu23 -IDIR -Isrc -ffunction-sections -Wl,--gc-sections $(cat build/.luajit) -o DIR/check DIR/main.c \
+      src/script/language/stack.c $(pkg-config --cflags --libs luajit) &&
     DIR/check) 2>&1]])
     :gsub('DIR', p.dir)):format(script))
   p:close()
@@ -102,7 +103,7 @@ describe('a LuaJIT that computes differently', function()
       unsigned long long strtoull(const char *, char **, int);
       unsigned long strtoul(const char *s, char **end, int base) { return strtoull(s, end, base) + (base == 2); }
       unsigned long __isoc23_strtoul(const char *s, char **end, int base) { return strtoul(s, end, base); }]])
-    assert.equal(0, (P.sh(('cc -shared -fPIC -o %s %s'):format(p:path 'other.so', source))))
+    compiler.library(p:path 'other.so', source)
     local function run(words) return P.sh(('LD_PRELOAD=%s %s %s 2>&1'):format(p:path 'other.so', P.BIN, words)) end
     local data = ' --data ' .. p:path 'data'
     for _, words in ipairs { 'start' .. data, 'restore file' .. data, 'recover' .. data, 'check examples/kv.lua', 'run -e return', 'dev' } do
@@ -133,7 +134,7 @@ describe('the table of programs that make runs', function()
 
   it('refuses a build that passes the test at start-up, and names the first program that differs', function()
     local source = p:write('other.c', 'double modf(double x, double *whole) { return *whole = 7; }')
-    assert.equal(0, (P.sh(('cc -shared -fPIC -o %s %s'):format(p:path 'other.so', source))))
+    compiler.library(p:path 'other.so', source)
     local other = ('LD_PRELOAD=%s %s'):format(p:path 'other.so', select(2, P.sh('realpath ' .. P.BIN)):match '[^\n]+')
     assert.equal(0, (P.sh(other .. " run -e ''")))
     local status, said = make_with(('#!/bin/sh\n%s "$@"\n'):format(other))

@@ -37,7 +37,7 @@ describe('a command', function()
     local p = P.new(0)
     finally(function() p:close() end)
     local source, script = p:write('resolver.c', RESOLVER), p:write('script.lua', SCRIPT)
-    local line = 'cc -shared -fPIC -o %s.so %s -ldl && LD_PRELOAD=%s.so %s/tidelock run %s 2>&1'
+    local line = '$CC -shared -fPIC -o %s.so %s -ldl && LD_PRELOAD=%s.so %s/tidelock run %s 2>&1'
     local pipe = assert(io.popen(line:format(source, source, source, core.build, script)))
     local output = pipe:read '*a'
     pipe:close()

@@ -3,9 +3,9 @@
 .PHONY: fuzz
 
 fuzz: test-deps ## change what comes from outside, SECONDS=60 for each reader (ONLY="json frame"): what breaks one is kept
-	@$(MAKE) --no-print-directory CC='$(GCC)' MODE=release all
-	@$(MAKE) --no-print-directory CC='$(CLANG)' MODE=fuzz build/fuzz-clang/readers
-	@ONLY='$(ONLY)' bash spec/fuzz/run.sh build/fuzz-clang/readers $(or $(SECONDS),60)
+	@$(MAKE) --no-print-directory MODE=release all
+	@$(MAKE) --no-print-directory CC='$(CLANG)' MODE=fuzz build/fuzz/readers
+	@ONLY='$(ONLY)' bash spec/fuzz/run.sh build/fuzz/readers $(or $(SECONDS),60)
 
 $(BUILD)/readers: $(wildcard spec/fuzz/*.c spec/fuzz/*.h) $(OBJ)
 	@echo "LINK $@"

@@ -4,6 +4,7 @@
 --
 -- The nodes have 2 GiB and no ulimit, because a node with little memory, or under `ulimit -v`, uses another allocator.
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 local json = require 'dkjson'
 local progress = require 'spec.support.progress'
 
@@ -61,7 +62,7 @@ end
 
 -- Stops all nodes, and starts them with clocks that are ahead, as if that time had passed.
 local function stop_all_for(seconds)
-  assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/clock.c'):format(p:path 'clock.so'))))
+  compiler.library(p:path 'clock.so', 'spec/support/clock.c')
   for id = 1, 3 do p:stop(id, 'KILL') end
   p.binary = ('env LD_PRELOAD=%s CLOCK_FILE=%s %s'):format(p:path 'clock.so', p:write('offset', tostring(seconds)), P.BIN)
   p.times = '--election 1000' -- restarted voters wait for one timeout

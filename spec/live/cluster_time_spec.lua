@@ -1,12 +1,13 @@
 -- A real node that starts with a wall clock that is far ahead.
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 
 local DAY = 86400
 local p
 
 before_each(function()
   p = P.new(1)
-  assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/clock.c'):format(p:path 'clock.so'))))
+  compiler.library(p:path 'clock.so', 'spec/support/clock.c')
   p:write('clock.lua', [[return { name = 'clock', version = 1, state = { counts = 'map' },
     commands = { now = { run = function(ctx) return ctx.now end } },
     queries = { ticks = { run = function(ctx) return ctx.db.counts:get 'ticks' or 0 end } },

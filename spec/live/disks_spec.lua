@@ -1,6 +1,7 @@
 -- Real nodes on disks that spoil snapshots, become read-only, or vanish; and `log verify` beside a node that writes.
 -- Needs: 0.1.0 0.2.0
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 
 local p
 
@@ -12,7 +13,7 @@ local function is_whole(id) return p:run('log verify ' .. p:path('n' .. id)) == 
 
 -- Starts node 1 with these variables for support/failing_disk.c.
 local function start_on_failing_disk(variables)
-  assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/failing_disk.c'):format(p:path 'failing_disk.so'))))
+  compiler.library(p:path 'failing_disk.so', 'spec/support/failing_disk.c')
   p.binary = ('LD_PRELOAD=%s %s %s'):format(p:path 'failing_disk.so', variables, P.BIN)
   start(1)
   p.binary = P.BIN

@@ -79,7 +79,7 @@ describe('the same service answers alike', function()
   setup(function()
     modules = npm()
     p = P.new(3)
-    assert.equal(0, P.sh(('cc -O1 -o %s spec/live/doors/hiredis.c -lhiredis'):format(p:path 'hiredis')))
+    assert.equal(0, P.sh(('$CC -O1 -o %s spec/live/doors/hiredis.c -lhiredis'):format(p:path 'hiredis')))
     -- Node 1 is elected by the help of the others alone, and leads on for long without them.
     for id = 1, 3 do
       p:start(id, 'n' .. id, ('--machine spec/live/doors/service.lua --cluster %s%s'):format(p.line, id == 1 and ' --election 10000' or ''))

@@ -12,7 +12,7 @@ local function sh(command)
 end
 
 local function compile(name, source, flags)
-  sh(('gcc -Wall -Wextra -Werror -pthread %s -Isrc/library -Iexamples/embed -o %s %s -L%s -Wl,-rpath,$(realpath %s) -ltidelock')
+  sh(('$CC -Wall -Wextra -Werror -pthread %s -Isrc/library -Iexamples/embed -o %s %s -L%s -Wl,-rpath,$(realpath %s) -ltidelock')
     :format(flags, p:path(name), source, P.BIN:match '(.*)/', P.BIN:match '(.*)/'))
 end
 

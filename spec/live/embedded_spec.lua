@@ -28,7 +28,7 @@ describe('libtidelock', function()
     sh('cp examples/embed/counter.c examples/embed/failover.c examples/kv.lua spec/live/embedded/cases.c ' .. installed.dir)
     -- An RPATH, unlike a RUNPATH, takes precedence over LD_LIBRARY_PATH.
     local sanitized = ('-fsanitize=address,undefined -Wl,--disable-new-dtags,-rpath,%s'):format(sh('realpath ' .. P.NODE_BUILD):match '[^\n]+')
-    compile(('gcc -Wall -Werror -pthread %s -o cases cases.c $(pkg-config --cflags --libs tidelock)'):format(P.SANITIZED and sanitized or ''))
+    compile(('$CC -Wall -Werror -pthread %s -o cases cases.c $(pkg-config --cflags --libs tidelock)'):format(P.SANITIZED and sanitized or ''))
   end)
   teardown(function() installed:close() end)
   before_each(function() p = P.new(3) end)
@@ -45,8 +45,8 @@ describe('libtidelock', function()
 
   it('has a header that is valid C99 and C++', function()
     installed:write('version.c', '#include <tidelock.h>\nint main(void) { return !tidelock_version(); }\n')
-    compile 'gcc -std=c99 -pedantic -Wall -Wextra -Werror -fsyntax-only version.c $(pkg-config --cflags tidelock)'
-    compile 'clang -x c++ -std=c++11 -pedantic -Wall -Wextra -Werror -o version version.c $(pkg-config --cflags --libs tidelock)'
+    compile '$CC -std=c99 -pedantic -Wall -Wextra -Werror -fsyntax-only version.c $(pkg-config --cflags tidelock)'
+    compile 'clang-22 -x c++ -std=c++11 -pedantic -Wall -Wextra -Werror -o version version.c $(pkg-config --cflags --libs tidelock)'
   end)
 
   for linking, flags in pairs {
@@ -56,7 +56,7 @@ describe('libtidelock', function()
     it('runs the examples, linked as a ' .. linking .. ' library', function()
       for name, lines in pairs { counter = 30, failover = 59 } do
         assert.is_true(tonumber(compile(('wc -l < %s.c'):format(name))) <= lines, name)
-        compile(('gcc -std=c99 -Wall -Wextra -Werror -o %s %s.c %s'):format(name, name, flags))
+        compile(('$CC -std=c99 -Wall -Wextra -Werror -o %s %s.c %s'):format(name, name, flags))
         assert.equal(linking == 'shared', compile('readelf -d ' .. name):find('libtidelock', 1, true) ~= nil)
       end
       assert.equal('5\n', run 'counter')

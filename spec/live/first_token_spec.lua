@@ -1,6 +1,7 @@
 -- The first admin token: a node prints it when the cluster forms, at a person's terminal alone.
 -- Needs: python
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 
 local p, key
 
@@ -70,7 +71,7 @@ describe('the first admin token', function()
   it('is shown by a follower that applies it only after the leader has listed it', function()
     if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
     setup_nodes(3)
-    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/sleeping_machine.c'):format(p:path 'sleeping.so'))))
+    compiler.library(p:path 'sleeping.so', 'spec/support/sleeping_machine.c')
     for id = 1, 2 do start(id, '--cluster ' .. p.line) end
     start_at_terminal(3, '--election 60000 --cluster ' .. p.line, -- so it hardly ever leads
       ('LD_PRELOAD=%s SLEEPS=%s '):format(p:path 'sleeping.so', p:write('sleeps', '')))

@@ -1,5 +1,6 @@
 -- The last moment of a node that is told to end: whoever asks just then learns what was taken, and what was not.
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 
 -- Asks without waiting for answers, on connections of its own, until each is closed. Prints for each how many requests it began to send, how
 -- many were done, how many were refused, whether the goodbye came, what came after it, and how the connection ended.
@@ -152,7 +153,7 @@ describe('a node that is told to end', function()
     p = P.new(2)
     p:background(('run %s %d'):format(p:write('mute.lua', MUTE), p.ports[2]), 'mute')
     p:says('key new ' .. p:path 'key', 0)
-    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/counted_polls.c -ldl'):format(p:path 'counted_polls.so'))))
+    compiler.library(p:path 'counted_polls.so', 'spec/support/counted_polls.c')
     p.binary = ('LD_PRELOAD=%s POLLS=%s %s'):format(p:path 'counted_polls.so', p:write('polls', ''), P.BIN)
     p:start(1, 'n1', ('--machine examples/kv.lua --cluster %s --key %s'):format(p.line, p:path 'key'))
     p:wait('the connection', function() return p:read 'mute.said' ~= '' end)

@@ -1,5 +1,6 @@
 -- Real nodes write small appends from their loop: by the system's AIO, and by one that refuses, fails and hangs (support/odd_aio.c).
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 
 local p
 
@@ -16,7 +17,7 @@ local function loop_writes(id) return metric(id, 'log_loop_writes_total') end
 local function start_odd(nodes, word, election_ms)
   p = P.new(nodes)
   p.times = '--heartbeat 20 --election ' .. (election_ms or (nodes > 1 and 5000 or 150))
-  assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -pthread -o %s spec/support/odd_aio.c'):format(p:path 'odd_aio.so'))))
+  compiler.library(p:path 'odd_aio.so', 'spec/support/odd_aio.c')
   for id = 1, nodes do
     p:write('aio' .. id, word or '')
     p.binary = ('LD_PRELOAD=%s AIO=%s %s'):format(p:path 'odd_aio.so', p:path('aio' .. id), P.BIN)

@@ -1,5 +1,6 @@
 -- Commands that take long, at a real node: its loop, which begins each command, goes on meanwhile (machine/brief.h).
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 
 local SERVICE = [[
 return { name = 'm', version = 1, state = { rows = 'map' }, commands = {
@@ -60,7 +61,7 @@ describe('a long command', function()
   it('holds up neither the loop nor the short ones, and is taken back where it fails', function()
     local p = P.new(1)
     p:write('m.lua', SERVICE)
-    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/sleeping_machine.c'):format(p:path 'sleeping.so'))))
+    compiler.library(p:path 'sleeping.so', 'spec/support/sleeping_machine.c')
     p.binary = ('env LD_PRELOAD=%s SLEEPS=%s %s'):format(p:path 'sleeping.so', p:path 'sleeps', P.BIN)
     p.times = '--heartbeat 20 --election 5000' -- so no election adds an entry
     p:start(1, 'n1', ('--machine %s --cluster %s'):format(p:path 'm.lua', p.line))

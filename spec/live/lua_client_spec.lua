@@ -2,6 +2,7 @@
 -- doors_spec.lua compares its answers with those of all other clients.
 -- Needs: tools utilities python other-luas 0.2.0
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 local needs = require 'spec.support.needs'
 local openresty = require 'spec.support.openresty'
 
@@ -192,7 +193,7 @@ describe('the client for plain Lua, on nodes', function()
 
   it('knows what a node took that was told to end', function()
     p = P.new(1)
-    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/lingering_port.c'):format(p:path 'lingering.so'))))
+    compiler.library(p:path 'lingering.so', 'spec/support/lingering_port.c')
     p.binary = ('env LD_PRELOAD=%s %s'):format(p:path 'lingering.so', P.BIN)
     start 'restart.lua'
     wait_for_all('all are at work', '.begun')

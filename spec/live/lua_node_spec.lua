@@ -188,10 +188,10 @@ describe('the rock in a plain LuaJIT', function()
       assert.matches('Install the package ' .. package, refusal('luajit', module, p.dir))
     end
     p:write('other.c', 'const char *tidelock_version(void) { return VERSION; }')
-    run [[gcc -shared -fPIC -DVERSION='"0.11.9"' -o libtidelock.so.0 other.c]]
+    run [[$CC -shared -fPIC -DVERSION='"0.11.9"' -o libtidelock.so.0 other.c]]
     assert.matches('is version 0.11.9. Install the rock of that version', refusal('luajit', 'tidelock.node', p.dir))
     for _, later in ipairs { '0.12.0', '0.100.1', '1.0.0' } do
-      run(([[gcc -shared -fPIC -DVERSION='"%s"' -o libtidelock.so.0 other.c]]):format(later))
+      run(([[$CC -shared -fPIC -DVERSION='"%s"' -o libtidelock.so.0 other.c]]):format(later))
       assert.same({ 0, '' }, { outside([[luajit -e "require 'tidelock.node'"]], p.dir) })
     end
   end)

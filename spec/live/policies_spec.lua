@@ -1,6 +1,7 @@
 -- Policies do on real nodes what they do in the test host, and a released autopilot survives an upgrade.
 -- Needs: 0.6.0
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 
 local NEWEST = tonumber(require 'spec.support.machine'.C.RUNTIME_NEWEST)
 
@@ -63,7 +64,7 @@ describe('on real nodes', function()
     p = P.new(4)
     local policy = p:write('evict.lua', EVICT)
     p:says('test ' .. p:write('evict_spec.lua', EVICT_SPEC), 0)
-    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/hanging_disk.c'):format(p:path 'disk.so'))))
+    compiler.library(p:path 'disk.so', 'spec/support/hanging_disk.c')
     for id = 1, 3 do
       p.binary = ('LD_PRELOAD=%s SLOW=%s %s'):format(p:path 'disk.so', p:path('slow' .. id), P.BIN)
       found(id, '--machine examples/kv.lua --policy ' .. policy)

@@ -160,7 +160,7 @@ describe('a Redis client', function()
   end)
 
   it('gets its answers in the order of its requests, and each request sees those before it #tools', function()
-    local out = select(2, P.sh(('cc -O1 -o %s spec/live/redis/client.c -lhiredis && %s %d'):format(p:path('client'), p:path('client'),
+    local out = select(2, P.sh(('$CC -O1 -o %s spec/live/redis/client.c -lhiredis && %s %d'):format(p:path('client'), p:path('client'),
       p.ports[2])))
     assert.equal('hiredis 21200 answers, 0 wrong\n', out)
     assert.equal('$7|at last|+OK|$1|1|', with_slow_query(function(slow)

@@ -140,7 +140,7 @@ describe('an open link has no deadline', function()
   it('if a script runs the nodes, or an embedded node dials by itself', function()
     local p = new_cluster {}
     local build = P.BIN:match '(.*)/'
-    assert.same({ 0, '' }, { P.sh(('gcc -Wall -Wextra -Werror -Isrc/library -o %s spec/live/embedded/own_dial.c -L%s -Wl,-rpath,$(realpath %s) '
+    assert.same({ 0, '' }, { P.sh(('$CC -Wall -Wextra -Werror -Isrc/library -o %s spec/live/embedded/own_dial.c -L%s -Wl,-rpath,$(realpath %s) '
       .. '-ltidelock 2>&1'):format(p:path 'own_dial', build, build)) })
     p:background('run ' .. p:write('script.lua', [[
       local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' } }

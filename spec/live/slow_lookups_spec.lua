@@ -1,6 +1,7 @@
 -- Clients and commands whose name lookups take 5 s, as when the first name server is down.
 -- Needs: python node npm
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 local closed_port = require 'spec.support.closed_port'
 local support = require 'spec.live.conformance.drivers'
 
@@ -104,7 +105,7 @@ describe('with slow name lookups,', function()
   before_each(function()
     p, drivers = P.new(1), {}
     local source = p:write('resolver.c', RESOLVER)
-    assert(P.sh(('cc -shared -fPIC -o %s.so %s -ldl'):format(source, source)) == 0)
+    compiler.library(source .. '.so', source)
     slowly = ('env LD_PRELOAD=%s.so '):format(source)
     start 'n1'
   end)

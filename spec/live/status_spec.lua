@@ -1,5 +1,6 @@
 -- `tidelock status` as scripts and operators rely on it, while real nodes go and come.
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 
 local p
 
@@ -130,7 +131,7 @@ describe('a node that has to apply its log again', function()
       .. 'local sum = 0 for i = 1, 100000 do sum = sum + i end ctx.db.rows:put(1, math.atan2(sum, 3)) end } }')
     p:says('deploy ' .. p:path 'burn.lua', 0)
     for _ = 1, 12 do p:says('call burn.run', 0) end
-    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/stepped_commands.c'):format(p:path 'stepped.so'))))
+    compiler.library(p:path 'stepped.so', 'spec/support/stepped_commands.c')
     p.binary = ('env LD_PRELOAD=%s HOLD=%s STEP=%s %s'):format(p:path 'stepped.so', p:write('hold', ''), p:path 'step', P.BIN)
     again()
     p.binary = P.BIN

@@ -1,12 +1,13 @@
 -- Real nodes whose core is wanted by others (support/slow_yield.c).
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
 
 describe('while it applies entries', function()
   it('a follower yields its core, but not for long, and a leader never', function()
     local p = P.new(3)
     finally(function() p:close() end)
     p.times = '--heartbeat 20 --election 5000'
-    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/slow_yield.c'):format(p:path 'slow_yield.so'))))
+    compiler.library(p:path 'slow_yield.so', 'spec/support/slow_yield.c')
     for id = 1, 3 do
       p.binary = ('LD_PRELOAD=%s YIELDS=%s %s'):format(p:path 'slow_yield.so', p:write('yields' .. id, ''), P.BIN)
       p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line)

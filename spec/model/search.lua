@@ -73,7 +73,7 @@ return function(constants, only)
   local commands = {
     'cd ' .. folder,
     RUMUR .. ' --output search.c election.m',
-    'gcc -std=c11 -O1 -o search search.c -lpthread',
+    '$CC -std=c11 -O1 -o search search.c -lpthread',
     './search',
   }
   local status, output = sh(('(%s) 2>&1'):format(table.concat(commands, ' && ')))

@@ -125,7 +125,7 @@ for _, suite in ipairs { 'bookworm', 'trixie' } do
 
         it('loads a Lua C module and its own libraries, each with a licence', function()
           p:write('answer.c', '#include <lua.h>\nint luaopen_answer(lua_State *L) { lua_pushinteger(L, 42); return 1; }\n')
-          must('cd %s && cc -shared -fPIC $(pkg-config --cflags luajit) -o answer.so answer.c', p.dir)
+          must('cd %s && $CC -shared -fPIC $(pkg-config --cflags luajit) -o answer.so answer.c', p.dir)
           p:write('load.lua', [[assert(require 'answer' == 42)
             local libedit = require 'ffi'.load 'libedit.so.2'
             io.write(io.open '/proc/self/maps':read '*a')]])

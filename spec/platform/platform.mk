@@ -16,6 +16,7 @@ PORTABLE_TARGETS ?= x86_64-linux-musl aarch64-macos x86_64-macos
 # The libraries' headers are this machine's. zig must see only those, and not the C library's beside them.
 PORTABLE_HEADERS = ev.h histedit.h libaio.h llhttp.h gmp.h mpfr.h msgpack openssl wslay xxhash.h zstd.h zstd_errors.h
 
+# zig's clang is older than 22, but knows C23, so it goes without the check of the compiler.
 # -mcrc32: zig disables that feature by name, so that the target attribute in src/base/checksum.c does not enable it.
 test-portable: deps $(BYTECODE) ## compile all sources for musl and macOS, without linking; needs zig, which conda-forge has (ZIG=its path)
 	@command -v $(ZIG) > /dev/null || { echo "zig is missing: install it, for example from conda-forge, or set ZIG=its path"; exit 2; }
@@ -23,7 +24,7 @@ test-portable: deps $(BYTECODE) ## compile all sources for musl and macOS, witho
 	@for dir in /usr/include /usr/include/$(shell $(CC) -print-multiarch) build/unpacked/include; do for name in $(PORTABLE_HEADERS); do \
 	  [ ! -e $$dir/$$name ] || cp -Rp $$dir/$$name build/portable/include; done; done
 	@for target in $(PORTABLE_TARGETS); do $(MAKE) --no-print-directory -j$$(nproc) BUILD=build/portable/$$target LAB=no WERROR=-Werror \
-	  CC="$(ZIG) cc -target $$target $$(echo $$target | sed -n 's/^x86_64.*/-mcrc32/p')" COMPILER=-clang HARDENING= \
+	  CC="$(ZIG) cc -target $$target $$(echo $$target | sed -n 's/^x86_64.*/-mcrc32/p')" COMPILER_STAMP= HARDENING= \
 	  OPT_release='-O0 -g0 -fno-sanitize=undefined' CPPFLAGS='-isystem build/portable/include' portable-objects || exit 1; done
 
 portable-objects: $(OBJ)

@@ -23,6 +23,7 @@ build/release/tidelock demo failover < /dev/null
 
 # conda-forge's OpenSSL is newer than Debian's, with which all other specs run.
 prefix=$home/tidelock-libraries
-cc -Isrc -I"$prefix/include" -o build/cleanup spec/platform/cleanup.c src/base/openssl_exit.c -L"$prefix/lib" -Wl,-rpath,"$prefix/lib" -lcrypto
+$CC -std=gnu23 -Isrc -I"$prefix/include" -o build/cleanup spec/platform/cleanup.c src/base/openssl_exit.c \
+  -L"$prefix/lib" -Wl,-rpath,"$prefix/lib" -lcrypto
 build/cleanup || { echo "nodes would not stop before this OpenSSL cleans up"; exit 1; }
 echo "the recipe works, with $("$prefix/bin/openssl" version)"

@@ -1,5 +1,7 @@
 -- spec/support/crashing.lua: builds spec/support/crashing_math.c in the directory of `p`. -> a command that runs tidelock with it
+local compiler = require 'spec.support.compiler'
+
 return function(p)
-  assert(p.sh(('cc -std=gnu11 -shared -fPIC -o %s spec/support/crashing_math.c'):format(p:path 'crashing.so')) == 0)
+  compiler.library(p:path 'crashing.so', 'spec/support/crashing_math.c')
   return ('prlimit --core=0 env LD_PRELOAD=%s %s'):format(p:path 'crashing.so', p.BIN)
 end

@@ -16,6 +16,9 @@ int needs_unsetenv(const char *name) asm("unsetenv");
 
 local needs = {}
 
+-- The commands of specs name the compiler as $CC, which make sets. This serves a run of busted by hand.
+ffi.C.needs_setenv('CC', 'cc', 0)
+
 local function read(path)
   local file = io.open(path)
   if not file then return '' end

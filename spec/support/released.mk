@@ -9,7 +9,7 @@ binaries_of = $(foreach version,$(1),$(patsubst $(version):%,build/released/%/ti
 UNUSABLE = $(shell luajit -e "for version in pairs(require('spec.support.needs').UNUSABLE) do print(version) end")
 usable_binaries_of = $(call binaries_of,$(filter-out $(UNUSABLE),$(1)))
 # The first two were written for Debian 12. These flags let them build with the packages and the compiler of this machine.
-RELEASED_FLAGS = CFLAGS='-O0 -g0 -pipe -Wno-implicit-function-declaration' WARN= WERROR= BUILD_NEEDS= LAB=no \
+RELEASED_FLAGS = CFLAGS='-O0 -g0 -pipe -Wno-implicit-function-declaration' WARN= WERROR= BUILD_NEEDS= LAB=no BUILD=build/release \
                  LLHTTP='$(abspath $(LLHTTP))' LLHTTP_CFLAGS='-I$(abspath $(LLHTTP)/../include/llhttp)' \
                  LLHTTP_SRC='$(LLHTTP_SRC)' EV_LIBS='$(EV_LIBS) $(LLHTTP_LIBS)'
 
@@ -17,6 +17,6 @@ RELEASED_FLAGS = CFLAGS='-O0 -g0 -pipe -Wno-implicit-function-declaration' WARN=
 
 build/released/%/tidelock: | deps
 	@echo "BUILD $@"
-	@sh spec/support/build_release.sh $* $@ $(MAKE) CC=$(GCC) $(RELEASED_FLAGS)
+	@sh spec/support/build_release.sh $* $@ $(MAKE) $(RELEASED_FLAGS)
 
 released: $(call binaries_of,$(VERSIONS))

@@ -4,6 +4,7 @@
 --
 -- In such a process `system_calls.C` has calls_begin, calls_fail, ...; all is at rest until calls_begin(true).
 local ffi = require 'ffi'
+local compiler = require 'spec.support.compiler'
 local system_calls = { C = ffi.C }
 
 ffi.cdef [[
@@ -20,10 +21,8 @@ const char *calls_synced(void);                     /* inodes of the directories
 
 function system_calls.run(script, ...)
   local core = require 'spec.support.core'
-  local library, source = core.build .. '/system_calls.so', 'spec/support/system_calls.c'
-  local made = os.execute(('cc -std=gnu11 -O1 -shared -fPIC -o %s.$$ %s -ldl && mv %s.$$ %s'):format(library, source, library,
-    library))
-  assert(made == 0 or made == true, 'the system calls do not compile')
+  local library = core.build .. '/system_calls.so'
+  compiler.library(library, 'spec/support/system_calls.c')
   local preload = (core.preloaded .. ' ./' .. library):gsub('^ ', '')
   local command = ("LD_PRELOAD='%s' luajit %s %s 2>&1 </dev/null; echo \"#!$?\""):format(preload, script, table.concat({ ... }, ' '))
   local pipe = assert(io.popen(command))

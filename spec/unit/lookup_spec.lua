@@ -1,4 +1,5 @@
 -- Answers of the name server that arrive after their dial has given up (src/net/socket/lookup.h).
+local compiler = require 'spec.support.compiler'
 local core = require 'spec.support.core'
 local ffi = core.ffi
 local C = core.load('net/socket/lookup.h')
@@ -9,7 +10,7 @@ describe('a late answer of the name server', function()
 
   setup(function()
     local path = os.tmpname()
-    os.execute(('cc -std=gnu11 -Isrc -shared -fPIC -o %s spec/support/scripted_names.c %s/libcore.so'):format(path, core.build))
+    compiler.library(path, ('-Isrc spec/support/scripted_names.c %s/libcore.so'):format(core.build))
     names = ffi.load(path)
     os.remove(path)
   end)

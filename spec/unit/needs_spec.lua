@@ -68,9 +68,9 @@ describe('a spec', function()
 
   it('makes `make spec` ask for only the packages and releases that it declares #history', function()
     write(file, '')
-    assert.same({ 'luajit:luajit busted:lua-busted gcc:gcc nm:binutils' }, { plan() })
+    assert.same({ 'luajit:luajit busted:lua-busted nm:binutils' }, { plan() })
     write(file, '-- Needs: node 0.4.0\n')
-    assert.same({ 'luajit:luajit busted:lua-busted gcc:gcc nm:binutils node:nodejs', 'build/released/9aa50b23/tidelock' }, { plan() })
+    assert.same({ 'luajit:luajit busted:lua-busted nm:binutils node:Node.js', 'build/released/9aa50b23/tidelock' }, { plan() })
   end)
 
   it('neither builds nor runs a release that refuses the LuaJIT, and says why #history', function()
@@ -93,7 +93,7 @@ describe('a spec', function()
   it('goes without 0.7.0 only if that release refuses the LuaJIT of this machine #history', function()
     local probe = needs.COMMITS['0.7.0'] .. ':src/script/language/probe_luajit.sh'
     assert.equal(0, (sh(('mkdir %s/build && git show %s > %s/probe.sh'):format(dir, probe, dir))))
-    local status, said = sh(('cd %s && sh probe.sh . gcc -o build/luajit build/luajit.c $(pkg-config --cflags --libs luajit) 2>&1'):format(dir))
+    local status, said = sh(('cd %s && sh probe.sh . $CC -o build/luajit build/luajit.c $(pkg-config --cflags --libs luajit) 2>&1'):format(dir))
     if needs.UNUSABLE['0.7.0'] then
       assert.matches('built with LUAJIT_ENABLE_LUA52COMPAT', said)
     else

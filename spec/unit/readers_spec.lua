@@ -1,5 +1,6 @@
 -- Every reader of bytes from outside takes honest inputs, and survives them changed: spec/fuzz has one target for each. `make fuzz` goes on
 -- from here for as long as wanted.
+local compiler = require 'spec.support.compiler'
 local core = require 'spec.support.core'
 local seeds = require 'spec.support.seeds'
 
@@ -11,9 +12,9 @@ local INPUTS = { request = 3000, frame = 3000, records = 600, node_files = 1000,
 describe('what comes from outside', function()
   local binary = core.build .. '/readers'
   setup(function()
-    local clang, asan = core.build:find('clang'), core.build:find('asan')
-    local command = ('%s -std=c11 -D_GNU_SOURCE -O0 -g1 %s -Isrc -Ispec/fuzz -o %s spec/fuzz/*.c %s/libcore.so '
-      .. '-Wl,-rpath,"$PWD/%s" 2>&1; echo "#!$?"'):format(clang and 'clang' or 'gcc',
+    local asan = core.build:find('asan')
+    local command = ('%s -D_GNU_SOURCE -O0 -g1 %s -Isrc -Ispec/fuzz -o %s spec/fuzz/*.c %s/libcore.so '
+      .. '-Wl,-rpath,"$PWD/%s" 2>&1; echo "#!$?"'):format(compiler.C23,
       asan and '-fsanitize=address,undefined -fno-sanitize-recover=undefined' or '', binary, core.build, core.build)
     local pipe = assert(io.popen(command))
     local text = pipe:read('*a')

@@ -6,9 +6,10 @@
     text = text " " $0
     depth += gsub(/{/, "{") - gsub(/}/, "}")
     if (depth > 0 || $0 !~ /[;}]$/) next
-    if (text ~ /^ *static inline /) text = ""
+    gsub(/\[\[[^]]*\]\] */, "", text) # the FFI cannot parse attributes
+    if (text ~ /^ *(static inline |static_assert\()/) text = ""
     if (text ~ /^ *inline /) sub(/ *{.*/, ";", text) # the library has it, too
-    gsub(/_Noreturn |_Atomic |^ *inline /, "", text)
+    gsub(/_Atomic |^ *inline /, "", text)
     gsub(/ +/, " ", text)
     if (text != "") print text
     text = ""

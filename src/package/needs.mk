@@ -16,7 +16,7 @@ SITE_NEEDS  := /usr/bin/python3:python3 /usr/lib/python3/dist-packages/markdown_
                /usr/share/javascript/lunr/lunr.js:libjs-lunr
 
 # The groups that a spec can name in its line "-- Needs:". Every spec gets `busted`. spec/support/needs.lua reads these lines too.
-NEEDS_busted := luajit:luajit busted:lua-busted gcc:gcc nm:binutils
+NEEDS_busted := luajit:luajit busted:lua-busted nm:binutils
 NEEDS_lint   := luacheck:lua-check clang-format:clang-format clang-tidy:clang-tidy shellcheck:shellcheck
 NEEDS_utilities := curl:curl pgrep:procps openssl:openssl redis-cli:redis-tools
 NEEDS_tools  := strace:strace zip:zip /usr/sbin/ip:iproute2 /usr/share/i18n/charmaps:locales \
@@ -41,7 +41,7 @@ TEST_GROUPS := $(BASIC_GROUPS) $(MORE_GROUPS)
 FULL_GROUPS := nginx haproxy redis-server promtool btrfs other-luas
 
 # These packages also work from build/unpacked, so `make`, `make demo` and `make test` need no root.
-UNPACKABLE = $(filter-out gcc binutils,$(subst |, ,$(subst :, ,$(BUILD_NEEDS) $(NEEDS_busted) $(NEEDS_utilities))))
+UNPACKABLE = $(subst |, ,$(subst :, ,$(BUILD_NEEDS) $(NEEDS_busted) $(NEEDS_utilities)))
 # The build uses only C files of these two. Installing them would bring Node and Boost.
 build/.build-deps: SOURCE_PACKAGES := node-llhttp libmsgpack-dev
 LINKED_PACKAGES = $(filter-out libmsgpack%,$(filter %-dev,$(UNPACKABLE)))

@@ -8,7 +8,7 @@ include src/package/test_library.mk
 
 # Profile-guided optimization, with gcc. PGO=use is a build that has learned from a run of train.lua on a build with PGO=generate.
 # The packages use it, unless TUNED=no. Link-time optimization would save only 1 % more instructions, and needs minutes for each link.
-TUNED   ?= $(if $(findstring clang,$(shell $(CC) --version)),no,yes)
+TUNED   ?= $(if $(IS_CLANG),no,yes)
 PACKAGED = $(if $(filter yes,$(TUNED)),PGO=use) $(if $(filter -j%,$(MAKEFLAGS)),,-j$$(nproc))
 PROFILE := build/profile
 # Both builds must give an object the same auxiliary name, because it identifies the object's counts and its static functions.

@@ -25,7 +25,7 @@ build/.lab-deps: | build/.build-deps $(if $(TESTING),$(TEST_STAMP))
 $(LAB_WEB)/lab.wasm: $(LAB_CODE) Makefile src/tools/lab/lab.mk | deps build/.lab-deps
 	$(Q)mkdir -p $(@D) && echo log_put > $(LAB_BUILD)/imports
 	@echo "WASM $@"
-	$(Q)$(CLANG) --target=wasm32-wasi --sysroot=/usr -mexec-model=reactor -std=c11 -D_GNU_SOURCE -DLAB -O1 $(WARN) -Isrc -fvisibility=default \
+	$(Q)$(CLANG) --target=wasm32-wasi --sysroot=/usr -mexec-model=reactor -std=c23 -D_GNU_SOURCE -DLAB -O1 $(WARN) -Isrc -fvisibility=default \
 	  -Wl,--export-dynamic,--strip-all,--stack-first,-z,stack-size=1048576,--allow-undefined-file=$(LAB_BUILD)/imports -o $@ $(LAB_SRC)
 
 $(LAB_BUILD)/lessons.list: FORCE
