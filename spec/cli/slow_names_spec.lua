@@ -10,7 +10,7 @@ local RESOLVER = [[
 #include <unistd.h>
 int getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **list)
 {
-    __typeof__(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
+    typeof(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
     if (host != NULL && strcmp(host, "slow.test") == 0 && write(2, "lookup ", 7) > 0) {
         usleep(250000);
         host = "127.0.0.1";
@@ -37,7 +37,7 @@ describe('a command', function()
     local p = P.new(0)
     finally(function() p:close() end)
     local source, script = p:write('resolver.c', RESOLVER), p:write('script.lua', SCRIPT)
-    local line = '$CC -shared -fPIC -o %s.so %s -ldl && LD_PRELOAD=%s.so %s/tidelock run %s 2>&1'
+    local line = '$CC -std=gnu23 -shared -fPIC -o %s.so %s -ldl && LD_PRELOAD=%s.so %s/tidelock run %s 2>&1'
     local pipe = assert(io.popen(line:format(source, source, source, core.build, script)))
     local output = pipe:read '*a'
     pipe:close()

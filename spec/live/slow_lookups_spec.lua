@@ -14,7 +14,7 @@ local RESOLVER = [[
 #include <unistd.h>
 int getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **list)
 {
-    __typeof__(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
+    typeof(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
     if (host != NULL && strstr(host, ".test") != NULL && write(2, "lookup\n", 7) > 0) {
         if (strcmp(host, "hung.test") == 0)
             poll(&(struct pollfd){.fd = 0}, 1, -1); /* until the driver's input is closed */

@@ -15,9 +15,9 @@
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
-#define msgpack_pack_inline_func(name)               static inline __attribute__((unused)) int raw_pack##name
-#define msgpack_pack_inline_func_cint(name)          static inline __attribute__((unused)) int raw_pack##name
-#define msgpack_pack_inline_func_fixint(name)        static inline __attribute__((unused)) int raw_pack_fix##name
+#define msgpack_pack_inline_func(name)               [[maybe_unused]] static inline int raw_pack##name
+#define msgpack_pack_inline_func_cint(name)          [[maybe_unused]] static inline int raw_pack##name
+#define msgpack_pack_inline_func_fixint(name)        [[maybe_unused]] static inline int raw_pack_fix##name
 #define msgpack_pack_user                            struct buffer *
 #define msgpack_pack_append_buffer(user, data, size) return (buffer_append((user), (data), (size)), 0)
 /* The template of msgpack-c 6 calls this function by its public name. */

@@ -131,7 +131,7 @@ static int member_pairs(lua_State *L)
 
 /* --- ctx.state --- */
 
-__attribute__((cold, noreturn)) static void refuse_name(lua_State *L)
+[[noreturn, gnu::cold]] static void refuse_name(lua_State *L)
 {
     if (lua_type(L, 2) != LUA_TSTRING)
         luaL_error(L, "ctx.state has variables and maps by name, got a %s as the name", luaL_typename(L, 2));

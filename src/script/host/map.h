@@ -93,7 +93,7 @@ __attribute__((always_inline)) static inline struct use map_use(lua_State *L, co
 struct vm_mount *map_mount(const struct vm *vm, const struct map *map);
 
 /* Raises "kv.lua:12: rows:put: ..." (lua_pushfstring's formats). Does not return. */
-__attribute__((cold, noreturn)) int map_refuse(lua_State *L, const struct use *use, const char *format, ...);
+[[noreturn, gnu::cold]] int map_refuse(lua_State *L, const struct use *use, const char *format, ...);
 
 /* Charges for one row of `bytes`. */
 static inline void map_charge(lua_State *L, struct vm *vm, size_t bytes)
