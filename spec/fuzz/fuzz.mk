@@ -2,7 +2,10 @@
 
 .PHONY: fuzz
 
-fuzz: test-deps ## change what comes from outside, SECONDS=60 for each reader (ONLY="json frame"): what breaks one is kept
+build/.fuzz-deps: | test-deps
+	$(call need,$(CLANG_LIBS)/linux/libclang_rt.fuzzer-$(shell uname -m).a:libclang-rt-22-dev)
+
+fuzz: build/.fuzz-deps ## change what comes from outside, SECONDS=60 for each reader (ONLY="json frame"): what breaks one is kept
 	@$(MAKE) --no-print-directory MODE=release all
 	@$(MAKE) --no-print-directory CC='$(CLANG)' MODE=fuzz build/fuzz/readers
 	@ONLY='$(ONLY)' bash spec/fuzz/run.sh build/fuzz/readers $(or $(SECONDS),60)

@@ -9,7 +9,9 @@ BUILD_NEEDS := $(firstword $(PKG_CONFIG)):pkg-config luajit.pc:LuaJIT:libluajit-
                ev.h:libev:libev-dev libxxhash.pc:xxHash:libxxhash-dev libzstd.pc:zstd:libzstd-dev libcrypto.pc:OpenSSL:libssl-dev \
                wslay/wslay.h:wslay:libwslay-dev llhttp.h:llhttp:libllhttp-dev|node-llhttp histedit.h:libedit:libedit-dev \
                mpfr.h:MPFR:libmpfr-dev zoneinfo:tzdata $(if $(filter linux,$(SYSTEM)),libaio.h:libaio:libaio-dev)
-LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
+CLANG_LIBS  := /usr/lib/llvm-22/lib/clang/22/lib
+LAB_LIBS    := /usr/lib/wasm32-wasi/libc.a:wasi-libc $(CLANG_LIBS)/wasi/libclang_rt.builtins-wasm32.a:libclang-rt-22-dev-wasm32
+LAB_NEEDS   := clang-22:clang-22 wasm-ld-22:lld-22 $(LAB_LIBS)
 debian_python = $(foreach name,$(1),/usr/lib/python3/dist-packages/$(name):python3-$(name))
 WHEEL_NEEDS := $(call debian_python,build setuptools wheel)
 SITE_NEEDS  := /usr/bin/python3:python3 /usr/lib/python3/dist-packages/markdown_it:python3-markdown-it $(call debian_python,pygments) \
@@ -17,16 +19,16 @@ SITE_NEEDS  := /usr/bin/python3:python3 /usr/lib/python3/dist-packages/markdown_
 
 # The groups that a spec can name in its line "-- Needs:". Every spec gets `busted`. spec/support/needs.lua reads these lines too.
 NEEDS_busted := luajit:luajit busted:lua-busted nm:binutils
-NEEDS_lint   := luacheck:lua-check clang-format:clang-format clang-tidy:clang-tidy shellcheck:shellcheck
+NEEDS_lint   := luacheck:lua-check clang-format-22:clang-format-22 clang-tidy-22:clang-tidy-22 shellcheck:shellcheck
 NEEDS_utilities := curl:curl pgrep:procps openssl:openssl redis-cli:redis-tools
 NEEDS_tools  := strace:strace zip:zip /usr/sbin/ip:iproute2 /usr/share/i18n/charmaps:locales \
                 groff:groff-base dpkg-shlibdeps:dpkg-dev systemd-sysusers:systemd-standalone-sysusers \
                 hiredis/hiredis.h:libhiredis-dev zlib.h:zlib1g-dev lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket \
-                /usr/share/lua/5.4/ssl.lua:lua-sec faketime:faketime libclang_rt.asan-x86_64.a:libclang-rt-dev $(LAB_NEEDS)
+                /usr/share/lua/5.4/ssl.lua:lua-sec faketime:faketime patchelf:patchelf $(LAB_NEEDS)
 NEEDS_python := /usr/bin/python3:python3 flake8:flake8 mypy:mypy $(WHEEL_NEEDS) $(SITE_NEEDS) \
                 $(call debian_python,pip websockets anyio uvloop jwt cryptography msgpack redis pynvim)
-NEEDS_node   := node:nodejs
-NEEDS_npm    := npm:npm
+NEEDS_node   := node:Node.js
+NEEDS_npm    := npm:Node.js
 NEEDS_model  := rumur:rumur
 NEEDS_nginx  := /usr/sbin/nginx:nginx
 NEEDS_haproxy := /usr/sbin/haproxy:haproxy

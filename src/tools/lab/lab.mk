@@ -2,8 +2,7 @@
 # The binary has the lab if its tools are there. `make lab`, `make site`, `make deb` and `make test-more` install them. LAB=no leaves it out.
 ## The lab
 
-LAB_TOOLS = $(and $(wildcard /usr/lib/wasm32-wasi/libc.a),$(wildcard /usr/lib/llvm-*/lib/clang/*/lib/wasi/libclang_rt.builtins-wasm32.a),$\
-  $(shell command -v $(CLANG)),$(shell command -v wasm-ld))
+LAB_TOOLS = $(shell ls $(filter /%,$(subst :, ,$(LAB_LIBS))) > /dev/null 2>&1 && command -v $(CLANG) > /dev/null && command -v wasm-ld-22)
 LAB       ?= $(if $(or $(TESTING),$(filter lab site deb test-page,$(MAKECMDGOALS)),$(LAB_TOOLS)),yes,no)
 LAB_BUILD := build/lab
 LAB_WEB   := $(LAB_BUILD)/src/web
@@ -14,7 +13,7 @@ LAB_CODE  := $(LAB_SRC) $(wildcard $(patsubst %,src/%/*.h,base raft tools/sim/co
 LESSONS   := $(sort $(wildcard src/tools/lab/tour/*.txt)) $(sort $(wildcard spec/scenario/*.txt))
 
 .PHONY: lab
-lab: all ## build the binary with the lab, for `tidelock lab` and the page of a node; installs clang and wasi-libc
+lab: all ## build the binary with the lab, for `tidelock lab` and the page of a node; installs clang 22 and wasi-libc
 
 $(BUILD)/embed.S: $(LAB_FILES)
 
@@ -22,10 +21,12 @@ build/.lab-deps: | build/.build-deps $(if $(TESTING),$(TEST_STAMP))
 	$(call need,$(LAB_NEEDS))
 
 # The page brings log_put, by which a failed CHECK says what it found.
+# clang deprecates the name wasm32-wasi, but Debian 12 has its wasi-libc only under that one.
 $(LAB_WEB)/lab.wasm: $(LAB_CODE) Makefile src/tools/lab/lab.mk | deps build/.lab-deps
 	$(Q)mkdir -p $(@D) && echo log_put > $(LAB_BUILD)/imports
 	@echo "WASM $@"
-	$(Q)$(CLANG) --target=wasm32-wasi --sysroot=/usr -mexec-model=reactor -std=c23 -D_GNU_SOURCE -DLAB -O1 $(WARN) -Isrc -fvisibility=default \
+	$(Q)$(CLANG) --target=wasm32-wasi -Wno-deprecated --sysroot=/usr -mexec-model=reactor -std=c23 -D_GNU_SOURCE -DLAB -O1 $(WARN) \
+	  -Isrc -fvisibility=default \
 	  -Wl,--export-dynamic,--strip-all,--stack-first,-z,stack-size=1048576,--allow-undefined-file=$(LAB_BUILD)/imports -o $@ $(LAB_SRC)
 
 $(LAB_BUILD)/lessons.list: FORCE
