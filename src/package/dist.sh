@@ -43,6 +43,10 @@ linked() {
 rm -rf "$tree/include" "$tree/lib"
 mkdir -p "$libraries" "$doc/licenses"
 cp LICENSE "$doc"
+# Unlike RUNPATH, RPATH also applies to the libraries' own dependencies, so they are shipped unmodified.
+# It is set first, because a compiler from outside Debian may have set one that leads to its own libraries.
+strip --strip-unneeded --remove-section=.comment "$binary"
+patchelf --force-rpath --set-rpath '$ORIGIN/../lib/tidelock' "$binary"
 # The console loads libedit when it needs it, so ldd does not list that one.
 libedit=$(${CC:-cc} -print-file-name=libedit.so.2)
 for library in "$libedit" $(linked "$binary" "$libedit"); do
@@ -55,9 +59,6 @@ for name in GPL-3 $(grep -oh 'common-licenses/[A-Za-z0-9.-]*[A-Za-z0-9]' "$doc"/
   install -D -m 644 -t "$doc/licenses/common-licenses" "/usr/share/common-licenses/$name"
 done
 
-# Unlike RUNPATH, RPATH also applies to the libraries' own dependencies, so they are shipped unmodified.
-strip --strip-unneeded --remove-section=.comment "$binary"
-patchelf --force-rpath --set-rpath '$ORIGIN/../lib/tidelock' "$binary"
 glibc=$(objdump -p "$binary" "$libraries"/* | sed -n 's/.* GLIBC_\(2\.[0-9]*\).*/\1/p' | sort -V | tail -n 1)
 
 sed "s/@VERSION@/$version/; s/@MACHINE@/$machine/; s/@GLIBC@/$glibc/" src/package/dist_readme.md | cat - "$out/credits" > "$doc/README.md"

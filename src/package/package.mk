@@ -40,25 +40,25 @@ site: $(BUILD)/tidelock $(LAB_WEB)/lab.wasm $(LAB_WEB)/lessons.json build/.site-
 DIST = build/dist
 # One file of each Debian package whose code or data is compiled into the binary or the lab. The release includes their licences.
 COMPILED_IN = $(LUAJIT_LIBDIR)/libluajit-5.1.a /usr/include/msgpack.h /usr/include/xxhash.h $(if $(LLHTTP_SRC),$(DEBIAN_LLHTTP)/llhttp.c) \
-  $(UNICODE)/UnicodeData.txt /usr/lib/wasm32-wasi/libc.a $$($(CLANG) --target=wasm32-wasi -print-libgcc-file-name)
+  $(UNICODE)/UnicodeData.txt /usr/lib/wasm32-wasi/libc.a $$($(CLANG) --target=wasm32-wasi -Wno-deprecated -print-libgcc-file-name)
 
 # dist.sh asks dpkg for the licences, so it also needs the two packages that the build only unpacks.
 build/.dist-deps: | system-libraries
-	$(call need,patchelf:patchelf strip:binutils npm:npm $(call debian_python,wheel) $(UNICODE)/UnicodeData.txt:unicode-data \
+	$(call need,patchelf:patchelf strip:binutils $(NEEDS_npm) $(call debian_python,wheel) $(UNICODE)/UnicodeData.txt:unicode-data \
 	  /usr/include/msgpack.h:$(MSGPACK_PACKAGE) $(if $(LLHTTP_SRC),$(DEBIAN_LLHTTP)/llhttp.c:node-llhttp))
 
 dist: build/.dist-deps build/.site-deps npm wheel rock ## make the portable release for Linux, with the lab, the clients' packages, the source and the website, in build/dist
 	@rm -rf $(DIST)
 	@$(MAKE) -s --no-print-directory $(PACKAGED) install LAB=yes PREFIX= DESTDIR=$(DIST)/tree
 	@cp build/npm-package/tidelock-$(VERSION).tgz $(WHEEL)/tidelock-*.whl build/rock/tidelock-client-$(VERSION)-*.rock $(DIST)
-	@CC='$(CC)' sh src/package/dist.sh $(DIST) $(VERSION) $(LAB_WEB) $(COMPILED_IN)
+	@sh src/package/dist.sh $(DIST) $(VERSION) $(LAB_WEB) $(COMPILED_IN)
 
 # The maintainer of a package that is given to others: DEB_MAINTAINER='Name <address>'.
 DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
 DEB = $(BUILD)/deb
 
 build/.deb-deps: | system-libraries $(if $(LAB_FILES),build/.lab-deps)
-	$(call need,dpkg-shlibdeps:dpkg-dev strip:binutils)
+	$(call need,dpkg-shlibdeps:dpkg-dev strip:binutils patchelf:patchelf)
 
 deb: build/.deb-deps ## make Debian packages of the node, with a systemd unit, and of libtidelock: build/release/deb
 	@rm -rf $(DEB)
@@ -73,7 +73,7 @@ rock: build/.rock-deps ## make source rocks of the node and of the client for pl
 	@sh src/package/rock.sh $(VERSION) build/rock
 
 build/.npm-deps:
-	$(call need,npm:npm)
+	$(call need,$(NEEDS_npm))
 
 npm: build/.npm-deps ## pack the JavaScript client for npm, build/npm-package
 	@sh src/package/npm.sh $(VERSION) build/npm-package
