@@ -11,7 +11,7 @@ static const struct tidelock_service counter = {
 static void on_answer(void *node, const struct tidelock_answer *answer)
 {
     puts(answer->code == NULL ? answer->value : answer->message);
-    tidelock_stop(node);
+    tidelock_stop((struct tidelock *)node);
 }
 
 int main(void)

@@ -36,7 +36,7 @@ int main(int argc, char **argv)
     if (argc != 3)
         return fputs("usage: failover KV.LUA 1=HOST:PORT,2=HOST:PORT,3=HOST:PORT\n", stderr), 2;
     for (unsigned i = 0; i < 3; i++) {
-        struct tidelock_options options = {.size = sizeof options, .id = i + 1, .data = data[i], .election_ms = 300};
+        struct tidelock_options options = {.size = sizeof options, .data = data[i], .id = i + 1, .election_ms = 300};
         options.service = argv[1];
         options.cluster = argv[2];
         if ((nodes[i] = tidelock_open(&options, &error)) == NULL) {

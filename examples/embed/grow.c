@@ -1,6 +1,11 @@
 /* One node grows to three, deploys version 2, and replaces a member, while a thread writes. It uses no file and no port.
  *     cc -pthread grow.c $(pkg-config --cflags --libs tidelock) && ./a.out */
+#ifdef __cplusplus
+#include <atomic>
+using std::atomic_long;
+#else
 #include <stdatomic.h>
+#endif
 #include <stdio.h>
 #include <time.h>
 
@@ -13,8 +18,8 @@
     "  queries = { count = function(ctx) return ctx.db.rows:len() end } }\n"
 
 static struct memory_disk disks[5];
-static struct tidelock *nodes[5];          /* by id */
-static struct tidelock *_Atomic writes_to; /* NULL ends the writer */
+static struct tidelock *nodes[5]; /* by id */
+static atomic_long writes_to;     /* an id; 0 ends the writer */
 static atomic_long written, version;
 
 /* The result is the answer as a number, or -1 for an error. */
@@ -27,11 +32,12 @@ static void on_answer(void *result, const struct tidelock_answer *answer)
  * The clock limits that, because the other thread's answers end each wait early. */
 static long call(struct tidelock *node, const char *name, const char *args)
 {
+    const struct tidelock_service service = {.source = args};
     for (const time_t deadline = time(NULL) + 60; time(NULL) < deadline; tidelock_poll(node, 50)) {
-        atomic_long result = -2;
+        atomic_long result;
+        result = -2;
         if ((name != NULL ? tidelock_call(node, name, args, NULL, on_answer, &result)
-                          : tidelock_deploy(node, &(struct tidelock_service){.source = args}, NULL, on_answer,
-                                            &result)) == 0)
+                          : tidelock_deploy(node, &service, NULL, on_answer, &result)) == 0)
             break;
         while (result == -2)
             tidelock_poll(node, 10); /* the other thread may run the callback */
@@ -45,16 +51,16 @@ static long call(struct tidelock *node, const char *name, const char *args)
 static void *write_rows(void *unused)
 {
     char args[32];
-    for (struct tidelock *node; (node = writes_to) != NULL; written++) {
+    for (long id; (id = writes_to) != 0; written++) {
         snprintf(args, sizeof args, "[%ld]", (long)written);
-        version = call(node, "notes.put", args);
+        version = call(nodes[id], "notes.put", args);
     }
     return unused;
 }
 
 static void write_through(unsigned id)
 {
-    writes_to = nodes[id];
+    writes_to = id;
     for (const long goal = written + 20; written < goal;)
         tidelock_poll(nodes[id], 10);
 }
@@ -67,16 +73,14 @@ static void start(unsigned id, const char *address, const char *join)
     if (join != NULL)
         call(nodes[1], "tidelock.members_change", invitation);
     memory_disk_init(&disks[id]);
-    const struct tidelock_options options = {.size = sizeof options,
-                                             .id = id,
-                                             .advertise = address,
-                                             .join = join,
-                                             .disk = &disks[id].table,
-                                             .dial = pair_dial,
-                                             .services = &(struct tidelock_service){.source = SERVICE(1)},
-                                             .services_count = 1,
-                                             .election_ms = 300,
-                                             .memory_bytes = 256 << 20};
+    const struct tidelock_service service = {.source = SERVICE(1)};
+    struct tidelock_options options = {.size = sizeof options, .id = id, .services = &service, .services_count = 1};
+    options.advertise = address;
+    options.join = join;
+    options.disk = &disks[id].table;
+    options.dial = pair_dial;
+    options.election_ms = 300;
+    options.memory_bytes = 256 << 20;
     if ((nodes[id] = tidelock_open(&options, &error)) == NULL) {
         fprintf(stderr, "%s\n", error.message);
         exit(1);
@@ -88,7 +92,7 @@ int main(void)
 {
     pthread_t writer;
     start(1, "one:1", NULL);
-    writes_to = nodes[1];
+    writes_to = 1;
     pthread_create(&writer, NULL, write_rows, NULL);
     write_through(1);
     start(2, "two:1", "1=one:1");
@@ -102,7 +106,7 @@ int main(void)
     while (tidelock_poll(nodes[1], -1) >= 0) { /* a removed node stops by itself */
     }
     write_through(4);
-    writes_to = NULL;
+    writes_to = 0;
     pthread_join(writer, NULL);
     for (unsigned id = 2; id <= 4; id++)
         printf("node %u: version %ld, %ld lost\n", id, (long)version,

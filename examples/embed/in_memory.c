@@ -51,11 +51,10 @@ static void open_all(void)
             .cluster = "1=one:1,2=two:1,3=three:1",
             .services = &notes,
             .services_count = 1,
-            .disk = &disks[i].table,
-            .dial = pair_dial,
             .election_ms = 300,
-            .memory_bytes =
-                256 << 20}; /* without it, the node reads the limits of the process from /proc and /sys */
+            .memory_bytes = 256 << 20, /* without it, the node reads the process's limits from /proc and /sys */
+            .disk = &disks[i].table,
+            .dial = pair_dial};
         require((nodes[i] = tidelock_open(&options, &error)) != NULL);
         pair_serve(i + 1, nodes[i]);
     }

@@ -26,9 +26,9 @@ struct memory_disk {
     long operations, fail_from, fail_count;
 };
 
-static void *memory_resize(void *block, size_t size)
+static char *memory_resize(char *block, size_t size)
 {
-    if ((block = realloc(block, size + 1)) == NULL)
+    if ((block = (char *)realloc(block, size + 1)) == NULL)
         abort();
     return block;
 }
@@ -54,8 +54,9 @@ static void memory_copy_names(struct memory_name *to, const struct memory_name *
 }
 
 /* Finds the entry with a name, or for NULL a free one. */
-static struct memory_name *memory_find(struct memory_disk *disk, const char *name)
+static struct memory_name *memory_find(void *context, const char *name)
 {
+    struct memory_disk *disk = (struct memory_disk *)context;
     for (struct memory_name *at = disk->names; at < disk->names + MEMORY_DISK_FILES; at++)
         if (name == NULL ? at->file == NULL : at->file != NULL && strcmp(at->name, name) == 0)
             return at;
@@ -63,16 +64,17 @@ static struct memory_name *memory_find(struct memory_disk *disk, const char *nam
 }
 
 /* Begins an operation: takes the lock, and returns the error to inject, or 0. */
-static int memory_begin(struct memory_disk *disk)
+static int memory_begin(void *context)
 {
+    struct memory_disk *disk = (struct memory_disk *)context;
     pthread_mutex_lock(&disk->lock);
     const long since = disk->operations++ - disk->fail_from;
     return since >= 0 && since < disk->fail_count ? EIO : 0;
 }
 
-static int memory_end(struct memory_disk *disk, int error)
+static int memory_end(void *disk, int error)
 {
-    pthread_mutex_unlock(&disk->lock);
+    pthread_mutex_unlock(&((struct memory_disk *)disk)->lock);
     return error;
 }
 
@@ -82,8 +84,9 @@ static int memory_open(void *disk, const char *name, bool create, void **file)
     struct memory_name *entry = memory_find(disk, name);
     if (error == 0 && entry == NULL && create && (entry = memory_find(disk, NULL)) != NULL) {
         strcpy(entry->name, name);
-        entry->file = memory_resize(NULL, sizeof *entry->file);
-        *entry->file = (struct memory_file){memory_resize(NULL, 0), memory_resize(NULL, 0), .references = 1};
+        entry->file = (struct memory_file *)memory_resize(NULL, sizeof *entry->file);
+        *entry->file = (struct memory_file){
+            .bytes = memory_resize(NULL, 0), .synced_bytes = memory_resize(NULL, 0), .references = 1};
     }
     if (error != 0 || entry == NULL)
         return memory_end(disk, error != 0 ? error : create ? ENOSPC : ENOENT);
@@ -95,13 +98,13 @@ static int memory_open(void *disk, const char *name, bool create, void **file)
 static void memory_close(void *disk, void *file)
 {
     pthread_mutex_lock(&((struct memory_disk *)disk)->lock);
-    memory_release(file);
+    memory_release((struct memory_file *)file);
     memory_end(disk, 0);
 }
 
 static int memory_read(void *disk, void *handle, uint64_t offset, void *data, size_t size, size_t *got)
 {
-    const struct memory_file *file = handle;
+    const struct memory_file *file = (struct memory_file *)handle;
     const int error = memory_begin(disk);
     *got = error != 0 || offset >= file->length ? 0 : file->length - offset < size ? file->length - offset : size;
     if (*got > 0)
@@ -111,7 +114,7 @@ static int memory_read(void *disk, void *handle, uint64_t offset, void *data, si
 
 static int memory_write(void *disk, void *handle, uint64_t offset, const void *data, size_t size)
 {
-    struct memory_file *file = handle;
+    struct memory_file *file = (struct memory_file *)handle;
     const int error = memory_begin(disk);
     const size_t from = offset < file->length ? offset : file->length, to = offset + size;
     if (error != 0 || size == 0)
@@ -142,7 +145,7 @@ static int memory_truncate(void *disk, void *file, uint64_t bytes)
 
 static int memory_sync(void *disk, void *handle)
 {
-    struct memory_file *file = handle;
+    struct memory_file *file = (struct memory_file *)handle;
     const int error = memory_begin(disk);
     const size_t from = file->dirty_from, to = file->dirty_to < file->length ? file->dirty_to : file->length;
     if (error != 0)
@@ -178,7 +181,7 @@ static int memory_remove(void *disk, const char *name)
 
 static int memory_list(void *context, void (*each)(void *argument, const char *name), void *argument)
 {
-    struct memory_disk *disk = context;
+    struct memory_disk *disk = (struct memory_disk *)context;
     const int error = memory_begin(disk);
     for (int i = 0; i < MEMORY_DISK_FILES && error == 0; i++)
         if (disk->names[i].file != NULL)
@@ -188,7 +191,7 @@ static int memory_list(void *context, void (*each)(void *argument, const char *n
 
 static int memory_sync_directory(void *context)
 {
-    struct memory_disk *disk = context;
+    struct memory_disk *disk = (struct memory_disk *)context;
     const int error = memory_begin(disk);
     if (error == 0)
         memory_copy_names(disk->synced_names, disk->names);
@@ -197,7 +200,7 @@ static int memory_sync_directory(void *context)
 
 static int memory_space(void *context, uint64_t *available, uint64_t *total)
 {
-    struct memory_disk *disk = context;
+    struct memory_disk *disk = (struct memory_disk *)context;
     const int error = memory_begin(disk);
     uint64_t used = 0;
     for (int i = 0; i < MEMORY_DISK_FILES; i++)
@@ -239,7 +242,7 @@ static inline void memory_disk_fail(struct memory_disk *disk, long skip, long co
 /* Discards all that was not synced. No node may be using the disk. */
 static inline void memory_disk_crash(void *context)
 {
-    struct memory_disk *disk = context;
+    struct memory_disk *disk = (struct memory_disk *)context;
     memory_copy_names(disk->names, disk->synced_names);
     for (int i = 0; i < MEMORY_DISK_FILES; i++) {
         struct memory_file *file = disk->names[i].file;
@@ -252,7 +255,7 @@ static inline void memory_disk_crash(void *context)
 
 static inline void memory_disk_free(struct memory_disk *disk)
 {
-    static const struct memory_name none[MEMORY_DISK_FILES];
+    static const struct memory_name none[MEMORY_DISK_FILES] = {{"", NULL}};
     memory_copy_names(disk->names, none);
     memory_copy_names(disk->synced_names, none);
 }

@@ -41,7 +41,7 @@ describe('libtidelock with the program\'s disk and transport', function()
 
   it('runs the example that grows, deploys and replaces a member under writes', function()
     assert.is_true(tonumber(sh 'wc -l < examples/embed/grow.c') < 120)
-    compile('grow', 'examples/embed/grow.c', '-std=c11')
+    compile('grow', 'examples/embed/grow.c', '-std=c99')
     assert.equal('node 2: version 2, 0 lost\nnode 3: version 2, 0 lost\nnode 4: version 2, 0 lost\n', sh('timeout 200 ' .. p:path 'grow'))
   end)
 

@@ -49,6 +49,11 @@ describe('libtidelock', function()
     compile 'clang-22 -x c++ -std=c++11 -pedantic -Wall -Wextra -Werror -o version version.c $(pkg-config --cflags --libs tidelock)'
   end)
 
+  -- Compilers accept designated initializers in C++11, but GCC only in the order of the members.
+  it('has examples that also compile as C++11', function()
+    sh 'clang-22 -x c++ -std=c++11 -Werror -Wno-c99-designator -Wreorder-init-list -fsyntax-only -Isrc/library examples/embed/*.c'
+  end)
+
   for linking, flags in pairs {
     shared = '$(pkg-config --cflags --libs tidelock)',
     static = '$(pkg-config --cflags --static --libs tidelock | sed s/-ltidelock/-l:libtidelock.a/)',
