@@ -106,8 +106,8 @@ describe('a module with many tables', function()
   end)
 
   it('is written by no code that bypasses the record of writes', function()
-    local _, users = sh(("nm -A -u $(find %s/script %s/tools/test -name '*.o') | grep -E ' lua(_rawseti|L?_setmetatable)$'")
-      :format(core.build, core.build))
+    local _, users = sh(([[$($CC -print-prog-name=nm) -A -u $(find %s/script %s/tools/test -name '*.o') |
+      grep -E ' lua(_rawseti|L?_setmetatable)$']]):format(core.build, core.build))
     assert.matches('stack.o', users, 1, true)
     assert.equal('', (users:gsub('[^\n]*/stack%.o:[^\n]*\n', '')))
   end)

@@ -5,5 +5,5 @@ exec unshare --mount sh -ec '
   root=$0 folder=$1; shift
   mount -t proc proc "$root/proc"; mount --rbind /dev "$root/dev"; mount -t tmpfs tmpfs "$root/tmp"
   mkdir -p "$root$folder"; mount --bind "$folder" "$root$folder"
-  exec chroot --userspec=nobody:nogroup "$root" env -i -C "$folder" HOME=/home/nobody PATH=/home/nobody/tools/bin:/usr/bin:/bin \
+  exec chroot --userspec=nobody:nogroup "$root" env -i -C "$folder" HOME=/home/nobody PATH=/usr/local/bin:/usr/bin:/bin \
     ${TIDELOCK_TO:+TIDELOCK_TO="$TIDELOCK_TO"} "$@"' "$@"

@@ -1,7 +1,7 @@
 #!/bin/sh
-# bootstrap.sh ROOT SUITE [PACKAGES]: installs a minimal Debian with PACKAGES (git,make,gcc) in ROOT, unless ROOT already holds that Debian.
+# bootstrap.sh ROOT SUITE PACKAGES: installs a minimal Debian with PACKAGES (A,B,...) in ROOT, unless ROOT already holds that Debian.
 set -eu
-root=$1 suite=$2 packages=${3:-git,make,gcc}
+root=$1 suite=$2 packages=$3
 [ "$(id -u)" = 0 ] || { echo "another Debian needs root, for debootstrap and mount"; exit 2; }
 
 # debootstrap removes its own folder when it has succeeded.
@@ -12,3 +12,8 @@ if [ ! -e "$root/etc/debian_version" ] || [ -d "$root/debootstrap" ]; then
   debootstrap --variant=minbase --include="$packages" "$suite" "$root" '' sid > "$root.log" 2>&1 || { tail "$root.log"; exit 1; }
 fi
 grep -q "=$suite" "$root/etc/os-release" || { echo "$root is not Debian $suite"; exit 2; }
+
+# The root shares this machine's network, so it needs the same names and local certificate authorities, and must start no servers.
+cp --parents --dereference --recursive /etc/hosts /etc/resolv.conf $(ls -d /usr/local/share/ca-certificates 2> /dev/null) "$root"
+printf '#!/bin/sh\nexit 101\n' > "$root/usr/sbin/policy-rc.d"
+chmod +x "$root/usr/sbin/policy-rc.d"

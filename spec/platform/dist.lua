@@ -48,7 +48,7 @@ for _, suite in ipairs { 'bookworm', 'trixie' } do
 
     setup(function()
       local home = root .. HOME
-      must('rm -rf %s && mkdir -p %s && cp -r build/dist %s && cp -r build/dist-npm %s/tools', home, home, home, home)
+      must('rm -rf %s && mkdir -p %s && cp -r build/dist %s', home, home, home)
       must('cp %s %s/unpackaged && chown -R nobody %s', P.BIN, home, home)
     end)
 

@@ -12,23 +12,24 @@ case $who in
 esac
 [ -n "$root" ] || { root=build/fresh/$suite; rm -rf --one-file-system "$root"; }
 root=$(realpath -m "$root")
-# Without root, nobody can add the headers of the C library.
-packages=git,make,gcc
-[ "$who" != nobody ] || packages=$packages,libc6-dev
-sh spec/platform/bootstrap.sh "$root" "$suite" $packages
+sh spec/platform/bootstrap.sh "$root" "$suite" git,make,libc6-dev
+# Only `make test-more` needs Node.js and GCC.
+case $who in
+  nginx) sh spec/platform/toolchain.sh "$root" clang ;;
+  nobody) sh spec/platform/toolchain.sh "$root" gcc ;;
+  *) sh spec/platform/toolchain.sh "$root" gcc node ;;
+esac
 
 rm -rf "$root/fresh"
 # The copy must hold all its objects, because a repository that this one borrows from is not visible in the root.
 git clone --quiet --no-hardlinks --dissociate . "$root/fresh/origin"
 
-# The root shares this machine's network, so it needs the same names and local certificate authorities, and must start no servers.
-cp --parents --dereference --recursive /etc/hosts /etc/resolv.conf $(ls -d /usr/local/share/ca-certificates 2> /dev/null) "$root"
-printf '#!/bin/sh\nexit 101\n' > "$root/usr/sbin/policy-rc.d"
-chmod +x "$root/usr/sbin/policy-rc.d"
+# Node.js ignores the authorities of the system.
+cp /etc/ssl/certs/ca-certificates.crt "$root/fresh"
 
 # Linux refuses user namespaces after chroot, but not after pivot_root, and many specs need them. All mounts and processes end with
 # the namespaces.
-exec unshare --mount --pid --fork --kill-child env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin sh -ec '
+exec unshare --mount --pid --fork --kill-child env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin sh -ec '
   mount --bind "$0" "$0"; cd "$0"
   mount -t proc proc proc; mount --rbind /dev dev; mount --rbind /sys sys
   pivot_root . mnt; umount --lazy /mnt

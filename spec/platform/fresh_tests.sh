@@ -6,16 +6,20 @@
 #   user       a user with sudo, in a source archive
 #   nobody     a user without sudo and with empty lists of apt, in a full clone; then both ways to install, and `make test` as root
 #   container  root with the rights that Docker leaves it, in a shallow clone; `make test-more` has all rights
-#   nginx      a user with sudo, in a full clone, on a Debian 12 with nginx's Lua module; no `make test-more`, which installs libtidelock
+#   nginx      a user with sudo, in a full clone, on a Debian 12 with nginx's Lua module and clang; no `make test-more`
 set -eu
 ORIGIN=/fresh/origin
 TREE=/fresh/tidelock
 DOCKER_CAPABILITIES=+chown,+dac_override,+fowner,+fsetid,+kill,+setgid,+setuid,+setpcap,+net_bind_service,+net_raw,+sys_chroot,+mknod
 DOCKER_CAPABILITIES=$DOCKER_CAPABILITIES,+audit_write,+setfcap
+CC=$(cat /etc/cc)
+export CC NODE_EXTRA_CA_CERTS=/fresh/ca-certificates.crt
 mkdir $TREE
 cd $TREE
 
-as_user() { setpriv --reuid=tester --regid=tester --init-groups --reset-env "$@"; }
+as_user() {
+  setpriv --reuid=tester --regid=tester --init-groups --reset-env env CC="$CC" NODE_EXTRA_CA_CERTS=$NODE_EXTRA_CA_CERTS "$@"
+}
 
 # add_user [PACKAGE...]: creates the user, and installs sudo and these packages.
 add_user() {
@@ -46,7 +50,8 @@ works_without_source() {
   mv $TREE $TREE.away
   (cd / && as_user "$1/bin/tidelock" demo failover < /dev/null)
   mv $TREE.away $TREE
-  ! find "$1/bin" "$1/lib" -type f -exec readelf -d {} + 2> /dev/null | grep -E 'fresh|unpacked' || fail "$1 loads from the source tree"
+  find "$1/bin" "$1/lib" -type f -exec "$($CC -print-prog-name=readelf)" -d {} + > /tmp/dynamic 2> /dev/null || grep -q NEEDED /tmp/dynamic
+  ! grep -E 'fresh|unpacked' /tmp/dynamic || fail "$1 loads from the source tree"
 }
 
 # Linux refuses user namespaces after chroot, as Docker's filter of system calls does.
@@ -120,7 +125,7 @@ case $1 in
     as_user make demo
     [ -e build/unpacked/bin/luajit ] || fail "make found no conflict with nginx's LuaJIT, so this run does not test one"
     ! ldd build/release/tidelock | grep luajit || fail 'the binary loads a shared LuaJIT'
-    as_user sudo make install DESTDIR=build/refused 2>&1 | grep 'cannot install or package' || fail 'make install did not refuse'
+    as_user sudo make install CC="$CC" DESTDIR=build/refused 2>&1 | grep 'cannot install or package' || fail 'make install did not refuse'
     as_user make install PREFIX=/home/tester/.local
     works_without_source /home/tester/.local
     as_user make test

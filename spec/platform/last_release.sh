@@ -16,7 +16,7 @@ build_tree() {
   [ -d "$tree" ] || git clone --quiet --shared --no-checkout . "$tree"
   cd "$tree"
   git checkout --quiet --force --detach "$head"
-  git ls-tree -r --name-only "$release" spec | grep -E '^spec/(cli/|live/|lua/|fixtures/|support/[^/]*\.lua$)' | xargs git checkout --quiet "$release" --
+  git ls-tree -r --name-only "$release" spec | grep -E '^spec/(cli/|live/|lua/|fixtures/|support/[^/]*\.(lua|c)$)' | xargs git checkout --quiet "$release" --
   mkdir -p build "$here/build/npm"
   ln -sfn "$here/build/released" "$here/build/npm" build
   unset MAKEFLAGS MAKELEVEL MAKEOVERRIDES

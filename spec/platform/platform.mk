@@ -30,10 +30,12 @@ test-portable: deps $(BYTECODE) ## compile all sources for musl and macOS, witho
 portable-objects: $(OBJ)
 
 SYSROOT        := $(CURDIR)/build/arm64/sysroot
-ARM64_PACKAGES  = libc6-dev libmsgpack-dev $(filter lib%-dev,$(filter-out $(MSGPACK_PACKAGE),$(subst :, ,$(BUILD_NEEDS)))) $(if $(LLHTTP_SRC),,libllhttp-dev)
+# clang takes its start files and libgcc from the package of Debian's own gcc.
+ARM64_PACKAGES  = libc6-dev '^libgcc-[0-9]+-dev$$' libmsgpack-dev $(filter lib%-dev,$(filter-out $(MSGPACK_PACKAGE),$(subst :, ,$(BUILD_NEEDS)))) \
+                  $(if $(LLHTTP_SRC),,libllhttp-dev)
 
 build/.arm64-deps: | deps
-	$(call need,aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu /usr/aarch64-linux-gnu/include/stdio.h:libc6-dev-arm64-cross qemu-aarch64:qemu-user)
+	$(call need,clang-22:clang-22 ld.lld-22:lld-22 qemu-aarch64:qemu-user)
 
 build/arm64/.sysroot: | build/.arm64-deps
 	@sh spec/platform/sysroot.sh $(SYSROOT) $(ARM64_PACKAGES) && touch $@
@@ -42,8 +44,8 @@ build/arm64/.sysroot: | build/.arm64-deps
 arm64: build/arm64/.sysroot $(BYTECODE) ## cross-build build/arm64/tidelock, with Debian's arm64 libraries in build/arm64/sysroot
 	@QEMU_LD_PREFIX=$(SYSROOT) PKG_CONFIG_SYSROOT_DIR=$(SYSROOT) \
 	  PKG_CONFIG_LIBDIR=$(SYSROOT)/usr/lib/aarch64-linux-gnu/pkgconfig $(MAKE) --no-print-directory \
-	  BUILD=build/arm64 LAB=no CC='aarch64-linux-gnu-gcc --sysroot=$(SYSROOT)' LUAJIT_LIBDIR=$(SYSROOT)/usr/lib/aarch64-linux-gnu \
-	  build/arm64/.luajit-accepted
+	  BUILD=build/arm64 LAB=no CC='$(CLANG) --target=aarch64-linux-gnu --sysroot=$(SYSROOT)' LDFLAGS=-fuse-ld=lld \
+	  LUAJIT_LIBDIR=$(SYSROOT)/usr/lib/aarch64-linux-gnu build/arm64/.luajit-accepted
 
 test-arm64: test-deps all arm64 ## an arm64 node under qemu-user and two x86-64 nodes must compute the same
 	@QEMU_LD_PREFIX=$(SYSROOT) $(RUN_SPEC) spec/platform/arm64.lua
@@ -81,14 +83,11 @@ test-luajit: test-deps all released ## build with another LuaJIT (LUAJIT_SOURCE=
 
 DIST_ROOTS ?= build/dist-roots
 
-# Debian's npm brings hundreds of packages, among them OpenSSL's headers, so the roots get npm itself from its registry.
-build/dist-npm:
-	@npm install --silent --global --prefix $@.new npm@10.9.2 && mv $@.new $@
-
-test-dist: test-deps all build/.debian-deps build/dist-npm ## as root, try the packages of `make dist` on minimal Debian 12 and 13 (DIST_ROOTS=FOLDER)
+test-dist: test-deps all build/.debian-deps ## as root, try the packages of `make dist` on minimal Debian 12 and 13 (DIST_ROOTS=FOLDER)
 	@test $(OTHER_DEBIAN) = trixie || { echo "a release built here needs a newer glibc than Debian 12 has: run this on Debian 12"; exit 2; }
 	@$(MAKE) --no-print-directory dist
-	@for suite in bookworm trixie; do sh spec/platform/bootstrap.sh $(DIST_ROOTS)/$$suite $$suite python3-venv,nodejs || exit; done
+	@for suite in bookworm trixie; do sh spec/platform/bootstrap.sh $(DIST_ROOTS)/$$suite $$suite python3-venv \
+	  && sh spec/platform/toolchain.sh $(DIST_ROOTS)/$$suite node || exit; done
 	@DIST_ROOTS=$(abspath $(DIST_ROOTS)) $(RUN_SPEC) spec/platform/dist.lua
 
 SUITE ?= trixie

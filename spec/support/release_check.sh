@@ -25,8 +25,7 @@ mixed-debians test-debian
 last-release test-last-release
 full test FULL=1 CHECKERS=required
 nginx test-fresh WHO=nginx SUITE=bookworm
-rootless12 test-fresh WHO=nobody SUITE=bookworm
-rootless13 test-fresh WHO=nobody SUITE=trixie
+rootless test-fresh WHO=nobody SUITE=trixie
 debian12 test-fresh WHO=user SUITE=bookworm FRESH_ROOT=${DEBIAN12_ROOT:-}
 debian13 test-fresh WHO=container SUITE=trixie FRESH_ROOT=${DEBIAN13_ROOT:-}
 debian14 test-fresh WHO=root SUITE=forky FRESH_ROOT=${DEBIAN14_ROOT:-}"

@@ -68,9 +68,9 @@ describe('a spec', function()
 
   it('makes `make spec` ask for only the packages and releases that it declares #history', function()
     write(file, '')
-    assert.same({ 'luajit:luajit busted:lua-busted nm:binutils' }, { plan() })
+    assert.same({ 'luajit:luajit busted:lua-busted' }, { plan() })
     write(file, '-- Needs: node 0.4.0\n')
-    assert.same({ 'luajit:luajit busted:lua-busted nm:binutils node:Node.js', 'build/released/9aa50b23/tidelock' }, { plan() })
+    assert.same({ 'luajit:luajit busted:lua-busted node:Node.js', 'build/released/9aa50b23/tidelock' }, { plan() })
   end)
 
   it('neither builds nor runs a release that refuses the LuaJIT, and says why #history', function()

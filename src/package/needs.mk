@@ -18,7 +18,7 @@ SITE_NEEDS  := /usr/bin/python3:python3 /usr/lib/python3/dist-packages/markdown_
                /usr/share/javascript/lunr/lunr.js:libjs-lunr
 
 # The groups that a spec can name in its line "-- Needs:". Every spec gets `busted`. spec/support/needs.lua reads these lines too.
-NEEDS_busted := luajit:luajit busted:lua-busted nm:binutils
+NEEDS_busted := luajit:luajit busted:lua-busted
 NEEDS_lint   := luacheck:lua-check clang-format-22:clang-format-22 clang-tidy-22:clang-tidy-22 shellcheck:shellcheck
 NEEDS_utilities := curl:curl pgrep:procps openssl:openssl redis-cli:redis-tools
 NEEDS_tools  := strace:strace zip:zip /usr/sbin/ip:iproute2 /usr/share/i18n/charmaps:locales \
