@@ -1,9 +1,9 @@
 -- The live queries of the JavaScript and Python clients, at a real node. The cases are in clients/live.mjs and clients/live.py.
--- Needs: python node npm 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0
+-- Needs: python node npm 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0 0.11.0
 local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
 
-local NODES = { 'this version', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0' }
+local NODES = { 'this version', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0' }
 local ALL = table.concat(NODES, ', ')
 local SINCE_0_5 = 'this version, ' .. table.concat(NODES, ', ', 4)
 

@@ -1,5 +1,5 @@
 -- GET /metrics at real nodes: the text format by its own rules, and that the numbers are true.
--- Needs: 0.7.0 0.10.0 promtool
+-- Needs: 0.7.0 0.11.0 promtool
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
 

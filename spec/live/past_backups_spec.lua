@@ -1,5 +1,5 @@
 -- Backups on the way back from a mistake: they keep the archive, survive the loss of their node, and say what a restore will repeat.
--- Needs: 0.10.0
+-- Needs: 0.11.0
 local P = require 'spec.support.processes'
 
 local p
@@ -36,7 +36,7 @@ describe('a backup', function()
     assert.falsy(restore('before', 'c', 'timers, schedules and expiries', 'new keys'):find 'unfinished')
   end)
 
-  it('leaves the oldest state in the archive, for this version and the last #0.10.0', function()
+  it('leaves the oldest state in the archive, for this version and the last #0.11.0', function()
     local hold = '--runtime 9' -- the newest that the last version knows
     form(1, hold)
     p:says('backup ' .. p:path 'first', 0)
@@ -50,7 +50,7 @@ describe('a backup', function()
       p:says('backup ' .. p:path('look' .. value), 0)
     end
     p:wait('the archive is trimmed', function() return tonumber((select(2, P.sh(('ls %s/past-s* | wc -l'):format(p:path 'new'))))) <= 3 end)
-    for round, binary in ipairs { P.BIN, P.released '0.10.0' } do
+    for round, binary in ipairs { P.BIN, P.released '0.11.0' } do
       p:stop(1, 'KILL')
       p.binary = binary
       p:says('why shop.stock a --data ' .. p:path 'new', 0, '7 changes')

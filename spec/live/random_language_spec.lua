@@ -1,5 +1,5 @@
 -- Generated programs give the same results and costs in fresh processes, and in the build that TIDELOCK_OTHER names.
--- Needs: 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0
+-- Needs: 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0 0.11.0
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
 local releases = require 'spec.support.releases'

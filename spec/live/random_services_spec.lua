@@ -1,7 +1,7 @@
 -- Services made at random, in many processes: each has other hash seeds and addresses. By the newest rules (src/script/language/runtime.h)
 -- all give the same. By those of version 0.1.0 this version gives what that one gives: answers, costs and states, wherever that one agrees with
 -- itself.
--- Needs: 0.1.0 0.2.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0
+-- Needs: 0.1.0 0.2.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0 0.11.0
 local P = require 'spec.support.processes'
 local releases = require 'spec.support.releases'
 local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
@@ -38,7 +38,7 @@ end
 describe('a service made at random', function()
   it('gives the same in every process', function() assert.same({}, (differing(run(P.BIN, NEWEST, 2)))) end)
 
-  for _, version in ipairs { '0.2.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0' } do
+  for _, version in ipairs { '0.2.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0' } do
     local runtime = releases.RUNTIMES[version]
     it(('gives under runtime %d what version #%s gives%s'):format(runtime, version, runtime == 4 and ' #long' or ''), function()
       assert.same(run_once(P.released(version), runtime, 1, SERVICES), run_once(P.BIN, runtime, 1, SERVICES))

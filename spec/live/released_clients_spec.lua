@@ -1,9 +1,9 @@
--- The clients of 0.10.0 at nodes of this build, and the reverse (conformance/README.md).
--- Needs: python node npm 0.10.0
+-- The clients of 0.11.0 at nodes of this build, and the reverse (conformance/README.md).
+-- Needs: python node npm 0.11.0
 local P = require 'spec.support.processes'
 local support = require 'spec.live.conformance.drivers'
 
-local RELEASE = '0.10.0'
+local RELEASE = '0.11.0'
 
 for _, released in ipairs { 'clients', 'nodes' } do
   it(('commands, live queries and watches survive a failover with the %s of #%s #history'):format(released, RELEASE), function()

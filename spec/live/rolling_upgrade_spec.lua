@@ -1,5 +1,5 @@
 -- An operator upgrades a cluster of a released version node by node, the leader last, while clients read and write.
--- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0
+-- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0 0.11.0
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
 local releases = require 'spec.support.releases'
