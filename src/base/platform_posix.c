@@ -194,6 +194,11 @@ const char *platform_program(void)
     return program;
 }
 
+void platform_program_path(char *path, size_t size)
+{
+    snprintf(path, size, "%s", program);
+}
+
 void platform_exec(char **words, char **variables)
 {
     environ = variables;

@@ -17,8 +17,9 @@ local function record(self, state) self.cluster.recording:add('worker', { client
 ---@return integer pid
 local function spawn(self)
   local c, files = self.cluster, transport.default_files()
+  local directory = assert(sys.follow_links(sys.exe())):match '^.*/' -- once the binary is replaced, its path is a link in /proc
   local words = { 'env', 'TIDELOCK_TO=' .. c.to, 'TIDELOCK_CLUSTER_KEY=' .. (files.key or ''), 'TIDELOCK_TLS_CA=' .. (files.ca or ''),
-    ('PATH=%s:%s'):format(sys.exe():match '^.*/', os.getenv 'PATH' or '/usr/bin:/bin'),
+    ('PATH=%s:%s'):format(directory, os.getenv 'PATH' or '/usr/bin:/bin'),
     sys.exe(), 'work', self.name, '--concurrency=' .. (self.options.concurrency or 1) }
   if (client.token or '') ~= '' then -- other users can read a command line, but not the cluster's directory
     assert(c.back.write_file(c.dir .. '/token', client.token))
