@@ -1,9 +1,9 @@
--- How `make` provides packages: it never removes one, and unpacks those that apt cannot install. These cases use a mock of apt;
--- `make test-fresh` with WHO=nobody and WHO=nginx uses the real one.
+-- How `make` provides packages: it never removes one, and unpacks those that apt cannot install. Most cases use a mock of apt;
+-- `make test-fresh` with WHO=nobody and WHO=nginx uses the real one with Debian's packages.
 local P = require 'spec.support.processes'
 
--- The packages in $CONFLICTS cannot be installed beside nginx-extras, which is on hold if $HOLD is set. The texts are those of apt 2.6.
--- libev-dev needs a newer libev4 than is installed, and $ALSO is one more line of the plan.
+-- The packages in $CONFLICTS cannot be installed beside nginx-extras, which is on hold if $HOLD is set. The texts are those of apt 2.6,
+-- or of apt 3.3 with HOLD=3. libev-dev needs a newer libev4 than is installed, and $ALSO is one more line of the plan.
 local APT = [[#!/bin/sh
 packages=$(printf '%s\n' "$@" | grep -vE '^(-|install$|download$|update$|[A-Za-z]*::)' | sed 's/=.*//' | paste -sd ' ')
 if [ "$1" != --simulate ]; then
@@ -23,9 +23,16 @@ case $1 in
     exit 0 ;;
 esac
 [ -z "$OFFLINE" ] || { echo 'E: Unable to locate package'; exit 100; }
+case $* in
+  *status=/dev/null*) CONFLICTS= ;;
+  *ignore-hold*) HOLD= ;;
+esac
 for package in $CONFLICTS; do
   echo " $packages " | grep -q " $package " || continue
-  if [ -n "$HOLD" ] && ! echo "$*" | grep -q ignore-hold; then
+  if [ "$HOLD" = 3 ]; then
+    printf '%s\n' 'E: Unable to satisfy dependencies. Reached two conflicting assignments:' '   1. nginx-extras:amd64=1 is selected for install'
+    exit 100
+  elif [ -n "$HOLD" ]; then
     printf '%s\n' 'The following packages have unmet dependencies:' ' nginx-extras : Depends: libnginx-mod-http-lua' \
       'E: Error, pkgProblemResolver::Resolve generated breaks, this may be caused by held packages.'
     exit 100
@@ -40,7 +47,7 @@ for package in $packages; do
     libev-dev) printf '%s\n' 'Inst libev4 [4.32] (4.33 Debian)' 'Inst libev4:i386 [4.32] (4.33 Debian)' 'Conf libev4 (4.33 Debian)' ;;
     libluajit-5.1-dev) echo 'Inst libluajit-5.1-2 (2.1 Debian)' ;;
     lua-busted) echo 'Inst libyaml-dev (0.2 Debian)' ;;
-    libmsgpack-c-dev) exit 100 ;;
+    libmsgpack-c-dev) echo "E: Unable to locate package $package"; exit 100 ;;
     libmsgpack-dev) echo 'Inst libboost-dev (1.74 Debian)' ;;
   esac
   echo "Inst $package (4.33 Debian)"
@@ -115,6 +122,7 @@ describe('make', function()
     assert.equal(0, (P.sh(('mkdir %s %s && cp --parents Makefile $(find src -name "*.mk") spec/lint.mk src/package/*.sh %s')
       :format(tree, p:path 'mock', tree))))
     p:write('mock/apt-get', APT)
+    p:write('mock/apt-config', '#!/bin/sh\necho status=/dev/null\n')
     p:write('mock/dpkg', DPKG)
     p:write('mock/id', '#!/bin/sh\necho ${USER_ID:-0}\n')
     p:write('mock/sudo', '#!/bin/sh\n[ "$1" = -n ] || echo "sudo asks for a password" >> "$COMMANDS"\nexit 1\n')
@@ -154,6 +162,12 @@ describe('make', function()
           assert_says(said, 'apt-get update failed', 'E: Failed to fetch the lists')
         end
       end
+    end)
+
+    it("shows apt's reason if it offers none of the choices", function()
+      local status, said = make('absent:libmsgpack-c-dev|libmsgpack-c-dev', '')
+      assert.equal(2, status)
+      assert_says(said, 'apt offers none of', 'E: Unable to locate package libmsgpack-c-dev')
     end)
 
     it('waits for the lock of dpkg, and says so', function()
@@ -236,6 +250,11 @@ describe('make', function()
       end
     end)
 
+    it('does not take c-ares for the C library', function()
+      local status, said, commands = make(LIBEV, '', USER .. 'ALSO="Inst libc-ares2 (1.18 Debian)"')
+      assert.same({ 0, 'update\ndownload libev4 libev-dev libc-ares2\n' }, { status, commands }, said)
+    end)
+
     it('advises the command for a target whose packages work only if they are installed', function()
       for _, goal in ipairs { 'build/.lab-deps LAB_NEEDS=/absent:libev-dev', '-B system-libraries BUILD_NEEDS=' .. LIBEV } do
         local status, said, commands = make('', goal, USER)
@@ -264,7 +283,11 @@ describe('make', function()
   end)
 
   describe('beside conflicting packages', function()
-    for case, environment in pairs { ['would remove a package'] = '', ['would break a held package'] = 'HOLD=1' } do
+    for case, environment in pairs {
+      ['would remove a package'] = '',
+      ['would break a held package'] = 'HOLD=1',
+      ['3 would break a held package'] = 'HOLD=3',
+    } do
       it('unpacks LuaJIT if apt ' .. case .. ', installs the rest, and uses it in the same run', function()
         local status, said, commands = make(LUAJIT .. ' ' .. LIBEV, 'show', environment)
         assert.same({ 0, 'update\ninstall libev-dev\n' .. DOWNLOAD_LUAJIT }, { status, commands }, said)
@@ -324,6 +347,55 @@ describe('make', function()
       end
       assert.equal(0, (make(LUAJIT, 'system-libraries', 'CONFLICTS=')))
       assert.is_false(exists 'build/unpacked')
+    end)
+  end)
+
+  -- It has a root of its own, with a local archive, and never runs dpkg.
+  describe('with the real apt', function()
+    local NO_APT = P.sh 'command -v apt-get' ~= 0 and 'this machine has no apt'
+    local NEED = LIBEV .. '|libev-other-dev'
+    local BROWSER = 'Package: browser\nVersion: 1\nStatus: install ok unpacked\nDepends: fonts,\n more-fonts\n'
+    local INSTALLED = 'Status: install ok installed\n'
+
+    local function stanzas(list) return table.concat(list, 'Architecture: all\n\n') .. 'Architecture: all\n' end
+
+    -- Prepares a system that has these packages, and returns the environment for it.
+    local function system(...)
+      assert.equal(0, (P.sh(('cd %s && rm mock/apt-* && mkdir -p archive root/etc/apt root/var/lib/apt/lists root/var/cache/apt')
+        :format(p.dir))))
+      local hash = select(2, P.sh('sha256sum ' .. p:write('archive/any.deb', 'x'))):match '%x+'
+      local file = ('Version: 2\nFilename: ./any.deb\nSize: 1\nSHA256: %s\n'):format(hash)
+      p:write('archive/Packages', stanzas {
+        'Package: libev-dev\nDepends: libev4 (= 2)\n' .. file,
+        'Package: libev4\nDepends: base\n' .. file,
+        'Package: base\n' .. file,
+      })
+      p:write('root/etc/apt/sources.list', ('deb [trusted=yes] copy:%s ./\n'):format(p:path 'archive'))
+      local status = p:write('status', stanzas { ... })
+      local settings = ('Dir "%s"; Dir::State::status "%s"; Debug::pkgDPkgPM "true";\n'):format(p:path 'root', status)
+      return 'APT_CONFIG=' .. p:write('apt.conf', settings)
+    end
+
+    for who, user in pairs { ['as root'] = '', ['without root'] = USER } do
+      it('unpacks only what is missing beside a broken package, ' .. who, function()
+        if NO_APT then return pending(NO_APT) end
+        local status, said = make(NEED, '', user .. system(BROWSER, 'Package: libev4\nVersion: 2\nDepends: base\n' .. INSTALLED))
+        assert.same({ 0, 'libev-dev\n' }, { status, p:read 'tree/build/unpacked/packages' }, said)
+      end)
+
+      it('names a library that is newer than its headers, ' .. who, function()
+        if NO_APT then return pending(NO_APT) end
+        local status, said = make(NEED, '', user .. system('Package: libev4\nVersion: 3\n' .. INSTALLED))
+        assert.equal(2, status)
+        assert.matches('apt cannot provide all of these: libev%-dev\n.*Depends: libev4 %(= 2%) but 3 is', said)
+      end)
+    end
+
+    it('names the broken package if it keeps apt from installing', function()
+      if NO_APT then return pending(NO_APT) end
+      local status, said = make('', 'build/.lab-deps LAB_NEEDS=/absent:base', system(BROWSER))
+      assert.equal(2, status)
+      assert_says(said, 'browser : Depends: fonts', '--fix-broken')
     end)
   end)
 end)

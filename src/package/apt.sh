@@ -22,15 +22,30 @@ simulate() {
   plan=$(LC_ALL=C apt-get --simulate install --no-install-recommends --no-remove "$@" 2>&1)
 }
 
-# conflicts PACKAGE...: succeeds if apt refuses them because of installed packages. apt does not propose to remove those on hold.
+# simulate_on STATUS_FILE PACKAGE...: the same for a system that has the packages in that file of dpkg. Removals are allowed.
+# The empty name keeps apt from saving that system in its cache.
+simulate_on() {
+  status_file=$1
+  shift
+  plan=$(LC_ALL=C apt-get --simulate install --no-install-recommends --ignore-hold -o Dir::State::status="$status_file" \
+    -o Dir::Cache::pkgcache= "$@" 2>&1)
+}
+
+# conflicts PACKAGE...: succeeds if apt refuses them because of installed packages, which it would have to remove, or which are on hold
+# or broken. Each version of apt words that differently, so the test is that it accepts them on an empty system.
 conflicts() {
-  ! simulate "$@" && echo "$plan" | grep -qE '^E: .*(remove is disabled|held)'
+  ! simulate "$@" && (simulate_on /dev/null "$@")
+}
+
+# refusal: prints the part of $plan that says why apt refuses.
+refusal() {
+  echo "$plan" | awk '/remove is disabled/ { next } /^[^ ]/ { listed = /^E: |REMOVED|unmet dependencies/ } listed && /^( |E: )/'
 }
 
 # report_conflict PACKAGE...: prints the packages that stand in the way of $plan.
 report_conflict() {
   echo "apt cannot install $*, because that would remove or break these packages:"
-  echo "$plan" | awk '/^[^ ]/ { listed = /REMOVED|unmet dependencies/; next } listed'
+  refusal
 }
 
 # announce VERB PATTERN: prints the packages that match in $plan. Its line for an upgrade is "Inst NAME [OLD] (NEW)", and otherwise lacks OLD.
@@ -40,13 +55,15 @@ announce() {
 }
 
 # offered 'A|B': prints the first of these packages that apt can install, or else one that conflicts with installed packages.
+# If there is none, it prints apt's reason and fails.
 offered() {
   conflicting=
   for package in $(echo "$1" | tr '|' ' '); do
     simulate $package && echo $package && return
     if conflicts $package; then conflicting=${conflicting:-$package}; fi
   done
-  [ -n "$conflicting" ] && echo "$conflicting"
+  [ -n "$conflicting" ] || { refusal; return 1; }
+  echo "$conflicting"
 }
 
 # apt_failed VERB
@@ -54,13 +71,13 @@ apt_failed() {
   give_up "apt-get $1 failed; $LOG ends with:" "$(tail -n 5 $LOG)"
 }
 
-# not_offered MESSAGE: gives up. If apt has no current lists, that is the cause to name.
+# not_offered LINE...: gives up. If apt has no current lists, that is the cause to name.
 not_offered() {
   case $lists in
     failed) apt_failed update ;;
-    unknown) give_up "$1" 'If the lists of apt are old, run sudo apt-get update, and make again.' ;;
+    unknown) give_up "$@" 'If the lists of apt are old, run sudo apt-get update, and make again.' ;;
   esac
-  give_up "$1"
+  give_up "$@"
 }
 
 # install_advice PACKAGE...
@@ -83,8 +100,12 @@ use_own_lists() {
 
 # with_dependencies PACKAGE...: prints NAME=VERSION of all that apt would install or upgrade for them. The upgrades matter, because
 # Debian's headers need exactly their own version of a library. Packages of other architectures have a colon in their names.
+# If apt refuses, this prints its reason and fails.
 with_dependencies() {
-  plan=$(LC_ALL=C apt-get --simulate install --no-install-recommends --ignore-hold "$@" 2>&1) || return
+  # apt plans nothing while any installed package is broken. Unpacking changes none of them, so apt need not see what they require.
+  eval "$(apt-config shell status Dir::State::status/f)"
+  awk '/^[^ \t]|^$/ { hidden = /^(Pre-Depends|Depends|Conflicts|Breaks):/ } !hidden' "$status" > $DOWNLOADS/status
+  simulate_on "$PWD/$DOWNLOADS/status" "$@" || { refusal; return 1; }
   echo "$plan" | sed -n 's/^Inst \([^ :]*\) [^(]*(\([^ ]*\).*/\1=\2/p'
 }
 
@@ -136,7 +157,7 @@ wanted=
 sources=
 for choices in $missing; do
   case $choices in
-    *'|'*) package=$(offered $choices) || not_offered "apt offers none of $choices." ;;
+    *'|'*) package=$(offered $choices) || not_offered "apt offers none of $choices." "$package" ;;
     *) package=$choices ;;
   esac
   if has_word $package "$SOURCE_PACKAGES"; then sources="$sources $package"; else wanted="$wanted $package"; fi
@@ -181,8 +202,8 @@ archives=
 if [ -n "$to_unpack" ]; then
   # The specs need the interpreter that matches the library, even if the system has the one of nginx.
   interpreter=$(has_word libluajit-5.1-dev "$to_unpack" && echo luajit)
-  archives=$(with_dependencies $to_unpack $interpreter) || not_offered "apt cannot provide all of these:$to_unpack"
-  if echo "$archives" | grep -qE '^libc(6|-)'; then
+  archives=$(with_dependencies $to_unpack $interpreter) || not_offered "apt cannot provide all of these:$to_unpack" "$archives"
+  if echo "$archives" | grep -qE '^libc6(-dev)?='; then
     give_up 'Their packages need a newer C library than this system has, or its headers, and make never unpacks those.' \
       "$(install_advice $wanted)"
   fi
