@@ -38,17 +38,17 @@ ifneq ($(and $(TESTING),$(filter 0 no false,$(FULL))),)
 $(error FULL=$(FULL) would turn the full suite on: write FULL=1, or leave it out)
 endif
 
-# The specs preload GCC's sanitizers, and read its diagnostics.
-ifneq ($(and $(IS_CLANG),$(filter test test-more,$(TESTING))),)
-$(error this target needs GCC 16, but CC is $(CC). See "The compiler" in lua/help/installing.md. A plain `make test` also works with clang)
-endif
-
 # This check precedes the installation of packages. A clone that has the first release has the later ones too.
 ifneq ($(filter test test-more,$(TESTING))$(filter lint fmt $(if $(CHECKERS),tidy),$(MAKECMDGOALS)),)
 ifeq ($(shell git cat-file -t $(firstword $(RELEASED)) 2> /dev/null),)
 $(error this target needs git and the history of tidelock. Run it in a full clone that you own, or run `git fetch --unshallow` \
   in a shallow one. A plain `make test` needs no history)
 endif
+endif
+
+# The specs preload GCC's sanitizers, and read its diagnostics.
+ifneq ($(and $(IS_CLANG),$(filter test test-more,$(TESTING))),)
+$(error this target needs GCC 16, but CC is $(CC). See "The compiler" in lua/help/installing.md. A plain `make test` also works with clang)
 endif
 
 # The sanitizer's library must come before luajit's own allocator calls; LuaJIT's heap is not for its leak finder.

@@ -52,7 +52,7 @@ describe("root's make install", function()
     if sh 'id -u' ~= '0\n' or P.sh('chown 65534 ' .. p.dir) ~= 0 then return pending 'only root may give a file away' end
     sh(('cp --parents Makefile $(find src -name "*.mk") src/package/*.sh %s && mkdir -p %s'):format(p.dir, p:path 'build/stage/usr'))
     local function owners_after(options)
-      P.sh(('cd %s && env -i PATH="$PATH" make %s install BUILD_NEEDS= DESTDIR=build/stage 2>&1'):format(p.dir, options))
+      P.sh(('cd %s && env -i PATH="$PATH" CC="$CC" make %s install BUILD_NEEDS= DESTDIR=build/stage 2>&1'):format(p.dir, options))
       return sh(('cd %s && stat -c %%u build build/stage/usr'):format(p.dir))
     end
     assert.equal('0\n0\n', owners_after '-n')

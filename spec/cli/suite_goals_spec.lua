@@ -63,11 +63,11 @@ end)
 describe('a copy of the makefiles without the history', function()
   local p
 
-  local function inside(command) return P.sh(('cd %s && env -i PATH="$PWD:$PATH" %s 2>&1'):format(p.dir, command)) end
+  local function inside(command) return P.sh(('cd %s && env -i PATH="$PWD:$PATH" CC="$CC" %s 2>&1'):format(p.dir, command)) end
 
   before_each(function()
     p = P.new(0)
-    assert.equal(0, (P.sh('cp --parents Makefile .ci/run $(find src spec -name "*.mk") ' .. p.dir)))
+    assert.equal(0, (P.sh('cp --parents Makefile .ci/run src/package/compiler.sh $(find src spec -name "*.mk") ' .. p.dir)))
   end)
   after_each(function() p:close() end)
 
