@@ -88,10 +88,10 @@ bench-data: $(PROGRAM) ## import and export: the time, the client's memory, and 
 bench-durable: $(PROGRAM) build/.trace-deps ## trace the disk (as root): each write is durable on a majority before it is answered
 	@$(RUN_BENCH) spec/bench/durable.lua
 
-# The releases that specs run are not optimized. These get the hardening of this build, which costs 2 to 4 % of the instructions.
+# The releases that specs run are not optimized. These have their own flags, and this build's compiler.
 build/optimized/%/tidelock: spec/bench/bench.mk | deps
 	@echo "BUILD $@"
-	@sh spec/support/build_release.sh $* $@ $(MAKE) $(subst -O0 -g0,$(HARDENING),$(RELEASED_FLAGS))
+	@sh spec/support/build_release.sh $* $@ $(MAKE) $(subst -O0 -g0,,$(RELEASED_FLAGS))
 
 BASELINES ?= build/optimized/$(lastword $(RELEASED))/tidelock
 
