@@ -21,6 +21,8 @@ describe('the JavaScript client of an end user', function()
   lazy_teardown(function() p:close() end)
 
   for _, case in ipairs {
+    { 'apart', 'shares no login with another client in Node, and causes no warning' },
+    { 'apart', 'shares no guest with another client in Node, although localStorage works', has_file = true },
     { 'guest', 'keeps a guest in localStorage, and replaces one that is refused' },
     { 'expiry', 'renews an expired token, and keeps its live query' },
     { 'retry', 'runs a command once if its answer is lost and the token is renewed' },
@@ -32,9 +34,11 @@ describe('the JavaScript client of an end user', function()
     { 'seats', 'books, pays for and frees a seat of examples/seats.lua' },
   } do
     it(case[2], function()
-      local status, said = P.sh(('timeout 120 node spec/live/clients/end_users.mjs %s %s %s 127.0.0.1:%d 2>&1')
-        :format(case[1], P.BIN, p.dir, p.ports[1]))
+      local flag = case.has_file and '--localstorage-file=' .. p:path 'storage' or ''
+      local status, said = P.sh(('timeout 120 node %s spec/live/clients/end_users.mjs %s %s %s 127.0.0.1:%d 2>&1')
+        :format(flag, case[1], P.BIN, p.dir, p.ports[1]))
       assert.equal(0, status, said)
+      assert.is_nil(said:find 'Warning', said)
     end)
   end
 end)
