@@ -45,7 +45,6 @@ end)
 
 it('the JavaScript client warns once for each type that it can only send as {}', function()
   P.sh(('cp src/web/client/*.js %s'):format(p.dir))
-  p:write('package.json', '{"type": "module"}')
   local status, said = P.sh(('node %s 2>&1'):format(p:write('try.js', [[
     import { encode } from './values.js'
     const lost = [new Blob(['a']), new URLSearchParams('a=1'), new Error('a'), /a/, new WeakMap()]

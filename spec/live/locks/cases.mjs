@@ -1,7 +1,6 @@
 // cases.mjs CASE DIRECTORY PID...: the cases of ../locks_spec.lua. DIRECTORY has client.mjs.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 
 const [name, directory, ...pids] = process.argv.slice(2)
 const { connect, TidelockError } = await import(`${directory}/client.mjs`)
@@ -37,7 +36,7 @@ const cases = {
     process.on('exit', () => victims.forEach(child => child.kill('SIGKILL')))
     for (let n = 0; n < 75; n++) {
       if (n === 40) {
-        for (let i = 0; i < 5; i++) victims.push(spawn(process.execPath, [fileURLToPath(import.meta.url), 'victim', directory]))
+        for (let i = 0; i < 5; i++) victims.push(spawn(process.execPath, [import.meta.filename, 'victim', directory]))
         await queued(45)
       }
       const db = open(), claim = door(db, `waiter ${n}`)

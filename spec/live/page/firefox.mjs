@@ -29,9 +29,8 @@ function addressOf(child) {
   })
 }
 
-// `modules` is the folder of spec/support/npm.lua. `said` gets the errors of pages, and what they write on their consoles.
-export async function openFirefox(modules) {
-  const { WebSocket } = await import(`${modules}/node_modules/ws/wrapper.mjs`)
+// `said` gets the errors of pages, and what they write on their consoles.
+export async function openFirefox() {
   const home = mkdtempSync(join(tmpdir(), 'firefox-'))
   writeFileSync(`${home}/user.js`, Object.entries(PREFERENCES).map(([name, value]) => `user_pref("${name}", ${value});\n`).join(''))
   const child = spawn('firefox-esr', ['--headless', '--no-remote', '--profile', home, '--remote-debugging-port', '0'],
@@ -40,8 +39,8 @@ export async function openFirefox(modules) {
   const socket = new WebSocket(`${await addressOf(child)}/session`), waiting = new Map(), said = []
   let number = 0
 
-  socket.on('message', text => {
-    const { id, type, method, params, result, message } = JSON.parse(text)
+  socket.addEventListener('message', ({ data }) => {
+    const { id, type, method, params, result, message } = JSON.parse(data)
     if (method === 'log.entryAdded') said.push(params.text)
     else if (type === 'error') waiting.get(id).reject(new Error(message))
     else waiting.get(id).resolve(result)

@@ -303,8 +303,7 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     for _, name in ipairs { 'one_bad_switch', 'labels' } do
       p:says(('sim spec/live/page/%s.lua --seed 1 --html %s.html'):format(name, p:path(name)), 0)
     end
-    local code, said = P.sh(('node spec/live/page/same_texts.mjs %s %s %s/*.html 2>&1'):format(require 'spec.support.npm'(),
-      os.getenv('SHOTS') or '-', p.dir))
+    local code, said = P.sh(('node spec/live/page/same_texts.mjs %s %s/*.html 2>&1'):format(os.getenv('SHOTS') or '-', p.dir))
     assert.equal(0, code, said)
     assert.matches('compared [1-9]%d+ texts in the picture of failover', said)
   end)
@@ -353,8 +352,7 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
         return addresses[i]
       end)
     end
-    local code, said = P.sh(('node spec/live/page/in_firefox.mjs %s %s %s 2>&1'):format(require 'spec.support.npm'(),
-      table.concat(addresses, ' '), os.getenv('SHOTS') or ''))
+    local code, said = P.sh(('node spec/live/page/in_firefox.mjs %s %s 2>&1'):format(table.concat(addresses, ' '), os.getenv('SHOTS') or ''))
     assert.equal(0, code, said)
   end)
 

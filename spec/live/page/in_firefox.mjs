@@ -1,12 +1,12 @@
 // Uses a show, dev's page and the lab in Firefox. same_texts.mjs plays the recordings there.
 //
-//   node spec/live/page/in_firefox.mjs MODULES ADDRESS_OF_THE_SHOW ADDRESS_OF_DEV ADDRESS_OF_THE_LAB [FOLDER_FOR_PICTURES]
+//   node spec/live/page/in_firefox.mjs ADDRESS_OF_THE_SHOW ADDRESS_OF_DEV ADDRESS_OF_THE_LAB [FOLDER_FOR_PICTURES]
 import assert from 'node:assert/strict'
 import { openFirefox } from './firefox.mjs'
 import { settle, visibleTexts } from './screen.mjs'
 
-const [modules, show, dev, lab, folder] = process.argv.slice(2)
-const { page, close, said } = await openFirefox(modules), { run, until } = page
+const [show, dev, lab, folder] = process.argv.slice(2)
+const { page, close, said } = await openFirefox(), { run, until } = page
 
 const find = selector => `document.querySelector(${JSON.stringify(selector)})`
 const says = (selector, pattern) => until(`${pattern}.test(${find(selector)}?.textContent)`)

@@ -1,6 +1,6 @@
 // Visits each prompt of recorded talks in Chromium and in Firefox. Both must show the same texts, and so must a tall and a wide font.
 //
-//   node spec/live/page/same_texts.mjs MODULES FOLDER_FOR_PICTURES|- REPORT...
+//   node spec/live/page/same_texts.mjs FOLDER_FOR_PICTURES|- REPORT...
 import assert from 'node:assert/strict'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -8,8 +8,8 @@ import { openBrowser } from './browser.mjs'
 import { openFirefox } from './firefox.mjs'
 import { settle, visibleTexts } from './screen.mjs'
 
-const [modules, folder, ...reports] = process.argv.slice(2)
-const chromium = await openBrowser(), firefox = await openFirefox(modules)
+const [folder, ...reports] = process.argv.slice(2)
+const chromium = await openBrowser(), firefox = await openFirefox()
 const pages = { chromium: await chromium.open('about:blank'), firefox: firefox.page }
 
 // The browsers can choose different system fonts, so all three are made from one. Noto Sans has an ascent and a descent of 136% together.

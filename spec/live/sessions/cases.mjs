@@ -5,7 +5,6 @@ import { once } from 'node:events'
 import { createRequire } from 'node:module'
 import net from 'node:net'
 import { createInterface } from 'node:readline'
-import { fileURLToPath } from 'node:url'
 import { campaign } from '../../../examples/election.mjs'
 import { stay } from '../../../examples/presence.mjs'
 
@@ -187,7 +186,7 @@ const cases = {
       })
       candidates.push(candidate)
     }
-    await start(address => [process.execPath, fileURLToPath(import.meta.url), 'candidate', directory, address])
+    await start(address => [process.execPath, import.meta.filename, 'candidate', directory, address])
     await start(() => ['/usr/bin/python3', '-B', 'examples/election.py', 'python'])
     for (let turn = 0; turn < 2; turn++) {
       await until(() => candidates.some(one => one.leads))

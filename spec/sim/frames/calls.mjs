@@ -1,9 +1,10 @@
 // Checks that no frame of the viewer shows a call as successful before a log commits it. With `current`, also checks that the frames of
-// prompts lack nothing. The arguments: the viewer's scene.js, a trace of record.lua, and optionally `current`.
+// prompts lack nothing. The arguments: a trace of record.lua, and optionally `current`.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
+import { Scene } from '../../../src/web/scene.js'
 
-const [viewer, path, current] = process.argv.slice(2), scene = new (await import(viewer)).Scene()
+const [path, current] = process.argv.slice(2), scene = new Scene()
 const lines = readFileSync(path, 'utf8').trim().split('\n').map(text => JSON.parse(text))
 let succeeded = 0, highest = 0, stops = 0
 for (const line of lines) {

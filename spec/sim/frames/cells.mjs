@@ -2,9 +2,7 @@
 //
 //   node spec/sim/frames/cells.mjs
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
-
-const { cellsOf } = await import(`data:text/javascript;base64,${readFileSync('src/web/replica.js', 'base64')}`)
+import { cellsOf } from '../../../src/web/replica.js'
 
 /** Returns the marked cells of a node that answers `first` in one round, and the other values in the next. */
 function marks(first, ...values) {
