@@ -37,6 +37,16 @@ await browser.step('values come back as they were sent', async () => {
   assert.equal(await outcome('db.kv.set("v", "x".repeat(3e6))'), 'TOO_LARGE true')
 })
 
+await browser.step('await using closes a client', async () => {
+  const used = `(async () => {
+    await using other = connect()
+    using stop = other.kv.count.live(() => {})
+    await other.kv.count()
+    return [other]
+  })()`
+  assert.equal(await page.run(`${used}.then(([other]) => other.state)`), 'closed')
+})
+
 await browser.step('a burst runs in order, up to the limit of unfinished calls', async () => {
   const results = await page.run(`Promise.all(Array.from({ length: 10001 },
     () => db.call('kv.incr', ['burst'], { timeout: 60000 }).catch(error => error.code)))`)
