@@ -13,6 +13,9 @@ if [ ! -e "$root/etc/debian_version" ] || [ -d "$root/debootstrap" ]; then
 fi
 grep -q "=$suite" "$root/etc/os-release" || { echo "$root is not Debian $suite"; exit 2; }
 
+# Debian 12 has clang 22 only in its security archive, which an installer enables, but debootstrap does not.
+sed -n 's|/debian/* bookworm |/debian-security bookworm-security |p' "$root/etc/apt/sources.list" > "$root/etc/apt/sources.list.d/security.list"
+
 # The root shares this machine's network, so it needs the same names and local certificate authorities, and must start no servers.
 cp --parents --dereference --recursive /etc/hosts /etc/resolv.conf $(ls -d /usr/local/share/ca-certificates 2> /dev/null) "$root"
 printf '#!/bin/sh\nexit 101\n' > "$root/usr/sbin/policy-rc.d"

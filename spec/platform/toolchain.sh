@@ -30,9 +30,6 @@ for tool; do
       from_apt gcc
       echo gcc > "$root/etc/cc" ;;
     clang:*)
-      # Debian 12 has it in the security archive, which an installer enables, but debootstrap does not.
-      sed -n "s|/debian/* $suite |/debian-security $suite-security |p" "$root/etc/apt/sources.list" \
-        > "$root/etc/apt/sources.list.d/security.list"
       from_apt clang-22
       echo clang-22 > "$root/etc/cc" ;;
     node:*)
