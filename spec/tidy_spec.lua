@@ -1,4 +1,5 @@
 -- tidy_spec.lua: checks the structure of the source: layers, libraries, purity, sizes, and that comments name files that exist.
+local compiler = require 'spec.support.compiler'
 local comments = require 'spec.support.comments'
 local graph = require 'spec.support.call_graph'
 
@@ -198,11 +199,11 @@ describe('the source', function()
     for _, layer in ipairs { 'raft', 'state' } do
       local allowed, wrong = { memcpy = true, memmove = true, memset = true, memcmp = true, memchr = true,
         _GLOBAL_OFFSET_TABLE_ = true, __stack_chk_fail = true }, {}
-      for _, line in ipairs(lines_of(('nm --defined-only %s/%s/*.o %s/base/*.o'):format(BUILD, layer, BUILD))) do
+      for _, line in ipairs(lines_of(('%s --defined-only %s/%s/*.o %s/base/*.o'):format(compiler.NM, BUILD, layer, BUILD))) do
         local name = line:match('^%x+ [TDBR] (.+)$')
         if name then allowed[name] = true end
       end
-      for _, line in ipairs(lines_of(('nm -u %s/%s/*.o'):format(BUILD, layer))) do
+      for _, line in ipairs(lines_of(('%s -u %s/%s/*.o'):format(compiler.NM, BUILD, layer))) do
         local name = line:match('^%s+U (.+)$')
         if name and not allowed[name] then wrong[#wrong + 1] = layer .. ' ' .. name end
       end
@@ -225,7 +226,7 @@ describe('the source', function()
   -- FFI looks a name up when the call comes, and the linker passes over one that is nowhere.
   it('declares and exports the C functions that lua/tools/native/ calls', function()
     local C, there, wrong, count = require('spec.support.core').load('cli/native.h'), {}, {}, 0
-    for _, line in ipairs(lines_of('nm -D --defined-only ' .. BUILD .. '/tidelock')) do there[line:match('%S+$')] = true end
+    for _, line in ipairs(lines_of(compiler.NM .. ' -D --defined-only ' .. BUILD .. '/tidelock')) do there[line:match('%S+$')] = true end
     for _, name in ipairs(lines_of("grep -rohE '\\<C\\.[A-Za-z]\\w*' lua/tools/native* | sort -u")) do
       name, count = name:sub(3), count + 1
       if not pcall(function() return C[name] end) or not (there[name] or name:find('^%u')) then wrong[#wrong + 1] = name end

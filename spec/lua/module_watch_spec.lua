@@ -1,4 +1,5 @@
 -- In a large module, only the tables that a call has written are compared and restored (src/script/module/watch.h).
+local compiler = require 'spec.support.compiler'
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local seeds = require 'spec.support.seeds'
@@ -106,8 +107,8 @@ describe('a module with many tables', function()
   end)
 
   it('is written by no code that bypasses the record of writes', function()
-    local _, users = sh(([[$($CC -print-prog-name=nm) -A -u $(find %s/script %s/tools/test -name '*.o') |
-      grep -E ' lua(_rawseti|L?_setmetatable)$']]):format(core.build, core.build))
+    local _, users = sh(("%s -A -u $(find %s/script %s/tools/test -name '*.o') | grep -E ' lua(_rawseti|L?_setmetatable)$'")
+      :format(compiler.NM, core.build, core.build))
     assert.matches('stack.o', users, 1, true)
     assert.equal('', (users:gsub('[^\n]*/stack%.o:[^\n]*\n', '')))
   end)

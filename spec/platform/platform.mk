@@ -21,7 +21,7 @@ PORTABLE_HEADERS = ev.h histedit.h libaio.h llhttp.h gmp.h mpfr.h msgpack openss
 test-portable: deps $(BYTECODE) ## compile all sources for musl and macOS, without linking; needs zig, which conda-forge has (ZIG=its path)
 	@command -v $(ZIG) > /dev/null || { echo "zig is missing: install it, for example from conda-forge, or set ZIG=its path"; exit 2; }
 	@rm -rf build/portable/include && mkdir -p build/portable/include
-	@for dir in /usr/include /usr/include/$(shell $(CC) -print-multiarch) build/unpacked/include; do for name in $(PORTABLE_HEADERS); do \
+	@for dir in /usr/include /usr/include/$$(uname -m)-linux-gnu build/unpacked/include; do for name in $(PORTABLE_HEADERS); do \
 	  [ ! -e $$dir/$$name ] || cp -Rp $$dir/$$name build/portable/include; done; done
 	@for target in $(PORTABLE_TARGETS); do $(MAKE) --no-print-directory -j$$(nproc) BUILD=build/portable/$$target LAB=no WERROR=-Werror \
 	  CC="$(ZIG) cc -target $$target $$(echo $$target | sed -n 's/^x86_64.*/-mcrc32/p')" COMPILER_STAMP= HARDENING= \

@@ -1,4 +1,5 @@
 -- spec/support/call_graph.lua: which source file calls which, as the symbols of the object files tell it.
+local compiler = require 'spec.support.compiler'
 local graph = {}
 
 local function lines_of(command)
@@ -13,7 +14,7 @@ end
 function graph.read(build)
   local defined, used, calls = {}, {}, {}
   for _, line in ipairs(lines_of(("find src -name '*.c' ! -path src/cli/bytecode.c ! -name platform_posix.c | sort"
-    .. " | sed 's|^src/|%s/|; s|c$|o|' | xargs nm -A")
+    .. " | sed 's|^src/|%s/|; s|c$|o|' | xargs " .. compiler.NM .. ' -A')
     :format(build))) do
     local path, kind, name = line:match('^(.-)%.o:%x* +(%a) (.+)$')
     local file = path:sub(#build + 2)

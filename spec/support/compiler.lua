@@ -9,6 +9,9 @@ compiler.CC = os.getenv 'CC' or 'cc'
 ---@type string begins a command that compiles the project's own C
 compiler.C23 = compiler.CC .. ' -std=gnu23'
 
+---@type string the `nm` that comes with the compiler, because the system may have none
+compiler.NM = '$(' .. compiler.CC .. ' -print-prog-name=nm)'
+
 -- Builds a shared library, usually for LD_PRELOAD. It gets its name last, so that specs which run in parallel can share the path.
 ---@param path string
 ---@param inputs string sources, and further flags or libraries
