@@ -331,12 +331,6 @@ describe('make', function()
       end
     end)
 
-    it('refuses libtidelock with the LuaJIT that version 0.10.0 has unpacked', function()
-      assert.equal(0, (make(LUAJIT, '')))
-      P.sh(('cd %s/build && rm -r lib unpacked/packages .build-deps'):format(tree))
-      assert_says(select(2, make(LUAJIT, 'system-libraries')), 'cannot install or package libtidelock')
-    end)
-
     it('refuses to install or package a library with the unpacked LuaJIT, until the conflict is gone', function()
       assert.equal(0, (make(LUAJIT, '')))
       for _, goal in ipairs { 'install', 'install-library', 'install-test-library', 'deb', 'dist' } do

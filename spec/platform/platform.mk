@@ -34,7 +34,7 @@ SYSROOT        := $(CURDIR)/build/arm64/sysroot
 ARM64_PACKAGES  = libc6-dev '^libgcc-[0-9]+-dev$$' libmsgpack-dev $(filter lib%-dev,$(filter-out $(MSGPACK_PACKAGE),$(subst :, ,$(BUILD_NEEDS)))) \
                   $(if $(LLHTTP_SRC),,libllhttp-dev)
 
-build/.arm64-deps: | deps
+build/.arm64-deps: spec/platform/platform.mk | deps
 	$(call need,clang-22:clang-22 ld.lld-22:lld-22 qemu-aarch64:qemu-user)
 
 build/arm64/.sysroot: | build/.arm64-deps

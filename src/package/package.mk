@@ -43,7 +43,7 @@ COMPILED_IN = $(LUAJIT_LIBDIR)/libluajit-5.1.a /usr/include/msgpack.h /usr/inclu
   $(UNICODE)/UnicodeData.txt /usr/lib/wasm32-wasi/libc.a $$($(CLANG) --target=wasm32-wasi -Wno-deprecated -print-libgcc-file-name)
 
 # dist.sh asks dpkg for the licences, so it also needs the two packages that the build only unpacks.
-build/.dist-deps: | system-libraries
+build/.dist-deps: src/package/package.mk | system-libraries
 	$(call need,patchelf:patchelf strip:binutils $(NEEDS_npm) $(call debian_python,wheel) $(UNICODE)/UnicodeData.txt:unicode-data \
 	  /usr/include/msgpack.h:$(MSGPACK_PACKAGE) $(if $(LLHTTP_SRC),$(DEBIAN_LLHTTP)/llhttp.c:node-llhttp))
 
@@ -57,7 +57,7 @@ dist: build/.dist-deps build/.site-deps npm wheel rock ## make the portable rele
 DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
 DEB = $(BUILD)/deb
 
-build/.deb-deps: | system-libraries $(if $(LAB_FILES),build/.lab-deps)
+build/.deb-deps: src/package/package.mk | system-libraries $(if $(LAB_FILES),build/.lab-deps)
 	$(call need,dpkg-shlibdeps:dpkg-dev strip:binutils patchelf:patchelf)
 
 deb: build/.deb-deps ## make Debian packages of the node, with a systemd unit, and of libtidelock: build/release/deb
@@ -72,7 +72,7 @@ build/.rock-deps:
 rock: build/.rock-deps ## make source rocks of the node and of the client for plain Lua, build/rock
 	@sh src/package/rock.sh $(VERSION) build/rock
 
-build/.npm-deps:
+build/.npm-deps: src/package/package.mk
 	$(call need,$(NEEDS_npm))
 
 npm: build/.npm-deps ## pack the JavaScript client for npm, build/npm-package

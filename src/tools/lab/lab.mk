@@ -17,7 +17,7 @@ lab: all ## build the binary with the lab, for `tidelock lab` and the page of a 
 
 $(BUILD)/embed.S: $(LAB_FILES)
 
-build/.lab-deps: | build/.build-deps $(if $(TESTING),$(TEST_STAMP))
+build/.lab-deps: src/package/needs.mk | build/.build-deps $(if $(TESTING),$(TEST_STAMP))
 	$(call need,$(LAB_NEEDS))
 
 # The page brings log_put, by which a failed CHECK says what it found.
