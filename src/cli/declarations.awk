@@ -6,8 +6,9 @@
     text = text " " $0
     depth += gsub(/{/, "{") - gsub(/}/, "}")
     if (depth > 0 || $0 !~ /[;}]$/) next
-    gsub(/\[\[[^]]*\]\] */, "", text) # the FFI cannot parse attributes
-    if (text ~ /^ *(static inline |static_assert\()/) text = ""
+    # The FFI cannot parse attributes. Others than these stay and fail, because they might change a layout.
+    gsub(/\[\[(nodiscard|noreturn)(, gnu::cold)?\]\] */, "", text)
+    if (text ~ /^ *(static inline |static_assert|_Static_assert)/) text = ""
     if (text ~ /^ *inline /) sub(/ *{.*/, ";", text) # the library has it, too
     gsub(/_Atomic |^ *inline /, "", text)
     gsub(/ +/, " ", text)
