@@ -16,5 +16,5 @@ printf '%s\n' "tidelock needs GCC 16 or clang 22, but the compiler \"$1\" $found
   'Without root, take GCC 16 from conda-forge:' \
   '    micromamba create -y -p ~/gcc16 -c conda-forge gcc_impl_linux-64=16' \
   '    export CC="$HOME/gcc16/bin/x86_64-conda-linux-gnu-gcc --sysroot=/"' \
-  'sudo ignores exported variables, so write: sudo make install CC="$CC". See "The compiler" in lua/help/installing.md' >&2
+  'sudo make install and luarocks install need the argument CC="$CC". See "The compiler" in lua/help/installing.md' >&2
 exit 2
