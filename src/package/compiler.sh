@@ -9,6 +9,7 @@
 END
 
 if version=$("$@" --version 2> /dev/null); then found="is $(echo "$version" | { read -r first; echo "$first"; })"; else found='cannot be run'; fi
+# shellcheck disable=SC2016 # the user's shell expands these
 printf '%s\n' "tidelock needs GCC 16 or clang 22, but the compiler \"$1\" $found." \
   'On Debian 12 or 13, install clang 22, and then run make again:' \
   '    sudo apt-get install --no-remove clang-22' \
