@@ -43,6 +43,7 @@ export class TaskWorker {
   taking = false
   reporting = false
   stopping = false
+  disposed = false // a report that fails is not repeated
   leaseMs = 0
   /** @type {any} */
   renewer
@@ -230,7 +231,7 @@ export class TaskWorker {
         this.tell(one, 'NOT_COUNTED', `the task had already ended, so its result ${one.repeated ? 'may not have counted' : 'did not count'}`)
       }
     } catch (/** @type {any} */ error) {
-      const isRefused = UNACCEPTABLE.includes(error.code), isFull = error.code === 'QUOTA'
+      const isRefused = UNACCEPTABLE.includes(error.code), isFull = error.code === 'QUOTA' && !this.disposed
       if ((isRefused || isFull) && batch.length > 1) return void await Promise.all(batch.map(one => this.report([one])))
       if (isFull) return this.postpone(batch[0], error)
       if (isRefused && !batch[0].rejected) {
@@ -284,7 +285,7 @@ export class TaskWorker {
         return answer
       } catch (/** @type {any} */ error) {
         for (const one of batch) one.repeated ||= !error.definite
-        if (this.engine.dialer.state === 'closed' || isFinal(error.code)) throw error
+        if (this.engine.dialer.state === 'closed' || this.disposed || isFinal(error.code)) throw error
         this.warn(error)
         await this.engine.pause(backoff(failures))
       }
@@ -304,6 +305,12 @@ export class TaskWorker {
     this.unfollow()
     this.advance()
     return this.stopped
+  }
+
+  // `await using` closes the client only afterwards, so nothing could end a wait for a cluster that is gone.
+  dispose() {
+    this.disposed = true
+    return this.stop()
   }
 
   // The client is closed, so no outcome can be reported.
