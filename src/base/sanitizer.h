@@ -3,15 +3,6 @@
 #ifndef BASE_SANITIZER_H
 #define BASE_SANITIZER_H
 
-#if defined(__SANITIZE_ADDRESS__)
-#define ADDRESS_SANITIZER 1
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define ADDRESS_SANITIZER 1
-#endif
-#endif
-#ifndef ADDRESS_SANITIZER
-#define ADDRESS_SANITIZER 0
-#endif
+#define ADDRESS_SANITIZER __has_feature(address_sanitizer)
 
 #endif
