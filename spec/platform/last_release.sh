@@ -45,6 +45,11 @@ use_released_groups() {
   sed -i "s|read 'src/package/needs.mk'|read 'build/released-needs.mk'|" spec/support/needs.lua
 }
 
+# The specs of 0.11.0 call the default clang, which nothing installs any more.
+use_todays_clang() {
+  git grep -l clang -- 'spec/live/*.lua' | xargs -r sed -i -E 's/\bclang(\+\+)? /clang\1-22 /' || true
+}
+
 public_specs() {
   git ls-tree -r --name-only "$release" spec/cli | grep '_spec\.lua$'
   git grep -LE "$INTERNALS" "$release" -- 'spec/live/*_spec.lua' 'spec/lua/*_spec.lua' | cut -d: -f2
@@ -78,6 +83,7 @@ build_tree
 use_released_manual
 use_earlier_releases
 use_released_groups
+use_todays_clang
 if [ $# = 0 ]; then
   public_specs > "$results/files"
   cp "$results/listed" "$results/expected"
