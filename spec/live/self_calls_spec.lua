@@ -1,29 +1,32 @@
 -- Logs in which a released version ran a command that calls a query of its own service (machine/apply/self_calls.h).
--- Needs: 0.3.0 0.4.0
+-- spec/fixtures/make_self_calls.sh recorded the directories, and shows what the release answered.
+-- Needs: tools 0.3.0 0.4.0
 local P = require 'spec.support.processes'
 
-local BANK = [[
-local bank = { name = 'bank', version = 1, state = { accounts = 'map' }, commands = {}, queries = {} }
-function bank.queries.balance(ctx) return ctx.db.accounts:get 'ann' or 0 end
-function bank.commands.deposit(ctx, n) return ctx.db.accounts:add('ann', n) end
-function bank.commands.withdraw(ctx, n)
-  if ctx.call 'bank.balance' < n then return ctx.fail 'TOO_LITTLE' end
-  return ctx.db.accounts:add('ann', -n)
-end
-function bank.commands.audit(ctx) return ctx.call 'bank.balance' end
-function bank.commands.later(ctx) ctx.after(200, 'fee', 1) ctx.after(200, 'fee', 10) end
-bank.timers = { fee = bank.commands.withdraw }
-return bank]]
-
+local BANK = 'spec/fixtures/0.3.0/bank.lua'
 local ENDED = 'this ctx belongs to an entry that has ended'
 
-local p
+local has_namespaces = P.sh 'unshare -rn ip link set lo up 2> /dev/null' == 0
+
+local p, network
+
+-- The directories hold their members' addresses, which other specs may use. So nodes and commands run in a network namespace of their own.
+-- It lasts until the pipe `network` is closed.
+local function unpack_recording(version, name, nodes)
+  if not has_namespaces then return pending 'no network namespace may be made here' end
+  p = P.new(0)
+  for id = 1, nodes do p.ports[id] = 27300 + id end
+  assert.equal(0, (P.sh(('tar -C %s --strip-components=1 -xmzf spec/fixtures/%s/self_calls.tar.gz %s'):format(p.dir, version, name))))
+  network = assert(io.popen(("exec unshare -rn sh -c 'ip link set lo up && echo $$ && read _' > %s"):format(p:write('network', '')), 'w'))
+  p:wait('the namespace', function() return p:read 'network':find '\n' end)
+  p.binary = ('nsenter --target %d --user --net --preserve-credentials %s'):format(tonumber(p:read 'network'), P.BIN)
+end
 
 local function start_old(version, nodes)
   p = P.new(nodes)
   p.times = '--heartbeat 20 --election 1000' -- The election timeout bounds the wait of a stopping node for its seal.
   p.binary = P.released(version)
-  for id = 1, nodes do p:start(id, 'n' .. id, ('--cluster %s --machine %s'):format(p.line, p:write('bank.lua', BANK))) end
+  for id = 1, nodes do p:start(id, 'n' .. id, ('--cluster %s --machine %s'):format(p.line, BANK)) end
   p:ready()
   p:says('call bank.deposit 100', 0, '100')
 end
@@ -37,7 +40,7 @@ end
 
 local function upgrade(id, words)
   p:stop(id)
-  p.binary = P.BIN
+  if not network then p.binary = P.BIN end
   p:start(id, 'n' .. id, words)
 end
 
@@ -62,12 +65,14 @@ local function refuses_to_start(text, words)
 end
 
 describe('an old log with calls of a service\'s own query', function()
-  after_each(function() p:close() end)
+  after_each(function()
+    if p then p:close() end
+    if network then network:close() end
+    p, network = nil, nil
+  end)
 
-  it('keeps a withdrawal that a seal confirms, and tidelock at takes the list #0.4.0', function()
-    start_old('0.4.0', 1)
-    read_everywhere()
-    p:says('call bank.withdraw 30', 0, '70')
+  it('keeps a withdrawal that a seal confirms, and tidelock at takes the list', function()
+    unpack_recording('0.4.0', 'accepted', 1)
     upgrade(1)
     serves(70)
     local at = ('at %s -e bank.balance'):format(withdrawals(1)[1])
@@ -75,19 +80,15 @@ describe('an old log with calls of a service\'s own query', function()
     assert.equal('70\n', select(2, p:run(at, 'TIDELOCK_REFUSED_ENTRIES=none ')):match '[^\n]*\n$')
   end)
 
-  it('keeps a refusal and its retry, as the seal says #0.4.0', function()
-    start_old('0.4.0', 1)
-    p:says('call bank.withdraw 30', 1, ENDED)
-    p:says('call bank.withdraw 30', 0, '70')
+  it('keeps a refusal and its retry, as the seal says', function()
+    unpack_recording('0.4.0', 'retried', 1)
     upgrade(1)
     serves(70)
     assert.matches('in these entries: ' .. withdrawals(1)[1] .. '\n', p:read 'n1.log')
   end)
 
-  it('stops if no trial matches the seal, which then checks the answer #0.4.0', function()
-    start_old('0.4.0', 1)
-    p:says('snapshot', 0)
-    p:says('call bank.withdraw 30', 1, ENDED)
+  it('stops if no trial matches the seal, which then checks the answer', function()
+    unpack_recording('0.4.0', 'refused', 1)
     local index = withdrawals(1)[1]
     refuses_to_start('in entry ' .. index .. ',')
     refuses_to_start('contradicts a seal', '--refused-entries none')
@@ -95,10 +96,8 @@ describe('an old log with calls of a service\'s own query', function()
     serves(100)
   end)
 
-  it('stops without a seal, names the entries, and takes the answer #0.3.0', function()
-    start_old('0.3.0', 1)
-    p:says('call bank.withdraw 30', 1, ENDED)
-    p:says('call bank.withdraw 30', 0, '70')
+  it('stops without a seal, names the entries, and takes the answer', function()
+    unpack_recording('0.3.0', 'retried', 1)
     local indexes = withdrawals(1)
     refuses_to_start('two possible outcomes: ' .. table.concat(indexes, ',') .. '\n')
     for _, words in ipairs { 'recover --force-new-cluster', 'at last -e bank.balance' } do
@@ -111,11 +110,16 @@ describe('an old log with calls of a service\'s own query', function()
     serves(70)
   end)
 
-  it('does not ask about a command that has only one outcome #0.3.0', function()
-    start_old('0.3.0', 1)
-    p:says('call bank.audit', 0, '100')
+  it('does not ask about a command that has only one outcome', function()
+    unpack_recording('0.3.0', 'audited', 1)
     upgrade(1)
     serves(100)
+  end)
+
+  it('does not ask about a withdrawal that has the mark `live`, although no seal follows it', function()
+    unpack_recording('0.11.0', 'marked', 1)
+    upgrade(1)
+    serves(70)
   end)
 
   for _, version in ipairs { '0.3.0', '0.4.0' } do
@@ -150,22 +154,15 @@ describe('an old log with calls of a service\'s own query', function()
     serves(70)
   end)
 
-  it('replays timers of one entry, of which the first was refused #0.4.0', function()
-    start_old('0.4.0', 1)
-    p:says('snapshot', 0)
-    p:says('call bank.later', 0)
-    p:wait('the timers', function() return p:read 'n1.log':find(ENDED) and balance_at(1) == '90\n' end)
-    upgrade(1, '--refused-entries ' .. p:read 'n1.log':match 'failed at entry (%d+)')
+  it('replays timers of one entry, of which the first was refused', function()
+    unpack_recording('0.4.0', 'timers', 1)
+    upgrade(1, '--refused-entries ' .. p:read 'failed_entry':match '%d+')
     serves(90)
   end)
 
-  it('stops a node that gets such an entry from a leader which cannot decide it either #0.3.0', function()
-    start_old('0.3.0', 3)
-    p:transfer(1)
-    p:stop(3)
-    p:says('call bank.withdraw 30', 1, ENDED)
+  it('stops a node that gets such an entry from a leader which cannot decide it either', function()
+    unpack_recording('0.3.0', 'lagging', 3)
     local index = withdrawals(1)[1]
-    for id = 1, 2 do p:stop(id) end
     for id = 1, 3 do upgrade(id) end
     for id = 1, 3 do p:wait('the node parks', function() return p:read(('n%d.log'):format(id)):find 'this node parked' end) end
     assert.matches('in entry ' .. index .. ',', p:read 'n1.log', 1, true)
