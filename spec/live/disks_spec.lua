@@ -1,6 +1,7 @@
 -- Real nodes on disks that spoil snapshots, become read-only, or vanish; and `log verify` beside a node that writes.
--- Needs: 0.1.0 0.2.0
+-- Needs: tools
 local P = require 'spec.support.processes'
+local recorded = require 'spec.support.recorded'
 local compiler = require 'spec.support.compiler'
 
 local p
@@ -375,27 +376,23 @@ describe('a node whose log is removed', function()
 end)
 
 describe('a node with a damaged block in its identity and its vote', function()
-  for _, version in ipairs { '0.1.0', '0.2.0' } do
-    it(('repairs both after an upgrade from %s, a downgrade and another upgrade #%s'):format(version, version), function()
-      p = P.new(2) -- the second node keeps the old version, so the runtime is not raised
-      local function run(binary)
-        p.binary = binary
+  -- In `downgraded`, node 1 ran 0.11.0 and then the old version again, so both have written these files.
+  for _, archive in ipairs { '0.1.0/pair', '0.1.0/downgraded', '0.2.0/pair', '0.2.0/downgraded' } do
+    it(('repairs both after an upgrade of %s #tools'):format(archive), function()
+      p = P.new(2)
+      if not recorded.open(p, archive) then return pending(recorded.NO_NAMESPACE) end
+      local function run()
         p:start(1, 'n1')
         p:ready()
-        p.binary = P.BIN
         assert.equal(0, stop(1))
       end
-      p.binary = P.released(version)
-      for id = 1, 2 do p:start(id, 'n' .. id, ('--machine spec/fixtures/%s/examples/kv.lua --cluster %s'):format(version, p.line)) end
-      p:ready()
-      p:says('call kv.set colour teal', 0)
-      stop(1)
-      for _, binary in ipairs { P.BIN, P.released(version), P.BIN } do run(binary) end
+      p:start(2, 'n2')
+      run()
       assert.falsy(p:read 'n1.log':find('damaged', 1, true))
       for offset, name in pairs { [20] = 'identity', [4096 + 20] = 'vote' } do
         spoil('n1/' .. name, offset)
         p:says('log verify ' .. p:path 'n1', 1, 'file ' .. name, 'keep this directory')
-        run(P.BIN)
+        run()
         logs(1, name .. ' was damaged, and the node has repaired it')
         assert.is_true(is_whole(1))
       end

@@ -1,6 +1,7 @@
 -- Isolation between credentials: their sessions, their services, and lists of services. The cases are in isolation.lua.
--- Needs: 0.2.0
 local P = require 'spec.support.processes'
+local compiler = require 'spec.support.compiler'
+local recorded = require 'spec.support.recorded'
 
 describe('a cluster with a key', function()
   local p, key
@@ -71,18 +72,14 @@ describe('a cluster with a key', function()
 
   it('sends no event from after the expiry of a token', function() passes 'expiry' end)
 
-  it('does not open a session of version 0.2.0 to clients without a token by a restore #0.2.0', function()
+  it('does not open a session of version 0.2.0 to clients without a token by a restore', function()
     p:stop(1)
-    p.binary = P.released '0.2.0'
-    start('old', '--machine spec/fixtures/0.2.0/examples/kv.lua --cluster ' .. p.line)
-    local anonymous = ' --tls-ca ' .. p:path 'crt'
-    local anna = anonymous .. ' --token-file ' .. p:write('anna', p:says('token add anna --role write' .. key, 0))
-    p:says('token add anonymous --role kv=write' .. key, 0)
-    local function open(as) return (p:says('call tidelock.session_open 600000' .. as, 0):match '%x+%-%x+') end
-    local annas, keys = open(anna), open(key)
-    p:says('backup ' .. p:path 'backup' .. key, 0)
-    p:stop(1)
-    p.binary = P.BIN
+    recorded.unpack(p, '0.2.0/sessions')
+    local annas, keys = p:read 'session_of_anna':match '%S+', p:read 'session_of_key':match '%S+'
+    -- The sessions expired a day after they were recorded.
+    compiler.library(p:path 'clock.so', 'spec/support/clock.c')
+    p.binary = ('env LD_PRELOAD=%s CLOCK_FILE=%s %s'):format(p:path 'clock.so', p:write('clock', p:read 'time' - os.time()), P.BIN)
+    local anonymous = ' --tls-ca ' .. p:write('crt', p:says('key cert ' .. p:path 'key', 0))
     p:says(('restore %s --data %s --keep-tokens'):format(p:path 'backup', p:path 'new'), 0)
     start('new', '--cluster ' .. p.line)
     p:says('call tidelock.session_keep ' .. annas .. anonymous, 6, 'SESSION_EXPIRED')

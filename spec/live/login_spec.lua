@@ -1,6 +1,7 @@
 -- The credentials of end users at real nodes. PyJWT makes them, so the node and this spec share no code for JSON Web Tokens.
--- Needs: python node 0.3.0
+-- Needs: python node tools
 local P = require 'spec.support.processes'
+local recorded = require 'spec.support.recorded'
 local sh = require 'spec.support.sh'
 local users = require 'spec.support.users'
 
@@ -222,27 +223,16 @@ describe("a provider's key set", function()
 end)
 
 describe('an issuer that 0.3.0 has stored', function()
-  it('outlasts the upgrade, and takes a second audience only after it #0.3.0', function()
-    local p = P.new(2)
+  it('outlasts the upgrade, and takes a second audience only after it #tools', function()
+    local p = P.new(3)
     finally(function() p:close() end)
-    local words = ('--machine %s --cluster %s'):format(p:write('app.lua', SERVICE), p.line)
-    local function upgrade(id)
-      p:stop(id, 'TERM')
-      p:start(id, 'n' .. id, words)
-      p:ready()
-    end
-    p.binary = P.released '0.3.0'
-    for id = 1, 2 do p:start(id, 'n' .. id, words) end
-    p:ready()
-    local enter = 'call app.enter --timeout 60000 --token-file ' .. p:write('ann', users.trust(p):mint 'ann')
+    if not recorded.open(p, '0.3.0/issuer') then return pending(recorded.NO_NAMESPACE) end
+    local enter = 'call app.enter --timeout 60000 --token-file ' .. p:path 'ann'
     local both = ('users trust --issuer %s --audience shop --audience app --timeout 60000 --keys %s'):format(users.ISSUER, p:path 'jwks.json')
-    p.binary = P.BIN
-    upgrade(1)
-    p:wait('a new leader', function()
-      p:run 'transfer 1'
-      return select(2, p:run(both)):find 'need runtime 4'
-    end)
-    upgrade(2)
+    for id = 1, 2 do p:start(id, 'n' .. id) end -- the runtime is not raised while a member has never answered
+    p:wait('a leader', function() return select(2, p:run(both)):find 'need runtime 4' end)
+    p:start(3, 'n3')
+    p:ready()
     p:says(enter, 0, '|ann')
     p:wait('runtime 4', function() return p:run(both) == 0 end)
     p:says(enter, 0, '|ann')

@@ -1,6 +1,7 @@
 -- Real nodes mend their damaged logs, within their processes (replica/repair/repair.h). sim/replica_mend_spec.lua has the rules.
--- Needs: 0.1.0 0.2.0
+-- Needs: tools 0.1.0 0.2.0
 local P = require 'spec.support.processes'
+local recorded = require 'spec.support.recorded'
 local core = require 'spec.support.core'
 local ffi, C = core.ffi, core.load('storage/disk/disk.h', 'storage/identity.h')
 
@@ -34,9 +35,11 @@ end
 local function start_all(words) for id = 1, 3 do p:start(id, 'node' .. id, words) end end
 local function stop_all() for id = 1, 3 do p:stop(id) end end
 
+local function get(id, path) return (select(2, P.sh(('%scurl -s -m 60 127.0.0.1:%d/%s'):format(p.inside or '', p.ports[id], path)))) end
+
 local function has_mended(id, times)
   p:wait('node ' .. id .. ' has mended its log', function()
-    return select(2, P.sh(('curl -s -m 60 127.0.0.1:%d/metrics'):format(p.ports[id]))):find('\ntidelock_log_mended_total ' .. times .. '\n')
+    return get(id, 'metrics'):find('\ntidelock_log_mended_total ' .. times .. '\n')
   end)
   p:ready()
 end
@@ -86,9 +89,8 @@ describe('real nodes with damaged logs', function()
     read_damaged(3, 'why kv.rows key2', 0, '5 changes in entries 1 to ')
   end)
 
-  it('heal each other in directories of 0.1.0, and while they run; and say where an entry is lost on all #0.1.0', function()
-    form(P.released '0.1.0')
-    stop_all()
+  it('heal each other in directories of 0.1.0, and while they run; and say where an entry is lost on all #tools', function()
+    if not recorded.open(p, '0.1.0/five_keys') then return pending(recorded.NO_NAMESPACE) end
     for id = 1, 3 do spoil(id, 'value-' .. id) end
     start_all('--scrub-rate 2000000000')
     for id = 1, 3 do has_mended(id, 1) end
@@ -107,7 +109,7 @@ describe('real nodes with damaged logs', function()
       return #whole == 3 and whole[2] == whole[1] and whole[3] == whole[1]
     end)
     assert.matches('does not vote: entry %d+ is damaged %(file log%-%x+, offset %d+%).*mending .* DAMAGED LOG', status)
-    assert.matches('is repairing its damaged log', (select(2, P.sh(('curl -s -m 60 127.0.0.1:%d/readyz'):format(p.ports[3])))))
+    assert.matches('is repairing its damaged log', get(3, 'readyz'))
     assert.matches('recover --data DIR --force-new-cluster on node 1, which has the longest intact log', status, 1, true)
     stop_all()
     p:says('log verify ' .. p:path 'node3', 1, ('the log is intact up to entry %d, '):format(whole[3]), 'tidelock help repair')
@@ -122,11 +124,8 @@ describe('real nodes with damaged logs', function()
     assert.falsy(select(2, p:run 'query kv.get key4'):find('value'))
   end)
 
-  it("take the leader's state for a damaged snapshot of 0.1.0, beside a damaged log #0.1.0", function()
-    form(P.released '0.1.0')
-    for id = 1, 3 do p:says('snapshot --to 127.0.0.1:' .. p.ports[id], 0) end
-    p:says('call kv.set key6 value-6', 0)
-    stop_all()
+  it("take the leader's state for a damaged snapshot of 0.1.0, beside a damaged log #tools", function()
+    if not recorded.open(p, '0.1.0/six_keys') then return pending(recorded.NO_NAMESPACE) end -- only key6 follows the snapshots
     spoil(1, 'value-2') -- mending it leaves a log that begins after the snapshot, so that node needs the file from then on
     p:start(1, 'node1')
     p:wait('it has mended its log', function() return p:read('node1.log'):find('the log is repaired') end)

@@ -1,6 +1,7 @@
 -- Policies do on real nodes what they do in the test host, and a released autopilot survives an upgrade.
--- Needs: 0.6.0
+-- Needs: tools
 local P = require 'spec.support.processes'
+local recorded = require 'spec.support.recorded'
 local compiler = require 'spec.support.compiler'
 
 local NEWEST = tonumber(require 'spec.support.machine'.C.RUNTIME_NEWEST)
@@ -104,10 +105,10 @@ describe('on real nodes', function()
     wait_for_members '1v 2v 3l 4l 5v'
   end)
 
-  it("0.6.0's autopilot replaces dead voters under a hold, after going back, and on the newest runtime #0.6.0 #long", function()
+  it("0.6.0's autopilot replaces dead voters under a hold, after a restart from a snapshot, and on the newest runtime #tools #long", function()
     p = P.new(7)
-    local released = P.released '0.6.0'
-    local policy = p:write('policy.lua', "return require 'tidelock.policy'.autopilot { dead = 3000, steady = 500 }")
+    if not recorded.open(p, '0.6.0/autopilot') then return pending(recorded.NO_NAMESPACE) end
+    local policy = p:path 'policy.lua' -- the deployed autopilot, with dead = 3000 and steady = 500
     local third = 3 -- the voter beside nodes 1 and 2
     local held = 'env TIDELOCK_RUNTIME=6 ' .. P.BIN
 
@@ -130,13 +131,13 @@ describe('on real nodes', function()
       wait_for_members(('1v 2v %dv'):format(third))
     end
 
-    p.binary = released
-    for id = 1, 3 do found(id, '--machine examples/kv.lua --policy ' .. policy) end
+    p.binary = held
+    for id = 1, 3 do p:start(id, 'n' .. id) end
     wait_for_members '1v 2v 3v'
     restart_in_turn(held, 6)
     replace_third()
     p:says('snapshot --to 127.0.0.1:' .. p.ports[1], 0)
-    restart_in_turn(released, 6)
+    restart_in_turn(held, 6)
     replace_third()
     restart_in_turn(P.BIN, NEWEST)
     replace_third()

@@ -1,6 +1,7 @@
 -- The surroundings of a real node: the reader of its log, the signals it gets, how it says that it ends.
--- Needs: 0.3.0
+-- Needs: tools
 local P = require 'spec.support.processes'
+local recorded = require 'spec.support.recorded'
 
 local p
 
@@ -112,14 +113,10 @@ describe('the one of three nodes that is left', function()
     p:says('query kv.get colour --read stale', 0, 'teal') -- the seal shows that the write is committed
   end)
 
-  it('says why it has nothing, if neither a seal nor the file committed shows what is committed #0.3.0', function()
+  it('says why it has nothing, if neither a seal nor the file committed shows what is committed #tools', function()
     p = P.new(3)
-    p.binary = P.released '0.3.0' -- writes no seals
-    for id = 1, 3 do p:start(id, 'n' .. id, '--machine spec/fixtures/0.3.0/examples/kv.lua --cluster ' .. p.line) end
-    p:ready()
-    for id = 1, 3 do p:stop(id, 'TERM') end
-    P.sh('rm ' .. p:path('n1/committed'))
-    p.binary = P.BIN
+    if not recorded.open(p, '0.3.0/unsealed') then return pending(recorded.NO_NAMESPACE) end -- 0.3.0 wrote no seals
+    assert(os.remove(p:path 'n1/committed'))
     p:start(1, 'n1')
     p:wait('it has started', function() return select(2, p:run 'status'):find('1 of 3 voters is up', 1, true) end)
     p:says('query kv.get colour --read stale --timeout 1000', 3, 'has applied nothing since it started')
