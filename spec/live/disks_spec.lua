@@ -1,5 +1,4 @@
 -- Real nodes on disks that spoil snapshots, become read-only, or vanish; and `log verify` beside a node that writes.
--- Needs: tools
 local P = require 'spec.support.processes'
 local recorded = require 'spec.support.recorded'
 local compiler = require 'spec.support.compiler'
@@ -378,7 +377,7 @@ end)
 describe('a node with a damaged block in its identity and its vote', function()
   -- In `downgraded`, node 1 ran 0.11.0 and then the old version again, so both have written these files.
   for _, archive in ipairs { '0.1.0/pair', '0.1.0/downgraded', '0.2.0/pair', '0.2.0/downgraded' } do
-    it(('repairs both after an upgrade of %s #tools'):format(archive), function()
+    it(('repairs both after an upgrade of %s'):format(archive), function()
       p = P.new(2)
       if not recorded.open(p, archive) then return pending(recorded.NO_NAMESPACE) end
       local function run()

@@ -1,5 +1,5 @@
 -- The credentials of end users at real nodes. PyJWT makes them, so the node and this spec share no code for JSON Web Tokens.
--- Needs: python node tools
+-- Needs: python node
 local P = require 'spec.support.processes'
 local recorded = require 'spec.support.recorded'
 local sh = require 'spec.support.sh'
@@ -223,7 +223,7 @@ describe("a provider's key set", function()
 end)
 
 describe('an issuer that 0.3.0 has stored', function()
-  it('outlasts the upgrade, and takes a second audience only after it #tools', function()
+  it('outlasts the upgrade, and takes a second audience only after it', function()
     local p = P.new(3)
     finally(function() p:close() end)
     if not recorded.open(p, '0.3.0/issuer') then return pending(recorded.NO_NAMESPACE) end

@@ -1,5 +1,5 @@
 -- Real nodes mend their damaged logs, within their processes (replica/repair/repair.h). sim/replica_mend_spec.lua has the rules.
--- Needs: tools 0.1.0 0.2.0
+-- Needs: 0.1.0 0.2.0
 local P = require 'spec.support.processes'
 local recorded = require 'spec.support.recorded'
 local core = require 'spec.support.core'
@@ -89,7 +89,7 @@ describe('real nodes with damaged logs', function()
     read_damaged(3, 'why kv.rows key2', 0, '5 changes in entries 1 to ')
   end)
 
-  it('heal each other in directories of 0.1.0, and while they run; and say where an entry is lost on all #tools', function()
+  it('heal each other in directories of 0.1.0, and while they run; and say where an entry is lost on all #long', function()
     if not recorded.open(p, '0.1.0/five_keys') then return pending(recorded.NO_NAMESPACE) end
     for id = 1, 3 do spoil(id, 'value-' .. id) end
     start_all('--scrub-rate 2000000000')
@@ -124,7 +124,7 @@ describe('real nodes with damaged logs', function()
     assert.falsy(select(2, p:run 'query kv.get key4'):find('value'))
   end)
 
-  it("take the leader's state for a damaged snapshot of 0.1.0, beside a damaged log #tools", function()
+  it("take the leader's state for a damaged snapshot of 0.1.0, beside a damaged log #long", function()
     if not recorded.open(p, '0.1.0/six_keys') then return pending(recorded.NO_NAMESPACE) end -- only key6 follows the snapshots
     spoil(1, 'value-2') -- mending it leaves a log that begins after the snapshot, so that node needs the file from then on
     p:start(1, 'node1')

@@ -1,5 +1,4 @@
 -- Policies do on real nodes what they do in the test host, and a released autopilot survives an upgrade.
--- Needs: tools
 local P = require 'spec.support.processes'
 local recorded = require 'spec.support.recorded'
 local compiler = require 'spec.support.compiler'
@@ -105,7 +104,7 @@ describe('on real nodes', function()
     wait_for_members '1v 2v 3l 4l 5v'
   end)
 
-  it("0.6.0's autopilot replaces dead voters under a hold, after a restart from a snapshot, and on the newest runtime #tools #long", function()
+  it("0.6.0's autopilot replaces dead voters under a hold, after a restart from a snapshot, and on the newest runtime #long", function()
     p = P.new(7)
     if not recorded.open(p, '0.6.0/autopilot') then return pending(recorded.NO_NAMESPACE) end
     local policy = p:path 'policy.lua' -- the deployed autopilot, with dead = 3000 and steady = 500

@@ -1,25 +1,17 @@
 -- Logs in which a released version ran a command that calls a query of its own service (machine/apply/self_calls.h).
 -- spec/fixtures/make_self_calls.sh recorded the directories, and shows what the release answered.
--- Needs: tools 0.3.0 0.4.0
+-- Needs: 0.3.0 0.4.0
 local P = require 'spec.support.processes'
+local recorded = require 'spec.support.recorded'
 
 local BANK = 'spec/fixtures/0.3.0/bank.lua'
 local ENDED = 'this ctx belongs to an entry that has ended'
 
-local has_namespaces = P.sh 'unshare -rn ip link set lo up 2> /dev/null' == 0
+local p
 
-local p, network
-
--- The directories hold their members' addresses, which other specs may use. So nodes and commands run in a network namespace of their own.
--- It lasts until the pipe `network` is closed.
 local function unpack_recording(version, name, nodes)
-  if not has_namespaces then return pending 'no network namespace may be made here' end
-  p = P.new(0)
-  for id = 1, nodes do p.ports[id] = 27300 + id end
-  assert.equal(0, (P.sh(('tar -C %s --strip-components=1 -xmzf spec/fixtures/%s/self_calls.tar.gz %s'):format(p.dir, version, name))))
-  network = assert(io.popen(("exec unshare -rn sh -c 'ip link set lo up && echo $$ && read _' > %s"):format(p:write('network', '')), 'w'))
-  p:wait('the namespace', function() return p:read 'network':find '\n' end)
-  p.binary = ('nsenter --target %d --user --net --preserve-credentials %s'):format(tonumber(p:read 'network'), P.BIN)
+  p = P.new(nodes)
+  if not recorded.open(p, version .. '/self_calls', name) then pending(recorded.NO_NAMESPACE) end
 end
 
 local function start_old(version, nodes)
@@ -40,7 +32,7 @@ end
 
 local function upgrade(id, words)
   p:stop(id)
-  if not network then p.binary = P.BIN end
+  p.binary = P.BIN
   p:start(id, 'n' .. id, words)
 end
 
@@ -65,11 +57,7 @@ local function refuses_to_start(text, words)
 end
 
 describe('an old log with calls of a service\'s own query', function()
-  after_each(function()
-    if p then p:close() end
-    if network then network:close() end
-    p, network = nil, nil
-  end)
+  after_each(function() p:close() end)
 
   it('keeps a withdrawal that a seal confirms, and tidelock at takes the list', function()
     unpack_recording('0.4.0', 'accepted', 1)

@@ -1,5 +1,4 @@
 -- The surroundings of a real node: the reader of its log, the signals it gets, how it says that it ends.
--- Needs: tools
 local P = require 'spec.support.processes'
 local recorded = require 'spec.support.recorded'
 
@@ -113,7 +112,7 @@ describe('the one of three nodes that is left', function()
     p:says('query kv.get colour --read stale', 0, 'teal') -- the seal shows that the write is committed
   end)
 
-  it('says why it has nothing, if neither a seal nor the file committed shows what is committed #tools', function()
+  it('says why it has nothing, if neither a seal nor the file committed shows what is committed', function()
     p = P.new(3)
     if not recorded.open(p, '0.3.0/unsealed') then return pending(recorded.NO_NAMESPACE) end -- 0.3.0 wrote no seals
     assert(os.remove(p:path 'n1/committed'))

@@ -1,17 +1,19 @@
--- spec/support/recorded.lua: runs real nodes on the recorded directories of a cluster (spec/fixtures/make_cases.sh).
+-- spec/support/recorded.lua: runs real nodes on the recorded directories of a cluster.
 --
 -- The directories hold their members' addresses, and other specs may use those ports. So the nodes and commands get a network namespace
--- of their own. This needs `tools`.
+-- of their own.
 local P = require 'spec.support.processes'
 
 local recorded = { NO_NAMESPACE = 'no network namespace may be made here' }
 
 local PORT_BASE = 27300
+local HOLD_NETWORK = 'unshare -rn luajit spec/support/hold_network.lua'
 
 ---@param p table of spec/support/processes.lua
 ---@param archive string its path in spec/fixtures, without .tar.gz
-function recorded.unpack(p, archive)
-  local status, said = P.sh(('tar -C %s --strip-components=1 -xzf spec/fixtures/%s.tar.gz 2>&1'):format(p.dir, archive))
+---@param folder string? the one to take, if the archive has several
+function recorded.unpack(p, archive, folder)
+  local status, said = P.sh(('tar -C %s --strip-components=1 -xmzf spec/fixtures/%s.tar.gz %s 2>&1'):format(p.dir, archive, folder or ''))
   assert(status == 0, said)
 end
 
@@ -19,14 +21,13 @@ end
 --- Other programs reach the nodes if their command begins with `p.inside`.
 ---@param p table of spec/support/processes.lua
 ---@param archive string its path in spec/fixtures, without .tar.gz
+---@param folder string? as for `unpack`
 ---@return boolean opened false if this machine allows no namespace
-function recorded.open(p, archive)
-  if P.sh 'unshare -rn ip link set lo up 2> /dev/null' ~= 0 then return false end
-  recorded.unpack(p, archive)
+function recorded.open(p, archive, folder)
+  if P.sh(HOLD_NETWORK .. ' < /dev/null 2>&1') ~= 0 then return false end
+  recorded.unpack(p, archive, folder)
 
-  -- cat keeps the namespace alive while no node runs, and ends when its pipe is closed.
-  local pid_file = p:write('namespace', '')
-  local keeper = assert(io.popen(("exec unshare -rn sh -c 'ip link set lo up && echo $$ > %s && exec cat'"):format(pid_file), 'w'))
+  local keeper = assert(io.popen(('exec %s > %s'):format(HOLD_NETWORK, p:write('namespace', '')), 'w'))
   function p:close()
     self.close = nil
     self:close() -- first, because the nodes have inherited the pipe
