@@ -216,7 +216,7 @@ static bool call(struct client *client, struct slice name, struct resp_words *wo
 }
 
 /* SESSION SEQ MOUNT.NAME words...: runs a command exactly once. */
-static bool call_once(struct client *client, struct resp_words *words)
+static bool call_in_session(struct client *client, struct resp_words *words)
 {
     struct resp *resp = client_state(client);
     double seq = 0;
@@ -246,5 +246,5 @@ static bool call_once(struct client *client, struct resp_words *words)
 
 bool resp_call_service(struct client *client, struct slice name, struct resp_words *words)
 {
-    return resp_is(name, "TIDELOCK.ONCE") ? call_once(client, words) : call(client, name, words);
+    return resp_is(name, "TIDELOCK.ONCE") ? call_in_session(client, words) : call(client, name, words);
 }
