@@ -27,7 +27,7 @@ for tool; do
       from_conda /opt/gcc16 gcc_impl_linux-64=16
       echo '/opt/gcc16/bin/x86_64-conda-linux-gnu-gcc --sysroot=/' > "$root/etc/cc" ;;
     gcc:*)
-      from_apt gcc
+      from_apt g++ # clang takes the newest GCC, and warns if that has no headers for C++
       echo gcc > "$root/etc/cc" ;;
     clang:*)
       from_apt clang-22
