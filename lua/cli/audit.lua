@@ -21,7 +21,6 @@ function audit.run(options, rest, cli)
   local c = call.client(options, cli, options.timeout or 5000)
   local value, err, index = c:raw('tidelock.audit', wire.pack {}, {}, true)
   c:close()
-  if err and err.code == 'UNKNOWN_COMMAND' then err.message = 'this node has no audit trail: upgrade all members to 0.3.0 or later' end
   if not value then return call.refused(options, err, cli, true) end
   local _, records = wire.unpack(value)
   table.sort(records, function(a, b) return a.index < b.index end)

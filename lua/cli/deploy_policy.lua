@@ -124,8 +124,8 @@ return function(client, built, options, may_refuse, cli)
     cli.say('warning: the policy was not tried, because no node lists the members: ', clean(err.message))
     return nil
   end
-  local limits = status.service.limits or {}
-  local too_new = machine.refusal(limits.runtime or 1)
+  local limits = status.service.limits
+  local too_new = machine.refusal(limits.runtime)
   if too_new then
     cli.say('warning: the policy was not tried, because ', too_new)
     return nil

@@ -4,9 +4,7 @@
 -- dev's page polls /question.json, and answers with the control `confirm`. Each set of questions has a new id, so that a page cannot
 -- confirm a save that it has not shown.
 local sys, json, deploy, sorted = require 'tidelock.sys', require 'tidelock.json', require 'internal.deploy', require 'internal.names'.sorted
-local runtime_hold, schema = require 'internal.runtime_hold', require 'internal.schema'
-
-local STRICT_RUNTIME = 4 -- the first that checks stored rows at a deploy
+local schema = require 'internal.schema'
 
 -- The kinds of warning that need a confirmation. A script cannot answer, so ASKED_ALWAYS must not grow.
 local ASKED_ALWAYS = { moved = true, shifted = true }
@@ -155,8 +153,7 @@ function guard:admit(one, before, built, found, agreed)
     for _, risk in ipairs(risks) do self.cli.say('warning: --yes lets the deploy of ', one.word, ' ', risk) end
   end
   if risks[1] and agreed ~= key and agreed ~= misfits_key then return self:ask(one.word, key, risks) end
-  local can_check = (runtime_hold.get() or STRICT_RUNTIME) >= STRICT_RUNTIME
-  local strict = self.keeps_rows and can_check and agreed ~= misfits_key and removes_field(before, built)
+  local strict = self.keeps_rows and agreed ~= misfits_key and removes_field(before, built)
   return { any_version = true, keep_rows = self.keeps_rows and not maps[1], strict = strict, key = misfits_key }
 end
 

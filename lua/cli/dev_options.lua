@@ -1,14 +1,11 @@
 -- cli/dev_options.lua: the options that `tidelock dev` passes on: those of `tidelock start` to its nodes, and those of `import` to --seed.
 local node, start = require 'tidelock.node', require 'cli.start'
-local ffi, runtime_hold = require 'ffi', require 'internal.runtime_hold'
-
-ffi.cdef 'int setenv(const char *name, const char *value, int overwrite);'
 
 local dev_options = { kinds = {} }
 
--- dev sets these itself, or depends on their defaults: it reads the nodes' logs, and connects without encryption.
+-- dev sets these itself, or depends on their defaults: it reads the nodes' logs, connects without encryption, and runs the newest runtime.
 local RESERVED = ' id data listen advertise cluster machine format policy join token-file config zone record http-files log-level log-format '
-  .. 'key tls-cert tls-key tls-ca allow-plain insecure dev-logins no-link-deadlines cluster-id '
+  .. 'key tls-cert tls-key tls-ca allow-plain insecure dev-logins no-link-deadlines cluster-id runtime '
 
 ---@type cli.Option[]
 local rows = {}
@@ -48,17 +45,6 @@ function dev_options.add_flags(flags, options, cli)
   for _, host in ipairs { 'localhost', '127.0.0.1', '[::1]' } do
     for _, scheme in ipairs { 'http', 'https' } do flags[#flags + 1] = ('--http-origin=%s://%s:*'):format(scheme, host) end
   end
-end
-
---- Returns the held runtime. Puts --runtime into the environment, because dev's checks and trials must follow it too.
----@param options table
----@param cli table
----@return integer?
-function dev_options.hold_runtime(options, cli)
-  local valid, code, why = node.check { runtime = options.runtime }
-  if not valid then cli.stop(code, why) end
-  if options.runtime then ffi.C.setenv('TIDELOCK_RUNTIME', options.runtime, 1) end
-  return runtime_hold.get()
 end
 
 return dev_options

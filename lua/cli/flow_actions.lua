@@ -23,19 +23,15 @@ local function command_for(mount, action, id)
   return ('tidelock tasks %s%s --%s %s'):format(mount, flag, action, shell.quote(id))
 end
 
---- Prints a refusal. An unknown command has two causes, which the older query tasks.counts tells apart.
----@param c tidelock.client
+--- Prints a refusal.
 ---@param mount string
 ---@param err tidelock.error
 ---@param options table<string, any>
 ---@param cli table
 ---@param is_query? boolean
 ---@return integer status
-local function refused(c, mount, err, options, cli, is_query)
-  if err.code == 'UNKNOWN_COMMAND' and c:query(mount .. '.tasks.counts') then
-    err.message = ('%s needs runtime 8; upgrade all members to version 0.8.0 or later, and end any hold of --runtime (tidelock help upgrading)')
-      :format(options.reopen and '--reopen' or options.settle and '--settle' or '--flows --run')
-  elseif err.code == 'UNKNOWN_COMMAND' then
+local function refused(mount, err, options, cli, is_query)
+  if err.code == 'UNKNOWN_COMMAND' then
     err.message = ('no service with tasks or flows runs as %s; see tidelock tasks'):format(mount)
   end
   return call.refused(options, err, cli, is_query)
@@ -111,7 +107,7 @@ end
 ---@return integer status
 function flow_actions.reopen(c, mount, id, options, cli)
   local value, err, index = c:raw(mount .. '.tasks.reopen', wire.pack { id }, {})
-  if not value then return refused(c, mount, assert(err), options, cli) end
+  if not value then return refused(mount, assert(err), options, cli) end
   if options.json then
     call.print_answer(options, value, index)
     return 0
@@ -158,7 +154,7 @@ end
 function flow_actions.settle(c, mount, id, options, cli)
   local reopen, cancel = mount .. '.tasks.reopen', mount .. '.tasks.cancel'
   local shown, problem = c:query(mount .. '.tasks.show', id, 1)
-  if not shown then return refused(c, mount, assert(problem), options, cli, true) end
+  if not shown then return refused(mount, assert(problem), options, cli, true) end
   local _, err, index = c:raw(cancel, wire.pack { id, true }, {})
   if err and err.code == 'NOT_FOUND' then
     _, err, index = c:raw('tidelock.batch', wire.pack { { reopen, { id } }, { cancel, { id, true } } }, {})
@@ -167,7 +163,7 @@ function flow_actions.settle(c, mount, id, options, cli)
   local is_repeated = err and err.code == 'CONFLICT' and has_ended_for_good(c, mount, id)
   if err and not is_repeated then
     err.message = err.message and err.message:gsub('so it cannot be reopened$', 'so there is nothing to settle')
-    return refused(c, mount, err, options, cli)
+    return refused(mount, err, options, cli)
   end
   local may_have_task = is_repeated or shown.tasks and shown.tasks[1]
   if may_have_task then
@@ -215,7 +211,7 @@ function flow_actions.reopen_all(c, mount, found, options, cli)
       if not options.json then cli.say_verbatim('flow ', id, ' was not reopened: ', err.code, ': ', err.message or '') end
     else
       cli.say('stopped after reopening ', changed, ' of ', selected, '; it is safe to repeat the command')
-      return refused(c, mount, err, options, cli)
+      return refused(mount, err, options, cli)
     end
   end
   if options.json then
@@ -247,9 +243,9 @@ end
 ---@return integer status
 function flow_actions.run(c, mount, id, options, cli)
   local shown, problem = c:query(mount .. '.tasks.show', id, 1)
-  if not shown then return refused(c, mount, assert(problem), options, cli, true) end
+  if not shown then return refused(mount, assert(problem), options, cli, true) end
   local value, err, index = c:raw(mount .. '.tasks.run', wire.pack { id, shown.steps or 0, shown.restarts or 0 }, {})
-  if not value then return refused(c, mount, assert(err), options, cli) end
+  if not value then return refused(mount, assert(err), options, cli) end
   if options.json then
     call.print_answer(options, value, index)
   elseif value == wire.pack(false) then

@@ -1,6 +1,6 @@
 -- cli/sim_script.lua: runs a scenario script on virtual time, with one seed or several.
 local native, shell, text_file = require 'tidelock.sim_script', require 'internal.shell', require 'tidelock.text_file'
-local diagnostics, runtime_hold = require 'tools.native.diagnostics', require 'internal.runtime_hold'
+local diagnostics = require 'tools.native.diagnostics'
 
 local sim_script = {}
 
@@ -13,7 +13,7 @@ function sim_script.once(script, quiet)
   diagnostics.keep_tracebacks()
   local kind, result = native.play { source = script.source, name = script.name, args = script.args, seed = script.seed,
     nodes = script.nodes, html = script.html, quiet = quiet, trace = script.trace and not quiet, seconds = SECONDS,
-    audience = script.audience, runtime_hold = runtime_hold.get() }
+    audience = script.audience }
   io.stdout:flush()
   if not kind then
     local message, frames = result:match '^(.-)\nstack traceback:(.*)$'

@@ -1,7 +1,7 @@
 -- cli/start.lua: runs one node.
 local node, check, sys = require 'tidelock.node', require 'cli.check', require 'tidelock.sys'
 local shell, address, http_files = require 'internal.shell', require 'tidelock.address', require 'cli.http_files'
-local runtime_hold, text_file, wire = require 'internal.runtime_hold', require 'tidelock.text_file', require 'tidelock.wire'
+local text_file, wire = require 'tidelock.text_file', require 'tidelock.wire'
 
 local start = {
   summary = 'run one node', part = 'Start', pages = 'configuration running security members',
@@ -132,18 +132,6 @@ function start.other(kind, path, cli)
   return bytes
 end
 
---- Ends the command if a module needs a newer runtime than the held one.
----@param bundles string[]
----@param hold integer?
----@param cli table
----@param exit integer
-function start.check_hold(bundles, hold, cli, exit)
-  for _, bundle in ipairs(bundles) do
-    local too_new = runtime_hold.refusal(bundle, hold)
-    if too_new then cli.stop(exit, cli.lines(too_new)) end
-  end
-end
-
 -- Bundles the services, and the format and policy, with which the cluster is formed. Only a first start needs them, so later starts work
 -- without the files, and so does a node that joins.
 local function bundles_of(options, cli)
@@ -157,7 +145,6 @@ local function bundles_of(options, cli)
       if seen[kind] and kind ~= 'machine' then cli.stop(78, 'a cluster has one ', kind, '; name only one') end
       seen[kind] = true
     end
-    if is_first then start.check_hold(bundles, cli.number(options, 'runtime', 0, 2 ^ 31), cli, 78) end
     if (options.machine or {})[1] and not seen.machine then cli.stop(78, '--machine names no service; a cluster needs one, too') end
     return bundles
   end

@@ -149,12 +149,9 @@ end
 
 ---@param err tidelock.error
 ---@param mount string
----@param options table<string, any>
 ---@return tidelock.error
-local function explain(err, mount, options)
-  if err.code == 'UNKNOWN_COMMAND' and options.pending then
-    err.message = 'a node is too old for --pending; upgrade all members to version 0.7.0 or later'
-  elseif err.code == 'UNKNOWN_COMMAND' and not err.message:find('tidelock.failed_timer', 1, true) then
+local function explain(err, mount)
+  if err.code == 'UNKNOWN_COMMAND' then
     err.message = ('no service with tasks or flows runs as %s; for its timers add --timers or --pending, or see tidelock tasks'):format(mount)
   end
   return err
@@ -194,7 +191,7 @@ end
 local function show_pending(c, mount, options, cli)
   local limit = cli.number(options, 'limit', 1, 1000000) or PAGE_ROWS
   local found, err, index = read_rows(c, mount, { pending = true, name = options.name }, limit)
-  if not found then return call.refused(options, explain(assert(err), mount, options), cli, true) end
+  if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
   if options.json then
     call.print_answer(options, pack_timers(found), index)
     return 0
@@ -213,7 +210,7 @@ end
 local function show_mount(c, mount, options, cli)
   if options.pending then return show_pending(c, mount, options, cli) end
   local limit = cli.number(options, 'limit', 1, 1000000) or PAGE_ROWS
-  -- A plain list also shows failed timers. Older nodes refuse that request.
+  -- A plain list also shows failed timers.
   local timers, refusal, read_at ---@type table?, tidelock.error?, integer?
   if options.timers or not (options.flows or options.state or options.name or options.json) then
     timers, refusal, read_at = read_rows(c, mount, { timers = true, name = options.name }, limit)
@@ -230,7 +227,7 @@ local function show_mount(c, mount, options, cli)
   end
   local found ---@type table?
   if counts then found, err = read_rows(c, mount, options, limit) end
-  if not found then return call.refused(options, explain(assert(err), mount, options), cli, true) end
+  if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
   found.counts = select(2, wire.unpack(counts))
   if options.json then call.print_answer(options, wire.pack(found), index) return 0 end
   print_lines(work.counts { [mount] = found.counts })
@@ -261,10 +258,7 @@ local function show_one(c, mount, id, options, cli)
   local name, args = mount .. '.tasks.show', { id, cli.number(options, 'limit', 1, 1000) }
   if options.timers then name, args = 'tidelock.failed_timers', { mount, id } end
   local value, err, index = c:raw(name, wire.pack(args), {}, true)
-  if err and err.code == 'UNKNOWN_COMMAND' and not options.timers and c:query(mount .. '.tasks.counts') then
-    cli.stop(1, 'showing one task or flow needs runtime 4; finish the upgrade (tidelock help upgrading), or list them without an ID')
-  end
-  if not value then return call.refused(options, explain(assert(err), mount, options), cli, true) end
+  if not value then return call.refused(options, explain(assert(err), mount), cli, true) end
   local _, shown = wire.unpack(value)
   if not options.timers and shown.kept then
     local with_history, read_at = flow_actions.read_history(c, mount, wire.pack(args), value, cli)
@@ -349,7 +343,7 @@ end
 local function change_all(c, mount, action, options, cli)
   local noun = timer_flag(options) and 'timer' or (options.flows or options.reopen) and 'flow' or 'task'
   local found, err = select_all(c, mount, options, cli)
-  if not found then return call.refused(options, explain(assert(err), mount, options), cli, true) end
+  if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
   local selected, changed, last_index = cli.count(#found.rows, noun), 0, 0
   c.notice = nil -- a long run is no sign of trouble
   if action == 'cancel' and noun == 'flow' and not options.force then cancel_warnings.of_flows(c, mount, found.rows, cli) end
@@ -363,7 +357,7 @@ local function change_all(c, mount, action, options, cli)
     local value, refusal, index = c:raw(request(mount, action, id, options))
     if refusal and refusal.code ~= 'NOT_FOUND' then -- otherwise it has ended meanwhile
       cli.say('stopped after changing ', changed, ' of ', selected, '; it is safe to repeat the command')
-      return call.refused(options, explain(refusal, mount, options), cli)
+      return call.refused(options, explain(refusal, mount), cli)
     end
     changed, last_index = changed + (value == wire.pack(true) and 1 or 0), index or last_index
   end
@@ -404,7 +398,7 @@ local function change(c, mount, action, options, cli)
   if word and err and err.code == 'NOT_FOUND' and not timer_flag(options) then
     flow_actions.explain_not_found(c, mount, word, err, options.force)
   end
-  if not value then return call.refused(options, explain(assert(err), mount, options), cli) end
+  if not value then return call.refused(options, explain(assert(err), mount), cli) end
   if action == 'release' and value == wire.pack(true) then cli.say(NEW_KEYS_WARNING) end
   if options.json then call.print_answer(options, value, index) return 0 end
   local outcomes = OUTCOMES[action]

@@ -55,9 +55,6 @@ function import.look(c, job)
   job.had = job.has
   if not err then return end
   if err.code == 'NOT_FOUND' then err.message = ('%s: %s; see tidelock code %s'):format(job.target, err.message, job.target:match '[^.]*') end
-  if err.code == 'UNKNOWN_COMMAND' then err.message = 'import needs runtime 3: upgrade all members to version 0.3.0 or later' end
-  if err.code == 'BAD_ARGS' and job.numbered then err.message = '--number-from needs runtime 4: upgrade all members to 0.4.0 or later' end
-  if err.code == 'BAD_ARGS' and job.missing then err.message = '--missing needs runtime 4: upgrade all members to 0.4.0 or later' end
   error(err, 0)
 end
 

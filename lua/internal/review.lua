@@ -3,12 +3,12 @@
 -- To add a warning, add a function to CHECKS, and its kind to lua/help/errors.md. Any request may fail, because the node is older or the
 -- deployer lacks a role.
 local constant_changes, deploy, escape = require 'internal.constant_changes', require 'internal.deploy', require 'internal.escape'
-local runtime_needs, stored_names = require 'internal.runtime_needs', require 'internal.stored_names'
+local bytecode, stored_names = require 'tools.check.bytecode', require 'internal.stored_names'
 local review_calls, row_changes = require 'internal.review_calls', require 'internal.row_changes'
 local task_order, wire, sorted = require 'internal.task_order', require 'tidelock.wire', require 'internal.names'.sorted
 
 local ABOUT_ROWS = { moved = true, dropped = true, class = true, class_rule = true, unknown = true } -- beyond the listed changes
-local NAMES_KEPT, CLASSES_EVERYWHERE, MARKS_IGNORED, HISTORIES_KEPT = 6, 6, 7, 8 -- the runtimes of these rules
+local CLASSES_EVERYWHERE, MARKS_IGNORED = 6, 7 -- the runtimes of these rules; stored services may have been deployed before them
 
 ---@alias internal.warning { kind: string, text: string }
 ---@alias internal.listed { rows: table<string, integer>?, variables: table<string, integer>? }
@@ -24,10 +24,9 @@ local NAMES_KEPT, CLASSES_EVERYWHERE, MARKS_IGNORED, HISTORIES_KEPT = 6, 6, 7, 8
 ---@field may_change_rows boolean? rows were not read, and other_changes are all there is to go by
 ---@field drops_variables boolean?
 ---@field item table? see review:listed
----@field client table only its methods `raw` and `status` are used
+---@field client table only its method `raw` is used
 ---@field before table the deployed code, as deploy.look returns it
 ---@field built table
----@field runtime integer? the cluster's
 ---@field declared internal.compared? for all names that rows could store
 local review = {}
 review.__index = review
@@ -43,17 +42,6 @@ end
 ---@return string? packed
 function review:ask(what)
   return (self.client:raw('tidelock.code', wire.pack { self.built.mount, what }, { query = true, read = 'linearizable' }, true))
-end
-
----@param self internal.review
-local function check_runtime(self)
-  if not self.runtime then return end
-  local names, needed = runtime_needs.find(self.built, self.runtime)
-  if not names[1] then return end
-  local lacking = table.concat(names, ', ')
-  local effect = lacking == runtime_needs.UNBUFFERED_SIGNAL and 'that option is ignored' or 'such calls fail'
-  self:warn('runtime', ('this module needs runtime %d for %s, and %s while the cluster is on runtime %d; %s'):format(needed,
-    lacking, effect, self.runtime, deploy.runtime_advice(self.client, needed)))
 end
 
 --- Returns the service's item of tidelock.code: `rows`, and from version 0.8.0 on `variables`. It is empty if no node says.
@@ -97,7 +85,7 @@ local function check_constants(self)
   if not (old and new) then return end
   if not (next(old.constants) or next(old.classes) or next(new.classes)) then return end
   local kept = deploy.kept_members(self.before, self.built, self:listed().rows)
-  local plan = { before = self.before, built = self.built, runtime = self.runtime or 1, kept = kept,
+  local plan = { before = self.before, built = self.built, kept = kept,
     converts = deploy.converts_rows(self.before, self.built), migrates = deploy.runs_migrate(self.before, self.built) }
   local declared = stored_names.compare(plan)
   local stored, names, uses = declared, nil, nil
@@ -168,7 +156,7 @@ end
 ---@param self internal.review
 local function check_class_rule(self)
   local old, new = self.before.shape, self.built.shape
-  if not self.declared or (self.runtime or 1) < CLASSES_EVERYWHERE or not next(new.constants) then return end
+  if not self.declared or not next(new.constants) then return end
   local version, maps = self.declared.new, {}
   for old_name, map in pairs(deploy.kept_members(self.before, self.built)) do
     local class = version.classes[map]
@@ -188,14 +176,35 @@ local function check_class_rule(self)
   end
 end
 
+---@param f lint.function
+---@param name string
+---@return boolean
+local function reads_global(f, name)
+  for _, instruction in ipairs(f.code) do
+    local constant = f.constants[instruction.d]
+    if instruction.op == 'GGET' and constant == name or instruction.op == 'FNEW' and reads_global(constant, name) then return true end
+  end
+  return false
+end
+
+---@param code table as deploy.look returns it
+---@return boolean
+local function uses_next(code)
+  for _, file in ipairs(code.files) do
+    local chunk = bytecode.load(file[2])
+    if chunk and reads_global(bytecode.read(chunk), 'next') then return true end
+  end
+  return false
+end
+
 ---@param self internal.review
 local function check_next_rule(self)
   local old, new = self.before.shape, self.built.shape
-  if not (old and new) or (self.runtime or 1) < MARKS_IGNORED then return end
+  if not (old and new) then return end
   if old.edition ~= 2 or next(new.constants) then return end
   local packed = self:ask 'runtime'
   local deployed_under = packed and select(2, wire.unpack(packed)) or 0
-  if deployed_under >= MARKS_IGNORED or not runtime_needs.used(self.before).next then return end
+  if deployed_under >= MARKS_IGNORED or not uses_next(self.before) then return end
   self:warn('next_rule', 'from this deploy on, a table of 32 or more keys that next has seen behaves like a small one: in a call that uses it, '
     .. 'put refuses holes and cycles, and put and ctx.copy separate a repeated table. If the service needs such values, declare `constants`')
 end
@@ -216,7 +225,7 @@ local function describe_open_work(self, with_tasks)
   if not packed then return with_tasks and 'open flows and tasks' or 'open flows' end
   local counts = select(2, wire.unpack(packed))
   local flows, tasks, parts = counts.flows.open + counts.flows.failed, 0, {}
-  local ended = (self.runtime or HISTORIES_KEPT) >= HISTORIES_KEPT and counts.endings and counts.endings.error or 0
+  local ended = counts.endings.error
   for _, by_state in pairs(with_tasks and counts.tasks or {}) do
     for _, count in pairs(by_state) do tasks = tasks + count end
   end
@@ -250,8 +259,8 @@ local function check_task_order(self)
   end
 end
 
-local CHECKS = { check_runtime, check_constants, check_variables, check_class_rule, check_next_rule, check_conversions, check_open_work,
-  check_task_order, review_calls.check }
+local CHECKS = { check_constants, check_variables, check_class_rule, check_next_rule, check_conversions, check_open_work, check_task_order,
+  review_calls.check }
 
 --- Reviews a deploy, and changes nothing.
 ---@param client table
@@ -262,7 +271,6 @@ function review.of(client, before, built)
   local self = setmetatable({ client = client, before = before, built = built, changes = {}, names = {}, warnings = {}, notes = {},
     rows = {}, other_changes = {} }, review)
   if before.hash == built.hash then return self end
-  self.runtime = deploy.runtime(client)
   self:warn('unknown', before.unloadable and 'the versions were not compared, because ' .. before.unloadable)
   for _, check in ipairs(CHECKS) do
     local ok, why = pcall(check, self)
@@ -275,7 +283,7 @@ end
 ---@param warning internal.warning
 ---@return boolean
 function review:is_refusal(warning)
-  return warning.kind == 'moved' and (self.runtime or 1) >= NAMES_KEPT and not deploy.runs_migrate(self.before, self.built)
+  return warning.kind == 'moved' and not deploy.runs_migrate(self.before, self.built)
 end
 
 --- Whether a warning says that rows change in a way that the lists of changes do not show.

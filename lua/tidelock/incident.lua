@@ -408,8 +408,7 @@ function incident.open(options)
   self.directory = options.files:sub(1, 1) == '/' and options.files or ((setting.file or ''):match '^.*/' or './') .. options.files
   local unled_ms = options.leader and 0 or options.election + options.heartbeat -- until no node counts on the one that formed the cluster
   self.cluster = cluster.open_prepared { nodes = #options.nodes, may_fail = true, -- the recorded cluster's policy may have failed
-    world = { election_ms = options.election, heartbeat_ms = options.heartbeat, delay_ms = 1, write_ms = 1, apply_ms = 0, sweep_rows = 0,
-      runtime_hold = 0 },
+    world = { election_ms = options.election, heartbeat_ms = options.heartbeat, delay_ms = 1, write_ms = 1, apply_ms = 0, sweep_rows = 0 },
     prepare = function(w)
       must(native.load_state(w, self.directory, options.index))
       for id = 1, #options.nodes do w:skew(id, options.began - FORM_MS - unled_ms - SIM_START_MS) end

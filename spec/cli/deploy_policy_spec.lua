@@ -76,14 +76,6 @@ describe('the deploy of a policy', function()
     p:says('deploy --dry-run --policy ' .. p:write('command.lua', (STEERED:gsub('ops.wishes', 'kv.set'))), 0, 'name a query')
   end)
 
-  it('refuses an input on a held cluster', function()
-    local held = P.new(1)
-    finally(function() held:close() end)
-    held:start(1, 'n1', '--machine examples/kv.lua --runtime 6 --cluster ' .. held.line)
-    held:ready()
-    held:says('deploy --policy ' .. held:write('steered.lua', STEERED), 1, 'needs runtime 7, and the cluster is on runtime 6')
-  end)
-
   it('sees a member that has died under manual, and for how long', function()
     p:stop(3, 'KILL')
     local words = deploy "if #view.members == 3 and view.members[3].silent_ms > 30000 then return { op = 'remove', id = 3 } end"

@@ -44,8 +44,8 @@ for _, name in ipairs(require 'cli.manual'.commands()) do
 end
 ]]
 
-local function start_relay(relay, p)
-  relay:background(('run spec/support/newer_relay.lua %d %d %s'):format(relay.ports[1], p.ports[1], relay.dir), 'relay',
+local function start_relay(relay, p, mode)
+  relay:background(('run spec/support/newer_relay.lua %d %d %s %s'):format(relay.ports[1], p.ports[1], relay.dir, mode or ''), 'relay',
     ('SPEC_LUAJIT="%s" '):format(core.luajit))
   relay:ready()
 end
@@ -229,15 +229,13 @@ describe('a cluster that switches to a later runtime', function()
   end)
 
   it('ends a running deploy --shadow, which says to upgrade the command', function()
-    local flags = ('--cluster %s --machine %s'):format(p.line, p:write('shop.lua', SHOP))
-    p:start(1, 'n1', ('%s --runtime %d'):format(flags, NEWEST - 1))
+    p:start(1, 'n1', ('--cluster %s --machine %s'):format(p.line, p:write('shop.lua', SHOP)))
     p:ready()
-    start_relay(relay, p)
+    start_relay(relay, p, 'held')
     local file = p:write('shop2.lua', (SHOP:gsub('version = 1', 'version = 2')))
     relay:background(('deploy shop=%s --shadow 5m --eager'):format(file), 'shadow')
     relay:wait('the shadow', function() return relay:read('shadow.said'):find 'runs beside' end)
-    p:stop(1, 'KILL')
-    p:start(1, 'n1', flags)
+    p:says('limits budget 2000000', 0)
     relay:wait('the end of the shadow', function() return P.sh('test -s ' .. relay:path 'shadow.status') == 0 end)
     local said = relay:read 'shadow.said'
     assert.equal(1, tonumber(relay:read 'shadow.status'), said)

@@ -1,7 +1,6 @@
 -- The review of a deploy: what it lists and warns of, and how that reaches people and scripts.
--- Needs: 0.7.0
 local P, json, seeds = require 'spec.support.processes', require 'dkjson', require 'spec.support.seeds'
-local progress = require 'spec.support.progress'
+local progress, recorded = require 'spec.support.progress', require 'spec.support.recorded'
 
 local SERVICE = [[
 local PLANS, User = {}, { $defaults }
@@ -176,15 +175,6 @@ describe('the review of a deploy', function()
     p:says('deploy --dry-run --fail-on-warning ' .. file { more = "M.vars = { 'unset' }" }, 0, 'note: this version drops the variable last')
   end)
 
-  it('has a node of 0.7.0 read its rows only if a warning depends on them #0.7.0', function()
-    local binary = p.binary
-    p.binary = P.released '0.7.0'
-    start()
-    p.binary = binary
-    assert.not_matches('rows stay', p:says('deploy --dry-run ' .. file { greeting = 2 }, 0, 'stored rows were not read, and may change'))
-    p:says('deploy --dry-run ' .. file { plans = 'free test pro team max' }, 0, 'stored rows will see these changes:\n  ~ PLANS[2]: ')
-  end)
-
   it('warns only of names that rows store, and that `was` does not explain', function()
     start()
     assert.equal('', warnings { plans = 'gratis trial pro team' })
@@ -238,12 +228,11 @@ describe('the review of a deploy', function()
   it('turns an error in one check into a warning, and runs the others', function()
     p:says('run ' .. p:write('broken.lua', [[
       local deploy = require 'internal.deploy'
-      function deploy.runtime() return 1 end
-      function deploy.skipped_versions() return 'later' end
-      require 'internal.runtime_needs'.find = function() error('broken', 0) end
+      function deploy.skipped_versions() error('broken', 0) end
+      require 'internal.review_calls'.check = function(review) review:warn('call', 'later') end
       for _, warning in ipairs(require 'internal.review'.of({}, { hash = 'a' }, { hash = 'b' }).warnings) do
         print(warning.kind, warning.text)
-      end]]), 0, 'unknown\ta part of the review failed (broken)', 'skipped\tlater')
+      end]]), 0, 'unknown\ta part of the review failed (broken)', 'call\tlater')
   end)
 
   it('works with the rights to one service, and assumes the worst if it may not read the rows', function()
@@ -257,44 +246,43 @@ describe('the review of a deploy', function()
     end
   end)
 
-  it('warns of a function that the held runtime lacks', function()
-    start '--runtime 5'
-    local uses = "local J = require 'tidelock.json' function M.commands.take() return %s '1' end"
-    p:says('deploy --fail-on-warning ' .. file { more = uses:format 'J.parse' }, 6, 'runtime 6 for tidelock.json.parse', 'node 1 holds it')
-    assert.equal('', warnings { more = 'local json = { parse = tonumber } ' .. uses:format 'json.parse' })
-  end)
-
-  it('warns once when next stops converting the rows of a service', function()
-    local version = 0
-    local function write(name, edition, body)
-      version = version + 1
-      local text = "return { name = '%s', version = %d, edition = %d, commands = { run = function(_, t) return %s end } }"
-      return p:write(name .. '.lua', text:format(name, version, edition, body))
-    end
-    local files = { write('walks', 2, 'next(t)'), write('first', 1, 'next(t)'), write('links', 2, 't.next') }
-    start('--runtime 6 --machine ' .. table.concat(files, ' --machine '))
-    assert.equal('', kinds('deploy ' .. write('walks', 2, 'next(t)'), 0))
-    p:stop(1)
-    p:start(1, 'n1')
-    p:says('status --wait --timeout 20s', 0)
+  it('warns once when next stops converting the rows of a service that was deployed under runtime 6', function()
+    if not recorded.open(p, '0.11.0/held6') then return pending(recorded.NO_NAMESPACE) end
+    p:start(1, '.')
+    p:ready()
     p:wait('the runtime has risen', function() return tonumber(p:says('limits runtime', 0):match '%d+') > 6 end)
-    assert.equal('', kinds('deploy ' .. write('first', 1, 'next(t)'), 0))
-    assert.equal('', kinds('deploy ' .. write('links', 2, 't.next'), 0))
-    assert.equal('next_rule', kinds('deploy ' .. write('walks', 2, 'next(t)'), 0))
-    assert.equal('', kinds('deploy ' .. write('walks', 2, 'next(t)'), 0))
+    local _, agenda = P.sh 'cat spec/fixtures/0.7.0/agenda.lua'
+    local function deploy(version) return 'deploy ' .. p:write('agenda.lua', (agenda:gsub('= VERSION,', '= ' .. version .. ','))) end
+    assert.equal('next_rule', kinds(deploy(2), 0))
+    assert.equal('', kinds(deploy(3), 0))
   end)
 
-  it('warns once when filters and on_expire begin to see the class', function()
-    start '--runtime 5'
-    local with_default = { defaults = "owner = 'nobody'" }
-    assert.equal('', warnings(with_default))
-    p:stop(1)
-    start()
-    p:wait('the runtime has risen', function() return tonumber(p:says('limits runtime', 0):match '%d+') > 5 end)
-    assert.equal('', warnings {})
-    assert.equal('class_rule', warnings { more = 'function M.on_expire() end' })
-    p:says('deploy ' .. file(with_default), 0, 'warning: from this deploy on', 'rawget', 'setmetatable(row, nil)')
-    with_default.version = 3
-    assert.equal('', warnings(with_default))
+  -- Reviews a deploy with a client that only says under which runtime the old version was deployed.
+  local function review_under(runtime, old, new)
+    local script = p:write('rules.lua', [[
+      local deploy, wire = require 'internal.deploy', require 'tidelock.wire'
+      local client = { raw = function(_, _, args) return args == wire.pack { 'app', 'runtime' } and wire.pack(tonumber(arg[1])) or nil end }
+      local reviewed = require 'internal.review'.of(client, assert(deploy.build(arg[2])), assert(deploy.build(arg[3])))
+      for _, warning in ipairs(reviewed.warnings) do print(warning.kind, warning.text) end]])
+    return p:says(('run %s %d %s %s'):format(script, runtime, old, new), 0)
+  end
+
+  it('warns of next only if the stored code is of edition 2 and reads that global', function()
+    local function review(edition, body)
+      local text = "return { name = 'app', version = %d, edition = %d, commands = { run = function(_, t) return %s end } }"
+      return review_under(6, p:write('old.lua', text:format(1, edition, body)), p:write('new.lua', text:format(2, edition, body)))
+    end
+    assert.matches('^next_rule', review(2, 'next(t)'))
+    assert.equal('', review(1, 'next(t)'))
+    assert.equal('', review(2, 't.next'))
+  end)
+
+  it('warns when filters and on_expire begin to see the class', function()
+    local old, with_default = p:path 'old.lua', { defaults = "owner = 'nobody'" }
+    assert(os.rename(file { version = 1 }, old))
+    assert.equal('', review_under(5, old, file {}))
+    assert.matches('^class_rule', review_under(5, old, file { more = 'function M.on_expire() end' }))
+    assert.matches('^class_rule\tfrom this deploy on.*rawget.*setmetatable%(row, nil%)', review_under(5, old, file(with_default)))
+    assert.equal('', review_under(6, old, file(with_default)))
   end)
 end)

@@ -14,8 +14,8 @@ describe('the review of a deploy', function()
 
   local function file(version, more) return p:write('shop.lua', SERVICE:format(version, more or '')) end
 
-  local function start(options)
-    p:start(1, 'n1', ('--cluster %s --machine %s %s'):format(p.line, file(1), options or ''))
+  local function start()
+    p:start(1, 'n1', ('--cluster %s --machine %s'):format(p.line, file(1)))
     p:says('status --wait --timeout 20s', 0)
   end
 
@@ -112,34 +112,5 @@ describe('the review of a deploy', function()
     end
     assert.not_matches('the check of', p:says('deploy ' .. file(3, LEASE:format 'pcall(flow.wait, {}) flow.sleep(1)'), 6))
     assert.equal(4, select(2, p:read 'n1.log':gsub('the check of an open flow', '')))
-  end)
-
-  it('warns that runtime 7 buffers every signal', function()
-    start '--runtime 7'
-    local file_with_option = file(2, "function M.commands.pay(ctx, id) ctx.signal(id, 'paid', nil, { buffer = false }) end")
-    p:says('deploy --dry-run --json ' .. file_with_option, 0, '"kind":"runtime"',
-      'needs runtime 8 for ctx.signal with { buffer = false }, and that option is ignored while the cluster is on runtime 7')
-  end)
-
-  it('finds { buffer = false } only as the fourth argument of ctx.signal', function()
-    local script = p:write('needs.lua', [[
-      local function expect(is_lacking, body, runtime)
-        local source = 'local NOW = { buffer = false } return function(ctx, x) ' .. body .. ' end'
-        local names = require 'internal.runtime_needs'.find({ files = { { 's.lua', source } } }, runtime or 7)
-        if (names[1] ~= nil) ~= is_lacking then print(body) end
-      end
-      expect(true, "ctx.signal(x, 'a', { x }, { buffer = false })")
-      expect(true, "return ctx.signal(x .. 1, 'a', x or f(x), NOW)")
-      expect(true, "ctx.signal(x, 'a', 1, { buffer = false, other = x })")
-      expect(true, "return function() local f = function() return x end return ctx.signal(x, 'a', f, { buffer = false }) end")
-      expect(true, "if x then return ctx.signal(x, 'a', 1, { buffer = false }) end x(function() return x end)")
-      expect(false, "ctx.signal(x, 'a', 1, { buffer = false })", 8)
-      expect(false, "ctx.signal(x, 'a', { buffer = false })")
-      expect(false, "ctx.signal(x, 'a', { inner = { buffer = false } })")
-      expect(false, "ctx.signal(x, 'a', 1, { buffer = true })")
-      expect(false, "ctx.signal(x, 'a', 1, { buffer = x })")
-      expect(false, "ctx.signal(x, 'a', 1, x)")
-      expect(false, "x.signal(x, 'a', 1, { buffer = false })")]])
-    assert.equal('', p:says('run ' .. script, 0))
   end)
 end)

@@ -58,10 +58,10 @@ local AFTER_20 = CHECKING:gsub('STOP', 'i == 20 and n == 30')
 local AFTER_UNKNOWN = CHECKING:gsub('STOP', 'one.error and one.error.definite == false and #one.error.code > 0')
 local ONE_NODE = '--seed 1 --nodes 1 --faults none'
 
-local function run(command, text, words, environment)
+local function run(command, text, words)
   checker.write('m.lua', text)
   local binary = select(2, checker.sh('realpath ' .. checker.BIN)):gsub('%s+$', '')
-  return checker.sh(('cd %s && %s timeout 600 %s %s m.lua %s 2>&1'):format(checker.dir, environment or '', binary, command, words or ''))
+  return checker.sh(('cd %s && timeout 600 %s %s m.lua %s 2>&1'):format(checker.dir, binary, command, words or ''))
 end
 
 local function expect(wanted_status, pattern, status, said)
@@ -70,10 +70,8 @@ local function expect(wanted_status, pattern, status, said)
 end
 
 describe('ctx.results', function()
-  it('lets a workload follow an order in sim, under any runtime', function()
-    for _, hold in ipairs { '', 'TIDELOCK_RUNTIME=4' } do
-      expect(0, '\n +%d+ +[1-9]%d* +0 +0  m%.close\n', run('sim', ORDERS, ONE_NODE, hold))
-    end
+  it('lets a workload follow an order in sim', function()
+    expect(0, '\n +%d+ +[1-9]%d* +0 +0  m%.close\n', run('sim', ORDERS, ONE_NODE))
   end)
 
   it("has the client's last 20 calls in order, without large values", function()

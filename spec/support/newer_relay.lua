@@ -2,10 +2,12 @@
 --
 -- It raises the newest runtime in answers, log entries and snapshots, adds a field to every record, and adds values to the sets that may grow.
 -- The service `future` gets an edition that this version cannot load. The values of users pass unchanged.
+-- With a further argument `held`, the runtime stays as it is, and the next change of a limit looks like the switch to a later one.
 local native, sys, wire = require 'tools.native', require 'tidelock.sys', require 'tidelock.wire'
 local ffi, C = native.ffi, native.C
 
 local port, node_port, directory = tonumber(arg[1]), tonumber(arg[2]), arg[3]
+local is_held = arg[4] == 'held'
 local SEND_S = 60
 local NIL = '\192'
 
@@ -15,6 +17,7 @@ local MAPS_BY_NAME = { '^tidelock%.commands', '^tidelock%.reach', '/mounts', '/w
   '/queries', '/maps', '/indexes', '/roles', '/tags', '/claims', '/require', '/refuse' }
 local MAPS_OF_NUMBERS = { '/limits', '^tidelock%.limits', '/tasks/[%w_]+', '/outcomes/[%w_]+', '/flows', '/endings' }
 
+local LATER_RUNTIME = wire.pack(C.RUNTIME_NEWEST + 1)
 local NEW_FIELD = wire.pack { text = 'new', list = { 1, 2 } }
 local NEW_NOTIFICATION = wire.pack { 2, 'tidelock.later', {} }
 local NEW_ERROR = wire.pack { code = 'LATER', message = 'a later error', definite = false }
@@ -44,8 +47,7 @@ end
 
 local function value_of(bytes) return (select(2, wire.unpack(bytes))) end
 
--- A cluster that is held at an earlier runtime looks like one whose upgrade is not finished.
-local function raise_runtime(runtime) return runtime == C.RUNTIME_NEWEST and runtime + 1 or runtime end
+local function raise_runtime(runtime) return runtime == C.RUNTIME_NEWEST and not is_held and runtime + 1 or runtime end
 
 -- --- MessagePack ---
 
@@ -96,6 +98,8 @@ local function raise_log(records)
     if entry.kind == C.ENTRY_RUNTIME then
       local _, runtime, others = wire.unpack_first(native.text(entry.payload))
       entry.payload = native.slice(wire.pack(raise_runtime(runtime)) .. others)
+    elseif entry.kind == C.ENTRY_LIMIT and is_held then
+      entry.kind, entry.payload = C.ENTRY_RUNTIME, native.slice(LATER_RUNTIME)
     end
     local index = tonumber(entry.index)
     C.entry_encode(out, entry, chains[index - 1] or 0)
@@ -106,6 +110,7 @@ end
 
 -- The snapshot must fit into one answer.
 local function raise_snapshot(bytes)
+  if is_held then return bytes end
   local file = assert(io.open(directory .. '/snapshot.older', 'wb'))
   file:write(bytes)
   file:close()

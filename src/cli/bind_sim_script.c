@@ -250,7 +250,7 @@ static void push_host(lua_State *S, struct sim_script *sim_script)
 /* Copies the fields that prelude.lua needs to a table in the script's state [L: -0, +0; S: -0, +1]. */
 static void push_setting(lua_State *S, lua_State *L)
 {
-    static const char *const fields[] = {"source", "name", "seed", "nodes", "html", "runtime_hold", NULL};
+    static const char *const fields[] = {"source", "name", "seed", "nodes", "html", NULL};
     lua_newtable(S);
     for (const char *const *name = fields; *name != NULL; name++) {
         size_t size = 0;

@@ -253,6 +253,7 @@ function live.open(cluster, options)
     hooks = { policy = options.policy, format = options.format } }, live)
   tasks.drive(driver)
   ffi.C.unsetenv 'TIDELOCK_CLUSTER_ID' -- it names another cluster, so nodes, workers and commands must not inherit it
+  ffi.C.unsetenv 'TIDELOCK_RUNTIME' -- the tools run only the newest runtime
   local why
   self.dir, why = sys.tmpdir()
   if not self.dir then error(why, 0) end

@@ -2,7 +2,7 @@
 --
 -- Each cluster has a world, and the script's clock is that of the oldest. Scripts get here through lua/tools/cluster/prelude.lua.
 local world, wire, machines = require 'tools.native.world', require 'tidelock.wire', require 'tidelock.node'
-local reasons, node_facts, runtime_hold = require 'internal.reasons', require 'tools.cluster.node_facts', require 'internal.runtime_hold'
+local reasons, node_facts = require 'internal.reasons', require 'tools.cluster.node_facts'
 local client, tasks, setting = require 'tidelock.client', require 'tools.cluster.tasks', require 'tools.cluster.script_options'
 local steering = require 'tools.cluster.steering'
 local join_targets = require 'tools.cluster.join_targets'
@@ -393,10 +393,6 @@ local function bundles(options)
       list[#list + 1] = bytes or error('cluster: ' .. why, 0)
     end
   end
-  for _, bundle in ipairs(list) do
-    local too_new = runtime_hold.refusal(bundle, runtime_hold.get())
-    if too_new then error('cluster: ' .. too_new, 0) end
-  end
   require 'tools.sim.hooks'.sort(list) -- refuses a second policy or format
   return list
 end
@@ -427,8 +423,7 @@ function virtual.open(cluster, options)
     founders = options.founders or options.nodes, delay_ms = LINKS_MS,
     write_ms = WRITE_MS, apply_ms = APPLY_MS, election_ms = ELECTION_MS, heartbeat_ms = HEARTBEAT_MS, snapshot_ms = SNAPSHOT_MS,
     snapshot_bytes = snapshots.bytes or SNAPSHOT_BYTES, snapshot_entries = snapshots.entries or 0, snapshot_every = snapshots.every or 0,
-    snapshot_keep = snapshots.keep or SNAPSHOT_KEEP, trace = setting.trace, record = true, no_pre_vote = options.prevote == false,
-    runtime_hold = runtime_hold.get() }
+    snapshot_keep = snapshots.keep or SNAPSHOT_KEEP, trace = setting.trace, record = true, no_pre_vote = options.prevote == false }
   self.options = options
   for name, value in pairs(options.world or {}) do self.begins[name] = value end
   self.world = begin_world(self)

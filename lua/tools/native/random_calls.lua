@@ -1,6 +1,6 @@
 -- tools/native/random_calls.lua: chooses calls of a service, like the clients of a simulated cluster (tools/sim/workload/service.h).
 local native, packed, wire = require 'tools.native', require 'tools.packed', require 'tidelock.wire'
-local machine, runtime_hold = require 'tools.native.machine', require 'internal.runtime_hold'
+local machine = require 'tools.native.machine'
 local ffi, C = native.ffi, native.C
 if jit then jit.off(true, true) end
 
@@ -57,7 +57,7 @@ end
 ---@param call_all? boolean clients call those like the first
 function random_calls.service(bundle, examples, others, call_all)
   local why = native.buffer()
-  local service = C.service_new(native.slice(bundle), runtime_hold.get() or C.RUNTIME_NEWEST, why)
+  local service = C.service_new(native.slice(bundle), C.RUNTIME_NEWEST, why)
   if service == nil then return nil, native.text(why) end
   ffi.gc(service, C.service_free)
   add_words(service, bundle)

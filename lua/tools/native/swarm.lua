@@ -208,8 +208,6 @@ function swarm.run(options)
   for node = 0, policy and C.REPLICA_WORLD_NODES_MAX - 1 or -1 do
     require 'tools.native.world'.describe(C.swarm_world(ran), node, { zone = zones[node % #zones + 1] })
   end
-  local hold = require 'internal.runtime_hold'.get()
-  for node = 0, hold and C.REPLICA_WORLD_NODES_MAX - 1 or -1 do C.replica_world_hold_runtime(C.swarm_world(ran), node, hold) end
   if strikes then
     local count = ffi.new('size_t *[1]')
     ffi.copy(C.swarm_script(ran, count), strikes, strikes_count * ffi.sizeof('struct strike'))

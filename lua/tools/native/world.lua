@@ -3,7 +3,7 @@
 --   world.new(options) -> w        options: seed, nodes, founders, bundles (a list of texts), delay_ms, write_ms, apply_ms, election_ms,
 --                                  heartbeat_ms, snapshot_ms, snapshot_bytes, snapshot_entries, snapshot_every, snapshot_keep,
 --                                  trace (a transcript to standard output), sweep_rows (0: as a real node; else by the seed), keep_log,
---                                  invariants, record, no_pre_vote, runtime_hold
+--                                  invariants, record, no_pre_vote
 --   w:METHOD(...)                  nodes are named by their ids, from 1; times are virtual ms
 local native = require 'tools.native'
 local ffi, C, whole = native.ffi, native.C, native.whole
@@ -43,7 +43,6 @@ function world.new(options)
   C.replica_world_line(founders, line)
   local w = ffi.gc(C.replica_world_new(how, line, native.slice(bundles)), C.replica_world_free)
   for i = founders, nodes - 1 do C.replica_world_flags(w, i, i + 1, '', native.slice(bundles)) end
-  for i = 0, nodes - 1 do C.replica_world_hold_runtime(w, i, options.runtime_hold or 0) end
   if options.trace then C.replica_world_trace(w, ffi.new('struct trace_sink', { C.transcript_print })) end
   local numbers = {} -- by id
   for i = 1, nodes do numbers[i] = i - 1 end

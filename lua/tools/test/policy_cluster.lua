@@ -1,7 +1,7 @@
 -- tools/test/policy_cluster.lua: the host of test.policy with observer = 'node' (lua/help/policies.md).
 --
 -- It runs simulated nodes, and only causes faults and sends requests. So it has no rules of its own about what a policy sees.
-local common, runtime_hold, wire = require 'tools.test.policy_common', require 'internal.runtime_hold', require 'tidelock.wire'
+local common, wire = require 'tools.test.policy_common', require 'tidelock.wire'
 local machine, native, world = require 'tools.native.machine', require 'tools.native', require 'tools.native.world'
 
 local NODES, START = native.C.REPLICA_WORLD_NODES_MAX, 1700000000000
@@ -219,15 +219,13 @@ end
 ---@return tidelock.test.policy_host
 local function new(bundle, options)
   common.check_fields('the table of options', options, 'nodes now may_fail observer')
-  local too_new = runtime_hold.refusal(bundle, runtime_hold.get())
-  if too_new then error(too_new, 0) end
   local nodes, founders = options.nodes or 3, {}
   for id = 1, native.whole("nodes with observer = 'node'", type(nodes) == 'table' and #nodes or nodes, 1, NODES) do
     founders[id] = type(nodes) == 'table' and nodes[id] or {}
   end
   local self = { stand_in = common.stand_in(bundle), may_fail = options.may_fail, nodes = {}, decided = {}, decided_at = 0, applied = 0 }
   self.world = world.new { seed = 1, nodes = NODES, founders = #founders, bundles = { self.stand_in.bundle, bundle },
-    runtime_hold = runtime_hold.get(), election_ms = ELECTION_MS, heartbeat_ms = HEARTBEAT_MS, delay_ms = 1, write_ms = 0, apply_ms = 0,
+    election_ms = ELECTION_MS, heartbeat_ms = HEARTBEAT_MS, delay_ms = 1, write_ms = 0, apply_ms = 0,
     snapshot_ms = 0, snapshot_bytes = 0, snapshot_entries = 0, snapshot_every = 0, snapshot_keep = LAG_MAX, sweep_rows = 0 }
   self.epoch = native.whole('now', options.now or START, 0, 2 ^ 53) - self.world:now()
   setmetatable(self, bundle:find 'ctx%.log' and host or quiet_host)

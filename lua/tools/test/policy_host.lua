@@ -2,9 +2,9 @@
 --
 -- The host plays the leader (src/machine/membership/README.md): it proposes observations and requests, and carries out decisions.
 -- The machine builds ctx and the view, calls the policy, and validates its operations.
--- Released specs depend on this leader's simplified rules, so they stay. policy_cluster.lua has the same methods, on simulated nodes.
+-- This leader's rules are simplified. policy_cluster.lua has the same methods, on simulated nodes.
 local machine, packed, wire = require 'tools.native.machine', require 'tools.packed', require 'tidelock.wire'
-local common, runtime_hold = require 'tools.test.policy_common', require 'internal.runtime_hold'
+local common = require 'tools.test.policy_common'
 
 local NOOP, CONFIGURATION, BUNDLE, COMMAND, LIMIT, MEMBERSHIP, OBSERVATION = 1, 2, 3, 4, 10, 12, 13
 local START, VOTER, LEARNER = 1700000000000, 1, 4
@@ -141,7 +141,7 @@ local function node_of(self, id) return self.nodes[id] or error(('node %s was ne
 ---@return tidelock.test.policy_host
 local function new(bundle, options)
   check_fields('the table of options', options, 'nodes now may_fail observer')
-  local self = setmetatable({ machine = machine.new { runtime = runtime_hold.get() }, index = 0, term = 1, clock = options.now or START,
+  local self = setmetatable({ machine = machine.new {}, index = 0, term = 1, clock = options.now or START,
     bundle = bundle, may_fail = options.may_fail, nodes = {}, decided = {}, review_ms = REVIEW_MS, observed_at = 0 }, host)
   -- The machine logs every decision, which would bury the output of specs. Show the log only for a policy that writes to it.
   self.run = bundle:find 'ctx%.log' and function(f, ...) return f(...) end or machine.silently
@@ -169,7 +169,7 @@ end
 ---@param now integer
 ---@return tidelock.test.policy_host? host, string? why the policy is refused
 local function of_members(bundle, members, limits, now)
-  local self = setmetatable({ machine = machine.new { runtime = limits.runtime or 1 }, index = 0, term = 1, may_fail = true, nodes = {},
+  local self = setmetatable({ machine = machine.new { runtime = limits.runtime }, index = 0, term = 1, may_fail = true, nodes = {},
     decided = {}, review_ms = REVIEW_MS, observed_at = 0, run = machine.silently, bundle = bundle }, host)
   local listed, unsteady, by_steadiness = {}, {}, { unpack(members) }
   for i, member in ipairs(members) do

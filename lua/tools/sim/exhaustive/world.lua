@@ -7,7 +7,7 @@
 --            used: the calls that are made only once, and were made; text: all of this, the same for clients that will act alike
 --   call     name, args (packed), payload, query, session, allow; lenient: its SCRIPT_ERROR fails nothing; single: it is made only once
 local answers, branch, machine = require 'tools.sim.exhaustive.answers', require 'tools.native.branch', require 'tools.native.machine'
-local native, runtime_hold, wire = require 'tools.native', require 'internal.runtime_hold', require 'tidelock.wire'
+local native, wire = require 'tools.native', require 'tidelock.wire'
 if jit then jit.off(true, true) end
 
 local DAY = 24 * 3600 * 1000
@@ -266,7 +266,7 @@ end
 
 --- Makes a machine with these bundles in force. Raises an error if one is refused. seed: of ctx.random
 function world.machine(bundles, seed)
-  local m = machine.make { lua_bytes_max = LUA_BYTES, runtime = runtime_hold.get() or native.C.RUNTIME_NEWEST }
+  local m = machine.make { lua_bytes_max = LUA_BYTES, runtime = native.C.RUNTIME_NEWEST }
   m:apply(1, 1, CONFIGURATION, START, ('all orders, seed %.0f'):format(seed))
   for i, bundle in ipairs(bundles) do
     local ok, why = m:apply(i + 1, 1, BUNDLE, START, bundle)
