@@ -643,7 +643,7 @@ index.terms = {
   ['compatibility#what-stays-compatible'] = [[backward compatibility, breaking changes, stable api, abi, semver]],
   ['compatibility#report-a-bug'] = [[bug report]],
 
-  ['upgrading'] = [[changelog]],
+  ['changelog'] = [[release notes, version history]],
   ['upgrading#upgrade-tidelock'] = [[upgrade, rolling upgrade, rolling restart, upgrade cluster, upgrade binary, update tidelock,
     upgrade node, mixed versions]],
   ['upgrading#hold-the-runtime'] = [[downgrade, rollback upgrade]],

@@ -37,6 +37,7 @@ local OPERATE = { title = 'Operate',
   'running     starting, checking and stopping nodes',
   'production  a checklist, and the Debian package',
   'upgrading   new versions of tidelock, or of the system',
+  'changelog   what each version adds, and its upgrade steps',
   'compatibility  what later versions keep; reporting a bug',
   'members     adding, replacing and removing nodes',
   'security    encryption, tokens and certificates',
@@ -59,7 +60,7 @@ local REFERENCE = { title = 'Reference',
   'limits      limits on sizes, counts and times',
   'protocol    MessagePack-RPC, and the admin requests',
   'building    libraries from conda-forge; LuaJIT with extensions',
-  'old-versions  upgrading from older releases' }
+  'old-versions  opening the data of the first releases' }
 
 manual.parts = { START, WRITE, CALL, OPERATE, TOOLS, REFERENCE } ---@type { title: string, topics: string[] }[]
 manual.about = {} ---@type table<string, string> the summary of each topic

@@ -20,7 +20,7 @@ local recover = {
     { '--drop-damaged', 'discard the first damaged or missing entry, and all later ones' },
     { '--ignore-seals', 'accept a replay that differs from what the cluster acknowledged (tidelock help repair)' },
     { '--written-on SYSTEM', [[debian12 or debian13: the system on which the log was written, if recover asks (tidelock help
-      upgrading)]], values = 'debian12 debian13' },
+      old-versions)]], values = 'debian12 debian13' },
     { '--listen H:P', "the node's new address, if it changes" },
     common.YES,
     { '--json', 'print what was recovered as JSON' },

@@ -133,15 +133,19 @@ describe('the service API', function()
     for _, member in ipairs(api.flow) do assert.matches('flow%.' .. member.name .. '%f[^%w_]', read 'lua/help/flows.md') end
   end)
 
-  it('has the first runtime of each later member in the notes on upgrading', function()
-    local wanted, found = {}, {}
+  it('has each later member in the changelog, under the version that brings its runtime', function()
+    local sections, missing = {}, {}
+    for section in read 'lua/help/changelog.md':gsub('\n## ', '\0'):gmatch '%Z+' do
+      local runtime = section:match 'This version brings runtime (%d+)'
+      if runtime then sections[tonumber(runtime)] = section end
+    end
     for object, prefix in pairs { ctx = 'ctx.', map = 'map:', flow = 'flow.' } do
-      for _, member in ipairs(api[object]) do wanted[prefix .. member.name] = member.runtime > 1 and member.runtime or nil end
+      for _, member in ipairs(api[object]) do
+        local name, section = prefix .. member.name, sections[member.runtime] or ''
+        if member.runtime > 1 and not section:find('`' .. name .. '`', 1, true) then missing[name] = member.runtime end
+      end
     end
-    for runtime, members in read 'lua/help/upgrading.md':gmatch '\n| (%d+) | [%d.]+ |([^|]*)' do
-      for name in members:gmatch '`(.-)`' do found[name] = tonumber(runtime) end
-    end
-    assert.same(wanted, found, 'lua/help/upgrading.md must list each member in the row of its first runtime')
+    assert.same({}, missing, 'lua/help/changelog.md must name each member under the version that brings its runtime')
   end)
 
   it('has the members that a flow gets', function()

@@ -97,10 +97,10 @@ describe('the manual', function()
 
   it('speaks of versions and runtimes only in the pages on upgrading', function()
     local wrong = {}
+    local exempt = { changelog = true, compatibility = true, upgrading = true, ['old-versions'] = true }
     for name, text in pairs(pages) do
-      text = prose(text):gsub('\n| [^\n]*tidelock help upgrading[^\n]*', '') -- the node options that only an upgrade needs
-      local is_exempt = name == 'upgrading' or name == 'old-versions'
-      for _, mark in ipairs(is_exempt and {} or { '%[%d%]', '[Rr]untimes?%s+%d', '%f[%d.]0%.%d+%.%d' }) do
+      text = prose(text)
+      for _, mark in ipairs(exempt[name] and {} or { '%[%d%]', '[Rr]untimes?%s+%d', '%f[%d.]0%.%d+%.%d' }) do
         for found in text:gmatch(mark) do wrong[#wrong + 1] = name .. ': ' .. found end
       end
     end
