@@ -14,7 +14,7 @@ function dev_types.checker(cli)
   return function(built)
     if built.kind ~= 'machine' then return end
     local path, shape = service_types.path(built.path), built.shape
-    local stored = text_file.source(path)
+    local stored = text_file.read(path)
     if not (stored and stored:find(GENERATED, 1, true)) then return end
     local is_stale = stored ~= service_types.write(shape.name, shape.state, shape.vars, shape.classes)
     if is_stale and stored ~= reported[path] then

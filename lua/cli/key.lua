@@ -1,5 +1,6 @@
 -- cli/key.lua: makes and changes the key file of a cluster. Sends no requests.
 local keys, quote = require 'tidelock.cluster_key', require 'internal.shell'.quote
+local text_file = require 'tidelock.text_file'
 
 local key = {
   summary = 'create or rotate the key that authenticates the nodes', part = 'Operate', pages = 'security',
@@ -20,9 +21,9 @@ local key = {
 local function read(path, cli)
   local file, why = io.open(path, 'rb')
   if not file then cli.stop(78, why) end
-  local text = file:read(1024 * 1024)
+  local text, problem = text_file.plain(path, file:read(1024 * 1024) or '')
   file:close()
-  return text or ''
+  return text or cli.stop(78, problem)
 end
 
 local function save(path, text, replace, cli)

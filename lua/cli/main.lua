@@ -12,8 +12,7 @@ local elsewhere = { get = 'query', put = 'call', set = 'call', member = 'members
 
 local escape, shell, text_file = require 'internal.escape', require 'internal.shell', require 'tidelock.text_file'
 
--- Files that scripts and specs require from disk may have any encoding that the scripts themselves may have. (Preloaded and embedded modules
--- come first.)
+-- Files that scripts and specs require from disk are read like the scripts themselves. Preloaded and embedded modules come first.
 package.loaders[3] = function(name)
   local path, tried = package.searchpath(name, package.path)
   if not path then return tried end
@@ -182,12 +181,14 @@ function cli.use_token(options)
     local text, problem = file:read(2 * TOKEN_BYTES_MAX)
     problem = problem or text_file.compressed(text or '')
     if problem then cli.stop(78, '--token-file ', options['token-file'], ': ', problem) end
-    if (text or ''):find('-----BEGIN', 1, true) then
+    text, problem = text_file.plain(options['token-file'], text or '')
+    if not text then return cli.stop(78, '--token-file ', problem) end
+    if text:find('-----BEGIN', 1, true) then
       local has_key = text:find('PRIVATE KEY-----', 1, true)
       cli.stop(78, '--token-file ', options['token-file'], ': it has ', has_key and 'a key, and no token: a cluster key goes with --cluster-key'
         or 'certificates, and no token: these go with --tls-ca')
     end
-    client.token = (text or ''):match('%S+') or cli.stop(78, '--token-file ', options['token-file'], ': it is empty')
+    client.token = text:match('%S+') or cli.stop(78, '--token-file ', options['token-file'], ': it is empty')
     if #client.token > TOKEN_BYTES_MAX then cli.stop(78, '--token-file ', options['token-file'], ': a token has at most 16 KiB') end
     file:close()
   end

@@ -52,7 +52,7 @@ function sim_script.seeds(script, from, to, jobs)
 end
 
 -- Reads the text of a script's file; nil, why.
-sim_script.read = text_file.script
+sim_script.read = text_file.read
 
 -- Returns the bounds of --seeds A..B; nothing for any other text.
 function sim_script.range(text)

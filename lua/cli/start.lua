@@ -48,13 +48,9 @@ end
 -- The directory need not be empty: it may hold the node's own log file, or lost+found.
 local function is_first_start(data) return not has_file(data, 'identity') and not has_file(data, 'restored') end
 
--- The configuration is a plain table: its file has no functions, and cannot run for ever. Version 0.1.0 accepted any encoding, so files that it
--- accepted still work.
+-- The configuration is a plain table: its file has no functions, and cannot run for ever.
 local function read_config(path, options, cli)
-  local text, why, line = text_file.source(path)
-  local chunk
-  if text then chunk, why = loadstring(text, '@' .. path)
-  elseif line then chunk = loadfile(path, 't') end
+  local chunk, why = text_file.load(path)
   if not chunk then cli.stop(78, '--config ', why) end
   local undefined = {} -- only warned of: the node may have run with this file for long
   setfenv(chunk, setmetatable({}, { __index = function(_, name) undefined[name] = true end }))
@@ -92,8 +88,6 @@ local function read_config(path, options, cli)
     warn_in(options['log-format'])(("--config %s: warning: %s is not defined, so it sets nothing; for text, write '%s'")
       :format(path, name, name))
   end
-  if line and is_first_start(options.data) then cli.stop(78, '--config ', why) end
-  if line then warn_in(options['log-format'])('--config ' .. why) end
 end
 
 --- Explains why a node cannot read a file that its operator sees. systemd sets INVOCATION_ID for the processes of a unit.

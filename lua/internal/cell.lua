@@ -144,6 +144,7 @@ end
 local function spell(value, field)
   local read = readers[field.type]
   if type(value) == 'string' and is_utf8(value) then
+    if find(value, '%z') then return nil end -- import refuses a file with a zero byte
     if not needs_mark(value) and read(value, WRITTEN, field) == value then return value end
     return read("'" .. value, WRITTEN, field) == value and "'" .. value or nil
   end

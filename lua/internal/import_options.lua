@@ -4,7 +4,7 @@ local import_options = {}
 --- Rows as in cli/declaration.lua. `only` is the one format that takes the option; `keys` marks an option that --through does not take.
 import_options.ROWS = {
   { '--format F', 'csv, json or jsonl; by default, the content decides' },
-  { '--encoding NAME', "the file's encoding, if it is not detected" },
+  { '--encoding NAME', "the file's encoding, if it is not UTF-8, like utf-16 or windows-1252" },
   { '--separator C', 'the separator of a CSV file, if it is not detected', only = 'csv' },
   { '--header-line N', 'the line of a CSV file that has the header, if it is not detected; 0: it has none', only = 'csv' },
   { '--no-quotes', 'a quote in a CSV file is an ordinary character', only = 'csv' },

@@ -5,7 +5,7 @@ local input_of = require 'internal.records.input'
 ---@class records.Options
 ---@field format? string csv, json or jsonl; by default the file's ending decides, or else its first character
 ---@field separator? string one character, or `tab`
----@field encoding? string any name that iconv knows
+---@field encoding? string any name that iconv knows; by default UTF-8
 ---@field header_line? integer 0: there is no header, and the columns are named 1, 2, ...
 ---@field no_quotes? boolean CSV: a quote is an ordinary character
 ---@field exact? boolean JSON: a number that Lua cannot hold becomes a string

@@ -74,13 +74,16 @@ describe('a file as it is saved', function()
         assert.equal(clean, run(), way)
       end
     end)
-  end
 
-  it('is the same history, put together of files that have a mark each', function()
-    local half = history:find '5.5 zoë'
-    local file = p:write('history.txt', '\239\187\191' .. history:sub(1, half - 1) .. '\239\187\191' .. history:sub(half))
-    p:says('history check ' .. file, 0, 'linearizable: 3 operations, keys: 2')
-  end)
+    it('is refused in another encoding, with the place and the remedy: ' .. name, function()
+      for encoding, save in pairs(saved.encodings) do
+        local file = p:write(name, save(text))
+        local exit, said = p:run((words:gsub('FILE', function() return file end)))
+        assert.is_true(exit ~= 0, encoding)
+        assert.matches(name .. ':%d+[:%d]*: byte %x%x is not UTF%-8 text; .*iconv %-f', said)
+      end
+    end)
+  end
 
   it('is the same scenario, with the transcript that it has', function()
     local file = p:write('s.txt', scenario)
@@ -123,7 +126,7 @@ describe('a file as it is saved', function()
       ['[["kv.set",["a","b\n"]]]'] = '1:19: must be JSON: the line ends within a text',
       ['[["kv.set" ["a",1]]]'] = '1:12: must be JSON: a comma is missing before this',
       ['[[\n"kv.set",'] = '2:10: must be JSON: it ends too early',
-      [saved.latin1 '[["kv.set",\n["Grüße",1]]]'] = '2:5: byte FC is no UTF-8',
+      [saved.latin1 '[["kv.set",\n["Grüße",1]]]'] = '2:5: byte FC is not UTF-8 text',
     } do
       p:says('call --batch ' .. p:write('b.json', text), 2, '--batch ' .. p:path 'b.json' .. ':' .. said)
     end
@@ -137,7 +140,7 @@ describe('a file as it is saved', function()
         files[#files + 1] = p:write(#files .. '/greet.lua', save(service))
       end
     end
-    assert.equal(10, #files)
+    assert.equal(7, #files)
     local hashes = p:says([[run -e 'local node = require "tidelock.node" for _, file in ipairs { ... } do
       print(node.hash(assert(node.bundle("", file)))) end' ]] .. table.concat(files, ' '), 0)
     assert.equal(hashes:match '%x+\n':rep(#files), hashes)
@@ -163,38 +166,44 @@ describe('a file as it is saved', function()
       p:says('test ' .. p:path 'guests_spec.lua', 0, '1 passed')
     end
     p:write('words/guests.lua', saved.latin1 "return 'Gäste'\n")
-    for _, words in ipairs { 'run ', 'sim ' } do p:says(words .. script, 0, 'words/guests.lua:1:10: byte E4 is no UTF-8', 'G\228ste\n') end
+    for _, words in ipairs { 'run ', 'sim ' } do p:says(words .. script, 1, 'words/guests.lua:1:10: byte E4 is not UTF-8 text') end
   end)
 
-  it('may have comments in any encoding, where it is Lua', function()
-    local text = "-- café --[[ ü\nlocal a = '--ok' --[==[ Grüße\n]] ü ]==] print(a, [[--ok]])\n"
-    for _, way in ipairs { function(t) return t end, saved.latin1 } do
-      p:says('run ' .. p:write('comments.lua', way(text)), 0, '--ok\t--ok\n')
-      p:says('sim ' .. p:path 'comments.lua', 0, '--ok\t--ok\n')
+  it('is refused at its first byte that is no text, also in a comment', function()
+    for text, place in pairs {
+      ['\239\187\191-- é\233\r\nprint(1)'] = '1:5: byte E9',
+      ['print(1)\r\n\rprint "é\0"'] = '3:9: byte 00',
+      ['p\0r\0i\0n\0t\0(\0)\0'] = '1:2: byte 00',
+      ['print(1) -- \226\130'] = '1:13: byte E2',
+    } do
+      p:says('run ' .. p:write('bytes.lua', text), 1, 'bytes.lua:' .. place .. ' is not UTF-8 text')
     end
-    local short = service:gsub('%[%[.-%]%]', "'é'"):gsub("'é'", '1')
-    local hashes = p:says([[run -e 'local node = require "tidelock.node" for _, file in ipairs { ... } do
-      print(node.hash(assert(node.bundle("", file)))) end' ]] .. p:write('greet.lua', short) .. ' '
-      .. p:write('greet/greet.lua', saved.latin1(short)), 0)
-    assert.equal(hashes:match '%x+\n':rep(2), hashes)
   end)
 
-  it('is refused in an encoding that only a person can name, with the place; only what no node runs is run as it is', function()
-    local texts = { service, spec, config, "print(1)\n\nprint('Grüße')\n" }
-    local exits = { 1, 1, 78, 0 } -- the spec expects what it does not say
-    p:write('greet.lua', service)
-    for i, words in ipairs { 'check FILE', 'test FILE', 'start --config FILE', 'run FILE' } do
-      local line, before = 1, texts[i]:match '^(.-)ü' -- what stands before it in other lines are comments
-      for _ in before:gmatch '\n' do line = line + 1 end
-      local file = p:write('latin1.lua', (saved.latin1(texts[i]):gsub('\n', '\r\n')))
-      local status, said = p:run((words:gsub('FILE', function() return file end)))
-      assert.equal(exits[i], status, said)
-      local place = ('latin1.lua:%d:%d: byte FC is no UTF-8'):format(line, #before:match '[^\n]*$' + 1)
-      assert.truthy(said:find(place, 1, true) and said:find('iconv', 1, true), words .. '\n' .. place .. '\n' .. said)
+  it('is the same key, the same token and the same input of a console', function()
+    local key = p:path 'key'
+    p:says('key new ' .. key, 0)
+    local certificates, keys = p:says('key cert ' .. key, 0), p:read 'key'
+    p:start(1, 'keyed', ('--cluster %s --machine examples/kv.lua --key %s'):format(p.line, key))
+    p:says('status --wait --timeout 60000 --cluster-key ' .. key, 0)
+    local add = '%s token add tester --role admin --to 127.0.0.1:%d --cluster-key %s 2>/dev/null'
+    local _, token = P.sh(add:format(P.BIN, p.ports[1], key))
+    local lines = 'kv.set a Grüße\nkv.get a\n'
+    for way, save in pairs(saved.ways) do
+      local copy = p:write('copy', save(keys))
+      assert.equal(certificates, p:says('key cert ' .. copy, 0), way)
+      p:says('call kv.set a none --cluster-key ' .. copy, 0)
+      p:says(('repl --tls-ca %s --token-file %s < %s'):format(p:write('ca', save(certificates)), p:write('token', save(token)),
+        p:write('lines', save(lines))), 0, 'Grüße')
     end
-    for _, bytes in ipairs { '\127ELF\2\1\1\0\0\0\200', ('\200\3\17ab\5\240'):rep(20) } do
-      p:says('check ' .. p:write('binary.lua', bytes), 1, 'this is no text file')
+    local join = ('start --id 2 --data %s --listen 127.0.0.1:0 --join 127.0.0.1:%d --token-file '):format(p:path 'joiner', p.ports[1])
+    for _, save in pairs(saved.encodings) do
+      local file = p:write('other', save 'é\n')
+      for _, words in ipairs { 'key cert ', 'status --cluster-key ', 'status --tls-ca ', 'status --token-file ', join } do
+        p:says(words .. file, 78, file .. ':1:1: byte', 'iconv')
+      end
     end
-    p:says('test ' .. p:write('bytes_spec.lua', saved.latin1 "it('Grüße', function() assert.equal(5, #'Grüße') end)\n"), 0, '1 passed')
+    p:says(('repl --cluster-key %s < %s'):format(key, p:write('lines', saved.latin1('kv.get a\n' .. lines))), 2, 'standard input:2:12: byte FC')
+    p:stop(1)
   end)
 end)

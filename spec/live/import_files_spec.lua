@@ -125,11 +125,9 @@ describe('tidelock import', function()
     assert.matches('{"id":"7","ok":"false","zip":"123456789012345"}', rows 'm', 1, true)
   end)
 
-  it('notes a type or an encoding that has no effect', function()
+  it('notes a type that has no effect', function()
     import('s.typed', 'key,name,n\na,x,1\n', '--types zip:text,n:text', 0, 'the type for "zip"', 'the type for "n"')
     import('s.m', '[{"id":7,"ok":1}]', '--key id:text --types ok:bool', 0, '"ok" stays a number')
-    import('s.m', '\239\187\191key,a\nk,1\n', '--encoding latin1', 0, '--encoding has no effect')
-    assert.not_matches('no effect', import('s.m', '\239\187\191key,a\nk,1\n', '--encoding utf8 --types a:text', 0))
   end)
 
   -- For each option: its value, and the field and cell of a record on which it must change the outcome.

@@ -1,6 +1,5 @@
 -- The messages of a node at its later starts, while it has much to read, or was given words that it ignores.
 local P = require 'spec.support.processes'
-local saved = require 'spec.support.saved'
 
 local p
 
@@ -125,10 +124,7 @@ describe('a module that is named at a later start', function()
       return (p:read('n1.log'):gsub('[^\n]* info [^\n]*\n', ''))
     end
     assert.equal('', warnings())
-    -- Version 0.1.0 took the line ends and the mark of a file with it: the file is no other for that.
-    local windows = '\239\187\191' .. OLD:gsub('version = 1', 'version = 2'):gsub('\n', '\r\n')
-    p:write('kv.lua', windows)
-    p:says('run ' .. p:write('old.lua', saved.deploy_script(p:path 'kv.lua', 'kv', windows, '127.0.0.1:' .. p.ports[1])), 0, '2')
+    p:write('kv.lua', '\239\187\191' .. OLD:gsub('\n', '\r\n'))
     assert.equal('', warnings())
     p:write('kv.lua', NEW)
     assert.truthy(warnings():find('it is not the code in force for mount kv, or has another name; tidelock deploy kv=FILE', 1, true))
@@ -140,20 +136,19 @@ describe('a module that is named at a later start', function()
     assert.truthy(warnings():find('tidelock deploy --policy FILE puts it in force', 1, true))
   end)
 
-  it('keeps no node from its start if it can be read no more, nor does --config in another encoding, which 0.1.0 took', function()
+  it('keeps no node from its start if it can be read no more, unlike a configuration', function()
     p = P.new(1)
     local config = "return { zone = 'caf\233',\n data = '" .. p:path 'n1' .. "' }\n"
     local words = '--machine ' .. p:write('kv.lua', OLD)
-    p:says('start --id 1 --listen 127.0.0.1:' .. p.ports[1] .. ' --config ' .. p:write('node.conf', config), 78, 'node.conf:1:21: byte E9')
     p:start(1, 'n1', words .. ' --cluster ' .. p.line)
     p:ready()
     p:stop(1)
+    p:says('start --id 1 --listen 127.0.0.1:' .. p.ports[1] .. ' --config ' .. p:write('node.conf', config), 78, 'node.conf:1:21: byte E9')
     p:write('kv.lua', OLD .. 'local _ = "caf\233"\n')
-    p:start(1, 'n1', words .. ' --config ' .. p:path 'node.conf')
+    p:start(1, 'n1', words)
     p:ready()
     p:says('call kv.set a b', 0)
-    local said = p:read 'n1.log'
-    assert.truthy(said:find('kv.lua:4:15: byte E9', 1, true) and said:find('node.conf:1:21: byte E9', 1, true), said)
+    assert.matches('kv.lua:4:15: byte E9', p:read 'n1.log', 1, true)
   end)
 end)
 

@@ -57,11 +57,11 @@ local function generate(shift)
   return bytes, expected
 end
 
-local function read(bytes)
+local function read(bytes, encoding)
   local file = assert(io.open(path, 'wb'))
   file:write(bytes)
   file:close()
-  local reader, all = records.open(path), {}
+  local reader, all = records.open(path, { encoding = encoding }), {}
   for record, line in reader.next do all[#all + 1] = { record, line } end
   assert(reader.next() == nil and reader.bytes_read == #bytes and reader.size == #bytes)
   return all
@@ -73,7 +73,8 @@ function checks.round_trip()
   local wide = random(4) == 1
   local bytes, expected = generate((wide and 32768 or 65536) - random(400))
   bytes = pick { '', '\239\187\191' } .. bytes
-  local got = read(wide and utf16(bytes, random(2) == 1) or bytes)
+  local encoding = wide and pick { 'utf-16le', 'utf-16be' } or nil
+  local got = read(wide and utf16(bytes, encoding == 'utf-16le') or bytes, encoding)
   assert(json(got) == json(expected), 'other records')
 end
 

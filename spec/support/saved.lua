@@ -36,15 +36,19 @@ saved.ways = {
   ['blanks at line ends'] = function(text) return (text:gsub('\n', ' \t\n')) end,
   ['a byte-order mark'] = function(text) return '\239\187\191' .. text end,
   ['a mark and Windows line ends'] = function(text) return '\239\187\191' .. text:gsub('\n', '\r\n') end,
-  ['UTF-16 of Windows'] = function(text) return '\255\254' .. utf16((text:gsub('\n', '\r\n'))) end,
-  ['UTF-16, the other way round'] = function(text) return '\254\255' .. utf16(text, true) end,
-  ['UTF-16 without a mark'] = function(text) return utf16(text) end,
 }
 
--- In Latin-1, which nobody can tell from its kin: readers refuse it, with the place of the first such character.
 function saved.latin1(text)
   return (text:gsub('[\194\195][\128-\191]', function(char) return string.char(char:byte(1) % 4 * 64 + char:byte(2) % 64) end))
 end
+
+-- Every reader of text files refuses each of these. For Latin-1, the text needs a character beyond ASCII.
+saved.encodings = {
+  ['Latin-1'] = saved.latin1,
+  ['UTF-16 of Windows'] = function(text) return '\255\254' .. utf16((text:gsub('\n', '\r\n'))) end,
+  ['big-endian UTF-16'] = function(text) return '\254\255' .. utf16(text, true) end,
+  ['UTF-16 without a mark'] = function(text) return utf16(text) end,
+}
 
 -- A script that puts `text` in force as the service `mount`, to the byte, as version 0.1.0 did; to: the node's address.
 function saved.deploy_script(file, mount, text, to)
@@ -52,10 +56,10 @@ function saved.deploy_script(file, mount, text, to)
     local client, deploy, wire = require 'tidelock.client', require 'internal.deploy', require 'tidelock.wire'
     local built, c = assert(deploy.build '%s=%s'), client.new '%s'
     local _, bundle = wire.unpack(built.bundle)
-    bundle[5][1][2] = %q
+    bundle[5][1][2] = '%s'
     built.bundle = wire.pack(bundle)
     print(assert(deploy.send(c, built, deploy.look(c, '%s').hash)).version)
-  ]]):format(mount, file, to, text, mount)
+  ]]):format(mount, file, to, text:gsub('.', function(byte) return '\\' .. byte:byte() end), mount)
 end
 
 return saved

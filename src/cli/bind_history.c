@@ -110,7 +110,7 @@ static int checker_check_file(lua_State *L)
     struct buffer text = {0};
     struct plain_fault fault;
     int results = 2;
-    if (bind_text_read(luaL_checkstring(L, 1), HISTORY_TEXT_MAX, PLAIN_ANY, &text, &fault))
+    if (bind_text_read(luaL_checkstring(L, 1), HISTORY_TEXT_MAX, &text, &fault))
         results = judge(L, buffer_slice(&text), luaL_checknumber(L, 2));
     else {
         lua_pushnil(L);

@@ -113,7 +113,7 @@ static int host_read(lua_State *S)
     const char *path = luaL_checkstring(S, 1);
     struct buffer text = {0};
     struct plain_fault fault;
-    const bool good = bind_text_script(path, (size_t)READ_MAX, &text, &fault);
+    const bool good = bind_text_read(path, (size_t)READ_MAX, &text, &fault);
     if (good)
         lua_pushlstring(S, (const char *)text.data, text.size);
     buffer_close(&text);

@@ -1,5 +1,4 @@
-/* cli/bind_text.c - tidelock.text_file: text files in the forms in which people save them. See cli/bind.h,
- * cli/bind.h. */
+/* cli/bind_text.c - tidelock.text_file: reads text files (wire/plain_text.h). See cli/bind.h. */
 
 #include <errno.h>
 #include <math.h>
@@ -10,14 +9,12 @@
 #include <lua.h>
 
 #include "base/check.h"
-#include "base/trace.h"
 #include "cli/bind.h"
 #include "wire/csv_pack.h"
 #include "wire/json_read.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
 #include "script/language/value.h"
-#include "script/module/source.h"
 
 enum { PIECE = 1 << 16, TEXT_MAX = 1 << 28 };
 
@@ -51,8 +48,7 @@ static int text_compressed(lua_State *L)
     return 1;
 }
 
-bool bind_text_read(const char *path, size_t most, enum plain_bytes bytes, struct buffer *text,
-                    struct plain_fault *fault)
+bool bind_text_read(const char *path, size_t most, struct buffer *text, struct plain_fault *fault)
 {
     errno = 0;
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rb");
@@ -69,7 +65,7 @@ bool bind_text_read(const char *path, size_t most, enum plain_bytes bytes, struc
         snprintf(fault->what, sizeof fault->what, "%s", advice);
     else if (text->size > most)
         snprintf(fault->what, sizeof fault->what, "larger than %zu MiB", most >> 20);
-    return fault->what[0] == 0 && plain_text(text, bytes, fault);
+    return fault->what[0] == 0 && plain_text(text, fault);
 }
 
 static int push_fault(lua_State *L, const char *name, const struct plain_fault *fault)
@@ -80,73 +76,61 @@ static int push_fault(lua_State *L, const char *name, const struct plain_fault *
         lua_pushfstring(L, "cannot open %s: %s", name, fault->what);
         return 2;
     }
-    lua_pushfstring(L, "%s:%d:%d: %s", name, (int)fault->line, (int)fault->column, fault->what);
+    struct buffer why = {};
+    plain_explain(&why, name, fault);
+    lua_pushlstring(L, (const char *)why.data, why.size);
+    buffer_close(&why);
     lua_pushinteger(L, (lua_Integer)fault->line);
     return 3;
-}
-
-/* Reads a Lua file as bind_text_read does (script/module/source.h). */
-static bool bind_text_source(const char *path, size_t most, struct buffer *text, struct plain_fault *fault)
-{
-    return bind_text_read(path, most, PLAIN_ANY, text, fault) && source_plain(text, fault);
-}
-
-bool bind_text_script(const char *path, size_t most, struct buffer *text, struct plain_fault *fault)
-{
-    static char told[512]; /* the last warning: a run over many seeds reads the same file again and again */
-    char line[LOG_LINE_BYTES];
-    if (!bind_text_read(path, most, PLAIN_ANY, text, fault))
-        return false;
-    if (source_plain(text, fault) || strncmp(told, path, sizeof told - 1) == 0)
-        return true;
-    snprintf(told, sizeof told, "%s", path);
-    const int size = snprintf(line, sizeof line, "tidelock: %s:%u:%u: %s; until then its bytes count as they are",
-                              path, fault->line, fault->column, fault->what);
-    log_put(line, (size_t)size < sizeof line ? (size_t)size : sizeof line - 1);
-    return true;
-}
-
-static bool read_any(const char *path, size_t most, struct buffer *text, struct plain_fault *fault)
-{
-    return bind_text_read(path, most, PLAIN_UTF8, text, fault);
-}
-
-static int push_read(lua_State *L, bool (*read)(const char *, size_t, struct buffer *, struct plain_fault *))
-{
-    const char *path = luaL_checkstring(L, 1);
-    struct buffer text = {0};
-    struct plain_fault fault;
-    const bool good = read(path, TEXT_MAX, &text, &fault);
-    if (good)
-        lua_pushlstring(L, (const char *)text.data, text.size);
-    buffer_close(&text);
-    return good ? 1 : push_fault(L, path, &fault);
 }
 
 /* read(path) -> the text in UTF-8, where every line, the last one too, ends with \n; or nil, why: "cannot open PATH:
  * ...", or "PATH:LINE:COLUMN: what; what to do", and the line. `-` is standard input. */
 static int text_read(lua_State *L)
 {
-    return push_read(L, read_any);
+    const char *path = luaL_checkstring(L, 1);
+    struct buffer text = {};
+    struct plain_fault fault;
+    const bool good = bind_text_read(path, TEXT_MAX, &text, &fault);
+    if (good)
+        lua_pushlstring(L, (const char *)text.data, text.size);
+    buffer_close(&text);
+    return good ? 1 : push_fault(L, path, &fault);
 }
 
-/* source(path) -> the text of a Lua file, whose comments may have any encoding; otherwise like read */
-static int text_source(lua_State *L)
+/* plain(name, bytes, line) works like read, on bytes that the caller has read. They begin at `line`, by default 1. */
+static int text_plain(lua_State *L)
 {
-    return push_read(L, bind_text_source);
+    const char *name = luaL_checkstring(L, 1), *bytes = luaL_checkstring(L, 2);
+    const uint32_t line = (uint32_t)luaL_optinteger(L, 3, 1);
+    struct buffer text = {};
+    struct plain_fault fault = {};
+    buffer_append(&text, bytes, lua_objlen(L, 2));
+    const bool good = plain_text(&text, &fault);
+    if (good)
+        lua_pushlstring(L, (const char *)text.data, text.size);
+    buffer_close(&text);
+    fault.line += line - 1;
+    return good ? 1 : push_fault(L, name, &fault);
 }
 
-/* script(path) -> the text of a Lua file that only this process runs (bind_text_script); otherwise like read */
-static int text_script(lua_State *L)
+/* check(bytes, remedy) -> how many bytes at the start are text; and if others follow, their refusal (plain_check) */
+static int text_check(lua_State *L)
 {
-    return push_read(L, bind_text_script);
+    struct slice bytes = {};
+    struct plain_fault fault;
+    bytes.data = (const uint8_t *)luaL_checklstring(L, 1, &bytes.size);
+    const size_t size = plain_check(bytes, luaL_checkstring(L, 2), &fault);
+    lua_pushinteger(L, (lua_Integer)size);
+    lua_pushstring(L, size < bytes.size ? fault.what : nullptr);
+    return 2;
 }
 
 /* load(path) -> the function of a Lua file that only this process runs; or nil, why */
 static int text_load(lua_State *L)
 {
     const char *path = luaL_checkstring(L, 1);
-    int results = push_read(L, bind_text_script);
+    int results = text_read(L);
     if (results != 1)
         return results;
     size_t size = 0;
@@ -166,7 +150,7 @@ static int text_json(lua_State *L)
     struct buffer text = {0};
     struct buffer value = {0};
     struct plain_fault fault;
-    bool good = bind_text_read(path, TEXT_MAX, PLAIN_UTF8, &text, &fault);
+    bool good = bind_text_read(path, TEXT_MAX, &text, &fault);
     if (good && json_to_pack(buffer_slice(&text), JSON_NULL_KEPT, NUMBER_LONG, &value) != NULL) {
         static const char must[] = "must be JSON: ";
         json_explain(buffer_slice(&text), JSON_NULL_KEPT, NUMBER_LONG, &fault);
@@ -299,9 +283,9 @@ static bool append_cell(struct buffer *out, struct slice value, const char *clas
     const struct slice text = item.bytes;
     if (text.size == 0 || text.data[0] < '0' || strchr("=@[{", text.data[0]) != NULL || !pack_is_utf8(text))
         return false;
-    enum { QUOTED = 1, ESCAPED = 2 };
-    static const uint8_t needs[256] = {['"'] = ESCAPED, [','] = QUOTED,  [';'] = QUOTED, ['|'] = QUOTED,
-                                       ['\t'] = QUOTED, ['\r'] = QUOTED, ['\n'] = QUOTED};
+    enum { QUOTED = 1, ESCAPED = 2 /* or refused; Lua decides */ };
+    static const uint8_t needs[256] = {['\0'] = ESCAPED, ['"'] = ESCAPED, [','] = QUOTED,  [';'] = QUOTED,
+                                       ['|'] = QUOTED,   ['\t'] = QUOTED, ['\r'] = QUOTED, ['\n'] = QUOTED};
     size_t quotes = text.data[text.size - 1] == ' ';
     for (size_t i = 0; i < text.size; i++)
         quotes |= needs[text.data[i]];
@@ -374,8 +358,8 @@ static int text_csv_lines(lua_State *L)
 int bind_text(struct lua_State *L)
 {
     static const luaL_Reg functions[] = {{"read", text_read},
-                                         {"source", text_source},
-                                         {"script", text_script},
+                                         {"plain", text_plain},
+                                         {"check", text_check},
                                          {"load", text_load},
                                          {"json", text_json},
                                          {"csv_row", text_csv_row},

@@ -11,6 +11,7 @@
 #include "net/tls/tls.h"
 #include "wire/error.h"
 #include "wire/pack.h"
+#include "wire/plain_text.h"
 
 enum {
     ATTEMPT_MS = 2000,
@@ -35,22 +36,38 @@ static size_t take_token(struct ask *ask, const char *text)
     return size;
 }
 
-/* Returns NULL, or what is wrong with the file. */
-static const char *read_token(struct ask *ask, const char *path)
+/* False: `why` names the file, and what is wrong with it. */
+static bool read_token(struct ask *ask, const char *path, struct buffer *why)
 {
-    char text[2 * TOKEN_BYTES_MAX] = "";
+    enum { READ_BYTES = 2 * TOKEN_BYTES_MAX };
+    struct buffer text = {};
+    struct plain_fault fault;
     FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return strerror(errno);
-    const int error = fread(text, 1, sizeof text - 1, file) == 0 && ferror(file) != 0 ? errno : 0;
-    (void)fclose(file);
-    const size_t size = take_token(ask, text);
-    return error != 0 ? strerror(error)
-           : strstr(text, "-----BEGIN") != NULL
-               ? "it has a key or certificates, and no token: use --key or --tls-ca"
-           : size > TOKEN_BYTES_MAX ? "a token has at most 16 KiB"
-           : size == 0              ? "it is empty"
-                                    : NULL;
+    if (file != nullptr)
+        text.size = fread(buffer_reserve(&text, READ_BYTES), 1, READ_BYTES, file);
+    const int error = file == nullptr || ferror(file) != 0 ? errno : 0;
+    if (file != nullptr)
+        (void)fclose(file);
+    if (!plain_text(&text, &fault)) {
+        plain_explain(why, path, &fault);
+        buffer_close(&text);
+        return false;
+    }
+    buffer_append_byte(&text, 0);
+    const size_t size = take_token(ask, (const char *)text.data);
+    const char *wrong = error != 0 ? strerror(error)
+                        : strstr((const char *)text.data, "-----BEGIN") != nullptr
+                            ? "it has a key or certificates, and no token: use --key or --tls-ca"
+                        : size > TOKEN_BYTES_MAX ? "a token has at most 16 KiB"
+                        : size == 0              ? "it is empty"
+                                                 : nullptr;
+    buffer_close(&text);
+    if (wrong == nullptr)
+        return true;
+    buffer_append_text(why, path);
+    buffer_append_text(why, ": ");
+    buffer_append_text(why, wrong);
+    return false;
 }
 
 int ask_open(struct ask *ask, struct node *node)
@@ -58,9 +75,10 @@ int ask_open(struct ask *ask, struct node *node)
     const struct node_keys *keys = &node->options->keys;
     const char *path = node->options->token_file, *authority = variable(node, "TIDELOCK_TLS_CA");
     *ask = (struct ask){.node = node, .member.node = node};
-    const char *wrong = path != NULL ? read_token(ask, path) : NULL;
-    if (wrong != NULL) {
-        ask_fail(ask, ASK_REFUSED, NODE_EXIT_CONFIG, "--token-file %s: %s", path, wrong);
+    struct buffer why = {};
+    if (path != NULL && !read_token(ask, path, &why)) {
+        ask_fail(ask, ASK_REFUSED, NODE_EXIT_CONFIG, "--token-file %.*s", (int)why.size, (const char *)why.data);
+        buffer_close(&why);
         return node_refuse(node, NODE_EXIT_CONFIG, ask->failure.why);
     }
     if (path == NULL)

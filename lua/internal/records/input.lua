@@ -1,12 +1,10 @@
--- internal/records/input.lua: a window on a file of any encoding, as UTF-8, with the line and column of each position.
+-- internal/records/input.lua: a window on a text file, as UTF-8, with the line and column of each position.
 local ffi, text_file, utf8 = require 'ffi', require 'tidelock.text_file', require 'tidelock.utf8'
 ffi.cdef [[void *iconv_open(const char *to, const char *from); int iconv_close(void *converter);
   size_t iconv(void *converter, const char **from, size_t *from_left, char **to, size_t *to_left);]]
 
-local CHUNK, RECORD_MAX, EINVAL = 65536, 8 * 2 ^ 20, 22
--- The first match counts. Without a byte order mark, the zeros of an ASCII character show UTF-16.
-local ENCODINGS = { { '^\255\254%z%z', 'UTF-32LE' }, { '^%z%z\254\255', 'UTF-32BE' }, { '^\255\254', 'UTF-16LE' }, { '^\254\255', 'UTF-16BE' },
-  { '^\239\187\191', 'UTF-8' }, { '^%Z%z%Z%z', 'UTF-16LE' }, { '^%z%Z%z%Z', 'UTF-16BE' } }
+local CHUNK, RECORD_MAX, CHARACTER_MAX, EINVAL = 65536, 8 * 2 ^ 20, 4, 22
+local REMEDY = "name the file's encoding, such as --encoding utf-16, or --encoding windows-1252 for Excel in Western Europe and the Americas"
 local NOT_TEXT = { ['^PK\3\4'] = 'a workbook or a ZIP archive; save the sheet as CSV',
   ['^\208\207\17\224'] = 'a workbook; save the sheet as CSV',
   ['^....SNP1.%z%z%z'] = 'a backup; make a cluster from it with tidelock restore',
@@ -15,21 +13,40 @@ local NOT_TEXT = { ['^PK\3\4'] = 'a workbook or a ZIP archive; save the sheet as
 local function fail(message) error({ message = message }, 0) end
 local function characters(text) return utf8.len(text) or #text end
 
--- Returns a function that converts chunks in turn. It returns the text up to the first invalid byte, and whether there is one.
-local function decoder(encoding)
-  local converter, rest = ffi.C.iconv_open('UTF-8', encoding), ''
-  if ffi.cast('intptr_t', converter) == -1 then fail('--encoding ' .. encoding .. ' is unknown; `iconv --list` shows the names') end
-  ffi.gc(converter, ffi.C.iconv_close)
+--- Takes the chunks of a file in turn, and then nil. Returns their text up to the first invalid byte, and the refusal if there is one.
+---@alias records.Decoder fun(chunk: string?): string, string?
+
+---@param encoding string
+---@return records.Decoder
+local function converter(encoding)
+  local state, rest = ffi.C.iconv_open('UTF-8', encoding), ''
+  if ffi.cast('intptr_t', state) == -1 then fail('--encoding ' .. encoding .. ' is unknown; `iconv --list` shows the names') end
+  ffi.gc(state, ffi.C.iconv_close)
   return function(chunk)
     local bytes = rest .. (chunk or '')
-    if encoding == 'UTF-8' and utf8.len(bytes) then rest = '' return bytes end -- several times faster than iconv
-    local out = ffi.new('char[?]', 4 * #bytes)
+    local size = CHARACTER_MAX * (#bytes + 1)
+    local out = ffi.new('char[?]', size)
     local from, left = ffi.new('const char *[1]', { bytes }), ffi.new('size_t[1]', #bytes)
-    local to, room = ffi.new('char *[1]', { out }), ffi.new('size_t[1]', 4 * #bytes)
-    ffi.C.iconv(converter, from, left, to, room)
+    local to, room = ffi.new('char *[1]', { out }), ffi.new('size_t[1]', size)
+    ffi.C.iconv(state, chunk and from or nil, left, to, room) -- without input, iconv writes a character that it has held back
     local incomplete = ffi.errno() == EINVAL and chunk
     rest = bytes:sub(#bytes - tonumber(left[0]) + 1)
-    return ffi.string(out, to[0] - out), rest ~= '' and not incomplete
+    local refusal = rest ~= '' and not incomplete and ('byte %02X is not %s text; %s'):format(rest:byte(), encoding, REMEDY) or nil
+    return ffi.string(out, to[0] - out), refusal
+  end
+end
+
+---@param encoding? string
+---@return records.Decoder
+local function decoder(encoding)
+  local convert, rest = encoding and converter(encoding) or function(chunk) return chunk or '' end, ''
+  return function(chunk)
+    local text, unconverted = convert(chunk)
+    text = rest .. text
+    local size, refusal = text_file.check(text, REMEDY)
+    rest = text:sub(size + 1)
+    local may_continue = chunk and #rest < CHARACTER_MAX -- a chunk may end within a character
+    return text:sub(1, size), not may_continue and refusal or unconverted
   end
 end
 
@@ -44,7 +61,7 @@ end
 
 ---@param path string
 ---@param encoding? string
----@param progress { bytes_read: integer, size: integer?, notes: table }
+---@param progress { bytes_read: integer, size: integer? }
 ---@return records.Input
 return function(path, encoding, progress)
   local file, why = io.stdin, nil ---@type file*?, string?
@@ -63,16 +80,7 @@ return function(path, encoding, progress)
   local compressed = text_file.compressed(head or '')
   if compressed then fail(compressed) end
   for pattern, what in pairs(NOT_TEXT) do if (head or ''):find(pattern) then fail('the file is ' .. what) end end
-  for _, one in ipairs(ENCODINGS) do
-    if (head or ''):find(one[1]) then
-      if encoding and not one[2]:gsub('-', ''):find(encoding:upper():gsub('-', ''), 1, true) then
-        table.insert(progress.notes, ('--encoding has no effect, because the first bytes show that the text is %s'):format(one[2]))
-      end
-      encoding = one[2]
-      break
-    end
-  end
-  local decode = decoder(encoding or 'UTF-8')
+  local decode = decoder(encoding)
   local first, invalid = decode(head)
   local input = { text = first:gsub('^\239\187\191', ''), at = 1, ended = not head }
   local newline = first:match '[\r\n]+' and not first:match '[\r\n]+':find '\n' and '\r' or '\n'
@@ -87,10 +95,7 @@ return function(path, encoding, progress)
   end
   function input.more()
     local rest = input.text:sub(input.at)
-    if invalid then
-      input.fail(#input.text + 1, ('the text is not %s; name its encoding, such as --encoding windows-1252 for Excel in Western Europe '
-        .. 'and the Americas'):format(encoding or 'UTF-8'))
-    end
+    if invalid then input.fail(#input.text + 1, invalid) end
     if #rest >= RECORD_MAX then input.fail(input.at, 'this record does not end within 8 MiB; is a closing quote or bracket missing?') end
     input.line(input.at)
     dropped = dropped + characters(input.text:sub(from, input.at - 1))
@@ -102,6 +107,7 @@ return function(path, encoding, progress)
     from, to = 1, input.text:find(newline, 1, true)
   end
   -- Whatever looks ahead must know where a short file ends, and must not judge a text that an invalid byte has cut short.
-  if head and (#head < CHUNK or invalid) then input.more() end
+  if head and #head < CHUNK then input.more() end
+  if invalid then input.more() end
   return input
 end

@@ -2,7 +2,7 @@
 --
 -- Names, arguments and answers are the users' text. They get into the script only through `literal`, and never into a comment or a path.
 local wire, escape, sys = require 'tidelock.wire', require 'internal.escape', require 'tidelock.sys'
-local header, native = require 'internal.header', require 'tools.native.incident'
+local header, native, text_file = require 'internal.header', require 'tools.native.incident', require 'tidelock.text_file'
 
 local script = {}
 
@@ -55,7 +55,7 @@ local function write_file(path, text)
 end
 
 -- Writes the sources of a bundle into a folder of the directory. -> the path of its main file from there; nil: a source has a name that is
--- no safe path, or the bytes are no bundle
+-- no safe path or a text that is not UTF-8, or the bytes are no bundle
 local function write_code(directory, folder, bundle)
   local _, list = wire.unpack(bundle)
   local sources = type(list) == 'table' and type(list[5]) == 'table' and list[5] or {}
@@ -64,7 +64,7 @@ local function write_code(directory, folder, bundle)
     local name = type(source) == 'table' and type(source[2]) == 'string' and type(source[1]) == 'string' and source[1]
     if name and i == 1 and not name:find '^[%w_][%w_.-]*$' then name = 'main' end
     local path = name and #name <= 128 and (i == 1 and name .. '.lua' or require 'internal.source_names'.safe_path(name))
-    if not path then return nil end
+    if not (path and text_file.plain(path, source[2])) then return nil end
     paths[i] = folder .. '/' .. path
   end
   for i, path in ipairs(paths) do

@@ -37,7 +37,7 @@ function report:add_bundle(bundle, main_path)
   for _, one in ipairs(opened[5]) do
     local name, source = one[1], one[2]
     local path = name == opened[4] and main_path or (main_path:match '^.*/' or '') .. source_names.path(name)
-    if not text_file.source(path) then path = ((sys.follow_links(main_path) or ''):match '^.*/' or '') .. source_names.path(name) end
+    if not text_file.read(path) then path = ((sys.follow_links(main_path) or ''):match '^.*/' or '') .. source_names.path(name) end
     path = normalized(path)
     local key = path .. '\0' .. source
     self.files[key] = self.files[key]

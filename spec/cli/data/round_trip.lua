@@ -5,11 +5,11 @@ local path, seeds = assert(require 'tidelock.sys'.memory_file()), tonumber(arg[1
 
 local PIECES = { '', ' ', '\t', '\r', '\n', '\r\n', '"', "'", "''", ',', ';', '|', '=', '+', '-', '@', '0', '1', '007', '1.200', '1,234',
   '.', '5', 'e+3', 'E3', 'e0', 'true', 'FALSE', 'yes', '[', ']', '[1]', '{}', '{"a":1}', 'key', 'value',
-  'sep=', 'é', '\239\187\191', '\0', 'a', 'b c' }
+  'sep=', 'é', '\239\187\191', 'a', 'b c' }
 local NUMBERS = { 0, -1, 7, 1000, 1.5, 1.234, -100.125, 0.001, 0.1 + 0.2, 1e-7, 1e15, 2 ^ 53, 2 ^ 53 + 2, 1e21, -1e300, 5e-324,
   1e-4, 0.99e-4, 1e14, 1e14 - 1, -1e14, 1e14 - 0.5 }
 local NAMES = { 'a', 'b', 'A', 'first name', 'value', 'key', 'expires', '$value', '$expires', '$marked',
-  'a.b', 'n:int', 'x:skip', '=f', ' p', 'a;b', '' }
+  'a.b', 'n:int', 'x:skip', '=f', ' p', 'a;b', 'z\0', '' }
 
 local function pick(list) return list[math.random(#list)] end
 local function maybe(f) if math.random(3) > 1 then return f() end end
@@ -26,9 +26,9 @@ end
 
 local has_bytes
 local function text()
-  if math.random(400) > 1 then return table.concat(list(function() return pick(PIECES) end)) end
+  if math.random(200) > 1 then return table.concat(list(function() return pick(PIECES) end)) end
   has_bytes = true
-  return '\255\0'
+  return pick { '\255\0', 'a\0b' }
 end
 
 local function record(f, names)

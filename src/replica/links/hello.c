@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/checksum.h"
 #include "base/trace.h"
 #include "replica/log/log.h"
 #include "replica/members/members.h"
@@ -21,7 +20,6 @@
 #include "replica/shared/shared.h"
 #include "replica/snapshot/send.h"
 #include "replica/state/state.h"
-#include "script/module/bundle.h"
 #include "wire/pack.h"
 
 enum { REASON_BYTES = 240 };
@@ -260,44 +258,6 @@ static bool began_anew(const struct replica *replica, const struct message_hello
            (hello->cluster_id == 0 || hello->cluster_id == replica->identity.cluster_id);
 }
 
-/* The code hash that version 0.1.0 would compute for this node's modules, had their files been saved in this way. */
-static uint64_t hash_saved(const struct replica *replica, unsigned way)
-{
-    struct pack_reader reader = pack_reader_make(buffer_slice(&replica->initial_code.bundles));
-    struct buffer all = {0};
-    struct slice bundle;
-    uint32_t count = 0;
-    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
-    pack_array(&all, count);
-    for (; count > 0; count--) {
-        struct buffer saved = {0};
-        CHECK(pack_read_text(&reader, &bundle) == STATUS_OK);
-        bundle_saved(bundle, way, &saved);
-        pack_text(&all, buffer_slice(&saved));
-        buffer_close(&saved);
-    }
-    const uint64_t hash = hash64(all.data, all.size);
-    buffer_close(&all);
-    return hash;
-}
-
-/* Before the cluster forms, version 0.1.0 takes files that were only saved in another way for different ones, and so
- * does a node that it began. A node that began later adopts the code hash of such a node. */
-static void agree_on_files(struct replica *replica, const struct message_hello *hello)
-{
-    const struct identity *identity = &replica->identity;
-    if (identity->formation != FORMATION_NEW || identity->restored != 0 ||
-        replica->initial_code.bundles.size == 0 || hello->line_hash != identity->line_hash ||
-        hello->code_hash == identity->code_hash)
-        return;
-    for (unsigned way = 1; way < BUNDLE_WAYS; way++) {
-        if (hash_saved(replica, way) != hello->code_hash)
-            continue;
-        log_adopt_code_hash(replica, hello->code_hash);
-        return;
-    }
-}
-
 static void note_abilities(struct peer *peer, const struct message_hello *hello)
 {
     peer->hello.fingerprint = fingerprint_of(hello);
@@ -314,7 +274,6 @@ static void note_abilities(struct peer *peer, const struct message_hello *hello)
 
 bool link_take_hello(struct replica *replica, struct link *link, const struct message_hello *hello)
 {
-    agree_on_files(replica, hello);
     if (!link->outgoing && !link->agreed)
         members_take_back(replica, hello);
     struct peer *peer = replica_peer(replica, hello->from);

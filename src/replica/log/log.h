@@ -76,8 +76,6 @@ bool log_is_stuck(const struct replica *replica);
 void log_pin_founders(struct replica *replica, struct buffer *set);
 /* Notes in the identity that the cluster's first entry is durable. */
 void log_save_formed(struct replica *replica);
-/* Takes over a founding member's hash of the same modules. The next write of the identity saves it. */
-void log_adopt_code_hash(struct replica *replica, uint64_t code_hash);
 /* These change the fields is_alone and displaced_by of the identity, and save it. */
 void log_save_has_peers(struct replica *replica);
 void log_save_displaced(struct replica *replica, uint64_t cluster);

@@ -353,11 +353,6 @@ void log_save_formed(struct replica *replica)
     log_submit_identity(replica, false);
 }
 
-void log_adopt_code_hash(struct replica *replica, uint64_t code_hash)
-{
-    replica->identity.code_hash = code_hash;
-}
-
 void log_save_has_peers(struct replica *replica)
 {
     replica->identity.is_alone = false;

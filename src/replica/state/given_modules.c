@@ -17,33 +17,24 @@
 #include "script/module/time_zones.h"
 #include "wire/pack.h"
 
-/* Whether the code of this kind, for a service that of this mount, has the hash. */
+static bool has_hash(struct slice code, const char *field, struct hash128 hash)
+{
+    char wanted[HASH128_TEXT_BYTES];
+    hash128_text(hash, wanted);
+    return slice_equal(pack_field_text(code, field), slice_text(wanted));
+}
+
+/* Whether the bundle is the code of its kind and mount. A service may have other rules of time zones. */
 static bool is_in_force(const struct replica *replica, enum bundle_kind kind, struct slice mount,
-                        struct hash128 hash)
+                        struct slice bundle)
 {
     static const char *const places[] = {
         [BUNDLE_MACHINE] = "mounts", [BUNDLE_FORMAT] = "format", [BUNDLE_POLICY] = "policy"};
     struct slice code = pack_field_of(buffer_slice(&replica->applier.info), places[kind]);
-    char wanted[HASH128_TEXT_BYTES];
     if (kind == BUNDLE_MACHINE)
         code = pack_find(code, mount);
-    hash128_text(hash, wanted);
-    return slice_equal(pack_field_text(code, "hash"), slice_text(wanted)) ||
-           slice_equal(pack_field_text(code, "without_tzdata"), slice_text(wanted));
-}
-
-/* Whether these files are in force, however they were saved when version 0.1.0 took them. */
-static bool are_in_force(const struct replica *replica, enum bundle_kind kind, struct slice mount,
-                         struct slice bundle)
-{
-    bool found = is_in_force(replica, kind, mount, time_zones_code_hash(bundle));
-    for (unsigned way = 0; way < BUNDLE_WAYS && !found; way++) {
-        struct buffer saved = {0};
-        bundle_saved(bundle, way, &saved);
-        found = is_in_force(replica, kind, mount, bundle_hash(buffer_slice(&saved)));
-        buffer_close(&saved);
-    }
-    return found;
+    return has_hash(code, "hash", bundle_hash(bundle)) ||
+           has_hash(code, "without_tzdata", time_zones_code_hash(bundle));
 }
 
 static void compare(struct replica *replica, struct slice bundle, bool warns)
@@ -51,7 +42,7 @@ static void compare(struct replica *replica, struct slice bundle, bool warns)
     enum bundle_kind kind = BUNDLE_MACHINE;
     struct slice mount = {0};
     if (bundle_kind(bundle, &kind) != STATUS_OK || bundle_mount(bundle, &mount) != STATUS_OK ||
-        are_in_force(replica, kind, mount, bundle))
+        is_in_force(replica, kind, mount, bundle))
         return;
     replica->initial_code.is_ignored = true;
     if (!warns)

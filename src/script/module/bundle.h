@@ -6,7 +6,7 @@
  *   mount    the name under which a service runs; "" for the others
  *   name     what `require` is given: "bank", "lib.money"
  *   main     the name of the first source; the others follow, sorted by name
- *   source   plain text (wire/plain_text.h). Version 0.1.0 took the bytes of the file
+ *   source   plain text (wire/plain_text.h). Version 0.1.0 stored any bytes, so loading must not check them
  *
  * One source may be generated: it holds the rules of time zones (script/module/time_zones.h).
  *
@@ -27,7 +27,6 @@ enum {
     BUNDLE_SOURCE_MAX = 1024 * 1024,    /* one source */
     BUNDLE_BYTES_MAX = 8 * 1024 * 1024, /* all */
     BUNDLE_NAME_BYTES = 128,            /* a source's name is shorter */
-    BUNDLE_WAYS = 16
 };
 
 enum bundle_kind {
@@ -56,14 +55,6 @@ enum status bundle_kind(struct slice bundle, enum bundle_kind *kind) MUST_USE;
 
 /* Reads the mount's name, borrowed; empty for a format or policy. INVALID: these bytes are no bundle. */
 enum status bundle_mount(struct slice bundle, struct slice *mount) MUST_USE;
-
-/* Appends the bundle that bundle_build makes today of the files in this one. Copies bytes that are no bundle, and files
- * that are no text, as they are. */
-void bundle_plain(struct slice bundle, struct buffer *out);
-
-/* The reverse of bundle_plain: appends the bundle that version 0.1.0 made of the files, had they been saved in this
- * way, one of BUNDLE_WAYS; 0: plain. */
-void bundle_saved(struct slice bundle, unsigned way, struct buffer *out);
 
 /* Finds a source by the name that errors show: its path, with dots instead of slashes before runtime 3.
  * False: there is none. */
