@@ -119,8 +119,8 @@ function showFacts(facts) {
 
 // Replaces the list only when it changes, so that a reader can select its text.
 function showProblems({ problems, service }) {
-  const items = (problems ?? [{ severity: 'notice', message: 'this older node lists no problems', advice: 'run tidelock doctor' }])
-    .map(({ severity, message, advice }) => make('li', { class: severity }, make('b', {}, severity), ` ${message} `, make('small', {}, advice)))
+  const items = problems.map(({ severity, message, advice }) =>
+    make('li', { class: severity }, make('b', {}, severity), ` ${message} `, make('small', {}, advice)))
   const failed = service.migration?.failed
   if (failed) items.push(make('li', {}, `The last migration of ${failed.mount} failed and was undone: ${failed.code}: ${failed.message}`))
   if (items.map(item => item.textContent).join('') !== $('problems').textContent) $('problems').replaceChildren(...items)

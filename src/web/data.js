@@ -94,9 +94,9 @@ async function offerIndexes(map) {
   if (name === indexesOf) return
   const value = await db.call('tidelock.code', [map.mount, 'interface'], STALE)
   if (map.mount !== chosen?.mount || map.map !== chosen.map) return
-  /** @type {{ indexes?: string[], order?: string[], row?: { fields?: { name: string }[] } }} */
-  const { indexes = [], order, row } = value.maps[map.map] ?? {}
-  declared = order ?? row?.fields?.map(field => field.name) ?? [] // a node before 0.11.0 does not report the order
+  /** @type {{ indexes?: string[], order?: string[] }} */
+  const { indexes = [], order = [] } = value.maps[map.map] ?? {}
+  declared = order
   const by = $('by').value
   $('by').replaceChildren($('by').options[0], ...indexes.map(index => make('option', { value: index }, `index ${index}`)))
   $('by').value = indexes.includes(by) ? by : ''

@@ -15,7 +15,7 @@ const PAGE_ROWS = 10
 const TASK_STATES = ['ready', 'delayed', 'running', 'finishing', 'failed', 'late', 'unknown']
 const FLOW_STATES = ['open', 'failed', 'error', 'unhandled']
 const DETAILS = ['tasks', 'unhandled', 'attempts', 'flow', 'version', 'input', 'result', 'key']
-/** @type {Record<string, string>} The states that exist from runtime 4 on. */
+/** @type {Record<string, string>} The states that a service lacks if it loads only under the rules of runtime 3. */
 const NEWER_LABELS = { late: 'late results', unknown: 'unknown outcomes', error: 'ended with an error', unhandled: 'unhandled signals' }
 const COMPENSATION_WARNING = 'A function "cancel" may repeat a compensation that "run" has made, so read the history before you cancel.'
 const LATE_RESULTS_WARNING = 'Its function "cancel" will get late results at a retry, a cancellation or a deploy. '
