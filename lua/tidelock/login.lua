@@ -50,7 +50,7 @@ function login:refuse(token)
   if token == self.token then self.renew_at, self.refused = 0, true end
 end
 
---- Whether this refusal is due to the credential's expiry. A 0.3.0 node does not say, so then the clock decides.
+--- Whether this refusal is due to the credential's expiry. A node does not say so for a request over 64 KiB, so then the clock decides.
 ---@param err table
 ---@return boolean
 function login:has_expired(err)

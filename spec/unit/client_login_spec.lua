@@ -1,4 +1,4 @@
--- How the Lua client tells an expired credential from a refused call, when a 0.3.0 node does not say which it is.
+-- How the Lua client tells an expired credential from a refused call, when the node does not say which it is (live/expired_login_spec.lua).
 local login = require 'tidelock.login'
 
 describe("the Lua client's login", function()

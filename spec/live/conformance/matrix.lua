@@ -7,5 +7,6 @@ return { name = 'c', version = 1, state = { counts = 'map' },
   },
   queries = {
     count = { allow = 'guests', args = 'key', run = function(ctx, key) return ctx.db.counts:get(key) or 0 end },
+    length = { allow = 'guests', args = 'text', run = function(_, text) return #text end },
     text = { allow = 'guests', args = 'size:int', run = function(_, size) return ('x'):rep(1000):rep(size / 1000) end },
   } }

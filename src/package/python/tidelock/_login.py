@@ -45,6 +45,6 @@ class Login:
             self.renew_at = self.expires - min(60, left / 3, left - 1) if left > 0 else math.inf
 
     def has_expired(self, error: Error, expires: float) -> bool:
-        """Whether a new token would help. A 0.3.0 node does not say that its token has expired, so then `expires` decides."""
+        """Whether a new token would help. A node does not name the expiry when it refuses a request over 64 KiB, so then `expires` decides."""
         said = isinstance(error.data, dict) and error.data.get('credential') == 'expired'
         return bool(self.source) and error.code == 'DENIED' and not error.index and (said or time.time() >= expires)
