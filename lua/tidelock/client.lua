@@ -307,8 +307,7 @@ local function authenticate(self, seconds)
   local id = self:post('tidelock.auth', wire.pack { self.token }, { timeout_ms = math.ceil(seconds * 1000) }, seconds * 1000)
   local got, err = self:receive(id, self.now() + seconds * 1000)
   local _, refused = wire.unpack(got and err or '')
-  -- A node of version 0.1.0 knows no tokens, and asks for none.
-  if got and (not err or refused.code == 'UNKNOWN_COMMAND') then self.denials = 0 return true end
+  if got and not err then self.denials = 0 return true end
   self.denials = got and refused.code == 'DENIED' and (self.denials or 0) + 1 or 0
   if self.login and self.denials > 0 then self.login:refuse(self.token) end
   return nil, self.list[self.at].name .. ': ' .. (got and refused.message or err or 'no answer')
@@ -318,7 +317,6 @@ end
 local function ask_cluster(self, ms)
   local node, err = ping(self, ms)
   local refusal = err and select(2, wire.unpack(err)) or {}
-  if refusal.code == 'UNKNOWN_COMMAND' then node = self:look(ms) end -- an early release
   if refusal.code == 'DENIED' and refusal.data then node, self.shut_out = refusal.data, err end
   if type(node) ~= 'table' or not node.cluster then return nil, err end
   self.sign_at = nil -- this answer does not tell whether the node is well, so client:look still has to
@@ -392,7 +390,12 @@ local function admit(self, seconds, began)
   end
   if id then link.strayed_at, link.is_lost, link.successor, link.refusing = nil, nil, nil, nil end
   self.unidentified = not link.cluster
-  if id or self.is_inspecting or not link.cluster and (id == false or err) then return true end
+  if id or self.is_inspecting then return true end
+  if err and select(2, wire.unpack(err)).code == 'UNKNOWN_COMMAND' then -- writes could otherwise go to two clusters unnoticed
+    err = wire.pack { code = 'BAD_REQUEST', message = 'this client needs nodes of 0.11.0 or later; upgrade the nodes first', definite = true }
+  elseif not link.cluster and (id == false or err) then
+    return true
+  end
   if not err then return nil, name .. (id == false and ' has no cluster yet' or ' does not answer') end
   -- A node that does not name its cluster may be a stray, so its refusal is final only if most addresses refuse.
   local refusals = 0
@@ -659,12 +662,6 @@ local function is_in_doubt(self, how)
   return how.may_end and not self.sign_at
 end
 
--- True for the error by which a node before version 0.3.0 refuses a traceparent, without having run the request.
-local function is_unknown_option(packed)
-  local _, err = wire.unpack(packed)
-  return err.code == 'BAD_REQUEST' and err.index == 0 and err.message:find '^an option is not known' ~= nil
-end
-
 -- Returns the ms by which connecting has extended the current attempt.
 ---@param before number self.looked_up at its start
 local function extension(self, before) return (self.looked_up or 0) - before + (self.repeated_ms or 0) end
@@ -709,10 +706,6 @@ function client:attempt(name, args, options, deadline, how)
     self.login:refuse(self.token)
     self:close()
     return 'unreached', 'the credential has expired'
-  end
-  if got and err and options.traceparent and is_unknown_option(err) then
-    options.traceparent = nil
-    return self:attempt(name, args, options, deadline, how)
   end
   if got then return 'answered', err, value, index end
   if self.silent then share(self, silence.note) end

@@ -68,7 +68,7 @@ function live:next(ms) return subscription.next(self, ms) end
 function live:at_least(index)
   local now = self.client.now
   local deadline = now() + self.client.timeout
-  -- A node before 0.3.0 refuses this request. The query then starts again, and the answer to that has a current index.
+  -- If this request fails, the query starts again, and the answer to that has a current index.
   while self.index < index and not (self.open and subscription.catch_up(self, 'tidelock.live_sync', wire.pack { index }, deadline)) do
     if now() >= deadline then return nil, wire.error { code = 'TIMEOUT', message = 'no node has reached that index', definite = true } end
     local _, err = self:next(1)

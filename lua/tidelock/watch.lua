@@ -30,12 +30,10 @@ end
 
 local nothing = string.char(0xC0)
 
--- The last argument asks for positions. A node before version 0.3.0 refuses it, and is asked again without (self.plain).
+-- The last argument asks for positions.
 function watch:args()
   local function word(text) return text and wire.pack(text) or nothing end
-  local four = word(self.mount) .. word(self.topic) .. word(self.prefix) .. word(self.from)
-  self.asked_plain, self.plain = self.plain, nil
-  return self.asked_plain and string.char(0x94) .. four or string.char(0x95) .. four .. wire.pack(true)
+  return string.char(0x95) .. word(self.mount) .. word(self.topic) .. word(self.prefix) .. word(self.from) .. wire.pack(true)
 end
 
 local function unpacked(bytes) return select(2, wire.unpack(bytes)) end
@@ -55,10 +53,6 @@ function watch:is_final(err)
     if not self.lacking[c.at] or c:is_well(c.now() + LOOK_MS) then self.gone = self.gone + 1 end
     self.lacking[c.at] = true
     return self.gone >= #c.list
-  end
-  if err.code == 'BAD_ARGS' and not self.asked_plain then
-    self.plain, c.at = true, (c.at - 2) % #c.list + 1
-    return false
   end
   return err.code == 'BAD_ARGS' or err.code == 'UNKNOWN_COMMAND' or err.code == 'DENIED'
 end

@@ -1,6 +1,6 @@
 -- Every client as every kind of caller, on a fast and a slow link, and at each limit (conformance/README.md).
 -- The cells without the tag `long` cover each value of each dimension. DRIVERS=lua,python selects clients.
--- Needs: python node npm 0.3.0
+-- Needs: python node npm 0.11.0
 local needs = require 'spec.support.needs'
 local P = require 'spec.support.processes'
 local closed_port = require 'spec.support.closed_port'
@@ -8,6 +8,7 @@ local drivers = require 'spec.live.conformance.drivers'
 local users = require 'spec.support.users'
 
 local HERE = drivers.HERE
+local RELEASE = '0.11.0'
 local LINKS = { fast = {}, slow = { bytes_per_second = 125000, latency_ms = 40 } }
 local TIMEOUT_MS = 60000
 -- A client that retries a lasting refusal, or lets other calls wait for it, answers only at its timeout. In these cases that is the longest
@@ -16,12 +17,12 @@ local TIMEOUTS_MS = { lives = 600000, refusals = 600000 }
 local LOGIN_SECONDS = { expiry = 4, lives = 600 } -- an idle live query of Lua would end with its login, and make room
 local QUICK = {}
 for _, cell in ipairs { 'new late fast expiry', 'new guest slow transfer', 'new guest fast requests', 'new login fast rate',
-  'new guest fast lives', 'new guest fast answers', 'new token fast refusals', '0.3.0 guest fast refusals' } do QUICK[cell] = true end
+  'new guest fast lives', 'new guest fast answers', 'new token fast refusals', RELEASE .. ' guest fast refusals' } do QUICK[cell] = true end
 
-for _, version in ipairs { 'new', '0.3.0' } do
+for _, version in ipairs { 'new', RELEASE } do
   describe(('the clients of a %s node'):format(version == 'new' and version or '#' .. version), function()
     local p, proxy, issuer, token
-    local programs, clients, addresses, cell = {}, {}, {}, 0
+    local clients, addresses, cell = {}, {}, 0
 
     local function ask(make, check) drivers.ask(clients, make, check) end
 
@@ -35,7 +36,7 @@ for _, version in ipairs { 'new', '0.3.0' } do
       ask(function(client)
         client.key, client.count = ('%s_%d'):format(client.name, cell), 0
         local login = ('sh %smint.sh %s %s %d %s'):format(HERE, issuer.key, client.key, seconds, caller)
-        local fixed = caller == 'token' and token or caller == 'guest' and users.guest(p) or client.released and issuer:mint(client.key)
+        local fixed = caller == 'token' and token or caller == 'guest' and users.guest(p)
         return { op = 'connect', addresses = addresses, token = fixed or '', login = not fixed and login or nil, discover = false,
           timeout = timeout or TIMEOUT_MS, ttl = 120000 }
       end)
@@ -69,8 +70,8 @@ for _, version in ipairs { 'new', '0.3.0' } do
           function(reply) assert.same({}, reply.errors) end)
       until os.time() >= ends
       for _, client in ipairs(caller == 'login' and clients or {}) do
-        local early, expiry = client.released, 0
-        for now, next_expiry in (early and '' or p:read('issuer.pem.' .. client.key)):gmatch '(%d+) (%d+)' do
+        local early, expiry = false, 0
+        for now, next_expiry in p:read('issuer.pem.' .. client.key):gmatch '(%d+) (%d+)' do
           early, expiry = early or tonumber(now) < expiry, tonumber(next_expiry)
         end
         assert(early, client.name .. ' renews its login only after the expiry')
@@ -103,7 +104,7 @@ for _, version in ipairs { 'new', '0.3.0' } do
       add(1)
       open_lives(66, function(reply, client)
         -- Each live query of Lua has a connection, of which a user has 64 as well.
-        local refused = caller == 'token' and 0 or client.name == 'lua' and 3 or 2
+        local refused = caller == 'token' and 0 or client.name:find 'lua' and 3 or 2
         assert.equal(refused, #reply.errors)
         for _, err in ipairs(reply.errors) do assert.same({ code = 'BUSY', definite = true }, err) end
       end)
@@ -121,16 +122,8 @@ for _, version in ipairs { 'new', '0.3.0' } do
       add(2)
     end
 
-    -- Leaves out the known faults of 0.3.0, in its clients and in its node.
-    local function takes_part(program, case, caller)
-      if program.released then
-        return (case == 'expiry' or case == 'refusals') and caller ~= 'late' and (caller == 'token' or program.name ~= 'released_python')
-      end
-      return program ~= proxy and not (version == '0.3.0' and case == 'transfer' and program.name == 'javascript')
-    end
-
-    if version == 'new' and not needs.has '0.3.0' then pending 'include the Lua client of #0.3.0' end
-    if version == 'new' and needs.UNUSABLE.history then pending 'include the other clients of 0.3.0 #history' end
+    if version == 'new' and not needs.has(RELEASE) then pending('include the Lua client of #' .. RELEASE) end
+    if version == 'new' and needs.UNUSABLE.history then pending 'include the other released clients #history' end
 
     setup(function()
       p = P.new(1)
@@ -142,14 +135,12 @@ for _, version in ipairs { 'new', '0.3.0' } do
         addresses[i], routes[i] = '127.0.0.1:' .. port, port .. '=' .. p.ports[1]
       end
       proxy = drivers.spawn(p, 'proxy', '/usr/bin/python3 ' .. HERE .. 'proxy.py ' .. table.concat(routes, ' '))
-      programs[1] = proxy
       for _, name in ipairs { 'lua', 'python', 'javascript' } do
         if drivers.is_selected(name) then
-          programs[#programs + 1] = drivers.spawn(p, name, drivers.commands[name](p.dir))
-          local has_released = not needs.UNUSABLE.history and (name ~= 'lua' or needs.has '0.3.0')
+          clients[#clients + 1] = drivers.spawn(p, name, drivers.commands[name](p.dir))
+          local has_released = not needs.UNUSABLE.history and (name ~= 'lua' or needs.has(RELEASE))
           if version == 'new' and has_released then
-            programs[#programs + 1] = drivers.spawn(p, 'released_' .. name, drivers.released(name, p.dir, '0.3.0'))
-            programs[#programs].released = true
+            clients[#clients + 1] = drivers.spawn(p, 'released_' .. name, drivers.released(name, p.dir, RELEASE))
           end
         end
       end
@@ -160,7 +151,7 @@ for _, version in ipairs { 'new', '0.3.0' } do
 
     teardown(function()
       p:close()
-      for _, program in ipairs(programs) do program.input:close() end
+      for _, program in ipairs { proxy, unpack(clients) } do program.input:close() end
     end)
 
     for _, case in ipairs { 'expiry', 'transfer', 'requests', 'rate', 'lives', 'answers', 'refusals' } do
@@ -168,8 +159,6 @@ for _, version in ipairs { 'new', '0.3.0' } do
         for _, link in ipairs { 'fast', 'slow' } do
           local name = table.concat({ version, caller, link, case }, ' ')
           it('pass the cell ' .. name .. (QUICK[name] and '' or ' #long'), function()
-            clients = {}
-            for _, program in ipairs(programs) do clients[#clients + 1] = takes_part(program, case, caller) and program or nil end
             set_link(LINKS[link])
             connect(caller, LOGIN_SECONDS[case] or 10, TIMEOUTS_MS[case])
             CASES[case](caller, LINKS[link])

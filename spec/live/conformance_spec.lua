@@ -1,6 +1,6 @@
 -- The promises of all clients, on real nodes with faults. Each case runs all drivers at once (conformance/README.md).
 -- DRIVERS=lua,python selects some.
--- Needs: tools python node npm 0.3.0
+-- Needs: tools python node npm 0.11.0
 local json = require 'dkjson'
 local P = require 'spec.support.processes'
 local closed_port = require 'spec.support.closed_port'
@@ -628,7 +628,7 @@ describe('every client', function()
       stop({ { result = 250000 }, { result = 2 }, { result = 3 } }, function(reply) assert.equal(1, #with_code(reply.errors, 'QUOTA')) end)
     end)
 
-    for _, release in ipairs { false, '0.3.0' } do
+    for _, release in ipairs { false, '0.11.0' } do
       local nodes = release and ', on #' .. release or ''
 
       it('says that a result did not count, but not because the answer to its report was lost' .. nodes, function()

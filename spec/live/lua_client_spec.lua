@@ -1,6 +1,6 @@
 -- The client for plain Lua, as `make rock` packs it: under each version of Lua, in OpenResty, and with sockets of its caller.
 -- doors_spec.lua compares its answers with those of all other clients.
--- Needs: tools utilities python other-luas 0.2.0
+-- Needs: tools utilities python other-luas
 local P = require 'spec.support.processes'
 local compiler = require 'spec.support.compiler'
 local needs = require 'spec.support.needs'
@@ -104,25 +104,9 @@ describe('the client for plain Lua', function()
       assert.equal('done\n', select(2, P.sh(('%s %s spec/live/lua_client/silent.lua 2>&1'):format(environment, lua[2]))), lua[1])
     end
   end)
-end)
 
-describe('the Lua client, at nodes of version 0.2.0', function()
-  it('discovers the members, renews its session, and follows its own writes #0.2.0', function()
-    local p = P.new(2)
-    finally(function() p:close() end)
-    p.binary = P.released '0.2.0'
-    for id = 1, 2 do p:start(id, 'n' .. id, '--machine spec/live/lua_client/service.lua --cluster ' .. p.line) end
-    p:ready()
-    local script = p:write('script.lua', [[
-      local client = require 'tidelock.client'.new(arg[1], { discover = true, timeout = 30000 })
-      local live, session = assert(client:live('n.sum', 'a')), assert(client:session { renew = true })
-      for _ = 1, 3 do
-        io.write(live:at_least(select(3, session:call('n.add', 'a'))).value, ' ')
-        client:call('tidelock.session_end', session.id)
-      end
-      print(#client.list)
-    ]])
-    assert.same({ 0, '1 2 3 2\n' }, { P.sh(('timeout 100 %s run %s 127.0.0.1:%d 2>&1'):format(P.BIN, script, p.ports[1])) })
+  it('sends no command to nodes that are too old to name their cluster', function()
+    assert.equal('done\n', select(2, P.sh(environment .. 'luajit spec/live/lua_client/too_old.lua 2>&1')))
   end)
 end)
 

@@ -1,27 +1,24 @@
 -- The order of a client's commands, and its notice of a lost session, at real nodes. The cases are in sessions/.
--- Needs: python node npm 0.3.0
+-- Needs: python node npm
 local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
 
-local MACHINES = '--machine spec/live/sessions/journal.lua --machine DIR/lock.lua --machine DIR/election.lua --machine DIR/presence.lua'
+local MACHINES = '--machine spec/live/sessions/journal.lua --machine examples/lock.lua --machine examples/election.lua '
+  .. '--machine examples/presence.lua'
 local PROGRAMS = { JavaScript = 'node spec/live/sessions/cases.mjs',
   Python = 'env PYTHONPATH=src/package/python /usr/bin/python3 -B -W error spec/live/sessions/cases.py' }
 PROGRAMS['JavaScript and Python'] = PROGRAMS.JavaScript -- it starts a candidate of each
 
--- Starts a node of each binary before the cases of this block. -> a function that declares a case
-local function cluster(binaries, prepare)
+-- Starts `count` nodes before the cases of this block. -> a function that declares a case
+local function cluster(count, prepare)
   local p, addresses, pids = nil, {}, {}
   lazy_setup(function()
-    p = P.new(#binaries)
+    p = P.new(count)
     assert(P.sh(('cp build/src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(p.dir, npm(), p.dir)) == 0)
-    local examples = 'examples'
-    for _, binary in ipairs(binaries) do examples = binary == 'this' and examples or 'spec/fixtures/0.4.0/examples' end
-    for id, binary in ipairs(binaries) do
-      p.binary = binary == 'this' and P.BIN or P.released(binary)
-      p:start(id, 'n' .. id, ('%s --cluster %s'):format(MACHINES:gsub('DIR', examples), p.line))
+    for id = 1, count do
+      p:start(id, 'n' .. id, ('%s --cluster %s'):format(MACHINES, p.line))
       addresses[id], pids[id] = '127.0.0.1:' .. p.ports[id], p.pids[id].pid
     end
-    p.binary = P.BIN
     p:ready()
     if prepare then prepare(p) end
   end)
@@ -37,20 +34,20 @@ local function cluster(binaries, prepare)
 end
 
 describe('a client of three nodes', function()
-  local case = cluster { 'this', 'this', 'this' }
+  local case = cluster(3)
   for _, language in ipairs { 'JavaScript', 'Python' } do
     case('keeps its order through BUSY, a timeout, a new session and a hung leader', language, 'order')
   end
 end)
 
 describe('the holder of a lock', function()
-  cluster { 'this', 'this', 'this' }('outlasts a killed leader, and is followed when it is killed or ends', 'JavaScript and Python', 'lock')
+  cluster(3)('outlasts a killed leader, and is followed when it is killed or ends', 'JavaScript and Python', 'lock')
 end)
 
 local function small_sessions(p) p:says('call tidelock.limits session_bytes 65536 --timeout 60000', 0) end
 
 describe('a client of one node', function()
-  local case = cluster({ 'this' }, small_sessions)
+  local case = cluster(1, small_sessions)
   for _, language in ipairs { 'JavaScript', 'Python' } do case('completes a burst that fills its session', language, 'burst') end
   for _, language in ipairs { 'JavaScript', 'Python', 'Lua' } do
     case('gives up a session by its own clock', language, 'notice')
@@ -60,9 +57,4 @@ describe('a client of one node', function()
   case('holds until it is closed, and refuses a wrong holder or field', 'Python', 'hold')
   case('stays present when its session is replaced', 'JavaScript', 'presence')
   case('never leads together with another when links are cut', 'JavaScript and Python', 'election')
-end)
-
-describe('a client of a cluster that has a node of version #0.3.0', function()
-  local case = cluster({ 'this', '0.3.0' }, small_sessions)
-  for _, language in ipairs { 'JavaScript', 'Python' } do case('completes a burst that fills its session', language, 'burst') end
 end)

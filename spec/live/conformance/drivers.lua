@@ -48,8 +48,7 @@ function drivers.released(name, directory, version)
   if name == 'lua' then return P.released(version) .. ' run ' .. HERE .. 'driver.lua' end
   assert(P.sh(('git archive %s src/web src/package | tar -xC %s'):format(needs.COMMITS[version], directory)) == 0)
   if name == 'python' then return (PYTHON:gsub('src/', directory .. '/src/')) .. 'blocking' end
-  local joined = version == '0.3.0' and 'cat src/web/client.js' or 'sh src/package/join_client.sh'
-  assert(P.sh(('(cd %s && %s > released.mjs)'):format(directory, joined)) == 0)
+  assert(P.sh(('(cd %s && sh src/package/join_client.sh > released.mjs)'):format(directory)) == 0)
   return (drivers.commands.javascript(directory):gsub('client%.mjs$', 'released.mjs'))
 end
 

@@ -49,12 +49,6 @@ class Blocking(unittest.TestCase):
         self.refused('BAD_ARGS', lambda: self.db.box.rest(1, title='x'))
         self.assertEqual({'a': 1}, self.db.box.echo(a=1))
 
-    def test_keywords_are_not_marked_for_a_node_that_does_not_announce_it(self):
-        # A connection that opens meanwhile outlives the patch, so it must still get its own attribute.
-        unknown = property(lambda _: {'by_name'}, lambda connection, value: vars(connection).update(unknown_options=value))
-        with unittest.mock.patch('tidelock._connection.Connection.unknown_options', unknown, create=True):
-            self.assertEqual({'id': 1, 'meta': {'title': 'x'}}, self.db.box.bind(1, title='x'))
-
     def test_bad_arguments_fail_definitely(self):
         for value in (float('nan'), {1}, {1: 2}, '\ud800', 2 ** 53 + 1):
             with self.subTest(value=value):

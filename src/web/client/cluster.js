@@ -62,9 +62,8 @@ export class ClusterChoice {
     await new Promise(resolve => {
       dialer.engine.pause(left && wait).then(resolve)
       for (const url of others) connections.push(dialer.open(url, () => { if (--left === 0 || isDecided()) resolve(0) }, async connection => {
-        const token = dialer.credentials.token || dialer.credentials.guest
-        const id = await clusterOf(connection) ?? await connection.ask('tidelock.auth', [token]).then(() => clusterOf(connection))
-        if (id && id !== NO_CLUSTER) this.answers.set(url, id)
+        const id = await clusterOf(connection)
+        if (id !== NO_CLUSTER) this.answers.set(url, id)
         connection.close('it has answered')
       }))
     })
@@ -86,8 +85,8 @@ export class ClusterChoice {
   }
 }
 
-/** @type {(connection: Connection) => Promise<string | undefined>} returns nothing if an older node tells its cluster only for a credential */
+/** @type {(connection: Connection) => Promise<string>} A node that needs a credential names its cluster in the refusal. */
 export const clusterOf = connection => connection.ask('tidelock.ping').then(pong => pong.cluster, error => {
-  if (error.code !== 'DENIED') throw error
-  return error.data?.cluster
+  if (!error.data?.cluster) throw error
+  return error.data.cluster
 })

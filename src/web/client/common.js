@@ -5,6 +5,7 @@ export const TEMPORARY = ['NO_LEADER', 'PARKED', 'BUSY', 'TIMEOUT', 'LOST']
 
 /** @type {any} */
 export const host = globalThis
+export const isNode = Boolean(host.process?.versions?.node) && !host.Deno && !host.Bun // those two imitate Node
 export const now = () => performance.now()
 export const MODULE_URL = import.meta.url // inside `new URL`, bundlers would take it for a file to copy
 

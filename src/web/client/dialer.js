@@ -130,8 +130,7 @@ export class Dialer {
 
   /** @param {Connection} connection */
   async greet(connection) {
-    const id = this.cluster.isPinned && await clusterOf(connection)
-    if (id) await this.cluster.admit(connection, id)
+    if (this.cluster.isPinned) await this.cluster.admit(connection, await clusterOf(connection))
     if (connection.closed) return
     const identity = await this.credentials.present(connection)
     const [pong, services] = await Promise.all([connection.ask('tidelock.ping'),
@@ -141,8 +140,6 @@ export class Dialer {
     this.engine.actAs(identity)
     this.denials = 0
     connection.services = services
-    connection.liveOptions = Boolean(pong.live_options)
-    connection.holdsAnswers = Boolean(pong.live_sync)
     connection.ready = true
     connection.onError = error => {
       if (!this.credentials.hasExpired(error, connection)) return false
@@ -167,7 +164,7 @@ export class Dialer {
 
   /**
    * @param {Connection} connection
-   * @param {{ leader: number, addresses: string[], current: boolean, down_for?: string }} pong
+   * @param {{ leader: number, addresses: string[], current: boolean, down_for: string }} pong
    */
   examine(connection, { leader, addresses, current, down_for: downFor }) {
     connection.silence = undefined

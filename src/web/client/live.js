@@ -99,8 +99,7 @@ export class LiveQueries {
 
   /** @param {string} key */
   open(key) {
-    const args = (/** @type {string | undefined} */ id) =>
-      `[${key},${encode(id ?? null)}${this.engine.dialer.connection?.liveOptions ? ',{"patches":true,"steps":true}' : ''}]`
+    const args = (/** @type {string | undefined} */ id) => `[${key},${encode(id ?? null)},{"patches":true,"steps":true}]`
     const onError = (/** @type {TidelockError} */ error) => {
       this.forget(key, query)
       for (const one of query.subscribers) {
@@ -172,8 +171,7 @@ export class LiveQueries {
     // During a login, the previous user's connection may still deliver results.
     if (query.latest !== query.shown && this.engine.identity !== undefined) this.held.add(query)
     this.agreedOn = undefined
-    if (connection.liveOptions) connection.onStep = () => this.step(connection)
-    else this.step(connection) // 0.3.0 sends no steps
+    connection.onStep = () => this.step(connection)
     if (this.overLimit.delete(query)) this.retry(0)
   }
 

@@ -75,8 +75,7 @@ export class Sequencer {
   rewind() {
     for (const call of this.queue) {
       const session = call.ticket?.session
-      if (!session || session === this.session && (session.ordered || call.unknown)) continue
-      // In an unordered session, a refused command's old number would keep the cluster from discarding later results.
+      if (!session || session === this.session) continue
       if (!call.unknown) this.unnumber(call)
       else this.engine.finish(call, failure('SESSION_EXPIRED', 'the session was lost'))
     }
@@ -130,10 +129,9 @@ export class Sequencer {
     this.exclusively(async () => {
       try {
         // Otherwise a delayed command of the old session could run after those of the new one.
-        if (this.abandoned) await this.ask('end', this.abandoned).catch(unless('SESSION_EXPIRED'))
+        if (this.abandoned) await this.ask('end', this.abandoned).catch(error => { if (error.code !== 'SESSION_EXPIRED') throw error })
         this.abandoned = undefined
-        const { value, sentAt } = await this.ask('open', this.ttl, 'ordered').catch(unless('BAD_ARGS', 'BAD_REQUEST'))
-          ?? await this.ask('open', this.ttl) // before runtime 4
+        const { value, sentAt } = await this.ask('open', this.ttl, 'ordered')
         this.session = new Session(value, this.ttl, sentAt, () => this.lose())
       } catch (/** @type {any} */ error) {
         if (TEMPORARY.includes(error.code) && error.code !== 'PARKED') return // flush() asks again while commands wait
@@ -171,9 +169,4 @@ export class Sequencer {
     const { connection } = this.engine.dialer
     if (this.abandoned && connection?.ready) await connection.ask('tidelock.session_end', [this.abandoned]).catch(() => {})
   }
-}
-
-/** @type {(...codes: string[]) => (error: TidelockError) => undefined} Returns a handler that rethrows all other errors. */
-const unless = (...codes) => error => {
-  if (!codes.includes(error.code)) throw error
 }

@@ -22,7 +22,6 @@ export class Session {
    */
   constructor(id, ttl, sentAt, onOverdue) {
     this.id = id
-    this.ordered = id.includes('_')
     this.ttl = ttl
     this.renewedAt = sentAt // when the last acknowledged renewal was sent: the ttl began no earlier
     this.onOverdue = onOverdue

@@ -5,7 +5,7 @@ import { TEMPORARY, TidelockError, notify } from './common.js'
 /** @import { WatchOptions } from '../client.js' */
 
 const REFUSALS_MAX = 8 // BUSY so many times in a row is no passing state, and other live queries continue without this one
-const USER_LIMIT = /^this user has \d+ live queries/ // 0.3.0 tells this BUSY from others only by its text
+const USER_LIMIT = /^this user has \d+ live queries/ // nodes tell this BUSY from others only by its text
 
 // A live query or a watch. `position` is the id of the last result or event, from which any node can resume it.
 export class Stream {

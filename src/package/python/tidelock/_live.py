@@ -36,14 +36,12 @@ class _Shared(Live):
 
     def _arguments(self, connection: Connection) -> list[Any]:
         connection.on_step = self._queries.step
-        return super()._arguments(connection) + ([{'steps': True}] if connection.live_options else [])
+        return [*super()._arguments(connection), {'steps': True}]
 
     def _deliver(self, result: dict[str, Any]) -> None:
         if not result.get('known'):
             self._queries.held[self] = pickle.dumps(result)
         self._queries.agreed_on = None
-        if self.accepted_by and not self.accepted_by.live_options:  # 0.3.0 sends no steps
-            self._queries.step(self.accepted_by)
 
     def _refused(self) -> None:
         self.changed.notify()

@@ -112,10 +112,6 @@ class Sequencer:
         if self._stalled and not self._in_flight:
             self._stalled, self._must_pause, self._stalls, self._window = False, True, self._stalls + 1, 1
             self._unsent = collections.OrderedDict(self._queue)
-            for place in self._queue:
-                # In an unordered session, a refused command's old number would keep the cluster from discarding later results.
-                if place.session and not place.session._ordered and not place.unsure:
-                    place.unnumber()
         if self._unsent:
             next(iter(self._unsent)).turn.notify()
 
@@ -181,12 +177,7 @@ class Sequencer:
             except Error as error:
                 if error.code != 'SESSION_EXPIRED':
                     raise
-        try:
-            id, sent_at = await self._ask('open', [int(self._ttl * 1000), 'ordered'], deadline)
-        except Error as error:
-            if error.code not in ('BAD_ARGS', 'BAD_REQUEST'):
-                raise
-            id, sent_at = await self._ask('open', [int(self._ttl * 1000)], deadline)  # before runtime 4
+        id, sent_at = await self._ask('open', [int(self._ttl * 1000), 'ordered'], deadline)
         self._session = Session(id, self._ttl, sent_at)
         self._keeper = self._link.spawn(self._keep(self._session))
 

@@ -19,7 +19,7 @@ class Session:
     def __init__(self, id: str, ttl: float, sent_at: Moment):
         self.id, self.lost = id, threading.Event()
         self._ttl, self._renewed_at, self._changed = ttl, sent_at, Signal()
-        self._ordered, self._seq = '_' in id, 0
+        self._seq = 0
         self._pending: set[int] = set()
 
     @property

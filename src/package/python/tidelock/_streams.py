@@ -14,7 +14,7 @@ from ._values import TEMPORARY, Error, decode, encode, naming, read_error
 BUFFER_BYTES = 4 * 2 ** 20
 REFUSALS_MAX = 10  # BUSY so many times in a row is no passing state, and other live queries continue without this one
 ROOM_SECONDS = 4  # at most, between the attempts of a live query that the user's limit keeps refusing
-USER_LIMIT = re.compile(r'this user has \d+ live queries')  # 0.3.0 tells this BUSY from others only by its text
+USER_LIMIT = re.compile(r'this user has \d+ live queries')  # nodes tell this BUSY from others only by its text
 
 
 class Event(NamedTuple):
