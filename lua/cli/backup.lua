@@ -223,7 +223,7 @@ function backup.run(options, rest, cli)
       end
       facts.bytes, facts.file = file:seek('end'), path
       file:close()
-      -- For the metric of the last backup. An error is ignored: the backup is good, and older nodes lack the request.
+      -- For the metric of the last backup. An error is ignored, because the backup is good.
       if address and detail then client.new(address, { timeout = RECORD_MS }):raw('tidelock.backup_done', wire.pack {}, {}) end
       if path == '-' then io.stderr:write(wire.pack_json(wire.pack(facts)), '\n')
       else call.print_answer(options, wire.pack(facts), facts.index) end

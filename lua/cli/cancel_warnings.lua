@@ -32,7 +32,7 @@ function cancel_warnings.of_flows(c, mount, ids, cli)
   if not unknown[1] then return end
   local place = unknown[2] and cli.count(#unknown, 'flow') .. ', such as ' or 'flow '
   cli.say_verbatim("warning: a task's outcome is unknown in ", place, unknown[1], '; after a cancellation, the task cannot run again. ',
-    'Ask the provider whether it took effect. From runtime 9, the `cancel` of a reopened flow gets a late result, ',
+    'Ask the provider whether it took effect. The `cancel` of a reopened flow gets a late result, ',
     'so if you settle the flow by hand, end it with --settle')
 end
 

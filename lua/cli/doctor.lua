@@ -22,7 +22,6 @@ local doctor = {
 
 local CLOCK_MS = 500 -- a larger difference between clocks is a finding
 local TOKEN_NOTICE_MS = 30 * 86400000 -- as for certificates
-local ROUNDED_CLOCK_MS = 10000 -- releases before 0.4.0 write their time with nine digits
 local OF_BURSTS = { link_slow = true, apply_paused = true, memory_pauses = true } -- a healthy cluster can report these under load
 
 -- Reads metrics -> { name = value }; with labels, the name has them: 'tidelock_member_linked{member="2"}'
@@ -33,7 +32,7 @@ local function read_metrics(lines)
   return found
 end
 
--- Reads a node's metrics, which complete the problems of an older release, and measures the offset of its clock. -> a table; or nil, error
+-- Reads a node's metrics, and measures the offset of its clock. -> a table; or nil, error
 local function ask(node, timeout)
   local c, why = client.new(node.via or node.address, { timeout = timeout })
   if not c then return nil, { message = why } end
@@ -42,11 +41,9 @@ local function ask(node, timeout)
   local ended = sys.wall()
   c:close()
   if type(lines) ~= 'string' then return nil, err end
-  node.problems = overview.problems(node, lines)
   local metrics = read_metrics(lines)
   local seconds = metrics.tidelock_time_seconds
-  return { metrics = metrics, differs = seconds and (seconds - (began + ended) / 2) * 1000, took = (ended - began) * 1000,
-    is_rounded = lines:find '\ntidelock_time_seconds [%d.]+e' ~= nil }
+  return { metrics = metrics, differs = seconds and (seconds - (began + ended) / 2) * 1000, took = (ended - began) * 1000 }
 end
 
 --- Finds the nodes that run at another address than the cluster has for them, as after `members address`. Such a node may have missed that
@@ -116,16 +113,13 @@ end
 
 -- Two clocks that differ cost nothing but odd times in logs, and leases.
 local function check_clocks(clocks, add)
-  local sorted, rounding = {}, 0
-  for _, one in ipairs(clocks) do
-    sorted[#sorted + 1] = one.differs
-    if one.is_rounded then rounding = ROUNDED_CLOCK_MS end
-  end
+  local sorted = {}
+  for i, one in ipairs(clocks) do sorted[i] = one.differs end
   table.sort(sorted)
   local middle = sorted[math.ceil(#sorted / 2)]
   for _, one in ipairs(clocks) do
     local off = one.differs - middle
-    if math.abs(off) > CLOCK_MS + one.took + rounding then
+    if math.abs(off) > CLOCK_MS + one.took then
       add(one.node, ('its clock is %.1f s %s'):format(math.abs(off) / 1000, off > 0 and 'fast' or 'slow'),
         'run a time service on its machine (chrony, systemd-timesyncd)')
     end

@@ -70,8 +70,7 @@ local function ask_all(options, timeout, cli)
       records[node.id], ids[#ids + 1], refusal = record, node.id, refusal or err
       if record then up[#up + 1] = node
       else
-        silent[#silent + 1] = { id = node.id, why = err and err.code == 'UNKNOWN_COMMAND' and 'its version has no recorder'
-          or err and err.message or node.refuses or 'it does not answer' }
+        silent[#silent + 1] = { id = node.id, why = err and err.message or node.refuses or 'it does not answer' }
       end
     end
   end

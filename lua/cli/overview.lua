@@ -8,7 +8,7 @@ local function join(list, word)
   return table.concat(list, ', ', 1, #list - 1) .. (' %s '):format(word) .. list[#list]
 end
 
--- True if the node takes no more entries, or will take none after the next write. (Older nodes tell only `full`.)
+-- True if the node takes no more entries, or will take none after the next write.
 local function takes_none(node) return node.full or node.nearly_full or false end
 
 -- True if free space would let the node accept entries again.
@@ -25,11 +25,10 @@ function overview.lacks_room(node) return takes_none(node) and not (node.removed
 --- Returns a node's problems, the most severe first. It omits `cut_off`, which a node also reports if the cluster has no leader at all:
 --- overview.why_cut_off tells the two apart.
 ---@param node table its status
----@param metrics string? needed only for a node of an older release
 ---@return cli.problem[]
-function overview.problems(node, metrics)
+function overview.problems(node)
   local problems = {}
-  for _, problem in ipairs(node.problems or node.down and {} or require 'tools.native.problems'(node, metrics)) do
+  for _, problem in ipairs(node.down and {} or node.problems) do
     problems[#problems + 1] = problem.code ~= 'cut_off' and problem or nil
   end
   return problems
@@ -94,7 +93,7 @@ local function leader_status(list)
   return {}
 end
 
--- Whether the leader takes the node for down; nil: no leader answers, or it is of a release that does not say.
+-- Whether the leader takes the node for down; nil: no leader answers, or it does not list the node.
 local function leader_misses(node, list)
   local down_ms = member_at(leader_status(list), node.id).down_ms
   return down_ms and down_ms > 0

@@ -5,14 +5,14 @@ local removed_rows = {}
 
 local STATUS_MS = 1000
 
---- Asks what the mount's latest deploy or undeploy removed. Returns nil for no rows, and before runtime 3.
+--- Asks what the mount's latest deploy or undeploy removed. Returns nil for no rows.
 ---@param client table
 ---@param mount string
 ---@param cli table
 ---@return { at: integer, rows: table<string, integer> }?
 function removed_rows.ask(client, mount, cli)
   local value, err = client:raw('tidelock.code', wire.pack { mount, 'removed' }, { query = true, read = 'linearizable' }, true)
-  if not value and err.code ~= 'BAD_ARGS' then cli.say('note: no node says whether rows were removed: ', err.message) end
+  if not value then cli.say('note: no node says whether rows were removed: ', err.message) end
   return value and select(2, wire.unpack(value)) or nil
 end
 

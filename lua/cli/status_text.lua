@@ -50,13 +50,12 @@ function text.finding(one)
   return ('%s%s\n    %s'):format(one.node > 0 and ('node %.0f: '):format(one.node) or '', clean(one.what), clean(one.todo))
 end
 
--- Adds what runs in the cluster, as one node reports it. Nodes before version 0.2.0 do not count the services' rows separately.
+-- Adds what runs in the cluster, as one node reports it.
 local function add_service(lines, node)
   local service = node.service
   local quota = service.limits.quota
   lines[#lines + 1] = node.cluster and 'cluster ' .. node.cluster
-  lines[#lines + 1] = ('state %d bytes in %d rows%s, %d sessions, %d timers%s'):format(node.quota_bytes,
-    node.service_rows or node.rows,
+  lines[#lines + 1] = ('state %d bytes in %d rows%s, %d sessions, %d timers%s'):format(node.quota_bytes, node.service_rows,
     quota > 0 and (' (quota %.0f bytes)'):format(quota) or '', node.sessions, node.timers,
     node.timers_failed > 0 and (', %d failed'):format(node.timers_failed) or '')
   for _, name in ipairs(sorted(service.mounts or {})) do

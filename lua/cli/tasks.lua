@@ -283,14 +283,6 @@ local function request(mount, action, id, options)
   return ('%s.tasks.%s'):format(mount, action), wire.pack { id, options.force }, {}
 end
 
---- Whether a listed flow has ended with an error. Before runtime 8 no row has `kept`; the request then explains what is missing.
----@param row table<string, any>
----@return boolean
-local function ended_with_error(row)
-  if row.kept ~= nil then return true end
-  return row.state == 'ended' and row.error ~= nil and row.error.code ~= 'CANCELLED'
-end
-
 --- Reads the ids that `all` selects.
 ---@param c tidelock.client
 ---@param mount string
@@ -309,7 +301,7 @@ local function select_all(c, mount, options, cli)
       skipped = skipped + 1
       return nil
     elseif options.reopen then
-      if not ended_with_error(row) then return nil end
+      if row.kept == nil then return nil end -- it has not ended with an error
       by_code[row.error.code] = (by_code[row.error.code] or 0) + 1
       return row.id
     end

@@ -115,12 +115,8 @@ local function trust(options, cli)
   for _, one in ipairs(options.audience) do
     if not one:find '^%S+$' then cli.stop(2, '--audience ', one, ': write one name without spaces, and repeat the option for more') end
   end
-  local issuer = { options.issuer, table.concat(options.audience, ' '), claims, read_keys(options.keys, cli) }
-  if options.audience[2] or options['audience-claim'] or options.require or options.refuse then -- runtime 3 knows only the short form
-    issuer[5], issuer[6], issuer[7] = options['audience-claim'] or 'aud', read_conditions(options, 'require', cli),
-      read_conditions(options, 'refuse', cli)
-  end
-  return issuer
+  return { options.issuer, table.concat(options.audience, ' '), claims, read_keys(options.keys, cli), options['audience-claim'] or 'aud',
+    read_conditions(options, 'require', cli), read_conditions(options, 'refuse', cli) }
 end
 
 --- Describes a row of tidelock.users in one line.

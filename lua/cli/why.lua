@@ -58,7 +58,7 @@ end
 
 -- Ends the command because the past cannot be read. err: the cluster's error, if it gave one
 local function fail(options, cli, text, err, code)
-  if err and err.code ~= 'NOT_FOUND' and err.code ~= 'UNKNOWN_COMMAND' then cli.stop(call.refused(options, err, cli, true)) end
+  if err and err.code ~= 'NOT_FOUND' then cli.stop(call.refused(options, err, cli, true)) end
   if options.json then call.print_error(options, { code = code == 5 and 'NOT_FOUND' or 'FAILED', message = text, definite = true }, cli) end
   cli.stop(code or 1, options.json and '' or text)
 end

@@ -5,7 +5,7 @@ local client, sorted, wire = require 'tidelock.client', require 'internal.names'
 ---@field held boolean
 ---@field tasks table<string, table<string, integer>> by name, then by state
 ---@field flows { open: integer, failed: integer }
----@field outcomes? table<string, { late: integer, unknown: integer }> by name; from runtime 4 on, like `endings`
+---@field outcomes? table<string, { late: integer, unknown: integer }> by name
 ---@field endings? { error: integer, unhandled: integer } of the ended flows that are still kept
 
 local work = {}
@@ -135,7 +135,7 @@ function work.details(shown)
   elseif shown.kept == false then
     lines[#lines + 1] = 'its input and history are gone: it ended before runtime 8, was too large, or made room for newer ones'
   elseif shown.state == 'ended' then
-    lines[#lines + 1] = 'its input and history are gone: only a flow that can be reopened keeps them, from runtime 8 on'
+    lines[#lines + 1] = 'its input and history are gone: only a flow that can be reopened keeps them'
   end
   return lines
 end

@@ -4,7 +4,7 @@
 --   local kv, err = require 'internal.interface'.of(client, 'kv')
 --   kv.commands.set.args                  'key value:any [nx:flag] [ttl:ms]'; nil where it declares nothing
 --
--- It is read from the active code, so it works with older nodes. For code that only a newer version can load, the node describes it.
+-- It is read from the active code. For code that only a newer version can load, the node describes it.
 local deploy, schema, wire = require 'internal.deploy', require 'internal.schema', require 'tidelock.wire'
 local nearest = require 'internal.names'.nearest
 

@@ -1,6 +1,6 @@
 -- internal/review.lua: the review of a deploy: what it changes for stored data, and one list of warnings, for deploy, rehearse and dev.
 --
--- To add a warning, add a function to CHECKS, and its kind to lua/help/errors.md. Any request may fail, because the node is older or the
+-- To add a warning, add a function to CHECKS, and its kind to lua/help/errors.md. Any request may fail, for example if the
 -- deployer lacks a role.
 local constant_changes, deploy, escape = require 'internal.constant_changes', require 'internal.deploy', require 'internal.escape'
 local bytecode, stored_names = require 'tools.check.bytecode', require 'internal.stored_names'
@@ -44,20 +44,20 @@ function review:ask(what)
   return (self.client:raw('tidelock.code', wire.pack { self.built.mount, what }, { query = true, read = 'linearizable' }, true))
 end
 
---- Returns the service's item of tidelock.code: `rows`, and from version 0.8.0 on `variables`. It is empty if no node says.
+--- Returns the service's item of tidelock.code. It is empty if no node says.
 ---@return internal.listed
 function review:listed()
   self.item = self.item or deploy.listed(self.client, self.built.mount) or {}
   return self.item
 end
 
---- Reads which names the rows store. An older node makes other clients wait for that, so it is only asked if a warning depends on them.
+--- Reads which names the rows store, if a change or a warning depends on them.
 ---@param self internal.review
 ---@return string? names a packed list; nil: the rows were not read
----@return table<string, table<string, integer>>? uses the number of rows, by map and name; an older node does not count them
+---@return table<string, table<string, integer>>? uses the number of rows, by map and name
 local function read_rows(self)
-  local packed = self:listed().variables and (self.declared.names[1] or self.declared.depends_on_rows) and self:ask 'uses'
-  if not packed then return self.declared.depends_on_rows and self:ask 'names' or nil end
+  local packed = (self.declared.names[1] or self.declared.depends_on_rows) and self:ask 'uses'
+  if not packed then return nil end
   local uses, names = select(2, wire.unpack(packed)), {}
   for _, counts in pairs(uses) do
     for name in pairs(counts) do names[name] = true end
@@ -119,7 +119,7 @@ local function check_variables(self)
     if old.vars[name] == nil then table.insert(added, name) end
   end
   for _, name in ipairs(sorted(old.vars)) do
-    local stored = new.vars[name] == nil and self:listed().variables -- an older node does not say, so the variable may have a row
+    local stored = new.vars[name] == nil and self:listed().variables -- if no node says, the variable may have a row
     if new.vars[name] == nil and (not stored or stored[name]) then table.insert(dropped, name) end
   end
   if not dropped[1] then return end

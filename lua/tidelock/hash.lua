@@ -13,13 +13,13 @@ function hash.sha256(text) end
 ---@return string hex 16 digits
 function hash.xxh3(text) end
 
---- Returns the HMAC-SHA-256 of a text. A service needs runtime 4 for it.
+--- Returns the HMAC-SHA-256 of a text.
 ---@param key string
 ---@param text string
 ---@return string hex 64 digits
 function hash.hmac_sha256(key, text) end
 
---- Compares two strings, such as signatures, in a time that depends only on their lengths. A service needs runtime 4 for it.
+--- Compares two strings, such as signatures, in a time that depends only on their lengths.
 ---@param a string
 ---@param b string
 ---@return boolean

@@ -41,14 +41,6 @@ describe('tidelock check', function()
     end)
   end
 
-  it('names a call of a service\'s own query, which old versions could lose', function()
-    local status, said = check('--strict ' .. write('m.lua', [[return { name = 'm', version = 1,
-      commands = { pay = function(ctx) return ctx.call 'm.total' end, plain = function() end },
-      queries = { total = function(ctx) return ctx.call 'm.part' end, part = function() return 1 end } }]]))
-    assert.equal(0, status)
-    assert.matches('^note: commands.pay calls m.part, a query of its own service[^\n]*\nnote: commands.pay calls m.total[^\n]*\n$', said)
-  end)
-
   it('finds a hook that is defined as a command, or with a colon', function()
     local text = "local m = { name = 'm', version = 1, state = { rows = 'map' }, commands = { a = function() end } }\n"
       .. 'function %s(ctx, guest) ctx.db.rows:del(guest) end\nreturn m\n'

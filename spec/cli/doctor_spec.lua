@@ -1,12 +1,11 @@
 -- tidelock doctor: what it finds in the facts of nodes, and a real cluster.
-local P = require 'spec.support.processes'
+local P, pretty = require 'spec.support.processes', require 'pl.pretty'
 
 describe('tidelock doctor', function()
   -- Runs cli.doctor inside tidelock over made-up facts -> its findings, one a line
   local function find(p, change)
-    p:write('facts.lua', [[
-package.path = 'lua/?.lua;' .. package.path
-local doctor, sys = require 'cli.doctor', require 'tidelock.sys'
+    local facts = assert(loadstring([[
+local sys = { wall = os.time }
 local nodes, said, own, sum = {}, {}, { plain = false }, { writes = true }
 local function has(id, ...)
   for place, key in ipairs { ... } do said[id].metrics[('tidelock_cluster_key{sha256="%s"}'):format(key)] = place end
@@ -28,10 +27,12 @@ end
 for id, one in pairs(said) do
   local lines = { ('\ntidelock_time_seconds %.0f'):format(sys.wall()) }
   for name, value in pairs(one.metrics) do lines[#lines + 1] = name .. ' ' .. value end
-  nodes[id].problems = require 'cli.overview'.problems(nodes[id], table.concat(lines, '\n'))
+  nodes[id].problems = nodes[id].problems or require 'spec.support.problems_of'(nodes[id], table.concat(lines, '\n'))
 end
-for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.what) end
-]])
+return { nodes, said, own, sum }
+]]))()
+    local script = "for _, one in ipairs(require 'cli.doctor'.find(unpack %s)) do print(one.node, one.what) end"
+    p:write('facts.lua', script:format(pretty.write(facts)))
     return select(2, p:run('run ' .. p:path 'facts.lua'))
   end
 
@@ -41,8 +42,6 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
     for change, wanted in pairs {
       [''] = '',
       ['said[2].differs = said[2].differs - 1500'] = '2\tits clock is 1.5 s slow\n',
-      ['said[1].is_rounded, said[2].is_rounded, said[3].differs = true, true, said[3].differs - 4000'] = '',
-      ['said[1].is_rounded, said[3].differs = true, said[3].differs - 11000'] = '3\tits clock is 11.0 s slow\n',
       ['said[1].metrics.tidelock_log_sync_duration_seconds_sum = 5'] = '1\tthe disk takes 50 ms to make a write durable\n',
       ['said[3].metrics.tidelock_log_room_bytes = 2^20'] = '3\tthe disk has only 1 MiB left for the log\n',
       ['nodes[3].volume = { needed = 0, reserve = 2^40 - 2^21 }'] = '3\tthe disk has only 2 MiB left for the log\n',
@@ -64,7 +63,6 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
       ['waiting(300) nodes[1].work.s.tasks.mail.running = 1'] = '',
       ['waiting(300) said[1].metrics[ [[tidelock_tasks_held{mount="s"}]] ] = 1'] = '',
       ['waiting(300) nodes[1].leader = 0'] = '',
-      ['waiting(0) nodes[1].service.limits = { state_bytes = 10 }'] = '', -- runtime 3 does not report `room`
       ['waiting(0) nodes[1].work.s.stalled = true'] = '0\ttasks or flows of s are STALLED, because the state is full\n',
       ['nodes[1].members[2].complaint = "odd"'] = '',
       ['nodes[1].members[2].complaint, nodes[1].members[2].linked = "odd", false'] = '1\tthe link to node 2 is refused: odd\n',

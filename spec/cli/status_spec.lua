@@ -1,15 +1,22 @@
 -- The first line of `tidelock status`, and when `--wait` has waited enough: from answers of nodes, without nodes (lua/cli/overview.lua).
--- These answers have no list of problems, like those of older releases, so the real table derives it.
 package.path = './lua/?.lua;' .. package.path
-require('spec.support.core').load 'wire/problems.h'
 package.loaded['tidelock.wire'] = package.loaded['tidelock.wire'] or dofile 'src/package/client/tidelock/wire.lua'
 local overview, text = require 'cli.overview', require 'cli.status_text'
+local problems_of = require 'spec.support.problems_of'
+
+-- Cases change a status after making it, so its problems are derived when they are read.
+local WITH_PROBLEMS = { __index = function(one, key)
+  if key ~= 'problems' then return nil end
+  local facts = {}
+  for name, value in pairs(one) do facts[name] = value end
+  return problems_of(facts)
+end }
 
 -- Returns the status of node `id`: it follows node 1, unless `more` says otherwise.
 local function node(id, more)
   local one = { id = id, address = 'h:' .. id, voter = true, role = id == 1 and 'leader' or 'follower', leader = 1, term = 3, parked_at = 0 }
   for key, value in pairs(more or {}) do one[key] = value end
-  return one
+  return setmetatable(one, WITH_PROBLEMS)
 end
 
 local function down(id, more)
@@ -217,9 +224,10 @@ describe('the first line of status', function()
 
   it('is followed by who is in trouble, and the way out', function()
     assert.equal("node 2 (h:2): the node is parked at entry 7: odd; run tidelock rebuild 2 to give it the leader's state",
-      says { node(1), node(2, { parked_at = 7, parked_why = 'odd' }), node(3) }[2])
-    assert.not_matches('rebuild', says { node(1), node(2, { parked_at = 7 }), node(3, { parked_at = 7 }) }[2])
-    local too_old = node(2, { parked_at = 7, parked_for = 'other', parked_why = 'from here on a newer version of tidelock is needed' })
+      says { node(1), node(2, { parked_at = 7, parked_for = 'other', parked_why = 'odd' }), node(3) }[2])
+    local parked = { parked_at = 7, parked_for = 'other' }
+    assert.not_matches('rebuild', says { node(1), node(2, parked), node(3, parked) }[2])
+    local too_old = node(2, { parked_at = 7, parked_for = 'other', needs_upgrade = true })
     assert.matches('; upgrade it', says { node(1), too_old, node(3) }[2])
     assert.matches('--written-on', says { node(1), node(2, { parked_at = 7, parked_for = 'dialect' }), node(3) }[2], 1, true)
     assert.equal('node 2 (h:2) is refused: an older copy', says { node(1), down(2, { why = 'an older copy' }) }[2])
@@ -233,14 +241,6 @@ describe('the first line of status', function()
     assert.matches('TIDELOCK_LUA_BYTES_MAX %(tidelock help repair%)$', all { starved(1, 9), starved(2, 7) })
     assert.falsy(all { node(1), starved(2, 7) }:find 'skip')
     assert.falsy(all { node(1, { parked_at = 7, parked_for = 'other', parked_why = 'out of memory' }) }:find 'skip')
-  end)
-
-  it('offers that skip for nodes of version 0.1.0, too, which tell no cause', function()
-    local function old(id, why) return node(id, { parked_at = 7, parked_why = why }) end
-    local function all(list) return table.concat(says(list), '\n') end
-    local new = node(3, { parked_at = 7, parked_for = 'memory' })
-    assert.matches('TIDELOCK_LUA_BYTES_MAX.*tidelock skip 7', all { old(1, 'out of memory'), old(2, 'out of memory'), new })
-    assert.falsy(all { old(1, 'out of memory'), old(2, 'an entry of a newer kind'), new }:find 'skip')
   end)
 
   it('has no word that scripts look for in the rows', function()
@@ -324,10 +324,7 @@ describe('a member that only the command cannot reach', function()
     assert.is_false(summary({ hearing({}, { full = true }), node(2, { full = true }), down(3) }, true).writes)
   end)
 
-  it('counts beside a full voter if no leader says so, as in version 0.7.0', function()
-    local older = hearing()
-    for _, member in pairs(older.members) do member.full = nil end
-    assert.is_true(summary({ older, node(2, { full = true }), down(3) }, true).writes)
+  it('counts beside a full voter if no leader says so', function()
     local full = follower(true)
     full.full = true
     assert.is_true(summary({ down(1), full, down(3) }, true).writes)

@@ -101,8 +101,10 @@ end)
 
 -- Returns what the rows say about a status, which is a Lua table as text.
 local function problem(code, status)
-  local _, said = P.sh(([[%s run -e "for _, found in ipairs(require 'tools.native.problems'(%s)) do
-    if found.code == '%s' then print(found.severity, found.message, found.advice) end end" 2>&1]]):format(P.BIN, status, code))
+  local said = ''
+  for _, found in ipairs(require 'spec.support.problems_of'(assert(loadstring('return ' .. status))())) do
+    if found.code == code then said = said .. ('%s\t%s\t%s\n'):format(found.severity, found.message, found.advice) end
+  end
   return said
 end
 

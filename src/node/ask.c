@@ -241,9 +241,7 @@ static bool exchange(struct ask *ask, const char *name, struct slice argument)
         good = pack_skip(&reader, PACK_SKIP_DEPTH, &parts[i]) == STATUS_OK;
     if (!good)
         return fail_silent(ask, "it is stopping, or is not a tidelock node");
-    const struct slice code = pack_field_text(parts[2], "code");
-    /* A node of version 0.1.0 knows no tokens, and asks for none. */
-    if (code.size > 0 && !(slice_is(code, "UNKNOWN_COMMAND") && strcmp(name, "tidelock.auth") == 0))
+    if (pack_field_text(parts[2], "code").size > 0)
         return fail_with(ask, parts[2]);
     ask->value = parts[3];
     return true;

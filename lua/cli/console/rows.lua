@@ -37,7 +37,6 @@ local function need_page(console, name, range)
     console:refresh_quietly()
     local near = nearest(name, console.catalog:named 'maps')
     err.message = ('there is no map %s; %s'):format(name, near and 'did you mean ' .. near .. '?' or '`services` lists them, like kv.rows')
-  elseif err.code == 'UNKNOWN_COMMAND' then err.message = 'this node or its leader is of a version that cannot show rows: upgrade all nodes'
   elseif err.code == 'BAD_ARGS' then err.message = 'a key is a text, a number, a boolean, or a list of 1 to 16 of those: ["anna", 7]' end
   console:refuse(err, true)
 end

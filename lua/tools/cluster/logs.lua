@@ -12,7 +12,7 @@ logs.__index = logs
 
 ---@class ReportedLog
 ---@field last integer
----@field runs? integer[][] the first index and the term of the last runs of entries; nodes of version 0.3.0 report none
+---@field runs integer[][] the first index and the term of the last runs of entries
 ---@field commands? string[] of the last entries
 ---@field details? { [1]: integer, [2]: string }[] index and text, for some of those entries
 
@@ -23,7 +23,7 @@ function logs.new() return setmetatable({ nodes = {}, ids = {}, committed = 0 },
 ---@return integer? term
 local function term_at(log, index)
   local term
-  for _, run in ipairs(log.runs or {}) do term = run[1] <= index and run[2] or term end
+  for _, run in ipairs(log.runs) do term = run[1] <= index and run[2] or term end
   return term
 end
 
@@ -71,7 +71,7 @@ function logs:progress(event, has_frames)
     -- Older acknowledgements were handled before, and the follower may have lost its disk since.
     if node and node.term == from.term and match[2] > self.committed then extend(node, event, match[2]) end
   end
-  if not event.runs or from.leads and term_at(event, event.commit) == from.term then self.committed = math.max(self.committed, event.commit) end
+  if from.leads and term_at(event, event.commit) == from.term then self.committed = math.max(self.committed, event.commit) end
 end
 
 --- Takes a frame: a moment at which the reports of all running nodes are current.

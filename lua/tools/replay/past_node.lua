@@ -101,7 +101,6 @@ local function ask(self, name, args)
     return nil, ('NOT_FOUND: %s%s (tidelock help debugging)'):format(err.message,
       #client.list > 1 and ', but no other listed node gave it: start those that are down' or ': ask that one with --to')
   end
-  if err.code == 'UNKNOWN_COMMAND' then return nil, 'this node is of a version that does not tell its past: upgrade it, or use --data DIR' end
   return nil, err.code .. ': ' .. (err.message or '')
 end
 
