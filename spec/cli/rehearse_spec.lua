@@ -39,6 +39,12 @@ describe('tidelock rehearse', function()
     rehearse('kv=examples/kv_v2.lua', '--seeds none --json', 0, '"rows_after":{"cells":2500}', '"simulated":false', '"ok":true')
   end)
 
+  it('deploys under the newest runtime, also on the backup of an old release', function()
+    local file = p:write('samples.lua', [[return { name = 'samples', version = 2, edition = 2, queries = { get = function() end },
+      state = { values = 'map', numbered = 'map', unused = 'map' } }]])
+    p:says(('rehearse %s --from spec/fixtures/0.2.0/default.backup --seeds none'):format(file), 0, 'the deploy succeeds')
+  end)
+
   it('calls a function with a rule as an end user', function()
     rehearse(shop(2, [[shop.commands.mark = { allow = { role = 'staff' }, session = true, args = '', run = function(ctx)
       error(ctx.user:match '^dev' .. ' ' .. ctx.claims.role) end }]]), '--seeds 1..1', 1, 'dev staff')

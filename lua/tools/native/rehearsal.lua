@@ -37,9 +37,9 @@ function rehearsal.machine_of(world, id)
   return { m = C.replica_world_machine(world.w, id - 1) }
 end
 
-local kinds = { deploy = C.ENTRY_DEPLOY, migrate = C.ENTRY_MIGRATE }
+local kinds = { deploy = C.ENTRY_DEPLOY, migrate = C.ENTRY_MIGRATE, runtime = C.ENTRY_RUNTIME }
 
--- Applies the next entry, a 'deploy' or a 'migrate'. -> true, the packed answer; false, the packed error, the key for rehearsal.row; or nil,
+-- Applies the next entry, of one of these kinds. -> true, the packed answer; false, the packed error, the key for rehearsal.row; or nil,
 -- why the machine parked
 function rehearsal.apply(m, kind, term, stamp_ms, payload)
   local record, key, results = native.buffer(), native.buffer(), m.results
@@ -50,8 +50,15 @@ function rehearsal.apply(m, kind, term, stamp_ms, payload)
   local applied = C.rehearsal_apply(m.m, ffi.new('struct slice', { record.data, record.size }), results, key)
   C.buffer_close(record)
   if applied ~= entry.index then return nil, m:status().parked end
-  return results.list[0].ok, native.text(results.bytes), native.text(key)
+  return results.count == 0 or results.list[0].ok, native.text(results.bytes), native.text(key)
 end
+
+--- Switches the machine of a backup to the newest runtime, as the leader of a restored cluster does.
+---@param m table
+---@param head table of rehearsal.open
+---@return boolean? ok
+---@return string? why the machine parked
+function rehearsal.raise_runtime(m, head) return rehearsal.apply(m, 'runtime', head.term, head.stamp_ms, wire.pack(C.RUNTIME_NEWEST)) end
 
 local function unpacked(pack, ...)
   local out, arguments = native.buffer(), { ... }
