@@ -108,15 +108,10 @@ local function page_named(word)
   end
 end
 
--- These pages lose a tie, so that a typo gets the suggestion that released versions give.
-local LOSES_TIE = { api = true, concepts = true, status = true, tutorial = true }
-
 -- Returns the command or page whose name is most similar.
 local function similar(word, cli)
   local all = pages.topics()
-  for i = #all, 1, -1 do if LOSES_TIE[all[i]] then table.remove(all, i) end end
   for _, name in ipairs(cli.commands()) do all[#all + 1] = name end
-  for _, name in ipairs(pages.topics()) do all[#all + 1] = LOSES_TIE[name] and name or nil end
   return cli.nearest(word, all)
 end
 
@@ -169,8 +164,8 @@ end
 
 -- Returns the help of a command, a topic or a function. nil: there is none of this name.
 local function named_text(word, cli)
-  local topic, section = manual.find(word)
-  local text = section and section_text(section) or topic and page.text(pages.text(topic))
+  local topic = manual.find(word)
+  local text = topic and page.text(pages.text(topic))
   if manual.is_command(word) then return help.of(word, topic) .. (text and '\n' .. text or '') end
   return text or method_text(word, cli) or member_text(word, cli)
 end

@@ -73,35 +73,9 @@ for _, part in ipairs(manual.parts) do
   end
 end
 
---- Former topics, which released versions and their messages name, and where their text is now: PAGE or PAGE#ANCHOR.
+--- The pages of topics that replicated errors name. The text of those errors cannot change.
 ---@type table<string, string>
-manual.aliases = {
-  console = 'debugging#browse-rows-in-the-console',
-  debian = 'production#the-debian-package',
-  disks = 'repair',
-  incidents = 'trials#replay-an-incident',
-  logins = 'users#logins',
-  lua = 'clients#lua',
-  metrics = 'monitoring#metrics-and-alerts',
-  public = 'users#put-a-service-on-the-internet',
-  rewind = 'debugging',
-  scenarios = 'lab#write-a-scenario',
-  snapshots = 'backups',
-  state = 'services',
-  tracing = 'monitoring#tracing',
-}
-
---- Sections that released versions have on another page: by the former PAGE#ANCHOR, the page that has this anchor now.
----@type table<string, string>
-manual.moved = {
-  ['objects#give-a-class-to-plain-rows'] = 'api',
-  ['objects#what-constants-change'] = 'api',
-  ['services#change-a-constant'] = 'objects',
-  ['services#give-a-class-to-plain-rows'] = 'api',
-  ['sessions#queue-by-ticket'] = 'clients',
-  ['sessions#run-a-function-with-a-lock-or-as-the-leader'] = 'clients',
-  ['users#open-a-talk-to-its-audience'] = 'demos',
-}
+manual.aliases = { rewind = 'debugging', state = 'services' }
 
 ---@class cli.Section
 ---@field topic string its page
@@ -130,12 +104,12 @@ function manual.sections(topic)
   return sections
 end
 
---- Returns the section of a page that has this anchor, if any. A section that has moved comes from its present page.
+--- Returns the section of a page that has this anchor, if any.
 ---@param topic string
 ---@param anchor string
 ---@return cli.Section?
 function manual.section(topic, anchor)
-  for _, section in ipairs(manual.sections(manual.moved[topic .. '#' .. anchor] or topic)) do
+  for _, section in ipairs(manual.sections(topic)) do
     if section.anchor == anchor then return section end
   end
 end
@@ -143,21 +117,15 @@ end
 --- Finds a topic, which is the name of a page or an alias.
 ---@param name string
 ---@return string? topic the page that has it
----@return cli.Section? section if it is only a part of that page
 function manual.find(name)
-  if pages.text(name) then return name end
-  local topic, anchor = (manual.aliases[name] or ''):match '^([%l-]+)#?(.*)'
-  if topic and pages.text(topic) then return topic, manual.section(topic, anchor) end
+  local topic = manual.aliases[name] or name
+  return pages.text(topic) and topic or nil
 end
 
 --- Returns the Markdown of a topic, if there is one of this name.
 ---@param name string
 ---@return string?
-function manual.text(name)
-  local topic, section = manual.find(name)
-  if section then return section.text end
-  return topic and pages.text(topic)
-end
+function manual.text(name) return pages.text(manual.aliases[name] or name) end
 
 -- These commands are listed first, and others follow alphabetically. Of two that are equally close to a typo, the earlier one is suggested.
 local ORDER = [[dev start call query repl at watch status doctor members transfer deploy undeploy code snapshot backup restore rebuild

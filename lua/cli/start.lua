@@ -52,8 +52,9 @@ local function is_first_start(data) return not has_file(data, 'identity') and no
 local function read_config(path, options, cli)
   local chunk, why = text_file.load(path)
   if not chunk then cli.stop(78, '--config ', why) end
-  local undefined = {} -- only warned of: the node may have run with this file for long
-  setfenv(chunk, setmetatable({}, { __index = function(_, name) undefined[name] = true end }))
+  setfenv(chunk, setmetatable({}, { __index = function(_, name)
+    error(("%s is not defined; for text, write '%s'"):format(name, name), 0)
+  end }))
   debug.sethook(function() error('runs too long', 0) end, '', 1000000)
   local ok, config = pcall(chunk)
   debug.sethook()
@@ -83,10 +84,6 @@ local function read_config(path, options, cli)
       elseif type(value) == 'string' or type(value) == 'number' then options[name] = tostring(value)
       else cli.stop(78, '--config ', path, ': ', tostring(key), ' must be text or a number, as its flag takes it') end
     end
-  end
-  for _, name in ipairs(require 'internal.names'.sorted(undefined)) do
-    warn_in(options['log-format'])(("--config %s: warning: %s is not defined, so it sets nothing; for text, write '%s'")
-      :format(path, name, name))
   end
 end
 

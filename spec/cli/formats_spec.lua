@@ -57,10 +57,10 @@ describe('check of a format', function()
     p:says('check ' .. p:write('slip.lua', (COUNTS:gsub('view:maps', 'view:map'))), 1, "view has no 'map'")
   end)
 
-  it('notes an empty map that comes back as a list', function()
+  it('refuses an empty map that comes back as a list', function()
     local put = 'ctx.db[mount][name]:put('
     local lossy = "if json.encode(value) == '{}' then value = {} end "
-    p:says('check --strict ' .. changed('lossy', put, lossy .. put), 0, 'note: ', 'empty maps as values (tidelock help formats)')
+    p:says('check ' .. changed('lossy', put, lossy .. put), 1, 'empty maps as values (tidelock help formats)')
     assert.equal('', p:says('check ' .. changed('exact', put, lossy:gsub('= {}', "= json.decode '{}'") .. put), 0))
   end)
 

@@ -118,7 +118,7 @@ describe('the index of the manual', function()
       local manual, pages = require 'cli.manual', require 'tidelock.pages'
       for place in pairs(require 'cli.help_index'.terms) do
         local topic, anchor = place:match '^(.-)#(.*)'
-        if manual.moved[place] or not (topic and manual.section(topic, anchor) or pages.text(place)) then print(place) end
+        if not (topic and manual.section(topic, anchor) or pages.text(place)) then print(place) end
       end]])
     assert.equal('', p:says('run ' .. file, 0))
   end)

@@ -116,25 +116,9 @@ describe('tidelock help', function()
     assert.is_true(said:find '\n  %-%-nodes' < said:find 'tidelock start %-%-help')
   end)
 
-  it('leads from each former topic to a page, or to a section that exists', function()
-    check(80, [[
-      local manual = require 'cli.manual'
-      for alias, target in pairs(manual.aliases) do
-        local topic, section = manual.find(alias)
-        local found = section and topic .. '#' .. section.anchor or topic
-        if found ~= target and found ~= alias then print(alias, target) end
-      end]])
-    for alias in ('state console rewind logins public lua debian disks metrics tracing incidents scenarios snapshots'):gmatch '%S+' do
-      p:says('help ' .. alias, 0)
-    end
-  end)
-
-  it('prints a section that has moved under its former page too', function()
-    local places = p:says([[run -e "for place, topic in pairs(require 'cli.manual'.moved) do print(place, topic) end"]], 0)
-    assert.matches('#', places)
-    for former, anchor, topic in places:gmatch '(%S+)#(%S+)\t(%S+)' do
-      assert.equal(p:says(('help %s %s'):format(topic, anchor), 0, 'the whole page'), p:says(('help %s %s'):format(former, anchor), 0))
-    end
+  it('has the topics that replicated errors name', function()
+    assert.equal(first_line 'services', first_line 'state')
+    assert.equal(first_line 'debugging', first_line 'rewind')
   end)
 
   it('names the sections that a command declares', function()

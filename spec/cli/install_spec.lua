@@ -28,8 +28,7 @@ describe('an installed tree', function()
       'share/zsh/site-functions/_tidelock', 'share/fish/vendor_completions.d/tidelock.fish' } do
       assert.truthy(io.open(p:path('usr/' .. file)), file)
     end
-    local topics = [[for _, t in ipairs(require "tidelock.pages".topics()) do print(t) end
-      for alias in pairs(require "cli.manual".aliases) do print(alias) end]]
+    local topics = [[for _, t in ipairs(require "tidelock.pages".topics()) do print(t) end]]
     assert.equal(#lines_of(("%s run -e '%s' | sort -u"):format(P.BIN, topics)), #lines_of('ls ' .. p:path 'usr/share/man/man7'))
     assert.same({}, lines_of(('cd %s && groff -man -wall -K utf8 -T utf8 -Z man1/* man7/* 2>&1 > /dev/null'):format(p:path 'usr/share/man')))
     local page = select(2, P.sh(('groff -man -K utf8 -T ascii -P -c %s | sed "s/.\b//g"'):format(p:path 'usr/share/man/man1/tidelock.1')))

@@ -57,12 +57,16 @@ describe('c:step', function()
     assert.matches('"kind":"message"', p:read 'out':match '"text":"slow"}(.*)"step_end"')
   end)
 
-  it('only warns of slips, because 0.7.0 ignored a third argument', function()
-    run('sim', OPEN .. [[
-      c:step('a', function() print 'it ran' end, { fokus = 'nodes' })
-      c:step('b', nil, { focus = 'nodes lgos', speed = 2 })
-      c:step('c', nil, 5)]], 'it ran', 'unknown key fokus; there are focus, speed', 'no part lgos; there are nodes, logs, replicas',
-      'speed must be a number from 0.001 to 1', 'must be a table')
+  it("refuses invalid options at the script's line", function()
+    for given, text in pairs {
+      ["{ fokus = 'nodes' }"] = 'unknown key fokus; there are focus, speed',
+      ["{ focus = 'nodes lgos' }"] = 'focus has no part lgos; there are nodes, logs, replicas',
+      ['{ speed = 2 }'] = 'speed must be a number from 0.001 to 1',
+      ['5'] = 'the options must be a table',
+    } do
+      local file = p:write('talk.lua', OPEN .. ("c:step('a', nil, %s)"):format(given))
+      p:says('run --mode sim --seed 1 ' .. file, 1, 'talk.lua:2: step: ' .. text)
+    end
   end)
 
   it('slows a page while it runs', function()

@@ -140,7 +140,3 @@ end
 local dir = arg[1] or error('where to? tidelock run src/package/manual.lua DIR', 0)
 commands_page(dir)
 for _, topic in ipairs(pages.topics()) do topic_page(dir, topic) end
-for alias in pairs(manual.aliases) do
-  local topic = manual.find(alias)
-  if topic ~= alias then write(dir, 'tidelock-' .. alias .. '.7', { '.so man7/tidelock-' .. topic .. '.7' }) end
-end

@@ -1,4 +1,4 @@
--- /etc/tidelock/node.lua: how `systemctl start tidelock` starts the node of this machine. man tidelock-debian shows the steps.
+-- /etc/tidelock/node.lua: how `systemctl start tidelock` starts the node of this machine. man tidelock-production shows the steps.
 --
 -- Each key is an option of `tidelock start`, with _ in place of -. Remove the -- before it, and write your own value.
 return {

@@ -399,8 +399,8 @@ local function conclude(plan, is_asked)
   return text_of(plan, finding, runs or {}, bundles, objections), false, objection
 end
 
--- Whether the service needs a declaration other than those of the variables to which calls write. Services that lack only those have
--- passed --strict in released versions, and they may be correct, so they get a note.
+-- Whether the service needs a declaration other than those of the variables to which calls write. A service that lacks only those
+-- may be correct, so it gets a note.
 ---@param plan lint.plan as first_plan has returned it
 ---@return boolean?
 local function needs_unwritten(plan)

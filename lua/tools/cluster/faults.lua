@@ -82,7 +82,7 @@ function faults.steered()
 end
 
 --- Returns true if the links are encrypted, so the proxy sees neither senders nor frames. A click is then refused. A script only gets a
---- warning, because released scripts pass with such faults.
+--- warning, so that the same script runs with and without a key.
 ---@param c table
 ---@param sort string the faults, in the plural
 ---@return boolean

@@ -8,30 +8,35 @@ local FRAME_MS = 50 -- between the frames of a slow step, on the audience's cloc
 
 ---@param focus string|string[]
 ---@return string[]? parts nil if it names none
+---@return string? why a part is refused
 local function parts_of(focus)
   local words, parts = {}, {}
   for i, word in ipairs(type(focus) == 'table' and focus or { focus }) do words[i] = tostring(word) end
   for word in table.concat(words, ' '):gmatch '[^%s,]+' do
-    if (' ' .. PARTS .. ','):find(' ' .. word .. ',', 1, true) then parts[#parts + 1] = word
-    else options.warn(('step: focus has no part %s; there are %s'):format(word, PARTS)) end
+    if not (' ' .. PARTS .. ','):find(' ' .. word .. ',', 1, true) then
+      return nil, ('focus has no part %s; there are %s'):format(word, PARTS)
+    end
+    parts[#parts + 1] = word
   end
   return parts[1] and parts or nil
 end
 
---- Returns the valid options. A slip is only a warning, because scripts for 0.7.0 could pass anything as a third argument.
+--- Returns the options, or raises an error at the script's line.
 ---@param given any
 ---@return { focus: string[]?, speed: number? }
 local function read_options(given)
-  local is_object = type(given) == 'table' and getmetatable(given) -- such as a node, whose other fields are no slips
-  if is_object then given = { focus = rawget(given, 'focus'), speed = rawget(given, 'speed') } end
-  options.check('step', given, 'focus:any speed:any')
-  if type(given) ~= 'table' then return {} end
+  local function wrong(text) error('step: ' .. text, 4) end
+  if given == nil then return {} end
+  if type(given) ~= 'table' then wrong "the options must be a table, like { focus = 'nodes' }" end
+  local unknown = options.unknown(given, 'focus:any speed:any')
+  if unknown then wrong(unknown) end
   local speed = given.speed or nil
   if speed and not (type(speed) == 'number' and speed >= SPEED_MIN and speed <= 1) then
-    options.warn(('step: speed must be a number from %g to 1'):format(SPEED_MIN))
-    speed = nil
+    wrong(('speed must be a number from %g to 1'):format(SPEED_MIN))
   end
-  return { focus = given.focus and parts_of(given.focus) or nil, speed = speed }
+  local focus, why = parts_of(given.focus or {})
+  if why then wrong(why) end
+  return { focus = focus, speed = speed }
 end
 
 --- Returns a function that calls f at this speed, and marks its end in the recording, also after an error.

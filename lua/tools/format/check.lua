@@ -19,7 +19,7 @@ local function one_map(list, as_keys)
   return { sample = { maps = { rows = rows.pack(out) } } }
 end
 
----@return { [1]: string, [2]: table<string, format.mount>, is_note: boolean? }[] states with their titles, the simplest first
+---@return { [1]: string, [2]: table<string, format.mount> }[] states with their titles, the simplest first
 local function states()
   local bytes, many, deep = '', {}, { 'end' }
   for byte = 0, 255 do bytes = bytes .. string.char(byte) end
@@ -50,8 +50,7 @@ local function states()
     { 'many rows', one_map(many) },
     { 'long values', one_map { ('x'):rep(256), ('y'):rep(65536), ('long'):rep(70000) } },
     { 'the maps of tasks', { sample = { maps = { rows = {} }, tasks = true, flows = true } } },
-    -- This is only a note, so that the formats that earlier versions have accepted still pass.
-    { 'empty maps as values (tidelock help formats)', one_map { json.decode '{}', json.decode '{"map":{},"list":[]}' }, is_note = true },
+    { 'empty maps as values (tidelock help formats)', one_map { json.decode '{}', json.decode '{"map":{},"list":[]}' } },
   }
 end
 
@@ -126,7 +125,7 @@ function check.generated(format)
     if is_lossy_export(format, failure) then failure, note = nil, note or EXPORT_NOTE end
     local finding = failure and ('with %s, %s'):format(state[1], failure)
     if failure and i <= 2 and check.names_maps(format) and not is_misuse(failure) then return finding, true end
-    if failure and not state.is_note and (i == 1 or not is_refusal(files, failure)) then return finding, false end
+    if failure and (i == 1 or not is_refusal(files, failure)) then return finding, false end
     note = note or finding
   end
   return note, true

@@ -32,7 +32,7 @@ class Contents(TypedDict):
     version: str
     parts: list[Part]
     topics: dict[str, str]  # the summary of each
-    aliases: dict[str, str]  # the place of each former topic
+    aliases: dict[str, str]  # the page of each topic that replicated errors name
     terms: dict[str, str]  # by place, the words under which users look for it
     commands: dict[str, Command]
     demos: dict[str, str]  # the summary of each
