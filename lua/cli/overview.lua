@@ -28,7 +28,7 @@ function overview.lacks_room(node) return takes_none(node) and not (node.removed
 ---@return cli.problem[]
 function overview.problems(node)
   local problems = {}
-  for _, problem in ipairs(node.down and {} or node.problems) do
+  for _, problem in ipairs(node.problems or {}) do -- a node that is down has none
     problems[#problems + 1] = problem.code ~= 'cut_off' and problem or nil
   end
   return problems

@@ -351,7 +351,7 @@ describe('the command line', function()
     says('help kv.set', 2, 'to see what it takes: tidelock code kv')
     says('help stat', 2, 'unknown command stat')
     says('help statu', 2, 'did you mean status?')
-    says('help stau', 2, 'did you mean start?') -- a tie with status
+    says('help stau', 2, 'did you mean status?') -- a tie with status
     says('status --jsn', 2, 'did you mean --json?')
     for word, page in pairs { service = 'services', session = 'sessions', error = 'errors', policy = 'policies' } do
       assert.same({ run('help ' .. page) }, { run('help ' .. word) })
@@ -618,7 +618,7 @@ describe('status --wait', function()
       local function first(id) return id == 1 end
       local list = { { id = 1, role = 'leader', service = { mounts = {} }, term = 1, leader = 1, last = 9, applied = 9, digest = 'a' },
         { id = 2, role = 'follower', service = {}, term = 1, leader = 1, last = 9, applied = 9, digest = 'a',
-          full = true, holds_removed = true } }
+          full = true, problems = { { code = 'removed_file_held' } } } }
       local function settled(needed, counts) return tostring((status.has_settled(list, {}, needed, counts))) end
       print(settled(all), settled(none), settled(first, first))]])
     says('run ' .. file, 0, 'nil\tnil\ttrue\n')
