@@ -1,5 +1,5 @@
--- tidelock run spec/live/random_language.lua FROM TO RUNTIME [stable|show|send]: prints the result and cost of each seed's program.
--- The programs use what builds of LuaJIT differ in. `stable` omits those whose cost depended on the process in 0.3.0, which runs this, too.
+-- tidelock run spec/live/random_language.lua FROM TO RUNTIME [show|send]: prints the result and cost of each seed's program.
+-- The programs use what builds of LuaJIT differ in.
 -- `send` passes them to the cluster of spec/platform/generated.lua instead.
 local test, wire = require 'tidelock.test', require 'tidelock.wire'
 
@@ -25,8 +25,7 @@ local function constructor(depth)
   return '{ ' .. several(count, function(at)
     local key = draw(10) <= named and pick { '%s = ', '%s = ', "['%s'] = ", '%s' .. at .. ' = ' }:format(pick(NAMES))
       or draw(10) <= keyed and pick(KEYS) .. ' = ' or ''
-    local may_be_nil = arg[4] ~= 'stable' or named == 0 or at == count
-    return key .. (may_be_nil and draw(5) == 1 and pick { 'nil', '(nil)' } or depth < 2 and draw(20) == 1 and constructor(depth + 1)
+    return key .. (draw(5) == 1 and pick { 'nil', '(nil)' } or depth < 2 and draw(20) == 1 and constructor(depth + 1)
       or pick(VALUES))
   end, pick { ', ', ';\n' }) .. ' }'
 end
@@ -40,7 +39,7 @@ end
 
 local function tables()
   return ('local t, out = nil, {} for i = 1, 200 do t = %s end for k, v in pairs(t) do out[#out + 1] = { k, type(v) } end return out')
-    :format(arg[4] ~= 'stable' and draw(5) == 1 and overfull() or constructor(0))
+    :format(draw(5) == 1 and overfull() or constructor(0))
 end
 
 local function numbers()

@@ -1,15 +1,11 @@
 -- Generated programs give the same results and costs in fresh processes, and in the build that TIDELOCK_OTHER names.
--- Needs: 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0 0.11.0
+-- released_programs_spec.lua compares stored ones with the releases.
 local P = require 'spec.support.processes'
-local needs = require 'spec.support.needs'
-local releases = require 'spec.support.releases'
-local debian = require 'spec.support.debian'
 local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
 local FIRST, LAST = require 'spec.support.seeds'.range(1000)
 
-local function run(binary, runtime, dialect, mode)
-  local command = ('TIDELOCK_WRITTEN_ON=%s %s run spec/live/random_language.lua %d %d %d %s'):format(dialect, binary, FIRST, LAST, runtime,
-    mode or '')
+local function run(binary, runtime, dialect)
+  local command = ('TIDELOCK_WRITTEN_ON=%s %s run spec/live/random_language.lua %d %d %d'):format(dialect, binary, FIRST, LAST, runtime)
   local status, said = P.sh('(' .. command .. ' 2> /dev/null)')
   local lines = { command = command }
   for line in said:gmatch '[^\n]+' do lines[#lines + 1] = line end
@@ -42,17 +38,6 @@ describe('a generated program', function()
   for _, runtime in ipairs(other ~= P.BIN and { 1, 2, 4, 5, 6, 7 } or {}) do
     it('gives the same in the other build under runtime ' .. runtime, function()
       compare(run(P.BIN, runtime, 'debian12'), run(other, runtime, 'debian12'))
-    end)
-  end
-
-  it('gives under runtimes 2 and 3 what 0.3.0 gives #0.3.0', function()
-    for runtime = 2, 3 do compare(run(P.released '0.3.0', runtime, debian, 'stable'), run(P.BIN, runtime, debian, 'stable')) end
-  end)
-
-  for _, version in ipairs { unpack(needs.VERSIONS, 4) } do
-    local runtime = releases.RUNTIMES[version]
-    it(('gives under runtime %d what #%s gives'):format(runtime, version), function()
-      compare(run(P.released(version), runtime, debian), run(P.BIN, runtime, debian))
     end)
   end
 end)

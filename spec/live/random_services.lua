@@ -1,5 +1,5 @@
 -- tidelock run spec/live/random_services.lua FROM TO RUNTIME [show]: what services made at random (spec/support/programs.lua) do by these rules
--- (src/script/language/runtime.h), a line each: the answer, its cost and the state after it, or a hash of them. Version 0.1.0 runs this, too.
+-- (src/script/language/runtime.h), a line each: the answer, its cost and the state after it, or a hash of them.
 package.path = './?.lua;' .. package.path
 local programs = require 'spec.support.programs'
 local sys, test, wire = require 'tidelock.sys', require 'tidelock.test', require 'tidelock.wire'

@@ -1,16 +1,10 @@
 -- Backups that released versions wrote (spec/fixtures/make_backups.sh) restore whole: the same rows, and then the node takes writes.
 local P = require 'spec.support.processes'
 local json = require 'dkjson'
+local releases = require 'spec.support.releases'
 
 local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
 local JSONL = 'spec/fixtures/0.1.0/jsonl.lua'
-
--- The folders name the versions, so a release that lacks its backups fails here, and none has to be built.
-local VERSIONS = {}
-for name in select(2, P.sh 'ls -v spec/fixtures'):gmatch '%S+' do
-  if name:find '^%d+%.%d+%.%d+$' then table.insert(VERSIONS, name) end
-end
-assert(#VERSIONS >= 11, 'spec/fixtures lacks a release')
 
 -- What samples.fill writes, in key order. Text is compared because decoding could round a number, or confuse {} with [].
 local SAMPLES = {
@@ -65,7 +59,7 @@ local function stored_rows(options)
   return rows
 end
 
-for _, version in ipairs(VERSIONS) do describe('a backup of ' .. version, function()
+for _, version in ipairs(releases.VERSIONS) do describe('a backup of ' .. version, function()
   for _, format in ipairs { 'default', 'jsonl' } do
     it(('in the format %s restores every row, and takes a write under the newest runtime'):format(format), function()
       local backup = ('spec/fixtures/%s/%s.backup'):format(version, format)

@@ -2,17 +2,9 @@
 -- different entries. Node 3 lacks acknowledged writes, and only node 1 has a last write that was never acknowledged.
 -- Needs: tools
 local P = require 'spec.support.processes'
-local needs = require 'spec.support.needs'
+local releases = require 'spec.support.releases'
 
 local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
-
-local RECORDINGS = {
-  { folder = '0.1.0', debian = 'debian12' },
-  { folder = '0.2.0', debian = 'debian12' },
-  { folder = '0.3.0/debian12', debian = 'debian12' },
-  { folder = '0.3.0/debian13', debian = 'debian13' },
-}
-for _, version in ipairs { unpack(needs.VERSIONS, 4) } do table.insert(RECORDINGS, { folder = version }) end
 
 -- The directories hold their members' addresses, and other specs may use those ports.
 local has_namespaces = P.sh(P.APART .. 'ip link set lo up 2> /dev/null') == 0
@@ -31,7 +23,7 @@ local function open(recording, nodes)
   assert.not_matches('differs from the majority', logs)
 end
 
-for _, recording in ipairs(RECORDINGS) do
+for _, recording in ipairs(releases.RECORDINGS) do
   describe('a cluster of ' .. recording.folder .. ' with unequal log tails', function()
     it('keeps every acknowledged write, and reaches the newest runtime', function() open(recording, '123') end)
     it('serves with only the lagging node and the old leader', function() open(recording, '13') end)
