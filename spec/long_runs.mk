@@ -11,7 +11,7 @@ SEEDED_NEEDS := $(if $(filter new-seeds,$(MAKECMDGOALS)),busted $(shell sed -n '
                   $(wildcard $(addsuffix needs.txt,$(sort $(dir $(SEEDED_SPECS)))))))
 
 new-seeds: $(call provide,$(filter-out $(VERSIONS),$(SEEDED_NEEDS))) ## the simulator and the generated specs, with this version's seeds: MINUTES=20
-	@$(MAKE) -s all $(call usable_binaries_of,$(SEEDED_NEEDS))
+	@$(MAKE) -s all $(call released_binary,$(SEEDED_NEEDS))
 	@FULL= MODE=$(MODE) TIDELOCK_BUILD=$(BUILD) SEEDED_SPECS='$(SEEDED_SPECS)' \
 	  $(call suite,$(SEEDED_NEEDS)) seeds $(VERSION) $$(($(or $(MINUTES),20) * 60))
 

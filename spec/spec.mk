@@ -6,10 +6,10 @@
 BUSTED = luajit -joff $$(command -v busted) --lpath='./?.lua;./lua/?.lua' --helper=spec/support/helper.lua
 
 # $(call suite,GROUPS AND VERSIONS) runs the suite with only those. It starts make, so its recipes begin with +.
-suite = CLANG='$(CLANG)' MAKE='$(MAKE)' RELEASED_BINARIES='$(call usable_binaries_of,$(1))' \
+suite = CLANG='$(CLANG)' MAKE='$(MAKE)' RELEASED_BINARIES='$(call released_binary,$(1))' \
         SPEC_WITHOUT='$(filter-out $(1),$(TEST_GROUPS) $(FULL_GROUPS) $(VERSIONS))' MORE_NEEDS='$(MORE_NEEDS)' bash spec/support/suite.sh
-MORE_NEEDS = $(MORE_GROUPS) $(RECENT_VERSIONS)
-ALL_NEEDS  = $(TEST_GROUPS) $(if $(FULL),$(FULL_GROUPS) $(VERSIONS),$(RECENT_VERSIONS))
+MORE_NEEDS = $(MORE_GROUPS) $(VERSIONS)
+ALL_NEEDS  = $(TEST_GROUPS) $(VERSIONS) $(if $(FULL),$(FULL_GROUPS))
 
 quick: $(call provide,busted) ## the specs that start no real node, with few seeds: under three minutes
 	+@FULL= $(call suite,busted) quick
@@ -22,7 +22,7 @@ test: test-deps
 	+@WERROR=-Werror $(call suite,$(ALL_NEEDS)) whole
 else
 # If another goal installs all groups, this one waits for it, because two apt-get cannot run at the same time.
-test: $(if $(TESTING),test-deps,$(call provide,$(BASIC_GROUPS))) ## test this build on this machine, in minutes (FULL=1: everything, with older releases, proxies and long cases)
+test: $(if $(TESTING),test-deps,$(call provide,$(BASIC_GROUPS))) ## test this build on this machine, in minutes (FULL=1: everything, with proxies and long cases)
 	+@$(call suite,$(BASIC_GROUPS)) test
 
 test-more: test-deps | $(filter test,$(MAKECMDGOALS)) ## the rest of what a change must pass: sanitizers, linters, other clients, upgrades, slow files
@@ -38,9 +38,9 @@ ifneq ($(and $(TESTING),$(filter 0 no false,$(FULL))),)
 $(error FULL=$(FULL) would turn the full suite on: write FULL=1, or leave it out)
 endif
 
-# This check precedes the installation of packages. A clone that has the first release has the later ones too.
+# This check precedes the installation of packages.
 ifneq ($(filter test test-more,$(TESTING))$(filter lint fmt $(if $(CHECKERS),tidy),$(MAKECMDGOALS)),)
-ifeq ($(shell git cat-file -t $(firstword $(RELEASED)) 2> /dev/null),)
+ifeq ($(HAS_HISTORY),)
 $(error this target needs git and the history of tidelock. Run it in a full clone that you own, or run `git fetch --unshallow` \
   in a shallow one. A plain `make test` needs no history)
 endif
@@ -65,7 +65,7 @@ SPEC_NEEDS := $(if $(SPEC)$(filter spec,$(MAKECMDGOALS)),$(shell sed -n 's/^-- N
 
 # A second make builds, because the packages that the first installs decide whether the binary has the lab.
 spec: $(call provide,busted $(filter-out $(VERSIONS),$(SPEC_NEEDS))) ## run specs: make spec SPEC=spec/unit/x_spec.lua [MODE=asan]
-	@$(MAKE) -s $(if $(filter-out spec/unit% spec/paper% spec/lua% spec/fault%,$(SPECS)),all,core) $(call usable_binaries_of,$(SPEC_NEEDS))
+	@$(MAKE) -s $(if $(filter-out spec/unit% spec/paper% spec/lua% spec/fault%,$(SPECS)),all,core) $(call released_binary,$(SPEC_NEEDS))
 	@$(RUN_SPEC) $(SPECS)
 
 golden: ## rewrite the expected transcripts of spec/scenario; review the diff

@@ -88,12 +88,12 @@ bench-data: $(PROGRAM) ## import and export: the time, the client's memory, and 
 bench-durable: $(PROGRAM) build/.trace-deps ## trace the disk (as root): each write is durable on a majority before it is answered
 	@$(RUN_BENCH) spec/bench/durable.lua
 
-# The releases that specs run are not optimized. These have their own flags, and this build's compiler.
+# The release that specs run is not optimized. These have their own flags, and this build's compiler.
 build/optimized/%/tidelock: spec/bench/bench.mk | deps
 	@echo "BUILD $@"
 	@sh spec/support/build_release.sh $* $@ $(MAKE) $(subst -O0 -g0,,$(RELEASED_FLAGS))
 
-BASELINES ?= build/optimized/$(lastword $(RELEASED))/tidelock
+BASELINES ?= build/optimized/$(RELEASED)/tidelock
 
 bench-instructions: $(PROGRAM) $(LOADGEN) $(BASELINES) build/.valgrind-deps ## instructions per request, beside the last release (BASELINES="BINARY ...")
 	@$(RUN_BENCH) spec/bench/instructions.lua $(LOADGEN) $(BASELINES)

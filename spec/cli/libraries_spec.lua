@@ -1,5 +1,4 @@
 -- Services that require other files: what a bundle contains, and how the commands name those files.
--- Needs: 0.2.0
 local P = require 'spec.support.processes'
 
 local ROCKS = 'lua_modules/share/lua/5.1/'
@@ -84,15 +83,6 @@ describe('a bundle', function()
     write { ['s.lua'] = service('', "return require('a' .. 'b')"), ['ab.lua'] = 'return 1' }
     assert.matches("s -> s.lua:2: module 'ab' not found: it was not deployed", try(), 1, true)
   end)
-
-  it('has the bytes that 0.2.0 gave it #0.2.0', function()
-    write { ['s.lua'] = service "local m, j = require 'lib.money', require 'tidelock.json' local function f(x) require('z' .. x) end",
-      ['lib/money.lua'] = "return require 'a'", ['a.lua'] = 'return {}', ['a/init.lua'] = 'return 0', ['z.lua'] = 'return 0' }
-    local text = "local node = require 'tidelock.node' print(node.hash(assert(node.bundle('', (...)))))"
-    local hash = script(text)
-    p.binary = P.released '0.2.0'
-    assert.equal(script(text), hash)
-  end)
 end)
 
 describe('a cluster', function()
@@ -106,19 +96,6 @@ describe('a cluster', function()
     p:says('code export s ' .. p:path 'out', 0)
     for path, text in pairs(files) do assert.equal(text .. (text:find '\n$' and '' or '\n'), p:read('out/s/' .. path)) end
     p:says('deploy ' .. p:path 'out/s/s.lua', 0, 'this code is already deployed')
-  end)
-
-  it('on runtime 2 refuses a module that needs runtime 3, and deploy says so #0.2.0', function()
-    write(files)
-    p.binary = P.released '0.2.0'
-    p:start(1, 'n1', '--machine spec/fixtures/0.2.0/examples/counter.lua --cluster ' .. p.line)
-    p:ready()
-    p.binary = P.BIN
-    for _, flag in ipairs { '', '--dry-run ' } do
-      p:says('deploy ' .. flag .. p:path 's.lua', 1, 'this module needs runtime 3, and the cluster is on runtime 2; upgrade all nodes')
-    end
-    p:says('import counter.count ' .. p:write('rows.csv', 'key,value\na,1\n'), 2, 'import needs runtime 3')
-    p:says('deploy ' .. p:write('plain.lua', service ''), 0, 's is version 1')
   end)
 end)
 

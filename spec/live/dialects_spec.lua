@@ -18,7 +18,9 @@ end
 
 -- A node that has computed a wrong state can repair itself from the leader, and then only its log shows the fault.
 local function has_computed_its_state(name)
-  for _, text in ipairs { 'differs from the majority', 'parked', "leader's state" } do assert.not_matches(text, p:read(name .. '.log'), 1, true) end
+  for _, text in ipairs { 'differs from the majority', 'parked', "leader's state" } do
+    assert.not_matches(text, p:read(name .. '.log'), 1, true)
+  end
 end
 
 for _, debian in ipairs { 'debian12', 'debian13' } do describe('a log of 0.3.0 from ' .. debian, function()

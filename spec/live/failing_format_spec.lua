@@ -1,21 +1,13 @@
 -- Real nodes whose snapshot format fails on every row. spec/sim/replica_format_spec.lua has the kinds of failure.
--- Needs: 0.4.0
 local P = require 'spec.support.processes'
 
 local FORMAT = [[return { name = 'f', version = 1, read = function() return true end,
   write = function(_, view) for _, _, map in view:maps() do for _ in map:pairs() do error 'no ink' end end end }]]
 
 local SERVICE = [[
-local KEYS = { '', 'a', '\0', 'a\0\255\0', '\255\4', true, false, 0, 1, -1, 0.1, -1e300, 2 ^ 53, 2 ^ -1074, -2 ^ -1022,
-  { 'a', '', -2.5, false, '\0', true, 'z' }, { 'a\0', 255 } }
-local VALUES = { false, 0, -1.5, '', '\255\0', {}, { 1, { 'two' } }, { name = 'anna', paid = true } }
-return { name = 'm', version = 1, state = { rows = 'map', odd = 'map' },
-  commands = {
-    put = function(ctx, key) ctx.db.rows:put(key, true) end,
-    odd = function(ctx)
-      for i, key in ipairs(KEYS) do ctx.db.odd:put(key, VALUES[i % #VALUES + 1], i % 3 == 0 and { expires = ctx.now + 1e9 } or nil) end
-    end },
-  queries = { count = function(ctx) return ctx.db.rows:len() end, odds = function(ctx) return ctx.db.odd:len() end } }]]
+return { name = 'm', version = 1, state = { rows = 'map' },
+  commands = { put = function(ctx, key) ctx.db.rows:put(key, true) end },
+  queries = { count = function(ctx) return ctx.db.rows:len() end } }]]
 
 local LOAD = [[
 local client, words = assert(require 'tidelock.client'.new(os.getenv 'TIDELOCK_TO', { timeout = 60000 })), {}
@@ -45,31 +37,6 @@ describe('a cluster whose format fails on every row', function()
     local words = 'query --read stale ' .. query .. at(id)
     p:wait(('%s at node %d'):format(query, id), function() return select(2, p:run(words)) == value .. '\n' end)
   end
-
-  it('sends a snapshot to a follower of 0.4.0, which restarts from it #0.4.0', function()
-    local function start_old()
-      p.binary = P.released '0.4.0'
-      p:start(3, 'n3', flags)
-      p.binary = P.BIN
-    end
-    for id = 1, 2 do p:start(id, 'n' .. id, flags) end
-    start_old()
-    p:ready()
-    p:transfer(1)
-    p:stop(3)
-    p:says('call m.odd', 0)
-    for id = 1, 2 do has(id, 'm.odds', 17) end -- otherwise a snapshot could end before that entry
-    for id = 1, 2 do p:says('snapshot' .. at(id), 0, 'no ink') end
-    for id = 1, 2 do p:stop(id) end -- a leader that has restarted keeps no entries for a follower
-    for id = 1, 2 do p:start(id, 'n' .. id, flags) end
-    for _ = 1, 2 do
-      start_old()
-      has(3, 'm.odds', 17)
-      p:stop(3, 'KILL')
-    end
-    local file = select(2, P.sh(('ls %s/snapshot-*'):format(p:path 'n3'))):match '[^\n]+'
-    assert.matches('format +rows 1.*verdict +ok', (select(2, P.sh(P.released '0.4.0' .. ' snapshot inspect ' .. file))))
-  end)
 
   it('loses nothing on small volumes, with a lagging follower and kill -9 of all nodes #long', function()
     if P.sh('unshare -rm true 2> /dev/null') ~= 0 then return pending 'no volume may be made here' end

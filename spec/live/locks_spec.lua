@@ -1,7 +1,6 @@
 -- The queue of examples/lock.lua, with the JavaScript and Python clients at real nodes. The cases are in locks/.
 -- Needs: python node npm
 local P = require 'spec.support.processes'
-local needs = require 'spec.support.needs'
 local npm = require 'spec.support.npm'
 
 local VERSION_3, VERSION_4 = 'spec/fixtures/0.5.0/examples/lock.lua', 'examples/lock.lua'
@@ -22,10 +21,10 @@ describe('a lock', function()
   end
   after_each(function() p:close() end)
 
-  local function run(language, case, root)
+  local function run(language, case)
     local program = language == 'JavaScript' and 'node spec/live/locks/cases.mjs' or '/usr/bin/python3 -B -W error spec/live/locks/cases.py'
-    succeeds(('TIDELOCK_TO=%s PYTHONPATH=%s/src/package/python timeout 100 %s %s %s %s')
-      :format(table.concat(addresses, ','), root or '.', program, case, p.dir, table.concat(pids, ' ')))
+    succeeds(('TIDELOCK_TO=%s PYTHONPATH=src/package/python timeout 100 %s %s %s %s')
+      :format(table.concat(addresses, ','), program, case, p.dir, table.concat(pids, ' ')))
   end
 
   for _, language in ipairs { 'JavaScript', 'Python' } do
@@ -47,13 +46,6 @@ describe('a lock', function()
     it('of version 3 serves this client without tickets, in ' .. language, function()
       start(1, VERSION_3)
       run(language, 'plain')
-    end)
-
-    it('serves the client of 0.5.0, in ' .. language .. ' #history', function()
-      start(1, VERSION_4)
-      succeeds(('git archive %s src/web src/package | tar -xC %s && cd %s && sh src/package/join_client.sh > client.mjs')
-        :format(needs.COMMITS['0.5.0'], p.dir, p.dir))
-      run(language, 'plain', p.dir)
     end)
   end
 

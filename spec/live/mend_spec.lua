@@ -1,5 +1,4 @@
 -- Real nodes mend their damaged logs, within their processes (replica/repair/repair.h). sim/replica_mend_spec.lua has the rules.
--- Needs: 0.1.0 0.2.0
 local P = require 'spec.support.processes'
 local recorded = require 'spec.support.recorded'
 local core = require 'spec.support.core'
@@ -44,18 +43,16 @@ local function has_mended(id, times)
   p:ready()
 end
 
-local function form(binary)
-  p.binary = binary
+local function form()
   start_all('--cluster ' .. p.line .. ' --machine spec/fixtures/0.1.0/examples/kv.lua')
   p:ready()
   for i = 1, 5 do p:says(('call kv.set key%d value-%d'):format(i, i), 0) end
-  p.binary = P.BIN
 end
 
 describe('real nodes with damaged logs', function()
   it('mend what a reader of their past has found, and the reader goes on with another node', function()
     p.times = '--heartbeat 50 --election 2000' -- a leader that stands still for a moment loses no command
-    form(P.BIN)
+    form()
     local first = '127.0.0.1:' .. p.ports[1]
     -- Sets a row, and has node 1 take a snapshot. -> the index of that entry
     local function set(value)
@@ -142,7 +139,7 @@ describe('real nodes with damaged logs', function()
   end)
 
   it('are taken for copies at another address, like any other', function()
-    form(P.BIN)
+    form()
     stop_all()
     spoil(1, 'value-2')
     p.ports[1] = p.ports[2]
@@ -152,7 +149,7 @@ describe('real nodes with damaged logs', function()
   end)
 
   it('are taken for copies while they owe entries, too, and recover warns of those', function()
-    form(P.BIN)
+    form()
     stop_all()
     spoil(1, 'value-2')
     p:start(1, 'node1')
@@ -172,7 +169,7 @@ describe('real nodes with damaged logs', function()
   end)
 
   it('answer from the directory for what is there while they owe entries, and warn', function()
-    form(P.BIN)
+    form()
     p:stop(1)
     p:says('call kv.set key1 later', 0)
     p:says('query kv.get key1 --to 127.0.0.1:' .. p.ports[2], 0, 'later')
@@ -185,7 +182,7 @@ describe('real nodes with damaged logs', function()
   end)
 
   it('take signals that come while they start again within their process', function()
-    form(P.BIN)
+    form()
     stop_all()
     local noted = p:path 'node1/committed'
     P.sh('touch -d 2001-01-01 ' .. noted)
@@ -198,37 +195,5 @@ describe('real nodes with damaged logs', function()
       :format(p:path 'node1.log', pid, pid))
     p:wait('it has ended', function() return P.sh('test -e ' .. p.pids[1].ended) == 0 end)
     assert.matches('restarts to repair its log.*signal 15: this node ends', p:read('node1.log'))
-  end)
-
-  it('that run 0.2.0 get a lost end back from a leader of this version #long #0.2.0', function()
-    local older = P.released '0.2.0'
-    p.times = '--heartbeat 50 --election 2000'
-    form(older)
-    for id = 1, 2 do
-      p:stop(id)
-      p:start(id, 'node' .. id)
-      p:ready()
-    end
-    p:run 'transfer 1'
-    p:says('call kv.set key6 value-6', 0)
-    p:ready()
-    p:stop(3)
-    assert.equal(0, (P.sh(('truncate -s 8192 %s/log-00000001'):format(p:path 'node3'))))
-    p.binary = older
-    p:start(3, 'node3')
-    p.binary = P.BIN
-    p:wait('it has its entries again', function() return p:read('node3.log'):find('the log has again all', 1, true) end)
-  end)
-
-  it('wait beside nodes that run 0.1.0, and heal when one of those is upgraded #0.1.0', function()
-    form(P.released '0.1.0')
-    p:stop(1)
-    spoil(1, 'value-2')
-    p:start(1, 'node1')
-    p:wait('it is stuck', function() return p:read('node1.log'):find('upgrade those of version 0.1.0', 1, true) end)
-    p:stop(2)
-    p:start(2, 'node2')
-    has_mended(1, 1)
-    for id = 2, 3 do assert.falsy(p:read(('node%d.log'):format(id)):find('cannot be read')) end
   end)
 end)

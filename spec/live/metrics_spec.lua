@@ -1,5 +1,5 @@
 -- GET /metrics at real nodes: the text format by its own rules, and that the numbers are true.
--- Needs: 0.7.0 0.11.0 promtool
+-- Needs: 0.11.0 promtool
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
 
@@ -121,19 +121,17 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
     end
   end)
 
-  for _, version in ipairs { '0.7.0', needs.LATEST } do
-    it('include those of #' .. version .. ' with their types', function()
-      local old = P.new(1)
-      finally(function() old:close() end)
-      old.binary = P.released(version)
-      old:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. old.line)
-      old:ready()
-      local _, released = read(select(2, P.sh(('curl -s http://127.0.0.1:%d/metrics'):format(old.ports[1]))))
-      local _, kinds = read((ask(1)))
-      assert.equal('gauge', released.tidelock_last_index)
-      for name, kind in pairs(released) do assert.equal(kind, kinds[name], name) end
-    end)
-  end
+  it('include those of #' .. needs.LATEST .. ' with their types', function()
+    local old = P.new(1)
+    finally(function() old:close() end)
+    old.binary = P.released(needs.LATEST)
+    old:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. old.line)
+    old:ready()
+    local _, released = read(select(2, P.sh(('curl -s http://127.0.0.1:%d/metrics'):format(old.ports[1]))))
+    local _, kinds = read((ask(1)))
+    assert.equal('gauge', released.tidelock_last_index)
+    for name, kind in pairs(released) do assert.equal(kind, kinds[name], name) end
+  end)
 
   it('have the alerts of 0.3.0, whose names operators use in routes and silences', function()
     local rules = io.open('examples/alerts.yml'):read '*a'

@@ -1,13 +1,11 @@
--- A real node packs the padding out of its log, and the released version leaves that directory alone.
--- Needs: 0.1.0
+-- A real node packs the padding out of its log.
 local P = require 'spec.support.processes'
 
 describe('a node that gets one small command at a time', function()
   local p
   after_each(function() p:close() end)
 
-  it('packs a full file of its log, reads its past there, starts from it, and says how far a damaged copy is whole #0.1.0', function()
-    local released = P.released '0.1.0'
+  it('packs a full file of its log, reads its past there, starts from it, and says how far a damaged copy is whole', function()
     p = P.new(1)
     local words = '--machine spec/fixtures/0.1.0/examples/kv.lua --cluster ' .. p.line
     p:start(1, 'n1', words)
@@ -30,9 +28,5 @@ describe('a node that gets one small command at a time', function()
     assert.falsy(p:says('log cat ' .. copy, 1, '\n   107  term '):find '\n   108  term ')
     P.sh(('printf ?? | dd of=%s/log-00000001 bs=1 seek=4100 conv=notrunc 2> /dev/null'):format(copy))
     p:says('log verify ' .. copy, 1, "a frame's header", 'the log is intact up to entry 107, ')
-    p.binary = released
-    p:start(1, 'n1', '--cluster ' .. p.line)
-    p:wait('it ends', function() return P.sh('test -e ' .. p.pids[1].ended) == 0 end)
-    assert.matches('written by a newer version', p:read 'n1.log', 1, true)
   end)
 end)

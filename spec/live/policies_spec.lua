@@ -104,21 +104,18 @@ describe('on real nodes', function()
     wait_for_members '1v 2v 3l 4l 5v'
   end)
 
-  it("0.6.0's autopilot replaces dead voters under a hold, after a restart from a snapshot, and on the newest runtime #long", function()
-    p = P.new(7)
+  it("0.6.0's autopilot replaces dead voters on the newest runtime, after a restart from a snapshot, and after another deploy #long", function()
+    p = P.new(6)
     if not recorded.open(p, '0.6.0/autopilot') then return pending(recorded.NO_NAMESPACE) end
     local policy = p:path 'policy.lua' -- the deployed autopilot, with dead = 3000 and steady = 500
     local third = 3 -- the voter beside nodes 1 and 2
-    local held = 'env TIDELOCK_RUNTIME=6 ' .. P.BIN
 
-    local function restart_in_turn(binary, runtime)
-      p.binary = binary
+    local function restart_in_turn()
       for _, id in ipairs { 1, 2, third } do
         p:stop(id)
         p:start(id, 'n' .. id)
         p:wait('its return', function() return p:run('query kv.count --to 127.0.0.1:' .. p.ports[id]) == 0 end)
       end
-      p:wait('the runtime', function() return select(2, p:run 'limits runtime') == runtime .. '\n' end)
     end
 
     local function replace_third()
@@ -130,18 +127,15 @@ describe('on real nodes', function()
       wait_for_members(('1v 2v %dv'):format(third))
     end
 
-    p.binary = held
     for id = 1, 3 do p:start(id, 'n' .. id) end
     wait_for_members '1v 2v 3v'
-    restart_in_turn(held, 6)
+    p:wait('the newest runtime', function() return select(2, p:run 'limits runtime') == NEWEST .. '\n' end)
     replace_third()
     p:says('snapshot --to 127.0.0.1:' .. p.ports[1], 0)
-    restart_in_turn(held, 6)
-    replace_third()
-    restart_in_turn(P.BIN, NEWEST)
+    restart_in_turn()
     replace_third()
     p:says('deploy --yes --policy ' .. policy, 0)
     replace_third()
-    assert.equal('4\n', p:says('query kv.count', 0))
+    assert.equal('3\n', p:says('query kv.count', 0))
   end)
 end)

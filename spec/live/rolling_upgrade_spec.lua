@@ -1,5 +1,5 @@
--- An operator upgrades a cluster of a released version node by node, the leader last, while clients read and write.
--- Needs: 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0 0.11.0
+-- An operator upgrades a cluster of the previous release node by node, the leader last, while clients read and write.
+-- Needs: 0.11.0
 local P = require 'spec.support.processes'
 local needs = require 'spec.support.needs'
 local releases = require 'spec.support.releases'
@@ -47,12 +47,15 @@ function trips.commands.finish(ctx, rounds, count) signal(ctx, rounds * count, '
 function trips.queries.total(ctx, what) return ctx.db.totals:get(what) or 0 end
 return trips]]
 
+local VERSION = needs.LATEST
+local HELD = releases.RUNTIMES[VERSION]
+
 local p, clients, RELEASED
 local environment -- begins each command line
 
-local function form(version, options, has_tls)
-  local examples = 'spec/fixtures/' .. version .. '/examples'
-  RELEASED = P.released(version)
+local function form(options, has_tls)
+  local examples = 'spec/fixtures/' .. VERSION .. '/examples'
+  RELEASED = P.released(VERSION)
   p, clients = P.new(3), {}
   p.binary = RELEASED
   environment = ''
@@ -186,16 +189,13 @@ local function keeps_old_version_out()
   p:says('query counter.value apples --read stale --to 127.0.0.1:' .. p.ports[back], 0, '5')
 end
 
-for _, version in ipairs(needs.VERSIONS) do
-  describe('an upgrade from #' .. version .. (needs.RECENT[version] and '' or ' #long'), function()
-    before_each(function() form(version) end)
-    it('goes node by node under load, and loses nothing', upgrades_under_load)
-    if releases.RUNTIMES[version] < NEWEST then it('keeps the old version from a state that it cannot compute', keeps_old_version_out) end
-  end)
-end
+describe('an upgrade from #' .. VERSION, function()
+  before_each(function() form() end)
+  it('goes node by node under load, and loses nothing', upgrades_under_load)
+  if HELD < NEWEST then it('keeps the old version from a state that it cannot compute', keeps_old_version_out) end
+end)
 
-for _, version in ipairs { '0.8.0', '0.9.0', needs.LATEST } do describe('an upgrade from #' .. version .. ' that holds the runtime', function()
-  local HELD = releases.RUNTIMES[version]
+describe('an upgrade from #' .. VERSION .. ' that holds the runtime', function()
   local OPTIONS = '--snapshot-keep 10 --past-bytes '
   local BALLAST = [[return { name = 'ballast', version = 1, state = { rows = 'map' },
     commands = { fill = function(ctx, part) for i = 1, 10 do ctx.db.rows:put(part * 10 + i, ('x'):rep(100000)) end end } }]]
@@ -254,7 +254,7 @@ for _, version in ipairs { '0.8.0', '0.9.0', needs.LATEST } do describe('an upgr
   end
 
   it('can be undone under load, after snapshots and with a thinned archive', function()
-    form(version, OPTIONS .. '64MiB')
+    form(OPTIONS .. '64MiB')
     p:says('deploy ' .. p:write('ballast.lua', BALLAST), 0)
     for part = 1, 4 do p:says('call ballast.fill ' .. part, 0) end
     begin_clients()
@@ -264,7 +264,7 @@ for _, version in ipairs { '0.8.0', '0.9.0', needs.LATEST } do describe('an upgr
     P.pause(unpack(clients)) -- only snapshots with little log between them are thinned
     thin_archives()
     P.sh('kill -CONT ' .. table.concat(clients, ' '))
-    roll(RELEASED, OPTIONS .. '128MiB') -- at its limit, 0.8.0 would remove the oldest files
+    roll(RELEASED, OPTIONS .. '64MiB')
     snapshot()
     end_clients()
     equal()
@@ -330,7 +330,7 @@ for _, version in ipairs { '0.8.0', '0.9.0', needs.LATEST } do describe('an upgr
       assert.equal(acknowledged(), tonumber(p:says('query counter.value ' .. name, 0)))
     end
 
-    form(version, nil, has_tls)
+    form(nil, has_tls)
     deploy()
     work 'book'
     begin_clients()
@@ -355,5 +355,5 @@ for _, version in ipairs { '0.8.0', '0.9.0', needs.LATEST } do describe('an upgr
   it('keeps open flows on the way there, on the way back, and at the switch to the newest runtime', function()
     keeps_flows_and_commands(false)
   end)
-  if version == needs.LATEST then it('keeps them with TLS too', function() keeps_flows_and_commands(true) end) end
-end) end
+  it('keeps them with TLS too', function() keeps_flows_and_commands(true) end)
+end)

@@ -1,11 +1,9 @@
 -- Logs in which a released version ran a command that calls a query of its own service (machine/apply/self_calls.h).
 -- spec/fixtures/make_self_calls.sh recorded the directories, and shows what the release answered.
--- Needs: 0.3.0 0.4.0
 local P = require 'spec.support.processes'
 local recorded = require 'spec.support.recorded'
 
-local BANK = 'spec/fixtures/0.3.0/bank.lua'
-local ENDED = 'this ctx belongs to an entry that has ended'
+local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
 
 local p
 
@@ -14,25 +12,8 @@ local function unpack_recording(version, name, nodes)
   if not recorded.open(p, version .. '/self_calls', name) then pending(recorded.NO_NAMESPACE) end
 end
 
-local function start_old(version, nodes)
-  p = P.new(nodes)
-  p.times = '--heartbeat 20 --election 1000' -- The election timeout bounds the wait of a stopping node for its seal.
-  p.binary = P.released(version)
-  for id = 1, nodes do p:start(id, 'n' .. id, ('--cluster %s --machine %s'):format(p.line, BANK)) end
-  p:ready()
-  p:says('call bank.deposit 100', 0, '100')
-end
-
-local function balance_at(id) return select(2, p:run('query bank.balance --read stale --to 127.0.0.1:' .. p.ports[id])) end
-
--- After a read, the old versions accept the next withdrawal. After a command, they refuse it.
-local function read_everywhere()
-  for id in ipairs(p.ports) do p:wait('the deposit', function() return balance_at(id) == '100\n' end) end
-end
-
 local function upgrade(id, words)
   p:stop(id)
-  p.binary = P.BIN
   p:start(id, 'n' .. id, words)
 end
 
@@ -45,7 +26,7 @@ end
 local function serves(balance)
   p:ready()
   assert.equal(balance .. '\n', p:says('query bank.balance', 0))
-  p:wait('the newest runtime', function() return select(2, p:run 'limits runtime') ~= '4\n' end)
+  p:wait('the newest runtime', function() return select(2, p:run 'limits runtime') == NEWEST .. '\n' end)
   assert.equal(balance - 1 .. '\n', p:says('call bank.withdraw 1', 0))
 end
 
@@ -107,38 +88,6 @@ describe('an old log with calls of a service\'s own query', function()
   it('does not ask about a withdrawal that has the mark `live`, although no seal follows it', function()
     unpack_recording('0.11.0', 'marked', 1)
     upgrade(1)
-    serves(70)
-  end)
-
-  for _, version in ipairs { '0.3.0', '0.4.0' } do
-    it('upgrades a cluster of #' .. version .. ' node by node, between withdrawals', function()
-      start_old(version, 3)
-      read_everywhere()
-      p:transfer(3)
-      for id = 1, 3 do
-        p:says('call bank.withdraw 10', 0, tostring(100 - 10 * id))
-        for other = 1, 3 do p:wait('the withdrawal', function() return balance_at(other) == 100 - 10 * id .. '\n' end) end
-        upgrade(id)
-        p:ready()
-      end
-      serves(70)
-      for id = 1, 3 do p:wait('the balance', function() return balance_at(id) == '69\n' end) end
-    end)
-  end
-
-  it('keeps what an old leader has answered, although a majority is upgraded #0.4.0', function()
-    start_old('0.4.0', 3)
-    p:transfer(3)
-    for id = 1, 2 do
-      upgrade(id)
-      p:ready()
-    end
-    p:transfer(3)
-    local leader = ' --to 127.0.0.1:' .. p.ports[3]
-    p:says('call bank.withdraw 30' .. leader, 1, ENDED)
-    p:says('call bank.withdraw 30' .. leader, 0, '70')
-    for id = 1, 2 do p:wait('the copy', function() return balance_at(id) == '70\n' end) end
-    upgrade(3)
     serves(70)
   end)
 

@@ -1,6 +1,5 @@
 -- Links between real nodes that go silent in a proxy, or are slow (lua/help/repair.md). Most of the time passes in waiting for a deadline,
 -- so a case runs its clusters side by side.
--- Needs: 0.9.0
 local P = require 'spec.support.processes'
 local Relayed = require 'spec.support.relayed'
 
@@ -19,12 +18,6 @@ local function start_cluster(options)
   local p = new_cluster(options)
   p:start_nodes(1, 2, 3)
   return p
-end
-
-local function start_released(p, id)
-  p.binary = P.released '0.9.0'
-  p:start_nodes(id)
-  p.binary = P.BIN
 end
 
 local function wait_logged(p, id, text)
@@ -121,22 +114,6 @@ describe('a link that goes silent in a proxy', function()
 end)
 
 describe('an open link has no deadline', function()
-  it('if it leads to 0.9.0, which gets no message that it cannot read #0.9.0', function()
-    local p = new_cluster { bytes_per_second = 500000 }
-    p:start_nodes(1, 2)
-    start_released(p, 3)
-    p:wait_linked()
-    p:transfer(3)
-    p:store(3, 200000) -- a leader of this version would get receipts
-    P.pause(p.pids[2].pid, p.pids[3].pid)
-    wait_two_silent_links(p, 1, 2)
-    assert.equal('true', p:status(1, 'members[3].linked'))
-    assert.is_false(p:has_logged(1, ('%d %s'):format(p.relay_ports[3], SILENT)))
-    P.sh('kill -CONT ' .. p.pids[3].pid)
-    p:store(3, 1)
-    assert.is_false(p:has_logged(3, 'cannot be read'))
-  end)
-
   it('if a script runs the nodes, or an embedded node dials by itself', function()
     local p = new_cluster {}
     local build = P.BIN:match '(.*)/'

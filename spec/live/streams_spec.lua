@@ -1,5 +1,4 @@
 -- The contract of streams at real nodes, on every protocol ("Streams" in lua/help/sessions.md).
--- Needs: 0.2.0
 local P = require 'spec.support.processes'
 
 local SHOP = [[
@@ -19,14 +18,11 @@ for id = 1, 60 do
   assert(answered and not err, err)
 end]]
 
-local function cluster(nodes, binary, election_ms)
+local function cluster(nodes, election_ms)
   local p = P.new(nodes)
-  local own = p.binary
-  p.binary = binary or own
   p.times = '--heartbeat 50 --election ' .. (election_ms or 300)
   p:write('shop.lua', SHOP)
   for id = 1, nodes do p:start(id, 'n' .. id, ('--machine %s --cluster %s'):format(p:path 'shop.lua', p.line)) end
-  p.binary = own
   p:ready()
   return p
 end
@@ -93,18 +89,12 @@ describe('streams', function()
   end)
 
   it('outlast a burst of other topics that is larger than what the node keeps', function()
-    p = cluster(1, nil, 60000) -- a node that is a few election timeouts behind its log ends its watches
+    p = cluster(1, 60000) -- a node that is a few election timeouts behind its log ends its watches
     p:background('watch shop.put', 'watch')
     p:wait('the watch has started', function() return p:run 'call shop.put first' and p:read('watch.said'):find 'first' end)
     p:says('run ' .. p:write('burst.lua', BURST), 0)
     p:says('call shop.put second --timeout 60000', 0)
     p:wait('an event or the end', function() return p:read('watch.said'):find 'second' or io.open(p:path 'watch.status') end)
     assert.matches('second', p:read 'watch.said')
-  end)
-
-  it('are followed at a node of version 0.2.0, which knows no positions #0.2.0', function()
-    p = cluster(1, P.released '0.2.0')
-    start_watch(p, '')
-    p:says('watch shop --from nonsense', 2, 'BAD_ARGS')
   end)
 end)

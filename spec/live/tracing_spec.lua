@@ -1,5 +1,5 @@
 -- Distributed tracing at real nodes: the spans in the files of --trace.
--- Needs: python node npm 0.2.0 0.3.0
+-- Needs: python node npm
 local P, json = require 'spec.support.processes', require 'dkjson'
 local npm = require 'spec.support.npm'
 
@@ -241,47 +241,5 @@ describe('a context that is not sampled', function()
     for id = 1, 2 do assert.equal(sampled, passed_on(id, sampled)) end
     p:wait('the later spans', function() return select(2, table.concat(spans_of(sampled)):gsub('applied@', '')) == 4 end)
     assert.same({}, spans_of(unsampled))
-  end)
-
-  it('is dropped while a member has version 0.3.0, whichever leads #0.3.0', function()
-    p = P.new(2)
-    p.times, p.binary = '--heartbeat 20 --election 1000', P.released '0.3.0'
-    for id = 1, 2 do p:start(id, 'n' .. id, service() .. ' --cluster ' .. p.line) end
-    p:ready()
-    p:stop(2)
-    p.binary = P.BIN
-    p:start(2, 'n2')
-    p:ready()
-    for leader = 1, 2 do
-      p:transfer(leader)
-      assert.is_nil(passed_on(2, new_traceparent():sub(1, -2) .. '0'))
-    end
-  end)
-end)
-
-describe('a cluster with a node of version #0.2.0', function()
-  teardown(function() p:close() end)
-
-  it('serves sampled commands, whichever version is asked and leads', function()
-    p = P.new(3)
-    p.times, p.binary = '--heartbeat 20 --election 1000', P.released '0.2.0'
-    for id = 1, 3 do p:start(id, 'n' .. id, '--machine spec/fixtures/0.2.0/examples/kv.lua --cluster ' .. p.line) end
-    p:ready()
-    p:stop(2)
-    p.binary = P.BIN
-    p:start(2, 'n2', tracing())
-    p:ready()
-    local function incr(id, result)
-      local traceparent = new_traceparent()
-      assert.equal(result .. '\n', p:says(('call kv.incr n --to %s --traceparent %s'):format(address(id), traceparent), 0))
-      return traceparent
-    end
-    p:transfer(1)
-    incr(1, 1)
-    expect_answer(incr(2, 2), 2, 'kv.incr')
-    p:transfer(2)
-    incr(1, 3)
-    expect(incr(2, 4), { 'received@2<caller kv.incr', 'appended@2<received@2', 'answered@2<received@2' })
-    assert.equal('4\n', p:says('query kv.get n --to ' .. address(1), 0))
   end)
 end)

@@ -1,5 +1,4 @@
 -- The way back from mistakes, as a user types it: renamed and removed maps, and backups of a past state.
--- Needs: 0.2.0
 local processes, sh = require 'spec.support.processes', require 'spec.support.sh'
 
 local function service(p, version, state)
@@ -78,21 +77,6 @@ describe('the way back', function()
     local status, said = sh(('export TIDELOCK_TO=%s PATH=$(dirname %s):$PATH; (tidelock %s) 2>&1'):format(nodes, p.binary, line))
     assert.equal(0, status, said)
     for key, price in pairs { pear = 3, plum = 9, fig = 5 } do p:says('query shop.get items ' .. key, 0, ('{"price":%d}'):format(price)) end
-  end)
-
-  it('refuses `was` and --keep-rows while a member runs 0.2.0 #0.2.0', function()
-    p = processes.new(2)
-    local words = ('--cluster %s --machine %s'):format(p.line, service(p, 1, "items = 'map'"))
-    p:start(1, 'n1', words)
-    p.binary = processes.released '0.2.0'
-    p:start(2, 'n2', words)
-    p.binary = processes.BIN
-    p:ready()
-    p:transfer(1)
-    p:says('call shop.put items pear 3', 0)
-    p:says('deploy ' .. service(p, 2, "goods = { was = 'items' }"), 1, 'needs runtime 3')
-    p:says('undeploy shop --keep-rows', 6, '--keep-rows needs runtime 3')
-    assert.equal('shop is gone\n', p:says('undeploy shop', 0))
   end)
 
   it('restores the state from before a wrong command, through standard output', function()

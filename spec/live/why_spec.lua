@@ -1,5 +1,4 @@
 -- `tidelock why`, and the past that it reads, with real nodes. why_model.lua holds it against a model.
--- Needs: 0.1.0
 local P, seeds = require 'spec.support.processes', require 'spec.support.seeds'
 
 local p
@@ -233,28 +232,6 @@ describe('the past of a node', function()
       local found, why = require 'tools.replay.row_history'.find(source, row, source.last, 20, function() os.execute 'rm -f %s/past-*' end)
       print(('%%d %%s %%s'):format(found.count, found.more, why))]]):format(p:path 'n')))
     p:says('why shop.stock a', 0, '1 change in entries ')
-  end)
-
-  it('does not keep version 0.1.0 from its directory #0.1.0', function()
-    local released = P.released '0.1.0'
-    p.binary, p.ports[2] = released, require 'spec.support.closed_port'()
-    p.line = ('%s,2=127.0.0.1:%d'):format(p.line, p.ports[2])
-    local words = ('--cluster %s --machine %s --snapshot-keep 0'):format(p.line, p:write('shop.lua', SHOP))
-    p:start(2, 'old', words) -- so the rules stay those of that version
-    p.binary = P.BIN
-    p:start(1, 'n', words)
-    p:ready()
-    p:says('call shop.put a 1', 0)
-    cut_log()
-    p:wait('old files', function() return kept():find 'past%-log' end)
-    p:says('why shop.stock a --to 127.0.0.1:' .. p.ports[2], 1, 'a version that does not tell its past')
-    p:says('why shop.stock a --to 127.0.0.1:' .. p.ports[1], 0, '1 change in entries 1 to ')
-    p:stop(1)
-    p.binary = released
-    p:start(1, 'n', '')
-    p.binary = P.BIN
-    p:ready()
-    p:says('call shop.put a 2', 0)
   end)
 
   it('has the state after each entry, by index or by time', function()

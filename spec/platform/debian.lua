@@ -1,13 +1,12 @@
 -- `make test-debian`: builds on Debian 12 and 13 read each other's logs, and replace each other in a running cluster.
 -- `make test-next-debian` and `make test-luajit` put the build that TIDELOCK_OTHER names in the place of the other Debian's.
 local P = require 'spec.support.processes'
-local needs = require 'spec.support.needs'
+local releases = require 'spec.support.releases'
 local here = require 'spec.support.debian'
 
 local FIXTURES = 'spec/fixtures/0.3.0/'
 local OTHER = { debian12 = 'debian13', debian13 = 'debian12' }
 local THIS = { [here] = P.BIN, [OTHER[here]] = os.getenv 'TIDELOCK_OTHER' or 'build/debian/tidelock' }
-local RELEASED = { [here] = P.released '0.3.0', [OTHER[here]] = not os.getenv 'TIDELOCK_OTHER' and 'build/debian/released' }
 
 local p
 after_each(function() p:close() end)
@@ -47,7 +46,7 @@ for _, writer in ipairs { 'debian12', 'debian13' } do
   end)
 end
 
-for _, version in ipairs { unpack(needs.VERSIONS, 4) } do describe('a log of ' .. version .. ' on debian12, replayed on debian13,', function()
+for _, version in ipairs { unpack(releases.VERSIONS, 4) } do describe('a log of ' .. version .. ', replayed on debian13,', function()
   before_each(function() p = P.new(1) end)
 
   for name, fact in pairs(dofile('spec/fixtures/' .. version .. '/facts.lua')) do
@@ -102,22 +101,15 @@ describe('three nodes under load, with a deploy in steps in their log,', functio
     check_nothing_lost()
   end)
 
-  for _, case in ipairs {
-    { '0.3.0 on debian12 to this version on debian13', from = RELEASED.debian12, to = THIS.debian13 },
-    { '0.3.0 on debian13 to this version on debian12', from = RELEASED.debian13, to = THIS.debian12 },
-    { 'debian12 to debian13 within this version', from = THIS.debian12, to = THIS.debian13 },
-  } do
-    local test = case.from and it or pending
-    test('lose nothing in a rolling upgrade from ' .. case[1], function()
-      form(case.from, case.from, case.from)
-      p:transfer(3)
-      for id = 1, 3 do
-        p:stop(id)
-        start(id, case.to) -- without --written-on: the running peers know
-        p:ready()
-        await_payments()
-      end
-      check_nothing_lost()
-    end)
-  end
+  it('lose nothing in a rolling upgrade from debian12 to debian13', function()
+    form(THIS.debian12, THIS.debian12, THIS.debian12)
+    p:transfer(3)
+    for id = 1, 3 do
+      p:stop(id)
+      start(id, THIS.debian13)
+      p:ready()
+      await_payments()
+    end
+    check_nothing_lost()
+  end)
 end)

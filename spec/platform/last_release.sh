@@ -18,7 +18,7 @@ build_tree() {
   git checkout --quiet --force --detach "$head"
   git ls-tree -r --name-only "$release" spec | grep -E '^spec/(cli/|live/|lua/|fixtures/|support/[^/]*\.(lua|c)$)' | xargs git checkout --quiet "$release" --
   mkdir -p build "$here/build/npm"
-  ln -sfn "$here/build/released" "$here/build/npm" build
+  ln -sfn "$here/build/npm" build
   unset MAKEFLAGS MAKELEVEL MAKEOVERRIDES
   ${MAKE:-make} -s all > ../build.log 2>&1 || { tail -n 20 ../build.log; exit 2; }
 }
@@ -33,9 +33,11 @@ use_released_manual() {
     xargs sed -i 's|lua/help|spec/help|g'
 }
 
-# Specs upgrade from the last release in released.mk. For the release's own specs, that must be the one before it.
-use_earlier_releases() {
-  git ls-files spec/support/released.mk | xargs -r sed -i -E "/^RELEASES :=/s/ [^ ]+:$release\$//"
+# Earlier releases are not built. The release's specs skip the cases that run them if the commits in their released.mk do not exist.
+skip_earlier_releases() {
+  [ -e spec/support/needs.lua ] || return 0
+  git show "$release:spec/support/released.mk" | sed -E '/^RELEASES :=/s/:[0-9a-f]+/:absent/g' > build/released.mk
+  sed -i "s|read 'spec/support/released.mk'|read 'build/released.mk'|" spec/support/needs.lua
 }
 
 # A spec cannot use the programs of a group that it does not declare, and the release's specs know only the release's groups.
@@ -81,7 +83,7 @@ sed '/^hangs: /d' "$results/cases" > "$results/listed"
 sed -n 's/^hangs: //p' "$results/cases" > "$results/hanging"
 build_tree
 use_released_manual
-use_earlier_releases
+skip_earlier_releases
 use_released_groups
 use_todays_clang
 if [ $# = 0 ]; then

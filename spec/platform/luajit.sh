@@ -9,5 +9,4 @@ cp -R "$1" "$2/source"
 make -s -C "$2/source" clean
 make -s -C "$2/source" -j"$(nproc)" install PREFIX="$2" > "$2/install.log"
 git ls-files -z | tar --null -T - -c | tar -x -C "$2/tree"
-ln -s "$PWD/build/released" "$2/tree/build/released"
 PKG_CONFIG_PATH="$2/lib/pkgconfig" make -s -C "$2/tree" -j"$(nproc)" LAB=no > "$2/build.log"

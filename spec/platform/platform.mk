@@ -52,33 +52,32 @@ test-arm64: test-deps all arm64 ## an arm64 node under qemu-user and two x86-64 
 
 OTHER_DEBIAN := $(if $(shell grep -s =bookworm /etc/os-release),trixie,bookworm)
 DEBIAN_ROOT  ?= build/debian/root
-RELEASE_0_3  := $(word 3,$(RELEASED))
 
 build/.debian-deps: | deps $(if $(filter test-debian test-next-debian,$(MAKECMDGOALS)),test-deps)
 	$(call need,/usr/sbin/debootstrap:debootstrap patchelf:patchelf)
 
 debian: build/.debian-deps ## as root, build build/debian/tidelock on the other Debian: 13 on 12, 12 on 13 (DEBIAN_ROOT=an existing root)
-	@sh spec/platform/debian.sh $(DEBIAN_ROOT) $(OTHER_DEBIAN) build/debian $(RELEASE_0_3)
+	@sh spec/platform/debian.sh $(DEBIAN_ROOT) $(OTHER_DEBIAN) build/debian
 
-test-debian: test-deps all build/released/$(RELEASE_0_3)/tidelock debian ## Debian 12 and 13: replays, a mixed cluster, rolling upgrades
+test-debian: test-deps all debian ## Debian 12 and 13: replays, a mixed cluster, a rolling upgrade
 	@$(RUN_SPEC) spec/platform/debian.lua
 
 # They compare this build with the one that TIDELOCK_OTHER names.
 OTHER_BUILD_SPECS := spec/live/random_language_spec.lua spec/platform/debian.lua spec/platform/generated.lua
 NEXT_DEBIAN_ROOT  ?= build/next-debian/root
 
-test-next-debian: test-deps all released build/.debian-deps ## as root, a build on Debian testing against this one (NEXT_DEBIAN_ROOT=an existing root)
+test-next-debian: test-deps all build/.debian-deps ## as root, a build on Debian testing against this one (NEXT_DEBIAN_ROOT=an existing root)
 	@sh spec/platform/debian.sh $(NEXT_DEBIAN_ROOT) forky build/next-debian
 	@TIDELOCK_OTHER=build/next-debian/tidelock $(RUN_SPEC) $(OTHER_BUILD_SPECS)
 
 OTHER_LUAJIT := $(CURDIR)/build/other-luajit
 
-test-luajit: test-deps all released ## build with another LuaJIT (LUAJIT_SOURCE=FOLDER): replays, generated programs, a mixed cluster
+test-luajit: test-deps all ## build with another LuaJIT (LUAJIT_SOURCE=FOLDER): replays, generated programs, a mixed cluster
 	@sh spec/platform/luajit.sh '$(LUAJIT_SOURCE)' $(OTHER_LUAJIT)
 	@LUA_PATH=";;$$(luajit -e 'print(package.path)')" LUA_CPATH="$$(luajit -e 'print(package.cpath)')" \
 	  PATH=$(OTHER_LUAJIT)/bin:$$PATH LD_LIBRARY_PATH=$(OTHER_LUAJIT)/lib PKG_CONFIG_PATH=$(OTHER_LUAJIT)/lib/pkgconfig \
-	  $(MAKE) --no-print-directory -C $(OTHER_LUAJIT)/tree -o released LAB=no spec \
-	  SPEC='spec/live/released_data_spec.lua spec/lua/dialect_spec.lua'
+	  $(MAKE) --no-print-directory -C $(OTHER_LUAJIT)/tree LAB=no spec \
+	  SPEC='spec/live/released_data_spec.lua spec/live/released_programs_spec.lua spec/lua/dialect_spec.lua'
 	@TIDELOCK_OTHER=$(OTHER_LUAJIT)/tree/build/release/tidelock $(RUN_SPEC) $(OTHER_BUILD_SPECS)
 
 DIST_ROOTS ?= build/dist-roots
@@ -99,9 +98,9 @@ test-fresh: build/.debian-deps ## as root, the demo and the tests on a minimal D
 test-recipe: ## build by the manual's recipe for conda-forge, and run the demo; needs micromamba
 	@sh spec/platform/recipe.sh
 
-test-last-release: test-deps released ## the last release's own specs of the public interface, against HEAD (FILES="SPEC ...": only those)
+test-last-release: test-deps ## the last release's own specs of the public interface, against HEAD (FILES="SPEC ...": only those)
 	@sh spec/support/npm/install.sh > /dev/null
-	@bash spec/platform/last_release.sh $(lastword $(RELEASED)) $(FILES)
+	@bash spec/platform/last_release.sh $(RELEASED) $(FILES)
 
 release-check: ## the long tests of a release, in stages that resume (STAGES="NAME ...": only those; STAGES=list)
 	@sh spec/support/release_check.sh $(STAGES)

@@ -67,11 +67,13 @@ busted.subscribe({ 'register', 'it' }, function(name, _, trace)
   busted.publish({ 'register', 'pending' }, name, function() end, trace)
   return nil, false
 end, { priority = 1 })
--- A run chooses to leave out the other needs, but not the unusable ones, so those cases print the reason.
+-- A run chooses to leave out the other needs, but not the history, so those cases print the reason.
 busted.subscribe({ 'test', 'start' }, function(case)
   local block = case
-  while block do
-    for tag in (block.name or ''):gmatch '#(%S+)' do case.message = needs.UNUSABLE[tag] or case.message end
+  while block and not needs.HAS_HISTORY do
+    for tag in (block.name or ''):gmatch '#(%S+)' do
+      if tag == 'history' or tag == needs.LATEST then case.message = 'this copy of the source lacks the git history' end
+    end
     block = busted.parent(block)
   end
   return nil, true

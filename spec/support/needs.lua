@@ -1,11 +1,9 @@
 -- spec/support/needs.lua: holds a spec file to the programs and releases that it declares, whatever else the machine has.
 --
--- A line "-- Needs: NAME ..." in the file, or in needs.txt of its folder, names groups of src/package/needs.mk and released versions.
+-- A line "-- Needs: NAME ..." in the file, or in needs.txt of its folder, names groups of src/package/needs.mk and the previous release.
 -- spec/spec.mk provides those. A run that leaves some out names them in SPEC_WITHOUT, and helper.lua skips the cases tagged #NAME.
--- Every run also leaves out the releases that refuse this machine's LuaJIT. Without the git history, it leaves out all releases, and
--- the cases tagged #history.
+-- Without the git history, every run leaves out the release, and the cases tagged #history.
 local ffi = require 'ffi'
-local luajit = require 'spec.support.luajit'
 local sh = require 'spec.support.sh'
 
 -- Specs declare these functions too, so they get other names here.
@@ -36,31 +34,16 @@ end
 ---@type table<string, boolean>
 needs.LEFT_OUT = set_of(os.getenv 'SPEC_WITHOUT' or '')
 
+local latest, commit = read 'spec/support/released.mk':match '\nRELEASES := (%S+):(%S+)\n'
+---@type string the previous release, which is the only one that specs run
+needs.LATEST = assert(latest, 'RELEASES in spec/support/released.mk must be one VERSION:COMMIT')
 ---@type table<string, string> by version
-needs.COMMITS = {}
----@type string[] the releases in order; releases.lua has their runtimes
-needs.VERSIONS = {}
-for version, commit in read 'spec/support/released.mk':match '\nRELEASES := ([^\n]*)':gmatch '(%S+):(%S+)' do
-  needs.COMMITS[version] = commit
-  table.insert(needs.VERSIONS, version)
-end
-needs.LATEST = needs.VERSIONS[#needs.VERSIONS]
----@type table<string, boolean> the releases that every change is tested against
-needs.RECENT = set_of(read 'spec/support/released.mk':match '\nRECENT_VERSIONS := ([^\n]*)')
+needs.COMMITS = { [latest] = commit }
 
-local LAST_WITHOUT_LUA52COMPAT = '0.7.0'
-
----@type table<string, string> by tag, why its cases cannot run on this machine; released.mk does not build such releases
-needs.UNUSABLE = {}
-for _, version in ipairs(luajit.LUA52COMPAT and needs.VERSIONS or {}) do
-  needs.UNUSABLE[version] = ('releases up to %s refuse this LuaJIT, which has LUAJIT_ENABLE_LUA52COMPAT'):format(LAST_WITHOUT_LUA52COMPAT)
-  if version == LAST_WITHOUT_LUA52COMPAT then break end
-end
-local has_first_release = sh(('git cat-file -e %s 2> /dev/null'):format(needs.COMMITS[needs.VERSIONS[1]])) == 0
-if not has_first_release then
-  for _, tag in ipairs { 'history', unpack(needs.VERSIONS) } do needs.UNUSABLE[tag] = 'this copy of the source lacks the git history' end
-end
-for tag in pairs(needs.UNUSABLE) do needs.LEFT_OUT[tag] = true end
+---@type boolean
+needs.HAS_HISTORY = sh(('git cat-file -e %s 2> /dev/null'):format(commit)) == 0
+if not needs.HAS_HISTORY then needs.LEFT_OUT.history, needs.LEFT_OUT[latest] = true, true end
+needs.UNUSABLE = { history = not needs.HAS_HISTORY } -- for conformance_matrix_spec.lua
 
 -- The group of each command. The lab's tools are not among them, because clang may be the compiler of any build.
 local GROUPS = {}

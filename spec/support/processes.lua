@@ -52,11 +52,11 @@ end
 
 function P.release(fd) ffi.C.close(fd) end
 
--- Returns the binary of a released version, which `make released` builds.
+-- Returns the binary of the previous release, which `make released` builds.
 function P.released(version)
   needs.check(version)
-  local path = ('build/released/%s/tidelock'):format(needs.COMMITS[version])
-  assert(sh('test -x ' .. path) == 0, 'the released versions are not built: make released')
+  local path = ('build/released/%s/tidelock'):format(assert(needs.COMMITS[version], 'specs run only the release ' .. needs.LATEST))
+  assert(sh('test -x ' .. path) == 0, 'the release is not built: make released')
   return path
 end
 

@@ -2,10 +2,7 @@
 local needs = require 'spec.support.needs'
 local sh = require 'spec.support.sh'
 
--- Returns a variable for the environment, with which needs.lua takes LuaJIT for a build with or without LUAJIT_ENABLE_LUA52COMPAT.
-local function pretend(has_compat)
-  return ([[LUA_INIT="require 'spec.support.luajit'.LUA52COMPAT = %s"]]):format(has_compat or false)
-end
+local RELEASE = needs.LATEST
 
 describe('a spec', function()
   local dir, file
@@ -17,16 +14,15 @@ describe('a spec', function()
   end
 
   -- Runs a file with these lines. The machine has a `node`, which prints its name.
-  local function run(lines, without, has_compat)
+  local function run(lines, without)
     write(file, table.concat(lines, '\n'))
-    return sh(("%s PATH=%s:$PATH SPEC_WITHOUT='%s' SPEC_PROGRESS=/dev/null luajit $(command -v busted) --lpath='./?.lua' "
-      .. '--helper=spec/support/helper.lua -o TAP %s 2>&1'):format(pretend(has_compat), dir, without or '', file))
+    return sh(("PATH=%s:$PATH SPEC_WITHOUT='%s' SPEC_PROGRESS=/dev/null luajit $(command -v busted) --lpath='./?.lua' "
+      .. '--helper=spec/support/helper.lua -o TAP %s 2>&1'):format(dir, without or '', file))
   end
 
   -- Returns the packages and the releases that `make spec` asks for.
-  local function plan(has_compat)
-    local _, said = sh(('%s env -u MAKEFLAGS -u MAKELEVEL make -nB -o build/.build-deps MAKE=: spec SPEC=%s 2>&1')
-      :format(pretend(has_compat), file))
+  local function plan()
+    local _, said = sh(('PATH=%s:$PATH env -u MAKEFLAGS -u MAKELEVEL make -nB -o build/.build-deps MAKE=: spec SPEC=%s 2>&1'):format(dir, file))
     return said:match "needs%.sh '(.-)'", said:match 'build/released/[^\n]*'
   end
 
@@ -54,50 +50,34 @@ describe('a spec', function()
     assert.not_equal(0, (sh '/usr/bin/python3 -c pass 2>&1'))
   end)
 
-  it('cannot use a release that it does not declare', function()
-    local _, said = run { '-- Needs: 0.4.0', case('upgrades', "require 'spec.support.processes'.released '0.5.0'") }
-    assert.matches('not ok 1.*the spec uses 0%.5%.0', said)
+  local USES_RELEASE = ("require 'spec.support.processes'.released '%s'"):format(RELEASE)
+
+  it('cannot use the release without declaring it', function()
+    local _, said = run { case('upgrades', USES_RELEASE) }
+    assert.matches('not ok 1.*the spec uses ' .. RELEASE, said)
   end)
 
   it('skips the tagged cases of what a run leaves out, and fails in those that lack the tag', function()
-    local _, said = run({ '-- Needs: node 0.4.0', case('tagged #node', USES_NODE), case('untagged', USES_NODE),
-      case('upgrades', "require 'spec.support.processes'.released '0.4.0'"),
-      "describe('a group #0.4.0', function() setup(error)", case('inside', 'error()'), 'end)' }, 'node 0.4.0')
-    assert.matches('ok 1 %- # SKIP tagged.*not ok 2.*not ok 3.*put #0%.4%.0 into the title.*ok 4 %- # SKIP .*\n1%.%.4', said)
+    local _, said = run({ '-- Needs: node ' .. RELEASE, case('tagged #node', USES_NODE), case('untagged', USES_NODE),
+      case('upgrades', USES_RELEASE), ("describe('a group #%s', function() setup(error)"):format(RELEASE), case('inside', 'error()'), 'end)' },
+      'node ' .. RELEASE)
+    assert.matches('ok 1 %- # SKIP tagged.*not ok 2.*not ok 3.*put #' .. RELEASE .. ' into the title.*ok 4 %- # SKIP .*\n1%.%.4', said)
   end)
 
-  it('makes `make spec` ask for only the packages and releases that it declares #history', function()
+  it('makes `make spec` ask for only the packages and the release that it declares #history', function()
     write(file, '')
     assert.same({ 'luajit:luajit busted:lua-busted' }, { plan() })
-    write(file, '-- Needs: node 0.4.0\n')
-    assert.same({ 'luajit:luajit busted:lua-busted node:Node.js', 'build/released/9aa50b23/tidelock' }, { plan() })
+    write(file, ('-- Needs: node %s\n'):format(RELEASE))
+    assert.same({ 'luajit:luajit busted:lua-busted node:Node.js', ('build/released/%s/tidelock'):format(needs.COMMITS[RELEASE]) }, { plan() })
   end)
 
-  it('neither builds nor runs a release that refuses the LuaJIT, and says why #history', function()
-    local lines = { '-- Needs: 0.7.0', case('upgrades #0.7.0', ''), "describe('a group #0.7.0', function()", case('inside', ''), 'end)' }
-    assert.matches('^ok 1 %- upgrades.*\nok 2 %- a group', select(2, run(lines)))
-    assert.equal('build/released/46c15993/tidelock', select(2, plan()))
-    local SKIP = '# SKIP releases up to 0%.7%.0 refuse this LuaJIT[^\n]*\n'
-    assert.matches('^ok 1 %- ' .. SKIP .. 'ok 2 %- ' .. SKIP, select(2, run(lines, '', true)))
-    assert.is_nil((select(2, plan(true))))
-  end)
-
-  it('skips what needs the git history if that is missing, and says why', function()
+  it('neither builds nor runs what needs the git history if that is missing, and says why', function()
     write(dir .. '/git', '#!/bin/sh\nexit 128\n')
     sh(('chmod +x %s/git'):format(dir))
-    local _, said = run { '-- Needs: 0.7.0', case('upgrades #0.7.0', 'error()'), case('reads #history', 'error()'), case('runs', '') }
+    local _, said = run { '-- Needs: ' .. RELEASE, case('upgrades #' .. RELEASE, 'error()'), case('reads #history', 'error()'),
+      case('runs', '') }
     local SKIP = '# SKIP this copy of the source lacks the git history[^\n]*\n'
     assert.matches('^ok 1 %- ' .. SKIP .. 'ok 2 %- ' .. SKIP .. 'ok 3 %- runs', said)
-  end)
-
-  it('goes without 0.7.0 only if that release refuses the LuaJIT of this machine #history', function()
-    local probe = needs.COMMITS['0.7.0'] .. ':src/script/language/probe_luajit.sh'
-    assert.equal(0, (sh(('mkdir %s/build && git show %s > %s/probe.sh'):format(dir, probe, dir))))
-    local status, said = sh(('cd %s && sh probe.sh . $CC -o build/luajit build/luajit.c $(pkg-config --cflags --libs luajit) 2>&1'):format(dir))
-    if needs.UNUSABLE['0.7.0'] then
-      assert.matches('built with LUAJIT_ENABLE_LUA52COMPAT', said)
-    else
-      assert.equal(0, status, said)
-    end
+    assert.same({ 'luajit:luajit busted:lua-busted' }, { plan() })
   end)
 end)

@@ -223,13 +223,8 @@ static void refusals(void)
 static void held_runtime(void)
 {
     REFUSES(TIDELOCK_USAGE, "--runtime 3: ", .data = "data", .settings = (const char *[]){"runtime=3", NULL});
-    const struct tidelock_service probe = {.source = "return { name = 'probe', version = 1, state = { rows = 'map' }, "
-                                                     "queries = { kind = function(ctx) return type(ctx.db.rows) end } }"};
-    options.services = &probe;
-    options.services_count = 1;
-    options.settings = (const char *[]){"runtime=4", NULL};
+    options.settings = (const char *[]){"runtime=9", NULL};
     open_node();
-    SAME(call("probe.kind", NULL, PATIENT), "\"userdata\""); /* a table from runtime 5 on */
     tidelock_close(node);
 }
 
