@@ -75,7 +75,7 @@ describe('libtidelock', function()
     { 'answers', 'answers a call made right after open, in JSON and MessagePack, and refuses invalid ones by their callbacks' },
     { 'services', 'takes several services from files and strings, with what they require, and passes its log on' },
     { 'refusals', 'says why it does not open' },
-    { 'held_runtime', 'checks the setting that holds the runtime' },
+    { 'held_runtime', 'holds the runtime by a setting' },
     { 'streams', 'gives live queries and watches one last callback, whenever they are cancelled' },
     { 'descriptor', 'can be driven by poll(2) alone' },
     { 'many_threads', 'gives each call of many threads exactly one callback' },

@@ -220,11 +220,21 @@ static void refusals(void)
     EXPECT(stops == 1);
 }
 
+/* `note` keeps only the beginning of an answer. */
+static void expect_hold(void *context, const struct tidelock_answer *answer)
+{
+    EXPECT(strstr(answer->value, "\"own\":9") != NULL);
+    note(context, answer);
+}
+
 static void held_runtime(void)
 {
     REFUSES(TIDELOCK_USAGE, "--runtime 3: ", .data = "data", .settings = (const char *[]){"runtime=3", NULL});
     options.settings = (const char *[]){"runtime=9", NULL};
     open_node();
+    struct seen seen = {0};
+    EXPECT(tidelock_call(node, "tidelock.status", NULL, PATIENT, expect_hold, &seen) != 0);
+    await(&seen, 1);
     tidelock_close(node);
 }
 
