@@ -28,18 +28,14 @@ describe('pending timers on three nodes', function()
   local function output(words) return (select(2, p:run(words))) end
   local function shows(words, text) p:wait(text, function() return output(words):find(text, 1, true) end) end
 
-  it('are listed, run and cancelled, unless the cluster is held', function()
+  it('are listed, run and cancelled', function()
     p:write('first.lua', SERVICE)
     local deploy = 'deploy --yes ' .. p:write('shop.lua', [[
       return { name = 'shop', version = 2, state = { sent = 'map' }, commands = { book = function() end } }]])
-    start '--runtime 6'
+    start ''
     local ann = output 'call shop.book ann':match '%d+'
     local bob = output 'call shop.book bob':match '%d+'
     p:says('tasks shop --pending', 0, 'timer ' .. ann, 'due at 20', 'args ["ann",null,1]', 'next at 20')
-    p:says('tasks shop --pending --run ' .. ann, 6, 'needs runtime 7', '--runtime')
-    local refusal = output(deploy)
-    assert.matches('keep them until they have fired', refusal, 1, true)
-    assert.not_matches('--pending', refusal, 1, true)
 
     restart()
     shows('tasks shop --pending --cancel ' .. bob, 'is cancelled')

@@ -4,7 +4,7 @@ local closed_port = require 'spec.support.closed_port'
 local Operator = require 'spec.support.operator'
 local P = require 'spec.support.processes'
 
-local OLD_RUNTIME = 5
+local OLD_RUNTIME = 9
 local cluster
 
 local function move()

@@ -110,30 +110,19 @@ describe('tidelock tasks', function()
     assert.not_matches('cannot be shown', p:says('tasks shop a --limit 2', 0, '\n  29  '))
   end)
 
-  it('names the runtime that it needs, and later reopens all flows that have a history', function()
-    start '--runtime 7'
-    end_with_error('order', 'early')
-    p:says('call shop.start trial t', 0)
-    p:says('tasks shop early', 0, 'input and history are gone')
-    for _, words in ipairs { '--reopen early', '--reopen all --yes', '--code CLOSED --reopen all --yes', '--flows --run t' } do
-      assert.matches('needs runtime 8', (select(2, p:run('tasks shop ' .. words))))
-    end
-    assert.matches('no service with tasks or flows runs as other', (select(2, p:run 'tasks other --reopen early')))
-    p:stop(1)
+  it('reopens all flows that a selection names', function()
     start()
-    await('tasks shop --flows', 'ended, history gone')
+    end_with_error('order', 'early')
+    assert.matches('no service with tasks or flows runs as other', (select(2, p:run 'tasks other --reopen early')))
     end_with_error('order', 'late')
     end_with_error('plain', 'other')
-    p:says('tasks shop early', 0, 'input and history are gone')
 
     p:says('tasks shop --reopen all </dev/null', 2, 'would reopen 3 flows of shop; add --yes', '2 CLOSED, 1 FAILED', '--code CODE')
-    p:says('tasks shop --code CLOSED --limit 1 --reopen all --yes', 0, 'skipping 1 flow', 'reopened 1 of 1 flow')
-    p:says('tasks shop --retry late', 0)
-    await('tasks shop late', 'ended')
-    p:says('tasks shop --name order --reopen all --yes', 6, 'flow early was not reopened', 'reopened 1 of 2 flows',
-      '--state failed --name order --retry all', 'may repeat a compensation')
-    local answer = json.decode(p:says('tasks shop --state ended --reopen all --yes --json', 6)).ok
-    assert.same({ 2, 1, 'early', 'CONFLICT' }, { answer.selected, answer.changed, answer.refused[1].id, answer.refused[1].code })
+    p:says('tasks shop --code CLOSED --limit 1 --reopen all --yes', 0, 'reopened 1 of 1 flow')
+    p:says('tasks shop --name order --reopen all --yes', 0, 'reopened 1 of 1 flow', '--state failed --name order --retry all',
+      'may repeat a compensation')
+    local answer = json.decode(p:says('tasks shop --state ended --reopen all --yes --json', 0)).ok
+    assert.same({ 1, 1, {} }, { answer.selected, answer.changed, answer.refused })
     p:says('tasks shop --retry other', 0)
     await('tasks shop other', 'ended')
     assert.not_matches('compensation', p:says('tasks shop --reopen other', 0, 'no step will run again'))

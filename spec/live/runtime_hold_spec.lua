@@ -1,22 +1,17 @@
 -- An operator holds the runtime during an upgrade, and then goes back to the released version or lifts the hold.
--- Needs: 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0 0.9.0 0.10.0 0.11.0
+-- Needs: 0.11.0
 local P = require 'spec.support.processes'
-local needs = require 'spec.support.needs'
-local releases = require 'spec.support.releases'
 
+local RELEASE, HELD = '0.11.0', 9
 local NEWEST = tonumber(require 'spec.support.machine'.C.RUNTIME_NEWEST)
 
 local BANK = [[
 local bank = { name = 'bank', version = 1, state = { accounts = 'map' }, commands = {}, queries = {} }
 function bank.queries.balance(ctx) return ctx.db.accounts:get 'ann' or 0 end
 function bank.commands.deposit(ctx) return ctx.db.accounts:add('ann', 1) end
-function bank.commands.checked_deposit(ctx)
-  ctx.call 'bank.balance'
-  return ctx.db.accounts:add('ann', 1)
-end
 return bank]]
 
--- Uses what runtime 5 added to the stored forms: objects, constants and a failed timer.
+-- Uses the richer stored forms: objects, constants and a failed timer.
 local ZOO = [[
 local Cat, Size = {}, { small = {}, large = {} }
 Cat.__index = Cat
@@ -43,9 +38,9 @@ local function form(binary, nodes, words)
   p:ready()
 end
 
-local function deposit(command)
+local function deposit()
   balance = balance + 1
-  assert.equal(balance .. '\n', p:says('call bank.' .. (command or 'deposit'), 0))
+  assert.equal(balance .. '\n', p:says('call bank.deposit', 0))
 end
 
 local function restart_in_turn(binary, words, signal)
@@ -79,91 +74,56 @@ end
 describe('a hold of the runtime', function()
   after_each(function() p:close() end)
 
-  local function holds_and_returns(version, go_back)
-    local held = releases.RUNTIMES[version]
-    local released = P.released(version)
+  local function holds_and_returns(go_back)
+    local released = P.released(RELEASE)
     form(released, 3)
     p:says('deploy ' .. zoo(1), 0)
     p:says('call zoo.add tom', 0)
-    restart_in_turn(P.BIN, '--runtime ' .. held)
+    restart_in_turn(P.BIN, '--runtime ' .. HELD)
     p:says('deploy ' .. zoo(2), 0)
     p:says('call zoo.add felix', 0)
     snapshot_all()
-    kill_all_and_start(P.BIN, '--runtime ' .. held)
+    kill_all_and_start(P.BIN, '--runtime ' .. HELD)
     p:says('deploy ' .. zoo(3), 0)
     p:says('call zoo.add kitty', 0)
-    assert.equal(held, runtime())
+    assert.equal(HELD, runtime())
     deposit()
 
     go_back(released)
-    assert.equal(3, select(2, p:says('status --json', 0):gsub('"version":"' .. version, '')))
+    assert.equal(3, select(2, p:says('status --json', 0):gsub('"version":"' .. RELEASE, '')))
     for _, name in ipairs { 'tom', 'felix', 'kitty' } do p:says('query zoo.describe ' .. name, 0, name .. ' is large') end
     deposit()
     snapshot_all()
     check_all_nodes()
   end
 
-  for _, version in ipairs { unpack(needs.VERSIONS, 5) } do
-    for how, go_back in pairs { ['node by node'] = restart_in_turn, ['after kill -9 of all'] = kill_all_and_start } do
-      it(('at %d lets a cluster go back to #%s %s'):format(releases.RUNTIMES[version], version, how), function()
-        holds_and_returns(version, go_back)
-      end)
-    end
+  for how, go_back in pairs { ['node by node'] = restart_in_turn, ['after kill -9 of all'] = kill_all_and_start } do
+    it('lets a cluster go back to #0.11.0 ' .. how, function() holds_and_returns(go_back) end)
   end
 
-  it('at 4 parks no node for a call of a service\'s own query, and lets the cluster go back to 0.4.0 #0.4.0', function()
-    local released = P.released '0.4.0'
-    form(released, 3)
-    restart_in_turn(P.BIN, '--runtime 4')
-    deposit 'checked_deposit'
-    kill_all_and_start(P.BIN, '--runtime 4')
-    deposit 'checked_deposit'
-    assert.equal(4, runtime())
-    check_all_nodes()
-    snapshot_all() -- 0.4.0 must not replay those calls
+  it('of #0.11.0 at an old runtime ends when an upgraded node leads, and nothing is lost', function()
+    form(P.released(RELEASE), 3, '--runtime 7')
     deposit()
-    restart_in_turn(released)
-    check_all_nodes()
-  end)
-
-  it('at 8 changes no exit code of doctor or status, also not of those of #0.9.0', function()
-    local released = P.released '0.9.0'
-    local function exit_codes(binary)
-      p.binary = binary
-      return { doctor = p:run 'doctor', status = p:run 'status', wait = p:run 'status --wait' }
-    end
-    form(released, 1, '--runtime 8')
-    local before = exit_codes(released)
-    restart_in_turn(P.BIN, '--runtime 8')
-    assert.same(before, exit_codes(released))
-    assert.same(before, exit_codes(P.BIN))
-  end)
-
-  it('is named by doctor and by a refused deploy, until it is lifted', function()
-    form('env TIDELOCK_RUNTIME=4 ' .. P.BIN, 1)
+    assert.equal(7, runtime())
+    p:stop(1)
     p.binary = P.BIN
-    local function doctor() return (select(2, p:run 'doctor')) end
-    assert.matches('node 1 holds the cluster at runtime 4, which has known faults: a failed timer', doctor())
-    p:says('deploy ' .. zoo(1), 1, 'needs runtime 5, and the cluster is on runtime 4; node 1 holds it there')
-
-    restart_in_turn(P.BIN, '--runtime 5')
-    p:wait('runtime 5', function() return runtime() == 5 end)
-    assert.matches('at runtime 5, which has known faults: a deploy may change', doctor())
-    p:says('deploy ' .. zoo(1), 0)
-
-    for held = 6, 8 do
-      restart_in_turn(P.BIN, '--runtime ' .. held)
-      p:wait('runtime ' .. held, function() return runtime() == held end)
-      assert.matches(('at runtime %d, which has known faults: `len` and `count` pay'):format(held), doctor())
-      assert.equal(held == 8, doctor():find 'late result' ~= nil)
-    end
-
+    p:start(1, 'n1')
+    p:ready()
+    p:wait('node 1 to lead', function() return p:run('transfer 1') == 0 end)
+    deposit()
+    assert.equal(HELD, runtime())
+    check_all_nodes()
     restart_in_turn(P.BIN)
     p:wait('the newest runtime', function() return runtime() == NEWEST end)
-    assert.not_matches('runtime', doctor())
+  end)
 
-    restart_in_turn(P.BIN, '--runtime 4 --machine ' .. zoo(1))
-    p:says('doctor', 1, ('held at runtime 4, but the cluster is already on runtime %d'):format(NEWEST))
-    assert.equal(NEWEST, runtime())
+  it('is refused below runtime 9, with the upgrade step', function()
+    p = P.new(1)
+    local start = ('start --id 1 --data %s --cluster %s'):format(p:path 'n1', p.line)
+    for _, command in ipairs { ('%s %s --runtime 8'):format(P.BIN, start), ('env TIDELOCK_RUNTIME=4 %s %s'):format(P.BIN, start) } do
+      local status, output = P.sh('timeout 60 ' .. command .. ' 2>&1')
+      assert.equal(2, status, output)
+      assert.matches('earlier runtimes only replay stored data, so raise or remove the hold', output)
+    end
   end)
 end)

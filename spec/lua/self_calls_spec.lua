@@ -42,15 +42,6 @@ describe('an old call of a service\'s own query', function()
     end
   end)
 
-  it('succeeds from the first live term on', function()
-    local m = old_machine()
-    C.machine_self_calls(m.m).live_term = 2
-    assert.equal(1, call(m, 'm.add', 2))
-    m = old_machine()
-    C.machine_self_calls(m.m).live_term = 2
-    assert.matches('^in entry 3,', call(m, 'm.add', 1))
-  end)
-
   it('is refused exactly where the operator says', function()
     local m, outcomes = old_machine '3, 5-6', {}
     for i = 1, 5 do outcomes[i] = call(m, 'm.add') end

@@ -31,8 +31,8 @@ local function asking(options)
   return s
 end
 
-local function asked(s, from, index, more)
-  local request = { last_log_index = index, last_log_term = 1, pre_vote = true, ignores_cover = more and more.old or false }
+local function asked(s, from, index)
+  local request = { last_log_index = index, last_log_term = 1, pre_vote = true }
   local response = only(s:receive(from, REQUEST_VOTE, s:status().current_term + 1, request)).vote_response
   return { response.granted, tonumber(response.cover) }
 end
@@ -192,12 +192,11 @@ describe('a voter that has promised a lease', function()
 end)
 
 describe('an unconfirmed voter', function()
-  it('says how much its vote proves, and refuses an older version that would count it in full', function()
+  it('says how much its vote proves', function()
     local s = server.new { log = { 1, 1 }, unconfirmed = { term = 1, index = 4 } }
     assert.same({ false, NOT }, asked(s, 2, 1))
-    assert.same({ false, LOST }, asked(s, 2, 3, { old = true }))
     assert.same({ true, LOST }, asked(s, 2, 3))
-    assert.same({ true, UNCONFIRMED }, asked(s, 2, 4, { old = true }))
+    assert.same({ true, UNCONFIRMED }, asked(s, 2, 4))
   end)
 
   it('waits only once for a start that hangs, and again after a pause', function()

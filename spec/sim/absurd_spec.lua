@@ -22,7 +22,7 @@ local function speak(w, to, as, frames)
     message.type = W.C.MESSAGE_HELLO
     hello.protocol_min, hello.protocol_max, hello.formation = 1, 1, 2
     hello.cluster_id, hello.incarnation = w:status(to).cluster_id, w:status(as).incarnation
-    hello.from, hello.to, hello.last_index = as + 1, to + 1, w:status(as).last
+    hello.from, hello.to = as + 1, to + 1
   end) .. frames)
   w:run(30)
   return select(2, w:heard(connection))
@@ -182,8 +182,7 @@ end)
 
 describe('an answer that is larger than a frame', function()
   -- Each answer of a batch is within the limit for answers; all of them are more than a frame takes.
-  -- Runtime 3 refuses such a batch without effect. Under runtime 2 it has run.
-  for runtime = 2, 3 do it('ends no leader: the node that forwarded it is told that it is too large, under runtime ' .. runtime, function()
+  it('ends no leader: the batch is refused without effect', function()
     local w = W.new { bundles = W.bundles { counter = W.counter:gsub("commands = {", [[commands = {
       page = function(ctx)
         local list = {}
@@ -191,7 +190,6 @@ describe('an answer that is larger than a frame', function()
         ctx.db.count:add('pages', 1)
         return list
       end,]]) } }
-    for i = 0, 2 do w.C.replica_world_rules(w.world, i, runtime) end
     w:start_all()
     w:ready()
     local from = (w:leader() + 1) % 3
@@ -203,7 +201,7 @@ describe('an answer that is larger than a frame', function()
     assert.equal(2, #pages(2).value)
     local reply = pages(3)
     check_well(w)
-    assert.same({ 'TOO_LARGE', runtime == 3 }, { reply.code, reply.definite })
-    assert.equal(runtime == 3 and 2 or 5, w:query(from, 'counter.value', 'pages').value)
-  end) end
+    assert.same({ 'TOO_LARGE', true }, { reply.code, reply.definite })
+    assert.equal(2, w:query(from, 'counter.value', 'pages').value)
+  end)
 end)

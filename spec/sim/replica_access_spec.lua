@@ -1,5 +1,7 @@
 -- Tokens between nodes (replica/requests/access.c): the leader decides about what others forward.
 local core = require 'spec.support.core'
+local machine = require 'spec.support.machine'
+local restored = require 'spec.support.restored'
 local W = require 'spec.support.replicas'
 local C = core.load('replica/replica.h', 'machine/code/deploy.h', 'tools/sim/cluster/world_private.h')
 
@@ -306,9 +308,10 @@ describe('a session', function()
   local function token(byte) return { closed = true, token = core.ffi.new('uint8_t[32]', byte:rep(32)) } end
   local ANNA, BEN, KEY = token '\171', token '\203', { proven = true }
 
-  local function world(runtime)
+  -- `old`: a machine whose state the cluster is restored from
+  local function world(old)
     local w = W.new {}
-    for node = 0, 2 do C.replica_world_rules(w.world, node, runtime or 0) end
+    for node = 0, old and 2 or -1 do restored.near(old, C.replica_world_disk(w.world, node), 50) end
     w:start_all()
     w:ready()
     for name, hash in pairs { anna = HASH, ben = HASH:gsub('a', 'c') } do
@@ -336,40 +339,15 @@ describe('a session', function()
     w:equal()
   end)
 
-  it('of runtime 2 serves the name of its token, or the clients without one', function()
-    local w = world(2)
-    local annas, keys = ask(w, ANNA, nil, 'tidelock.session_open', 30000).value, ask(w, KEY, nil, 'tidelock.session_open', 30000).value
-    assert.matches('^%x+%-' .. ('%x'):rep(8) .. '$', annas)
-    for node = 0, 2 do
-      w:crash(node)
-      C.replica_world_rules(w.world, node, 0)
-      w:start(node)
-      w:ready()
-    end
-    w:until_true('the cluster has runtime 3', function() return tonumber(w:status(0).runtime) >= 3 end)
-    w:run(500)
-    assert.equal('SESSION_EXPIRED', ask(w, BEN, annas, 'counter.add', 'x').code)
-    assert.equal('SESSION_EXPIRED', ask(w, NO_KEY, annas, 'counter.add', 'x').code)
-    assert.equal('SESSION_EXPIRED', ask(w, BEN, keys, 'counter.add', 'x').code)
-    assert.equal(1, ask(w, ANNA, annas, 'counter.add', 'x').value)
-    assert.equal(2, ask(w, KEY, keys, 'counter.add', 'x').value)
-  end)
-
-  it('of runtime 2 meets no token with the role work or backup, and no audit record', function()
-    local w = world(2)
-    assert.equal('CONFLICT', w:call(w:leader(), 'tidelock.tokens', 'anonymous', '', { counter = 'read', ['shop.mail'] = 'work' }, 0).code)
-    assert.equal('CONFLICT', w:call(w:leader(), 'tidelock.tokens', 'anonymous', '', { ['*'] = 'backup' }, 0).code)
-    assert.is_true(w:call(w:leader(), 'tidelock.limits', 'quota', 1e9).ok)
-    assert.same({}, w:query(w:leader(), 'tidelock.audit').value)
-  end)
-
-  it('of runtime 2 gives a reader no stored answer for a batch of queries', function()
-    local w = world(2)
+  it('that runtime 2 has opened serves no token after a restore, and gives a reader no stored answer', function()
+    local old = machine.new { counter = W.counter, runtime = 2 }
+    local session = old:session('open', 3600000)
+    assert.matches('^%x+%-' .. ('%x'):rep(8) .. '$', session)
+    local w = world(old)
+    assert.equal('SESSION_EXPIRED', ask(w, BEN, session, 'counter.add', 'x').code)
     assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anonymous', '', { counter = 'read' }, 0).ok)
-    local keys = ask(w, KEY, nil, 'tidelock.session_open', 30000).value
     local batch = { 'counter.value', { 'x' } }
-    assert.equal(1, ask(w, KEY, keys, 'counter.add', 'x').value)
-    assert.equal('DENIED', ask(w, NO_KEY, keys, 'tidelock.batch', batch).code)
+    assert.equal('DENIED', ask(w, NO_KEY, session, 'tidelock.batch', batch).code)
     assert.is_true(ask(w, NO_KEY, nil, 'tidelock.batch', batch).ok)
   end)
 end)

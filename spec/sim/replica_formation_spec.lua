@@ -12,7 +12,7 @@ local function greet(w, node, fill)
     message.hello.cluster_id, message.hello.set_hash = me.cluster_id, me.cluster_id
     message.hello.from, message.hello.to = (node + 1) % 3 + 1, node + 1
     message.hello.incarnation = w:status((node + 1) % 3).incarnation
-    message.hello.formation, message.hello.last_index = 2, me.last
+    message.hello.formation = 2
     if fill then fill(message.hello) end
   end))
   w:run(50)

@@ -88,8 +88,8 @@ end)
 
 describe('a leader whose followers have full disks', function()
   -- Fills the followers' volumes to the last byte, after so many writes. -> the world, the leader
-  local function filled(writes, segment_bytes, runtime)
-    local w = world { segment_bytes = segment_bytes or 256 * 1024, runtime = runtime }
+  local function filled(writes, segment_bytes)
+    local w = world { segment_bytes = segment_bytes or 256 * 1024 }
     local leader = w:leader()
     for _ = 1, writes do assert.is_true(w:call(leader, 'counter.add', 'x').ok) end
     w:equal()
@@ -259,13 +259,6 @@ describe('a leader whose followers have full disks', function()
     assert.equal(term, w:status(leader).term)
     small(w, last, 0)
     w:until_true('that one leads', function() return w:leader() == last end, 2000)
-  end)
-
-  it('says why it serves nothing, also if it has yet to apply the code of its service', function()
-    local w, leader = filled(1, nil, 3) -- a log without seals, which would tell that the code is committed
-    restart_after(w, leader, ('x'):rep(400000), true)
-    assert.equal(1, tonumber(w:status(leader).applied))
-    assert.matches('committed nothing since its election', w:query(leader, 'counter.value', 'x').message, 1, true)
   end)
 
   it('says why it serves nothing if their files cannot hold that write, and goes on when there is room', function()

@@ -403,7 +403,7 @@ describe('a stray directory that speaks for a newer configuration', function()
         local hello = message.hello
         message.type = W.C.MESSAGE_HELLO
         hello.protocol_min, hello.protocol_max, hello.cluster_id, hello.formation = 1, 1, w:status(to).cluster_id, 2
-        hello.from, hello.to, hello.incarnation, hello.configuration, hello.last_index = node + 1, to + 1, 777, 999, 999
+        hello.from, hello.to, hello.incarnation, hello.configuration = node + 1, to + 1, 777, 999
         hello.address = core.slice('h:7309')
       end))
       w:run(50)

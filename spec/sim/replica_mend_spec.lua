@@ -461,30 +461,6 @@ describe('nodes with damaged logs', function()
     note(w, 26, 26)
   end)
 
-  it('ask nodes of version 0.1.0 nothing, drop no entry on their word, and heal when those are upgraded', function()
-    local w = W.new()
-    for node = 0, 2 do C.replica_world_rules(w.world, node, 1) end
-    w:start_all()
-    w:ready()
-    note(w, 1, 20)
-    local leader, transcript = w:leader(), core.buffer()
-    local node = (leader + 1) % 3
-    w:crash(node)
-    for other = 0, 2 do files.spoil(disk(w, other), text(other == node and 7 or 15)) end -- the node has the last copy of 15
-    C.replica_world_rules(w.world, node, 0)
-    C.replica_world_trace(w.world, core.ffi.new('struct trace_sink', { C.transcript_gather, transcript }))
-    w:start(node)
-    w:run(1500)
-    C.replica_world_trace(w.world, core.ffi.new('struct trace_sink'))
-    assert.truthy(core.buffer_text(transcript):find('"Hello"'))
-    assert.falsy(core.buffer_text(transcript):find('"Fetch'))
-    assert.truthy(w:status(node).mending and files.find(disk(w, node), text(15)))
-    crash_all(w)
-    for other = 0, 2 do C.replica_world_rules(w.world, other, 0) end
-    w:start_all()
-    heals(w, 20)
-  end)
-
   it('find old damage by their scrub while they lead, and mend it', function()
     local w = W.new()
     C.replica_world_scrub_logs(w.world, 600 * 1024 * 1024)

@@ -62,27 +62,25 @@ end
 
 describe('silence', function()
   -- The other voter lacks an entry, so the same node leads again. A busy machine delays its first observation beyond an election timeout.
-  for _, runtime in ipairs { 6, 7 } do
-    for _, how in ipairs { 'restarts', 'is elected again' } do
-      it(('counts from zero before any review if the leader %s, under runtime %d'):format(how, runtime), function()
-        local w, leader, dead, other = governed(WATCHFUL, { runtime = runtime })
-        w:crash(dead)
-        w:run(20000)
-        w:crash(other)
-        write(w, 1)
-        if how == 'restarts' then w:crash(leader) end
-        w:run(MINUTE)
-        if how == 'restarts' then w:start(leader) end
-        w:start(other)
-        w:until_true('it leads again', function() return w:leader() == leader end, MINUTE)
-        C.replica_world_hang_machine(w.world, leader, 3000)
-        w:run(15000)
-        assert.is_nil(w:members(leader).alarm)
-        assert.near(15000, record(w, dead).silent_ms, 2500)
-        w:run(20000)
-        assert.matches('long silence', w:members(leader).alarm)
-      end)
-    end
+  for _, how in ipairs { 'restarts', 'is elected again' } do
+    it('counts from zero before any review if the leader ' .. how, function()
+      local w, leader, dead, other = governed(WATCHFUL)
+      w:crash(dead)
+      w:run(20000)
+      w:crash(other)
+      write(w, 1)
+      if how == 'restarts' then w:crash(leader) end
+      w:run(MINUTE)
+      if how == 'restarts' then w:start(leader) end
+      w:start(other)
+      w:until_true('it leads again', function() return w:leader() == leader end, MINUTE)
+      C.replica_world_hang_machine(w.world, leader, 3000)
+      w:run(15000)
+      assert.is_nil(w:members(leader).alarm)
+      assert.near(15000, record(w, dead).silent_ms, 2500)
+      w:run(20000)
+      assert.matches('long silence', w:members(leader).alarm)
+    end)
   end
 
   it('leaves out a pause of all processes', function()
@@ -150,15 +148,6 @@ describe("a member's record", function()
     w:run(2 * MINUTE)
     assert.same({ true, true }, { record(w, full).full, record(w, slow).slow })
     assert.equal(0, entries_during(w, 5 * MINUTE))
-  end)
-
-  it('has neither under runtime 6, whose leader logs nothing without a majority with space', function()
-    local w, leader, first, second = governed(WAITING, { runtime = 6 })
-    C.replica_world_throttle(w.world, first, 200)
-    write(w, 6)
-    fill(w, { first, second })
-    assert.equal(0, entries_during(w, MINUTE))
-    assert.equal(5, #w:members(leader).observed[first + 1])
   end)
 
   it('causes no event when `full` or `slow` changes', function()

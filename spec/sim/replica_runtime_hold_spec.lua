@@ -1,9 +1,11 @@
 -- Nodes that hold their cluster at a runtime (replica/state/runtimes.c).
 local core = require 'spec.support.core'
+local machine = require 'spec.support.machine'
+local restored = require 'spec.support.restored'
 local W = require 'spec.support.replicas'
-local seeds = require 'spec.support.seeds'
 
-local NEWEST = tonumber(core.load 'script/language/runtime.h'.RUNTIME_NEWEST)
+local C = core.load 'script/language/runtime.h'
+local HELD, NEWEST = tonumber(C.RUNTIME_OLDEST_LIVE), tonumber(C.RUNTIME_NEWEST)
 
 -- holds: by node, from 0
 local function formed(holds, options)
@@ -34,83 +36,55 @@ local function runtime_of(w)
 end
 
 describe('a hold of the runtime', function()
-  for hold = 4, NEWEST do
-    it('founds a cluster at runtime ' .. hold .. ', whichever founder has it', function()
-      for node = 0, 2 do assert.equal(hold, runtime_of(formed { [node] = hold })) end
-    end)
-  end
-
-  it('lasts until the last member has dropped it, and the lowest one counts', function()
-    local w = formed { [0] = 4, 4, 5 }
-    for node = 0, 2 do assert.same({ by = 1, lowest = 4, own = node < 2 and 4 or 5 }, w:report(node).runtime_hold) end
-    restart(w, 0, 0)
-    assert.equal(4, runtime_of(w))
+  it('is reported by every member, until the last one has dropped it', function()
+    local w = formed { [1] = HELD, [2] = HELD }
+    for node = 0, 2 do assert.same({ by = 2, lowest = HELD, own = node > 0 and HELD or 0 }, w:report(node).runtime_hold) end
     restart(w, 1, 0)
-    assert.equal(5, runtime_of(w))
+    assert.equal(HELD, runtime_of(w))
+    assert.equal(3, w:report(0).runtime_hold.by)
     restart(w, 2, 0)
     assert.equal(NEWEST, runtime_of(w))
     assert.same({ by = 0, lowest = 0, own = 0 }, w:report(0).runtime_hold)
   end)
 
+  if HELD == NEWEST then return pending 'keeps a newer runtime away: there is none' end
+
+  it('founds a cluster at its runtime, whichever founder has it', function()
+    for node = 0, 2 do assert.equal(HELD, runtime_of(formed { [node] = HELD })) end
+  end)
+
+  it('binds a restored cluster, whose state rises only as far as the hold', function()
+    for _, runtime in ipairs { 4, HELD } do
+      local w, old = W.new(), machine.new { counter = W.counter, runtime = runtime }
+      for node = 0, 2 do restored.near(old, w.C.replica_world_disk(w.world, node), 50) end
+      w.C.replica_world_hold_runtime(w.world, 2, HELD)
+      w:start_all()
+      w:ready()
+      assert.equal(HELD, runtime_of(w))
+    end
+  end)
+
   it('lasts while the held member is down, also across restarts of the others', function()
-    local w = formed { [2] = 5 }
+    local w = formed { [2] = HELD }
     w:crash(2)
-    assert.equal(5, runtime_of(w))
+    assert.equal(HELD, runtime_of(w))
     for node = 0, 1 do restart(w, node, 0) end
-    assert.equal(5, runtime_of(w))
+    assert.equal(HELD, runtime_of(w))
   end)
 
   it('counts for a member that has joined, until it is removed', function()
-    local w = formed({ [0] = 5, [3] = 5 }, { nodes = 4, founders = 3 })
+    local w = formed({ [0] = HELD, [3] = HELD }, { nodes = 4, founders = 3 })
     add_fourth(w)
     restart(w, 0, 0)
-    assert.equal(5, runtime_of(w))
+    assert.equal(HELD, runtime_of(w))
     assert.is_true(w:change(0, { { op = 'remove', id = 4 } }).ok)
     w:until_true('the newest runtime', function() return w:status(0).runtime == NEWEST end)
   end)
 
   it('below the runtime of the cluster stops no node, and keeps the runtime', function()
-    local w = formed { [0] = 5 }
-    for node = 0, 2 do restart(w, node, 4) end
-    assert.equal(5, runtime_of(w))
+    local w = formed {}
+    for node = 0, 2 do restart(w, node, HELD) end
+    assert.equal(NEWEST, runtime_of(w))
     for node = 0, 2 do assert.equal(node + 1, w:call(node, 'counter.add', 'a').value) end
-  end)
-end)
-
-describe('under a hold at 4, a call of the service\'s own query', function()
-  local bundles = W.bundles { counter = W.counter, bank = [[
-    local function withdraw(ctx)
-      ctx.call 'bank.balance'
-      return ctx.db.accounts:add('ann', -1)
-    end
-    return { name = 'bank', version = 1, state = { accounts = 'map' }, timers = { fee = withdraw }, init = withdraw,
-      queries = { balance = function(ctx) return ctx.db.accounts:get 'ann' or 0 end },
-      commands = { withdraw = withdraw, later = function(ctx) ctx.after(1, 'fee') end } }]] }
-
-  it('parks no node that crashes before a seal, lags behind an election, or joins', function()
-    local warnings = W.warnings('machine', finally) -- a node that has parked soon has the leader's state, so only its log tells
-    for seed = 1, seeds.some(10) do
-      local w = formed({ [0] = 4, 4, 4, 4 }, { nodes = 4, founders = 3, bundles = bundles, seed = seed })
-      local balance = -1
-      local function withdraw()
-        balance = balance - 1
-        assert.equal(balance, w:call(w:leader(), 'bank.withdraw').value)
-      end
-      withdraw()
-      if seed % 2 == 0 then assert.is_true(w:snapshot(w:leader()).ok) end
-      w:crash((w:leader() + 1) % 3)
-      assert.is_true(w:call(w:leader(), 'bank.later').ok)
-      balance = balance - 1
-      w:until_true('the timer', function() return w:query(w:leader(), 'bank.balance').value == balance end)
-      withdraw()
-      for node = 0, 2 do if w:status(node).up then w:crash(node) end end
-      for node = 0, 2 do w:start(node) end
-      w:ready()
-      withdraw()
-      add_fourth(w)
-      assert.equal(4, runtime_of(w))
-      assert.equal(balance, w:query(3, 'bank.balance').value)
-      assert.same({}, warnings)
-    end
   end)
 end)

@@ -1,9 +1,12 @@
 -- Nodes whose runtimes are not the same (replica/state/runtimes.c): no cluster forms of them, and who differs from its leader waits.
 local core = require 'spec.support.core'
+local machine = require 'spec.support.machine'
+local restored = require 'spec.support.restored'
 local W = require 'spec.support.replicas'
 local seeds = require 'spec.support.seeds'
 
-local NEWEST = core.load 'script/language/runtime.h'.RUNTIME_NEWEST
+local RUNTIMES = core.load('script/language/runtime.h', 'tools/sim/cluster/world_private.h')
+local OLDEST_LIVE, NEWEST = RUNTIMES.RUNTIME_OLDEST_LIVE, RUNTIMES.RUNTIME_NEWEST
 
 local function restart(w, node, version)
   w:crash(node)
@@ -85,7 +88,7 @@ describe('a runtime of another version', function()
   end)
 end)
 
--- Versions that differ in the rules of replicated Lua alone (script/language/runtime.h): 1 plays 0.1.0.
+-- Versions that differ in the rules of replicated Lua alone (script/language/runtime.h).
 describe('the rules that the state is computed by', function()
   local function know(w, node, newest) w.C.replica_world_rules(w.world, node, newest) end
 
@@ -98,7 +101,7 @@ describe('the rules that the state is computed by', function()
 
   local function old_cluster(options)
     local w = W.new(options)
-    for i = 0, w.nodes - 1 do know(w, i, 1) end
+    for i = 0, w.nodes - 1 do know(w, i, OLDEST_LIVE) end
     w:start_all()
     w:ready()
     return w
@@ -109,20 +112,6 @@ describe('the rules that the state is computed by', function()
       if w:status(i).up and tonumber(w:status(i).runtime) ~= runtime then return false end
     end
     return true
-  end
-
-  -- Returns the HELLO of a node to another that dials it.
-  local function hello_of(w, node)
-    local other = (node + 1) % 3
-    local connection = w:say(node, '\193' .. W.frame(function(message)
-      local hello = message.hello
-      message.type = w.C.MESSAGE_HELLO
-      hello.protocol_min, hello.protocol_max, hello.formation = 1, 1, 2
-      hello.cluster_id, hello.incarnation = w:status(node).cluster_id, w:status(other).incarnation
-      hello.from, hello.to, hello.last_index = other + 1, node + 1, w:status(other).last
-    end))
-    w:run(30)
-    return W.decode((w:heard(connection))).hello
   end
 
   local function kinds(w)
@@ -175,6 +164,54 @@ describe('the rules that the state is computed by', function()
     end
   end)
 
+  for _, runtime in ipairs { 1, 4, OLDEST_LIVE - 1 } do
+    it(('rise from %d before any request or timer, although a member is silent'):format(runtime), function()
+      local TICKING = W.counter:gsub('commands = {', "timers = { tick = function() end }, %0 later = function(ctx) ctx.after(1, 'tick') end,")
+      for seed = 1, seeds.some(10) do
+        local w, old = W.new { seed = seed, keep_log = true }, machine.new { counter = TICKING, runtime = runtime }
+        old:call('counter.add', 'a')
+        old:call 'counter.later'
+        for node = 0, 2 do w.world.log_last = restored.near(old, w.C.replica_world_disk(w.world, node), 50) end -- the kept log follows
+        w:start_all()
+        for _ = 1, 5000 do
+          if w:status(0).raft and w:status(1).raft then break end
+          w:run(1)
+        end
+        for node = 0, 2 do w:crash(node) end -- no leader will have heard the third node
+        w:start(0)
+        w:start(1)
+        local asked = { w:ask(0, { timeout = 5000 }, 'counter.add', 'a'), w:ask(1, { timeout = 5000 }, 'tidelock.session_open', 30000) }
+        assert.equal(2, w:wait(asked[1]).value)
+        assert.is_true(w:wait(asked[2]).ok)
+        w:run(500)
+        assert.is_true(all(w, OLDEST_LIVE))
+        assert.matches('^configuration noop [noop ]*runtime .*due', kinds(w))
+      end
+    end)
+  end
+
+  it('let no peer link that is too old for them, and tell it how to upgrade', function()
+    local w = W.formed()
+    local function answer_to(newest)
+      local connection = w:say(0, '\193' .. W.frame(function(message)
+        local hello = message.hello
+        message.type = w.C.MESSAGE_HELLO
+        hello.protocol_min, hello.protocol_max, hello.formation, hello.from, hello.to = 1, 1, 2, 2, 1
+        hello.cluster_id, hello.incarnation = w:status(0).cluster_id, w:status(1).incarnation
+        hello.runtime_newest = newest
+      end))
+      w:run(30)
+      return (W.decode((w:heard(connection))))
+    end
+    local refusal = answer_to(OLDEST_LIVE - 1)
+    assert.is_true(refusal.type == w.C.MESSAGE_GOODBYE)
+    assert.matches('older than 0.10.0.*stop all nodes and upgrade them together', core.text(refusal.goodbye.text))
+    assert.is_false(refusal.goodbye['end'])
+    assert.is_true(answer_to(OLDEST_LIVE).type == w.C.MESSAGE_HELLO)
+  end)
+
+  if OLDEST_LIVE == NEWEST then return pending 'rise during a rolling upgrade: there is no newer runtime' end
+
   it('come before the first modules, which wait for a founder that the leader has not heard', function()
     local warnings = W.warnings('replica', finally)
     for _, oldest in ipairs { NEWEST, NEWEST - 1 } do
@@ -197,24 +234,19 @@ describe('the rules that the state is computed by', function()
     for step = 1, 3 do
       w:call(w:leader(), 'counter.add', 'a')
       w:run(500)
-      assert.is_true(all(w, 1))
-      assert.is_true(hello_of(w, 0).fingerprint == hello_of(w, 0).build)
+      assert.is_true(all(w, OLDEST_LIVE))
       upgrade(w, (leader + step) % 3)
     end
     w:until_true('the next rules hold', function() return all(w, NEWEST) end)
     w:equal()
 
-    -- Version 0.1.0 compares the fingerprint alone.
-    assert.is_true(hello_of(w, 0).fingerprint ~= hello_of(w, 0).build)
-    assert.is_true(hello_of(w, 1).fingerprint == hello_of(w, 0).fingerprint)
-
     -- An older version comes back: it waits, and computes nothing by rules that it does not know.
     local old = (w:leader() + 1) % 3
     local applied = tonumber(w:status(old).applied)
-    upgrade(w, old, 1)
+    upgrade(w, old, OLDEST_LIVE)
     w:until_true('it waits', function() return w:status(old).parked end)
     local why = core.ffi.string(w:status(old).parked_why)
-    assert.truthy(why:find(('(runtime %d; this one knows 1)'):format(NEWEST), 1, true), why)
+    assert.truthy(why:find(('(runtime %d; this one knows %d)'):format(NEWEST, OLDEST_LIVE), 1, true), why)
     w:crash((old + 1) % 3 == w:leader() and (old + 2) % 3 or (old + 1) % 3)
     for i = 4, 10 do assert.equal(i, w:call(w:leader(), 'counter.add', 'a').value) end -- it takes its disk
     assert.is_true(tonumber(w:status(old).applied) <= applied)
@@ -229,7 +261,7 @@ describe('the rules that the state is computed by', function()
     upgrade(w, 0)
     w:until_true('the next rules hold', function() return all(w, NEWEST) end)
     assert.equal(1, w:call(0, 'counter.add', 'a').value)
-    upgrade(w, 0, 1)
+    upgrade(w, 0, OLDEST_LIVE)
     w:until_true('it waits', function() return w:status(0).parked_at ~= 0 end)
     local skip = w:wait(w:ask(0, { timeout = 20000 }, 'tidelock.skip', tonumber(w:status(0).parked_at)))
     assert.equal('CONFLICT', skip.code)
@@ -241,7 +273,7 @@ describe('the rules that the state is computed by', function()
 
   it('stay as they are while a learner, or a member that nobody has heard, may not know others', function()
     local w = old_cluster { nodes = 4, founders = 3 }
-    know(w, 3, 1)
+    know(w, 3, OLDEST_LIVE)
     assert.is_true(w:change(w:leader(), { { op = 'add', id = 4, address = 'h:7303' } }).ok)
     assert.is_true(w:join(3, w:leader()).ok)
     w:until_members(w:leader(), { 'voter', 'voter', 'voter', 'learner' })
@@ -250,11 +282,11 @@ describe('the rules that the state is computed by', function()
     w:crash(silent)
     for i = 0, 2 do if i ~= silent then upgrade(w, i) w:ready() end end
     w:run(2000)
-    assert.is_true(all(w, 1)) -- nobody who is up has heard what the silent one knows
+    assert.is_true(all(w, OLDEST_LIVE)) -- nobody who is up has heard what the silent one knows
     know(w, silent, 0)
     w:start(silent)
     w:run(2000)
-    assert.is_true(all(w, 1)) -- the learner
+    assert.is_true(all(w, OLDEST_LIVE)) -- the learner
     upgrade(w, 3)
     w:until_true('the next rules hold', function() return all(w, NEWEST) end)
     w:equal()
@@ -278,7 +310,7 @@ describe('the rules that the state is computed by', function()
         w:run(draw(200))
         local node = draw(3) == 0 and w:leader() < 3 and w:leader() or draw(3)
         if w:status(node).up then w:crash(node) end
-        if draw(3) == 0 then know(w, node, 1) end -- the older binary, once more
+        if draw(3) == 0 then know(w, node, OLDEST_LIVE) end -- the older binary, once more
         w:ask((node + 1) % 3, { timeout = 300 }, 'counter.add', 'a')
         w:run(draw(400))
         w:start(node)

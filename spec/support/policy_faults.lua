@@ -38,7 +38,7 @@ function Seed:form(options)
   local settings = { target = options.target, steady = STEADY_MS, dead = DEAD_MS, blind = options.blind, every = options.every,
     begins = CLUSTER_TIME_MS + (options.begins or 0) }
   local policy = POLICY:gsub('%$(%a+)', function(name) return tostring(settings[name]) end)
-  local w = W.new { seed = self:draw(1, 2 ^ 32), nodes = options.voters + options.spares, founders = options.voters, runtime = options.runtime,
+  local w = W.new { seed = self:draw(1, 2 ^ 32), nodes = options.voters + options.spares, founders = options.voters,
     bundles = W.with_policy(policy), election_ms = self:draw(700, 1300), heartbeat_ms = 200, delay_ms_max = self:draw(1, 10) }
   self.w = w
   w:start_all()
@@ -121,7 +121,7 @@ end
 -- The nodes stop one after another, and stay down for longer than `dead`. They apply their logs slowly, and the first to stop starts last.
 function themes.shutdown(self)
   local voters = self:one_in(4) and 5 or 3
-  self:form { voters = voters, spares = 1, target = voters, runtime = self:one_in(4) and 6 or nil }
+  self:form { voters = voters, spares = 1, target = voters }
   local w = self.w
   local late = self:draw(0, voters - 1)
   local stop = self:one_in(3) and C.replica_world_crash or C.replica_world_stop

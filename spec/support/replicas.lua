@@ -82,11 +82,10 @@ function W.new(options)
     heartbeat_ms = 30, lua_bytes_max = LUA_BYTES, link_deadlines = true } do o[0][k] = v end
   for k, v in pairs(options) do
     if k == 'snapshots' then for name, value in pairs(v) do o[0].snapshots[name] = value end
-    elseif k ~= 'bundles' and k ~= 'founders' and k ~= 'runtime' then o[0][k] = v end
+    elseif k ~= 'bundles' and k ~= 'founders' then o[0][k] = v end
   end
   local self = setmetatable({ nodes = o[0].nodes, packed = options.bundles or packed }, W)
   self.world = ffi.gc(C.replica_world_new(o, W.line(self.nodes), core.slice(self.packed)), C.replica_world_free)
-  for node = 0, options.runtime and self.nodes - 1 or -1 do C.replica_world_rules(self.world, node, options.runtime) end
   self.founders = options.founders or self.nodes
   if self.founders < self.nodes then name_joiners(self, self.founders) end
   return self
@@ -362,6 +361,9 @@ end
 function W.frame(fill, records)
   local message, out = ffi.new('struct message[1]'), core.buffer()
   fill(message[0])
+  if message[0].type == C.MESSAGE_HELLO and message[0].hello.runtime_newest == 0 then
+    message[0].hello.runtime_newest = C.RUNTIME_NEWEST
+  end
   C.message_encode(out, message, #(records or ''))
   return core.buffer_text(out) .. (records or '')
 end

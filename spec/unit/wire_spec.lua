@@ -312,7 +312,7 @@ describe('a peer frame', function()
 
   it('asks for entries, and brings them; and has no number beyond the bound', function()
     local random = core.random(7)
-    local numbers = { 'first', 'last', 'base', 'durable', 'durable_term', 'led_to' }
+    local numbers = { 'first', 'last', 'base', 'durable', 'durable_term' }
     for round = 1, 60 do
       local wished = { answer = round % 2 == 0, check = round % 3 == 0 }
       for _, name in ipairs(numbers) do wished[name] = 2 ^ random(40) + random(100) end

@@ -210,10 +210,10 @@ const struct option_row option_rows[] = {
      .help = "the memory to plan with; by default all that the process may use", 64 << 20, LARGE},
     {"lua-bytes-max", "SIZE", OPTION_SIZE, 0, AT(node.lua_bytes_max), .variable = "TIDELOCK_LUA_BYTES_MAX",
      .help = "the memory of each Lua state; by default a share of --memory-bytes", 1 << 20, LARGE},
-    /* Before RUNTIME_SEALED, results depend on the system. */
     {"runtime", "N", OPTION_COUNT, 0, AT(node.runtime_hold), .variable = "TIDELOCK_RUNTIME",
+     .advice = "; earlier runtimes only replay stored data, so raise or remove the hold (tidelock help upgrading)",
      .help = "hold the cluster at this runtime, so that services run as they did and an upgrade can be rolled back "
-             "(tidelock help upgrading)", RUNTIME_SEALED, RUNTIME_NEWEST},
+             "(tidelock help upgrading)", RUNTIME_OLDEST_LIVE, RUNTIME_NEWEST},
     {"written-on", "debian12|debian13", OPTION_CHOICE, 0, AT(node.written_on), .variable = "TIDELOCK_WRITTEN_ON",
      .help = "the system on which 0.3.0 or older wrote the log, if the node asks (tidelock help old-versions)", DIALECT_DEBIAN_12},
     {"refused-entries", "LIST", OPTION_TEXT, 0, AT(node.refused_entries), .variable = "TIDELOCK_REFUSED_ENTRIES", .take = take_entries,
@@ -332,6 +332,7 @@ static bool store(struct settings *settings, const struct option_row *row, const
     } else if (parse(row, value, &number, why)) {
         store_number(settings, row, number);
     } else {
+        buffer_append_text(why, row->advice != NULL ? row->advice : "");
         return false;
     }
     if (wrong == NULL && row->take != NULL)

@@ -50,6 +50,7 @@ struct option_row {
     const char *variable; /* the environment variable that `tidelock start` reads if the option is not given */
     /* Runs after a given value was stored, and may keep the string. Returns NULL, or what is wrong with the value. */
     const char *(*take)(struct settings *settings, const char *value);
+    const char *advice; /* follows the refusal of a number; NULL: none */
 };
 
 extern const struct option_row option_rows[]; /* the last one has no name */

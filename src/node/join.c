@@ -123,7 +123,7 @@ static bool runs_at(struct ask *ask, const struct identity *identity, struct sli
 
 /* Packs the argument of tidelock.join. Attributes that are not given keep their values in `known`. */
 static void describe(const struct node_options *options, const struct identity *identity, struct slice known,
-                     bool with_lives, struct buffer *out)
+                     struct buffer *out)
 {
     const struct replica_self *self = &options->self;
     struct slice value;
@@ -131,7 +131,7 @@ static void describe(const struct node_options *options, const struct identity *
     pack_put_string(map, "address", address_of(options));
     pack_put_u64(map, "id", identity->id);
     pack_put_u64(map, "incarnation", identity->incarnation);
-    if (with_lives && identity->lives.count > 0)
+    if (identity->lives.count > 0)
         lives_pack(&identity->lives, pack_put(map, "lives"));
     if (self->priority_given)
         pack_put_u64(map, "priority", self->priority);
@@ -191,17 +191,10 @@ static uint64_t ask_admission(struct ask *ask, const struct identity *identity)
     const struct slice known = find_listed(ask->value, "members", identity->id);
     if (runs_at(ask, identity, pack_field_text(known, "address")))
         return 0;
-    struct buffer self = {0}, older = {0};
-    describe(ask->node->options, identity, known, true, &self);
-    describe(ask->node->options, identity, known, false, &older);
-    bool admitted = ask_member(ask, "tidelock.join", buffer_slice(&self));
-    /* An older leader refuses the field `lives` as BAD_ARGS. */
-    if (!admitted && ask->failure.exit_code == NODE_EXIT_USAGE && older.size < self.size) {
-        ask->failure = no_answer;
-        admitted = ask_member(ask, "tidelock.join", buffer_slice(&older));
-    }
+    struct buffer self = {0};
+    describe(ask->node->options, identity, known, &self);
+    const bool admitted = ask_member(ask, "tidelock.join", buffer_slice(&self));
     buffer_close(&self);
-    buffer_close(&older);
     return admitted ? cluster : 0;
 }
 

@@ -383,8 +383,6 @@ static const char *why_no_vote(struct raft *raft, const struct raft_message *mes
         return "voted already";
     if (cover == RAFT_COVERS_NOT)
         return "log is behind";
-    if (cover == RAFT_COVERS_LOST && request->ignores_cover)
-        return "log is behind the one that was lost here";
     const char *why_wait = ballot_why_wait(raft, message->from, tip_of(request));
     if (why_wait != NULL)
         return why_wait;

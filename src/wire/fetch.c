@@ -15,7 +15,7 @@ void fetch_pack(const struct message_fetch *fetch, const struct message_snapshot
     pack_u64(out, fetch->base);
     pack_u64(out, fetch->durable);
     pack_u64(out, fetch->durable_term);
-    pack_u64(out, fetch->led_to);
+    pack_u64(out, 0); /* A retired field keeps its position. */
     if (file->index == 0)
         return;
     pack_u64(out, fetch->term);
@@ -51,7 +51,7 @@ enum status fetch_unpack(struct slice body, struct message_fetch *fetch, struct 
                 pack_read_boolean(&reader, &fetch->check) == STATUS_OK && read_number(&reader, &fetch->first) &&
                 read_number(&reader, &fetch->last) && read_number(&reader, &fetch->base) &&
                 read_number(&reader, &fetch->durable) && read_number(&reader, &fetch->durable_term) &&
-                read_number(&reader, &fetch->led_to);
+                pack_skip(&reader, PACK_DEPTH_MAX, &skipped) == STATUS_OK;
     fetch->term = 0;
     *file = (struct message_snapshot){0};
     if (good && count >= FETCH_FIELDS + OFFER_FIELDS) {

@@ -1,8 +1,8 @@
 /* wire/fetch.h - the body of the message FETCH, by which a node with a damaged log asks for entries, and is answered
- * (replica/repair/repair.h). Only a node whose HELLO says `mends` gets one.
+ * (replica/repair/repair.h).
  *
  * It is a MessagePack list of the fields below. The records of an answer follow the body. An answer may offer a snapshot
- * (replica/repair/repair.h). Only then do `term` and the fields of that file end the list. An older version skips them.
+ * (replica/repair/repair.h). Only then do `term` and the fields of that file end the list.
  */
 #ifndef WIRE_FETCH_H
 #define WIRE_FETCH_H
@@ -20,9 +20,6 @@ struct message_fetch {
     raft_index base;    /* it begins after this entry; 0 also if its snapshot is damaged */
     raft_index durable; /* its last durable entry, */
     raft_term durable_term;
-    /* Not 0: the sender leads durable_term, and its log ends with this entry. Only version 0.2.0 uses it; without it, such
-     * a node with a lost log tail would wait for the next election. */
-    raft_index led_to;
     raft_term term; /* with a snapshot: the sender's current term, also if its log is damaged */
 };
 

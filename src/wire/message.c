@@ -87,9 +87,12 @@ static uint32_t load32(const uint8_t *at)
 
 /* --- bodies out ---------------------------------------------------------------------------------------------------- */
 
+/* The length of a HELLO of 0.10.0 and later. Fields are known by their position, so retired ones keep their place. */
+enum { HELLO_FIELDS = 38 };
+
 static void encode_hello(struct buffer *out, const struct message_hello *hello)
 {
-    pack_array(out, 38);
+    pack_array(out, HELLO_FIELDS);
     pack_u64(out, hello->protocol_min);
     pack_u64(out, hello->protocol_max);
     pack_u64(out, hello->cluster_id);
@@ -100,9 +103,9 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_u64(out, hello->line_hash);
     pack_u64(out, hello->code_hash);
     pack_u64(out, hello->set_hash);
-    pack_u64(out, hello->fingerprint);
+    pack_u64(out, 0); /* retired */
     pack_text(out, hello->address);
-    pack_u64(out, hello->last_index);
+    pack_u64(out, 0); /* retired */
     pack_boolean(out, hello->bulk);
     pack_u64(out, hello->restored);
     pack_u64(out, hello->configuration);
@@ -117,16 +120,16 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_u64(out, hello->runtime_newest);
     pack_boolean(out, hello->ending);
     pack_boolean(out, hello->ended);
-    pack_boolean(out, hello->mends);
-    pack_u64(out, hello->last_term);
+    pack_boolean(out, true); /* 0.11.0 sends FETCH only if this is true. */
+    pack_u64(out, 0); /* retired */
     pack_u64(out, hello->lua_bytes);
     pack_u64(out, hello->state_bytes);
-    pack_u64(out, 0); /* two unused fields: version 0.3.0 reads them as an entry to skip, and its part */
-    pack_u64(out, 0);
+    pack_u64(out, 0); /* retired */
+    pack_u64(out, 0); /* retired */
     pack_boolean(out, hello->repairs);
     pack_boolean(out, hello->has_labels);
     pack_u64(out, hello->runtime_hold);
-    pack_boolean(out, hello->knows_alive);
+    pack_boolean(out, true); /* 0.11.0 sends ALIVE only if this is true. */
     pack_boolean(out, hello->echoes);
 }
 
@@ -224,7 +227,7 @@ static void encode_raft(struct buffer *out, const struct message *message)
         pack_u64(out, raft->request_vote.last_log_term);
         pack_boolean(out, raft->request_vote.pre_vote);
         pack_boolean(out, raft->request_vote.transfer);
-        pack_boolean(out, raft->request_vote.ignores_cover);
+        pack_boolean(out, false); /* Without this field, 0.11.0 takes the candidate for an older version. */
         break;
     case RAFT_VOTE_RESPONSE:
         encode_raft_head(out, 3, message);
@@ -410,51 +413,58 @@ void message_encode(struct buffer *out, const struct message *message, size_t re
 
 /* --- bodies in ----------------------------------------------------------------------------------------------------- */
 
+static void skip_retired(struct fields *fields)
+{
+    (void)field_value(fields);
+}
+
 static void decode_hello(struct fields *fields, struct message_hello *hello)
 {
+    const bool is_too_old = fields->left < HELLO_FIELDS;
+    *hello = (struct message_hello){0};
     hello->protocol_min = (uint32_t)field_u64(fields, UINT32_MAX);
     hello->protocol_max = (uint32_t)field_u64(fields, UINT32_MAX);
     hello->cluster_id = field_u64(fields, UINT64_MAX);
     hello->from = field_u64(fields, UINT64_MAX);
     hello->to = field_u64(fields, UINT64_MAX);
+    if (hello->from == 0 || hello->to == 0 || hello->protocol_min > hello->protocol_max)
+        fields->bad = true;
+    if (is_too_old)
+        return; /* This is enough to refuse the sender with a reason. */
     hello->incarnation = field_u64(fields, UINT64_MAX);
     hello->formation = (uint8_t)field_u64(fields, FORMATION_FORMED);
     hello->line_hash = field_u64(fields, UINT64_MAX);
     hello->code_hash = field_u64(fields, UINT64_MAX);
     hello->set_hash = field_u64(fields, UINT64_MAX);
-    hello->fingerprint = field_u64(fields, UINT64_MAX);
+    skip_retired(fields);
     hello->address = field_text(fields, 255);
-    hello->last_index = field_number(fields);
-    hello->bulk = fields->left > 0 && field_boolean(fields);
-    hello->restored = fields->left > 0 ? field_u64(fields, UINT64_MAX) : 0;
-    hello->configuration = fields->left > 0 ? field_number(fields) : 0;
-    hello->term = fields->left > 0 ? field_number(fields) : 0;
-    hello->lives = (struct lives){0};
-    if (fields->left > 0 && next_field(fields) && lives_unpack(&fields->reader, &hello->lives) != STATUS_OK)
+    skip_retired(fields);
+    hello->bulk = field_boolean(fields);
+    hello->restored = field_u64(fields, UINT64_MAX);
+    hello->configuration = field_number(fields);
+    hello->term = field_number(fields);
+    if (next_field(fields) && lives_unpack(&fields->reader, &hello->lives) != STATUS_OK)
         fields->bad = true;
-    hello->wall_ms = fields->left > 0 ? field_u64(fields, UINT64_MAX) : 0;
-    hello->committed = fields->left > 0 ? field_number(fields) : 0;
-    hello->committed_chain = fields->left > 0 ? field_u64(fields, UINT64_MAX) : 0;
-    hello->leader = fields->left > 0 ? field_u64(fields, UINT64_MAX) : 0;
-    hello->build = fields->left > 0 ? field_u64(fields, UINT64_MAX) : 0;
-    hello->build = hello->build != 0 ? hello->build : hello->fingerprint;
-    hello->runtime = fields->left > 0 ? field_number(fields) : 1;
-    hello->runtime_newest = fields->left > 0 ? field_number(fields) : 1;
-    hello->ending = fields->left > 0 && field_boolean(fields);
-    hello->ended = fields->left > 0 && field_boolean(fields);
-    hello->mends = fields->left > 0 && field_boolean(fields);
-    hello->last_term = fields->left > 0 ? field_number(fields) : 0;
-    hello->lua_bytes = fields->left > 0 ? field_u64(fields, UINT64_MAX) : 0;
-    hello->state_bytes = fields->left > 0 ? field_number(fields) : 0;
-    for (int unused = 0; unused < 2 && fields->left > 0; unused++)
-        (void)field_number(fields);
-    hello->repairs = fields->left > 0 && field_boolean(fields);
-    hello->has_labels = fields->left > 0 && field_boolean(fields);
-    hello->runtime_hold = fields->left > 0 ? field_number(fields) : 0;
-    hello->knows_alive = fields->left > 0 && field_boolean(fields);
-    hello->echoes = fields->left > 0 && field_boolean(fields);
-    if (hello->from == 0 || hello->to == 0 || hello->protocol_min > hello->protocol_max)
-        fields->bad = true;
+    hello->wall_ms = field_u64(fields, UINT64_MAX);
+    hello->committed = field_number(fields);
+    hello->committed_chain = field_u64(fields, UINT64_MAX);
+    hello->leader = field_u64(fields, UINT64_MAX);
+    hello->build = field_u64(fields, UINT64_MAX);
+    hello->runtime = field_number(fields);
+    hello->runtime_newest = field_number(fields);
+    hello->ending = field_boolean(fields);
+    hello->ended = field_boolean(fields);
+    skip_retired(fields);
+    skip_retired(fields);
+    hello->lua_bytes = field_u64(fields, UINT64_MAX);
+    hello->state_bytes = field_number(fields);
+    skip_retired(fields);
+    skip_retired(fields);
+    hello->repairs = field_boolean(fields);
+    hello->has_labels = field_boolean(fields);
+    hello->runtime_hold = field_number(fields);
+    skip_retired(fields);
+    hello->echoes = field_boolean(fields);
 }
 
 static void decode_append(struct fields *fields, struct raft_append_entries *append)
@@ -470,7 +480,7 @@ static void decode_append(struct fields *fields, struct raft_append_entries *app
         fields->bad = true;
 }
 
-/* Reads optional fields. An older version does not send them, nor does a node without digests. */
+/* Reads optional fields. A node without digests omits them. */
 static void decode_digests(struct fields *fields, struct message_digests *digests)
 {
     if (fields->left == 0)
@@ -516,15 +526,11 @@ static void decode_raft(struct fields *fields, struct message *message)
         raft->request_vote.last_log_term = field_number(fields);
         raft->request_vote.pre_vote = field_boolean(fields);
         raft->request_vote.transfer = field_boolean(fields);
-        raft->request_vote.ignores_cover = fields->left == 0 || field_boolean(fields);
         break;
     case RAFT_VOTE_RESPONSE:
         raft->vote_response.granted = field_boolean(fields);
         raft->vote_response.pre_vote = field_boolean(fields);
-        /* An older version does not know that its log is unconfirmed, and does not say why it refuses. */
-        raft->vote_response.cover = raft->vote_response.granted ? RAFT_COVERS_CONFIRMED : RAFT_COVERS_NOT;
-        if (fields->left > 0)
-            raft->vote_response.cover = (enum raft_cover)field_u64(fields, RAFT_COVERS_NOT);
+        raft->vote_response.cover = (enum raft_cover)field_u64(fields, RAFT_COVERS_NOT);
         break;
     case RAFT_APPEND_ENTRIES:
         decode_append(fields, &raft->append_entries);

@@ -65,40 +65,30 @@ struct message_hello {
     uint64_t line_hash;   /* hash of the --cluster line as parsed; 0 when formed */
     uint64_t code_hash;   /* hash of all bundles given at formation; 0 when formed */
     uint64_t set_hash;    /* hash of the pinned set; 0 when FORMATION_NEW */
-    /* Fingerprint of the runtime: LuaJIT, sandbox, number format. Version 0.1.0 applies entries only if its leader
-     * sends the fingerprint that 0.1.0 has itself. So a node whose state 0.1.0 cannot compute sends another one. */
-    uint64_t fingerprint;
     struct slice address;   /* where the sender listens */
-    uint64_t last_index;    /* last index of the sender's durable log; 0: none yet */
     bool bulk;              /* a link only for pieces of snapshots */
     uint64_t restored;      /* hash of the snapshot with which the cluster begins; 0: none, or already formed */
     uint64_t configuration; /* id of the configuration in force at the sender; 0: none yet */
-    raft_term term;         /* the sender's current term; 0: none yet, or an older version that does not send it */
-    /* the last starts of the sender's directory; empty: an older version that does not send them */
-    struct lives lives;
-    uint64_t wall_ms; /* the sender's wall clock; 0: an older version that does not send it */
-    /* An entry that the sender knows to be committed, with its chain; if possible, one that the receiver also has. 0:
-     * none, or an older version. */
+    raft_term term;         /* the sender's current term; 0: none yet */
+    struct lives lives;     /* the last starts of the sender's directory */
+    uint64_t wall_ms;       /* the sender's wall clock */
+    /* An entry that the sender knows to be committed, with its chain; if possible, one that the receiver also has. 0: none. */
     raft_index committed;
     uint64_t committed_chain;
-    node_id leader; /* the leader that the sender follows, perhaps itself; 0: none, or an older version */
-    uint64_t build; /* the sender's own fingerprint; an older version has only `fingerprint` */
-    /* The runtime number of the sender's state, and the newest that the sender supports (script/language/runtime.h). 1:
-     * an older version that does not send them. */
+    node_id leader; /* the leader that the sender follows, perhaps itself; 0: none */
+    uint64_t build; /* the sender's fingerprint: LuaJIT, sandbox and number format */
+    /* The runtime number of the sender's state, and the newest that the sender supports (script/language/runtime.h).
+     * Of a version before 0.10.0, all fields but the protocols, cluster_id, `from` and `to` are 0. */
     uint64_t runtime, runtime_newest;
     bool ending; /* the sender is shutting down, and will not lead */
     /* The sender has answered all requests that the receiver forwarded to it, on this link or an older one. It accepts
      * no more. */
     bool ended;
-    bool mends; /* the sender knows FETCH */
-    /* The term of the entry `last_index`, by which version 0.2.0 decides who campaigns first. 0: do not wait for the sender. */
-    raft_term last_term;
-    uint64_t lua_bytes;    /* as in the sender's identity (storage/identity.h); 0: an older version */
-    uint64_t state_bytes;  /* the sender's memory for the state; 0: no limit, or an older version */
+    uint64_t lua_bytes;    /* as in the sender's identity (storage/identity.h) */
+    uint64_t state_bytes;  /* the sender's memory for the state; 0: no limit */
     bool repairs;          /* the sender is repairing its log and makes progress, so elections wait for it */
     bool has_labels;       /* the sender was started with a zone or tags */
-    uint64_t runtime_hold; /* the sender's option --runtime; 0: none, or an older version */
-    bool knows_alive;      /* the sender can read ALIVE, which versions up to 0.9.0 cannot */
+    uint64_t runtime_hold; /* the sender's option --runtime; 0: none */
     bool echoes;           /* the sender has deadlines for its links; if both sides do, the acceptor echoes */
 };
 
@@ -124,7 +114,7 @@ struct message_digests {
     bool none;
 };
 
-/* A follower's word about its disk, in each answer to AppendEntries. Older versions send none. */
+/* A follower's word about its disk, in each answer to AppendEntries. */
 struct message_disk {
     raft_index snapshot; /* of the file that it could send if it led; 0: none */
     bool full;           /* it has no room for new entries */
@@ -148,7 +138,7 @@ struct message_pull {
     uint64_t progress; /* grows while the follower makes progress, also while it reads the file */
     bool again;        /* the bytes sent from `offset` on were lost */
     bool bad;          /* the follower has the whole file, and it is damaged: the sender must check its own copy */
-    bool borrows;      /* the file was offered in FETCH, so its owner need not lead; older versions omit this */
+    bool borrows;      /* the file was offered in FETCH, so its owner need not lead */
 };
 
 struct message_piece {
@@ -176,7 +166,7 @@ struct message_compared {
 };
 
 enum rebuild_word {
-    REBUILD_SNAPSHOT, /* a parked node asks for a snapshot, or gets an offer (version 0.1.0 sends only this) */
+    REBUILD_SNAPSHOT, /* a parked node asks for a snapshot, or gets an offer */
     REBUILD_MAY_I,    /* a healthy node asks whether it may park for a rebuild */
     REBUILD_YES,
     REBUILD_NO
@@ -204,7 +194,7 @@ enum forward_flags {
     FORWARD_DRY_RUN = 4,  /* run the command, then undo it */
     FORWARD_LEASE = 8,    /* a lease is enough for the query */
     FORWARD_BY_NAME = 16, /* the only argument is a map of all by name */
-    /* enum request_anonymous (wire/request.h). An older version neither sends nor reads these two. */
+    /* enum request_anonymous (wire/request.h). */
     FORWARD_ANONYMOUS_OPEN = 32,
     FORWARD_ANONYMOUS_CLOSED = 64
 };
@@ -217,7 +207,7 @@ struct message_forward {
     struct slice args; /* one MessagePack value: the list of arguments, or the list of a batch */
     /* The list [session, seq, done_below] of a command with a session, as the entry stores it; empty: no session. */
     struct slice ticket;
-    uint64_t user_mark; /* as in struct request; it needs a ticket. An older version neither sends nor reads it. */
+    uint64_t user_mark; /* as in struct request; it needs a ticket. */
     /* The sender's span of a sampled request, or 0. It needs a ticket with a traceparent, which only a node that knows
      * runtime 3 accepts. */
     uint64_t span;
@@ -257,15 +247,15 @@ struct message {
     };
     uint64_t wall_ms; /* in a RAFT message: the sender's wall clock, for cluster time (replica/shared/clock.c) */
     struct message_digests digests; /* in AppendEntries and its answer */
-    /* In AppendEntries: the chain of the entry at prev_log_index; 0: not known, or an older version. */
+    /* In AppendEntries: the chain of the entry at prev_log_index; 0: not known. */
     uint64_t prev_chain;
     /* In AppendEntries: no majority has room, so the leader refuses commands. It needs a full follower for these last
      * entries. */
     bool closing;
     struct message_disk disk; /* in the answer to AppendEntries */
-    bool is_automatic; /* in TimeoutNow: no operator has asked for this transfer; older versions do not say */
-    bool is_optional;  /* in an automatic TimeoutNow: the leader could stay; older versions do not say */
-    /* In the answer to AppendEntries: the first entry that the sender has not applied; 0: an older version. */
+    bool is_automatic; /* in TimeoutNow: no operator has asked for this transfer */
+    bool is_optional;  /* in an automatic TimeoutNow: the leader could stay */
+    /* In the answer to AppendEntries: the first entry that the sender has not applied. */
     raft_index applies_next;
     struct message_snapshot snapshot; /* in INSTALL_SNAPSHOT and FETCH: the file that is offered */
     /* In AppendEntries and FETCH: whole records, which the receiver checks. In a piece: its bytes. */

@@ -179,7 +179,7 @@ function methods:apply(index, term, kind, stamp_ms, payload)
   entry.index, entry.term, entry.stamp_ms = index, whole('term', term), whole('now', stamp_ms)
   entry.kind, entry.payload = native.whole('kind', kind, 1, C.ENTRY_KINDS - 1), native.slice(payload)
   C.entry_encode(record, entry, 0)
-  C.machine_self_calls(self.m).live_term = 1 -- no old version has run this entry
+  C.machine_self_calls(self.m).is_answered = true -- no old version has run this entry
   local ok, bytes = apply(self, ffi.new('struct slice', { record.data, record.size }), index)
   return ok, bytes, events_of(self.results)
 end

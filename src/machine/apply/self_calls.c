@@ -58,29 +58,18 @@ static bool is_listed(const struct self_calls *calls, raft_index index)
     return false;
 }
 
-bool self_calls_need_mark(uint64_t runtime, uint8_t kind)
-{
-    const bool runs_services = kind == ENTRY_COMMAND || kind == ENTRY_BATCH || kind == ENTRY_SESSION ||
-                               kind == ENTRY_DUE || kind == ENTRY_MIGRATE || kind == ENTRY_IMPORT;
-    const bool has_authors = runtime >= 3;
-    return runs_services && has_authors && !runtime_has(runtime, RULE_LASTING_CTX);
-}
-
 enum ctx_reading self_calls_reading(const struct machine *machine, const struct entry *entry)
 {
     const struct self_calls *calls = &machine->self_calls;
-    /* A machine that plays an older version does not know of the question. */
-    if (runtime_has(machine->limits.runtime, RULE_LASTING_CTX) ||
-        !runtime_has(machine->runtime_newest, RULE_LASTING_CTX))
+    if (runtime_has(machine->limits.runtime, RULE_LASTING_CTX))
         return CTX_LASTS;
     if (is_listed(calls, entry->index))
         return CTX_ENDS;
-    if (slice_equal(entry->author, slice_text(SELF_CALLS_MARK)))
+    if (slice_equal(entry->author, slice_text("live")))
         return CTX_LASTS;
     if (entry->index <= calls->sealed_to)
         return calls->sealed;
     if (calls->trial != NULL)
         return CTX_ENDS;
-    return calls->is_answered || (calls->live_term != 0 && entry->term >= calls->live_term) ? CTX_LASTS
-                                                                                            : CTX_UNKNOWN;
+    return calls->is_answered ? CTX_LASTS : CTX_UNKNOWN;
 }

@@ -86,12 +86,6 @@ struct slice tokens_keep_anonymous(struct slice args)
     return revokes ? slice_make(without_roles, sizeof without_roles) : args;
 }
 
-bool tokens_give(struct slice args, enum access_role role)
-{
-    struct token token;
-    return read_token(args, &token) && token.roles.size > 0 && roles_have(token.roles, role);
-}
-
 static int digit(uint8_t byte)
 {
     static const char digits[] = "0123456789abcdef";

@@ -20,9 +20,6 @@ enum { TOKENS_MAX = 1000, TOKEN_MOUNTS_MAX = 64 };
  * or [name]. Returns why it cannot, or NULL. */
 const char *tokens_encode(struct slice args, struct buffer *payload);
 
-/* Whether these arguments add a token with this role. */
-bool tokens_give(struct slice args, enum access_role role);
-
 /* If these arguments revoke "anonymous", returns static ones that leave it a row with the role none. Otherwise returns `args`. */
 struct slice tokens_keep_anonymous(struct slice args);
 

@@ -25,15 +25,12 @@ enum {
  * or tidelock.undeploy [{kind, mount, expect[, abort]}]. NULL, or why not. */
 const char *deploy_from_request(struct slice args, bool undeploy, struct buffer *payload);
 
-/* Limits ctx.call of the service in this payload to the deployer's roles; empty: no limit. Needs runtime 3. */
+/* Limits ctx.call of the service in this payload to the deployer's roles; empty: no limit. */
 void deploy_add_reach(struct slice roles, struct buffer *payload);
 
 /* The mount that a request with these arguments changes; empty: that of no service alone. It is read as the deploy itself
  * reads it, so that nobody may deploy elsewhere than they seem to. */
 struct slice deploy_mount(struct slice args);
-
-/* Returns why this runtime is too old for an option in these arguments, or NULL. */
-const char *deploy_needs_runtime(struct slice args, uint64_t runtime);
 
 /* Whether a deploy or undeploy with these arguments is allowed during a migration to the bundle of this hash. It is if
  * it ends the migration, or repeats the deploy that began it. */

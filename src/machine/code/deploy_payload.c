@@ -148,19 +148,6 @@ struct slice deploy_mount(struct slice args)
     return sound ? deploy.mount : (struct slice){0};
 }
 
-const char *deploy_needs_runtime(struct slice args, uint64_t runtime)
-{
-    struct pack_reader reader = pack_reader_make(args);
-    struct deploy deploy;
-    uint32_t count = 0;
-    if (pack_read_array(&reader, &count) != STATUS_OK || read_map(&reader, &deploy) != NULL)
-        return NULL;
-    if (deploy.keep_rows && runtime < 3)
-        return "--keep-rows needs runtime 3: upgrade all members to version 0.3.0 or later";
-    return deploy.strict && runtime < 4 ? "--strict needs runtime 4: upgrade all members to version 0.4.0 or later"
-                                        : NULL;
-}
-
 bool deploy_may_join(struct slice args, struct hash128 migrating)
 {
     struct pack_reader reader = pack_reader_make(args);

@@ -20,7 +20,7 @@
 #include "replica/shared/shared.h"
 #include "replica/snapshot/send.h"
 #include "replica/state/state.h"
-#include "wire/pack.h"
+#include "script/language/runtime.h"
 
 enum { REASON_BYTES = 240 };
 
@@ -31,6 +31,11 @@ enum { REASON_BYTES = 240 };
 
 static const char removed_text[] = "it is not a member of this cluster: it was removed, or never let in; invite it "
                                    "(tidelock members add), and start it with --join";
+
+/* Such a node could not apply the switch to RUNTIME_OLDEST_LIVE, and it counts votes by older rules (raft/README.md). */
+static const char too_old_text[] =
+    "its version is older than 0.10.0, so it cannot share a cluster with this version: stop all nodes and upgrade "
+    "them together, or upgrade all of them to 0.11.0 first";
 
 static bool refuse(struct replica *replica, struct link *link, const char *why, bool end)
 {
@@ -266,7 +271,6 @@ static void note_abilities(struct peer *peer, const struct message_hello *hello)
     peer->hello.runtime_newest = hello->runtime_newest;
     peer->hello.runtime_hold = hello->runtime_hold;
     peer->hello.ending = hello->ending;
-    peer->hello.can_fetch = hello->mends;
     peer->hello.has_labels = hello->has_labels;
     peer->hello.lua_bytes = hello->lua_bytes;
     peer->hello.state_bytes = hello->state_bytes;
@@ -274,6 +278,10 @@ static void note_abilities(struct peer *peer, const struct message_hello *hello)
 
 bool link_take_hello(struct replica *replica, struct link *link, const struct message_hello *hello)
 {
+    if (hello->runtime_newest < RUNTIME_OLDEST_LIVE) {
+        link->peer = link->peer != 0 ? link->peer : hello->from;
+        return refuse(replica, link, too_old_text, false);
+    }
     if (!link->outgoing && !link->agreed)
         members_take_back(replica, hello);
     struct peer *peer = replica_peer(replica, hello->from);
@@ -333,7 +341,6 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
         request_link_new(replica, link->peer);
     peer->hello.repairs = hello->repairs;
     link_peer_starts(replica, hello->from, hello->repairs ? UINT32_MAX : 0);
-    link->knows_alive = hello->knows_alive;
     if (first)
         deadline_agree(replica, link, hello);
     link_agreed(replica, link, peer);

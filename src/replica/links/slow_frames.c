@@ -47,8 +47,7 @@ static void grant_grace(struct replica *replica, struct link *link)
     replica->links.probes.busy_at = now;
     const struct message receipt = {.type = MESSAGE_ALIVE,
                                     .alive = {.kind = ALIVE_RECEIPT, .term = replica->core.effects.term}};
-    if (peer->contact.out != NULL && peer->contact.out->knows_alive)
-        (void)link_send_message(replica, link->peer, &receipt, NULL, 0);
+    (void)link_send_message(replica, link->peer, &receipt, NULL, 0);
 }
 
 void slow_frames_take_input(struct replica *replica, struct link *link, size_t finished_bytes, bool is_unfinished)

@@ -8,7 +8,6 @@
 #include "replica/disk_space/disk_space.h"
 #include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "script/language/runtime.h"
 #include "storage/log/packing.h"
 
 void pack_log_run(struct log_job *job, struct storage *storage, struct disk *disk)
@@ -31,8 +30,7 @@ void pack_log_turn(struct replica *replica)
     const struct space_budget *budget = &replica->disk_space.budget;
     struct log_packing *packing = &replica->packing;
     if (!replica->snapshots.options.packs || !(budget->wants_packing || packing->goes_on) || packing->out ||
-        replica->shutdown.stopping || replica->core.effects.leader == 0 ||
-        replica->machine.runtime <= RUNTIME_FIRST)
+        replica->shutdown.stopping || replica->core.effects.leader == 0)
         return;
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_PACK;

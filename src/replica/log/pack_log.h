@@ -3,8 +3,8 @@
  * Private to replica/. A measurement (replica/disk_space/budget.h) says that there is such a segment. One step is out at a
  * time, so a write waits for one at most. A node packs only while it knows a leader: elections need the disk.
  *
- * Version 0.1.0 cannot read a packed segment. So a node packs none before its state has left runtime 1, and first notes
- * in its identity that it does. Then that version refuses the directory as a newer one's, and not as damaged.
+ * A node first notes in its identity that it packs. Version 0.1.0, which cannot read a packed segment, then refuses the
+ * directory as a newer one's, and does not take it for damaged.
  */
 #ifndef REPLICA_LOG_PACK_LOG_H
 #define REPLICA_LOG_PACK_LOG_H

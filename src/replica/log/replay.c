@@ -132,9 +132,8 @@ static enum status find_dialect(struct trials *trials, const struct log_seal *se
     if (named && trials->dialect != DIALECT_NONE && trials->dialect != machine_written_on(options))
         LOG(LOG_WARN, "log",
             "--written-on is ignored, because the log is sealed as that of the other system (tidelock help "
-            "upgrading)");
-    if (seal->index != 0 || named || start.runtime >= RUNTIME_SEALED ||
-        machine_runtime_newest(options) < RUNTIME_SEALED)
+            "old-versions)");
+    if (seal->index != 0 || named || start.runtime >= RUNTIME_SEALED)
         return STATUS_OK;
     if (last == 0 || recovered->lost)
         recovered->evidence = DIALECT_FOLLOWS;
@@ -252,8 +251,7 @@ static enum status find_reading(struct trials *trials, raft_index sealed_to, raf
     struct machine_status start;
     machine_get_status(recovered->machine, &start);
     if (runtime_has(start.runtime, RULE_LASTING_CTX) || last <= start.applied || recovered->lacks_file ||
-        recovered->evidence == DIALECT_AMBIGUOUS ||
-        !runtime_has(machine_runtime_newest(trials->options), RULE_LASTING_CTX))
+        recovered->evidence == DIALECT_AMBIGUOUS)
         return STATUS_OK;
     const enum status status = start.applied > 0 ? STATUS_EXISTS : read_entries(&replaying, find_old_module);
     return status == STATUS_EXISTS      ? try_readings(trials, sealed_to)

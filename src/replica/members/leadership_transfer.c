@@ -7,7 +7,7 @@
  * leads.
  *
  * The core hears which members can lead (RAFT_EVENT_STANDING). A follower says with its answers whether it is parked
- * (replica/state/digest_agreement.c), and in HELLO which runtime it has. Nodes of version 0.1.0 do the same. A node
+ * (replica/state/digest_agreement.c), and in HELLO which runtime it has. A node
  * that waits because its runtime is not the leader's is the last choice, and only if most voters have its runtime. That
  * is so at the end of a rolling upgrade, when the last old leader ends.
  */

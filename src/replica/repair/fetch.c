@@ -51,13 +51,13 @@ bool repair_misses_file(const struct replica *replica)
     return replica->repair.log != NULL && replica->repair.state.wanted != 0 && misses_file(&replica->repair);
 }
 
-/* True if each other node that this one knows of is up, and of a version that serves entries. */
+/* True if each other node that this one knows of is up. */
 static bool can_ask_all(const struct replica *replica)
 {
     for (size_t i = 0; i < replica->peers.count; i++) {
         const struct peer *peer = &replica->peers.list[i];
         if (peer->member.id != 0 && peer->member.id != replica->identity.id &&
-            (peer->contact.out == NULL || !peer->hello.can_fetch))
+            peer->contact.out == NULL)
             return false;
     }
     return true;
@@ -234,8 +234,7 @@ static void snapshot_adopted(struct replica *replica, const struct log_job *job)
 static bool ask(struct replica *replica, node_id peer, bool check, raft_index first, raft_index last)
 {
     const struct message message = {.type = MESSAGE_FETCH, .fetch = {.check = check, .first = first, .last = last}};
-    const struct peer *to = replica_peer(replica, peer);
-    return to != NULL && to->hello.can_fetch && link_send_message(replica, peer, &message, NULL, 0);
+    return link_send_message(replica, peer, &message, NULL, 0);
 }
 
 /* Asks for the entries that would make a shortened log longer. */
@@ -312,7 +311,7 @@ static void report_stuck(struct replica *replica)
     repair_describe(replica, text);
     LOG(LOG_ERROR, "log", "node %llu cannot continue: %s: %s%s (tidelock help repair)",
         (unsigned long long)replica->identity.id, text,
-        can_ask_all(replica) ? "" : "start the members that are down, upgrade those of version 0.1.0, or ",
+        can_ask_all(replica) ? "" : "start the members that are down, or ",
         misses_file(&replica->repair) ? for_missing_file : for_damage);
 }
 

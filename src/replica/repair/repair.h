@@ -24,7 +24,7 @@
  * committed. If its later entries do not follow, it repairs again, from the snapshot on.
  *
  * Otherwise the node waits, and says so. It leaves its log unchanged, but fetches and keeps what it lacks below that
- * entry, for an operator who gives up. Peers of version 0.1.0 cannot be asked.
+ * entry, for an operator who gives up.
  */
 #ifndef REPLICA_REPAIR_REPAIR_H
 #define REPLICA_REPAIR_REPAIR_H

@@ -59,8 +59,6 @@ static void describe(struct replica *replica, struct message_fetch *answer)
     answer->base = has_snapshot(replica) ? raft.base_index : 0;
     answer->durable = raft.durable_index;
     answer->durable_term = raft_term_at(replica->core.raft, raft.durable_index);
-    if (raft.role == RAFT_LEADER && answer->durable_term == replica->core.effects.term)
-        answer->led_to = raft.last_log_index;
 }
 
 /* The term is at least the one in which the snapshot's entries were committed. */
@@ -79,8 +77,8 @@ void repair_serve_done(struct replica *replica, const struct log_job *job)
     const struct slice records = buffer_slice(&job->records);
     const struct peer *peer = replica_peer(replica, job->for_peer);
     replica->repair_server.jobs--;
-    if (peer == NULL || !peer->hello.can_fetch)
-        return; /* it has started again, as an older version */
+    if (peer == NULL)
+        return;
     if (job->status != STATUS_OK || replica->log_scrub.found)
         return; /* this log is damaged, too: the node answers when it has started again */
     describe(replica, &message.fetch);

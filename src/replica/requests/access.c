@@ -587,7 +587,7 @@ struct slice replica_visible(const struct replica *replica, const struct request
 
 struct slice replica_reach(const struct replica *replica, const struct request *request)
 {
-    return replica->machine.runtime >= 3 ? roles_below(replica, request, ACCESS_WRITE) : (struct slice){0};
+    return roles_below(replica, request, ACCESS_WRITE);
 }
 
 struct slice access_visible(const struct replica *replica, const struct pending *pending)
@@ -672,20 +672,6 @@ bool access_admits_still(struct replica *replica, struct pending *request)
     return request->access_version == replica->applier.access_version || admits_again(replica, request);
 }
 
-/* True if the request's entry needs runtime 3 to be secure or audited, and the log may raise the runtime before that entry. */
-static bool awaits_runtime(const struct replica *replica, const struct pending *request)
-{
-    if (replica->machine.runtime >= 3 || replica->runtime.newest < 3 || request->host == NULL ||
-        (!entry_is_audited(request->host->kind) &&
-         !slice_equal(request_name(request), slice_text("tidelock.session_open"))))
-        return false;
-    return replica_leads(replica) && !replica_is_parked(replica) &&
-           (raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term ||
-            proposes(replica, ENTRY_RUNTIME) ||
-            (replica->proposals.last[ENTRY_RUNTIME].term == replica->core.effects.term &&
-             replica->applier.applied < replica->proposals.last[ENTRY_RUNTIME].index));
-}
-
 static bool is_undeclared_task_call(const struct replica *replica, struct slice name)
 {
     const enum catalog_kind kind = catalog_find(replica->applier.catalog, name);
@@ -708,8 +694,6 @@ static bool may_become_task_call(const struct replica *replica, const struct pen
 
 bool access_is_undecided(const struct replica *replica, const struct pending *request)
 {
-    if (awaits_runtime(replica, request))
-        return true;
     const bool tokens_change = has_pending_tokens(replica);
     const bool code_changes = replica->notes.last_code > replica->applier.applied ||
                               proposes(replica, ENTRY_DEPLOY) || proposes(replica, ENTRY_MIGRATE);
@@ -748,7 +732,7 @@ bool access_holds(struct replica *replica, struct pending *request)
     if (!undecided && !access_is_deferred(replica, request))
         return false;
     const bool others_pass =
-        undecided && !awaits_runtime(replica, request) && !may_become_task_call(replica, request);
+        undecided && !may_become_task_call(replica, request);
     uint64_t *oldest = others_pass ? &replica->access_control.undecided : &replica->access_control.deferred;
     if (!waits_before(replica, *oldest, request))
         *oldest = request_token(replica, request);

@@ -60,25 +60,14 @@ void forward_refuse(struct replica *replica, struct pending *request, node_id le
     buffer_close(&error);
 }
 
-/* Version 0.1.0 ignores FORWARD_BY_NAME, so this node places the arguments for it. It knows no FETCH either, and its
- * HELLO shows that. */
-static bool places_names(struct replica *replica, node_id leader)
-{
-    const struct peer *peer = replica_peer(replica, leader);
-    return peer == NULL || peer->hello.can_fetch;
-}
-
-/* Sends a sampled request with its context, unless the leader is too old: it would close the link at such a ticket. */
+/* Sends a sampled request with its trace context. */
 static bool send_sampled(struct replica *replica, const struct pending *request, node_id leader,
                          struct message *message)
 {
-    const struct peer *peer = replica_peer(replica, leader);
     struct buffer ticket = {0};
-    if (peer != NULL && peer->hello.runtime_newest >= 3) {
-        request_pack_traced_ticket(request_ticket(request), &request->trace->context, &ticket);
-        message->forward.ticket = buffer_slice(&ticket);
-        message->forward.span = request->trace->received.id;
-    }
+    request_pack_traced_ticket(request_ticket(request), &request->trace->context, &ticket);
+    message->forward.ticket = buffer_slice(&ticket);
+    message->forward.span = request->trace->received.id;
     const bool sent = link_send_message(replica, leader, message, NULL, 0);
     buffer_close(&ticket);
     return sent;
@@ -86,8 +75,6 @@ static bool send_sampled(struct replica *replica, const struct pending *request,
 
 void forward_request(struct replica *replica, struct pending *request, node_id leader)
 {
-    if (request->by_name && !places_names(replica, leader) && !names_place(replica, request))
-        return;
     struct message message = {.type = MESSAGE_FORWARD};
     uint64_t left = request->deadline > replica->now.boot_ms ? request->deadline - replica->now.boot_ms : 1;
     message.forward = (struct message_forward){

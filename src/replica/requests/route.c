@@ -20,6 +20,15 @@
 #include "replica/snapshot/writer.h"
 #include "replica/state/state.h"
 
+/* Lets a request wait if it may not enter the log yet. */
+static bool is_held(struct replica *replica, struct pending *request)
+{
+    if (!replica_has_old_runtime(replica))
+        return access_holds(replica, request);
+    request_wait(replica, request);
+    return true;
+}
+
 /* A command: for the log, or to be tried. */
 static void serve_command(struct replica *replica, struct pending *request)
 {
@@ -28,8 +37,7 @@ static void serve_command(struct replica *replica, struct pending *request)
         read_begin(replica, request);
     } else if (members_exclude_self(replica)) {
         request_wait(replica, request);
-    } else if (!migrating_refuse(replica, request) && log_takes(replica, request) &&
-               !access_holds(replica, request)) {
+    } else if (!migrating_refuse(replica, request) && log_takes(replica, request) && !is_held(replica, request)) {
         requests_propose(replica, request);
     }
 }
@@ -101,8 +109,7 @@ static void serve_host(struct replica *replica, struct pending *request)
     if (request->host->refuse != NULL && request->host->refuse(replica, request))
         return;
     const bool urgent = request->host->kind == ENTRY_MEMBERSHIP || request->host->kind == ENTRY_SKIP;
-    if (!(urgent ? log_takes_urgent(replica, request) : log_takes(replica, request)) ||
-        access_holds(replica, request))
+    if (!(urgent ? log_takes_urgent(replica, request) : log_takes(replica, request)) || is_held(replica, request))
         return;
     if (request->host->kind == ENTRY_MEMBERSHIP && !observations_are_ready(replica)) {
         request_wait(replica, request);

@@ -80,7 +80,7 @@ void session_owner_add(const struct replica *replica, const struct request *requ
                        struct buffer *payload)
 {
     char suffix[SESSION_SUFFIX_DIGITS + 1] = "";
-    if (replica->machine.runtime >= 3 && slice_equal(request->name, slice_text("tidelock.session_open"))) {
+    if (slice_equal(request->name, slice_text("tidelock.session_open"))) {
         const uint64_t input[] = {replica->config.secret[0], replica->config.secret[1], number};
         uint8_t random[SHA256_BYTES];
         sha256(input, sizeof input, random);

@@ -94,15 +94,13 @@ void clock_lead(struct replica *replica)
     replica->clock.slewed_at = replica->now.boot_ms;
 }
 
-void clock_decide_held_jump(struct replica *replica)
+void clock_warn_of_held_jump(struct replica *replica)
 {
     if (!replica->clock.jump_held)
         return;
     replica->clock.jump_held = false;
     const int64_t offset_ms = clock_offset(replica);
-    if (replica->machine.runtime < CLOCK_SYNC_RUNTIME)
-        clock_seen(replica, clock_of_voters(replica));
-    else if (offset_ms < -(int64_t)CLOCK_JUMP_MAX_MS)
+    if (offset_ms < -(int64_t)CLOCK_JUMP_MAX_MS)
         LOG(LOG_WARN, "node",
             "the clocks are %lld days ahead of cluster time, which does not follow them; if they are right, run "
             "tidelock call tidelock.sync_time",

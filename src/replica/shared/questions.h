@@ -7,10 +7,17 @@
 #define REPLICA_SHARED_QUESTIONS_H
 
 #include "replica/replica_private.h"
+#include "script/language/runtime.h"
 
 inline bool replica_leads(const struct replica *replica)
 {
     return replica->core.raft != NULL && replica->core.effects.role == RAFT_LEADER;
+}
+
+/* True if the state is below RUNTIME_OLDEST_LIVE. A leader then proposes no request until it has applied the switch. */
+inline bool replica_has_old_runtime(const struct replica *replica)
+{
+    return replica->machine.runtime < RUNTIME_OLDEST_LIVE;
 }
 
 /* Why this node waits for another leader: the runtimes differ (replica/state/runtimes.c). NULL: it does not wait. */

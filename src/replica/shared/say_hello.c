@@ -4,53 +4,23 @@
  */
 #include "replica/shared/shared.h"
 
-#include "base/checksum.h"
 #include "base/memory_budget.h"
 #include "replica/replica_private.h"
-#include "script/language/runtime.h"
 
-/* Peers of versions up to 0.2.0 take a node for an older copy if its log ends before what it has acknowledged. A node that knows of its loss
- * answers for all that it may have had. */
-static raft_index answers_for(const struct replica *replica)
-{
-    const struct mend_state *damaged = &replica->repair.state;
-    if (replica->identity.owed.term != 0)
-        return RAFT_NUMBER_MAX;
-    if (replica->repair.log == NULL)
-        return replica->core.raft != NULL ? replica->log.persisted_index : 0;
-    if (!damaged->end_known)
-        return RAFT_NUMBER_MAX;
-    return damaged->end.index > damaged->snapshot ? damaged->end.index : damaged->snapshot;
-}
-
-/* 0: none. A node that mends says its term only in place of a lost end. */
+/* 0: none. A node that repairs its log says its term only if the end of that log is lost. */
 static raft_term term_of(const struct replica *replica)
 {
     if (replica->core.raft != NULL)
         return replica->core.effects.term;
-    return replica->repair.log != NULL && answers_for(replica) == RAFT_NUMBER_MAX ? replica->repair.state.term : 0;
+    const bool has_lost_end = replica->identity.owed.term != 0 || !replica->repair.state.end_known;
+    return replica->repair.log != NULL && has_lost_end ? replica->repair.state.term : 0;
 }
 
-/* 0: nobody is to wait for a campaign of this node. */
-static raft_term last_term_of(const struct replica *replica)
-{
-    if (replica->core.raft == NULL || replica->identity.owed.term != 0 || replica->shutdown.stopping)
-        return 0;
-    return raft_term_at(replica->core.raft, replica->log.persisted_index);
-}
-
-/* An older version works only with nodes that announce the fingerprint of its dialect. The simulator makes up other builds. */
+/* The fingerprint names this node's dialect, which its followers need for old entries. The simulator makes up other builds. */
 static uint64_t build_told(const struct replica *replica)
 {
     return replica->config.fingerprint == machine_fingerprint() ? dialect_fingerprint(replica->runtime.dialect)
                                                                 : replica->config.fingerprint;
-}
-
-/* The fingerprint that a HELLO carries: of the build, and of the runtime number once that is above the first. */
-static uint64_t runtime_told(const struct replica *replica)
-{
-    return replica->machine.runtime <= RUNTIME_FIRST ? build_told(replica)
-                                                     : hash64_of_two(build_told(replica), replica->machine.runtime);
 }
 
 void link_say_hello(struct replica *replica, struct link *link)
@@ -60,7 +30,6 @@ void link_say_hello(struct replica *replica, struct link *link)
     struct message message = {.type = MESSAGE_HELLO};
     const raft_index commit = replica->core.effects.commit_index;
     const raft_index committed = link->committed != 0 && link->committed < commit ? link->committed : commit;
-    const bool mends = replica->runtime.newest > RUNTIME_FIRST; /* else the simulator plays version 0.1.0 */
     uint64_t chain = 0;
     const bool known = chains_find(&replica->log.chains, committed, &chain);
     message.hello =
@@ -74,9 +43,7 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .line_hash = identity->line_hash,
                                .code_hash = identity->code_hash,
                                .set_hash = identity->cluster_id,
-                               .fingerprint = runtime_told(replica),
                                .address = slice_text(replica->membership.address),
-                               .last_index = answers_for(replica),
                                .bulk = link->bulk,
                                .restored = identity->restored,
                                .term = term_of(replica),
@@ -93,11 +60,8 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .has_labels = has_labels,
                                .ending = replica->shutdown.stopping,
                                .ended = answers_all_sent(replica, link),
-                               .mends = mends,
-                               .last_term = last_term_of(replica),
                                .lua_bytes = identity->lua_bytes,
                                .state_bytes = memory_state_limit(),
-                               .knows_alive = true,
                                .echoes = replica->config.link_deadlines,
                                .repairs = replica->repair.log != NULL && replica->repair.report_at != 0};
     (void)link_send_frame(replica, link, &message, NULL, 0, link->outgoing && !link->mark_sent);

@@ -30,7 +30,7 @@ void answers_check_invariants(const struct replica *replica);
 
 /* --- clock.c --- */
 
-enum { CLOCK_DAY_MS = 24 * 60 * 60 * 1000, CLOCK_SYNC_RUNTIME = 3 /* the first runtime that has entries TIME */ };
+enum { CLOCK_DAY_MS = 24 * 60 * 60 * 1000 };
 
 /* A cluster that was down for up to two months catches up by itself. */
 #define CLOCK_JUMP_MAX_MS ((uint64_t)62 * CLOCK_DAY_MS)
@@ -48,9 +48,8 @@ int64_t clock_offset(const struct replica *replica);
 
 /* This node begins to lead. */
 void clock_lead(struct replica *replica);
-/* Call this once the leader has applied an entry of its term, and so knows the runtime. An older runtime has no way to
- * confirm a jump, so the leader makes the jump now. */
-void clock_decide_held_jump(struct replica *replica);
+/* Call this once the leader has applied an entry of its term, because an earlier entry may confirm the jump. */
+void clock_warn_of_held_jump(struct replica *replica);
 /* Cluster time continues from this stamp, even if that is earlier: it is of an entry TIME, or of a snapshot that may include one. */
 void clock_set(struct replica *replica, uint64_t stamp_ms);
 /* Any other entry that came has this time. */

@@ -69,11 +69,6 @@ bool migrating_refuse_deploy(struct replica *replica, struct pending *request)
 {
     const bool goes_on = replica->machine.migrating || replica->machine.waiting;
     const bool wanted = goes_on || replica->machine.clearing;
-    const char *too_old = deploy_needs_runtime(request_args(request), replica->machine.runtime);
-    if (too_old != NULL) {
-        request_fail(replica, request, ERROR_CONFLICT, too_old);
-        return true;
-    }
     if (!wanted || deploy_may_join(request_args(request), replica->machine.migrating_hash))
         return false;
     char text[200];

@@ -10,8 +10,7 @@
  * A node that started without a state (lost_state.c) says so in each question. It can say no digest, so the leader does
  * not wait for one (digest_agreement.c).
  *
- * A node that is well first asks the leader whether the others can make a snapshot without it. A leader of version
- * 0.1.0 does not know that question, and offers a snapshot. This counts as a yes.
+ * A node that is well first asks the leader whether the others can make a snapshot without it.
  */
 #include "replica/state/state.h"
 
@@ -146,7 +145,7 @@ static void answered(struct replica *replica, node_id from, const struct message
         return;
     if (said->word == REBUILD_NO)
         refuse(replica, said->need == 0);
-    else if (said->word == REBUILD_SNAPSHOT || said->need == 0 || said->need >= needed(replica))
+    else if (said->need == 0 || said->need >= needed(replica))
         begin(replica);
 }
 
@@ -342,7 +341,7 @@ void rebuild_heard(struct replica *replica, struct peer *peer, const struct mess
     peer->rebuild.lost_until = said->lost ? replica->now.boot_ms + 4 * ASK_MS : 0;
     if (said->word == REBUILD_MAY_I)
         answer(replica, peer, said->need);
-    else if (said->word != REBUILD_SNAPSHOT || (replica->rebuild.asking && said->file.index != 0))
+    else if (said->word != REBUILD_SNAPSHOT)
         answered(replica, peer->member.id, said);
     else if (said->file.index == 0 && said->need == 0)
         snapshot_send_rebuilt(replica, peer);

@@ -79,7 +79,7 @@ static bool propose(struct replica *replica)
 {
     struct log_seal seal = {.index = replica->agreement.agreed.index, .digest = replica->agreement.agreed.digest};
     if (!replica_leads(replica) || !is_due(replica, &seal) || replica_is_parked(replica) ||
-        replica->runtime.newest < RUNTIME_SEALED || core_is_transferring(replica) || !has_space(replica))
+        core_is_transferring(replica) || !has_space(replica))
         return false;
     struct buffer payload = {0};
     seal.fingerprint = dialect_fingerprint(replica->runtime.dialect);
@@ -104,10 +104,7 @@ static bool can_get_seal(const struct replica *replica)
     for (size_t i = 0; i < replica->peers.count; i++) {
         const struct peer *peer = &replica->peers.list[i];
         const bool self = peer->member.id == replica->identity.id;
-        const uint64_t newest = self ? replica->runtime.newest : peer->hello.runtime_newest;
         counts[i] = self || (peer->contact.out != NULL && !(replica_leads(replica) && peer->digests.parked));
-        if (counts[i] && peer->member.id == replica->core.effects.leader && newest < RUNTIME_SEALED)
-            return false;
     }
     return !replica_is_parked(replica) && !replica_is_unverified(replica) && has_space(replica) &&
            members_majority(replica, counts);

@@ -119,7 +119,7 @@ raft_index rehearsal_apply(struct machine *machine, struct slice record, struct 
     buffer_append(&before, used.data, used.size);
     buffer_clear(key);
     vm_watch_loops(machine->vm, key);
-    machine->self_calls.live_term = 1; /* no old version has run this entry */
+    machine->self_calls.is_answered = true; /* no old version has run this entry */
     const raft_index applied = machine_apply(machine, record, true, results);
     vm_watch_loops(machine->vm, NULL);
     used = vm_last_key(machine->vm);

@@ -169,7 +169,6 @@ void transcript_message(struct transcript *t, const struct message *message)
     case MESSAGE_HELLO:
         transcript_text(t, "message", "Hello");
         transcript_number(t, "formation", message->hello.formation);
-        transcript_number(t, "last", message->hello.last_index);
         break;
     case MESSAGE_GOODBYE:
         transcript_text(t, "message", "Goodbye");

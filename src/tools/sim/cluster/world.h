@@ -113,8 +113,7 @@ void replica_world_free(struct replica_world *world);
 
 /* From its next start on the node says that its runtime is of that version; of all others it is 0. */
 void replica_world_runtime(struct replica_world *world, uint32_t node, uint64_t version);
-/* From its next start on the node knows no newer rules than these (script/language/runtime.h); 0: the newest. 1 plays
- * version 0.1.0. */
+/* From its next start on the node knows no newer rules than these (script/language/runtime.h); 0: the newest. */
 void replica_world_rules(struct replica_world *world, uint32_t node, uint64_t newest);
 /* From its next start on the node holds the cluster at this runtime, as with `start --runtime`; 0: it does not. */
 void replica_world_hold_runtime(struct replica_world *world, uint32_t node, uint64_t runtime);

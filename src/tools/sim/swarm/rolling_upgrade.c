@@ -1,5 +1,5 @@
 /* tools/sim/swarm/rolling_upgrade.c - a rolling upgrade under faults: some nodes begin as a released version, which knows
- * only an earlier runtime (script/language/runtime.h). A node that starts again runs the newest version, or now and then
+ * only RUNTIME_OLDEST_LIVE (script/language/runtime.h). A node that starts again runs the newest version, or now and then
  * the old one once more. The newest version is sometimes held at the old runtime.
  * After the faults all nodes run the newest without a hold, and the cluster must move to its runtime.
  * See tools/sim/swarm/swarm.h. */
@@ -11,29 +11,22 @@
 enum { SEEDS = 5 };
 enum { START_OLD, START_HELD, START_NEW, STARTS };
 
-/* The seeds that upgrade take turns among the earlier runtimes. */
-static uint64_t old_runtime(const struct swarm *swarm)
-{
-    return RUNTIME_FIRST + swarm->options.seed / SEEDS % (RUNTIME_NEWEST - RUNTIME_FIRST);
-}
-
 void swarm_upgrade_begin(struct swarm *swarm)
 {
     swarm->upgrades =
         swarm->options.workload.begun == NULL && swarm->options.churn == 0 && swarm->options.seed % SEEDS == 2;
     for (uint32_t i = 0; i < swarm->field.nodes && swarm->upgrades; i++)
         replica_world_rules(swarm->world, i,
-                            i == 0 || prng_below(&swarm->own_prng, 4) == 0 ? old_runtime(swarm) : RUNTIME_NEWEST);
+                            i == 0 || prng_below(&swarm->own_prng, 4) == 0 ? RUNTIME_OLDEST_LIVE : RUNTIME_NEWEST);
 }
 
 void swarm_upgrade_start(struct swarm *swarm, uint32_t node)
 {
     if (!swarm->upgrades)
         return;
-    const uint64_t old = old_runtime(swarm);
     const uint64_t start = prng_below(&swarm->own_prng, STARTS);
-    replica_world_rules(swarm->world, node, start == START_OLD ? old : RUNTIME_NEWEST);
-    replica_world_hold_runtime(swarm->world, node, start == START_HELD && old >= RUNTIME_SEALED ? old : 0);
+    replica_world_rules(swarm->world, node, start == START_OLD ? RUNTIME_OLDEST_LIVE : RUNTIME_NEWEST);
+    replica_world_hold_runtime(swarm->world, node, start == START_HELD ? RUNTIME_OLDEST_LIVE : 0);
 }
 
 void swarm_upgrade_all(struct swarm *swarm)
