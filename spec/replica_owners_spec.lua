@@ -8,7 +8,7 @@ local function output_of(command)
 end
 
 local folders = { 'top' }
-for folder in output_of('dirname src/replica/*/*.c | uniq'):gmatch('([%w_]+)\n') do folders[#folders + 1] = folder end
+for folder in output_of('dirname src/replica/*/*.c | uniq | grep -v /old'):gmatch('([%w_]+)\n') do folders[#folders + 1] = folder end
 
 -- Returns the compiler's command for code of `owner`, in which the parts of all other folders are const.
 local function compiler(owner)
@@ -32,6 +32,7 @@ describe('a part of the replica', function()
   it('is written by its owner alone', function()
     for _, folder in ipairs(folders) do
       local files = folder == 'top' and 'src/replica/*.c' or 'src/replica/' .. folder .. '/*.c'
+      if folder == 'state' then files = files .. ' src/replica/old/*.c' end
       assert.same('', output_of(compiler(folder) .. ' ' .. files .. ' 2>&1'), folder)
     end
   end)

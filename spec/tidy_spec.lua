@@ -24,7 +24,7 @@ local below = {
 }
 
 -- The folders of a directory, lowest first. A file includes and calls only its own folder and lower ones. Files outside the folders rank
--- above all of them, but any file may include their headers.
+-- above all of them, but any file may include their headers. The folder old/ has no rank: each of its files serves one of the others.
 local order = {
   script = 'language module host extension',
   machine = 'apply membership code snapshot',
@@ -41,7 +41,7 @@ local cycles = { raft = 10, script = 2, machine = 2, node = 2, tools = 6, cli = 
 -- Remove a file when it no longer needs them; never add one.
 local layout_readers = {
   'script/language/arithmetic.c', 'script/language/identity.h', 'script/language/sample.c', 'script/language/slots.c',
-  'script/language/stack.c', 'script/language/stack.h', 'script/module/old_prices.c', 'script/module/plain_syntax.c',
+  'script/language/stack.c', 'script/language/stack.h', 'script/old/prices.c', 'script/module/plain_syntax.c',
   'script/module/pristine.c', 'script/module/watch.c', 'tools/test/line_hook.c',
 }
 
@@ -115,6 +115,7 @@ describe('the source', function()
         return folder and assert(rank[folder], folder) or count
       end
       local function check(file, does, to)
+        if file:find '/old/' or to:find '/old/' then return end
         if rank_of(file) < rank_of(to) then wrong[#wrong + 1] = file .. does .. to end
       end
       for file, calls in pairs(graph.within(all_calls, layer)) do for to in pairs(calls) do check(file, ' calls ', to) end end

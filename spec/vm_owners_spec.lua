@@ -3,7 +3,7 @@
 local FOLDERS = {
   language = { 'src/script/language/' },
   module = { 'src/script/module/' },
-  host = { 'src/script/host/' },
+  host = { 'src/script/host/', 'src/script/old/' },
   extension = { 'src/script/extension/' },
   tools = { 'src/tools/test/', 'src/tools/replay/' },
 }

@@ -1,4 +1,4 @@
--- Logs in which a released version ran a command that calls a query of its own service (machine/apply/self_calls.h).
+-- Logs in which a released version ran a command that calls a query of its own service (machine/old/self_calls.h).
 -- spec/fixtures/make_self_calls.sh recorded the directories, and shows what the release answered.
 local P = require 'spec.support.processes'
 local recorded = require 'spec.support.recorded'

@@ -1,9 +1,9 @@
--- Runtimes 1 to 3 have two dialects, and runtime 4 has none (script/language/dialect.h).
+-- Runtimes 1 to 3 have two dialects, and runtime 4 has none (script/old/dialect.h).
 local ffi = require 'ffi'
 local debian = require 'spec.support.debian'
 local machine = require 'spec.support.machine'
 local core = require 'spec.support.core'
-local C = core.load('script/language/dialect.h', 'script/extension/format.h', 'script/extension/policy.h')
+local C = core.load('script/old/dialect.h', 'script/extension/format.h', 'script/extension/policy.h')
 
 describe('a dialect', function()
   it('has a name, and the fingerprint that 0.3.0 announces', function()

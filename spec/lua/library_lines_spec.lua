@@ -84,7 +84,7 @@ local RUNTIME3_HASHES = {
 
 describe('the library of runtime 3', function()
   it('is that of 0.3.0, byte for byte', function()
-    local status, output = sh 'cd src/script/work/runtime3 && sha256sum *.lua'
+    local status, output = sh 'cd src/script/old/runtime3 && sha256sum *.lua'
     assert.equal(0, status, output)
     local hashes = {}
     for hash, name in output:gmatch '(%x+) +(%S+)' do hashes[name] = hash end

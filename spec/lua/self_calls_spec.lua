@@ -1,4 +1,4 @@
--- A machine of runtime 4 meets an entry with two possible outcomes (machine/apply/self_calls.h). live/self_calls_spec.lua has real old logs.
+-- A machine of runtime 4 meets an entry with two possible outcomes (machine/old/self_calls.h). live/self_calls_spec.lua has real old logs.
 local core, machine = require 'spec.support.core', require 'spec.support.machine'
 local ffi, C = core.ffi, machine.C
 

@@ -76,7 +76,7 @@ return {
     replace = '    vm->progress = (struct vm_progress){.prng = vm->progress.prng, .prng_seeded = vm->progress.prng_seeded};',
     seed = 1 },
   { name = 'ctx_is_made_at_its_first_use', fault = 'A command that calls a query of its own service loses its ctx on some nodes.',
-    file = 'script/host/ctx_life.c', find = 'vm->ctx_reading = reading;', replace = 'vm->ctx_reading = CTX_REPLAYED; (void)reading;',
+    file = 'script/old/ctx_reading.c', find = 'vm->ctx_reading = reading;', replace = 'vm->ctx_reading = CTX_REPLAYED; (void)reading;',
     spec = 'lua/history', case = 'changes no answer, digest, cost or counted memory' },
   { name = 'load_does_not_end_as_a_call', fault = 'The first call after a load is counted with more memory than on other nodes.',
     file = 'script/host/load.c', find = 'vm_end_call(vm);', replace = ';',

@@ -7,7 +7,7 @@
 #include "tools/replay/changes.h"
 #include "tools/test/branch.h"
 #include "tools/replay/debugging.h"
-#include "machine/apply/self_calls.h"
+#include "machine/old/self_calls.h"
 #include "machine/membership/membership.h"
 #include "tools/replay/map_export.h"
 #include "tools/replay/pair.h"

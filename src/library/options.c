@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "machine/apply/self_calls.h"
+#include "machine/old/self_calls.h"
 #include "script/language/runtime.h"
 #include "storage/snapshot/snapshot_file.h"
 #include "wire/pack.h"

@@ -4,7 +4,7 @@
 
 #include "machine/apply/digest_history.h"
 #include "machine/apply/lookahead.h"
-#include "machine/apply/self_calls.h"
+#include "machine/old/self_calls.h"
 #include "machine/machine.h"
 #include "rows/read_notes.h"
 #include "script/extension/format.h"

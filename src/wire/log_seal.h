@@ -13,7 +13,7 @@
 struct log_seal {
     raft_index index; /* 0: there is no seal. */
     struct hash128 digest;
-    uint64_t fingerprint; /* Names the dialect of old entries (script/language/dialect.h). */
+    uint64_t fingerprint; /* Names the dialect of old entries (script/old/dialect.h). */
 };
 
 void log_seal_pack(const struct log_seal *seal, struct buffer *payload);

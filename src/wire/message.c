@@ -121,7 +121,7 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_boolean(out, hello->ending);
     pack_boolean(out, hello->ended);
     pack_boolean(out, true); /* 0.11.0 sends FETCH only if this is true. */
-    pack_u64(out, 0); /* retired */
+    pack_u64(out, 0);        /* retired */
     pack_u64(out, hello->lua_bytes);
     pack_u64(out, hello->state_bytes);
     pack_u64(out, 0); /* retired */

@@ -60,11 +60,11 @@ struct message_hello {
     uint64_t cluster_id; /* 0: not formed yet */
     node_id from;
     node_id to;
-    uint64_t incarnation; /* of the sender: random, made once with its data directory */
-    uint8_t formation;    /* enum formation_state */
-    uint64_t line_hash;   /* hash of the --cluster line as parsed; 0 when formed */
-    uint64_t code_hash;   /* hash of all bundles given at formation; 0 when formed */
-    uint64_t set_hash;    /* hash of the pinned set; 0 when FORMATION_NEW */
+    uint64_t incarnation;   /* of the sender: random, made once with its data directory */
+    uint8_t formation;      /* enum formation_state */
+    uint64_t line_hash;     /* hash of the --cluster line as parsed; 0 when formed */
+    uint64_t code_hash;     /* hash of all bundles given at formation; 0 when formed */
+    uint64_t set_hash;      /* hash of the pinned set; 0 when FORMATION_NEW */
     struct slice address;   /* where the sender listens */
     bool bulk;              /* a link only for pieces of snapshots */
     uint64_t restored;      /* hash of the snapshot with which the cluster begins; 0: none, or already formed */
@@ -253,8 +253,8 @@ struct message {
      * entries. */
     bool closing;
     struct message_disk disk; /* in the answer to AppendEntries */
-    bool is_automatic; /* in TimeoutNow: no operator has asked for this transfer */
-    bool is_optional;  /* in an automatic TimeoutNow: the leader could stay */
+    bool is_automatic;        /* in TimeoutNow: no operator has asked for this transfer */
+    bool is_optional;         /* in an automatic TimeoutNow: the leader could stay */
     /* In the answer to AppendEntries: the first entry that the sender has not applied. */
     raft_index applies_next;
     struct message_snapshot snapshot; /* in INSTALL_SNAPSHOT and FETCH: the file that is offered */

@@ -9,7 +9,7 @@
 -- 'expired', means that the archive no longer reaches back so far.
 local native, node_files = require 'tools.native.past', require 'tools.replay.past_node'
 local machine, stamp_search = require 'tools.native.machine', require 'tools.replay.stamp_search'
-local dialect = require 'tools.replay.dialect'
+local dialect = require 'tools.old.dialect'
 
 local past, methods = {}, {}
 methods.__index = methods

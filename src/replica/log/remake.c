@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "base/trace.h"
-#include "machine/apply/self_calls.h"
+#include "machine/old/self_calls.h"
 #include "replica/log/log.h"
 #include "storage/archive/past.h"
 #include "wire/pack.h"

@@ -1,4 +1,4 @@
-/* replica/log/replay.h - applies a node's whole log while no replica runs: for tidelock recover, and to find out what old entries mean. */
+/* replica/log/replay.h - applies a node's whole log while no replica runs. */
 #ifndef REPLICA_LOG_REPLAY_H
 #define REPLICA_LOG_REPLAY_H
 
@@ -9,11 +9,9 @@
 enum status log_replay(struct storage *storage, const struct replica_recovered *recovered,
                        struct buffer *why) MUST_USE;
 
-/* Prepares recovered->machine for entries of old runtimes, and sets recovered->evidence. If neither the operator nor a seal names the
- * dialect of the log, it replays the log in both. It also tries the readings of machine/apply/self_calls.h, and may park the
- * machine. It loads the machine again after each trial. After a failure, recovered->machine may be NULL. */
-enum status log_try_old_entries(struct disk *disk, struct storage *storage, const struct machine_options *options,
-                                struct snapshot_progress *progress, struct replica_recovered *recovered,
-                                struct buffer *why) MUST_USE;
+/* Calls `each` with the records of those entries, in order, while it returns OK. */
+enum status log_read_all(struct storage *storage, const struct replica_recovered *recovered,
+                         enum status (*each)(void *context, struct slice records), void *context,
+                         struct buffer *why) MUST_USE;
 
 #endif

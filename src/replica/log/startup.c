@@ -7,7 +7,7 @@
 #include "base/checksum.h"
 #include "base/trace.h"
 #include "replica/log/remake.h"
-#include "replica/log/replay.h"
+#include "replica/old/trials.h"
 #include "replica/replica.h"
 
 /* The files and options of a start, and its findings so far. */

@@ -25,7 +25,7 @@
 
 enum { RECOVERED_FILES_MAX = 64, RECOVERED_DAMAGE_BYTES = 400 };
 
-/* What a node knows of the dialect of its log (replica/state/dialects.c). */
+/* What a node knows of the dialect of its log (replica/old/dialects.c). */
 enum dialect_evidence {
     DIALECT_FOLLOWS,  /* The node uses the dialect of its leader, or its own if it leads. */
     DIALECT_RECORDED, /* A seal or the operator has named it. */

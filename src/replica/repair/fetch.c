@@ -56,8 +56,7 @@ static bool can_ask_all(const struct replica *replica)
 {
     for (size_t i = 0; i < replica->peers.count; i++) {
         const struct peer *peer = &replica->peers.list[i];
-        if (peer->member.id != 0 && peer->member.id != replica->identity.id &&
-            peer->contact.out == NULL)
+        if (peer->member.id != 0 && peer->member.id != replica->identity.id && peer->contact.out == NULL)
             return false;
     }
     return true;

@@ -731,8 +731,7 @@ bool access_holds(struct replica *replica, struct pending *request)
     const bool undecided = access_is_undecided(replica, request);
     if (!undecided && !access_is_deferred(replica, request))
         return false;
-    const bool others_pass =
-        undecided && !may_become_task_call(replica, request);
+    const bool others_pass = undecided && !may_become_task_call(replica, request);
     uint64_t *oldest = others_pass ? &replica->access_control.undecided : &replica->access_control.deferred;
     if (!waits_before(replica, *oldest, request))
         *oldest = request_token(replica, request);

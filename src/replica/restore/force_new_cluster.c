@@ -8,6 +8,7 @@
 
 #include "machine/membership/membership.h"
 #include "replica/log/replay.h"
+#include "replica/old/trials.h"
 #include "replica/repair/open.h"
 #include "replica/restore/restore.h"
 #include "replica/restore/restore_private.h"

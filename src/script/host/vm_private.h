@@ -5,7 +5,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "script/host/ctx_life.h"
+#include "script/old/ctx_reading.h"
 #include "script/host/vm.h"
 #include "script/language/collector.h"
 #include "script/language/lua_state.h"
@@ -32,11 +32,11 @@ struct vm_function {
     struct vm_mount *mount;
 };
 
-/* The ctx that a mount's functions are given (script/host/ctx_life.h). */
+/* The ctx that a mount's functions are given (script/host/ctx_life.c). */
 struct vm_ctx {
     int ref;         /* the latest one, in the registry */
     int meta_ref;    /* its metatable */
-    uint64_t serial; /* ctx_life.c; always 0 from runtime 5 on */
+    uint64_t serial; /* script/old/ctx_reading.c; always 0 from runtime 5 on */
 };
 
 /* A function of the module's timers. */
@@ -77,7 +77,7 @@ struct vm_mount {
     bool retries_on_deploy;
     struct hash128 hash;
     struct vm_ctx ctx[2];      /* of commands; of queries */
-    uint64_t ctx_known_in;     /* the serial of the call in which ctx_life.c last had their history */
+    uint64_t ctx_known_in;     /* the serial of the call in which script/old/ctx_reading.c last had their history */
     enum module_holds holds;   /* compile_check_loaded */
     struct pristine *pristine; /* script/module/pristine.h; NULL before runtime 3 */
     struct vm_mount *next_entered;

@@ -14,7 +14,7 @@
 #include "script/language/constructor.h"
 #include "script/language/heavy.h"
 #include "script/module/lexer.h"
-#include "script/module/old_prices.h"
+#include "script/old/prices.h"
 #include "script/language/length.h"
 #include "script/language/lua_state.h"
 #include "script/module/parse.h"

@@ -1,9 +1,9 @@
-/* replica/state/dialects.c - the dialect in which this node applies entries from before runtime 4 (script/language/dialect.h).
+/* replica/old/dialects.c - the dialect in which this node applies entries from before runtime 4 (script/old/dialect.h).
  *
- * Seals name the dialect, but the log of an older version has none. A start therefore tries both (replica/log/replay.h). If
+ * Seals name the dialect, but the log of an older version has none. A start therefore tries both (replica/old/trials.h). If
  * they give different states, the node does not choose. It counts as having no state (lost_state.c), and takes the leader's.
  *
- * It does the same at an entry with two possible outcomes (machine/apply/self_calls.h).
+ * It does the same at an entry with two possible outcomes (machine/old/self_calls.h).
  *
  * Until the first seal comes, a node uses the dialect of its leader, whose results the clients get. Each version names
  * its dialect by the fingerprint in its HELLO.

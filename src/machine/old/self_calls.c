@@ -1,5 +1,5 @@
-/* machine/apply/self_calls.c - see machine/apply/self_calls.h. */
-#include "machine/apply/self_calls.h"
+/* machine/old/self_calls.c - see machine/old/self_calls.h. */
+#include "machine/old/self_calls.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,10 +1,10 @@
-/* script/language/dialect.h - the two meanings of runtimes 1 to 3.
+/* script/old/dialect.h - the two meanings of runtimes 1 to 3.
  *
  * Up to 0.3.0, the system's LuaJIT decided some results and costs, so an old log must be replayed in the dialect of the
  * system that wrote it. script/README.md lists the differences. From runtime 4 on, the dialect has no effect.
  */
-#ifndef SCRIPT_LANGUAGE_DIALECT_H
-#define SCRIPT_LANGUAGE_DIALECT_H
+#ifndef SCRIPT_OLD_DIALECT_H
+#define SCRIPT_OLD_DIALECT_H
 
 #include <stdint.h>
 

@@ -1,14 +1,13 @@
-/* script/host/ctx_life.h - how long a ctx is valid.
+/* script/old/ctx_reading.h - when a ctx ends under runtimes 1 to 4.
  *
- * A mount has two: one for commands, and one for queries. They are made when the module loads, and serve all entries. Only a module
- * of runtime 1 or 2 that could keep a ctx gets a new one in each entry, and the old one ends: it then refuses everything.
+ * A module of runtime 1 or 2 that could keep a ctx gets a new one in each entry, and the old one ends: it then refuses everything.
  *
  * Up to 0.4.0, each ctx was made at its first use, and that ended the other one if it was from an earlier entry. So a command that
  * called a query of its own service lost its ctx on some nodes and not on others, depending on their reads and restarts. An entry of
- * runtimes 1 to 4 that uses its ctx after such a call has two possible outcomes. machine/apply/self_calls.h chooses the reading.
+ * runtimes 1 to 4 that uses its ctx after such a call has two possible outcomes. machine/old/self_calls.h chooses the reading.
  */
-#ifndef SCRIPT_HOST_CTX_LIFE_H
-#define SCRIPT_HOST_CTX_LIFE_H
+#ifndef SCRIPT_OLD_CTX_READING_H
+#define SCRIPT_OLD_CTX_READING_H
 
 struct vm;
 

@@ -1,6 +1,6 @@
-/* machine/apply/self_calls.h - old entries in which a command calls a query of its own service, and then uses its ctx.
+/* machine/old/self_calls.h - old entries in which a command calls a query of its own service, and then uses its ctx.
  *
- * Up to runtime 4, such an entry succeeded or was refused depending on the history of the node (script/host/ctx_life.h), and the log
+ * Up to runtime 4, such an entry succeeded or was refused depending on the history of the node (script/old/ctx_reading.h), and the log
  * does not say which. A machine applies it only if something decides, in this order:
  *
  *   1. The operator has listed it as refused.
@@ -11,11 +11,11 @@
  *
  * Otherwise the machine parks before it, with PARKED_FOR_AMBIGUITY.
  */
-#ifndef MACHINE_APPLY_SELF_CALLS_H
-#define MACHINE_APPLY_SELF_CALLS_H
+#ifndef MACHINE_OLD_SELF_CALLS_H
+#define MACHINE_OLD_SELF_CALLS_H
 
 #include "machine/machine.h"
-#include "script/host/ctx_life.h"
+#include "script/old/ctx_reading.h"
 
 struct self_calls {
     bool is_answered;      /* the operator has given a list, or the entries are new */

@@ -1,5 +1,5 @@
-/* script/module/old_prices.c - see script/module/old_prices.h. Any change of a result here changes released runtimes. */
-#include "script/module/old_prices.h"
+/* script/old/prices.c - see script/old/prices.h. Any change of a result here changes released runtimes. */
+#include "script/old/prices.h"
 
 #include <lauxlib.h>
 

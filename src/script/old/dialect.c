@@ -1,5 +1,5 @@
-/* script/language/dialect.c - see script/language/dialect.h. */
-#include "script/language/dialect.h"
+/* script/old/dialect.c - see script/old/dialect.h. */
+#include "script/old/dialect.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

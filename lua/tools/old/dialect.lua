@@ -1,4 +1,4 @@
--- tools/replay/dialect.lua: finds the dialect of old entries for a replay (src/script/language/dialect.h). Like a node, it never guesses.
+-- tools/old/dialect.lua: finds the dialect of old entries for a replay (src/script/old/dialect.h). Like a node, it never guesses.
 local native, machine = require 'tools.native.past', require 'tools.native.machine'
 local C = require 'tools.native'.C --[[@as table]]
 
