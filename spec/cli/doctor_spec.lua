@@ -19,7 +19,7 @@ for id = 1, 3 do
     snapshot = { failed = '' }, service = { mounts = {} }, leader = 0, members = {} }
   for other = 1, 3 do nodes[id].members[other] = { id = other, linked = true, address = 'h' .. other .. ':7301' } end
   said[id] = { differs = 3600000, took = 2, metrics = { tidelock_log_sync_duration_seconds_count = 100, process_open_fds = 20,
-    tidelock_log_sync_duration_seconds_sum = 0.1, tidelock_log_room_bytes = 2^40, process_max_fds = 20000, tidelock_clients_max = 10000,
+    tidelock_log_sync_recent_seconds = 0.001, tidelock_log_room_bytes = 2^40, process_max_fds = 20000, tidelock_clients_max = 10000,
     process_resident_memory_bytes = 2^20, tidelock_machine_memory_bytes = 2^34 } }
 end
 ]] .. change .. [[
@@ -42,7 +42,7 @@ return { nodes, said, own, sum }
     for change, wanted in pairs {
       [''] = '',
       ['said[2].differs = said[2].differs - 1500'] = '2\tits clock is 1.5 s slow\n',
-      ['said[1].metrics.tidelock_log_sync_duration_seconds_sum = 5'] = '1\tthe disk takes 50 ms to make a write durable\n',
+      ['said[1].metrics.tidelock_log_sync_recent_seconds = 0.05'] = '1\tthe disk takes 50 ms to make a write durable\n',
       ['said[3].metrics.tidelock_log_room_bytes = 2^20'] = '3\tthe disk has only 1 MiB left for the log\n',
       ['nodes[3].volume = { needed = 0, reserve = 2^40 - 2^21 }'] = '3\tthe disk has only 2 MiB left for the log\n',
       ['nodes[3].full = true'] = '3\tthe disk is nearly full, so the node accepts no entries\n',
@@ -54,7 +54,7 @@ return { nodes, said, own, sum }
         '1\tthe process uses 11585 of its 16384 MiB of memory, and a snapshot needs more\n',
       ['for _, n in ipairs(nodes) do n.memory, n.service.limits = { state = 9 }, { state_bytes = 10 } end'] =
         '0\tthe state takes 90% of the limit state_bytes; at 100%, commands that add data are refused\n',
-      ['local m = said[1].metrics m.tidelock_log_sync_duration_seconds_sum, m.tidelock_log_sync_recent_seconds = 5, 0.001'] = '',
+      ['said[1].metrics.tidelock_log_sync_duration_seconds_sum = 5'] = '',
       ['nodes[3].applied, nodes[3].service.refused = 10, { a = "x", b = "y" }'] =
         '0\tthe code of mount a was REFUSED: x\n0\tthe code of mount b was REFUSED: y\n',
       ['nodes[3].service.refused = { a = "x" } nodes[3].applied = 8'] = '', -- it has yet to apply the deploy that repairs it

@@ -36,6 +36,5 @@
 #include "wire/issuer.h"
 #include "wire/log_seal.h"
 #include "wire/pack.h"
-#include "wire/problems.h"
 
 #endif

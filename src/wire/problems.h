@@ -1,7 +1,7 @@
 /* wire/problems.h - diagnoses a node from what it publishes: its status and its metrics.
  *
- * The table in wire/problems.c is the only place that defines a problem of one node. A node applies it to itself, and the commands
- * apply it to nodes of older releases. `status` is a packed map, and `metrics` is text for Prometheus. Either may lack any fact.
+ * The table in wire/problems.c is the only place that defines a problem of one node. A node applies it to itself.
+ * `status` is a packed map, and `metrics` is text for Prometheus. Either may lack any fact.
  */
 #ifndef WIRE_PROBLEMS_H
 #define WIRE_PROBLEMS_H
