@@ -123,7 +123,7 @@ for _, version in ipairs { 'new', RELEASE } do
     end
 
     if version == 'new' and not needs.has(RELEASE) then pending('include the Lua client of #' .. RELEASE) end
-    if version == 'new' and needs.UNUSABLE.history then pending 'include the other released clients #history' end
+    if version == 'new' and not needs.HAS_HISTORY then pending 'include the other released clients #history' end
 
     setup(function()
       p = P.new(1)
@@ -138,7 +138,7 @@ for _, version in ipairs { 'new', RELEASE } do
       for _, name in ipairs { 'lua', 'python', 'javascript' } do
         if drivers.is_selected(name) then
           clients[#clients + 1] = drivers.spawn(p, name, drivers.commands[name](p.dir))
-          local has_released = not needs.UNUSABLE.history and (name ~= 'lua' or needs.has(RELEASE))
+          local has_released = needs.HAS_HISTORY and (name ~= 'lua' or needs.has(RELEASE))
           if version == 'new' and has_released then
             clients[#clients + 1] = drivers.spawn(p, 'released_' .. name, drivers.released(name, p.dir, RELEASE))
           end

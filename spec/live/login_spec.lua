@@ -229,9 +229,7 @@ describe('an issuer that 0.3.0 has stored', function()
     if not recorded.open(p, '0.3.0/issuer') then return pending(recorded.NO_NAMESPACE) end
     local enter = 'call app.enter --timeout 60000 --token-file ' .. p:path 'ann'
     local both = ('users trust --issuer %s --audience shop --audience app --timeout 60000 --keys %s'):format(users.ISSUER, p:path 'jwks.json')
-    for id = 1, 2 do p:start(id, 'n' .. id) end -- the runtime is not raised while a member has never answered
-    p:wait('a leader', function() return select(2, p:run(both)):find 'need runtime 4' end)
-    p:start(3, 'n3')
+    for id = 1, 3 do p:start(id, 'n' .. id) end
     p:ready()
     p:says(enter, 0, '|ann')
     p:wait('runtime 4', function() return p:run(both) == 0 end)

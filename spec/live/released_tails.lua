@@ -55,8 +55,11 @@ local function read_quotes()
   return count
 end
 
+local OLDEST_LIVE = 9
+
 local function write_and_check(cluster, rows, visits)
-  if #nodes == 3 then wait('the newest runtime', function() return assert(cluster:query 'tidelock.limits').runtime == newest end) end
+  local runtime = #nodes == 3 and newest or OLDEST_LIVE -- a later switch waits for the silent member
+  wait('the runtime', function() return assert(cluster:query 'tidelock.limits').runtime == runtime end)
   local session = assert(cluster:session { ttl = 10 * TIMEOUT }) -- repeats a write safely if a busy machine causes an election
   rows.new = ('with %d nodes'):format(#nodes)
   expect('the error of a new row', nil, select(2, session:call('kv.set', 'new', rows.new)))

@@ -43,7 +43,6 @@ needs.COMMITS = { [latest] = commit }
 ---@type boolean
 needs.HAS_HISTORY = sh(('git cat-file -e %s 2> /dev/null'):format(commit)) == 0
 if not needs.HAS_HISTORY then needs.LEFT_OUT.history, needs.LEFT_OUT[latest] = true, true end
-needs.UNUSABLE = { history = not needs.HAS_HISTORY } -- for conformance_matrix_spec.lua
 
 -- The group of each command. The lab's tools are not among them, because clang may be the compiler of any build.
 local GROUPS = {}
