@@ -23,6 +23,9 @@ local function command_for(mount, action, id)
   return ('tidelock tasks %s%s --%s %s'):format(mount, flag, action, shell.quote(id))
 end
 
+-- A service that loads only by the rules of runtime 3 keeps that runtime's library, which lacks most commands for operators.
+flow_actions.OLD_CODE = 'A service that 0.3.0 stored may need a new deploy first'
+
 --- Prints a refusal.
 ---@param mount string
 ---@param err tidelock.error
@@ -32,7 +35,7 @@ end
 ---@return integer status
 local function refused(mount, err, options, cli, is_query)
   if err.code == 'UNKNOWN_COMMAND' then
-    err.message = ('no service with tasks or flows runs as %s; see tidelock tasks'):format(mount)
+    err.message = ('no service with tasks or flows runs as %s; see tidelock tasks. %s'):format(mount, flow_actions.OLD_CODE)
   end
   return call.refused(options, err, cli, is_query)
 end

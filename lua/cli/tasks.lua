@@ -152,7 +152,8 @@ end
 ---@return tidelock.error
 local function explain(err, mount)
   if err.code == 'UNKNOWN_COMMAND' then
-    err.message = ('no service with tasks or flows runs as %s; for its timers add --timers or --pending, or see tidelock tasks'):format(mount)
+    err.message = ('no service with tasks or flows runs as %s; for its timers add --timers or --pending, or see tidelock tasks. %s')
+      :format(mount, flow_actions.OLD_CODE)
   end
   return err
 end

@@ -225,7 +225,7 @@ local function describe_open_work(self, with_tasks)
   if not packed then return with_tasks and 'open flows and tasks' or 'open flows' end
   local counts = select(2, wire.unpack(packed))
   local flows, tasks, parts = counts.flows.open + counts.flows.failed, 0, {}
-  local ended = counts.endings.error
+  local ended = counts.endings and counts.endings.error or 0 -- a service that loads only by the rules of runtime 3 has none
   for _, by_state in pairs(with_tasks and counts.tasks or {}) do
     for _, count in pairs(by_state) do tasks = tasks + count end
   end

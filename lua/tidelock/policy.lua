@@ -7,7 +7,7 @@
 -- Settings, with times in ms. target (3): number of voters, odd. steady (10000): a learner must answer and have caught up for this long before
 -- it votes. dead (30000): a spare replaces a voter that was silent for this long. forget (3600000): a learner that was silent for this long is
 -- removed. Only for zones: leader, the zone that should lead, and patience (60000) between two attempts to move the leadership there.
--- A voter whose disk is full swaps roles with a spare that has had space for `steady`.
+-- A voter whose disk is full swaps roles with a spare that has had space for `steady`. Before runtime 7, no member is known to be full.
 --
 -- Policies are pure functions of their view, in the Lua of services. This source becomes part of a deployed policy's bundle.
 local policy = {}

@@ -31,7 +31,7 @@ static void honest(void)
                                                    .from = 1,
                                                    .to = 2,
                                                    .address = slice_text("h:7300"),
-                                                   .last_index = 9};
+                                                   .runtime_newest = 9};
         if (type == MESSAGE_GOODBYE)
             message.goodbye.text = slice_text("why");
         if (type == MESSAGE_FORWARD)

@@ -92,6 +92,13 @@ describe('the library of runtime 3', function()
   end)
 end)
 
+-- It is bundled into each policy that requires it, so even a new comment changes the hash of users' code.
+describe('tidelock.policy', function()
+  it('is that of 0.11.0, byte for byte', function()
+    assert.matches('^e0a84ed53d4d9c60a164073a9dbf742b', (select(2, sh 'sha256sum lua/tidelock/policy.lua')))
+  end)
+end)
+
 describe('an error of runtime 7', function()
   for _, case in ipairs(CASES) do
     it(('names line %d for %s'):format(case.line, case.what), function()

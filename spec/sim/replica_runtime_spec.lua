@@ -205,7 +205,7 @@ describe('the rules that the state is computed by', function()
     end
     local refusal = answer_to(OLDEST_LIVE - 1)
     assert.is_true(refusal.type == w.C.MESSAGE_GOODBYE)
-    assert.matches('older than 0.10.0.*stop all nodes and upgrade them together', core.text(refusal.goodbye.text))
+    assert.matches('^node 2 runs a version before 0.10.0.*upgrade them together', core.text(refusal.goodbye.text))
     assert.is_false(refusal.goodbye['end'])
     assert.is_true(answer_to(OLDEST_LIVE).type == w.C.MESSAGE_HELLO)
   end)

@@ -59,7 +59,7 @@ void election_reset_deadline(struct raft *raft)
 
 /* A voter answers a request for its vote once it has stored that vote, whoever got it. So when all that run have answered a
  * candidate, the term has a winner or never will. A voter knows less: only that its own candidate is gone.
- * Older versions refuse at once, and so does a voter whose log is ahead. The next pre-vote may then end a rival's election. */
+ * A voter whose log is ahead refuses at once. The next pre-vote may then end a rival's election. */
 static bool election_is_over(const struct raft *raft)
 {
     if (raft->role == RAFT_FOLLOWER)

@@ -102,7 +102,7 @@ function makeRow(mount, row) {
   const details = makeFields(row, [row.awaits ? 'awaits' : 'step', ...DETAILS])
   if (row.due > row.since) details.push(make('span', {}, make('small', {}, 'until'), ` ${new Date(row.due).toLocaleString()}`))
   if (isFlow) details.push(makeHistory(mount, row))
-  const canEndWait = isFlow && row.due > row.since && row.steps !== undefined // rows have `steps` from runtime 8 on
+  const canEndWait = isFlow && row.due > row.since && row.steps !== undefined // the library of runtime 3 has no `steps`
   return make('tr', { class: row.state },
     make('th', { scope: 'row' }, make('code', {}, lineOf(row.id))), make('td', {}, row.name),
     make('td', {}, make('b', {}, row.state), make('small', {}, new Date(row.since).toLocaleString())),

@@ -208,8 +208,7 @@ struct message_forward {
     /* The list [session, seq, done_below] of a command with a session, as the entry stores it; empty: no session. */
     struct slice ticket;
     uint64_t user_mark; /* as in struct request; it needs a ticket. */
-    /* The sender's span of a sampled request, or 0. It needs a ticket with a traceparent, which only a node that knows
-     * runtime 3 accepts. */
+    /* The sender's span of a sampled request, or 0. It needs a ticket with a traceparent. */
     uint64_t span;
 };
 

@@ -104,7 +104,7 @@ const char *request_read_options(struct slice options, struct request *request);
  * user. */
 void request_pack_ticket(const struct request *request, struct buffer *out);
 
-/* Appends `ticket`, which request_pack_ticket wrote, with `context` as its fifth element. Needs runtime 3. */
+/* Appends `ticket`, which request_pack_ticket wrote, with `context` as its fifth element. */
 void request_pack_traced_ticket(struct slice ticket, const struct trace_context *context, struct buffer *out);
 
 /* Reads the claims of a ticket of this user. Returns false if they are no map within the bounds, or if the user is no end user. */

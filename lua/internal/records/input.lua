@@ -4,7 +4,8 @@ ffi.cdef [[void *iconv_open(const char *to, const char *from); int iconv_close(v
   size_t iconv(void *converter, const char **from, size_t *from_left, char **to, size_t *to_left);]]
 
 local CHUNK, RECORD_MAX, CHARACTER_MAX, EINVAL = 65536, 8 * 2 ^ 20, 4, 22
-local REMEDY = "name the file's encoding, such as --encoding utf-16, or --encoding windows-1252 for Excel in Western Europe and the Americas"
+local REMEDY = "name the file's encoding, such as --encoding windows-1252 for Excel's plain CSV in Western Europe and the Americas, "
+  .. 'or --encoding utf-16 for its Unicode text'
 local NOT_TEXT = { ['^PK\3\4'] = 'a workbook or a ZIP archive; save the sheet as CSV',
   ['^\208\207\17\224'] = 'a workbook; save the sheet as CSV',
   ['^....SNP1.%z%z%z'] = 'a backup; make a cluster from it with tidelock restore',

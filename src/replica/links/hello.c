@@ -32,11 +32,6 @@ enum { REASON_BYTES = 240 };
 static const char removed_text[] = "it is not a member of this cluster: it was removed, or never let in; invite it "
                                    "(tidelock members add), and start it with --join";
 
-/* Such a node could not apply the switch to RUNTIME_OLDEST_LIVE, and it counts votes by older rules (raft/README.md). */
-static const char too_old_text[] =
-    "its version is older than 0.10.0, so it cannot share a cluster with this version: stop all nodes and upgrade "
-    "them together, or upgrade all of them to 0.11.0 first";
-
 static bool refuse(struct replica *replica, struct link *link, const char *why, bool end)
 {
     struct message message = {.type = MESSAGE_GOODBYE, .goodbye = {.text = slice_text(why), .end = end}};
@@ -49,6 +44,18 @@ static bool refuse(struct replica *replica, struct link *link, const char *why, 
         LOG(LOG_WARN, "link", "refused node %llu: %s", (unsigned long long)link->peer, why);
     }
     return false;
+}
+
+/* Such a node could not apply the switch to RUNTIME_OLDEST_LIVE, and it counts votes by older rules (raft/README.md). Both nodes
+ * show the text, so it names the old one. */
+static bool refuse_too_old(struct replica *replica, struct link *link)
+{
+    char text[REASON_BYTES];
+    snprintf(text, sizeof text,
+             "node %llu runs a version before 0.10.0, which cannot share a cluster with " TIDELOCK_VERSION
+             ": upgrade it; if other nodes are as old, stop all of them and upgrade them together",
+             (unsigned long long)link->peer);
+    return refuse(replica, link, text, false);
 }
 
 /* --- what is wrong with one ------------------------------------------------------------------------------------------------- */
@@ -280,7 +287,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
 {
     if (hello->runtime_newest < RUNTIME_OLDEST_LIVE) {
         link->peer = link->peer != 0 ? link->peer : hello->from;
-        return refuse(replica, link, too_old_text, false);
+        return refuse_too_old(replica, link);
     }
     if (!link->outgoing && !link->agreed)
         members_take_back(replica, hello);

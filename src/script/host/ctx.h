@@ -65,7 +65,7 @@ enum ctx_place {
       "Starts one of the module's flows under an id that no other flow of the mount has.") \
     X(signal, FUNCTION, 3, CTX_COMMAND, "fun(id: string, name: string, value?: tidelock.value, options?: { buffer?: boolean }): boolean", \
       "flow_id name value", \
-      "Sends a signal to a flow, and returns whether it was delivered or buffered. From runtime 8, buffer = false only delivers.") \
+      "Sends a signal to a flow, and returns whether it was delivered or buffered. With buffer = false, it only delivers.") \
     X(flow, FUNCTION, 3, CTX_SERVICE, "fun(id: string): tidelock.flow_status?", "flow_id", \
       "Returns { name, state, step, result, error, unhandled } of a flow, or nil.") \
     X(map, FUNCTION, 1, CTX_SERVICE | CTX_WORKLOAD, "fun(): table", "", "Returns an empty map value; {} is a list.") \
@@ -91,7 +91,7 @@ enum ctx_place {
       "orders", "Runs tasks side by side, each given as { name, input }. Returns their results, and if some fail, their errors and keys.") \
     X(sleep, FUNCTION, 3, CTX_COMMAND, "fun(duration: number|string)", "span", "Waits for a time in ms, or one like '1h'.") \
     X(wait, FUNCTION, 3, CTX_COMMAND, "fun(signal: string|string[], timeout?: number|string): any, string?", "signals span", \
-      "Waits for a signal, and returns its value, or nil at the timeout. From runtime 4, it takes a list, and also returns the name.") \
+      "Waits for a signal, and returns its value, or nil at the timeout. Given a list, it also returns the name.") \
     X(restart, FUNCTION, 4, CTX_COMMAND, "fun(input?: tidelock.value)", "value", \
       "Starts the flow over with an empty history, and does not return. The flow keeps its id and its buffered signals.")
 /* clang-format on */
