@@ -181,7 +181,7 @@ describe('the manual', function()
       for at, topic in text:gmatch '()tidelock help (%l[%l-]*)%f[^%l:-]' do
         local before = text:sub(math.max(at - 5, 1), at - 1):match '[^\n]*$'
         count = count + 1
-        local is_alias = read 'lua/cli/manual.lua':find('\n  ' .. topic .. " = '")
+        local is_alias = read 'lua/cli/manual.lua':match 'manual.aliases = (%b{})':find(' ' .. topic .. " = '", 1, true)
         if not pages[topic] and not is_alias and not pcall(read, 'lua/cli/' .. topic .. '.lua') or before:lower():find 'see:? $' then
           wrong[#wrong + 1] = ('%s: %stidelock help %s'):format(path, before, topic)
         end

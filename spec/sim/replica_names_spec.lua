@@ -1,5 +1,4 @@
 -- Arguments by name (replica/requests/names.c) at a leader that does not have the newest code, or does not know such requests.
-local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local W = require 'spec.support.replicas'
 

@@ -75,7 +75,7 @@ class Tenure {
     while (!condition() && now() < end && this.session?.alive !== false) {
       this.checkLimit()
       const woken = new Promise(resolve => { this.wake = () => resolve(undefined) })
-      const timer = setTimeout(this.wake, Math.min(end - now(), this.deadline - now(), TIMER_MAX_MS))
+      const timer = setTimeout(this.wake, Math.max(0, Math.min(end - now(), this.deadline - now(), TIMER_MAX_MS)))
       for (const signal of signals) signal?.addEventListener('abort', this.wake)
       await woken
       for (const signal of signals) signal?.removeEventListener('abort', this.wake)
