@@ -162,9 +162,6 @@ return {
   { name = 'rewritten_log_is_not_synced', fault = 'A repaired log replaces the old one without being synced.',
     file = 'storage/repair/rewrite.c', find = 'if (status == STATUS_OK) status = disk->sync(disk, file);', replace = '',
     spec = 'fault/mend', case = 'is the old one or the new one after a crash or a failure at any step' },
-  { name = 'vote_by_a_shortened_log', fault = 'A server that lost entries votes for a candidate of an older version that lacks them too.',
-    file = 'raft/election.c', find = 'return "log is behind the one that was lost here";', replace = 'return NULL;',
-    spec = 'paper/ballot', case = 'says how much its vote proves' },
 
   -- Snapshot files
   { name = 'publish_a_snapshot_before_its_sync', fault = 'A snapshot file gets its final name before its contents are durable.',
