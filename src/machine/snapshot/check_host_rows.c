@@ -98,6 +98,7 @@ static const struct form forms[] = {
     {HOST_MEMBERSHIP, "misfits", "tt", "v"},
     {HOST_MEMBERSHIP, "policy", "t", "*"},
     {HOST_MEMBERSHIP, "policy_facts", "t", "3pnU"},
+    {HOST_MEMBERSHIP, "policy_runtime", "t", "u"},
     {HOST_MEMBERSHIP, "reach", "tt", "r"},
     {HOST_MEMBERSHIP, "removed", "tt", "v"},
     {HOST_MEMBERSHIP, "runtime", "tt", "u"},

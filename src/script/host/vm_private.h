@@ -125,6 +125,13 @@ static inline bool vm_runs_edition_2(const struct vm *vm)
     return vm->frame.mount != NULL && vm->frame.mount->edition >= EDITION_2;
 }
 
+/* Whether the module whose function runs was deployed under this rule. Stored code is part of a user's data, so a rule that could
+ * surprise it waits for its next deploy (machine/code/deployed_runtime.h). */
+static inline bool vm_code_has_rule(const struct vm *vm, enum runtime_rule rule)
+{
+    return vm->frame.mount != NULL && runtime_has(vm->frame.mount->deployed_in, rule);
+}
+
 /* Whether a duration is so long that it must be a date. Only edition 2 refuses that: a correct program may write 100 years for
  * "never", and an open flow replays the durations that it has used. */
 static inline bool vm_is_date(const struct vm *vm, double duration_ms)
