@@ -4,7 +4,7 @@
 --   tidelock call bank.transfer alice bob 30
 --   tidelock query bank.total
 --   tidelock sim bank.lua
-local bank = { name = 'bank', version = 3, edition = 2, state = { accounts = 'map' }, commands = {}, queries = {} }
+local bank = { name = 'bank', version = 4, state = { accounts = 'map' }, commands = {}, queries = {} }
 
 bank.commands.open = {
   args = 'name amount:int(0..)=0', help = 'open an account',

@@ -6,7 +6,7 @@
 --   tidelock call shop.restock lamp 10
 --   tidelock call shop.order o1 lamp 1950 5s
 --   tidelock query shop.state o1
-local shop = { name = 'shop', version = 4, edition = 2, commands = {}, queries = {}, flows = {} }
+local shop = { name = 'shop', version = 5, commands = {}, queries = {}, flows = {} }
 
 shop.state = {
   stock = { row = 'free:int(0..) total:int' },

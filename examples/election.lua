@@ -4,7 +4,7 @@
 --   python3 examples/election.py ada        in several terminals; election.mjs does the same in JavaScript
 --
 -- Each leader's token is greater than the last one's: whatever the leader writes to should refuse a smaller one than it has seen.
-local election = { name = 'election', version = 2, edition = 2, commands = {}, queries = {}, state = {
+local election = { name = 'election', version = 3, commands = {}, queries = {}, state = {
   candidates = { row = 'session name token:int', index = { session = 'session' } }, -- { group, token }
 } }
 

@@ -3,7 +3,7 @@
 --   tidelock dev examples/guests.lua
 local GUESTS_MAX = 500
 
-local guests = { name = 'guests', version = 4, edition = 2, commands = {}, queries = {} }
+local guests = { name = 'guests', version = 5, commands = {}, queries = {} }
 guests.state = { people = { row = ':int(1..9)' } } -- by name
 
 guests.commands.come = {

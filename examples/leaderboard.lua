@@ -2,7 +2,7 @@
 --
 --   tidelock call leaderboard.submit chess ada 1800       {"best":1800,"rank":1}
 --   tidelock query leaderboard.top chess 3                [["ada",1800]]
-local board = { name = 'leaderboard', version = 4, edition = 2, commands = {}, queries = {}, state = {
+local board = { name = 'leaderboard', version = 5, commands = {}, queries = {}, state = {
   -- { board, player } -> score. In `order` the best is the first, and of equals the one whose name comes first.
   scores = { index = { order = function(key, score) return { key[1], -score, key[2] } end } },
 } }

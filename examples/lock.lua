@@ -7,7 +7,7 @@
 -- A token is greater than every earlier one: whatever the lock guards should refuse a smaller one than it has seen.
 --
 -- A program should queue by ticket, as `tidelock help sessions` shows. Its place and its lease then end with its session.
-local lock = { name = 'lock', version = 4, edition = 2, commands = {}, queries = {}, state = {
+local lock = { name = 'lock', version = 5, commands = {}, queries = {}, state = {
   held = { row = 'owner token:int ttl:ms [ticket:int] [session]', index = { session = 'session' } },
   waiting = { row = 'owner ttl:ms [session]', index = { session = 'session' } }, -- { lock, ticket } -> who waits
 } }

@@ -9,7 +9,7 @@
 local KEPT = 60
 
 return {
-  name = 'meter', version = 2, edition = 2, state = { now = 'map', minutes = 'map' },
+  name = 'meter', version = 3, state = { now = 'map', minutes = 'map' },
   timers = {
     close = { every = '1m', run = function(ctx, due)
       for name, hits in ctx.db.now:pairs() do

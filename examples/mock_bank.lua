@@ -1,5 +1,5 @@
 -- mock_bank.lua: stands in for a payment provider in examples/checkout.lua. Like a real one, it charges once for each idempotency key.
-local bank = { name = 'bank', version = 2, edition = 2, commands = {}, queries = {}, state = {
+local bank = { name = 'bank', version = 3, commands = {}, queries = {}, state = {
   charges = { row = 'order cents:int', index = { order = 'order' } },
   counts = 'map',
 } }

@@ -1,7 +1,7 @@
 -- ops.lua: what operators want the cluster to look like. policy_steered.lua reads it, and changes the members.
 --
 --   tidelock deploy examples/ops.lua      then: tidelock call ops.resize 5
-local ops = { name = 'ops', version = 1, edition = 2, commands = {}, queries = {} }
+local ops = { name = 'ops', version = 2, commands = {}, queries = {} }
 ops.vars = { size = 3, leader = 0 }
 
 ops.commands.resize = { args = 'size:int(1..7)', help = 'set the number of voters', run = function(ctx, size)

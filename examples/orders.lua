@@ -4,7 +4,7 @@
 --   tidelock call orders.place ada lamp 2 19.5
 --   tidelock call orders.pay 1
 --   tidelock query orders.of ada
-local orders = { name = 'orders', version = 4, edition = 2, commands = {}, queries = {}, state = {
+local orders = { name = 'orders', version = 5, commands = {}, queries = {}, state = {
   orders = { row = 'customer item count:int(1..) price:number paid:bool [note]', index = { customer = 'customer' } },
 } }
 

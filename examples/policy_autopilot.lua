@@ -2,6 +2,4 @@
 -- replaced. Give real clusters more time (lua/tidelock/policy.lua has the settings); `target` is how many shall vote.
 --
 --   tidelock start --id 1 ... --cluster ... --machine examples/kv.lua --policy examples/policy_autopilot.lua
-local policy = require 'tidelock.policy'.autopilot { target = 5, steady = 2000, dead = 3000, forget = 60000 }
-policy.edition = 2
-return policy
+return require 'tidelock.policy'.autopilot { target = 5, steady = 2000, dead = 3000, forget = 60000 }

@@ -1,4 +1,2 @@
 -- policy_autopilot_three.lua: as policy_autopilot.lua, for three voters.
-local policy = require 'tidelock.policy'.autopilot { target = 3, steady = 2000, dead = 3000, forget = 60000 }
-policy.edition = 2
-return policy
+return require 'tidelock.policy'.autopilot { target = 3, steady = 2000, dead = 3000, forget = 60000 }

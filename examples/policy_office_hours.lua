@@ -1,5 +1,5 @@
--- policy_office_hours.lua: what the autopilot does, but while people are there to look at it: Monday to Friday, 9 to 17 o'clock. A voter that
--- is dead or full is replaced at any hour; operators who want more at night say --force, and that is on record.
+-- policy_office_hours.lua: runs the autopilot only while operators can watch it, Monday to Friday from 09:00 to 17:00. A dead or full
+-- voter is replaced at any time. For other changes outside these hours, an operator must pass --force, which is recorded.
 --
 --   tidelock deploy --policy examples/policy_office_hours.lua
 local HOUR, DAY = 3600000, 86400000 -- ms
@@ -9,14 +9,14 @@ local DEAD = 30000 -- ms of silence after which a voter is replaced
 
 local pilot = require 'tidelock.policy'.autopilot { target = 3, dead = DEAD }
 
--- Cluster time is milliseconds since a Thursday.
+-- Cluster time counts milliseconds from the Unix epoch, which was a Thursday.
 local function is_open(now)
   local here = now + EAST * HOUR
   local day, hour = (math.floor(here / DAY) + 3) % 7, math.floor(here / HOUR) % 24 -- 0: Monday
   return day < 5 and hour >= OPENS and hour < CLOSES
 end
 
--- Until the office opens; within a day at the latest it is asked again anyway.
+-- Returns the time until the office opens, but less than a day, because the policy is reviewed at least daily.
 local function until_open(now)
   local next_hour = HOUR - now % HOUR
   for hours = 0, 22 do
@@ -32,7 +32,7 @@ local function has_full_voter(view)
   return false
 end
 
--- A change that waits for the morning must not hide the moment at which a silent voter counts as dead.
+-- While a change waits for the morning, the policy must still be reviewed when a silent voter becomes dead.
 local function until_review(view)
   local wait = until_open(view.now)
   for _, m in ipairs(view.members) do
@@ -42,7 +42,7 @@ local function until_review(view)
 end
 
 return {
-  name = 'office_hours', version = 3, edition = 2,
+  name = 'office_hours', version = 4,
 
   admit = function(_, view, change)
     if change.by ~= 'operator' or is_open(view.now) then return true end

@@ -1,5 +1,6 @@
--- policy_spares.lua: the voters stay who they are; nodes that are tagged spare=yes stand by, as learners, and one of them takes the place
--- of a voter that has been silent for 20 seconds. Not twice in ten minutes: if several are gone at once, the network is, and they come back.
+-- policy_spares.lua: keeps the voters fixed, and holds nodes with the tag spare=yes in reserve as learners. A spare replaces a voter
+-- that has been silent for 20 seconds. This happens at most once in ten minutes, because several silent voters usually mean a network
+-- fault, and they will return.
 --
 --   tidelock start --id 1 ... --cluster ... --machine examples/kv.lua --policy examples/policy_spares.lua
 --   tidelock start --id 4 ... --join 127.0.0.1:7301 --tag spare=yes
@@ -10,7 +11,7 @@ local function is_ready(one)
 end
 
 return {
-  name = 'spares', version = 2, edition = 2, state = { memory = 'map' },
+  name = 'spares', version = 3, state = { memory = 'map' },
 
   admit = function(_, _, change)
     if change.by == 'join' and change.op == 'add' and change.tags.spare ~= 'yes' then

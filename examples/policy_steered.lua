@@ -20,7 +20,7 @@ local function can_replace(m, leader)
 end
 
 ---@type tidelock.policy
-return { name = 'steered', version = 2, edition = 2, input = 'ops.wishes', every = '1s',
+return { name = 'steered', version = 3, input = 'ops.wishes', every = '1s',
   admit = standard.admit,
 
   review = function(ctx, view)

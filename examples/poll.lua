@@ -1,7 +1,7 @@
 -- poll.lua: counts votes in ctx.state. It is the README's example.
 --
 --   tidelock dev examples/poll.lua      then: tidelock call poll.vote tea
-local poll = { name = 'poll', version = 2, edition = 2, commands = {}, queries = {} }
+local poll = { name = 'poll', version = 3, commands = {}, queries = {} }
 poll.vars = { total = 0 }
 poll.state = { votes = 'map' }
 

@@ -1,5 +1,5 @@
 -- presence.lua: who is in a room. A visitor is listed for as long as its client's session lasts. presence.mjs is the client.
-local presence = { name = 'presence', version = 2, edition = 2, commands = {}, queries = {}, state = {
+local presence = { name = 'presence', version = 3, commands = {}, queries = {}, state = {
   visitors = { row = 'room name', index = { room = 'room' } }, -- by session, so a client is in one room at a time
 } }
 

@@ -68,7 +68,7 @@ function Hero:attack(luck)
   return 'fighting'
 end
 
-local quest = { name = 'quest', version = 1, edition = 2, commands = {}, queries = {} }
+local quest = { name = 'quest', version = 2, commands = {}, queries = {} }
 quest.state = { heroes = 'map' }
 
 -- Every row of `heroes` gets this class, even one that was imported as plain data.

@@ -3,7 +3,7 @@
 --   tidelock call queue.push mail '{"to":"ada"}' --delay 5s    7, the job
 --   tidelock call queue.pull mail                             {"body":{"to":"ada"},"id":7,"lease":9,"tries":1}
 --   tidelock call queue.done 7 9                              or queue.failed 7 9
-local queue = { name = 'queue', version = 4, edition = 2, state = { jobs = 'map', ready = 'map', leased = 'map', dead = 'map' },
+local queue = { name = 'queue', version = 5, state = { jobs = 'map', ready = 'map', leased = 'map', dead = 'map' },
   commands = {}, queries = {}, timers = {} }
 
 local TRIES = 3

@@ -2,7 +2,7 @@
 --
 --   tidelock call rate_limiter.take ada --cost 3       what is left: 7
 --   tidelock call rate_limiter.take ada --cost 9       RATE_LIMITED, with {"retry_ms":2000}
-local limiter = { name = 'rate_limiter', version = 3, edition = 2, state = { buckets = 'map' }, commands = {}, queries = {} }
+local limiter = { name = 'rate_limiter', version = 4, state = { buckets = 'map' }, commands = {}, queries = {} }
 
 -- Returns the tokens in the bucket. A bucket that is not there is full.
 local function level(ctx, key, rate, size)

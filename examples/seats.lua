@@ -14,7 +14,7 @@ local function is_guest(user)
   return user:find '^guest|' ~= nil
 end
 
-local seats = { name = 'seats', version = 3, edition = 2, commands = {}, queries = {}, tasks = {} }
+local seats = { name = 'seats', version = 4, commands = {}, queries = {}, tasks = {} }
 
 seats.state = {
   taken = {

@@ -5,7 +5,7 @@
 --   tidelock call session_store.close_all ada             how many there were
 --
 -- Anybody who can reach a node can compute the ids, so the web server should sign the cookie that holds one.
-local store = { name = 'session_store', version = 4, edition = 2, commands = {}, queries = {} }
+local store = { name = 'session_store', version = 5, commands = {}, queries = {} }
 
 store.state = { sessions = { row = 'user ttl:ms data:map', index = { user = 'user' } } }
 

@@ -22,7 +22,7 @@ function Game:play(cell)
   self.result = self:has_line(mark) and mark or self.moves == 9 and 'draw' or nil
 end
 
-local tictactoe = { name = 'tictactoe', version = 2, edition = 2, commands = {}, queries = {}, timers = {},
+local tictactoe = { name = 'tictactoe', version = 3, commands = {}, queries = {}, timers = {},
   vars = { started = 0 }, state = { games = 'map' }, classes = { games = Game } }
 
 local function find(ctx, id) return ctx.state.games[id] or ctx.fail('NOT_FOUND', 'there is no such game') end

@@ -12,7 +12,7 @@ c:show { 'kv.list', 'colour', label = 'stored row', text = function(rows)
 end }
 assert(c:call('kv.set', 'colour', 'teal'))
 
--- Three clients write new keys throughout. Version 5 returns nothing for a write, and version 6 returns a revision.
+-- Three clients write new keys throughout. Version 6 returns nothing for a write, and version 7 returns a revision.
 local written, by_old, by_new, failed, done, clients = {}, 0, 0, 0, false, {}
 for i = 1, 3 do
   clients[i] = c:go(function()
@@ -27,10 +27,10 @@ for i = 1, 3 do
     end
   end)
 end
-c:step('Version 5 of the service stores plain values, and three clients write', nil, { focus = 'logs replicas' })
-c:wait('writes to version 5', 60000, function() return by_old >= 300 end)
+c:step('Version 6 of the service stores plain values, and three clients write', nil, { focus = 'logs replicas' })
+c:wait('writes to version 6', 60000, function() return by_old >= 300 end)
 
-c:prompt('Next, version 6 stores a revision with each value')
+c:prompt('Next, version 7 stores a revision with each value')
 c:display { file = 'examples/kv_v2.lua', block = 'in rows:pairs(ctx.all, { limit = 1000 })', mark = 'cells:put' }
 c:step('Its migrate converts the stored rows', nil, { focus = 'code replicas' })
 
@@ -39,7 +39,7 @@ c:step('The code goes through the log, so every node switches at the same entry'
   assert(c:deploy('kv=examples/kv_v2.lua'))
   local cell = assert(c:query('kv.cell', 'colour'))
   c:note('The migration is complete: colour is %s, at revision %d', cell.value, cell.revision)
-  c:wait('writes to version 6', 60000, function() return by_new >= 300 end)
+  c:wait('writes to version 7', 60000, function() return by_new >= 300 end)
 end, { focus = 'logs replicas' })
 done = true
 for _, client in ipairs(clients) do client:wait() end
@@ -56,4 +56,4 @@ c:wait_equal()
 local found = {}
 for _, row in ipairs(assert(c:query('kv.list', '', 1e6))) do found[row[1]] = row[2].value end
 for key, n in pairs(written) do assert(found[key] == n, key .. ' is lost') end
-c:note('Verdict: all %d writes to version 5 and %d to version 6 are in the new format; %d calls failed', by_old, by_new, failed)
+c:note('Verdict: all %d writes to version 6 and %d to version 7 are in the new format; %d calls failed', by_old, by_new, failed)

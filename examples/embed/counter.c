@@ -4,7 +4,7 @@
 #include <tidelock.h>
 
 static const struct tidelock_service counter = {
-    .source = "return { name = 'counter', version = 1, edition = 2, state = { count = 'map' }, commands = {\n"
+    .source = "return { name = 'counter', version = 2, state = { count = 'map' }, commands = {\n"
               "  add = { args = 'name n:int', run = function(ctx, name, n) return ctx.db.count:add(name, n) end },\n"
               "} }"};
 

@@ -13,7 +13,7 @@ using std::atomic_long;
 #include "pair_transport.h"
 
 #define SERVICE(version)                                                                                           \
-    "return { name = 'notes', version = " #version ", edition = 2, state = { rows = 'map' },\n"                    \
+    "return { name = 'notes', version = " #version ", state = { rows = 'map' },\n"                    \
     "  commands = { put = function(ctx, key) ctx.db.rows:put(key, " #version ") return " #version " end },\n"      \
     "  queries = { count = function(ctx) return ctx.db.rows:len() end } }\n"
 

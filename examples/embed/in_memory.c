@@ -7,7 +7,7 @@
 #include "pair_transport.h"
 
 static const struct tidelock_service notes = {
-    .source = "return { name = 'notes', version = 1, edition = 2, state = { rows = 'map' },\n"
+    .source = "return { name = 'notes', version = 1, state = { rows = 'map' },\n"
               "  commands = { set = function(ctx, key, value) ctx.db.rows:put(key, value) end },\n"
               "  queries = { get = function(ctx, key) return ctx.db.rows:get(key) end } }\n"};
 

@@ -16,7 +16,7 @@ local MODULE = [[
 --   tidelock sim NAME_scenario.lua             a leader that is killed; `tidelock run` it, and the nodes are real
 
 ---@type tidelock.module
-local NAME = { name = 'NAME', version = 1, edition = 2, commands = {}, queries = {}, state = {
+local NAME = { name = 'NAME', version = 1, commands = {}, queries = {}, state = {
   counts = { row = ':int(0..)' }, -- a whole number for each name
 } }
 

@@ -8,7 +8,7 @@ local MODULE = [[
 local DEAD_MS = 30000
 
 ---@type tidelock.policy
-local policy = { name = 'NAME', version = 1, edition = 2, every = '1s' }
+local policy = { name = 'NAME', version = 1, every = '1s' }
 
 ---@param view tidelock.policy.view
 ---@param zone string

@@ -33,8 +33,8 @@ teardown(function() p:close() end)
 
 describe('tidelock rehearse', function()
   it('migrates the rows of a backup, then under faults', function()
-    local said = rehearse('kv=examples/kv_v2.lua', '--seeds 1..3', 0, 'kv: kv 5 -> kv 6', 'the deploy succeeds in 4 entries',
-      '-        2,500  cells\n       2,500            -  rows', 'version 6 reads every row', '3 seeds of three nodes')
+    local said = rehearse('kv=examples/kv_v2.lua', '--seeds 1..3', 0, 'kv: kv 6 -> kv 7', 'the deploy succeeds in 4 entries',
+      '-        2,500  cells\n       2,500            -  rows', 'version 7 reads every row', '3 seeds of three nodes')
     assert.truthy(said:find '%d faults: the deploy succeeds in each.-%([1-9][%d,]* by the new version', said)
     rehearse('kv=examples/kv_v2.lua', '--seeds none --json', 0, '"rows_after":{"cells":2500}', '"simulated":false', '"ok":true')
   end)

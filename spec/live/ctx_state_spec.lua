@@ -49,7 +49,7 @@ describe('a service in ctx.state', function()
 
   it('has its variables in the summary of a deploy', function()
     local function deploy(vars)
-      local text = ("return { name = 'poll', version = 3, vars = %s, state = { votes = 'map' }, apply = function() end }"):format(vars)
+      local text = ("return { name = 'poll', version = 4, vars = %s, state = { votes = 'map' }, apply = function() end }"):format(vars)
       return 'deploy --dry-run --keep-rows ' .. p:write('poll.lua', text)
     end
     p:says('code poll', 0, 'variables\n  total   number\n')

@@ -3,7 +3,7 @@
 local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
 
-local VERSION_3, VERSION_4 = 'spec/fixtures/0.5.0/examples/lock.lua', 'examples/lock.lua'
+local VERSION_3, CURRENT = 'spec/fixtures/0.5.0/examples/lock.lua', 'examples/lock.lua'
 
 describe('a lock', function()
   local p, addresses, pids
@@ -29,7 +29,7 @@ describe('a lock', function()
 
   for _, language in ipairs { 'JavaScript', 'Python' } do
     it('serves 80 waiters, of which 20 give up and 5 are killed, with under 600 entries, in ' .. language, function()
-      start(1, VERSION_4)
+      start(1, CURRENT)
       run(language, 'crowd')
       local entries = 0
       for line in p:says('log cat ' .. p:path 'n1', 0):gmatch '%d+  term [^\n]*' do
@@ -39,7 +39,7 @@ describe('a lock', function()
     end)
 
     it('keeps no waiter that has gone, and leaves none waiting, in ' .. language, function()
-      start(3, VERSION_4)
+      start(3, CURRENT)
       run(language, 'races')
     end)
 
@@ -50,15 +50,15 @@ describe('a lock', function()
   end
 
   it('is all that a cancelled Python task gives up, with asyncio, anyio and uvloop', function()
-    start(1, VERSION_4)
+    start(1, CURRENT)
     succeeds(('TIDELOCK_TO=%s PYTHONPATH=src/package/python timeout 100 /usr/bin/python3 -B spec/live/locks/cancel.py'):format(addresses[1]))
   end)
 
-  it('keeps its holder and its queue when version 4 is deployed over version 3', function()
+  it('keeps its holder and its queue when the current version is deployed over version 3', function()
     start(1, VERSION_3)
     for _, owner in ipairs { 'ada', 'bob', 'cyd' } do p:says('call lock.acquire door --wait --ttl 1h ' .. owner, 0) end
     p:says('call lock.release door 1', 0)
-    p:says('deploy --strict --yes ' .. VERSION_4, 0)
+    p:says('deploy --strict --yes ' .. CURRENT, 0)
     local session = p:says('call tidelock.session_open 600000', 0):match '%S+'
     p:says(('call --session %s --seq 1 lock.acquire door dan --ticket --ttl 1h'):format(session), 0, '"ticket":5')
     p:says('call lock.acquire door cyd --wait', 0, '{"place":1}')

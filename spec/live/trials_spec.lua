@@ -69,8 +69,8 @@ describe('log replay', function()
     p:says('deploy kv=' .. p:write('next.lua', [[return { name = 'kv', version = 9, state = { rows = 'map' }, commands = { a = function() end },
       migrate = function(ctx) assert(not ctx.db.rows:get 'a') ctx.db.rows:del 'a' end }]]), 0)
     p:says('log replay --without ' .. needed, 0)
-    p:says('log replay --without ' .. last, 1, 'the code of kv\n  was     "kv 9"\n  without "kv 5"')
-    p:says('log replay --json --without ' .. last, 1, '{"differs":"code","mount":"kv","was":{"value":"kv 9"},"without":{"value":"kv 5"}}')
+    p:says('log replay --without ' .. last, 1, 'the code of kv\n  was     "kv 9"\n  without "kv 6"')
+    p:says('log replay --json --without ' .. last, 1, '{"differs":"code","mount":"kv","was":{"value":"kv 9"},"without":{"value":"kv 6"}}')
   end)
 
   it("shows no control character of a client's text", function()
@@ -154,7 +154,7 @@ describe('deploy --shadow', function()
     for _, words in ipairs { 'kv.del a', 'kv.set b 1', 'kv.set b 2' } do p:says('call ' .. words, 0) end
     p:says('deploy kv=examples/kv_v2.lua', 0)
     ends(1, 'kv.set: another answer, 1 of 2 calls', 'kv.set: differs, 1 of 2 calls', 'rows of kv.cells, kv.rows were not compared',
-      'somebody deployed version 6 of kv', '1 difference and 1 after them in 3 commands')
+      'somebody deployed version 7 of kv', '1 difference and 1 after them in 3 commands')
     shadow(lamp(2))
     p:says('undeploy lamp --yes', 0)
     ends(6, 'somebody removed lamp', 'nothing differs')

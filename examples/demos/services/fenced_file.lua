@@ -9,7 +9,7 @@ local function write(ctx, token, text)
 end
 
 return {
-  name = 'file', version = 1, edition = 2,
+  name = 'file', version = 2,
   state = { file = 'map' },
   commands = { write = { args = 'token:int text', run = write } },
   queries = { read = { args = '', run = function(ctx) return ctx.db.file:get('text') end } },

@@ -4,7 +4,7 @@ local RANK = { europe = 1, america = 2, asia = 3 }
 local function rank(member) return RANK[member.zone] or math.huge end
 
 ---@type tidelock.policy
-return { name = 'nearest', edition = 2, every = '1s',
+return { name = 'nearest', version = 2, every = '1s',
   review = function(_, view)
     local best
     for _, m in ipairs(view.members) do

@@ -1,5 +1,5 @@
 -- wallet.lua: adds up what each customer has paid. A payment that runs twice counts twice.
-local wallet = { name = 'wallet', version = 2, edition = 2, commands = {}, queries = {} }
+local wallet = { name = 'wallet', version = 3, commands = {}, queries = {} }
 wallet.state = { paid = 'map' }
 
 wallet.commands.pay = {
