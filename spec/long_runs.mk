@@ -6,7 +6,7 @@
 sim: ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(MAKE) -s spec SPEC=spec/sim
 
-SEEDED_SPECS = $(shell grep -lE 'seeds\W+(range|covering|shifted)\b' spec/*/*_spec.lua)
+SEEDED_SPECS = $(shell grep -lE 'seeds\W+(range|covering|shifted)\b|comparison.declare_cases' spec/*/*_spec.lua)
 SEEDED_NEEDS := $(if $(filter new-seeds,$(MAKECMDGOALS)),busted $(shell sed -n 's/^-- Needs: //p' /dev/null $(SEEDED_SPECS) \
                   $(wildcard $(addsuffix needs.txt,$(sort $(dir $(SEEDED_SPECS)))))))
 

@@ -4,12 +4,10 @@ local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local random_log = require 'spec.support.random_log'
 local reached = require 'spec.support.reached'
-local seeds = require 'spec.support.seeds'
 local services = require 'spec.support.random_services'
 local C = require 'spec.support.vm_internals'
 core.load('machine/apply/session.h', 'machine/code/deploy_private.h', 'machine/code/waiting.h')
 
-local LOGS = 30
 local DRAWS = 16 -- of measure_sampling
 
 -- A session counts the bytes of the answers that it keeps, which a reworded error changes. The answers themselves are compared.
@@ -243,23 +241,5 @@ local RULES = {
 }
 
 describe('runtime 6', function()
-  after_each(function() C.machine_sweep_rows = C.MACHINE_SWEEP_ROWS end)
-
-  local first, last, is_enough = seeds.covering(LOGS)
-  local counts = {}
-
-  it('gives the answers, error codes, events and rows of runtime 5, at no higher cost #long', function()
-    for seed = first, last do comparison.compare_log(RULES, seed, counts) end
-  end)
-
-  it('was compared in every state often, and seldom excused #long', function()
-    if not is_enough then return pending(seeds.TOO_FEW) end
-    comparison.assert_coverage(RULES, counts, last - first + 1)
-  end)
-
-  for _, exception in ipairs(EXCEPTIONS) do
-    it('fails with a falsified outcome of ' .. exception.name, function()
-      comparison.assert_falsified_fails(RULES, exception.example, exception)
-    end)
-  end
+  comparison.declare_cases(RULES, ' #long')
 end)

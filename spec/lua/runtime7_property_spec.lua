@@ -2,11 +2,8 @@
 local comparison = require 'spec.support.runtime_comparison'
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
-local seeds = require 'spec.support.seeds'
 local C = require 'spec.support.vm_internals'
 core.load 'machine/code/deploy_private.h'
-
-local LOGS = 30
 
 -- Generated services truncate messages, so the advice may end anywhere in these 21 characters.
 local ADVICE = '%(tidelock check ' .. ('[-%l ]?'):rep(21)
@@ -98,31 +95,11 @@ local EXCEPTIONS = {
 local RULES = { old = 6, exceptions = EXCEPTIONS }
 
 describe('runtime 7', function()
-  after_each(function() C.machine_sweep_rows = C.MACHINE_SWEEP_ROWS end)
-
-  local first, last, is_enough = seeds.covering(LOGS)
-  local counts = {}
-
-  it('gives the answers, errors, events, rows and charges of runtime 6', function()
-    for seed = first, last do comparison.compare_log(RULES, seed, counts) end
-  end)
-
-  it('was compared in every state often, and seldom excused', function()
-    if not is_enough then return pending(seeds.TOO_FEW) end
-    comparison.assert_coverage(RULES, counts, last - first + 1)
-  end)
+  comparison.declare_cases(RULES)
 
   it('names check --constants in the error about an undeclared constant', function()
     local function message(runtime) return (machine.new { runtime = runtime, x = STORES_AN_UNDECLARED_FUNCTION }:call 'x.run') end
     assert.matches('(tidelock check prints the whole line)', message(6), 1, true)
     assert.matches('(tidelock check --constants lists all)', message(7), 1, true)
   end)
-
-  it('fails with a falsified outcome of an ordinary entry', function() comparison.assert_falsified_fails(RULES, { seed = 2, index = 7 }) end)
-
-  for _, exception in ipairs(EXCEPTIONS) do
-    it('fails with a falsified outcome of ' .. exception.name, function()
-      comparison.assert_falsified_fails(RULES, exception.example, exception)
-    end)
-  end
 end)

@@ -10,6 +10,7 @@ local machine = require 'spec.support.machine'
 local progress = require 'spec.support.progress'
 local random_log = require 'spec.support.random_log'
 local reached = require 'spec.support.reached'
+local seeds = require 'spec.support.seeds'
 local services = require 'spec.support.random_services'
 local C = require 'spec.support.vm_internals'
 core.load 'machine/code/deploy_private.h'
@@ -51,6 +52,7 @@ core.load 'machine/code/deploy_private.h'
 
 local comparison = { ENTRIES = 50 }
 
+local LOGS = 30
 local QUERY_INTERVAL = 8 -- entries between two rounds of queries
 local NO_TEXT = core.ffi.new 'struct slice'
 
@@ -426,6 +428,33 @@ function comparison.assert_falsified_fails(rules, example, exception)
     assert(not explain(rules, case, falsified), ('a falsified %s passes'):format(part))
   end
   for _, one in ipairs { m, before, copy } do one.own:close() end
+end
+
+-- Declares the cases that every runtime has. `tag` ends the titles of the cases that apply the logs.
+---@param rules comparison.rules
+---@param tag? string
+function comparison.declare_cases(rules, tag)
+  local busted = require 'busted'
+  local first, last, is_enough = seeds.covering(LOGS)
+  local counts = {}
+  busted.after_each(function() C.machine_sweep_rows = C.MACHINE_SWEEP_ROWS end)
+
+  busted.it(('gives the answers, errors, events, rows and charges of runtime %d%s'):format(rules.old, tag or ''), function()
+    for seed = first, last do comparison.compare_log(rules, seed, counts) end
+  end)
+
+  local coverage = is_enough and busted.it or busted.pending
+  coverage('was compared in every state often, and seldom excused' .. (tag or ''), function()
+    comparison.assert_coverage(rules, counts, last - first + 1)
+  end)
+
+  busted.it('fails with a falsified outcome of an ordinary entry', function() comparison.assert_falsified_fails(rules, { seed = 2, index = 7 }) end)
+
+  for _, exception in ipairs(rules.exceptions) do
+    busted.it('fails with a falsified outcome of ' .. exception.name, function()
+      comparison.assert_falsified_fails(rules, exception.example, exception)
+    end)
+  end
 end
 
 return comparison
