@@ -217,6 +217,8 @@ function shadow.run(options, seconds, built, cli)
   if before.shape and before.shape.name == built.shape.name and before.shape.version >= built.shape.version and before.hash ~= built.hash then
     cli.say(('note: %s is version %.0f; a deploy needs a higher one than that'):format(built.mount, before.shape.version))
   end
+  local too_early = require 'internal.runtime_switch'.refusal(client)
+  if too_early then return call.refused(options, too_early, cli) end
   local reviewed = review.of(client, before, built)
   reviewed:print(cli.say)
   local failure = options['fail-on-warning'] and reviewed:failure()

@@ -283,9 +283,12 @@ describe('an upgrade from #' .. VERSION .. ' that holds the runtime', function()
     local TRIPS = 4 -- that begin in each round
     local rounds, deploys = 0, 0
 
-    local function deploy()
+    local function deploy(runtime)
+      local binary = p.binary
       deploys = deploys + 1
+      p.binary = runtime == NEWEST and P.BIN or RELEASED -- the new command deploys nothing under a hold
       p:says('deploy --timeout 60000 ' .. p:write('trips.lua', (TRIPS_SERVICE:gsub('VERSION', deploys))), 0)
+      p.binary = binary
     end
 
     local function work(task)
@@ -302,7 +305,7 @@ describe('an upgrade from #' .. VERSION .. ' that holds the runtime', function()
     -- A deploy replays all open flows, and the next version must load the snapshots.
     local function end_stage(runtime)
       p:wait('runtime ' .. runtime, function() return tonumber((select(2, p:run 'limits runtime'))) == runtime end)
-      deploy()
+      deploy(runtime)
       next_round()
       snapshot()
       P.pause(unpack(clients))
@@ -331,7 +334,7 @@ describe('an upgrade from #' .. VERSION .. ' that holds the runtime', function()
     end
 
     form(nil, has_tls)
-    deploy()
+    deploy(HELD)
     work 'book'
     begin_clients()
     end_stage(HELD)

@@ -43,6 +43,14 @@ local function deposit()
   assert.equal(balance .. '\n', p:says('call bank.deposit', 0))
 end
 
+-- The new command deploys nothing under a hold.
+local function deploy_by_release(version)
+  local binary = p.binary
+  p.binary = P.released(RELEASE)
+  p:says('deploy ' .. zoo(version), 0)
+  p.binary = binary
+end
+
 local function restart_in_turn(binary, words, signal)
   p.binary = binary
   for id in ipairs(p.ports) do
@@ -77,14 +85,14 @@ describe('a hold of the runtime', function()
   local function holds_and_returns(go_back)
     local released = P.released(RELEASE)
     form(released, 3)
-    p:says('deploy ' .. zoo(1), 0)
+    deploy_by_release(1)
     p:says('call zoo.add tom', 0)
     restart_in_turn(P.BIN, '--runtime ' .. HELD)
-    p:says('deploy ' .. zoo(2), 0)
+    deploy_by_release(2)
     p:says('call zoo.add felix', 0)
     snapshot_all()
     kill_all_and_start(P.BIN, '--runtime ' .. HELD)
-    p:says('deploy ' .. zoo(3), 0)
+    deploy_by_release(3)
     p:says('call zoo.add kitty', 0)
     assert.equal(HELD, runtime())
     deposit()
@@ -115,6 +123,12 @@ describe('a hold of the runtime', function()
     check_all_nodes()
     restart_in_turn(P.BIN)
     p:wait('the newest runtime', function() return runtime() == NEWEST end)
+  end)
+
+  it('is named by doctor if the cluster has passed it', function()
+    form(P.BIN, 1)
+    restart_in_turn(P.BIN, '--runtime ' .. HELD)
+    p:says('doctor', 1, ('held at runtime %d, but the cluster is already on runtime %d'):format(HELD, NEWEST))
   end)
 
   it('is refused below runtime 9, with the upgrade step', function()

@@ -4,6 +4,7 @@
 
 #include "machine/apply/failures.h"
 #include "machine/catalog.h"
+#include "machine/code/deployed_runtime.h"
 #include "machine/code/waiting.h"
 #include "machine/snapshot/default_format.h"
 #include "rows/host_rows.h"
@@ -12,6 +13,7 @@
 #include "wire/pack.h"
 
 struct listing {
+    const struct machine *machine;
     struct vm *vm;
     struct buffer items;
     uint32_t count;
@@ -35,6 +37,8 @@ static void list_mount(void *context, const char *mount, const char *module, dou
     struct listing *listing = context;
     pack_text(&listing->items, slice_text(mount));
     const struct pack_fields fields = pack_code(&listing->items, "module", module, version, hash);
+    if (deployed_runtime_is_older(listing->machine, slice_text(mount)))
+        pack_put_boolean(fields, "older_rules", true);
     char text[HASH128_TEXT_BYTES];
     if (vm_code_hash(listing->vm, mount, &hash)) {
         hash128_text(hash, text);
@@ -61,12 +65,14 @@ static void pack_policy(const struct machine *machine, struct buffer *out)
     if (membership_get(machine, "input_error", &input_error))
         pack_put_packed(fields, "input_error", input_error);
     pack_put_string(fields, "name", policy->policy[0] != 0 ? policy->policy : "manual");
+    if (policy->policy[0] != 0 && deployed_runtime_is_older(machine, slice_text(HOST_POLICY_MOUNT)))
+        pack_put_boolean(fields, "older_rules", true);
     pack_number(pack_put(fields, "version"), policy->policy_version);
 }
 
 void machine_pack_info(const struct machine *machine, struct buffer *out)
 {
-    struct listing listing = {.vm = machine->vm};
+    struct listing listing = {.machine = machine, .vm = machine->vm};
     const struct machine_format *format = &machine->format;
     vm_mounts(machine->vm, list_mount, &listing);
     const struct pack_fields fields = pack_fields(out);
