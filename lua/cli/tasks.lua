@@ -114,26 +114,14 @@ local function matches_code(row, code) return not code or row.error ~= nil and r
 ---@return tidelock.error? error
 ---@return integer? index for timers
 local function read_rows(c, mount, filter, limit, keep)
-  if filter.pending then
-    return pending_timers.read(c, mount, limit, function(row)
+  if filter.pending or filter.timers then
+    return (filter.pending and pending_timers or failed_timers).read(c, mount, limit, function(row)
       if filter.name and row.name ~= filter.name then return nil end
       if keep then return keep(row) end
       return row
     end)
   end
   local rows = {} ---@type any[]
-  if filter.timers then
-    local value, err, index = c:raw('tidelock.failed_timers', wire.pack { mount }, {}, true)
-    if not value then return nil, err end
-    local all, lost = failed_timers.list(value)
-    local more = false
-    for _, row in ipairs(all) do
-      local selected = row.name == (filter.name or row.name)
-      more = more or selected and #rows == limit
-      rows[#rows + 1] = selected and not more and (keep and keep(row) or row) or nil
-    end
-    return { rows = rows, more = more, kept = #all, lost = lost }, nil, index
-  end
   local args = { flows = filter.flows, state = filter.state, name = filter.name } -- nodes cannot select by code
   repeat
     args.limit = math.min(PAGE_ROWS, limit - #rows)

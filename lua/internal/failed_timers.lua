@@ -32,13 +32,31 @@ function failed_timers.one(bytes)
   return timer
 end
 
----@param bytes string the answer for a mount
----@return internal.failed_timer[] timers
----@return integer lost how many more were not kept
-function failed_timers.list(bytes)
-  local answer, timers = failed_timers.unpack_except(bytes, 'rows'), {}
-  for i, row in ipairs(assert(wire.parts(answer.rows))) do timers[i] = failed_timers.one(row) end
-  return timers, answer.lost
+--- Reads pages until it has `limit` rows.
+---@param client tidelock.client
+---@param mount string
+---@param limit number
+---@param keep fun(row: internal.failed_timer): any returns what to keep of a row; nil skips it
+---@return { rows: any[], more: boolean, kept: integer, lost: integer }? found `kept` and `lost` count all failures of the service
+---@return tidelock.error? error
+---@return integer? index
+function failed_timers.read(client, mount, limit, keep)
+  local found = { rows = {}, more = false } ---@type table<string, any>
+  local page = {} ---@type table<string, any>
+  while true do
+    local value, err, index = client:raw('tidelock.failed_timers', wire.pack { mount, page.next }, {}, true)
+    if not value then return nil, err end
+    page = failed_timers.unpack_except(value, 'rows')
+    local rows = assert(wire.parts(page.rows))
+    found.kept, found.lost = found.kept or page.kept or #rows, page.lost
+    for _, bytes in ipairs(rows) do
+      local kept = keep(failed_timers.one(bytes))
+      found.more = kept ~= nil and #found.rows == limit
+      if found.more then break end
+      found.rows[#found.rows + 1] = kept
+    end
+    if found.more or not page.next then return found, nil, index end
+  end
 end
 
 return failed_timers

@@ -1,6 +1,7 @@
 -- internal/task_order.lua: finds the edits of a literal flow.tasks { NAME = { TASK, ... }, ... } that may give a result to another entry.
 --
--- Entries are saved in sorted order. The cluster misses a swap of equal tasks if their names are new, or their steps predate runtime 9.
+-- Entries are saved in sorted order. The cluster refuses a deploy that moves a saved key or input. It misses a swap of equal tasks if the
+-- names are new and the inputs have changed too, or if the steps come from code that did not save them.
 local bytecode, literal_calls = require 'tools.check.bytecode', require 'internal.literal_calls'
 local sorted = require 'internal.names'.sorted
 

@@ -57,6 +57,19 @@ describe('the problems of a node', function()
     lasts_until('timer_failed', 'shop.billing FAILED', 'tasks shop --timers --retry all --yes')
   end)
 
+  it('include failed timers that fill half of their space, which are listed in several pages', function()
+    local flood = p:write('flood.lua', [[return { name = 'flood', version = 1, timers = { fail = function() error 'a bug' end },
+      commands = { arm = function(ctx, count, size) for _ = 1, count do ctx.after(0, 'fail', ('x'):rep(size)) end end } }]])
+    p:says('deploy --yes ' .. flood, 0)
+    p:says('call flood.arm 1001 1', 0)
+    p:wait('all have failed', function() return select(2, p:run 'tasks flood --timers --limit 1'):find '1001 failed' end)
+    assert.equal(1001, select(2, select(2, p:run 'tasks flood --timers --limit 2000'):gsub('a bug', '')))
+    assert.equal(0, count 'failures_near_limit')
+    local space = tonumber(select(2, p:run 'status --json'):match '"bytes_max":(%d+)')
+    for _ = 1, math.ceil(0.5 * space / 1e6) do p:says('call flood.arm 20 50000', 0) end
+    lasts_until('failures_near_limit', 'the failed timers and hooks of flood take 5', 'undeploy --yes flood')
+  end)
+
   it('include a flow, until it is cancelled', function()
     p:says('call shop.begin', 0)
     lasts_until('flows_failed', 'a bug in the flow', 'tasks shop --flows --cancel a')

@@ -153,12 +153,15 @@ describe('tidelock tasks', function()
 
   it('warns before it cancels a task whose id is also that of a flow, and does not stop a script on a terminal', function()
     start()
-    for _, id in ipairs { '2', '9' } do start_payment(id) end
-    local status, said = on_terminal('n', 'tasks shop --cancel 2 --timeout 60s')
+    start_payment '999'
+    local id = p:says('tasks shop --flows 999', 0):match 'waits for the task (%d+)'
+    start_payment(id)
+    local other = p:says('tasks shop --flows ' .. id, 0):match 'waits for the task (%d+)'
+    local status, said = on_terminal('n', ('tasks shop --cancel %s --timeout 60s'):format(id))
     assert.equal(0, status)
-    assert.matches('tidelock tasks shop .*%-%-flows %-%-cancel 2.*task 2 is cancelled', said)
-    assert.not_matches('warning', p:says('tasks shop --cancel 9', 5))
-    assert.not_matches('warning', p:says('tasks shop --cancel 1', 0))
+    assert.matches(('tidelock tasks shop .*%%-%%-flows %%-%%-cancel %s.*task %s is cancelled'):format(id, id), said)
+    assert.not_matches('warning', p:says('tasks shop --cancel 999', 5))
+    assert.not_matches('warning', p:says('tasks shop --cancel ' .. other, 0))
   end)
 
   it('warns before it cancels a flow with an unknown outcome, and then says how to end it', function()

@@ -34,7 +34,7 @@ function trips.flows.trip(flow, needs_visa)
 end
 
 local function signal(ctx, count, value)
-  for id = 1, count do assert(ctx.signal('trip-' .. id, 'next', value), 'a flow is lost') end
+  for id = 1, count do assert(ctx.signal('trip-' .. id, 'next', value, { buffer = true }), 'a flow is lost') end
 end
 
 function trips.commands.advance(ctx, round, count)

@@ -81,7 +81,7 @@ describe('a deploy', function()
   it('checks the keys of tasks that are still running, and lets an entry follow them', function()
     local m = machine.new { m = source(tasks 'car = *, room = *', 1) }
     call(m, 'start', 'a')
-    assert.equal('CONFLICT', deploy(m, source(tasks 'boat = *, car = *, room = *', 2)).code)
+    assert.matches("has moved the entry 'car'", deploy(m, source(tasks 'boat = *, car = *, room = *', 2)).message)
     assert.is_nil(deploy(m, source(tasks 'car = *, room = *, van = *', 2)))
     finish_tasks(m)
     assert.same({ 'go', 4 }, { flow(m).step, m:query('m.tasks.show', 'a').steps })

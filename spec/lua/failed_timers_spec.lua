@@ -183,8 +183,61 @@ describe('a failed timer or hook', function()
     assert.same({ 1, 4, { m.now } }, { #rows, rows[1].failures, rows[1].args })
   end)
 
-  it('is counted as lost beyond 1,000, until the count is reset', function()
+  it('is kept beyond 1,000, and listed in pages', function()
     local m = machine.new { m = module(1) }
+    m:call('m.arm_many', 1003)
+    advance(m, 10)
+    local first = list(m)
+    local rest = m:query('tidelock.failed_timers', 'm', first.next)
+    assert.same({ 1003, 0, 1000 }, { first.kept, first.lost, #first.rows })
+    assert.same({ 3, { 1001 } }, { #rest.rows, rest.rows[1].args, rest.next })
+  end)
+
+  it("is counted as lost beyond a sixteenth of state_bytes, which is each service's own", function()
+    local m = machine.new { runtime = 9, m = module(1), mm = module(1) }
+    local function fail(mount, count)
+      for _ = 1, count do m:call(mount .. '.arm', ('x'):rep(10000)) end
+      advance(m, 10)
+      local listed = m:query('tidelock.failed_timers', mount)
+      return { #listed.rows, listed.lost }
+    end
+    fail('m', 3)
+    assert.is_nil(m:info().failures[1].bytes)
+    m:entry(ENTRY_RUNTIME, machine.pack(10) .. machine.pack(2 ^ 21))
+    assert.same({ 12, 2 }, fail('m', 11))
+    assert.same({ 1, 0 }, fail('mm', 1))
+    local now = m.now
+    m = restored(m)
+    m.now = now
+    local rows, failure = list(m).rows, m:info().failures[1]
+    assert.same({ 12, 2 ^ 17 }, { math.floor(failure.bytes / 10000), failure.bytes_max })
+    change(m, 'cancel', rows[1].id)
+    m:call('m.cancel', rows[2].id)
+    change(m, 'retry', rows[3].id)
+    assert.same({ 12, 3 }, fail('m', 3))
+    repair(m)
+    retry_all(m)
+    change(m, 'cancel', 0)
+    m:call('m.put', 'repaired', false)
+    assert.same({ 12, 1 }, fail('m', 13))
+  end)
+
+  it("is kept for each run of a schedule with missed = 'all', from runtime 10 on", function()
+    for runtime, count in pairs { [9] = 1, [10] = 3 } do
+      local m = machine.new { runtime = runtime,
+        m = module(1, "m.timers.tick = { every = '1h', missed = 'all', run = function(ctx, due) run(ctx, 'tick', due) end }") }
+      advance(m, 3 * 3600000)
+      retry_all(m)
+      assert.equal(count, #list(m).rows)
+      repair(m)
+      retry_all(m)
+      local ran = m:query 'm.ran'
+      assert.same({ count, (count - 1) * 3600000 }, { #ran, ran[count][2] - ran[1][2] })
+    end
+  end)
+
+  it('is counted as lost beyond 1,000 under runtime 9, until the count is reset', function()
+    local m = machine.new { runtime = 9, m = module(1) }
     m:call('m.arm_many', 1003)
     advance(m, 10)
     assert.same({ 1000, 3 }, { #list(m).rows, list(m).lost })

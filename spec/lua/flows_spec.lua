@@ -48,7 +48,7 @@ describe('a flow', function()
 
   it('buffers early signals in order, up to a limit', function()
     local m = started "flow.sleep(10) return { flow.wait('x'), flow.wait('y', 0), flow.wait('x') }"
-    for i = 1, 99 do call(m, 'signal', 'a', 'x', i) end
+    for i = 1, 99 do call(m, 'signal', 'a', 'x', i, { buffer = true }) end
     call(m, 'signal', 'a', 'y', false)
     assert.equal('QUOTA', code(m:call('m.signal', 'a', 'z')))
     settle(m, 10)
@@ -561,7 +561,7 @@ describe('a random flow', function()
           local name = 's' .. math.random(2)
           if #model.signals[name] < 40 then
             if waits.signal == name then model.resume(m.index) else table.insert(model.signals[name], m.index) end
-            call(m, 'signal', 'a', name, m.index)
+            call(m, 'signal', 'a', name, m.index, { buffer = true })
           end
         elseif waits.input then
           local task, err = take(m)[1], action < 12 and { code = 'REFUSED', message = '', retry = false } or nil

@@ -528,7 +528,7 @@ describe('runtime 4', function()
     local m = started("flow.wait('go') local list = {} for i = 1, input do list[i] = {} end return list", 10000,
       'function m.commands.read(ctx, id) ctx.flow(id) end')
     call(m, 'start', 'b', 0)
-    for _ = 1, 100 do call(m, 'signal', 'b', 'other') end
+    for _ = 1, 100 do call(m, 'signal', 'b', 'other', true, { buffer = true }) end
     for _, id in ipairs { 'a', 'b' } do
       call(m, 'signal', id, 'go')
       assert.is_true(m:cost('m.read', id) > 5000, id)

@@ -160,6 +160,38 @@ return s]]
 end)
 
 describe('a shadow', function()
+  local TRIP = [[
+local s = { name = 's', version = 1, state = { rows = 'map' }, commands = {}, flows = {}, tasks = { book = {} } }
+function s.commands.order(ctx) return { ctx.task 'book', ctx.task 'book' } end
+function s.commands.start(ctx) ctx.start('trip', 'a') ctx.signal('a', 'go') end
+function s.flows.trip(flow, again)
+  if again then return flow.tasks { { 'book', 1 }, { 'book', 2 } } end
+  flow.wait 'go'
+  flow.restart(true)
+end
+]]
+
+  it('gives tasks the real ids, though only the new version has rows with a ttl', function()
+    local both = begin(machine.new { s = TRIP .. 'return s' }, TRIP .. [[
+      s.version, s.state.own = 2, 'map'
+      local order = s.commands.order
+      function s.commands.order(ctx) ctx.db.own:put(ctx.index, 1, { ttl = 1000 }) return order(ctx) end
+      return s]])
+    for _, name in ipairs { 'order', 'start', 'order' } do both:call(name) end
+    both:pass(2000)
+    assert.same({}, both.found)
+  end)
+
+  it('ignores what only code of runtime 10 saves in flows and steps', function()
+    local real = machine.new { runtime = 9, s = TRIP .. 'return s' }
+    real:entry(C.ENTRY_RUNTIME, machine.pack(10))
+    local both = begin(real, TRIP .. 's.version = 2 return s')
+    both:call 'start'
+    both:pass(100)
+    assert.same({}, both.found)
+    assert.equal(2, both.other:query('s.tasks.counts').tasks.book.ready)
+  end)
+
   it('reports a timer of a new function that a command arms', function()
     local both = lamp "function s.timers.tick() end function s.commands.stop(ctx) ctx.after(5, 'tick') return false end"
     both:call('stop', 'none')

@@ -115,7 +115,7 @@ describe('the history of a flow that has ended with an error', function()
       flow.step('grow', function(ctx) ctx.db.rows:put(flow.id, input) end)
       flow.step('timer', function(ctx) return ctx.after(1e9, 'never') end)
       return flow.task('job', input)]], 1, 'm.timers = { never = function() end }')
-    local old, new = machine.new { runtime = 7, m = source }, machine.new { m = source }
+    local old, new = machine.new { runtime = 7, m = source }, machine.new { runtime = 8, m = source }
     limit_state(old, 7, 256 * 1024)
     limit_state(new, 8, 256 * 1024)
     new.index, new.now = old.index, old.now

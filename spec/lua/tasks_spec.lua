@@ -32,7 +32,7 @@ ACTIONS = {
   deep = function(ctx, levels) local t = 1 for _ = 1, levels do t = { t } end ctx.task('mail', t) end,
   db = function(ctx, name) return ctx.db[name]:len() end,
   after = function(ctx, name) return ctx.after(1000000, name) end,
-  cancel = function(ctx) for id = 1, 20 do if ctx.cancel(id) then return id end end return false end,
+  cancel = function(ctx) for id = 2, 20 do if ctx.cancel(id) then return id end end return false end, -- 1 is the task's id
   call = function(ctx, name) return ctx.call(name) end,
   put = function(ctx, key, value) ctx.db.rows:put(key, value) end,
   vandal = function(ctx) type, ipairs, math.min, string.format, table.concat = nil return ctx.task('mail', 1) end,
@@ -566,7 +566,7 @@ describe('tasks', function()
       assert.matches("there is no timer '_lease'; there are tick$", refusal(m:call('shop.run', 'after', '_lease')))
       assert.is_false(m:call('shop.run', 'cancel'))
       assert.matches('there is no shop.tasks.release', refusal(m:call('shop.run', 'call', 'shop.tasks.release')))
-      assert.equal(2, must(m:call('shop.run', 'vandal')))
+      assert.equal(3, must(m:call('shop.run', 'vandal'))) -- the lease's timer has the id 2
     end)
 
     it('out of the limits timers and row_bytes', function()

@@ -41,7 +41,7 @@ return {
     file = 'script/work/flows.lua', find = 'signals:clear({ id }) end return list', replace = 'signals:clear({ id }) end return nil',
     spec = 'sim/tasks', case = SIMULATED },
   { name = 'restart_drops_signals', fault = 'A flow that starts over loses its buffered signals.',
-    file = 'script/work/flows.lua', find = 'row.steps, row.step = 0, nil', replace = 'row.steps, row.step = 0, nil signals:clear({ id })',
+    file = 'script/work/flows.lua', find = '= 0, nil, step.more', replace = '= 0, nil, step.more signals:clear({ id })',
     spec = 'sim/tasks', case = SIMULATED },
   { name = 'restart_repeats_keys', fault = 'A flow that starts over gives its tasks the keys of the last round.',
     file = 'script/work/flows.lua', find = "host.derive_key(row.key .. ' restart')", replace = 'row.key',

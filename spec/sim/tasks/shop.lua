@@ -116,7 +116,7 @@ function shop.init(ctx)
 end
 
 function shop.commands.pay(ctx, cents) ctx.task('charge', { order = new_order(ctx, 'charging'), cents = cents }) end
-function shop.commands.cancel(ctx, order) return ctx.signal('order ' .. order, 'cancel') end
+function shop.commands.cancel(ctx, order) return ctx.signal('order ' .. order, 'cancel', true, { buffer = true }) end
 
 function shop.commands.buy(ctx, cents)
   for _ = 1, IS_SMALL and 10 or 1 do
@@ -139,7 +139,7 @@ function shop.commands.tell(ctx, member, name)
     ctx.db.members:put(id, { waiting = 0, handled = 0 })
     ctx.start('member', id, { since = ctx.id(), month = 1 }, { replace = true })
   end
-  assert(ctx.signal(id, name, { name = name, number = ctx.id() }), 'an open flow refused a signal')
+  assert(ctx.signal(id, name, { name = name, number = ctx.id() }, { buffer = true }), 'an open flow refused a signal')
   ctx.db.members:add(id, 1, 'waiting')
 end
 

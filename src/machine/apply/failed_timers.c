@@ -6,12 +6,15 @@
 #include "base/check.h"
 #include "machine/apply/failures.h"
 #include "machine/apply/run_entry.h"
+#include "rows/failed_rows.h"
+#include "rows/flow_histories.h"
 #include "rows/host_rows.h"
 #include "script/language/runtime.h"
+#include "script/module/schedule.h"
 #include "state/key.h"
 #include "wire/pack.h"
 
-enum { KEPT_MAX = 1000, MESSAGE_BYTES = 512, PREVIEW_BYTES = 256, LOST_ID = 0 };
+enum { OLD_KEPT_MAX = 1000, PAGE_ROWS = 1000, MESSAGE_BYTES = 512, PREVIEW_BYTES = 256, LOST_ID = 0 };
 
 /* --- rows ------------------------------------------------------------------------------------------------------------- */
 
@@ -73,7 +76,6 @@ static uint64_t count_kept(const struct machine *machine, struct slice mount)
  * than the timer has freed. */
 static void put(struct machine *machine, const struct failed_timer *timer)
 {
-    struct buffer key = {0};
     struct buffer value = {0};
     struct slice code, message, data;
     CHECK(error_unpack(timer->error, &code, &message, &data) == STATUS_OK);
@@ -89,19 +91,14 @@ static void put(struct machine *machine, const struct failed_timer *timer)
     pack_put_text(fields, "message", slice_make(message.data, size));
     pack_text(&value, timer->name);
     buffer_append(&value, timer->args.data, timer->args.size);
-    host_key_failed_timer(&key, timer->mount, timer->id);
-    (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
+    failed_rows_put(machine->tree, timer->mount, timer->id, buffer_slice(&value));
     machine->info_version++;
-    buffer_close(&key);
     buffer_close(&value);
 }
 
 static void drop(struct machine *machine, struct slice mount, uint64_t id)
 {
-    struct buffer key = {0};
-    host_key_failed_timer(&key, mount, id);
-    machine->info_version += tree_del(machine->tree, buffer_slice(&key));
-    buffer_close(&key);
+    machine->info_version += failed_rows_remove(machine->tree, mount, id, &(struct slice){0});
 }
 
 /* --- keeping and retrying --------------------------------------------------------------------------------------------- */
@@ -117,13 +114,40 @@ static bool find_schedule(const struct machine *machine, const struct failed_tim
     return false;
 }
 
+/* Whether a failed run of a schedule gets a row of its own, instead of replacing the previous one. A retry keeps its row. */
+static bool keeps_each_run(const struct machine *machine, const struct failed_timer *timer)
+{
+    const struct schedule *schedule = NULL;
+    const char *name = NULL;
+    if (!runtime_has(machine->limits.runtime, RULE_FAILURES_BY_BYTES))
+        return false;
+    for (size_t at = 0; (schedule = vm_schedule(machine->vm, timer->mount, at, &name)) != NULL; at++)
+        if (slice_equal(slice_text(name), timer->name) && schedule->missed == MISSED_ALL)
+            return true;
+    return timer->failures > 0;
+}
+
+uint64_t failed_timers_bytes_max(const struct machine *machine)
+{
+    return flow_histories_bound(machine->limits.state_bytes);
+}
+
+static bool is_within_limit(struct machine *machine, struct slice mount)
+{
+    if (runtime_has(machine->limits.runtime, RULE_FAILURES_BY_BYTES))
+        return failed_rows_measure(machine->tree, mount) <= failed_timers_bytes_max(machine);
+    return count_kept(machine, mount) <= OLD_KEPT_MAX;
+}
+
 void failed_timers_keep(struct machine *machine, const struct failed_timer *timer)
 {
     struct failed_timer row = *timer;
     struct failed_timer old;
     if (timer->error.size == 0 || !runtime_has(machine->limits.runtime, RULE_FAILED_TIMERS_KEPT))
         return;
-    if (row.kind == DEADLINE_SCHEDULE && find_schedule(machine, timer, &old)) {
+    if (row.kind == DEADLINE_SCHEDULE && keeps_each_run(machine, timer)) {
+        row.id = row.failures > 0 ? row.id : deadline_next_id(machine->tree);
+    } else if (row.kind == DEADLINE_SCHEDULE && find_schedule(machine, timer, &old)) {
         row.id = old.id;
         row.failures = old.failures;
     } else if (row.id == 0) {
@@ -131,8 +155,7 @@ void failed_timers_keep(struct machine *machine, const struct failed_timer *time
     }
     put(machine, &row);
     const uint64_t limit = machine->limits.state_bytes;
-    const bool fits =
-        count_kept(machine, row.mount) <= KEPT_MAX && (limit == 0 || tree_footprint(machine->tree) <= limit);
+    const bool fits = is_within_limit(machine, row.mount) && (limit == 0 || tree_footprint(machine->tree) <= limit);
     if (fits || row.failures > 0) /* what was kept before stays */
         return;
     drop(machine, row.mount, row.id);
@@ -147,15 +170,12 @@ void failed_timers_keep(struct machine *machine, const struct failed_timer *time
 
 bool failed_timers_take(struct machine *machine, struct failed_timer *timer)
 {
-    struct buffer key = {0};
     struct slice value;
-    host_key_failed_timer(&key, timer->mount, timer->id);
-    const bool found = tree_remove(machine->tree, buffer_slice(&key), &value);
+    const bool found = failed_rows_remove(machine->tree, timer->mount, timer->id, &value);
     if (found) {
         read_value(value, timer);
         machine->info_version++;
     }
-    buffer_close(&key);
     return found;
 }
 
@@ -255,17 +275,24 @@ static enum vm_outcome refuse_id(struct buffer *result)
     return refuse(result, ERROR_NOT_FOUND, "the service has no failed timer with this id");
 }
 
+static const char list_usage[] =
+    "tidelock.failed_timers takes a mount, and optionally an id or the `next` of an earlier answer";
+
 enum vm_outcome failed_timers_list(struct machine *machine, struct slice args, struct buffer *result)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct failed_timer timer;
     struct slice mount;
     uint32_t count = 0;
-    uint64_t id = 0, kept = 0, lost = 0;
-    if (pack_read_array(&reader, &count) != STATUS_OK || count > 2 ||
-        pack_read_text(&reader, &mount) != STATUS_OK || (count == 2 && pack_read_u64(&reader, &id) != STATUS_OK))
-        return refuse(result, ERROR_BAD_ARGS, "tidelock.failed_timers takes a mount, and optionally an id");
-    if (count == 2) {
+    uint64_t id = LOST_ID, kept = 0, lost = 0;
+    if (pack_read_array(&reader, &count) != STATUS_OK || count > 2 || pack_read_text(&reader, &mount) != STATUS_OK)
+        return refuse(result, ERROR_BAD_ARGS, list_usage);
+    struct pack_reader cursor = reader;
+    const bool continues = count == 2 && pack_read_array(&cursor, &(uint32_t){0}) == STATUS_OK;
+    if (count == 2 &&
+        (pack_read_u64(continues ? &cursor : &reader, &id) != STATUS_OK || (continues && id >= DEADLINE_TIME_MAX)))
+        return refuse(result, ERROR_BAD_ARGS, list_usage);
+    if (count == 2 && !continues) {
         if (id == LOST_ID || !find(machine, mount, id, &timer))
             return refuse_id(result);
         pack_row(&timer, machine->limits.answer_bytes, result);
@@ -274,11 +301,21 @@ enum vm_outcome failed_timers_list(struct machine *machine, struct slice args, s
     if (!failed_timers_count(machine, mount, &kept, &lost, &timer) &&
         !vm_describe(machine->vm, mount, &(const char *){0}, &(double){0}))
         return refuse(result, ERROR_NOT_FOUND, "there is no such mount");
+    struct buffer rows = {0};
+    for (count = 0; count < PAGE_ROWS && first_from(machine, mount, id + 1, &timer); count++, id = timer.id)
+        pack_row(&timer, PREVIEW_BYTES, &rows);
+    const bool has_more = first_from(machine, mount, id + 1, &timer);
     const struct pack_fields fields = pack_fields(result);
+    if (has_more)
+        pack_put_u64(fields, "kept", kept);
     pack_put_u64(fields, "lost", lost);
-    pack_array(pack_put(fields, "rows"), (uint32_t)kept);
-    for (timer.id = LOST_ID; first_from(machine, mount, timer.id + 1, &timer);)
-        pack_row(&timer, PREVIEW_BYTES, result);
+    if (has_more) {
+        pack_array(pack_put(fields, "next"), 1);
+        pack_u64(result, id);
+    }
+    pack_array(pack_put(fields, "rows"), count);
+    buffer_append(result, rows.data, rows.size);
+    buffer_close(&rows);
     return VM_OK;
 }
 

@@ -3,7 +3,8 @@
  *
  *     HOST_COUNTERS {"failed_timer", mount, id} -> kind, entry, cluster time in ms, failures, error map, name, arguments
  *
- * A timer or a schedule keeps its id, and a hook gets a new one. The row with the id 0 counts the failures that could not be kept.
+ * A timer or a schedule keeps its id, and a hook gets a new one. From RULE_FAILURES_BY_BYTES on, so does each run of a schedule with
+ * missed = 'all'. The row with the id 0 counts the failures that could not be kept.
  * A retry only arms an internal timer with the row's id. That timer removes the row and runs its function in one entry, so the
  * function takes effect at most once, however often it is retried.
  */
@@ -45,6 +46,10 @@ static inline struct slice failed_timer_function(const struct failed_timer *time
 
 /* Keeps what has failed with timer->error in the entry in progress. Without an error, it does nothing. */
 void failed_timers_keep(struct machine *machine, const struct failed_timer *timer);
+
+/* Returns the footprint that the rows of one mount may have (RULE_FAILURES_BY_BYTES). Each has its own share, so that a flood of
+ * failures in one service loses none of another's. */
+uint64_t failed_timers_bytes_max(const struct machine *machine);
 
 /* Removes the row with timer->mount and timer->id, and fills in the other fields, which last for the entry. False: there is none. */
 bool failed_timers_take(struct machine *machine, struct failed_timer *timer);

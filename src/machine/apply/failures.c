@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "machine/apply/failed_timers.h"
+#include "rows/failed_rows.h"
 #include "rows/host_rows.h"
 #include "rows/roles.h"
 #include "state/key.h"
@@ -128,10 +129,18 @@ struct listing {
 static void list_failure(struct listing *listing, struct slice what, struct failure failure)
 {
     uint64_t kept = 0, lost = 0;
-    const bool keeps =
-        failed_timers_count(listing->machine, mount_of(what), &kept, &lost, &(struct failed_timer){0});
+    struct failed_timer first;
+    char first_name[FAILED_TIMER_NAME_BYTES] = "";
+    const bool keeps = failed_timers_count(listing->machine, mount_of(what), &kept, &lost, &first);
+    const uint64_t bytes = failed_rows_bytes(listing->machine->tree, mount_of(what));
+    if (keeps)
+        failed_timer_name(&first, first_name, sizeof first_name);
     const struct pack_fields fields = pack_fields(&listing->items);
     pack_put_u64(fields, "at", failure.at_ms);
+    if (bytes > 0 && slice_equal(what, slice_text(first_name))) {
+        pack_put_u64(fields, "bytes", bytes);
+        pack_put_u64(fields, "bytes_max", failed_timers_bytes_max(listing->machine));
+    }
     pack_put_text(fields, "code", failure.code);
     pack_put_u64(fields, "entry", failure.entry);
     if (keeps) {

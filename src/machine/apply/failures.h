@@ -21,7 +21,8 @@ void failures_end(struct machine *machine, const char *what);
 void failures_forget(struct machine *machine, struct slice mount);
 
 /* Appends a list of {at, code, entry, message, what}; `at` is cluster time in ms. A service with failed timers
- * (machine/apply/failed_timers.h) has at least one item, and its items also have kept, lost and mount. */
+ * (machine/apply/failed_timers.h) has at least one item, and its items also have kept, lost and mount. One of them has the
+ * footprint of those timers and its limit, as bytes and bytes_max. */
 void failures_pack(const struct machine *machine, struct buffer *out);
 
 #endif

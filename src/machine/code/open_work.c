@@ -2,11 +2,13 @@
 #include "machine/code/open_work.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/trace.h"
 #include "machine/apply/run_entry.h"
 #include "machine/apply/sweep.h"
+#include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "script/language/traceback.h"
 #include "state/key.h"
@@ -51,6 +53,43 @@ void open_work_note_busy(struct machine *machine, struct slice mount)
     (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
     buffer_close(&key);
     buffer_close(&value);
+}
+
+/* Returns the row 'serial' of a map _work. No task of its service has had a higher id. */
+static uint64_t read_serial(const struct machine *machine, uint32_t map)
+{
+    uint8_t head[ROW_NUMBER_BYTES];
+    STACK_BUFFER(key);
+    struct slice value;
+    uint64_t serial = 0;
+    row_number_write(head, map);
+    buffer_append(&key, head, sizeof head);
+    key_append_text(&key, slice_text("serial"));
+    if (!tree_get(machine->tree, buffer_slice(&key), &value))
+        return 0;
+    struct pack_reader reader = pack_reader_make(value);
+    return pack_read_u64(&reader, &serial) == STATUS_OK ? serial : 0;
+}
+
+void open_work_share_ids(struct machine *machine)
+{
+    char mount[HOST_TEXT_BYTES];
+    char name[HOST_TEXT_BYTES];
+    struct slice key, value;
+    uint64_t highest = 0;
+    struct tree_cursor *cursor = row_cursor(machine->tree, HOST_MAPS, (struct slice){0});
+    while (tree_cursor_next(cursor, &key, &value)) {
+        if (!host_texts(key, mount, name) || strcmp(name, "_work") != 0)
+            continue;
+        const uint64_t serial =
+            read_serial(machine, machine_find_map(machine, slice_text(mount), slice_text(name)));
+        highest = serial > highest ? serial : highest;
+    }
+    tree_cursor_close(cursor);
+    if (highest > 0)
+        host_counter_set(machine->tree, "old_task_ids", highest);
+    if (highest > deadline_last_id(machine->tree))
+        host_counter_set(machine->tree, "due", highest);
 }
 
 static void save_position(struct machine *machine, struct slice id)

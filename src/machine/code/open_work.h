@@ -32,4 +32,8 @@ bool open_work_is_checking(const struct machine *machine);
 enum vm_outcome open_work_check(struct machine *machine, const struct entry *entry, bool *more,
                                 struct buffer *result);
 
+/* Call it when RULE_ONE_COUNTER comes into force. Until then, each service has numbered its own tasks. This raises the counter of timers
+ * above their ids, and stores the highest as the counter "old_task_ids". */
+void open_work_share_ids(struct machine *machine);
+
 #endif

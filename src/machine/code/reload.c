@@ -6,8 +6,10 @@
 #include "base/memory.h"
 #include "machine/apply/limits.h"
 #include "machine/code/deploy_private.h"
+#include "machine/code/open_work.h"
 #include "machine/membership/membership_private.h"
 #include "rows/host_rows.h"
+#include "script/language/runtime.h"
 #include "wire/pack.h"
 
 struct reloading {
@@ -103,6 +105,8 @@ enum vm_outcome machine_raise_runtime(struct machine *machine, struct slice payl
         limits_set_call_bytes(machine, call_bytes);
     if (!raises)
         return VM_OK;
+    if (runtime_has(number, RULE_ONE_COUNTER) && !runtime_has(machine->limits.runtime, RULE_ONE_COUNTER))
+        open_work_share_ids(machine);
     limits_set_runtime(machine, number);
     membership_begin_steady(machine);
     return VM_OK;

@@ -7,12 +7,13 @@
 
 #include "base/check.h"
 #include "rows/deadlines.h"
+#include "rows/failed_rows.h"
 #include "rows/host_rows.h"
 #include "script/host/state_limit.h"
 #include "script/language/errors.h"
 #include "script/language/value.h"
 #include "script/host/ctx.h"
-#include "script/host/vm_private.h"
+#include "script/host/work.h"
 #include "wire/pack.h"
 
 enum { CHARGE_ARM = 200, CHARGE_BYTES = 16, TIMERS_NAMED = 300 };
@@ -134,11 +135,25 @@ uint64_t vm_failed_timers_cancelled(const struct vm *vm)
 static bool cancel_failed(struct vm *vm, uint64_t id)
 {
     struct slice row;
-    host_key_failed_timer(&vm->key, slice_text(vm->frame.mount->name), id);
+    const struct slice mount = slice_text(vm->frame.mount->name);
+    host_key_failed_timer(&vm->key, mount, id);
     const struct slice key = buffer_slice(&vm->key);
-    const bool found = tree_get(vm->tree, key, &row) && row.data[0] == DEADLINE_TIMER && tree_del(vm->tree, key);
+    const bool found = tree_get(vm->tree, key, &row) && row.data[0] == DEADLINE_TIMER &&
+                       failed_rows_remove(vm->tree, mount, id, &row);
     vm->failed_timers_cancelled += found;
     return found;
+}
+
+/* Raises an error if this is the id of one of the service's tasks. An older task may share its id with a timer that has fired. */
+static void refuse_task(lua_State *L, struct vm *vm, uint64_t id)
+{
+    const struct vm_timer *hook = work_find(vm->frame.mount, slice_text("_refuse_cancel"));
+    if (hook == NULL || !vm_code_has_rule(vm, RULE_ONE_COUNTER) || id <= host_counter(vm->tree, "old_task_ids"))
+        return;
+    vm_push_ref(L, vm, hook->ref);
+    lua_pushnil(L);
+    lua_pushnumber(L, (double)id);
+    lua_call(L, 2, 0);
 }
 
 /* ctx.cancel(id) -> true if it waited or had failed; nil: nothing did. A mount cancels its own alone. */
@@ -165,6 +180,10 @@ int ctx_cancel(lua_State *L)
     }
     if (found)
         deadline_drop_timer(vm->tree, &due);
-    lua_pushboolean(L, found || cancel_failed(vm, (uint64_t)id));
+    else
+        found = cancel_failed(vm, (uint64_t)id);
+    if (!found)
+        refuse_task(L, vm, (uint64_t)id);
+    lua_pushboolean(L, found);
     return 1;
 }

@@ -4,6 +4,7 @@
  * on its packed row, because Lua tables and strings would be most of their cost. Queries cannot use these functions.
  */
 #include "base/check.h"
+#include "rows/deadlines.h"
 #include "script/host/map.h"
 #include "script/host/work.h"
 #include "script/language/value.h"
@@ -209,5 +210,46 @@ static int hand_out(lua_State *L)
     return 2;
 }
 
-const luaL_Reg task_row_functions[] = {{"take_row", take_row}, {"put_row", put_row},   {"finish_row", finish_row},
-                                       {"list_ids", list_ids}, {"hand_out", hand_out}, {NULL, NULL}};
+/* Returns the id that the real machine of a shadow has given to this task, which is `least` or higher, or 0. */
+static uint64_t find_real_id(lua_State *L, struct vm *vm, uint64_t least)
+{
+    begin_key(L, &vm->key, slice_text("ready"));
+    key_append_number(&vm->key, (double)least);
+    return vm->upcalls.arm_timer(vm->upcalls.arm_context, DEADLINE_NEVER, buffer_slice(&vm->key));
+}
+
+/* next_task_id(map, name, counters) -> an id from the counter of timers, or nil before RULE_ONE_COUNTER. It raises the row 'serial' of
+ * `counters` to that id, for the charge of counters:add. That row also counts retries, so it may be ahead of the counter. */
+static int next_task_id(lua_State *L)
+{
+    enum { COUNTERS = 3 };
+    struct vm *vm = vm_of(L);
+    if (!vm_has_rule(vm, RULE_ONE_COUNTER))
+        return 0;
+    STACK_BUFFER(key);
+    STACK_BUFFER(value);
+    struct slice row;
+    uint64_t serial = 0;
+    buffer_append(&key, ((const struct map *)lua_touserdata(L, COUNTERS))->head, ROW_NUMBER_BYTES);
+    key_append_text(&key, slice_text("serial"));
+    if (tree_get(vm->tree, buffer_slice(&key), &row)) {
+        struct pack_reader reader = pack_reader_make(row);
+        if (pack_read_u64(&reader, &serial) != STATUS_OK)
+            return luaL_error(L, "the serial number of tasks is damaged");
+    }
+    const uint64_t last = deadline_last_id(vm->tree);
+    uint64_t id = vm->upcalls.arm_timer != NULL ? find_real_id(L, vm, serial + 1) : 0;
+    if (id == 0)
+        id = (serial > last ? serial : last) + 1;
+    if (id > last)
+        host_counter_set(vm->tree, "due", id);
+    pack_u64(&value, id);
+    (void)tree_put(vm->tree, buffer_slice(&key), buffer_slice(&value));
+    vm_charge(L, vm, MAP_CHARGE_USE + CHARGE_WRITE);
+    lua_pushnumber(L, (double)id);
+    return 1;
+}
+
+const luaL_Reg task_row_functions[] = {
+    {"next_task_id", next_task_id}, {"take_row", take_row}, {"put_row", put_row}, {"finish_row", finish_row},
+    {"list_ids", list_ids},         {"hand_out", hand_out}, {NULL, NULL}};

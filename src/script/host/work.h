@@ -17,6 +17,9 @@ void work_load(lua_State *L, struct vm_mount *mount, int module,
 /* mounted.c: finds a function that the library has registered with host.on, such as "_task". NULL: there is none. */
 const struct vm_timer *work_find(const struct vm_mount *mount, struct slice name);
 
+/* vm.c: whether a client has made the call in progress, and not a timer, a step or a hook. ctx.call does not change the answer. */
+bool vm_runs_command(const struct vm *vm);
+
 /* Returns the argument at `at`. Raises unless it is a string. */
 static inline struct slice work_string(lua_State *L, int at)
 {

@@ -21,7 +21,7 @@ local COST = {
 work.COST = COST
 
 -- Single values, by key:
---   'serial'      grows whenever a task becomes ready, and supplies the ids     'released'  the serial at the last release
+--   'serial'      grows whenever a task becomes ready; no task's id is higher   'released'  the serial at the last release
 --   'restored'    host.restored() at that release                               'signals'   the serial of the last buffered signal
 --   'busy'        when the last migration began that made the service answer BUSY; the host writes it
 --   'stalled'     work has failed for lack of space, and the timer `resume` is armed

@@ -17,7 +17,7 @@ local LONG_FROM, STEPS_AT_ONCE, PORTION, DAY = 16, 100, 100, 86400000
 local UNCERTAIN = 0 -- differs from every host.restored()
 
 -- { state, id } -> { name, since, step }, and further fields by state:
---   open, failed  version, key, restored, steps (their number), traceparent (of ctx.start), restarts,
+--   open, failed  version, key, restored, steps (their number), traceparent (of ctx.start), restarts, received (signals.lua),
 --                 cancelled (the number of steps before `cancel` took over), for_user (an end user has caused it), and see reopen.lua
 --   open          timer and due, tasks (for the last steps, the ids of their tasks, or false once they have ended),
 --                 awaits (names of signals), careful (the next steps get an advance each)
@@ -107,7 +107,7 @@ local function add_step(id, row, kind, name, order)
   host.step(work.shorten(name, NAME_BYTES))
   host.forget_history(id) -- only the last tasks can be repeated
   row.steps, row.step = row.steps + 1, name
-  local saved = { kind = kind, name = name, at = now(), key = order and order.key, index = order and order.index }
+  local saved = { kind = kind, name = name, at = now(), key = order and order.key, index = order and order.index, digest = work.digest(order) }
   steps:put({ id, row.steps }, saved)
   return saved
 end
@@ -249,7 +249,7 @@ function begin.restart(_, id, row, step)
   steps:clear({ id })
   steps:put({ id, 0 }, pack(step.argument, 'flow.restart: the input'))
   row.key, row.version, row.restarts = host.derive_key(row.key .. ' restart'), host.version, (row.restarts or 0) + 1
-  row.steps, row.step = 0, nil
+  row.steps, row.step, row.received = 0, nil, step.more
   store(id, row, 0)
 end
 
@@ -362,7 +362,7 @@ work.on('signal', function(_, id, name, value, options)
       return true
     end
   end
-  if host.has_unbuffered_signals and type(options) == 'table' and rawget(options, 'buffer') == false then return false end
+  if not work.should_buffer(id, row, name, options) then return false end
   if signals:len({ id }) >= SIGNALS_MAX then
     fail('QUOTA', ("ctx.signal: the flow '%s' has %d signals that it has not waited for, which is the limit"):format(id, SIGNALS_MAX))
   end

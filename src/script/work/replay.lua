@@ -8,7 +8,7 @@ local NAME_BYTES, SIGNALS_MAX, TASKS_MAX = 100, 16, 100
 -- { state, id } -> a flow; flows.lua lists the fields.
 work.flows_map = host.map('flows')
 -- { id, 0 } -> the packed input. { id, position } -> { kind, name, at[, signal][, public][, result][, error][, ...] }. `result` and `error`
--- are packed. carried.lua explains the field `marks`, entry_keys.lua `key` and `index`, and reopen.lua `task`.
+-- are packed. carried.lua explains the field `marks`, entry_keys.lua `key` and `index`, entry_inputs.lua `digest`, and reopen.lua `task`.
 local steps = host.map('steps')
 work.steps = steps
 
@@ -131,7 +131,7 @@ local function make_handle(id, row, reach, watch)
   end
   function methods.restart(input)
     if row.cancelled then fail('SCRIPT_ERROR', 'flow.restart cannot be called while the flow is cancelled') end
-    reach('restart', 'restart', input)
+    reach('restart', 'restart', input, work.last_received(id, row))
   end
   return { id = id, version = row.version, step = operation(COST.call, methods.step), task = operation(COST.call, methods.task),
     tasks = operation(COST.call, methods.tasks), sleep = operation(COST.call, methods.sleep), wait = operation(COST.call, methods.wait),
@@ -174,7 +174,7 @@ function work.replay(id, row, f, run_step, watch)
       local ok, result = pcall(run_step, name, argument)
       is_inside, saved, failure = false, ok and result, not ok and result
     end
-    if saved then mismatch = work.find_mismatch(saved, kind, name, argument, more) or mismatch end
+    if saved then mismatch = work.find_mismatch(saved, kind, name, argument, more, id, position) or mismatch end
     if not saved or mismatch or not run_step and position == row.steps then
       stop = { kind = kind, name = name, argument = argument, more = more }
       return host.suspend()
@@ -209,8 +209,11 @@ end
 ---@param name string
 ---@param argument any for a task: all orders of this call
 ---@param more any for a task: the index of its order
+---@param id string
+---@param position integer
 ---@return string?
-function work.find_mismatch(saved, kind, name, argument, more)
+function work.find_mismatch(saved, kind, name, argument, more, id, position)
   if saved.kind ~= kind or saved.name ~= name then return ('calls %s there'):format(describe_step(kind, name)) end
-  return kind == 'task' and work.find_moved_entry(saved, argument, more) or nil
+  if kind ~= 'task' then return nil end
+  return work.find_moved_entry(saved, argument, more) or work.find_moved_input(saved, argument, more, id, position)
 end

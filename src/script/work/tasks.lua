@@ -246,7 +246,7 @@ function task_life.order(name, input, flow, key, restored)
       names[1] and table.concat(names, ' ') or 'none'))
   end
   local packed = host.pack(input, task.input)
-  local id = counters:add('serial', 1)
+  local id = host.next_task_id(tasks, name, counters) or counters:add('serial', 1)
   if id > OPEN_MAX and tasks:len() >= OPEN_MAX then
     fail('QUOTA', 'the service has 1,000,000 open tasks, which is the limit; start workers, or cancel tasks (tidelock tasks)')
   end
@@ -282,7 +282,7 @@ end
 ---@param restored boolean
 ---@return integer id
 function task_life.order_again(name, input, flow, before, restored)
-  local packed, serial = host.pack(input, declared[name].input), counters:add('serial', 1)
+  local packed, serial = host.pack(input, declared[name].input), host.next_task_id(tasks, name, counters) or counters:add('serial', 1)
   local record = before.id and counters:take({ name, 'unknown', before.id })
   local id, attempts = record and before.id or serial, record and record[ATTEMPTS] or 0
   local notes = { flow = flow, restored = restored or nil, traceparent = host.traceparent(), unsure = before.unsure or nil, spent = attempts }
@@ -429,3 +429,10 @@ function task_life.describe(key, row, bytes)
   if notes.lost and counters:has({ key[1], 'suspect', id }) then shown.waits_for = counters:get({ key[1], 'turn' }) end
   return shown
 end
+
+-- ctx.cancel calls this with an id that is no timer's, and is too new to have been both (RULE_ONE_COUNTER).
+work.on('refuse_cancel', function(_, id)
+  if not locate(id) then return end
+  fail('SCRIPT_ERROR', ('ctx.cancel: %d is the id of a task, and only timers can be cancelled; let the task end and ignore its result, '
+    .. 'or cancel it with tidelock tasks'):format(id))
+end)

@@ -223,14 +223,21 @@ static struct pair_value read_row(struct machine *machine, struct slice key, str
 uint64_t pair_hash_flow(const struct pair_side *side, struct slice key, struct slice stored)
 {
     const struct named_map *map = stored.size > 0 ? named_maps_of_row(&side->maps, key) : NULL;
-    if (map == NULL || map->name[0] != INTERNAL_MARK || strcmp(map->name + 1, "flows") != 0)
+    struct pack_reader reader = pack_reader_make(stored);
+    uint32_t count = 0;
+    if (map == NULL || map->name[0] != INTERNAL_MARK ||
+        (strcmp(map->name + 1, "flows") != 0 && strcmp(map->name + 1, "steps") != 0) ||
+        pack_read_map(&reader, &count) != STATUS_OK)
         return 0;
-    const struct slice version = pack_field_of(stored, "version");
-    if (version.size == 0)
-        return 0;
-    const struct slice before = slice_make(stored.data, (size_t)(version.data - stored.data));
-    const size_t after = before.size + version.size;
-    return tree_row_hash(row_key(key), before).lo + hash64(stored.data + after, stored.size - after);
+    uint64_t hash = hash64(row_key(key).data, row_key(key).size);
+    for (struct slice name, value; count > 0; count--) {
+        if (pack_read_text(&reader, &name) != STATUS_OK || pack_skip(&reader, PACK_DEPTH_MAX, &value) != STATUS_OK)
+            return 0;
+        if (!slice_equal(name, slice_text("version")) && !slice_equal(name, slice_text("received")) &&
+            !slice_equal(name, slice_text("digest")))
+            hash = hash64_of_two(hash, tree_row_hash(name, value).lo);
+    }
+    return hash;
 }
 
 bool pair_rows_differ(struct pair *pair, const struct slice keys[SIDES], const struct slice stored[SIDES],

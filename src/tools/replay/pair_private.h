@@ -128,8 +128,8 @@ bool pair_same_error(const struct pair *pair, struct slice left, struct slice ri
  * only counted. */
 bool pair_find(struct pair *pair, const char *what, const struct pair_value values[SIDES]);
 
-/* Hashes the row of an unfinished flow without its field `version`, in which any two versions differ. 0: it is another
- * kind of row. */
+/* Hashes the row of an unfinished flow or of a step. It omits `version`, in which any two versions differ, and the fields that code from
+ * before runtime 10 does not save. 0: it is another kind of row. */
 uint64_t pair_hash_flow(const struct pair_side *side, struct slice key, struct slice stored);
 
 /* Reads a row of each machine as the other's module would, into `values`, which are borrowed until the next call.

@@ -1,11 +1,12 @@
-/* tools/replay/pair_timers.c - gives the timers of a shadow's other machine their ids. See tools/replay/pair.h.
+/* tools/replay/pair_timers.c - gives the timers and tasks of a shadow's other machine their ids. See tools/replay/pair.h.
  *
  * Services store these ids in rows. But rows with a ttl and schedules take ids from the same counter, so the two counters
- * drift apart without a cause in any command. Therefore a timer takes the id that the real machine gave in this entry, and
+ * drift apart without a cause in any command. Therefore a timer or a task takes the id that the real machine gave in this entry, and
  * an own timer takes one that the real machine never gives.
  */
 #include <string.h>
 
+#include "base/check.h"
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "tools/replay/pair_private.h"
@@ -77,9 +78,27 @@ static bool runs_new_function(const struct pair *pair)
            !vm_has_timer(pair->sides[REAL].machine->vm, mount, name);
 }
 
+/* Returns the id of the real machine's first task from this key on that has the same name and state, or 0. */
+static uint64_t find_task(const struct pair *pair, struct slice from)
+{
+    const struct slice key = tree_key_from(pair->sides[REAL].machine->tree, from);
+    struct key_reader reader = {.rest = row_key(from)};
+    struct key_element id;
+    CHECK(key_pass(&reader.rest) && key_pass(&reader.rest));
+    const size_t prefix = from.size - reader.rest.size;
+    if (key.size <= prefix || memcmp(key.data, from.data, prefix) != 0)
+        return 0;
+    reader.rest = slice_make(key.data + prefix, key.size - prefix);
+    const bool is_id = key_read(&reader, &id) == STATUS_OK && id.type == KEY_NUMBER;
+    buffer_close(&reader.scratch);
+    return is_id ? (uint64_t)id.number : 0;
+}
+
 static uint64_t arm_timer(void *context, uint64_t deadline_ms, struct slice what)
 {
     struct pair *pair = context;
+    if (deadline_ms == DEADLINE_NEVER)
+        return find_task(pair, what);
     struct tree *tree = pair->sides[OTHER].machine->tree;
     struct pair_timer timer = {.taken = count_taken(pair)};
     struct deadline due;

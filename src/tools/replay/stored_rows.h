@@ -25,7 +25,8 @@ enum vm_outcome vm_index_row(struct vm *vm, struct slice key, struct slice store
  * that. */
 void vm_watch_loops(struct vm *vm, struct buffer *key);
 
-/* From now on ctx.at and ctx.after call `arm` in place of deadline_arm_timer (rows/deadlines.h). NULL ends that. */
+/* From now on ctx.at and ctx.after call `arm` in place of deadline_arm_timer (rows/deadlines.h). NULL ends that.
+ * A new task calls it with DEADLINE_NEVER and its key with the lowest possible id, and gets its id, or 0 for the next free one. */
 void vm_arm_timers_by(struct vm *vm, uint64_t (*arm)(void *context, uint64_t deadline_ms, struct slice what),
                       void *context);
 
