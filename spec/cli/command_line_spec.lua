@@ -296,7 +296,7 @@ describe("a service's refusals", function()
       bodies[#rows] = ('c%d = function(ctx) %s end'):format(#rows, body)
     end
     assert.is_true(#rows > 5)
-    bodies[#bodies + 1] = "none = function() return nil end, no = function() return false, 'no mint is left' end"
+    bodies[#bodies + 1] = "none = function() return nil end, no = function() return false end"
     says('deploy ' .. write('tea.lua', ("return { name = 'tea', version = 1, commands = {\n%s } }"):format(table.concat(bodies, ',\n'))), 0,
       'tea is version 1')
     for i, row in ipairs(rows) do says('call tea.c' .. i, row.exit, row.code .. ': ') end

@@ -80,7 +80,7 @@ describe('what any port needs', function()
       function C.crash(ctx) ctx.state.taken = 1 error 'no' end
       function C.catch(ctx) return type(select(2, pcall(C.crash, ctx))) end
       function C.refuse(ctx) ctx.state.taken = 2 return nil, 'why' end
-      function C.deny(ctx) ctx.state.taken = ctx.state.taken + 10 return false, 'why' end
+      function C.deny(ctx) ctx.state.taken = ctx.state.taken + 10 return false end
       function C.both(ctx) return ctx.state.taken, 'second' end
       function C.nested(ctx) return { ctx.call 'pantry.both' } end]]
     assert.equal('SCRIPT_ERROR', failure(m, 'crash').code)
