@@ -32,7 +32,8 @@ void args_list_optional(const struct args *args, struct buffer *out);
 void args_describe(const struct args *args, struct buffer *out);
 
 /* Pushes the arguments of a call, from a MessagePack list, converted; `args` NULL: as they are. Returns how many were
- * pushed, or -1, nothing pushed, with a sentence in `why` (256 bytes) that names the argument. */
-int args_push(struct lua_State *L, const struct args *args, struct slice list, char *why);
+ * pushed, or -1, nothing pushed, with a sentence in `why` (256 bytes) that names the argument. `runtime` is the one under which the
+ * called code was deployed. */
+int args_push(struct lua_State *L, const struct args *args, uint64_t runtime, struct slice list, char *why);
 
 #endif

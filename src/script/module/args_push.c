@@ -305,17 +305,26 @@ static bool is_map(struct slice value)
     return value.size > 0 && ((value.data[0] & 0xF0) == 0x80 || value.data[0] == 0xDE || value.data[0] == 0xDF);
 }
 
-/* A map at the end, where no map can be meant, holds arguments by name. */
-static bool holds_options(const struct args *args, uint32_t count, struct slice last)
+static bool is_empty_list(struct slice value)
 {
-    if (count == 0 || !is_map(last))
+    struct pack_reader reader = pack_reader_make(value);
+    uint32_t count = 0;
+    return pack_read_array(&reader, &count) == STATUS_OK && count == 0;
+}
+
+/* A map at the end, where no map can be meant, holds arguments by name. Lua packs an empty table as a list, so an empty list counts
+ * too, where no list can be meant either. */
+static bool holds_options(const struct args *args, uint64_t runtime, uint32_t count, struct slice last)
+{
+    if (!is_map(last) && !(runtime_has(runtime, RULE_EMPTY_NAMES) && is_empty_list(last)))
         return false;
     const struct arg *place = count <= args->count ? &args->list[count - 1] : NULL;
     if (place == NULL && (args->count == 0 || !args->list[args->count - 1].rest))
         return true;
     place = place != NULL ? place : &args->list[args->count - 1];
-    return place->type.list ||
-           (place->type.kind != TYPE_ANY && place->type.kind != TYPE_JSON && place->type.kind != TYPE_MAP);
+    if (place->type.list)
+        return is_map(last);
+    return place->type.kind != TYPE_ANY && place->type.kind != TYPE_JSON && place->type.kind != TYPE_MAP;
 }
 
 static int push_raw(lua_State *L, struct pack_reader *reader, uint32_t count, char *why)
@@ -356,8 +365,8 @@ static bool none_given_twice(const struct args *args, const struct given *given,
     return true;
 }
 
-static bool read_given(lua_State *L, const struct args *args, struct pack_reader *reader, uint32_t count,
-                       struct given *given, char *why)
+static bool read_given(lua_State *L, const struct args *args, uint64_t runtime, struct pack_reader *reader,
+                       uint32_t count, struct given *given, char *why)
 {
     given->count = 0;
     given->options = (struct slice){0};
@@ -379,8 +388,11 @@ static bool read_given(lua_State *L, const struct args *args, struct pack_reader
         }
     while (count > 0 && is_nil(given->values[count - 1]))
         count--;
-    if (count > 0 && holds_options(args, count, given->values[count - 1]))
-        given->options = given->values[--count];
+    if (count > 0 && holds_options(args, runtime, count, given->values[count - 1])) {
+        count--;
+        if (is_map(given->values[count]))
+            given->options = given->values[count];
+    }
     given->count = count;
     if (count > args->count && !open_end) {
         snprintf(why, WHY_BYTES, "too many arguments: at most %zu", args->count);
@@ -488,11 +500,11 @@ static inline bool push_plain(lua_State *L, const struct args *args, struct slic
 }
 
 /* The long way, for any call. Returns as args_push. */
-static __attribute__((noinline)) int push_converted(lua_State *L, const struct args *args,
+static __attribute__((noinline)) int push_converted(lua_State *L, const struct args *args, uint64_t runtime,
                                                     struct pack_reader *reader, uint32_t count, char *why)
 {
     struct given given;
-    if (!read_given(L, args, reader, count, &given, why))
+    if (!read_given(L, args, runtime, reader, count, &given, why))
         return -1;
     int top = lua_gettop(L);
     for (size_t i = 0; i < args->count; i++) {
@@ -504,7 +516,7 @@ static __attribute__((noinline)) int push_converted(lua_State *L, const struct a
     return lua_gettop(L) - top;
 }
 
-int args_push(lua_State *L, const struct args *args, struct slice list, char *why)
+int args_push(lua_State *L, const struct args *args, uint64_t runtime, struct slice list, char *why)
 {
     struct pack_reader reader = pack_reader_make(list);
     uint32_t count = 0;
@@ -522,5 +534,5 @@ int args_push(lua_State *L, const struct args *args, struct slice list, char *wh
         return push_raw(L, &reader, count, why);
     }
     return push_plain(L, args, pack_rest(&reader), count) ? (int)args->count
-                                                          : push_converted(L, args, &reader, count, why);
+                                                          : push_converted(L, args, runtime, &reader, count, why);
 }
