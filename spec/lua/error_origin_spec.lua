@@ -5,6 +5,9 @@ local machine = require 'spec.support.machine'
 local C = core.load 'wire/user.h'
 
 local HIDDEN = 'the service could not complete this call; only its operators can see why'
+-- A node sends these instead. An error that a service catches is replicated, and always has HIDDEN.
+local SENTENCES = { EXISTS = 'this exists already', NOT_FOUND = 'this does not exist',
+  BAD_ARGS = 'a value is not valid; check it and try again' }
 local GUEST, TOKEN = 'guest|' .. ('0'):rep(32), 'ops'
 local OWN = 'seat A:12: taken'
 
@@ -122,6 +125,7 @@ describe('the origin of an error', function()
   local function has_secret(value) return machine.pack(value):find('secret', 1, true) ~= nil end
 
   for name, route in pairs(ROUTES) do
+    local is_sent = not name:find 'flow' and name ~= 'a step'
     it('decides what comes through ' .. name, function()
       for origin, expected in pairs(ORIGINS) do
         local guests, operators = route[1](GUEST, origin)
@@ -132,6 +136,8 @@ describe('the origin of an error', function()
         assert.matches(expected.public and OWN or 'secret', tokens.message, 1, true, origin)
         if expected.public then
           assert.equal(tokens.message, guests.message, origin)
+        elseif is_sent and not route.quotes and not route.answers then
+          assert.equal(SENTENCES[expected.code] or HIDDEN, guests.message, origin)
         else
           assert.matches(HIDDEN, guests.message, 1, true, origin)
         end
@@ -144,7 +150,7 @@ describe('the origin of an error', function()
   end
 
   it('decides in queries and for the handler of xpcall', function()
-    assert.same({ code = 'NOT_FOUND', message = HIDDEN }, (query(GUEST, 'query', 'need')))
+    assert.same({ code = 'NOT_FOUND', message = SENTENCES.NOT_FOUND }, (query(GUEST, 'query', 'need')))
     assert.same({ code = 'FAILED', message = OWN }, (query(GUEST, 'query', 'returned')))
     assert.same({ code = 'FAILED', message = HIDDEN }, (call(GUEST, 'xpcall', 'bug')))
     assert.is_true(has_secret((call(TOKEN, 'xpcall', 'bug'))))
@@ -191,6 +197,6 @@ describe('the origin of an error', function()
     assert(m:entry(machine.C.ENTRY_RUNTIME, machine.pack(4)))
     call(GUEST, 'start', 'f', 'need')
     local got, full = query(GUEST, 'relay', 'f')
-    assert.same({ { code = 'NOT_FOUND', message = HIDDEN }, true }, { got, has_secret(full) })
+    assert.same({ { code = 'NOT_FOUND', message = SENTENCES.NOT_FOUND }, true }, { got, has_secret(full) })
   end)
 end)

@@ -129,9 +129,11 @@ describe('the rule of a function', function()
       return (machine.unpack(C.user_redact_error(core.slice(bytes), out) and core.buffer_text(out) or bytes))
     end
     local hidden = 'the service could not complete this call; only its operators can see why'
+    local sentences = { EXISTS = 'this exists already', NOT_FOUND = 'this does not exist',
+      BAD_ARGS = 'a value is not valid; check it and try again' }
     for how, code in pairs { bug = 'SCRIPT_ERROR', raised = 'SCRIPT_ERROR', endless = 'BUDGET', unique = 'EXISTS', schema = 'BAD_ARGS',
       need = 'NOT_FOUND', insert = 'EXISTS' } do
-      assert.same({ code = code, message = hidden }, redacted(call(CALLERS.user, 't.fail', how)), how)
+      assert.same({ code = code, message = sentences[code] or hidden }, redacted(call(CALLERS.user, 't.fail', how)), how)
     end
     assert.same({ code = 'NO_SEAT', message = 'no such seat' }, redacted(call(CALLERS.user, 't.fail', 'worded')))
     assert.same({ code = 'CLOSED', message = 'closed at 12:30: come back at 9:00:00: sharp', data = { key = 7 } },

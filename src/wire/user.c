@@ -91,6 +91,27 @@ void user_mark_error(struct buffer *out, size_t start, bool is_public)
         pack_put_boolean((struct pack_fields){.out = out, .start = start}, "public", is_public);
 }
 
+/* Returns what an end user reads in place of a private message. A refusal must not sound like an outage, and its sentence must say no
+ * more than its code. */
+static const char *sentence_for(struct slice code)
+{
+    static const char *const sentences[ERROR_CODES] = {
+        [ERROR_BAD_ARGS] = "a value is not valid; check it and try again",
+        [ERROR_TOO_LARGE] = "the data is too large",
+        [ERROR_NOT_FOUND] = "this does not exist",
+        [ERROR_EXISTS] = "this exists already",
+        [ERROR_CONFLICT] = "this conflicts with another change",
+        [ERROR_NO_SESSION] = "this call needs a session",
+        [ERROR_QUOTA] = "the service has no space left for this",
+        [ERROR_BUSY] = "the service is busy; try again later",
+        [ERROR_DENIED] = "this is not permitted",
+    };
+    for (enum error_code one = 0; one < ERROR_CODES; one++)
+        if (sentences[one] != nullptr && slice_is(code, error_row(one)->name))
+            return sentences[one];
+    return USER_HIDDEN_MESSAGE;
+}
+
 bool user_redact_error(struct slice error, struct buffer *out)
 {
     struct slice code, message, data;
@@ -113,6 +134,6 @@ bool user_redact_error(struct slice error, struct buffer *out)
         pack_put_u64(fields, "command", command);
     if (exposure == SHOW_ALL && data.size > 0)
         pack_put_packed(fields, "data", data);
-    pack_put_text(fields, "message", exposure == SHOW_CODE ? slice_text(USER_HIDDEN_MESSAGE) : message);
+    pack_put_text(fields, "message", exposure == SHOW_CODE ? slice_text(sentence_for(code)) : message);
     return true;
 }
