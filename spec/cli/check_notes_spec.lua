@@ -94,7 +94,7 @@ describe('a second result', function()
   end
 
   for _, body in ipairs { 'local given, left = math.min(n, 3), n - 3 return given, left', 'return ctx.db.rows:first()', 'return split(n)',
-    'return ctx.state.low, ctx.state.high', "return false, 'why'", 'local key, row = ctx.db.rows:last() return key, row',
+    'return ctx.state.low, ctx.state.high', "return true, 'why'", 'local key, row = ctx.db.rows:last() return key, row',
     "if n == 1 then return nil, 'why' end return n, try(n)" } do
     it('is noted: ' .. body, function()
       assert.equal('note: m.lua:4: commands.go returns a second result, which is dropped; return both in one table, or refuse with '

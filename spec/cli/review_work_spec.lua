@@ -42,7 +42,7 @@ describe('the review of a deploy', function()
 
   it('warns of reordered entries of flow.tasks, and notes a migrate, while a flow is open or can be reopened', function()
     local TRIP = [[function M.flows.trip(flow) flow.wait 'go' flow.step('pay', function(ctx) ctx.fail('DOWN', 'down') end)
-        flow.tasks { %s = { 'mail', 1 }, room = { 'mail', 2 } } end
+        local _ = flow.tasks { %s = { 'mail', 1 }, room = { 'mail', 2 } } end
       function M.commands.trip(ctx) ctx.start('trip', 't') end
       function M.commands.go(ctx) ctx.signal('t', 'go') end
       function M.migrate() end]]

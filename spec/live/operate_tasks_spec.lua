@@ -16,7 +16,7 @@ return shop]]
 
 local CLUB = [[
 local shop = { name = 'shop', version = 1, commands = {}, flows = {}, tasks = { mail = {}, charge = { tries = 1, done = function() end } } }
-shop.flows.member = { cancel = function(flow) flow.task('mail', 'bye') end, run = function(flow)
+shop.flows.member = { cancel = function(flow) local _ = flow.task('mail', 'bye') end, run = function(flow)
   flow.step('greet', function() return 'hello' end)
   local _, signal = flow.wait({ 'cancel', 'pay\27' }, '1h')
   if signal == 'cancel' then return nil, { code = 'FAILED', message = 'has left' } end

@@ -8,6 +8,7 @@ local bytecode, flow_object, host = require 'tools.check.bytecode', require 'too
 local module_of, value = require 'tools.check.module', require 'tools.check.value'
 local library, parameters = require 'tools.check.library', require 'tools.check.parameters'
 local environment, patch, stored = require 'tools.check.environment', require 'tools.check.patch', require 'tools.check.stored'
+local second_result = require 'tools.check.second_result'
 
 local flow = {}
 
@@ -27,6 +28,7 @@ local any, known, holds = value.any, value.known, module_of.holds
 ---@field reports lint.finding[]
 ---@field file string of the code
 ---@field line integer? of its last return
+---@field false_at integer? a line that returns false and a second value
 ---@field made lint.value[] functions that it created
 ---@field gives boolean? a path ends with `return VALUE`
 ---@field changed integer? the line that changes the first argument
@@ -353,6 +355,7 @@ function walk:look_at_step(say, f)
   self:adopt(result)
   local why = result.returns and parameters.look({}, 'answer', result.returns, 1)
   if why then say('flow.step: ' .. why) end
+  if result.false_at then say('flow.step: the step' .. second_result.AFTER_FALSE) end
 end
 
 -- Notes the field that `map:add` changes. It may have got options instead.

@@ -30,6 +30,25 @@ function flow_object.field(say, of, name, of_ctx)
   return value.any
 end
 
+-- What to write instead of a call that discards its results.
+local KEPT = { task = '`local _, err = flow.task(...)` and `if err then error(err) end`',
+  tasks = '`local _, errors = flow.tasks(...)`, and test `errors`' }
+
+--- Reports a call as a statement of a function that returns its failure.
+---@param module lint.module
+---@param say fun(text: string)
+---@param name string the field of `flow`
+---@param args lint.value[]
+function flow_object.look_at_discarded(module, say, name, args)
+  if not KEPT[name] then return end
+  local ordered = name == 'task' and args[1] and value.is(args[1])
+  for task, declared in pairs(module.tasks) do
+    if declared.done and (not ordered or ordered == task) then return end -- `done` gets the error
+  end
+  say(('flow.%s: its results are discarded, so the flow continues after a failure; write %s; to ignore failures, write '
+    .. '`local _ = flow.%s(...)`'):format(name, KEPT[name], name))
+end
+
 --- Records the literal names that a call of ctx.signal sends, or that a call of flow.wait accepts.
 ---@param run { sent: table<string, table>, awaited: table<string, true>, awaits_any?: boolean }
 ---@param f { what: string, name: string } a function of the host

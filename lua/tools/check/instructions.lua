@@ -2,7 +2,7 @@
 --
 -- A state is a table from register to value. `multi` holds the results of a call or `...`, when the code does not fix their number.
 local value = require 'tools.check.value'
-local second_result = require 'tools.check.second_result'
+local flow_object, second_result = require 'tools.check.flow_object', require 'tools.check.second_result'
 local host, library, stored = require 'tools.check.host', require 'tools.check.library', require 'tools.check.stored'
 
 local instructions = {}
@@ -55,10 +55,18 @@ end
 local function true_ones(one) return value.truth(one) ~= false end
 local function false_ones(one) return value.truth(one) ~= true end
 
+-- An element of a module's table that has tested false is no table, so no later write reaches the module through it.
+local function without_inside(from)
+  local out
+  for _, one in value.each(from) do out = value.join(out, one.kind == 'inside' and any or one) end
+  return out
+end
+
 -- Keeps only the values of a register for which `keep` holds. Returns false if there are none: then this path is impossible.
 local function narrow(walk, state, register, keep)
   if walk.shared[register] then return true end
   local left = value.filter(get(state, register), keep)
+  if left and keep == false_ones then left = without_inside(left) end
   if left then state[register] = left end
   return left ~= nil
 end
@@ -352,6 +360,7 @@ local function call(walk, state, i, at, args, open)
   local f = get(state, i.a)
   local list, more = walk:call(at, f, args, open, i.a)
   if not list then return {} end
+  if i.b == 1 and f.what == 'flow_function' then flow_object.look_at_discarded(walk.run.module, walk:sayer(at), f.name, args) end
   if f.kind ~= 'host' and not value.is_nil(f) then
     for n = walk:only_reads(f) and 2 or 1, #args do let_go(state, args[n]) end
   end
@@ -368,6 +377,7 @@ local function returned(walk, at, list, open)
   local before = result.returns
   result.returns = before or {}
   if walk.final and second_result.is_given(walk.code, at, list) then result.returns.second_at = result.returns.second_at or result.line end
+  if walk.final and second_result.follows_false(walk.code, at, list) then result.false_at = result.false_at or result.line end
   for n = 1, math.max(#list, #result.returns) do
     local other = before and (result.open and any or known(nil)) or nil
     result.returns[n] = value.join(result.returns[n] or other, list[n] or (open and any or known(nil)))

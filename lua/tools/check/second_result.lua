@@ -1,6 +1,7 @@
 -- tools/check/second_result.lua: tells a `return` of two results from a refusal, `return nil, reason`.
 --
--- The host answers with the first result of a command or query, and drops the second unless the first is nil.
+-- The host answers with the first result of a command or query, and drops the second unless the first is nil. After false, a second
+-- result fails a function that can write (script/host/false_result.h).
 local value = require 'tools.check.value'
 
 local second_result = {}
@@ -38,6 +39,19 @@ function second_result.is_given(code, at, results)
   if not second or value.type_of(first) == 'nil' or value.type_of(second) == 'nil' then return false end
   local is_variable = code.code[at - 1].op == 'MOV'
   return not (may_be_nil(first) and may_be_reason(second, is_variable))
+end
+
+second_result.AFTER_FALSE = ' returns false and a second value; to refuse and undo its changes, write `return nil, reason`; to keep them, '
+  .. 'return one value, such as false or a table'
+
+--- True if a `return` certainly gives false and a second value. A tail call does not count, because its caller may have excluded that case.
+---@param code lint.function
+---@param at integer the instruction that returns
+---@param results lint.values
+---@return boolean
+function second_result.follows_false(code, at, results)
+  local kind = results[2] and value.type_of(results[2])
+  return results[1] == value.known(false) and kind ~= nil and kind ~= 'nil' and not code.code[at].op:find '^CALL'
 end
 
 return second_result

@@ -2,6 +2,8 @@
 local schema, flow, variables = require 'internal.schema', require 'tools.check.flow', require 'tools.check.variables'
 local escape, flow_object, parameters = require 'internal.escape', require 'tools.check.flow_object', require 'tools.check.parameters'
 local stored, value = require 'tools.check.stored', require 'tools.check.value'
+local redefined, second_result = require 'tools.check.redefined', require 'tools.check.second_result'
+local tokenize = require 'tools.native.tokens'
 local hooks = require 'tidelock.api'.hooks
 
 local service = {}
@@ -39,13 +41,14 @@ end
 
 local HOOK_ARGUMENTS = { string = value.text, integer = value.number, ['tidelock.value'] = value.copy }
 
--- Lists all functions that the host calls: { where, run, args, open: there may be more, answers: the result must be a value }.
+-- Lists all functions that the host calls: { where, run, args, open: there may be more, answers: the result must be a value,
+-- commits: it can write }.
 local function entries(is)
   local out, t = {}, is.table
   local function add(where, f, of, list, open)
     if type(f) ~= 'function' then return end
     out[#out + 1] = { where = where, run = f, args = { value.host('ctx', 'ctx', of), unpack(list or {}) }, open = open or false,
-      answers = of == 'query' or where:find '^commands' ~= nil }
+      answers = of == 'query' or where:find '^commands' ~= nil, commits = of == 'command' or of == 'timer' or of == 'migrate' }
   end
   for kind, of in pairs { commands = 'command', queries = 'query' } do
     for name, one in pairs(is[kind]) do
@@ -131,6 +134,37 @@ local function look_at_second_result(is, where, result)
   return at_definition({ file = result.file, line = line }, where .. text)
 end
 
+-- Callbacks whose second parameter is easily left out. The name of the next one, at its position, shows that.
+local SHIFTED = {
+  { where = '^on_expire$', position = 2, name = 'key', parameters = 'ctx, map, key, value' },
+  { where = '^tasks%..*%.done$', position = 3, name = 'err', parameters = 'ctx, input, result, err' },
+}
+
+-- True if a function mentions a name again after declaring it.
+local function is_used(is, info, name)
+  local count, tokens, lines = 0, tokenize(is.sources[info.source:sub(2)] or '')
+  for at, token in ipairs(tokens) do
+    local is_inside = lines[at] >= info.linedefined and lines[at] <= info.lastlinedefined
+    if is_inside and token == name and tokens[at - 1] ~= '.' then count = count + 1 end
+  end
+  return count > 1
+end
+
+-- Returns the finding for a callback that lacks a parameter, and uses the one that has moved into its place; nil: there is none.
+---@param is lint.module
+---@param entry { where: string, run: function }
+---@return lint.finding?
+local function look_at_parameters(is, entry)
+  local info = debug.getinfo(entry.run, 'Su')
+  for _, one in ipairs(SHIFTED) do
+    local is_shifted = entry.where:find(one.where) and info.nparams < 4 and debug.getlocal(entry.run, one.position) == one.name
+    if is_shifted and is_used(is, info, one.name) then
+      return at_definition({ file = info.source:sub(2), line = info.linedefined },
+        ("%s lacks a parameter, so '%s' gets another value; write function(%s)"):format(entry.where, one.name, one.parameters))
+    end
+  end
+end
+
 -- A command or query with one of these names was probably meant as the hook. Single words such as init and migrate also suit commands.
 local HOOKS = {}
 for _, hook in ipairs(hooks) do HOOKS[hook.name] = hook.name:find '_' end
@@ -193,7 +227,12 @@ function service.look(is)
       table.insert(run.notes, at_definition(result, ('%s never runs as the hook %s; for that, move it out of the table %s')
         :format(entry.where, short, entry.where:match '^%a+'), 'hook'))
     end
-    if entry.answers or entry.where == 'apply' then run.notes[#run.notes + 1] = look_at_second_result(is, entry.where, result) end
+    take { reports = { look_at_parameters(is, entry) }, made = {} }
+    if entry.commits and result.false_at and not is.third_party[result.file] then
+      take { reports = { at_definition({ file = result.file, line = result.false_at }, entry.where .. second_result.AFTER_FALSE) }, made = {} }
+    elseif entry.answers or entry.where == 'apply' then
+      run.notes[#run.notes + 1] = look_at_second_result(is, entry.where, result)
+    end
     if debug.getlocal(entry.run, 1) == 'self' and (second == 'ctx' or second == 'flow') then -- its other findings follow from this
       take({ reports = {}, made = {} }, at_definition(result, entry.where .. ': define it with a dot, not with a colon'))
     elseif entry.is_index and result.returns and not result.gives then
@@ -208,6 +247,7 @@ function service.look(is)
   end
   if run.has_new_writes and flow.is_whole(run) then return service.look(is) end -- it took those tables for constants
   take { reports = variables.undefined(is, run.notes), made = {} }
+  take { reports = redefined(is), made = {} }
   if flow.is_whole(run) and not is.table.upgrade_row then take { reports = stored.look(run.stored, is.table.state), made = {} } end
   if flow.is_whole(run) then take { reports = stored.look_at_fields(run.stored, is), made = {} } end
   if flow.is_whole(run) then flow_object.look_at_signals(run) end

@@ -14,7 +14,7 @@ end
 
 trip.flows.travel = { run = travel, cancel = function(flow, _, steps)
   for i = #steps, 1, -1 do
-    if steps[i].name == 'book' and steps[i].result then flow.task('unbook', steps[i].result) end
+    if steps[i].name == 'book' and steps[i].result then local _ = flow.task('unbook', steps[i].result) end
   end
 end }
 

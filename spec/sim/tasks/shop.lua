@@ -66,7 +66,7 @@ end
 
 function shop.flows.survey(flow, order)
   flow.step('invite', function(ctx) for i = 1, 2 do ctx.task('mail', ('invitation %d of %d'):format(i, order)) end end)
-  flow.task('book', { order = order, cents = 1 })
+  local _ = flow.task('book', { order = order, cents = 1 })
 end
 
 shop.flows.trip = {}
@@ -88,7 +88,7 @@ function shop.flows.trip.cancel(flow, order, steps)
   for i, step in ipairs(steps) do
     assert(step.kind == 'step' or step.result or step.error, 'a task has no outcome yet')
     if step.name == 'settle' then return end
-    if step.name == 'book' and step.result then flow.task('capture', { order = step.result.order, cents = i }) end
+    if step.name == 'book' and step.result then local _ = flow.task('capture', { order = step.result.order, cents = i }) end
   end
   settle(flow, order, 'compensated')
 end
@@ -103,7 +103,7 @@ function shop.flows.member(flow, input)
     ctx.db.members:put(flow.id, { waiting = row.waiting - 1, handled = value.number })
     ctx.db.totals:add('restarted', input.month > 1 and 1 or 0)
   end)
-  flow.task('book', { order = input.since, cents = 4, month = input.month })
+  local _ = flow.task('book', { order = input.since, cents = 4, month = input.month })
   if name == 'renew' then flow.restart { since = input.since, month = input.month + 1 } end
 end
 
