@@ -3,7 +3,7 @@ local test = require 'tidelock.test'
 
 describe('policy_steered', function()
   local h
-  before_each(function() h = test.policy('policy_steered.lua', { observer = 'node' }) end)
+  before_each(function() h = test.policy 'policy_steered.lua' end)
 
   it('grows, moves the leader, and shrinks', function()
     h:input { size = 5, leader = 0 }

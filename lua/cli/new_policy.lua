@@ -50,7 +50,7 @@ local test = require 'tidelock.test'
 describe('NAME', function()
   local h
   before_each(function()
-    h = test.policy('NAME.lua', { observer = 'node', nodes = { { zone = 'a' }, { zone = 'b' }, { zone = 'c' } } })
+    h = test.policy('NAME.lua', { nodes = { { zone = 'a' }, { zone = 'b' }, { zone = 'c' } } })
   end)
 
   it('replaces a dead voter with the spare of its zone', function()

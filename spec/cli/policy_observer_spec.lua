@@ -1,4 +1,4 @@
--- test.policy with observer = 'node', h:input, and what `check` finds with faults of disks.
+-- test.policy, h:input, and what `check` finds with faults of disks.
 local P, sh = require 'spec.support.processes', require 'spec.support.sh'
 
 local BIN = select(2, sh('realpath ' .. P.BIN)):gsub('%s', '')
@@ -22,7 +22,7 @@ describe('a policy on simulated nodes', function()
       local test = require 'tidelock.test'
       local function raises(text, ...) assert.matches(text, tostring(select(2, pcall(...))), 1, true) end
       it('passes', function()
-        local h = test.policy('p.lua', { observer = 'node' })
+        local h = test.policy 'p.lua'
         local function seen(id) return h:status().members[id] end
         %s
       end)]]):format(body))
@@ -74,20 +74,18 @@ describe('a policy on simulated nodes', function()
       assert.same({ 1, 2, 3 }, h:voters())]]
   end)
 
-  it('gets its input, in both hosts', function()
+  it('gets its input', function()
     write_policy("if view.members[view.input.cordon].role == 'voter' then return { op = 'demote', id = view.input.cordon } end",
       "input = 'ops.wishes',")
     passes [[
-      for _, host in ipairs { h, test.policy 'p.lua' } do
-        assert.equal('DENIED', select(2, host:join {}).code)
-        raises('input: a query cannot return this value', host.input, host, { [2] = true })
-        host:input { cordon = 3 }
-        host:advance(2000)
-        assert.same({ { op = 'demote', id = 3 } }, host:decisions())
-        host:input(nil, 'out of order')
-        host:advance(2000)
-        assert.matches('out of order', host:status().input_error)
-      end]]
+      assert.equal('DENIED', select(2, h:join {}).code)
+      raises('input: a query cannot return this value', h.input, h, { [2] = true })
+      h:input { cordon = 3 }
+      h:advance(2000)
+      assert.same({ { op = 'demote', id = 3 } }, h:decisions())
+      h:input(nil, 'out of order')
+      h:advance(2000)
+      assert.matches('out of order', h:status().input_error)]]
     local status, said = run 'check --strict p.lua'
     assert.equal(0, status, said)
     has(said, 'note: p.lua: check tried no outages, because it has no answer of ops.wishes')
@@ -98,7 +96,7 @@ describe('a policy on simulated nodes', function()
     passes [[
       local nodes = {}
       for id = 1, 7 do nodes[id] = { zone = 'z' .. id, tags = { disk = 'ssd' } } end
-      h = test.policy('p.lua', { observer = 'node', nodes = nodes, now = 1000000 })
+      h = test.policy('p.lua', { nodes = nodes, now = 1000000 })
       assert.same({ 'z7', 'ssd' }, { seen(7).zone, seen(7).tags.disk })
       assert.near(1000000, h:now(), 120000)]]
   end)
@@ -116,14 +114,13 @@ describe('a policy on simulated nodes', function()
   it('reports failures and misuse', function()
     write_policy 'if view.voters_up < 3 then return {} end'
     passes [[
-      raises("observer must be 'node'", test.policy, 'p.lua', { observer = 'nodes' })
-      raises('from 1 to 7', test.policy, 'p.lua', { observer = 'node', nodes = 8 })
+      raises('always runs simulated nodes; remove it', test.policy, 'p.lua', { observer = 'node' })
+      raises('from 1 to 7', test.policy, 'p.lua', { nodes = 8 })
       raises('from 1 to 7', h.join, h, { id = 8 })
       raises('node 2 has data', h.join, h, { id = 2 })
       raises('node 1 leads', h.lag, h, 1, 10)
       raises('node 5 was never a member', h.fill_disk, h, 5)
       raises('the policy has no input', h.input, h, {})
-      raises("observer = 'node'", test.policy 'p.lua'.fill_disk)
       h:silence(2)
       raises('return nil instead of an empty list', h.advance, h, 3000)]]
     has(select(2, run 'check p.lua'), 'return nil instead of an empty list')
@@ -188,7 +185,7 @@ describe('a policy on simulated nodes', function()
   it('from the template replaces a dead voter beside a full one', function()
     assert.equal(0, (run 'new p --policy'))
     passes [[
-      h = test.policy('p.lua', { observer = 'node', nodes = { { zone = 'a' }, { zone = 'b' }, { zone = 'c' } } })
+      h = test.policy('p.lua', { nodes = { { zone = 'a' }, { zone = 'b' }, { zone = 'c' } } })
       assert(h:join { zone = 'c' })
       h:fill_disk(2)
       h:advance(1000)

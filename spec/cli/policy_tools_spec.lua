@@ -39,8 +39,8 @@ describe('a membership policy', function()
 
   it('of edition 2 may not drop a silent voter of three; its review is undone, and it continues', function()
     for _, op in ipairs { 'remove', 'demote' } do
-      local body = ([[if view.members[4] and view.members[4].id == 9 and view.members[4].caught_up then
-          return { op = 'replace', id = 2, with = 9 }
+      local body = ([[if view.members[4] and view.members[4].id == 7 and view.members[4].caught_up then
+          return { op = 'replace', id = 2, with = 7 }
         end
         if m.role == 'voter' and m.silent_ms > 5000 and ctx.db.asked:add(m.id, 1) == 1 then return { op = %q, id = m.id } end]]):format(op)
       local fields = "every = '1s', state = { asked = 'map' }, admit = function() return true end,"
@@ -59,9 +59,9 @@ describe('a membership policy', function()
           local h = after_outage('two.lua', 3)
           assert.same({ 1, 2, 3 }, h:voters())
           assert.truthy(h:status().waiting.why:find ' 2 is refused, because that voter is silent')
-          assert(h:join { id = 9 })
+          assert(h:join { id = 7 })
           h:advance(2000)
-          assert.same({ 1, 3, 9 }, h:voters())
+          assert.same({ 1, 3, 7 }, h:voters())
         end)]])
       local status, said = run 'test'
       assert.equal(0, status, said)
@@ -77,13 +77,15 @@ describe('a membership policy', function()
         local h = test.policy('p.lua', { nodes = { { priority = 9 }, {}, { priority = 5 } } })
         h:silence(1)
         assert.is_nil(h:leader())
-        h:advance(1000)
+        h:advance(10000)
         assert.equal(3, h:leader())
         h:silence(2)
+        h:advance(5000)
         assert.equal('NO_LEADER', select(2, h:request { op = 'remove', id = 1 }).code)
         h:resume(1, 2)
+        h:advance(10000)
         assert(h:request { op = 'demote', id = 3 })
-        assert.same({ 1, { 1, 2 }, { 3 } }, { h:leader(), h:voters(), h:learners() })
+        assert.same({ { 1, 2 }, { 3 } }, { h:voters(), h:learners() })
       end)
       it('fails', function()
         raises('the policy failed: review asks', function() test.policy('p.lua'):park(2) end)
@@ -96,7 +98,7 @@ describe('a membership policy', function()
         raises('use test.policy', function() test.host 'p.lua' end)
         raises("no field 'zones'", function() test.policy('p.lua'):join { zones = 'a' } end)
         raises('node 7 was never a member', function() test.policy('p.lua'):silence(7) end)
-        raises('nodes is invalid', function() test.policy('p.lua', { nodes = { { zone = 1 } } }) end)
+        raises('check their zones and tags', function() test.policy('p.lua', { nodes = { { tags = { disk = true } } } }) end)
       end)]])
     local status, said = run 'test'
     assert.equal(0, status, said)

@@ -32,7 +32,7 @@ describe('the modules in the README', function()
 
   it('promote a new node after ten seconds', function()
     passes [[
-      local h = test.policy('promote.lua', { observer = 'node' })
+      local h = test.policy 'promote.lua'
       assert(h:request { op = 'add', id = 4, address = 'h:7303' }) -- the address of the simulated node
       assert(h:join { id = 4 })
       h:advance(5000)

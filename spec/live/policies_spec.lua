@@ -41,7 +41,7 @@ return { name = 'evict', edition = 2, every = '1s', admit = function() return tr
 
 local EVICT_SPEC = [[
 it('evicts', function()
-  local h = require 'tidelock.test'.policy('evict.lua', { observer = 'node' })
+  local h = require 'tidelock.test'.policy 'evict.lua'
   assert(h:join {})
   h:advance(5000)
   assert.same({ 1, 2, 3 }, h:voters())

@@ -7,7 +7,7 @@ TEST_LIBRARY        := libtidelock-test.so.0
 TEST_LIBRARY_NATIVE := lua/tools/native.lua lua/tools/native/machine.lua lua/tools/native/diagnostics.lua lua/tools/native/world.lua
 TEST_LIBRARY_EMBED  := src/package/test_library.lua lua/tidelock/test.lua lua/tools/packed.lua lua/tools/format/rows.lua lua/internal/utf8.lua \
                        lua/internal/stored_form.lua lua/tools/test/policy_common.lua lua/tools/test/policy_cluster.lua \
-                       lua/internal/lua51.lua lua/tidelock/options.lua lua/tools/test/policy_host.lua $(TEST_LIBRARY_NATIVE) $(DECLARATIONS) \
+                       lua/internal/lua51.lua lua/tidelock/options.lua $(TEST_LIBRARY_NATIVE) $(DECLARATIONS) \
                        lua/internal/header.lua $(filter-out src/web/% $(CLIENT_JS),$(LIBRARY_EMBED))
 
 ifeq ($(MODE),release)

@@ -102,7 +102,7 @@ local function deliver(one, entry)
     local number, code, why = one.world:request(one.id, entry.name, entry.args, entry.timeout, entry.read, entry.query, entry.dry_run,
       entry.session, entry.seq, entry.done_below, caller, caller and '' or token and require 'tidelock.hash'.sha256(token))
     if not number then return refuse(entry, code, why) end
-    entry.number = number
+    entry.number, entry.of_end_user = number, caller ~= nil
     if entry.name == 'tidelock.live' then entry.from.followed, entry.from.followed_world = entry.number, one.world end
   end
 end
@@ -133,6 +133,8 @@ function own:receive(id, deadline)
     if entry.refusal then return { 'error', entry.refusal, 0, true } end
     if not entry.number then return nil end
     local kind, value, index, definite = self.to.world:reply(entry.number)
+    -- The world keeps the full error, for its checkers.
+    if kind == 'error' and entry.of_end_user then value = require 'tools.native.machine'.redact(value) end
     return kind and { kind, value, index, definite }
   end
   -- An answer takes some time. One that is there already needs a timer, because the world has no news of it.

@@ -103,6 +103,14 @@ function machine.silently(f, ...) return restore_log(C.log_set_level(C.LOG_NONE)
 ---@param user string?
 function machine.is_end_user(user) return type(user) == 'string' and user:find('|', 1, true) ~= nil end
 
+--- Returns a packed error as a node sends it to an end user.
+---@param err string
+---@return string
+function machine.redact(err)
+  local out = native.buffer()
+  return C.user_redact_error(native.slice(err), out) and native.text(out) or err
+end
+
 --- Returns the ticket (wire/entry.h) of a caller, not packed. Raises an error if no request can carry it.
 ---@param caller { user?: string, claims?: table }
 ---@param session? table a ticket, whose session, seq and done_below are kept

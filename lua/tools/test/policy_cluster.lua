@@ -1,4 +1,4 @@
--- tools/test/policy_cluster.lua: the host of test.policy with observer = 'node' (lua/help/policies.md).
+-- tools/test/policy_cluster.lua: the host of test.policy (lua/help/policies.md).
 --
 -- It runs simulated nodes, and only causes faults and sends requests. So it has no rules of its own about what a policy sees.
 local common, wire = require 'tools.test.policy_common', require 'tidelock.wire'
@@ -11,7 +11,10 @@ local READ_MS = 10000     -- between two readings of the history, which keeps on
 local NARROW_BYTES = 1024 -- the links to a lagging node pass no larger message, so it still answers heartbeats
 local LAG_MAX = 100000
 
----@class tidelock.test.policy_cluster: tidelock.test.policy_host
+---@alias tidelock.test.node { id?: integer, zone?: string, tags?: table<string, string>, priority?: integer, lag?: integer }
+---@alias tidelock.test.policy_options { nodes?: integer|tidelock.test.node[], now?: integer, may_fail?: boolean }
+
+---@class tidelock.test.policy_host
 ---@field package nodes table<integer, { is_parked?: boolean, is_wiped?: boolean, stuck_at?: number }> all that were ever members
 ---@field package [string] any
 local host = {}
@@ -67,6 +70,8 @@ local function node_of(self, id) return self.nodes[id] or error(('node %s was ne
 
 local function address_of(id) return ('h:%d'):format(7299 + id) end
 
+--- Lets time pass. The policy is reviewed whenever that is due.
+---@param ms integer
 function host:advance(ms)
   if type(ms) ~= 'number' or ms < 0 or ms % 1 ~= 0 then error('advance: give a whole number of ms, from 0', 0) end
   local step = self.has_load and HEARTBEAT_MS or READ_MS
@@ -78,10 +83,13 @@ function host:advance(ms)
   read_state(self)
 end
 
+--- Lets a node ask to join as a learner, by default with the next id. It catches up, unless it has a `lag`.
+---@param node? tidelock.test.node
+---@return integer? id, tidelock.err? refusal
 function host:join(node)
   node = node or {}
   common.check_fields('a node', node, 'id zone tags priority lag')
-  local id = native.whole("the id of a node with observer = 'node'", node.id or table.maxn(self.nodes) + 1, 1, NODES)
+  local id = native.whole('the id of a node', node.id or table.maxn(self.nodes) + 1, 1, NODES)
   if self.nodes[id] and not self.nodes[id].is_wiped then error(('join: node %d has data; call h:wipe(%d) first'):format(id, id), 0) end
   self.world:crash(id)
   self.world:wipe(id)
@@ -98,6 +106,9 @@ function host:join(node)
   return id
 end
 
+--- Asks for a change as an operator does. `force` bypasses the policy's admit.
+---@param change { op: string, id: integer, with?: integer, address?: string, force?: boolean }
+---@return true? admitted, tidelock.err? refusal
 function host:request(change)
   common.check_fields('a change', change, 'op id with address force')
   local one = { op = change.op, id = change.id, with = change.with, address = change.address }
@@ -108,6 +119,8 @@ function host:request(change)
   return true
 end
 
+--- Makes nodes stop answering.
+---@param ... integer
 function host:silence(...)
   for _, id in ipairs { ... } do
     node_of(self, id).is_parked = false
@@ -115,6 +128,8 @@ function host:silence(...)
   end
 end
 
+--- Makes silent or parked nodes work again.
+---@param ... integer
 function host:resume(...)
   for _, id in ipairs { ... } do
     if node_of(self, id).is_parked then self:silence(id) end
@@ -123,6 +138,9 @@ function host:resume(...)
   self:advance(SETTLE_MS)
 end
 
+--- Withholds entries from a follower, and writes until it lacks this many. With 0 it catches up.
+---@param id integer
+---@param entries integer
 function host:lag(id, entries)
   local node = node_of(self, id)
   if native.whole('lag', entries, 0, LAG_MAX) == 0 then
@@ -142,6 +160,8 @@ function host:lag(id, entries)
   end
 end
 
+--- Parks a node: it still votes, but applies no entries.
+---@param id integer
 function host:park(id)
   node_of(self, id).is_parked = true
   self.world:starve(id)
@@ -149,18 +169,26 @@ function host:park(id)
   self:advance(SETTLE_MS)
 end
 
+--- Fills a node's disk, or frees it with `false`.
+---@param id integer
+---@param is_full? boolean
 function host:fill_disk(id, is_full)
   node_of(self, id)
   self.world:fill(id, is_full ~= false)
   self.has_load = true
 end
 
+--- Makes each write to a node's log take `ms`.
+---@param id integer
+---@param ms integer
 function host:slow_disk(id, ms)
   node_of(self, id)
   self.world:throttle(id, ms)
   self.has_load = true -- nodes learn about their disks by writing
 end
 
+--- Stops a node, and empties its disk.
+---@param id integer
 function host:wipe(id)
   self:silence(id)
   self.world:fill(id, false)
@@ -168,15 +196,33 @@ function host:wipe(id)
   self.nodes[id].is_wiped = true
 end
 
+--- Sets the answer of the query that the policy names as its `input`. With `failure`, the query fails with that message.
+---@param value any
+---@param failure string?
 function host:input(value, failure) must_put(self, 'input', common.input_args(self.stand_in, value, failure)) end
 
+---@return integer[] ids in ascending order
 function host:voters() return common.ids_of(self.state.members, 'voter') end
+
+---@return integer[] ids in ascending order
 function host:learners() return common.ids_of(self.state.members, 'learner') end
+
+---@return integer? id nil while no leader can commit entries
 function host:leader() return self.world:leader() end
+
+---@return tidelock.policy.decision[] decisions of `review`, oldest first; invitations are in host:status()
 function host:decisions() return { unpack(self.decided) } end
+
+---@return string? why the policy has failed; needs the option may_fail
 function host:failure() return self.state.alarm end
+
+--- Returns the membership as of the last entry.
+---@return { members: tidelock.policy.member[], invited: table[], waiting?: table }
 function host:status() return self.state end
+
+---@return integer ms the cluster time
 function host:now() return self.epoch + self.world:now() end
+
 function host:close() self.world:close() end
 
 -- The nodes' logs would bury the output of specs. Show them only for a policy that writes to the log.
@@ -213,14 +259,14 @@ local function found(self, founders)
   self.cluster_id = common.decode(assert(self.world:status(self.world:leader() or 1))).cluster
 end
 
---- Starts a cluster under a bundled policy. policy_host.lua describes the methods.
+--- Starts a cluster under a bundled policy.
 ---@param bundle string
 ---@param options tidelock.test.policy_options
 ---@return tidelock.test.policy_host
 local function new(bundle, options)
-  common.check_fields('the table of options', options, 'nodes now may_fail observer')
+  common.check_fields('the table of options', options, 'nodes now may_fail')
   local nodes, founders = options.nodes or 3, {}
-  for id = 1, native.whole("nodes with observer = 'node'", type(nodes) == 'table' and #nodes or nodes, 1, NODES) do
+  for id = 1, native.whole('nodes', type(nodes) == 'table' and #nodes or nodes, 1, NODES) do
     founders[id] = type(nodes) == 'table' and nodes[id] or {}
   end
   local self = { stand_in = common.stand_in(bundle), may_fail = options.may_fail, nodes = {}, decided = {}, decided_at = 0, applied = 0 }

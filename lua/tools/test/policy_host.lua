@@ -1,8 +1,9 @@
--- tools/test/policy_host.lua: runs a membership policy in a real state machine, on virtual time (lua/help/policies.md).
+-- tools/test/policy_host.lua: runs a membership policy in a real state machine, on virtual time, for `check` and `deploy --policy`.
 --
 -- The host plays the leader (src/machine/membership/README.md): it proposes observations and requests, and carries out decisions.
 -- The machine builds ctx and the view, calls the policy, and validates its operations.
--- This leader's rules are simplified. policy_cluster.lua has the same methods, on simulated nodes.
+-- This leader's rules are simplified, so it is fast enough for hours, and can copy any cluster. Specs get the simulated nodes of
+-- policy_cluster.lua, which describes the methods.
 local machine, packed, wire = require 'tools.native.machine', require 'tools.packed', require 'tidelock.wire'
 local common = require 'tools.test.policy_common'
 
@@ -10,17 +11,14 @@ local NOOP, CONFIGURATION, BUNDLE, COMMAND, LIMIT, MEMBERSHIP, OBSERVATION = 1, 
 local START, VOTER, LEARNER = 1700000000000, 1, 4
 local ELECTION_MS, REVIEW_MS = 1000, 250 -- with a node's defaults: until silence is noticed, and between two reviews
 
----@alias tidelock.test.node { id?: integer, zone?: string, tags?: table<string, string>, priority?: integer, lag?: integer }
----@alias tidelock.test.policy_options { nodes?: integer|tidelock.test.node[], now?: integer, may_fail?: boolean, observer?: 'node' }
-
----@class tidelock.test.policy_host
+---@class tidelock.test.simple_policy_host: tidelock.test.policy_host
 ---@field package machine table
 ---@field package nodes table<integer, table> every node that was ever a member: its true `lag`, `parked` and `silent_since`
 ---@field package [string] any
 local host = {}
 host.__index = host
 
-local check_fields, decode = common.check_fields, common.decode
+local decode = common.decode
 local function encode(value) return assert(wire.pack(value)) end
 
 -- Packs a list whose element at `tags_at` is a map, even if it is empty.
@@ -35,7 +33,7 @@ local function address_of(id) return ('node%s:7301'):format(id) end
 -- Applies an entry. Returns its answer, or nil and an error.
 local function apply(self, kind, payload)
   self.index = self.index + 1
-  local ok, bytes = self.run(self.machine.apply, self.machine, self.index, self.term, kind, self.clock, payload)
+  local ok, bytes = machine.silently(self.machine.apply, self.machine, self.index, self.term, kind, self.clock, payload)
   if ok == nil and bytes then error('the policy made its nodes park: ' .. bytes, 0) end
   self.state = decode((self.machine:membership()))
   if self.state.alarm and not self.may_fail then common.fail(self.state.alarm) end
@@ -135,27 +133,20 @@ local function new_node(given) return { lag = given.lag or 0, parked = false, pr
 
 local function node_of(self, id) return self.nodes[id] or error(('node %s was never a member'):format(tostring(id)), 0) end
 
---- Starts a cluster under a bundled policy. test.policy describes the options.
+--- Starts a cluster under a bundled policy.
 ---@param bundle string
----@param options tidelock.test.policy_options
+---@param options { nodes: tidelock.test.node[] }
 ---@return tidelock.test.policy_host
 local function new(bundle, options)
-  check_fields('the table of options', options, 'nodes now may_fail observer')
-  local self = setmetatable({ machine = machine.new {}, index = 0, term = 1, clock = options.now or START,
-    bundle = bundle, may_fail = options.may_fail, nodes = {}, decided = {}, review_ms = REVIEW_MS, observed_at = 0 }, host)
-  -- The machine logs every decision, which would bury the output of specs. Show the log only for a policy that writes to it.
-  self.run = bundle:find 'ctx%.log' and function(f, ...) return f(...) end or machine.silently
-  local nodes, members = options.nodes or 3, {}
-  for id = 1, type(nodes) == 'table' and #nodes or nodes do
-    local given = type(nodes) == 'table' and nodes[id] or {}
-    check_fields('a founder', given, 'zone tags priority')
+  local self = setmetatable({ machine = machine.new {}, index = 0, term = 1, clock = START,
+    bundle = bundle, nodes = {}, decided = {}, review_ms = REVIEW_MS, observed_at = 0 }, host)
+  local members = {}
+  for id, given in ipairs(options.nodes) do
     self.nodes[id] = new_node(given)
     members[id] = pack_with_tags({ id, id, address_of(id), VOTER, given.priority or 0, given.zone or '', given.tags or {} }, 7)
   end
   apply(self, CONFIGURATION, packed.list(#members, members))
-  if not self.state.members[1] then
-    error("nodes is invalid; give 1 to 32, like { { zone = 'a', tags = { disk = 'ssd' }, priority = 1 } }", 0)
-  end
+  assert(self.state.members[1], 'the founders are invalid')
   local _, err = apply(self, BUNDLE, bundle)
   if err then error(err.message, 0) end
   observe(self, true)
@@ -170,7 +161,7 @@ end
 ---@return tidelock.test.policy_host? host, string? why the policy is refused
 local function of_members(bundle, members, limits, now)
   local self = setmetatable({ machine = machine.new { runtime = limits.runtime }, index = 0, term = 1, may_fail = true, nodes = {},
-    decided = {}, review_ms = REVIEW_MS, observed_at = 0, run = machine.silently, bundle = bundle }, host)
+    decided = {}, review_ms = REVIEW_MS, observed_at = 0, bundle = bundle }, host)
   local listed, unsteady, by_steadiness = {}, {}, { unpack(members) }
   for i, member in ipairs(members) do
     local id, silent_since = member.id, member.silent_ms > 0 and now - math.max(member.silent_ms, ELECTION_MS) or nil
@@ -200,10 +191,7 @@ local function of_members(bundle, members, limits, now)
   return nil, err.message
 end
 
---- Lets time pass. The leader notices silence after a second, and the policy is reviewed whenever that is due.
----@param ms integer
 function host:advance(ms)
-  if type(ms) ~= 'number' or ms < 0 or ms % 1 ~= 0 then error('advance: give a whole number of ms, from 0', 2) end
   local goal = self.clock + ms
   while true do
     local review = next_review(self)
@@ -217,12 +205,8 @@ function host:advance(ms)
   end
 end
 
---- Lets a node ask to join as a learner, by default with the next id. It has caught up at once, unless it has a `lag`.
----@param node? tidelock.test.node
----@return integer? id, tidelock.err? refusal
 function host:join(node)
   node = node or {}
-  check_fields('a node', node, 'id zone tags priority lag')
   local change = { op = 'add', id = node.id or table.maxn(self.nodes) + 1, zone = node.zone, tags = node.tags, priority = node.priority }
   for _, invited in ipairs(self.state.invited) do change.address = invited.id == change.id and invited.address or change.address end
   local _, err = request(self, 'join', change)
@@ -233,48 +217,32 @@ function host:join(node)
   return change.id
 end
 
---- Asks for a change as an operator does. `force` bypasses the policy's admit.
----@param change { op: string, id: integer, with?: integer, address?: string, force?: boolean }
----@return true? admitted, tidelock.err? refusal
 function host:request(change)
-  check_fields('a change', change, 'op id with address force')
   local _, err = request(self, 'operator', change)
   if err then return nil, err end
   carry_out(self)
   return true
 end
 
---- Makes nodes stop answering.
----@param ... integer
 function host:silence(...)
   for _, id in ipairs { ... } do node_of(self, id).silent_since = node_of(self, id).silent_since or self.clock end
 end
 
---- Makes silent or parked nodes work again.
----@param ... integer
 function host:resume(...)
   for _, id in ipairs { ... } do node_of(self, id).silent_since, node_of(self, id).parked = nil, false end
   observe(self)
 end
 
---- Sets how many entries a node lacks. With 0 it has caught up.
----@param id integer
----@param entries integer
 function host:lag(id, entries)
-  node_of(self, id).lag = require 'tools.native'.whole('lag', entries, 0, 2 ^ 53)
+  node_of(self, id).lag = entries
   observe(self)
 end
 
---- Parks a node: it still votes, but applies no entries.
----@param id integer
 function host:park(id)
   node_of(self, id).parked = true
   observe(self)
 end
 
---- Sets the answer of the query that the policy names as its `input`. With `failure`, the query fails with that message.
----@param value any
----@param failure string?
 function host:input(value, failure)
   local stand_in = self.stand_in or common.stand_in(self.bundle)
   local args = common.input_args(stand_in, value, failure)
@@ -284,42 +252,11 @@ function host:input(value, failure)
   if err then error('input: ' .. err.message, 0) end
 end
 
-local function needs_nodes() error("this host has no disks; use test.policy(file, { observer = 'node' })", 2) end
-
---- Fills a node's disk, or frees it with `false`.
----@type fun(self: tidelock.test.policy_host, id: integer, is_full?: boolean)
-host.fill_disk = needs_nodes
-
---- Makes each write to a node's log take `ms`.
----@type fun(self: tidelock.test.policy_host, id: integer, ms: integer)
-host.slow_disk = needs_nodes
-
---- Stops a node, and empties its disk.
----@type fun(self: tidelock.test.policy_host, id: integer)
-host.wipe = needs_nodes
-
----@return integer[] ids in ascending order
 function host:voters() return ids_of(self, 'voter') end
-
----@return integer[] ids in ascending order
 function host:learners() return ids_of(self, 'learner') end
-
----@return integer? id nil while no leader can commit entries
-function host:leader() return elect(self) and self.leader_id or nil end
-
----@return tidelock.policy.decision[] decisions of `review`, oldest first; invitations are in host:status()
 function host:decisions() return { unpack(self.decided) } end
-
----@return string? why the policy has failed; needs the option may_fail
 function host:failure() return self.state.alarm end
-
---- Returns the membership as of the last entry.
----@return { members: tidelock.policy.member[], invited: table[], waiting?: table }
 function host:status() return self.state end
-
----@return integer ms the cluster time
-function host:now() return self.clock end
-
 function host:close() self.machine:close() end
 
 return { new = new, of_members = of_members }
