@@ -57,8 +57,8 @@ seats.commands.buy = {
     if not row or row.user ~= ctx.user or row.state ~= 'held' then
       return ctx.fail('NOT_HELD', 'you do not hold this seat')
     end
-    -- The new row has no ttl, so it cannot expire during the payment.
-    ctx.db.taken:put(seat, { user = row.user, state = 'paying' })
+    -- The seat must not become free during the payment.
+    ctx.db.taken:put(seat, { user = row.user, state = 'paying' }, 'no_expiry')
     ctx.task('charge', { id = 'seat ' .. seat, seat = seat, user = row.user, cents = CENTS })
   end,
 }

@@ -161,7 +161,7 @@ describe('the service API', function()
   it('is explained by tidelock help', function()
     local p = P.new(0)
     finally(function() p:close() end)
-    p:says('help map:put', 0, 'map:put(key: tidelock.key, value: tidelock.value, expiry?: tidelock.expiry)\n', 'Stores the row',
+    p:says('help map:put', 0, 'map:put(key: tidelock.key, value: tidelock.value, expiry?: tidelock.put_expiry)\n', 'Stores the row',
       '\nQueries cannot use it.')
     p:says('help ctx.emit', 0, 'ctx.emit(topic: string, key?: string,', 'tidelock help api')
     p:says('help ctx.user', 0, 'ctx.user: string?\n')

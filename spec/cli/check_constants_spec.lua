@@ -82,13 +82,6 @@ describe('check accepts a template', function()
   } do
     it(way, function() assert.same({ 0, '' }, { check('--strict', source) }) end)
   end
-
-  it('beside a repeated table, which has a note of its own', function()
-    local status, said = check('--strict', service('local START = { n = 0 }',
-      put .. 'local t = {} ctx.db.rows:put(2, { t, t }) ctx.state.rows[2][1].n = 1', 'return ctx.state.rows[2]'))
-    assert.equal(0, status, said)
-    assert.matches('^note: m.lua:3: one table occurs twice[^\n]*\n$', said)
-  end)
 end)
 
 describe('one paste', function()

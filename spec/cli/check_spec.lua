@@ -312,6 +312,8 @@ function shop.queries.g(ctx, id) return ctx.db.items:patch(id, { price = 2 }) en
 function shop.commands.h(ctx, id) ctx.db.items:patch(id, 5) end
 function shop.commands.i(ctx, id) ctx.db.items:add(id, 1, { tll = 5 }) end
 function shop.commands.j(ctx) for _, one in ipairs(ctx.db.items:list { by = 'shelf' }) do ctx.db.plain:add(one.name, 1, { ttl = 5 }) end end
+function shop.commands.l(ctx) ctx.db.plain:put(1, 1, 'keep_expiry') ctx.db.plain:put(1, 1, 'no_expiry') end
+function shop.commands.m(ctx) ctx.db.plain:put(1, 1, 'keep') end
 return shop
 ]])
     assert.equal([[
@@ -323,6 +325,7 @@ shop.lua:9: need: the code 'no such' is not made of A-Z, 0-9 and _, after a lett
 shop.lua:10: patch: a query does not write; make it a command
 shop.lua:11: patch: the fields must be a table like { open = false }, and is a number
 shop.lua:12: add: there is no option 'tll'; did you mean ttl?
+shop.lua:15: put: 'keep' is no expiry; write 'keep_expiry', 'no_expiry' or { ttl = 5000 }
 ]], select(2, check(file)))
   end)
 

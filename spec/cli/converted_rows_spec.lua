@@ -7,8 +7,8 @@ local Vec = {} Vec.__index = Vec
 local ITEMS = { sword = { name = 'Sword' } }
 local function red() return 'red' end
 local m = { name = 't', version = 1, edition = 2, commands = {}, constants = { Vec = Vec, ITEMS = ITEMS, red = red }, state = {
-  free = 'map', scores = { row = ':number' },
-  users = { row = 'name [best:number] [item.name] [more:any]', unique = { 'name' }, index = { item = 'item.name' } } } }
+  free = 'map', scores = { row = ':map[]' },
+  users = { row = 'name [best:any] [item.name] [more:any]', unique = { 'name' }, index = { item = 'item.name' } } } }
 function m.commands.fill(ctx)
   local s, ring, grid = ctx.state, {}, {}
   for i = 1, 100 do ring[i], grid[i] = { n = i }, {} end
@@ -22,7 +22,8 @@ function m.commands.fill(ctx)
   s.free.scope = setmetatable({}, { __index = { inner = { n = 1 } } })
   for i = 1, 200 do s.free.deep = { s.free.deep or 0, i } end
   s.users.a, s.users.b = { name = 'a', best = 1 / 0, item = ITEMS.sword, more = setmetatable({ x = 1 }, Vec) }, { name = 'b' }
-  s.scores.a = 1 / 0
+  local side = { goals = 1 }
+  s.scores.a = { side, side }
 end
 function m.commands.clear(ctx, map) for key in pairs(ctx.state[map]) do ctx.state[map][key] = nil end end
 function m.commands.bump(ctx) ctx.state.free.ring.prev.prev.n = 0 end
@@ -78,7 +79,7 @@ describe('converted rows', function()
   teardown(function() p:close() end)
 
   local function round_trips()
-    for _, map in ipairs { 'free', 'users' } do
+    for _, map in ipairs { 'free', 'users', 'scores' } do
       local rows = p:says('export t.' .. map, 0, '["\\u0001v",[')
       for _, format in ipairs { 'jsonl', 'json', 'csv' } do
         p:says(('export t.%s --format %s -o %s'):format(map, format, p:path 'rows'), 0)
@@ -89,9 +90,17 @@ describe('converted rows', function()
     end
   end
 
-  it('survive export and import, or CSV refuses them', function()
-    round_trips()
-    p:says('export t.scores --format csv', 1, 'no plain value; use JSON Lines')
+  it('survive export and import', round_trips)
+
+  it('are refused by CSV if older code has stored an infinity as a number', function()
+    local old = P.new(1)
+    finally(function() old:close() end)
+    local service = old:write('t.lua', [[return { name = 't', version = 1, state = { scores = { row = ':number' } },
+      commands = { fill = function(ctx) ctx.state.scores.a = 1 / 0 end } }]])
+    old:start(1, 'n1', ('--runtime 9 --cluster %s --machine %s'):format(old.line, service))
+    old:ready()
+    old:says('call t.fill', 0)
+    old:says('export t.scores --format csv', 1, 'no plain value; use JSON Lines')
   end)
 
   it('have their changed fields named by why', function()
@@ -143,7 +152,7 @@ describe('converted rows', function()
     local function rehearse(more, ...) p:says(('rehearse %s --from %s --seeds none'):format(version('new.lua', more), p:path 'backup'), ...) end
     rehearse('m.commands = {}', 0)
     rehearse('m.commands = {} ' .. UPGRADES, 0)
-    rehearse("m.state.users.row = 'name [best:text] [item.name] ...'", 1, 'best must be a text')
+    rehearse("m.state.users.row = 'name [best:text] [item.name] ...'", 1, 'best must not be infinite')
   end)
 
   it('replay to the same answers under upgrade_row', function()

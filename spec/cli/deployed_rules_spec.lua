@@ -4,11 +4,9 @@ local P = require 'spec.support.processes'
 local SERVICE = [[
 local m = { name = 'x', version = %d, edition = 2, commands = {} }
 local function check_rule(ctx)
-  local large, twice = {}, {}
-  for i = 1, 40 do large['k' .. i] = i end
-  next(large)
-  local copy = ctx.copy { large, twice, twice }
-  assert(copy[2] ~= copy[3], 'the wrong rule')
+  local twice = {}
+  local copy = ctx.copy { twice, twice }
+  assert(copy[1] == copy[2], 'the wrong rule')
 end
 m.init = check_rule
 m.migrate = check_rule

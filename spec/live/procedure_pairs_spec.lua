@@ -128,7 +128,7 @@ end
 local function begin()
   cluster.p:says('key new ' .. cluster.key, 0)
   for _, id in ipairs(cluster.ids) do cluster:new_directory(id) end
-  cluster:found '--machine examples/kv.lua'
+  cluster:found '--machine spec/fixtures/0.11.0/examples/kv.lua' -- it must also run under OLD_RUNTIME
   cluster:write()
   cluster:check_writes(cluster.ids[3])
 end

@@ -10,7 +10,7 @@ local SOURCE = [[
 local s = { name = 's', version = VERSION, state = { rows = 'map', other = 'map' }, commands = {}, queries = {}, timers = {} }
 local function store(ctx, k, v)
   ctx.db.other:put(k, v)
-  return ctx.db.rows:put(k, v) -- store
+  return ctx.db.rows:put(k, v, 'no_expiry') -- store
 end
 function s.commands.put(ctx, k, v) return store(ctx, k, v) end
 function s.commands.del(ctx, k) ctx.db.rows:del(k) end -- del
@@ -22,18 +22,18 @@ end
 function s.commands.fail(ctx, k) store(ctx, k, -1) error('no') end
 function s.commands.retry(ctx, k, v)
   pcall(function() store(ctx, k, -2) error('no') end)
-  ctx.db.rows:put(k, v) -- retry
+  ctx.db.rows:put(k, v, 'no_expiry') -- retry
 end
 function s.commands.clear(ctx, first) ctx.db.rows:clear { first } end -- clear
 function s.commands.relay(ctx, to, k, v) return ctx.call(to .. '.put', k, v) end
 function s.commands.later(ctx, k, v) ctx.after(1, 'ring', k, v) end
-function s.timers.ring(ctx, k, v) ctx.db.rows:put(k, v) ctx.db.other:put('at', ctx.index) end -- ring
+function s.timers.ring(ctx, k, v) ctx.db.rows:put(k, v, 'no_expiry') ctx.db.other:put('at', ctx.index) end -- ring
 function s.commands.brief(ctx, k, v) ctx.db.rows:put(k, v, { ttl = 1 }) end -- brief
 function s.on_expire(ctx) ctx.db.other:put('at', ctx.index) end
 function s.commands.pad() end
 function s.queries.at(ctx) return ctx.db.other:get('at') or 0 end
 function s.migrate(ctx)
-  for k, v in ctx.db.rows:pairs() do ctx.db.rows:put(k, v + 1000) end -- migrate
+  for k, v in ctx.db.rows:pairs() do ctx.db.rows:put(k, v + 1000, 'no_expiry') end -- migrate
 end
 return s]]
 

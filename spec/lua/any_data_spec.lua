@@ -146,10 +146,10 @@ describe('ctx.db', function()
     assert.matches('the row is a list', answer { "s.rows.a = { 1 / 0 } db.rows:patch('a', { b = 7 })" })
   end)
 
-  it('takes what it took, unless the service has constants', function()
+  it('takes only plain values and repeated tables, unless the service has constants', function()
     assert.matches('keys must be 1..n', answer({ "db.rows:put('a', { [0] = 1 })" }, ''))
     assert.matches("host's own mark", answer({ "db.rows:put('a', { '\\1v', {}, 1 })" }, ''))
-    assert.same({ false, false }, answer({ "local t = {} db.rows:put('a', { t, t }) s.x = ctx.copy { t, t }",
+    assert.same({ true, true }, answer({ "local t = {} db.rows:put('a', { t, t }) s.x = ctx.copy { t, t }",
       'return { s.rows.a[1] == s.rows.a[2], s.x[1] == s.x[2] }' }, ''))
     assert.equal(true, answer { "db.rows:put('a', { vec(1), ITEMS })", 'return getmetatable(s.rows.a[1]) == Vec and s.rows.a[2] == ITEMS' })
   end)
@@ -183,13 +183,13 @@ describe('ctx.db', function()
   end)
 
   it('finds a converted row by its indexes, and forgets it', function()
-    local stored = "s.users.a = { name = 'a', item = ITEMS.sword, tags = { 'x' }, best = 1 / 0, more = Pil:new { n = 4, [0] = 0 } }"
+    local stored = "s.users.a = { name = 'a', item = ITEMS.sword, tags = { 'x' }, best = 9, more = Pil:new { n = 4, [0] = 0 } }"
     local counts = [[return { db.users:one('item', 'Sword') or '-', db.users:one('tag', 'x') or '-', db.users:one('kind', 4) or '-',
       db.users:one('best', { from = 5 }) or '-' }]]
     assert.same({ 'a', 'a', 'a', 'a' }, answer { stored, counts })
     assert.same({ '-', '-', '-', '-' }, answer { stored, "s.users.a = { name = 'a' }", counts })
     assert.same({ '-', '-', '-', '-' }, answer { stored, 's.users.a = nil', counts })
-    assert.matches('name', answer { stored, "s.users.b = { name = 'a', best = 1 / 0 }" })
+    assert.matches('name', answer { stored, "s.users.b = { name = 'a', more = { [0] = 0 } }" })
   end)
 end)
 
@@ -200,7 +200,7 @@ describe('a schema', function()
   end)
 
   it('names the field of a converted row that does not fit', function()
-    assert.matches('item.name must be a text', answer { "s.users.a = { name = 'a', item = { name = 1 }, best = 1 / 0 }" })
+    assert.matches('item.name must be a text', answer { "s.users.a = { name = 'a', item = { name = 1 }, more = 1 / 0 }" })
     assert.matches('tags must be a list', answer { "s.users.a = { name = 'a', tags = { [2] = 'x' } }" })
     assert.matches('%[5%] is not in the schema', answer { "s.users.a = { name = 'a', [5] = 1 }" })
   end)

@@ -63,7 +63,7 @@ describe('by', function()
   end)
 
   it('takes ranges, prefixes, and the options of loops', function()
-    assert.same({ 1, 3 }, by('price', { from = 2 }) and by('price', { from = 2, to = 'a' }))
+    assert.same({ 1, 3 }, by('price', { from = 2 }) and by('price', { from = 2, to = 1e9 }))
     assert.same({ 2 }, by('price', { to = 5 }))
     assert.same({}, by('price', { from = 5, to = 5 }))
     assert.same({ 4 }, by('price', { prefix = 'on' }))

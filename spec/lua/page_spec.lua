@@ -7,7 +7,7 @@ local snapshot = require 'spec.support.snapshot'
 local function module(version, state, body)
   return ([[
 local m = { name = 'm', version = %d, state = { %s }, commands = {}, queries = {} }
-function m.commands.put(ctx, key, row, ttl) ctx.db.items:put(key, row, ttl and { ttl = ttl } or nil) end
+function m.commands.put(ctx, key, row, ttl) ctx.db.items:put(key, row, ttl and { ttl = ttl } or 'no_expiry') end
 function m.commands.del(ctx, key) return ctx.db.items:del(key) end
 function m.commands.fill(ctx, from, to) for i = from, to do ctx.db.items:put(i, { v = i, city = i %% 2 == 0 and 'Rome' or 'Oslo' }) end end
 %s

@@ -151,7 +151,7 @@ describe('a row', function()
       assert.equal('{}', m:query('m.json', 'none'))
     end
     assert.is_true((deploy(m, module(schema, 2, more .. ' function m.upgrade_row(_, _, row) row.opts, row.tags = {}, ctx_map return row end')
-      :gsub('ctx_map', 'row.at'))))
+      :gsub('ctx_map', "json.decode '{}'"))))
     assert.equal(right:format '[]', m:query('m.json', 'k'))
   end)
 

@@ -31,7 +31,7 @@ function look.range(m, lo, hi, opts)
   for k, v in m:range(lo, hi, opts) do list[#list + 1] = { k, v } end
   return list
 end
-function run.put(m, k, v, ttl) m:put(k, v, ttl and { ttl = ttl }) end
+function run.put(m, k, v, ttl) m:put(k, v, ttl and { ttl = ttl } or 'no_expiry') end
 function run.del(m, k) return m:del(k) end
 function run.take(m, k) return m:take(k) end
 function run.add(m, k, n) return m:add(k, n) end

@@ -9,7 +9,7 @@ if jit then jit.off(true, true) end
 
 local values = { 'ctx.index % 3', 'ctx.random(3)', 'ctx.now % 4', 'ctx.term', 'ctx.id() % 2', '1', 'n', '(m:get(2) or 0)', 'm:len()' }
 local statements = {
-  'm:put(K, V)', 'm:put(K, V)', 'm:del(K)', 'm:put(K, V, { ttl = 3 })', 'm:put(K, V, { ttl = 50 })', "ctx.after(20, 'ring', V)",
+  "m:put(K, V, 'no_expiry')", 'm:put(K, V)', 'm:del(K)', 'm:put(K, V, { ttl = 3 })', 'm:put(K, V, { ttl = 50 })', "ctx.after(20, 'ring', V)",
   "ctx.after(0, 'ring', V)", 'ctx.cancel(1)', "if m:has(K) then return ctx.fail('NO') end", 'm:add(K, V)', "ctx.emit('told', nil, V)",
 }
 
@@ -22,7 +22,7 @@ local function service(draw)
   return ([[return { name = 's', version = 1, state = { m = 'map' },
     commands = { a = { session = %s, run = function(ctx, n) %s end }, b = function(ctx, n) %s end },
     queries = { q = function(ctx) return ctx.db.m:get(1) end },
-    timers = { ring = function(ctx, n) ctx.db.m:put(2, n) end },
+    timers = { ring = function(ctx, n) ctx.db.m:put(2, n, 'no_expiry') end },
     on_expire = function(ctx, _, key) ctx.db.m:add(3, key) end, on_session_end = function(ctx) ctx.db.m:del(1) end,
     invariant = function(ctx) return ctx.db.m:sum() + ctx.now %% 2 ~= %d end }]]):format(draw(3) == 1, (body()), (body()), 4 + draw(12))
 end

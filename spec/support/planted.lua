@@ -127,7 +127,7 @@ local mistakes = {
     "text has no 'trim'" },
   { 'a method that lists do not have', 'kv', 'out[#out + 1] = { key, value }', 'out:insert(key)', 'write table.insert(...)' },
   { 'texts that are added', 'kv', 'ctx.db.rows:len()', "'there are ' + ctx.db.rows:len()", 'texts are joined with ..' },
-  { 'whether put went well', 'kv', 'rows:put(key, value, ttl and { expires = ctx.now + ttl })',
+  { 'whether put went well', 'kv', "rows:put(key, value, ttl and { expires = ctx.now + ttl } or 'no_expiry')",
     "local ok = rows:put(key, value)\n    if not ok then ctx.fail('FULL') end", 'put gives nothing back', at = 'if not ok' },
   { 'the most of a loop', 'bank', 'return ctx.db.accounts:sum() end', 'return math.max(ctx.db.accounts:pairs()) end',
     'math.max wants a number' },

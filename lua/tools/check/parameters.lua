@@ -249,6 +249,14 @@ local function add_field(one)
   return is_text(one, 'the field')
 end
 
+-- Checks the third argument of map:put: a word, or the options.
+local function put_expiry(one)
+  if value.type_of(one) ~= 'string' then return checked_options 'put'(one) end
+  local word = value.is(one)
+  if word == nil or word == 'keep_expiry' or word == 'no_expiry' then return nil end
+  return ("'%s' is no expiry; write 'keep_expiry', 'no_expiry' or { ttl = 5000 }"):format(word)
+end
+
 -- Checks what map:patch sets.
 local function fields(one, what, ...)
   return of_type('table', 'a table like { open = false }')(one, what) or stored(one, what, ...)
@@ -263,6 +271,7 @@ local kinds = {
   duration = { duration, 'the time' }, time = { time, 'the time' }, put_options = { checked_options 'put' },
   loop_options = { checked_options 'loop' }, by_options = { checked_options 'by' }, clear_options = { checked_options 'clear' },
   page_options = { checked_options 'page' }, list_options = { checked_options 'list' }, sum_options = { checked_options 'sum' },
+  put_expiry = { put_expiry },
   add_field = { add_field }, fields = { fields, 'the fields' }, patch_options = { checked_options 'patch' }, selector = { selector, 'the key' },
   code = { code }, topic = { topic }, event_key = { event_key }, timer = { timer },
   task = { task_name, 'the task' }, orders = { orders, 'the tasks' }, signals = { signals, 'the signal' }, span = { span, 'the duration' },

@@ -10,7 +10,7 @@ local values = { '', 'text', '"a",\t\\b\n', 0, -1.5, 2 ^ 53 - 1, true, false, { 
 return { name = 'sample', version = 1, state = { rows = 'map' },
   workload = function(ctx) return { ctx.random(8) == 1 and 'del' or 'put', ctx.random(#keys), ctx.random(#values), ctx.random(3) } end,
   commands = {
-    put = function(ctx, key, value, life) ctx.db.rows:put(keys[key], values[value], life == 1 and { expires = ctx.now + 3000 } or nil) end,
+    put = function(ctx, key, value, life) ctx.db.rows:put(keys[key], values[value], life == 1 and { ttl = 3000 } or 'no_expiry') end,
     del = function(ctx, key) ctx.db.rows:del(keys[key]) end } }
 ]]
 

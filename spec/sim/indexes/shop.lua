@@ -58,7 +58,8 @@ return function(version)
     name = 'shop', version = version, state = { items = declared[version] },
     commands = {
       put = { args = 'key price:int code tag ttl:int=0', run = function(ctx, key, price, code, tag, ttl)
-        ctx.db.items:put(key, { price = price, code = code, tags = { tag, 'all', tag .. price % 3 } }, ttl > 0 and { ttl = ttl } or nil)
+        ctx.db.items:put(key, { price = price, code = code, tags = { tag, 'all', tag .. price % 3 } },
+          ttl > 0 and { ttl = ttl } or 'no_expiry')
       end },
       del = { args = 'key', run = function(ctx, key) return ctx.db.items:del(key) end },
       wrong = function(ctx) -- a row that is none, where the version says so: nothing may be left of it

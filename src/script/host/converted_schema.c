@@ -182,12 +182,14 @@ bool converted_complete(struct vm *vm, struct vm_mount *mount, const struct row_
     return job.result;
 }
 
-bool converted_fits_revived(lua_State *L, const struct row_schema *schema, struct row_fault *fault)
+bool converted_fits_revived(lua_State *L, const struct row_schema *schema, bool allows_infinite,
+                            struct row_fault *fault)
 {
     struct vm *vm = vm_of(L);
     uint64_t steps = 0;
     bool mended = false;
-    graph_pack_view(L, row_schema_levels(schema), &vm->filled);
+    const bool refuses_infinite = !allows_infinite && runtime_has(vm->rows_of->deployed_in, RULE_FINITE_FIELDS);
+    graph_pack_view(L, row_schema_levels(schema), refuses_infinite, &vm->filled);
     const bool good = row_schema_fits(schema, &vm->filled, 0, fault, &mended, &steps);
     budget_charge(L, steps + (good ? 0 : CHARGE_REFUSAL));
     return good;
@@ -197,7 +199,7 @@ static int check_stored(lua_State *L)
 {
     struct job *job = lua_touserdata(L, 1);
     graph_push_row(L, job->mount, job->row);
-    job->result = converted_fits_revived(L, job->schema, job->fault);
+    job->result = converted_fits_revived(L, job->schema, false, job->fault);
     return 0;
 }
 

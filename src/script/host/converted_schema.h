@@ -30,7 +30,9 @@ bool converted_fits(struct vm *vm, struct vm_mount *mount, const struct row_sche
 /* Calls `run` with `job` as light userdata, inside a call or between calls. An error ends the job, and is not reported. */
 void converted_run_uncharged(struct vm *vm, lua_CFunction run, void *job);
 
-/* Whether the revived row at the top fits. Under any runtime, it charges for the work [-0, +0]. */
-bool converted_fits_revived(lua_State *L, const struct row_schema *schema, struct row_fault *fault);
+/* Whether the revived row at the top fits. Under any runtime, it charges for the work. With `allows_infinite`, RULE_FINITE_FIELDS does not
+ * apply; otherwise vm.rows_of decides [-0, +0]. */
+bool converted_fits_revived(lua_State *L, const struct row_schema *schema, bool allows_infinite,
+                            struct row_fault *fault);
 
 #endif

@@ -49,8 +49,9 @@ struct graph {
     enum graph_kind kind;
     uint64_t class;       /* a metatable that the value gets anyway when it is read; 0: none */
     const char *detached; /* the name of a constant that is copied, with its parts; NULL: none */
-    bool
-        is_tree; /* the caller knows that the value has no repeated table, metatable or table of the module to keep */
+    /* The caller knows that the value has no repeated table, metatable or table of the module to keep. Under RULE_REPEATED_TABLES_KEPT,
+     * GRAPH_COPY looks for repeated tables anyway. */
+    bool is_tree;
     bool stays_converted; /* it was so, and its indexes have noted its keys */
 };
 
@@ -75,7 +76,8 @@ static inline void graph_note_met(struct vm *vm, struct vm_mount *mount)
 }
 
 /* Replaces the contents of `out` with what schemas and indexes see of the value at the top: a plain value with its first `levels`
- * levels of tables [-0, +0]. */
-void graph_pack_view(lua_State *L, int levels, struct buffer *out);
+ * levels of tables. With `shows_infinite`, infinities and NaN stay infinite, so that typed fields refuse them. Otherwise they become
+ * the largest number of their sign, and a text [-0, +0]. */
+void graph_pack_view(lua_State *L, int levels, bool shows_infinite, struct buffer *out);
 
 #endif

@@ -383,16 +383,20 @@ static bool counts_marks(const struct graph *graph)
     return is_strict(graph) && !runtime_has(graph->mount->deployed_in, RULE_MARKS_IGNORED);
 }
 
-/* Appends the value if it is plain, and cannot be taken for a marked one. For `unpaid`, see value_pack_charged. */
+/* Appends the value if it is plain, and cannot be taken for a marked one. For `unpaid`, see struct value_options. */
 static bool pack_plain(lua_State *L, const struct graph *graph, int at, struct buffer *out, size_t most,
                        size_t *size, uint64_t *unpaid)
 {
     const size_t start = out->size;
+    struct value_options options = {.unpaid = unpaid,
+                                    .finds_repeats =
+                                        graph->kind == GRAPH_COPY &&
+                                        runtime_has(graph->mount->deployed_in, RULE_REPEATED_TABLES_KEPT)};
     vm_of(L)->frame.counts_marks = counts_marks(graph);
-    const char *why = lua_istable(L, at) ? value_pack_charged(L, vm_of(L), at, out, most, size, unpaid)
+    const char *why = lua_istable(L, at) ? value_pack_charged(L, vm_of(L), at, out, most, size, &options)
                                          : value_pack_within(L, at, out, most, size);
     vm_of(L)->frame.counts_marks = false;
-    if (why == NULL && !row_is_marked(slice_make(out->data + start, out->size - start)))
+    if (why == NULL && !options.has_repeats && !row_is_marked(slice_make(out->data + start, out->size - start)))
         return true;
     lua_pop(L, why != NULL);
     out->size = start;

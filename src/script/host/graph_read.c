@@ -13,6 +13,7 @@
 #include "script/language/least_key.h"
 #include "script/language/slots.h"
 #include "script/language/value.h"
+#include "script/language/value_simple.h"
 
 enum { CHARGE_TABLE = 6, CHARGE_FIELD = 2, BYTES_PER_UNIT = 16 };
 
@@ -236,8 +237,6 @@ void graph_revive(lua_State *L, struct vm_mount *mount)
         refuse_missing(L, mount, revival.missing);
     lua_replace(L, marked);
     lua_settop(L, marked);
-    if (vm->test_hooks != NULL)
-        vm->test_hooks->note_revived(L, mount);
 }
 
 void graph_push_row(lua_State *L, struct vm_mount *mount, struct slice value)
@@ -250,17 +249,23 @@ void graph_push_row(lua_State *L, struct vm_mount *mount, struct slice value)
 
 /* --- the view --- */
 
+struct viewing {
+    int views; /* at this stack position + n, a table has the views with n levels, so that cycles take linear time */
+    bool shows_infinite;
+    uint64_t units;
+};
+
 static bool is_unnamed(lua_State *L, int key, const void *context)
 {
     (void)context;
     return lua_type(L, key) != LUA_TSTRING;
 }
 
-static void replace_with_view(lua_State *L, int views, int levels, uint64_t *units);
+static void replace_with_view(lua_State *L, struct viewing *viewing, int levels);
 
 /* Pushes the view of the table at the top. Unless that is a list, one field like "[5]" stands for all keys that are no strings, so that
  * a schema which allows no other fields refuses them. */
-static void push_table_view(lua_State *L, int views, int levels, uint64_t *units)
+static void push_table_view(lua_State *L, struct viewing *viewing, int levels)
 {
     const int table = lua_gettop(L), view = table + 1, key = table + 2;
     int count = 0, named = 0, length = 0;
@@ -271,10 +276,10 @@ static void push_table_view(lua_State *L, int views, int levels, uint64_t *units
         length++;
     lua_settop(L, table);
     lua_newtable(L);
-    *units += CHARGE_TABLE + 2 * CHARGE_FIELD * (uint64_t)count;
+    viewing->units += CHARGE_TABLE + 2 * CHARGE_FIELD * (uint64_t)count;
     for (lua_pushnil(L); lua_next(L, table) != 0; lua_settop(L, key))
         if (length == count || lua_type(L, key) == LUA_TSTRING) {
-            replace_with_view(L, views, levels - 1, units);
+            replace_with_view(L, viewing, levels - 1);
             lua_pushvalue(L, key);
             lua_insert(L, -2);
             lua_rawset(L, view);
@@ -287,11 +292,11 @@ static void push_table_view(lua_State *L, int views, int levels, uint64_t *units
     lua_settop(L, view);
 }
 
-/* Replaces the value at the top with its view. At `views` + n, a table has the views with n levels, so that cycles take linear time. */
-static void replace_with_view(lua_State *L, int views, int levels, uint64_t *units)
+/* Replaces the value at the top with its view. */
+static void replace_with_view(lua_State *L, struct viewing *viewing, int levels)
 {
     const int at = lua_gettop(L);
-    const double number = lua_type(L, at) == LUA_TNUMBER ? lua_tonumber(L, at) : 0;
+    const double number = lua_type(L, at) == LUA_TNUMBER && !viewing->shows_infinite ? lua_tonumber(L, at) : 0;
     luaL_checkstack(L, 16, "too deep");
     if (isnan(number)) {
         lua_pushliteral(L, "NaN");
@@ -301,29 +306,31 @@ static void replace_with_view(lua_State *L, int views, int levels, uint64_t *uni
         return;
     } else if (!lua_istable(L, at) || levels == 0) {
         lua_newtable(L);
-    } else if (lua_pushvalue(L, at), lua_rawget(L, views + levels), lua_isnil(L, -1)) {
+    } else if (lua_pushvalue(L, at), lua_rawget(L, viewing->views + levels), lua_isnil(L, -1)) {
         lua_settop(L, at);
-        push_table_view(L, views, levels, units);
+        push_table_view(L, viewing, levels);
         lua_pushvalue(L, at);
         lua_pushvalue(L, -2);
-        lua_rawset(L, views + levels);
+        lua_rawset(L, viewing->views + levels);
     }
     lua_replace(L, at);
 }
 
-void graph_pack_view(lua_State *L, int levels, struct buffer *out)
+void graph_pack_view(lua_State *L, int levels, bool shows_infinite, struct buffer *out)
 {
     const int value = lua_gettop(L);
-    uint64_t units = 0;
+    struct viewing viewing = {.views = value, .shows_infinite = shows_infinite};
+    struct value_options options = {.allows_infinite = shows_infinite};
     size_t size = 0;
     luaL_checkstack(L, levels + 16, "too deep");
     for (int i = 0; i < levels; i++)
         lua_newtable(L);
     lua_pushvalue(L, value);
-    replace_with_view(L, value, levels, &units);
-    budget_charge_more(L, units);
+    replace_with_view(L, &viewing, levels);
+    budget_charge_more(L, viewing.units);
     buffer_clear(out);
-    const char *why = value_pack_within(L, -1, out, 4 * ROW_BYTES_MAX, &size);
+    const char *why = shows_infinite ? value_pack_charged(L, vm_of(L), -1, out, 4 * ROW_BYTES_MAX, &size, &options)
+                                     : value_pack_within(L, -1, out, 4 * ROW_BYTES_MAX, &size);
     if (why != NULL || size > 4 * ROW_BYTES_MAX)
         fail(L, "TOO_LARGE",
              "with its shared tables repeated, the row is too large for its schema or index; declare "

@@ -307,7 +307,7 @@ static struct slice fields_of_row(lua_State *L, const struct declared_index *ind
         most = levels > most ? levels : most;
     }
     graph_push_row(L, vm->rows_of, buffer_slice(&vm->index_work->row));
-    graph_pack_view(L, most, &vm->filled);
+    graph_pack_view(L, most, false, &vm->filled);
     lua_pop(L, 1);
     return buffer_slice(&vm->filled);
 }

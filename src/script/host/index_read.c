@@ -105,6 +105,7 @@ static void narrow(lua_State *L, const struct use *use, const struct vm_index *i
     }
     if (!map_is_open(L, top + 1))
         (void)append(L, use, index, "from", top + 1, lo, END_CLOSED);
+    map_check_bounds(L, use, index, top + 1);
     if (!map_is_open(L, top + 3)) {
         (void)append(L, use, index, "prefix", top + 3, lo, END_OPEN_TEXT);
         buffer_clear(hi);

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "rows/deadlines.h"
+#include "rows/row_text.h"
 #include "script/host/map_loop.h"
 #include "script/host/state_limit.h"
 #include "script/language/errors.h"
@@ -21,6 +22,8 @@
 #include "wire/pack.h"
 
 enum { READS = 0, WRITES = 1 };
+
+#define EXPIRY_ADVICE "as the third argument, pass 'keep_expiry', 'no_expiry', or a new expiry like { ttl = 5000 }"
 
 /* --- one row ---------------------------------------------------------------------------------------------------------------- */
 
@@ -52,6 +55,21 @@ int map_has(lua_State *L)
     return 1;
 }
 
+/* Packs a table for ctx.db under RULE_REPEATED_TABLES_KEPT. It must be plain, except that a table may occur more than once. */
+static const char *pack_keeping_repeats(lua_State *L, struct vm *vm, int at, uint64_t row_bytes, size_t *size,
+                                        bool *converts)
+{
+    const size_t start = vm->value.size;
+    struct value_options options = {.finds_repeats = true};
+    const char *why = value_pack_charged(L, vm, at, &vm->value, row_bytes, size, &options);
+    *converts = why == NULL && options.has_repeats;
+    if (!*converts)
+        return why;
+    vm->value.size = start;
+    return graph_pack(L, &(struct graph){.mount = vm->rows_of, .kind = GRAPH_COPY}, at, &vm->value, row_bytes,
+                      size);
+}
+
 void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, uint64_t row_bytes)
 {
     struct vm *vm = use->vm;
@@ -64,16 +82,20 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     if (vm->test_hooks != NULL)
         vm->test_hooks->note_use(L, at);
     size_t size = 0;
-    const bool converts = use->graph != NULL || (vm->rows_of != NULL && vm->rows_of->converts &&
-                                                 use->member == NULL && use->map->name[0] != INTERNAL_MARK);
+    bool converts = use->graph != NULL || (vm->rows_of != NULL && vm->rows_of->converts && use->member == NULL &&
+                                           use->map->name[0] != INTERNAL_MARK);
     vm->frame.keeps_metatables =
         vm->rows_of != NULL && vm->rows_of->edition >= EDITION_2 && use->map->name[0] != INTERNAL_MARK;
-    const char *why =
-        converts
-            ? graph_pack(
-                  L, use->graph != NULL ? use->graph : &(struct graph){.mount = vm->rows_of, .kind = GRAPH_COPY},
-                  at, &vm->value, row_bytes, &size)
-            : value_pack_quickly(L, vm, at, &vm->value, row_bytes, &size);
+    const char *why = NULL;
+    if (converts)
+        why = graph_pack(
+            L, use->graph != NULL ? use->graph : &(struct graph){.mount = vm->rows_of, .kind = GRAPH_COPY}, at,
+            &vm->value, row_bytes, &size);
+    else if (lua_istable(L, at) && map_has_rule(vm, use->map, RULE_REPEATED_TABLES_KEPT) &&
+             vm->rows_of->names_ref != LUA_NOREF)
+        why = pack_keeping_repeats(L, vm, at, row_bytes, &size, &converts);
+    else
+        why = value_pack_quickly(L, vm, at, &vm->value, row_bytes, &size);
     vm->frame.keeps_metatables = false;
     if (why != NULL && use->member != NULL)
         vm->map_hooks->refuse_value(L, use->member, buffer_slice(&vm->key), why);
@@ -125,6 +147,16 @@ bool map_remove(lua_State *L, const struct use *use, struct slice key)
     return there;
 }
 
+/* Raises about the row with the key in the vm's scratch. */
+[[gnu::cold, gnu::noinline]] static void refuse_to_drop_expiry(lua_State *L, const struct use *use)
+{
+    struct buffer *text = &use->vm->value;
+    buffer_clear(text);
+    row_text_key(text, row_key(buffer_slice(&use->vm->key)));
+    lua_pushlstring(L, (const char *)text->data, text->size);
+    map_refuse(L, use, "row %s has an expiry; " EXPIRY_ADVICE, lua_tostring(L, -1));
+}
+
 __attribute__((flatten)) bool map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms,
                                             bool in_place)
 {
@@ -133,17 +165,13 @@ __attribute__((flatten)) bool map_put_value(lua_State *L, const struct use *use,
     struct slice old;
     const bool limited = use->map->name[0] != INTERNAL_MARK; /* open tasks and flows must be able to end */
     map_pack_value(L, use, at, deadline_ms, limited ? vm->limits.row_bytes : ROW_BYTES_MAX);
-    if (vm->test_hooks != NULL && use->member == NULL && limited)
-        vm->test_hooks->note_copied(L, vm->rows_of, at);
     const bool keeps_written = use->change == CHANGE_EDITS && vm->open_count > 0;
     if (keeps_written)
         lua_pushvalue(L, at); /* row_check may replace it */
     const bool is_free_copy = use->map->row != NULL && row_check(L, use, at);
     vm_charge_more(L, vm, MAP_CHARGE_WRITE);
-    if (vm->test_hooks != NULL) {
-        vm->test_hooks->note_row(L, use->map, key, at);
+    if (vm->test_hooks != NULL)
         vm->test_hooks->note_write(vm, key);
-    }
     tree_mark mark = tree_savepoint(vm->tree);
     uint64_t before = tree_user_bytes(vm->tree);
     bool had = tree_replace(vm->tree, key, buffer_slice(&vm->value), &old);
@@ -159,8 +187,12 @@ __attribute__((flatten)) bool map_put_value(lua_State *L, const struct use *use,
         state_limit_check(L, vm, STATE_ROWS);
     const uint64_t old_ms = had ? deadline_of(old) : DEADLINE_NEVER;
     const bool keeps_deadline = in_place && old_ms == deadline_ms;
-    if (!keeps_deadline && old_ms != DEADLINE_NEVER)
+    if (!keeps_deadline && old_ms != DEADLINE_NEVER) {
+        if (!in_place && deadline_ms == DEADLINE_NEVER && old_ms > vm->entry.now_ms &&
+            map_has_rule(vm, use->map, RULE_EXPIRY_STATED))
+            refuse_to_drop_expiry(L, use); /* the error undoes the write, so a put needs no lookup before it */
         deadline_forget_row(vm->tree, key, old, vm->entry.now_ms);
+    }
     if (!keeps_deadline && deadline_ms != DEADLINE_NEVER)
         deadline_arm_row(vm->tree, key, deadline_ms);
     if (vm->open_count > 0 && use->member == NULL)
@@ -170,14 +202,30 @@ __attribute__((flatten)) bool map_put_value(lua_State *L, const struct use *use,
     return is_free_copy;
 }
 
+/* Returns the deadline that 'no_expiry' or 'keep_expiry' at 4 asks for. The key is in the vm's scratch. */
+static uint64_t deadline_of_word(lua_State *L, const struct use *use)
+{
+    const struct slice word = stack_bytes(stack_value(L, 4));
+    struct slice value;
+    uint64_t deadline_ms = 0;
+    if (slice_equal(word, slice_text("no_expiry")))
+        return DEADLINE_NEVER;
+    if (!slice_equal(word, slice_text("keep_expiry")))
+        map_refuse(L, use, "this string is no expiry; " EXPIRY_ADVICE);
+    map_charge(L, use->vm, 0);
+    return rows_get(&use->vm->rows, buffer_slice(&use->vm->key), &value, &deadline_ms) ? deadline_ms
+                                                                                       : DEADLINE_NEVER;
+}
+
 int map_put(lua_State *L)
 {
     struct use use = map_use(L, "put", WRITES, 3);
     if (lua_isnoneornil(L, 3))
         map_refuse(L, &use, "the value must not be nil; del removes a row");
-    uint64_t deadline_ms = map_read_deadline(L, &use, 4);
+    const bool has_word = lua_type(L, 4) == LUA_TSTRING && vm_code_has_rule(use.vm, RULE_EXPIRY_STATED);
+    const uint64_t deadline_ms = has_word ? DEADLINE_NEVER : map_read_deadline(L, &use, 4);
     map_key(L, &use, "the key", 2);
-    map_put_value(L, &use, 3, deadline_ms, false);
+    map_put_value(L, &use, 3, has_word ? deadline_of_word(L, &use) : deadline_ms, has_word);
     return 0;
 }
 

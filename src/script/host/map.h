@@ -55,6 +55,8 @@ struct map_hooks {
     void (*before_update)(lua_State *L, struct slice key); /* the copy for its function is at the top */
     void (*after_put)(lua_State *L, enum map_change change, int written); /* the key is in the vm's scratch */
     void (*after_remove)(struct vm *vm, struct slice key);                /* raises nothing */
+    /* A loop is about to return this row. If ctx.state has changed it, stores it, renews the borrowed `key`, and returns true. */
+    bool (*before_visit)(lua_State *L, struct slice *key);
     void (*end_filter)(lua_State *L, bool returned); /* false: an error may have ended the last one */
     void (*refuse_value)(lua_State *L, const struct state_member *member, struct slice key, const char *why);
 };
@@ -70,6 +72,12 @@ static inline bool map_is_plainly_allowed(const struct vm *vm, const struct map 
 {
     return vm->frame.depth > 0 && vm->frame.mount != NULL && vm->frame.mount->number == map->mount &&
            vm->entry.client == 0 && !(writes && vm->frame.scopes != 0);
+}
+
+/* Whether the running code has a rule of its deploy for this map. Only the host's Lua uses the maps of tasks and flows. */
+static inline bool map_has_rule(const struct vm *vm, const struct map *map, enum runtime_rule rule)
+{
+    return vm_code_has_rule(vm, rule) && map->name[0] != INTERNAL_MARK;
 }
 
 /* Begins a method: the map at 1, `method` for errors; raises if it may not run now, or has too many arguments. */
@@ -129,8 +137,9 @@ int map_push_expires(lua_State *L, const struct vm *vm, uint64_t deadline_ms);
 /* Encodes the value at `at` into the vm's scratch, with its deadline (DEADLINE_NEVER: none); at most row_bytes. */
 void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, uint64_t row_bytes);
 
-/* Puts the value at `at` under the key in the vm's scratch `key`, to be there until `deadline_ms`; `in_place`: if the
- * deadline is the same, its row stays as it is. Returns whether row_check has replaced the value free of charge. */
+/* Puts the value at `at` under the key in the vm's scratch `key`, to be there until `deadline_ms`; `in_place`: the caller has
+ * considered the row's deadline, and if that is the same, its row stays as it is. Otherwise RULE_EXPIRY_STATED refuses to drop one.
+ * Returns whether row_check has replaced the value free of charge. */
 bool map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, bool in_place);
 
 /* Removes one row, and charges for its indexes. Returns whether the service could see it. */
@@ -163,6 +172,10 @@ void map_default_to_all(lua_State *L, int at);
 
 /* Whether the rules of edition 2 apply. They do not to the maps of tasks and flows, which only the host's Lua uses. */
 bool map_is_strict(const struct use *use);
+
+/* Under RULE_BOUNDS_OF_ONE_TYPE, raises if an element of the bounds at `lower` and `lower + 1` differs in type from the other bound's, or
+ * from the field of the index. Each is a valid key, or open. `index` may be NULL. */
+void map_check_bounds(lua_State *L, const struct use *use, const struct vm_index *index, int lower);
 
 /* In edition 2, these raise if the value at `at` is nil, or is a selector that a nil may have widened. `is_prefix`: text would
  * select the keys that begin with it. */

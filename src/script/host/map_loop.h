@@ -1,6 +1,7 @@
 /* script/host/map_loop.h - a loop over the rows of a map: map:pairs, range and by give one, map:page runs one.
  *
- * It reads through a cursor, which sees the rows as they were when it was opened. Private to script/.
+ * It reads through a cursor, which sees the keys as they were when it was opened, so it never visits a row that was added since. Under
+ * RULE_LOOPS_SEE_WRITES, and always in an index, it returns the current value of each, and skips deleted rows. Private to script/.
  */
 #ifndef SCRIPT_HOST_MAP_LOOP_H
 #define SCRIPT_HOST_MAP_LOOP_H

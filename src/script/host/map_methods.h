@@ -16,8 +16,8 @@
 #define MAP_METHODS(X) \
     X(get, FUNCTION, 1, CTX_SERVICE, "fun(key: tidelock.key): ROW?", "key", "Returns a copy of the row, or nil.") \
     X(has, FUNCTION, 1, CTX_SERVICE, "fun(key: tidelock.key): boolean", "key", "Returns whether the row exists.") \
-    X(put, FUNCTION, 1, CTX_COMMAND, "fun(key: tidelock.key, value: ROW, expiry?: tidelock.expiry)", "key value put_options", \
-      "Stores the row. It expires only if `expiry` is given: { ttl = ms } or { expires = time }.") \
+    X(put, FUNCTION, 1, CTX_COMMAND, "fun(key: tidelock.key, value: ROW, expiry?: tidelock.put_expiry)", "key value put_expiry", \
+      "Stores the row. If it has an expiry, `expiry` is required: 'keep_expiry', 'no_expiry', { ttl = ms } or { expires = time }.") \
     X(del, FUNCTION, 1, CTX_COMMAND, "fun(key: tidelock.key): boolean", "key", "Deletes the row, and returns whether it existed.") \
     X(take, FUNCTION, 1, CTX_COMMAND, "fun(key: tidelock.key): ROW?", "key", "Deletes the row, and returns it, or nil.") \
     X(add, FUNCTION, 1, CTX_COMMAND, "fun(key: tidelock.key, n: number, field?: string|tidelock.expiry, expiry?: tidelock.expiry): number", \

@@ -1,10 +1,11 @@
-/* script/host/map_selector.c - ctx.all, and the rule of edition 2 for selectors: nothing that is absent widens one.
+/* script/host/map_selector.c - ctx.all, and the rules for selectors: neither something absent nor a wrong type widens one.
  *
  * Lua cannot tell a missing field or last element from a nil, so edition 2 wants each open end written as ctx.all. The checks
  * only raise, and charge nothing (script/module/edition.h). See script/host/map.h.
  */
 #include "script/host/ctx.h"
 #include "script/host/index.h"
+#include "script/module/row_schema.h"
 #include "state/key.h"
 
 /* ctx.all is a light userdata: no service can make, change or store one. Sorting a table's keys reads its identity. */
@@ -77,4 +78,57 @@ void map_check_selector(lua_State *L, const struct use *use, const struct vm_ind
         map_refuse(L, use,
                    "a bare string is ambiguous; write { key, ctx.all } for this key and those below it, or "
                    "{ prefix = text } for all keys that begin with the text");
+}
+
+/* Returns the type of the n-th element of the bound at `at`, or LUA_TNIL if it has none. */
+static int type_of_element(lua_State *L, int at, int n)
+{
+    if (!lua_istable(L, at))
+        return n == 1 && !map_is_all(L, at) ? lua_type(L, at) : LUA_TNIL;
+    lua_rawgeti(L, at, n);
+    const int type = lua_type(L, -1);
+    lua_pop(L, 1);
+    return type;
+}
+
+/* Returns the type that the schema gives the n-th field of the index, or LUA_TNIL. In migrate, rows may have an earlier schema. */
+static int type_of_field(const struct use *use, const struct vm_index *index, int n)
+{
+    if (index == NULL || n > (int)index->declared.fields_count || index->declared.parts[n - 1] != 0 ||
+        use->map->row == NULL || frame_is_in(&use->vm->frame, IN_MIGRATE))
+        return LUA_TNIL;
+    switch (row_schema_base(use->map->row, index->declared.fields[n - 1])) {
+    case TYPE_TEXT:
+        return LUA_TSTRING;
+    case TYPE_BOOL:
+        return LUA_TBOOLEAN;
+    case TYPE_INT:
+    case TYPE_NUMBER:
+    case TYPE_MS:
+        return LUA_TNUMBER;
+    default:
+        return LUA_TNIL;
+    }
+}
+
+__attribute__((flatten)) void map_check_bounds(lua_State *L, const struct use *use, const struct vm_index *index,
+                                               int lower)
+{
+    static const char advice[] = "declare the type of the argument, as in 'n:int', or convert the bound";
+    if (!map_has_rule(use->vm, use->map, RULE_BOUNDS_OF_ONE_TYPE))
+        return;
+    const int elements_max = lua_istable(L, lower) || lua_istable(L, lower + 1) ? KEY_ELEMENTS_MAX : 1;
+    for (int n = 1; n <= elements_max; n++) {
+        const int low = type_of_element(L, lower, n), high = type_of_element(L, lower + 1, n);
+        const int given = low != LUA_TNIL ? low : high;
+        if (given == LUA_TNIL)
+            return;
+        if (high != LUA_TNIL && high != given)
+            map_refuse(L, use, "the lower bound has a %s where the upper bound has a %s; %s", lua_typename(L, low),
+                       lua_typename(L, high), advice);
+        const int declared = type_of_field(use, index, n);
+        if (declared != LUA_TNIL && declared != given)
+            map_refuse(L, use, "a bound has a %s where the field %s is a %s; %s", lua_typename(L, given),
+                       index->declared.fields[n - 1], lua_typename(L, declared), advice);
+    }
 }

@@ -13,8 +13,9 @@
 bool row_check(lua_State *L, const struct use *use, int at);
 
 /* Like row_check, for a row that upgrade_row has made. The row is at the top of the stack, above a text that is its
- * key. A fault is not the caller's, so it raises SCRIPT_ERROR [-0, +0]. */
-void row_check_upgraded(lua_State *L, const struct vm_map *map);
+ * key. A fault is not the caller's, so it raises SCRIPT_ERROR. `was_converted`: the stored row may hold an infinity, which must stay
+ * readable [-0, +0]. */
+void row_check_upgraded(lua_State *L, const struct vm_map *map, bool was_converted);
 
 /* Like args_push, for a call to `receiver`: a null field of an argument is absent if one of the receiver's schemas
  * declares an optional field of that name. Many JSON encoders send a missing field as null. */

@@ -82,7 +82,7 @@ static size_t push_fault(lua_State *L, const struct vm_map *map, struct slice ro
     bool fits = false;
     if (graph_is_converted(row)) {
         graph_push_row(L, vm->rows_of, buffer_slice(&vm->value));
-        fits = converted_fits_revived(L, map->row, &fault);
+        fits = converted_fits_revived(L, map->row, false, &fault);
         lua_pop(L, 1);
     }
     if (graph_is_converted(row) ? fits : row_schema_fits(map->row, &vm->value, 0, &fault, &mended, &steps))

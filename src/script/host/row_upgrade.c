@@ -109,6 +109,7 @@ void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct s
         return;
     }
     const char *const map = map_name(vm, key, declared);
+    const bool was_converted = graph_is_converted(value);
     luaL_checkstack(L, 12, "too deep");
     lua_pushlstring(L, (const char *)key.data, key.size); /* it may be in the scratch, which upgrade_row may use */
     lua_rawgeti(L, LUA_REGISTRYINDEX, mount->hooks[HOOK_upgrade_row]);
@@ -124,6 +125,6 @@ void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct s
     if (mount->pristine != NULL && pristine_has_tables(mount->pristine))
         module_copy_tables(L, mount);
     if (declared != NULL && declared->row != NULL)
-        row_check_upgraded(L, declared);
+        row_check_upgraded(L, declared, was_converted);
     lua_remove(L, -2);
 }

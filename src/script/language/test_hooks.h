@@ -49,15 +49,6 @@ struct test_hooks {
     /* The value at `at` has been encoded for a timer, a task or a flow, which gets a plain copy [-0, +0]. */
     void (*note_payload)(struct lua_State *L, int at);
 
-    /* The value at the top has been read from converted data (script/host/graph.h) [-0, +0]. */
-    void (*note_revived)(struct lua_State *L, const struct vm_mount *mount);
-
-    /* ctx.db or ctx.copy has encoded the value at `at`. `mount` may be NULL [-0, +0]. */
-    void (*note_copied)(struct lua_State *L, const struct vm_mount *mount, int at);
-
-    /* The value at `at` is about to be stored, and fits the map's schema, if there is one [-0, +0]. */
-    void (*note_row)(struct lua_State *L, const struct map *map, struct slice key, int at);
-
     /* The function at `function` was given the row's copy by `update`, and gave nothing back, not even nil: the row is
      * removed. */
     void (*note_nothing)(struct lua_State *L, int function, struct slice key, const char *map);

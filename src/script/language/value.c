@@ -16,12 +16,14 @@
 #include "script/language/runtime.h"
 #include "script/language/slots.h"
 #include "script/language/lua_state.h"
+#include "script/language/table_map.h"
 #include "script/language/value_simple.h"
 #include "wire/pack.h"
 
 enum {
     PATH_BYTES = 160,
     MAP_KEYS_INLINE = 16,
+    TABLES_INLINE = 16,
     BYTES_A_UNIT = 16,
     KEY_NS = 30,                       /* to examine a key of a table */
     ITEMS_PUSHED = 2,                  /* for a unit */
@@ -43,7 +45,12 @@ struct packer {
     uint64_t keys;      /* that were examined, whether or not they were packed */
     uint64_t items_max; /* then it is too large */
     bool stopped;
-    bool passed_mark; /* of `next` */
+    bool passed_mark;              /* of `next` */
+    struct value_options *options; /* may be NULL */
+    /* For finds_repeats, the tables that were met. Most values have so few that they need no allocation. */
+    uint32_t met_count;
+    uint64_t met[TABLES_INLINE];
+    struct table_map more_met;
     char path[PATH_BYTES];
     char why[96];
 };
@@ -260,6 +267,27 @@ static bool pack_table(struct packer *packer, int at, int depth)
     return pack_list(packer, at, depth, count);
 }
 
+/* Notes a table, and returns whether it was met before. */
+static inline bool was_met(struct packer *packer, uint64_t table)
+{
+    for (uint32_t i = 0; i < packer->met_count; i++)
+        if (packer->met[i] == table)
+            return true;
+    if (packer->met_count == TABLES_INLINE)
+        return table_map_swap(&packer->more_met, table, 1) != 0;
+    packer->met[packer->met_count++] = table;
+    return false;
+}
+
+static bool pack_infinite(struct packer *packer)
+{
+    static const uint8_t infinity[9] = {0xCB, 0x7F, 0xF0};
+    if (packer->options == NULL || !packer->options->allows_infinite)
+        return refuse(packer, "NaN and infinities are no values");
+    buffer_append(packer->out, infinity, sizeof infinity);
+    return keep(packer);
+}
+
 static bool pack_any(struct packer *packer, int at, int depth)
 {
     lua_State *L = packer->L;
@@ -281,7 +309,7 @@ static bool pack_any(struct packer *packer, int at, int depth)
     case LUA_TNUMBER:
         number = lua_tonumber(L, at);
         if (!isfinite(number))
-            return refuse(packer, "NaN and infinities are no values");
+            return pack_infinite(packer);
         pack_number(packer->out, number);
         return keep(packer);
     case LUA_TSTRING:
@@ -290,6 +318,10 @@ static bool pack_any(struct packer *packer, int at, int depth)
     case LUA_TTABLE:
         if (!lua_checkstack(L, 8))
             return refuse(packer, "nested too deep");
+        if (packer->options != NULL && packer->options->finds_repeats && was_met(packer, stack_value(L, at))) {
+            packer->options->has_repeats = true;
+            return true;
+        }
         packer->items += TABLE_ITEMS - 1;
         return pack_table(packer, at, depth);
     default:
@@ -303,7 +335,7 @@ static bool pack_any(struct packer *packer, int at, int depth)
 }
 
 static const char *pack_bounded(lua_State *L, int at, struct buffer *out, size_t most, uint64_t *items,
-                                uint64_t *keys, size_t *size, bool *passed_mark)
+                                uint64_t *keys, size_t *size, bool *passed_mark, struct value_options *options)
 {
     struct packer packer;
     packer.L = L;
@@ -317,10 +349,15 @@ static const char *pack_bounded(lua_State *L, int at, struct buffer *out, size_t
     packer.items_max = *items;
     packer.stopped = false;
     packer.passed_mark = false;
+    packer.options = options;
+    packer.met_count = 0;
+    packer.more_met = (struct table_map){0};
     packer.path[0] = packer.why[0] = 0; /* its room need not be cleared */
     if (at < 0)
         at = lua_gettop(L) + 1 + at;
     bool good = pack_any(&packer, at, 0) || packer.stopped;
+    if (packer.more_met.count > 0)
+        table_map_clear(&packer.more_met);
     *items = packer.items + packer.sorting;
     *keys = packer.keys;
     *passed_mark = packer.passed_mark;
@@ -331,7 +368,7 @@ static const char *pack_bounded(lua_State *L, int at, struct buffer *out, size_t
 }
 
 const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffer *out, size_t most, size_t *size,
-                               uint64_t *unpaid)
+                               struct value_options *options)
 {
     const bool charged = value_is_charged(vm);
     const int64_t left = vm->running ? vm->budget.left : INT64_MAX;
@@ -340,13 +377,13 @@ const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffe
     uint64_t keys = 0;
     const size_t start = out->size;
     bool passed_mark = false;
-    const char *why = pack_bounded(L, at, out, most, &items, &keys, size, &passed_mark);
+    const char *why = pack_bounded(L, at, out, most, &items, &keys, size, &passed_mark, options);
     vm->work.steps += items;
     if (!charged)
         return why;
     uint64_t units = items + items / 4;
-    if (why != NULL && unpaid != NULL && passed_mark && vm->frame.keeps_metatables) {
-        *unpaid = units;
+    if (why != NULL && options != NULL && options->unpaid != NULL && passed_mark && vm->frame.keeps_metatables) {
+        *options->unpaid = units;
         units = 0;
     }
     budget_charge_more(L, units + (*size > most ? most / BYTES_A_UNIT : 0));
@@ -367,7 +404,7 @@ const char *value_pack_free(lua_State *L, int at, struct buffer *out, size_t mos
     uint64_t items = UINT64_MAX;
     uint64_t keys = 0;
     bool passed_mark = false;
-    return pack_bounded(L, at, out, most, &items, &keys, size, &passed_mark);
+    return pack_bounded(L, at, out, most, &items, &keys, size, &passed_mark, NULL);
 }
 
 const char *value_pack(lua_State *L, int at, struct buffer *out)

@@ -48,10 +48,18 @@ static inline bool value_is_charged(const struct vm *vm)
     return vm->runtime >= 2;
 }
 
-/* The part of value_pack_within for all other values. If `unpaid` is not NULL, and the value is refused after a mark of `next` at which
- * runtime 6 stopped, it receives the units for the items, which are then not charged. */
+struct value_options {
+    /* If this is not NULL, and the value is refused after a mark of `next` at which runtime 6 stopped, it receives the units for the
+     * items, which are then not charged. */
+    uint64_t *unpaid;
+    bool finds_repeats;   /* a table that occurs again is left out, and sets: */
+    bool has_repeats;     /* the bytes are incomplete, so the caller must discard them */
+    bool allows_infinite; /* for a schema to refuse: NaN and infinities are all packed as one infinity */
+};
+
+/* The part of value_pack_within for all other values. `options` may be NULL. */
 const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffer *out, size_t most, size_t *size,
-                               uint64_t *unpaid);
+                               struct value_options *options);
 
 /* Works like value_pack_within. */
 __attribute__((always_inline)) static inline const char *

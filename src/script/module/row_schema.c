@@ -385,6 +385,9 @@ static bool fits_one(struct checking *checking, const struct type *type, const s
         return pass(checking);
     if (pack_read(&checking->reader, &item) != STATUS_OK)
         return refuse(checking, "is no value");
+    if (item.type == PACK_FLOAT && !isfinite(item.number)) /* only the view of a converted row has these */
+        return refuse(checking,
+                      "must not be infinite or NaN; check for a division by zero, or store a finite limit");
     switch (type_base(type)) {
     case TYPE_TEXT:
         if (item.type != PACK_STR && item.type != PACK_BIN)
@@ -653,6 +656,13 @@ bool row_schema_declares(const struct row_schema *schema, const char *field)
     char why[ROW_SAYS_BYTES];
     const struct type *const type = find_type(schema, field, why);
     return type != NULL && type != &undeclared;
+}
+
+enum type_kind row_schema_base(const struct row_schema *schema, const char *field)
+{
+    char why[ROW_SAYS_BYTES];
+    const struct type *const type = find_type(schema, field, why);
+    return type != NULL ? type_base(type) : TYPE_ANY;
 }
 
 static bool has_optional(const struct row_fields *fields, struct slice name, uint64_t *steps)

@@ -77,7 +77,7 @@ static void check_converted(lua_State *L, void *context)
 {
     struct stored_row *row = context;
     graph_push_row(L, row->mount, row->value);
-    row->fits = converted_fits_revived(L, row->map->row, &row->fault);
+    row->fits = converted_fits_revived(L, row->map->row, false, &row->fault);
 }
 
 enum vm_outcome vm_check_row(struct vm *vm, struct slice key, struct slice stored, struct buffer *result)

@@ -1,4 +1,4 @@
-/* tools/test/value_notes.h - notes about values that a service stores or copies. For instrument.c.
+/* tools/test/value_notes.h - notes about values that a service passes on. For instrument.c.
  *
  * They fail nothing. Each kind has its own slot, so that none hides another kind, or a warning of row_copies.c.
  */
@@ -16,9 +16,6 @@ const char *value_notes_take(struct vm *vm);
 /* Hooks of script/language/test_hooks.h. They do nothing before value_notes_open. */
 void value_notes_end(struct vm *vm, bool refused);
 void value_notes_payload(struct lua_State *L, int at);
-void value_notes_revived(struct lua_State *L, const struct vm_mount *mount);
-void value_notes_copied(struct lua_State *L, const struct vm_mount *mount, int at);
-void value_notes_row(struct lua_State *L, const struct map *map, struct slice key, int at);
 void value_notes_dropped(struct lua_State *L, const char *text);
 
 #endif
