@@ -10,6 +10,7 @@
 local cluster, tasks, setting = require 'tidelock.cluster', require 'tools.cluster.tasks', require 'tools.cluster.script_options'
 local native, outcome = require 'tools.native.incident', require 'tools.incident.outcome'
 local wire, deploy = require 'tidelock.wire', require 'internal.deploy'
+local bundle_of, hash_of = require 'tidelock.node'.bundle, require 'tidelock.node'.hash
 local is_end_user = require 'tools.native.machine'.is_end_user
 
 local incident = {}
@@ -301,8 +302,9 @@ function player:deploy(how)
   local node, bundle = pick(self, how.node), how.bundle
   if how.code then
     local path = how.code:sub(1, 1) == '/' and how.code or self.directory .. '/' .. how.code
-    local built = must(deploy.build((how.mount ~= '' and how.mount .. '=' or '') .. path, how.kind, true))
-    bundle, self.hashes[how.hash or ''] = built.bundle, how.hash and built.hash
+    local accepted, why, refused = bundle_of(how.mount, path, how.kind)
+    bundle = must(accepted or self.runtime and refused, why) -- an older runtime may accept what the newest refuses
+    self.hashes[how.hash or ''] = how.hash and hash_of(bundle)
   end
   local facts = { kind = how.kind or 'machine', mount = how.mount, expect = self.hashes[how.expect] or how.expect, budget = how.budget,
     any_version = how.any_version, abort = how.abort }
@@ -340,6 +342,7 @@ end
 ---@param word string 'MOUNT=FILE', as for tidelock deploy
 function player:code(word)
   if self.zero then error('code: call it before the first r:at', 2) end
+  if self.runtime then error('code: new code needs the newest runtime; remove the option runtime from this script', 2) end
   local built = must(deploy.build(word, 'machine', true))
   local before = self.cluster:leader():status().service.mounts[built.mount]
   local done, err = self.cluster:deploy(word, { any_version = true })
@@ -386,6 +389,7 @@ end
 ---@field index integer the last entry of the state there
 ---@field began integer cluster time, in ms since the Unix epoch
 ---@field paced? boolean the state is within a migration
+---@field runtime? integer the nodes stay at this older runtime, so that recorded deploys get the rules that they had
 
 local function check(options)
   local function wrong(text) error('incident: ' .. text, 3) end
@@ -404,7 +408,7 @@ end
 function incident.open(options)
   check(options)
   local self = setmetatable({ ids = options.nodes, nodes = {}, election = options.election, late = 0, open = {}, calls = {}, deploys = {},
-    sessions = {}, opening = {}, hashes = {} }, player)
+    sessions = {}, opening = {}, hashes = {}, runtime = options.runtime }, player)
   self.directory = options.files:sub(1, 1) == '/' and options.files or ((setting.file or ''):match '^.*/' or './') .. options.files
   local unled_ms = options.leader and 0 or options.election + options.heartbeat -- until no node counts on the one that formed the cluster
   self.cluster = cluster.open_prepared { nodes = #options.nodes, may_fail = true, -- the recorded cluster's policy may have failed
@@ -412,6 +416,7 @@ function incident.open(options)
     prepare = function(w)
       must(native.load_state(w, self.directory, options.index))
       for id = 1, #options.nodes do w:skew(id, options.began - FORM_MS - unled_ms - SIM_START_MS) end
+      if options.runtime then native.hold_runtime(w, options.runtime) end
     end }
   self.world = self.cluster.back.world
   for place, id in ipairs(options.nodes) do self.nodes[id] = self.cluster:node(place) end

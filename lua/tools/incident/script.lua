@@ -143,8 +143,8 @@ function script.write(told, path, directory)
   out[#out + 1] = "local r = require 'tidelock.incident'.open {"
   out[#out + 1] = ('  nodes = %s, leader = %s, election = %d, heartbeat = %d,'):format(literal(told.ids), literal(told.leader), told.election,
     told.heartbeat)
-  out[#out + 1] = ('  files = %s, index = %.0f, began = %.0f,%s\n}'):format(escape.lua(directory:match '[^/]*$'), told.index, told.began,
-    told.paced and ' paced = true,' or '')
+  out[#out + 1] = ('  files = %s, index = %.0f, began = %.0f,%s%s\n}'):format(escape.lua(directory:match '[^/]*$'), told.index, told.began,
+    told.paced and ' paced = true,' or '', told.runtime and (' runtime = %d,'):format(told.runtime) or '')
   out[#out + 1] = "-- To begin with other code: r:code('MOUNT=FILE')\n"
   add_steps(out, told.steps)
   out[#out + 1] = ('\nreturn r:at(%d):compare {\n  leaders = %s,'):format(told.lasts, literal(told.outcome.leaders))

@@ -303,7 +303,7 @@ function story.make(given)
 
   local m = must(given.source:machine_at(told.index))
   must(native.save_state(m, given.directory))
-  told.paced = m:status().migrating ~= nil
+  told.paced, told.runtime = m:status().migrating ~= nil, native.older_runtime(m)
   local logged = requests.of_log(m, entries, left_out)
   told.outcome = { leaders = {}, code = outcome.code(select(2, wire.unpack(m:info()))), rows = native.rows(m) }
   m:close()

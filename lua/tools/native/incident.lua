@@ -107,6 +107,20 @@ function incident.log(w) return native.text(C.replica_world_log(w.w)) end
 
 function incident.delay_timeouts(w, id, ms) C.replica_world_delay_timeouts(w.w, w.numbers[id], ms) end
 function incident.time_out(w, id, lost) C.replica_world_time_out(w.w, w.numbers[id], lost) end
+
+--- Keeps all nodes at a runtime from their next start on.
+function incident.hold_runtime(w, runtime)
+  local held = whole('runtime', runtime, C.RUNTIME_OLDEST_LIVE, C.RUNTIME_NEWEST)
+  for _, node in ipairs(w.numbers) do C.replica_world_hold_runtime(w.w, node, held) end
+end
+
+--- Returns the runtime at which simulated nodes must be held to continue a machine's state; nil: the newest.
+function incident.older_runtime(m)
+  local status = ffi.new 'struct machine_status'
+  C.machine_get_status(m.m, status)
+  return status.runtime < C.RUNTIME_NEWEST and math.max(tonumber(status.runtime), C.RUNTIME_OLDEST_LIVE) or nil
+end
+
 function incident.step_down(w, id) C.replica_world_step_down(w.w, w.numbers[id]) end
 function incident.stall(w, from, to, on) C.replica_world_stall(w.w, w.numbers[from], w.numbers[to], on) end
 function incident.hang(w, id, ms) C.replica_world_hang(w.w, w.numbers[id], whole('hang', ms, 0, 1e9)) end

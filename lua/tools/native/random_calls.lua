@@ -55,9 +55,10 @@ end
 ---@param examples? tools.example[]
 ---@param others? string[] bundles of the services that a workload may name, too
 ---@param call_all? boolean clients call those like the first
-function random_calls.service(bundle, examples, others, call_all)
+---@param runtime? integer under which the code was deployed; the default is the newest
+function random_calls.service(bundle, examples, others, call_all, runtime)
   local why = native.buffer()
-  local service = C.service_new(native.slice(bundle), C.RUNTIME_NEWEST, why)
+  local service = C.service_new(native.slice(bundle), runtime or C.RUNTIME_NEWEST, why)
   if service == nil then return nil, native.text(why) end
   ffi.gc(service, C.service_free)
   add_words(service, bundle)
@@ -90,8 +91,9 @@ function random_calls.ticket(slice) return slice.size > 0 and select(2, wire.unp
 ---@param bundle string
 ---@param prng ffi.cdata* of random_calls.chance
 ---@param examples? tools.example[]
-function random_calls.new(bundle, prng, examples)
-  local service, why = random_calls.service(bundle, examples)
+---@param runtime? integer as for random_calls.service
+function random_calls.new(bundle, prng, examples, runtime)
+  local service, why = random_calls.service(bundle, examples, nil, nil, runtime)
   if not service then return nil, why end
   return setmetatable({ service = service, bundle = bundle, clients = C.service_workload(service), prng = prng }, methods)
 end

@@ -26,10 +26,10 @@ function clients.new(cluster, keys)
 end
 
 --- From now on the clients call this version. A module that lists no commands and has no workload gets no calls.
----@param version { bundle: string, shape: table }
+---@param version { bundle: string, shape: table, runtime?: integer }
 ---@param judged boolean
 function clients:use(version, judged)
-  local calls = random_calls.new(version.bundle, self.cluster.prng)
+  local calls = random_calls.new(version.bundle, self.cluster.prng, nil, version.runtime)
   self.version = calls and { calls = calls, judged = judged, made_up = not version.shape.workload }
 end
 

@@ -139,12 +139,13 @@ end
 -- Makes and runs `count` steps from a seed on a new host. Returns the list, for other hosts. A command that only ever takes its whole budget
 -- is given up after SPINS_MAX calls. `how` has these fields, or none. most: instructions after which the run ends. spins: a table that runs
 -- share, so that the calls of all count. examples: a list of tools.example. pauses: the ms that may pass between steps.
+-- runtime: an older one, for stored code.
 function made_up.steps(bundles, seed, count, how)
   how = how or {}
   local spins = how.spins or {}
   local draw, prng = clients.chance(seed)
   local makers, session = makers_of(bundles, prng, how.examples), {}
-  local h = test.host_of(bundles, { seed = seed, recording = true })
+  local h = test.host_of(bundles, { seed = seed, recording = true, runtime = how.runtime })
   local began = h.clock
   for _ = 1, count do
     if draw(4) == 1 then pass_time(draw, h, how.pauses) end

@@ -165,7 +165,7 @@ enum vm_outcome waiting_begin(struct machine *machine, const struct entry *entry
     waiting->from_version = from_version;
     waiting->steps = 0;
     save(machine);
-    deployed_runtime_put_waiting(machine);
+    deployed_runtime_put_waiting(machine, deploy->runtime);
     fitting_begin(machine, deploy->strict);
     migration_del(machine, "failed");
     journal_begin(machine, entry->index);

@@ -73,7 +73,7 @@ static enum fate push_metatable(lua_State *L, const struct packing *packing, int
     const bool has_index = !lua_isnil(L, -1), is_class = lua_rawequal(L, -1, -2);
     lua_pop(L, 1);
     if (!has_index)
-        return is_strict(graph) ? IS_REFUSED : IS_PLAIN;
+        return is_strict(graph) || edition_is_imposed(L) ? IS_REFUSED : IS_PLAIN;
     if (is_of_call(L, -1) || (graph->kind == GRAPH_INITIAL && !is_class)) /* as in { __index = Class } */
         return IS_DATA;
     return graph->kind == GRAPH_COPY && value_class_of(L, -1) == VALUE_CLASS ? IS_PLAIN : IS_REFUSED;

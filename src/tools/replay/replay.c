@@ -2,6 +2,7 @@
  * machine/machine.h. */
 #include "machine/code/deploy_private.h"
 #include "machine/apply/sweep.h"
+#include "script/language/runtime.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -41,8 +42,10 @@ static enum vm_outcome end_migration(struct machine *machine, const struct entry
 bool machine_put_code(struct machine *machine, struct slice bundle, struct buffer *answer)
 {
     const struct entry entry = {.index = machine->applied, .term = machine->term};
-    struct deploy deploy = {
-        .kind = BUNDLE_MACHINE, .any_version = true, .bundle = bundle, .runtime = machine->limits.runtime};
+    /* A cluster moves to the newest runtime before it accepts new code, so the trial uses the rules that the code would get then. */
+    const uint64_t runtime =
+        machine->limits.runtime >= RUNTIME_OLDEST_LIVE ? RUNTIME_NEWEST : machine->limits.runtime;
+    struct deploy deploy = {.kind = BUNDLE_MACHINE, .any_version = true, .bundle = bundle, .runtime = runtime};
     if (bundle_mount(bundle, &deploy.mount) != STATUS_OK || deploy.mount.size == 0) {
         error_pack(answer, ERROR_BAD_REQUEST, "not a bundle of a service");
         return false;

@@ -129,7 +129,7 @@ struct service *service_new(struct slice bundle, uint64_t runtime, struct buffer
     service->runtime = runtime;
     service->tree = tree_new();
     service->vm = vm_new(service->tree, SWARM_LUA_BYTES_MAX);
-    bool good = vm_mount_scratch(service->vm, bundle, why) == STATUS_OK;
+    bool good = vm_mount_scratch_stored(service->vm, bundle, why) == STATUS_OK;
     if (good) {
         CHECK(bundle_mount(bundle, &mount) == STATUS_OK);
         snprintf(service->mount, sizeof service->mount, "%.*s", (int)mount.size, (const char *)mount.data);
@@ -156,7 +156,7 @@ bool service_add_other(struct service *service, struct slice bundle, bool is_tar
     const bool is_needed = is_target || service->targets[0].has_workload;
     if (!is_needed || vm_describe(service->vm, mount, &module, &version))
         return true;
-    if (vm_mount_scratch(service->vm, bundle, why) != STATUS_OK)
+    if (vm_mount_scratch_stored(service->vm, bundle, why) != STATUS_OK)
         return false;
     vm_set_deployed_in(service->vm, mount, service->runtime);
     if (is_target)
