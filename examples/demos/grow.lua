@@ -38,7 +38,7 @@ local function wait_for_voters(count, dead)
   end)
 end
 
-c:display { file = 'examples/policy_autopilot.lua', block = 'local policy =' }
+c:display { file = 'examples/policy_autopilot.lua', block = 'return require' }
 c:step('One node runs, and its policy wants five voters', nil, { focus = 'nodes code' })
 c:prompt('Next, we start four more')
 c:step('Nodes 2 to 5 join as learners, and the policy promotes them', function()

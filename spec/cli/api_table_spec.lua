@@ -58,7 +58,7 @@ describe('the table of the methods of maps', function()
     return machine.new { runtime = runtime, m = ([[
       local function run(ctx, name, ...) local plain, indexed = ctx.db.plain, %s %s end
       return { name = 'm', version = 1, state = { plain = 'map', indexed = %s }, commands = { c = run }, queries = { q = run } }]])
-      :format(runtime > 1 and 'ctx.db.indexed' or 'nil', code, runtime > 1 and "{ unique = { 'n' } }" or 'nil') }
+      :format(runtime > 1 and 'ctx.db.indexed' or 'nil', code, runtime > 1 and "{ index = { n = 'key[1]' } }" or 'nil') }
   end
 
   local function refusal(m, ...) return select(2, m:call('m.c', ...)).message end

@@ -6,7 +6,7 @@ teardown(checker.close)
 -- Returns a service with a command `set` and a query `get`.
 local function service(top, set, get)
   return ([[
-local M = { name = 'm', version = 1, edition = 2, state = { rows = 'map' }, commands = {}, queries = {} }
+local M = { name = 'm', version = 1, state = { rows = 'map' }, commands = {}, queries = {} }
 %s
 function M.commands.set(ctx) %s end
 function M.queries.get(ctx) %s end
@@ -116,7 +116,7 @@ M.vars = { purse = { ZERO } }]], 'if ctx.now == 5 then ctx.state.rows[util.twice
     checker.write('bag.lua', "local Item = require 'item' return { fill = function(bag) bag[#bag + 1] = setmetatable({}, Item) end }")
     assert.same({ "service.constants = { item = require 'item' }\nreturn service", '3' }, { paste [[
 local bag = require 'bag'
-return { name = 'm', version = 1, edition = 2, vars = { bag = {} }, commands = { set = function(ctx) bag.fill(ctx.state.bag) end },
+return { name = 'm', version = 1, vars = { bag = {} }, commands = { set = function(ctx) bag.fill(ctx.state.bag) end },
   queries = { get = function(ctx) return ctx.state.bag[2] and ctx.state.bag[2]:weight() end } } -- return it]] })
   end)
 end)

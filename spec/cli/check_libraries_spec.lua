@@ -7,7 +7,7 @@ teardown(checker.close)
 local function service(body, top)
   return ([[
 %s
-local M = { name = 'm', version = 1, edition = 2, state = { rows = 'map' }, commands = {} }
+local M = { name = 'm', version = 1, state = { rows = 'map' }, commands = {} }
 M.commands.go = { args = 'key', run = function(ctx, key) %s end }
 return M
 ]]):format(top or "local lib = require 'lib'", body)

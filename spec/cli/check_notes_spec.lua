@@ -3,7 +3,7 @@ local checker = require 'spec.support.checker'
 
 teardown(checker.close)
 
-local HEAD = "local m = { name = 'm', version = 1, edition = 2, state = { rows = 'map' }, commands = {}, queries = {} }\n"
+local HEAD = "local m = { name = 'm', version = 1, state = { rows = 'map' }, commands = {}, queries = {} }\n"
 
 -- Checks a service whose `body` begins in line 2. Returns the output without the list of public functions.
 local function notes(body)

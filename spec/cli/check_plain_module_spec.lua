@@ -41,7 +41,7 @@ describe('a plain Lua module', function()
       ["return { name = 'm', version = 1, comands = {} }"] = 'did you mean commands',
       ["return { name = 'm', version = 1, commands = {}, helper = print }"] = "there is no field 'helper'",
       ["return { name = 'm', version = 1, state = {} }"] = 'a module has commands, queries',
-      ["return { nme = 'x', version = 1, edition = 2, vars = { x = 1 }, commands = { a = function() end } }"] = 'did you mean name',
+      ["return { nme = 'x', version = 1, vars = { x = 1 }, commands = { a = function() end } }"] = 'did you mean name',
       ['return { queries = {}, helper = print }'] = "there is no field 'helper'",
       ['return { commands = {} }'] = 'name must be text',
       ["return { name = 'f', version = 1, write = print, raed = print }"] = 'did you mean read',

@@ -6,7 +6,7 @@ teardown(checker.close)
 -- Returns a service with the command `go`, whose function begins in line 3 and has its body in line 4.
 local function service(top, body)
   return ([[
-local M = { name = 'm', version = 1, edition = 2, state = { rows = 'map' }, commands = {} }
+local M = { name = 'm', version = 1, state = { rows = 'map' }, commands = {} }
 %s
 M.commands.go = { args = 'n:int(1..9)', run = function(ctx, n)
   %s

@@ -4,10 +4,10 @@ local checker = require 'spec.support.checker'
 teardown(checker.close)
 
 -- Writes a service with `body` as its third line.
-local function service(body, fields)
-  return checker.write('m.lua', ("local m = { name = 'm', version = 1, state = { rows = {} }, commands = {}, queries = {}, %s }\n"
+local function service(body)
+  return checker.write('m.lua', ("local m = { name = 'm', version = 1, state = { rows = {} }, commands = {}, queries = {} }\n"
     .. "m.commands.put = { args = 'key', run = function(ctx, key) ctx.db.rows:put(key, { hidden = true }) end }\n%s\nreturn m\n")
-    :format(fields or '', body))
+    :format(body))
 end
 
 local function says(path, want, pattern)
@@ -19,7 +19,7 @@ end
 
 describe('a callback', function()
   local function listing(options, before)
-    return service(('%s function m.queries.all(ctx) return ctx.db.rows:list { %s } end'):format(before or '', options), 'edition = 1')
+    return service(('%s function m.queries.all(ctx) return ctx.db.rows:list { keys = ctx.all, %s } end'):format(before or '', options))
   end
 
   it('that takes the key for the row is a finding', function()
@@ -41,33 +41,6 @@ describe('a callback', function()
   it('of an index must return something', function()
     says(service 'm.state.rows.index = { h = function(_, row) local _ = row.hidden end }', 1, '^m.lua:3: state.rows.index.h returns nothing')
   end)
-end)
-
-describe('a module without the field edition', function()
-  local LINES = 'function m.commands.drop(ctx) ctx.db.rows:clear() ctx.after(1, "tidy") end\n'
-    .. 'function m.commands.later(ctx) ctx.after(1, "tidy") ctx.start("count", "id" .. ctx.id()) end\n'
-    .. 'm.timers = { tidy = function(ctx) ctx.db.rows:len(ctx.claims) end }\n'
-    .. 'm.flows = { count = function(flow) flow.step("count", function(ctx) local _ = ctx.db.rows:len(ctx.claims) end) end }\n'
-    .. 'function m.commands.odd(ctx) assert(ctx.index % 2 == 0) end -- fails in each edition'
-
-  local function noted(body, fields)
-    local lines = {}
-    for line in says(service(body, fields), 0, ''):gmatch 'note: m.lua:(%d+): with edition = 2: ' do lines[#lines + 1] = tonumber(line) end
-    return lines
-  end
-
-  it('gets a note for each line of a command, timer or flow that only edition 2 refuses, and passes', function()
-    assert.same({ 3, 5, 6 }, noted(LINES))
-    says(service(LINES), 0, 'note: m.lua:3: with edition = 2: [^\n]*ctx.all')
-  end)
-
-  it('gets a note for its init', function() assert.same({ 3 }, noted 'function m.init(ctx) ctx.db.rows:clear() end') end)
-
-  it('gets a note for a declaration', function()
-    says(service "m.timers = { tidy = { every = 300, run = function() end } }", 0, '^note: m.lua[:%d]*: with edition = 2: [^\n]*every')
-  end)
-
-  it('gets none if it asks for edition 1', function() assert.same({}, noted(LINES, 'edition = 1')) end)
 end)
 
 describe('a script error that fails nothing', function()

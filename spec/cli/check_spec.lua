@@ -10,7 +10,7 @@ describe('tidelock check', function()
   for _, one in ipairs(planted) do
     it('finds ' .. one[1], function()
       local folder = one[2] == 'lock' and 'spec/fixtures/0.5.0/examples/' or 'examples/' -- its mistakes are written for version 3
-      local source = read(folder .. one[2] .. '.lua'):gsub(' edition = 2,', '') -- which refuses some of these while the module loads
+      local source = read(folder .. one[2] .. '.lua')
       local text, line = change(source, one[3], one[4], one.at)
       local status, said = check(write(one[2] .. '.lua', text))
       os.remove(dir .. '/' .. one[2] .. '.lua')
@@ -141,8 +141,8 @@ return { name = 'calls', version = 1, state = { rows = 'map' }, queries = {
 
   it('knows the indexes that a map declares', function()
     local file = write('shop.lua', [[
-local shop = { name = 'shop', version = 1, queries = {},
-  state = { items = { index = { tag = 'tags[]', low = function(key, row) return ('x'):lowr() end }, unique = { 'iban' } }, plain = 'map' } }
+local shop = { name = 'shop', version = 1, queries = {}, state = { plain = 'map', items = { row = 'tags[] iban ...',
+  index = { tag = 'tags[]', low = function(key, row) return ('x'):lowr() end }, unique = { 'iban' } } } }
 function shop.queries.a(ctx) return ctx.db.items:count('tga', 'x') end
 function shop.queries.b(ctx) return (ctx.db.plain:one('tag')) end
 function shop.queries.c(ctx) return ctx.db.plain:count() end
@@ -163,10 +163,10 @@ shop.lua:7: by: there is no option 'after'; there are limit reverse where
 
   it('finds indexes of fields that no row has', function()
     local file = write('shop.lua', [[
-local shop = { name = 'shop', version = 1, commands = {}, state = {
-  made = { index = { who = 'whom' } }, copied = { index = { done = 'done', both = { 'who', 'typ' } }, unique = { 'who', 'cod' } },
-  plain = { index = { size = 'size[]' } }, changed = { index = { x = 'x', y = 'y', z = 'z.deep' } },
-  given = { index = { any = 'thing' } }, unused = { index = { any = 'thing' } } } }
+local shop = { name = 'shop', version = 1, commands = {}, state = { made = { row = '[whom:any] ...', index = { who = 'whom' } },
+  copied = { row = '[done:any] [who] [typ] [cod] ...', index = { done = 'done', both = { 'who', 'typ' } }, unique = { 'who', 'cod' } },
+  changed = { row = '[x:any] [y:any] [z.deep:any] ...', index = { x = 'x', y = 'y', z = 'z.deep' } }, plain = 'map',
+  given = { row = '[thing:any] ...', index = { any = 'thing' } }, unused = { row = '[thing:any] ...', index = { any = 'thing' } } } }
 local C = shop.commands
 function C.a(ctx, id, who) ctx.db.made:put(id, { who = who }) end
 function C.b(ctx, id)
@@ -183,7 +183,6 @@ return shop
 shop.lua:6: no row that is put into the map 'made' has the field 'whom' of its index 'who'; did you mean who?
 shop.lua:10: no row that is put into the map 'copied' has the field 'cod' of its index 'cod'; there are done type who x y
 shop.lua:10: no row that is put into the map 'copied' has the field 'typ' of its index 'both'; did you mean type?
-shop.lua:12: no row that is put into the map 'plain' has the field 'size' of its index 'size'; put a table with this field
 shop.lua:13: no row that is put into the map 'changed' has the field 'z' of its index 'z'; did you mean x?
 ]], select(2, check(file)))
     -- A row from a client or an unknown table can have any field, and so can its copies in other maps.
@@ -191,7 +190,7 @@ shop.lua:13: no row that is put into the map 'changed' has the field 'z' of its 
       'function C.f(ctx, map, id) ctx.db[map]:put(id, { a = 1 }) end',
       'function C.f(ctx, id, name) local row = ctx.db.%s:get(id) row[name] = 1 ctx.db.%s:put(id, row) end' } do
       local text = [[
-local shop = { name = 'shop', version = 1, commands = {}, state = { rows = { index = { who = 'whom' } } } }
+local shop = { name = 'shop', version = 1, commands = {}, state = { rows = { row = '[whom:any] ...', index = { who = 'whom' } } } }
 local C = shop.commands
 function C.a(ctx, id, who) ctx.db.rows:put(id, { who = who }) end
 ]] .. body:gsub('%%s', 'rows') .. '\nreturn shop\n'
@@ -257,10 +256,10 @@ shop.lua:10: the schema of the map 'users' has no field 'phone'; there are age a
 local shop = { name = 'shop', version = 1, queries = {}, commands = {}, state = {
   x = { row = 'cents:int tags[] at.zip at.free:int lines[].sku', index = { tag = 'tags[]' } } } }
 local Q, C = shop.queries, shop.commands
-function Q.sum(ctx) return ctx.db.x:sum { field = 'cent' } end
-function Q.where(ctx) return ctx.db.x:list { where = function(k, r) return r.cent == 100 end } end
-function Q.pairs(ctx) for k in ctx.db.x:pairs(nil, { where = function(_, r) return r.cent end }) do return k end end
-function Q.row(ctx) return ctx.db.x:list { row = function(k, r) return r.cent end } end
+function Q.sum(ctx) return ctx.db.x:sum { keys = ctx.all, field = 'cent' } end
+function Q.where(ctx) return ctx.db.x:list { keys = ctx.all, where = function(k, r) return r.cent == 100 end } end
+function Q.pairs(ctx) for k in ctx.db.x:pairs(ctx.all, { where = function(_, r) return r.cent end }) do return k end end
+function Q.row(ctx) return ctx.db.x:list { keys = ctx.all, row = function(k, r) return r.cent end } end
 function Q.one(ctx) local k, r = ctx.db.x:one('tag', 'hot') return r.cent end
 function Q.need(ctx) local r = ctx.db.x:need('a') return r.cent end
 function Q.last(ctx) local _, r = ctx.db.x:last() return r and r.cent end
@@ -269,15 +268,15 @@ function Q.inside(ctx) local r = ctx.db.x:get('a') return { r.at.zp, r.lines[1].
 function C.put(ctx, id, row) ctx.db.x:put(id, row) end
 function C.add(ctx) ctx.db.x:add('a', 1, 'at.fre') end
 function C.add_far(ctx) ctx.db.x:add('a', 1, 'free') end
-function Q.sum_inside(ctx) return ctx.db.x:sum { field = 'at.fre' } end
+function Q.sum_inside(ctx) return ctx.db.x:sum { keys = ctx.all, field = 'at.fre' } end
 -- These are right.
 function Q.fine(ctx, by)
   local k, r = ctx.db.x:one('tag', 'hot')
-  local sum = ctx.db.x:sum { field = 'at.free', where = function(_, row) return row.at.zip == by and row.lines[1].sku end }
-  local list = ctx.db.x:list { row = function(key, row) return { id = key, cent = row.cents } end }
+  local sum = ctx.db.x:sum { keys = ctx.all, field = 'at.free', where = function(_, row) return row.at.zip == by and row.lines[1].sku end }
+  local list = ctx.db.x:list { keys = ctx.all, row = function(key, row) return { id = key, cent = row.cents } end }
   return { k, r.tags[1], r.at.zip:upper(), #r.lines, sum, list[1].cent, ctx.db.x:list()[1].cents }
 end
-function shop.migrate(ctx) return ctx.db.x:sum { field = 'old' } > 0 and nil end
+function shop.migrate(ctx) return ctx.db.x:sum { keys = ctx.all, field = 'old' } > 0 and nil end
 return shop
 ]])
     assert.equal([[
@@ -300,18 +299,18 @@ shop.lua:16: sum: the schema of the map 'x' has no field 'at.fre'; did you mean 
   it('knows what lists, sums and parts of rows may be told', function()
     local file = write('shop.lua', [[
 local shop = { name = 'shop', version = 1, queries = {}, commands = {},
-  state = { items = { index = { price = 'price', stock = 'stock', shelf = 'key[2]' } }, plain = 'map' } }
+  state = { items = { row = '[price:any] [stock:any] ...', index = { price = 'price', stock = 'stock', shelf = 'key[2]' } }, plain = 'map' } }
 function shop.commands.a(ctx, id) ctx.db.items:insert(id, { price = 1 }) ctx.db.items:patch(id, { name = 'x' }) end
 function shop.commands.k(ctx, id) ctx.db.items:add(id, 1, 'stock') end
-function shop.queries.b(ctx) return ctx.db.items:list { by = 'prize' } end
-function shop.queries.c(ctx) return ctx.db.items:list { page = 'x' } end
-function shop.queries.d(ctx) return ctx.db.items:sum { field = 5 } end
-function shop.queries.e(ctx) return ctx.db.items:list { row = function(_, item) return ctx.db.palin:get(item.name) end } end
+function shop.queries.b(ctx) return ctx.db.items:list { keys = ctx.all, by = 'prize' } end
+function shop.queries.c(ctx) return ctx.db.items:list { keys = ctx.all, page = 'x' } end
+function shop.queries.d(ctx) return ctx.db.items:sum { keys = ctx.all, field = 5 } end
+function shop.queries.e(ctx) return ctx.db.items:list { keys = ctx.all, row = function(_, item) return ctx.db.palin:get(item.name) end } end
 function shop.queries.f(ctx, id) return ctx.db.items:need(id, 'no such') end
 function shop.queries.g(ctx, id) return ctx.db.items:patch(id, { price = 2 }) end
 function shop.commands.h(ctx, id) ctx.db.items:patch(id, 5) end
 function shop.commands.i(ctx, id) ctx.db.items:add(id, 1, { tll = 5 }) end
-function shop.commands.j(ctx) for _, one in ipairs(ctx.db.items:list { by = 'shelf' }) do ctx.db.plain:add(one.name, 1, { ttl = 5 }) end end
+function shop.commands.j(ctx) for _, r in ipairs(ctx.db.items:list { keys = 1, by = 'shelf' }) do ctx.db.plain:add(r.id, 1, { ttl = 5 }) end end
 function shop.commands.l(ctx) ctx.db.plain:put(1, 1, 'keep_expiry') ctx.db.plain:put(1, 1, 'no_expiry') end
 function shop.commands.m(ctx) ctx.db.plain:put(1, 1, 'keep') end
 return shop
@@ -332,18 +331,18 @@ shop.lua:15: put: 'keep' is no expiry; write 'keep_expiry', 'no_expiry' or { ttl
   it('knows what loops and pages may be told', function()
     local file = write('shop.lua', [[
 local shop = { name = 'shop', version = 1, queries = {}, commands = {},
-  state = { items = { index = { tag = 'tags[]' } }, plain = 'map' } }
-function shop.queries.a(ctx, page) return ctx.db.items:page { by = 'tga', limit = 20, page = page } end
-function shop.queries.b(ctx, page) return ctx.db.plain:page { by = 'tag', page = page } end
-function shop.queries.c(ctx, page) return ctx.db.plain:page { token = page } end
-function shop.queries.d(ctx) for key in ctx.db.plain:pairs(nil, { where = 'odd' }) do return key end end
+  state = { items = { row = 'tags[] ...', index = { tag = 'tags[]' } }, plain = 'map' } }
+function shop.queries.a(ctx, page) return ctx.db.items:page { keys = ctx.all, by = 'tga', limit = 20, page = page } end
+function shop.queries.b(ctx, page) return ctx.db.plain:page { keys = ctx.all, by = 'tag', page = page } end
+function shop.queries.c(ctx, page) return ctx.db.plain:page { keys = ctx.all, token = page } end
+function shop.queries.d(ctx) for key in ctx.db.plain:pairs(ctx.all, { where = 'odd' }) do return key end end
 function shop.queries.e(ctx, city) return ctx.db.items:page { where = function(_, row) return row.at == city end, keys = { to = 'a' } } end
 function shop.queries.f(ctx) return ctx.db.items:page { keys = { form = 1 } } end
 function shop.queries.g(ctx) for k in ctx.db.items:by('tag', 'x', { where = function(k) return ctx.db.palin:has(k) end }) do return k end end
-function shop.commands.h(ctx) local rows = ctx.db.plain for k in rows:pairs(nil, { where = function(k) rows:take(k) end }) do return k end end
-function shop.commands.i(ctx) return ctx.db.plain:page { where = function() return ctx.id() end } end
-function shop.commands.j(ctx) return ctx.db.plain:page { where = function(k) return ctx.call('shop.i', k) end } end
-function shop.commands.k(ctx) for k in ctx.db.plain:pairs(nil, { where = function(k) return k ~= 1 end }) do ctx.db.plain:del(k) end end
+function shop.commands.h(ctx) local rows = ctx.db.plain for k in rows:pairs(1, { where = function(k) rows:take(k) end }) do return k end end
+function shop.commands.i(ctx) return ctx.db.plain:page { keys = ctx.all, where = function() return ctx.id() end } end
+function shop.commands.j(ctx) return ctx.db.plain:page { keys = ctx.all, where = function(k) return ctx.call('shop.i', k) end } end
+function shop.commands.k(ctx) for k in ctx.db.plain:pairs(ctx.all, { where = function(k) return k ~= 1 end }) do ctx.db.plain:del(k) end end
 return shop
 ]])
     assert.equal([[

@@ -26,7 +26,7 @@ describe('ctx.state', function()
 local Ring = {} Ring.__index = Ring function Ring:size() return #self end
 local ITEMS = { sword = { damage = 7 } }
 local function double(n) return 2 * n end
-local m = { name = 'any', version = 1, edition = 2, vars = { 'head', odd = {} }, commands = {}, queries = {},
+local m = { name = 'any', version = 1, vars = { 'head', odd = {} }, commands = {}, queries = {},
   state = { rows = 'map', rings = { row = 'n:int' } }, constants = { Ring = Ring, ITEMS = ITEMS, double = double } }
 function m.commands.run(ctx)
   local s = ctx.state

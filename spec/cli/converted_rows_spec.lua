@@ -6,7 +6,7 @@ local SERVICE = [=[
 local Vec = {} Vec.__index = Vec
 local ITEMS = { sword = { name = 'Sword' } }
 local function red() return 'red' end
-local m = { name = 't', version = 1, edition = 2, commands = {}, constants = { Vec = Vec, ITEMS = ITEMS, red = red }, state = {
+local m = { name = 't', version = 1, commands = {}, constants = { Vec = Vec, ITEMS = ITEMS, red = red }, state = {
   free = 'map', scores = { row = ':map[]' },
   users = { row = 'name [best:any] [item.name] [more:any]', unique = { 'name' }, index = { item = 'item.name' } } } }
 function m.commands.fill(ctx)

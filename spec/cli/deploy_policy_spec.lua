@@ -12,7 +12,7 @@ describe('the deploy of a policy', function()
   teardown(function() p:close() end)
 
   local function deploy(review)
-    return 'deploy --policy ' .. p:write('p.lua', ("return { name = 'p', every = 1000, review = function(ctx, view) %s end }"):format(review))
+    return 'deploy --policy ' .. p:write('p.lua', ("return { name = 'p', every = '1s', review = function(ctx, view) %s end }"):format(review))
   end
 
   local function on_terminal(words)
@@ -53,7 +53,7 @@ describe('the deploy of a policy', function()
     p:says('deploy --policy manual', 0)
   end)
 
-  local STEERED = [[return { name = 'steered', every = 100, input = 'ops.wishes',
+  local STEERED = [[return { name = 'steered', every = '100ms', input = 'ops.wishes',
     review = function(ctx, view) return { wait = 100, why = 'the wish is ' .. tostring(view.input) } end }]]
 
   it('says who steers a policy with an input, and tries it with the present answer', function()
@@ -78,7 +78,7 @@ describe('the deploy of a policy', function()
 
   it('sees a member that has died under manual, and for how long', function()
     p:stop(3, 'KILL')
-    local words = deploy "if #view.members == 3 and view.members[3].silent_ms > 30000 then return { op = 'remove', id = 3 } end"
-    p:wait('the removal', function() return select(2, p:run(words .. ' --dry-run')):find 'after [23]%d s: remove 3' end)
+    local words = deploy "if view.members[3].silent_ms > 30000 then return { op = 'address', id = 3, address = 'h:3' } end"
+    p:wait('the decision', function() return select(2, p:run(words .. ' --dry-run')):find 'after [23]%d s: address 3' end)
   end)
 end)

@@ -4,7 +4,7 @@ local sh = P.sh
 
 local NAMES = { 'shop', 'pay', 'mail' }
 local SERVICE = [[
-local M = { name = '$name', version = $version, edition = 2, state = { rows = 'map' }, commands = {}, queries = {} }
+local M = { name = '$name', version = $version, state = { rows = 'map' }, commands = {}, queries = {} }
 function M.init(ctx) ctx.state.rows.price = 1 end
 function M.migrate(ctx) ctx.state.rows.price = ctx.state.rows.price * $factor end
 M.commands.set = { args = 'key', run = function(ctx, key) ctx.state.rows[key] = 1 end }

@@ -2,7 +2,7 @@
 local P = require 'spec.support.processes'
 
 local SERVICE = [[
-return { name = 'pay', version = 1, edition = 2, state = { counts = 'map' },
+return { name = 'pay', version = 1, state = { counts = 'map' },
   commands = {
     hook = { allow = 'guests', webhook = { 'Signature' }, args = 'body signature',
       run = function(ctx, body, signature) return { ctx.user, #body, signature } end },

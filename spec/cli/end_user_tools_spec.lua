@@ -27,9 +27,9 @@ m.commands.add = { allow = 'users', session = true, args = 'text', run = functio
   ctx.db.rows:put({ ctx.user, text }, ctx.call 'm.next') end }
 m.commands.visit = { allow = 'guests', session = true, args = '', run = function(ctx)
   return ctx.user:find '^guest|' or ctx.fail 'NO_GUEST' end }
-m.commands.purge = { allow = { role = 'staff' }, args = '', run = function(ctx) assert(ctx.claims.role) ctx.db.rows:clear() end }
+m.commands.purge = { allow = { role = 'staff' }, args = '', run = function(ctx) assert(ctx.claims.role) ctx.db.rows:clear(ctx.all) end }
 m.commands.next = { internal = true, args = '', run = function(ctx) return ctx.id() end }
-m.queries.mine = { allow = 'users', args = '', run = function(ctx) return ctx.db.rows:list { keys = { ctx.user .. '' } } end }
+m.queries.mine = { allow = 'users', args = '', run = function(ctx) return ctx.db.rows:list { keys = { ctx.user .. '', ctx.all } } end }
 m.queries.count = { args = '', run = function(ctx) assert(not ctx.claims) return ctx.db.rows:len() end }]]
 
 before_each(function() checker.sh(('rm -rf %s/*'):format(dir)) end)
@@ -83,7 +83,7 @@ describe('tidelock check', function()
     service(NOTES)
     assert.equal('public: command m.add for users; it calls m.next\npublic: command m.purge for the role staff\n'
       .. 'public: command m.visit for guests\npublic: query m.mine for users\n',
-      (says('check --strict m.lua', 0):gsub('note: [^\n]*with edition = 2[^\n]*\n', '')))
+      (says('check --strict m.lua', 0)))
   end)
 
   it('follows ctx.call through helpers, pcall and other services', function()

@@ -5,7 +5,7 @@ local SHOP = [[
 return { name = 'shop', version = 1, state = { free = 'map', users = { row = 'mail', unique = { 'mail' } } }, commands = {
   put = function(ctx, key, value) ctx.db.free:put(key, value) end,
   remove = function(ctx, key) ctx.db.free:del(key) end,
-  clear = function(ctx) return ctx.db.free:clear(nil, { limit = 10000 }) end } }
+  clear = function(ctx) return ctx.db.free:clear(ctx.all, { limit = 10000 }) end } }
 ]]
 
 local function row(key, value, expires)

@@ -41,6 +41,12 @@ describe('an incident repeats', function()
     it('on three nodes and on five #long: ' .. kind, function() repeats(3, 4) end)
   end
 
+  it('with a deploy that only runtime 9 accepts, and takes new code only without the hold', function()
+    assert.matches('the migration has ended', seeds('older', 1, 1))
+    edit('older1.lua', 'code.lua', '\n%-%- To begin[^\n]*', "\nr:code 'tally=spec/sim/incidents/tally.lua'")
+    assert.matches('remove the option runtime', select(2, play 'code.lua'))
+  end)
+
   it('with a command that found no leader just before the last node missed it', function()
     seeds('kill', 13, 18)
   end)

@@ -9,7 +9,7 @@ local NEWEST = tonumber(core.load('script/language/runtime.h').RUNTIME_NEWEST)
 local EXEMPT = {}
 
 local SHOP = [[
-local shop = { name = 'shop', version = 1, edition = 2, state = { items = { row = 'count:int' } }, tasks = { pack = {} }, flows = {},
+local shop = { name = 'shop', version = 1, state = { items = { row = 'count:int' } }, tasks = { pack = {} }, flows = {},
   commands = {}, queries = {}, timers = {} }
 shop.commands.put = { args = 'name count:int', run = function(ctx, name, count)
   ctx.db.items:put(name, { count = count })
@@ -82,7 +82,7 @@ describe('a cluster of a later release', function()
     p:write('shop2.lua', (SHOP:gsub('version = 1', 'version = 2')))
     p:write('future2.lua', (FUTURE:gsub('version = 1', 'version = 2')))
     p:write('spare.lua', "return { name = 'spare', version = 1, tasks = { idle = {} }, commands = { f = function() end } }")
-    p:write('policy.lua', "return { name = 'open', edition = 2, admit = function() return true end }")
+    p:write('policy.lua', "return { name = 'open', admit = function() return true end }")
     p:write('items.csv', 'key,count\nlamp,3\n')
     p:start(1, 'n1', ('--cluster %s --machine %s --machine %s'):format(p.line, p:write('shop.lua', SHOP), p:write('future.lua', FUTURE)))
     p:ready()

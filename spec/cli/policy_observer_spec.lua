@@ -13,7 +13,7 @@ describe('a policy on simulated nodes', function()
   local function has(said, text) assert.truthy(said:find(text, 1, true), said) end
 
   local function write_policy(review, fields)
-    p:write('p.lua', ([[return { name = 'p', edition = 2, every = '1s', %s admit = function() return true end,
+    p:write('p.lua', ([[return { name = 'p', every = '1s', %s admit = function() return true end,
       review = function(_, view) %s end }]]):format(fields or '', review))
   end
 

@@ -37,15 +37,14 @@ describe('a membership policy', function()
     assert.equal(2, (run 'new other --policy --web'))
   end)
 
-  it('of edition 2 may not drop a silent voter of three; its review is undone, and it continues', function()
+  it('may not drop a silent voter of three; its review is undone, and it continues', function()
     for _, op in ipairs { 'remove', 'demote' } do
       local body = ([[if view.members[4] and view.members[4].id == 7 and view.members[4].caught_up then
           return { op = 'replace', id = 2, with = 7 }
         end
         if m.role == 'voter' and m.silent_ms > 5000 and ctx.db.asked:add(m.id, 1) == 1 then return { op = %q, id = m.id } end]]):format(op)
       local fields = "every = '1s', state = { asked = 'map' }, admit = function() return true end,"
-      write('one.lua', for_each(body, fields))
-      write('two.lua', for_each(body, 'edition = 2, ' .. fields))
+      write('two.lua', for_each(body, fields))
       write('p_spec.lua', [[
         local function after_outage(file, nodes)
           local h = require 'tidelock.test'.policy(file, { nodes = nodes })
@@ -54,7 +53,6 @@ describe('a membership policy', function()
           return h
         end
         it('refuses', function()
-          assert.same({ 1, 3 }, after_outage('one.lua', 3):voters())
           assert.same({ 1, 3, 4 }, after_outage('two.lua', 4):voters())
           local h = after_outage('two.lua', 3)
           assert.same({ 1, 2, 3 }, h:voters())
@@ -113,7 +111,7 @@ describe('a membership policy', function()
 
   it('passes check --strict if it calls the review of autopilot, and declares no maps', function()
     write('p.lua', [[local pilot = require 'tidelock.policy'.autopilot {}
-      return { name = 'p', edition = 2, review = function(ctx, view) return pilot.review(ctx, view) end }]])
+      return { name = 'p', review = function(ctx, view) return pilot.review(ctx, view) end }]])
     assert.same({ 0, '' }, { run 'check --strict p.lua' })
   end)
 
@@ -121,7 +119,7 @@ describe('a membership policy', function()
     ['promotes a learner that lags'] = { "if m.role == 'learner' then return { op = 'promote', id = m.id } end",
       'with a healthy cluster, the policy failed', 'node 4 joins in zone a' },
     ['assumes a spare'] = { "if m.silent_ms > 600000 then return { op = 'replace', id = m.id, with = view.members[4].id } end",
-      'the policy failed', 'falls silent', more = 'every = 1000,' },
+      'the policy failed', 'falls silent', more = 'every = "1s",' },
     ['fails only in a zone that it names'] = { "if m.zone == 'oslo' and m.silent_ms > 0 then error 'no' end",
       'with a lost zone, the policy failed', '3 in zone oslo' },
   } do
@@ -137,22 +135,18 @@ describe('a membership policy', function()
   for title, case in pairs {
     ['removes healthy voters'] = { "if m.silent_ms and not m.is_leader then return { op = 'remove', id = m.id } end",
       'tolerate fewer failures: it leaves the voters { 1 }' },
-    ['removes a dead voter without a spare'] = { [[if m.silent_ms > 60000 then return { op = 'remove', id = m.id } end
-      if m.role == 'learner' and m.steady_ms > 10000 then
-        local voters = 0
-        for _, other in ipairs(view.members) do voters = voters + (other.role == 'voter' and 1 or 0) end
-        if voters < 3 then return { op = 'promote', id = m.id } end
-      end]], 'with a dead voter without a spare, the policy makes a healthy cluster tolerate fewer failures', more = 'every = 1000,' },
     ['is refused the removal of a dead voter'] = { [[if m.role == 'voter' and m.silent_ms > 60000 and #view.members == 3 then
-      return { op = 'remove', id = m.id } end]], 'is refused, because that voter is silent', more = "edition = 2, every = '1s'," },
+      return { op = 'remove', id = m.id } end]], 'is refused, because that voter is silent', more = "every = '1s'," },
     ['crowds one zone'] = { "if m.id == 4 and m.role == 'learner' and m.caught_up then return { op = 'promote', id = 4 } end",
       'no longer survives the loss of zone a' },
     ['counts in seconds'] = { "if m.role == 'learner' and m.silent_ms > 3600 then return { op = 'remove', id = m.id } end",
-      'removes a spare that has only restarted', more = 'every = 1000,' },
+      'removes a spare that has only restarted', more = 'every = "1s",' },
     ['always transfers'] = { "if m.role == 'voter' and not m.is_leader then return { op = 'transfer', id = m.id } end", 'never settles;' },
-    ['follows each flap'] = { [[if m.role == 'voter' and m.silent_ms > 0 then return { op = 'demote', id = m.id } end
-      if m.id <= 3 and m.role == 'learner' and m.steady_ms > 0 then return { op = 'promote', id = m.id } end]],
-      'never settles while a node flaps', more = 'every = 500,' },
+    ['follows each flap'] = { [[local voters = 0
+      for _, other in ipairs(view.members) do voters = voters + (other.role == 'voter' and 1 or 0) end
+      if voters > 3 and m.role == 'voter' and m.silent_ms > 0 then return { op = 'demote', id = m.id } end
+      if m.role == 'learner' and m.steady_ms > 0 then return { op = 'promote', id = m.id } end]],
+      'never settles while a node flaps', more = 'every = "500ms",' },
   } do
     it('gets a warning, and fails check --strict, if it ' .. title, function()
       write('p.lua', for_each(case[1], case.more))

@@ -40,7 +40,7 @@ describe('tidelock rehearse', function()
   end)
 
   it('deploys under the newest runtime, also on the backup of an old release', function()
-    local file = p:write('samples.lua', [[return { name = 'samples', version = 2, edition = 2, queries = { get = function() end },
+    local file = p:write('samples.lua', [[return { name = 'samples', version = 2, queries = { get = function() end },
       state = { values = 'map', numbered = 'map', unused = 'map' } }]])
     p:says(('rehearse %s --from spec/fixtures/0.2.0/default.backup --seeds none'):format(file), 0, 'the deploy succeeds')
   end)

@@ -269,8 +269,9 @@ describe('the review of a deploy', function()
 
   it('warns of next only if the stored code is of edition 2 and reads that global', function()
     local function review(edition, body)
-      local text = "return { name = 'app', version = %d, edition = %d, commands = { run = function(_, t) return %s end } }"
-      return review_under(6, p:write('old.lua', text:format(1, edition, body)), p:write('new.lua', text:format(2, edition, body)))
+      local text = "return { name = 'app', version = %d, %s commands = { run = function(_, t) return %s end } }"
+      return review_under(6, p:write('old.lua', text:format(1, edition == 2 and 'edition = 2,' or '', body)),
+        p:write('new.lua', text:format(2, '', body)))
     end
     assert.matches('^next_rule', review(2, 'next(t)'))
     assert.equal('', review(1, 'next(t)'))

@@ -29,7 +29,7 @@ describe('policies and formats', function()
 
   it('fail a seed: a policy that cannot replace a dead voter from its zone', function()
     local file = p:write('slip.lua', [[
-      return { name = 'slip', version = 1, every = 1000, review = function(ctx, view)
+      return { name = 'slip', version = 1, every = '1s', review = function(ctx, view)
         for _, dead in ipairs(view.members) do
           for _, spare in ipairs(dead.role == 'voter' and dead.silent_ms > 20000 and view.members or {}) do
             if spare.role == 'learner' and spare.zone == dead.zone then error('no plan for ' .. dead.zone) end
@@ -48,7 +48,7 @@ describe('policies and formats', function()
   end)
 
   it('fail a script on virtual time: a policy that raises, even if it is replaced, unless the script expects that', function()
-    local slip = p:write('raises.lua', "return { name = 'raises', version = 1, every = 1000, review = function() error 'no plan' end }")
+    local slip = p:write('raises.lua', "return { name = 'raises', version = 1, every = '1s', review = function() error 'no plan' end }")
     local function script(may_fail)
       return p:write('script.lua', ([[
         local c = require 'tidelock.cluster' { machine = 'examples/kv.lua', policy = %q, may_fail = %s }
@@ -108,7 +108,7 @@ describe('policies and formats', function()
     end
     p:wait('dev is ready', function() return p:read 'said':find 'In a browser' end)
     save('format.lua', format:format "error 'no ink'", 'the format FAILED: [^\n]*no ink')
-    save('policy.lua', [[return { name = 'quiet', version = 1, every = 100, review = function(ctx, view)
+    save('policy.lua', [[return { name = 'quiet', version = 1, every = '100ms', review = function(ctx, view)
       assert(view.members[1].zone == '', 'sees ' .. view.members[1].zone) end }]], 'the policy FAILED: [^\n]*sees rome')
     assert.truthy(p:read 'said':find 'with a healthy cluster, [^\n]*\n    the voters are')
     says(('deploy %s --to %s'):format(quiet, p:read 'said':match 'TIDELOCK_TO=(%S+)\n'), 0, 'the policy is version 1')

@@ -58,7 +58,7 @@ describe('tidelock sim with a service', function()
 
   it('waits for a large snapshot that is still being fetched when the faults have ended', function()
     local booking = write('booking.lua', [[
-local b = { name='booking', version=1, edition=2, commands={}, queries={}, timers={} }
+local b = { name='booking', version=1, commands={}, queries={}, timers={} }
 b.state = { bookings = { row = 'who room paid:bool reminded:bool' } }
 b.commands.book = { allow='users', args='room', run=function(ctx, room)
   local id = ctx.id()
@@ -78,7 +78,7 @@ return b
 ]])
     local pay = write('pay.lua', [[
 local json, hash = require 'tidelock.json', require 'tidelock.hash'
-local p = { name='pay', version=1, edition=2, commands={}, queries={} }
+local p = { name='pay', version=1, commands={}, queries={} }
 p.state = { invoices = { row='amount:int paid:bool' } }
 p.commands.invoice = { args='id:int amount:int', run=function(ctx,id,a) ctx.state.invoices[id]={amount=a,paid=false} end }
 p.commands.hook = { allow='guests', webhook={'X-Sig'}, args='body sig', run=function(ctx,body,sig)
@@ -120,7 +120,7 @@ return p
     has('"kind":"failed","what":"', told)
     -- The script shows that a service without the mistake is well.
     write('orders.lua', (read(dir .. '/orders.lua'):gsub("local number = ctx.id%(%)", [[
-for key in ctx.db.orders:pairs({ id }) do return key[2] end
+for key in ctx.db.orders:pairs({ id, ctx.all }) do return key[2] end
   %0]])))
     again, same = sim(path)
     assert.same({ 0, '' }, { again, same })
@@ -269,7 +269,7 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
       m.commands.open = { args = 'word', run = function(ctx, word) return word:reverse() == 'sesame' or ctx.fail('CLOSED', 'another word') end }
       m.commands.shut = { args = 'word', run = function(ctx) ctx.fail 'SHUT' end }
       function m.commands.store(ctx, order) ctx.db.rows:put(order.id, order) end
-      m.queries.list = { args = 'n:int', run = function(ctx, n) for _ in ctx.db.rows:pairs(nil, { limit = n }) do return 1 end end }
+      m.queries.list = { args = 'n:int', run = function(ctx, n) for _ in ctx.db.rows:pairs(ctx.all, { limit = n }) do return 1 end end }
     ]] .. ' --seeds 1..3 --nodes 1 --faults none')
     assert.equal(0, status, said)
     assert.truthy(said:find 'note: m.store never succeeded in %d+ calls: SCRIPT_ERROR: [^\n]*; show a successful call', said)
@@ -304,7 +304,7 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
   end)
 
   it('says what reading the service finds, though no seed fails', function()
-    local status, said = sim(service "function m.migrate(ctx) ctx.db.row:clear() end\nfunction m.commands.c() end" .. CALM)
+    local status, said = sim(service "function m.migrate(ctx) ctx.db.row:clear(ctx.all) end\nfunction m.commands.c() end" .. CALM)
     assert.equal(1, status, said)
     has("\nm.lua:2: there is no map 'row'; did you mean rows?\n", said)
   end)

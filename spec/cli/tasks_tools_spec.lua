@@ -32,7 +32,7 @@ local BAD_CANCEL = MISSPELT:gsub('#flow.id', '#flow.id / 11')
 -- Each command starts four flows, which end in one entry: one well, one with LATE and two with NO. A later one replaces them.
 local MIXED = [[
 local m = { name = 'm', version = 1, commands = {}, flows = {} }
-m.flows.pay = { keep = 1, run = function(_, code) return nil, code and { code = code } or nil end }
+m.flows.pay = { keep = '1ms', run = function(_, code) return nil, code and { code = code } or nil end }
 m.commands.buy = { args = 'n:int(1..3)', run = function(ctx, n)
   for i, code in ipairs { 'NO', 'LATE', false, 'NO' } do ctx.start('pay', n .. ' ' .. i, code, { replace = true }) end
 end }

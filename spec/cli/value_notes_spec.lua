@@ -4,7 +4,7 @@ local checker, machine = require 'spec.support.checker', require 'spec.support.m
 teardown(checker.close)
 
 local MODULE = [[
-local M = { name = 'm', version = 1, edition = 2, commands = {}, timers = { t = function() end }, state = { rows = 'map' } }
+local M = { name = 'm', version = 1, commands = {}, timers = { t = function() end }, state = { rows = 'map' } }
 local K = { 1 } %s
 function M.init(ctx) ctx.state.rows.plain = { a = { 1 } } end
 function M.commands.run(ctx) local rows, s = ctx.db.rows, ctx.state

@@ -22,7 +22,7 @@ PROTOCOLS = ('rpc', 'admin', 'http', 'webhook', 'websocket', 'redis', 'multi', '
 PIPELINE = 300  # requests of 1 KB; a new socket receives 128 KB
 ARRANGED = ('webhook', 'redis', 'multi', 'tls')
 AWAY, BEHIND, RIGHT = b'this node was away', b'has not caught up', b'<note=nil tag=red>'
-SERVICE = """return { name = 'notes', version = %d, edition = 2, state = { rows = 'map' },
+SERVICE = """return { name = 'notes', version = %d, state = { rows = 'map' },
   commands = { put = { allow = 'guests', webhook = { 'X-FIRST', 'X-SECOND' }, args = 'id [FIRST] [SECOND]',
     run = function(ctx, id, FIRST, SECOND)
       if id == 'crash' then math.frexp(666001) end

@@ -1,11 +1,12 @@
 -- What the data browser asks of a node: rows by index, a row's history, and the last deploy error.
 local P = require 'spec.support.processes'
 
-local SHOP = [[
-return { name = 'shop', version = %d, state = { items = { index = { tag = 'tags[]', place = { 'city', 'floor' } } } },
+local SHOP = [=[
+return { name = 'shop', version = %d, state = { items = { row = '[tags:any[]] [city:any] [floor:any] ...',
+  index = { tag = 'tags[]', place = { 'city', 'floor' } } } },
   migrate = function() %s end,
   commands = { put = { args = 'key:any row:any [ttl:ms]',
-    run = function(ctx, key, row, ttl) ctx.db.items:put(key, row, ttl and { ttl = ttl }) end } } }]]
+    run = function(ctx, key, row, ttl) ctx.db.items:put(key, row, ttl and { ttl = ttl }) end } } }]=]
 
 describe('for the data browser, a node', function()
   local p

@@ -484,7 +484,7 @@ describe('every client', function()
       local bad, large = { code = 'BAD_RESULT', definite = false }, { bytes = 250000 }
       work(16)
       progress { errors = 1 }
-      deploy "tries = 2, backoff = 1, lease = '1m'"
+      deploy "tries = 2, backoff = '1ms', lease = '1m'"
       order { { result = { a = { 1, 'é' } } }, { nothing = true }, { result = false }, { raise = true },
         { fail = { code = 'LATER', definite = true } }, { fail = { code = 'DECLINED', definite = true, retry = false, data = { 7 } } },
         { unencodable = true }, { bytes = 300000 }, { bytes = 3000000 }, { nested = 40 }, large, large, large, large, large }
@@ -575,7 +575,7 @@ describe('every client', function()
     end)
 
     it('frees the slot of a hung handler, says so, and reports its result if one comes', function()
-      work(1, "timeout = 200, lease = '1m', backoff = '1h'")
+      work(1, "timeout = '200ms', lease = '1m', backoff = '1h'")
       order { { hang = 'open', result = 1 } }
       ask(function(driver) return { op = 'progress', errors = 1, code = driver.name == 'command' and 'TIMED_OUT' or 'HANDLER_HUNG' } end,
         function(reply) assert(not reply.late, 'it said nothing') end)
@@ -596,7 +596,7 @@ describe('every client', function()
         for i = 1, 101 do inputs[i] = input end
         return inputs
       end
-      work(101, "timeout = 200, lease = '1m', backoff = '1h'")
+      work(101, "timeout = '200ms', lease = '1m', backoff = '1h'")
       order(many { hang = 'never' })
       progress({ errors = 101, code = 'HANDLER_HUNG' }, function(errors)
         assert.matches('keeps its', with_code(errors, 'HANDLER_HUNG')[101])
@@ -672,7 +672,7 @@ describe('every client', function()
 
     it('ends an attempt at its timeout, reports its late result, and does not poll meanwhile', function()
       without { command = true }
-      work(4, "timeout = 500, lease = '1m', backoff = '1h'")
+      work(4, "timeout = '500ms', lease = '1m', backoff = '1h'")
       order { { wait = 'aborted' } }
       progress { attempts = 1 }
       progress { flag = 'aborted' }

@@ -101,7 +101,7 @@ describe('a crash', function()
     local timers = [[
       function m.commands.arm(ctx) ctx.after(0, 'once', 'armed') ctx.after(300, 'once', 'later') end
       function m.timers.once(ctx, key) ctx.db.rows:add(key, 1) end
-      m.timers.tick = { every = 100, run = function(ctx) if ctx.db.rows:has 'armed' then %s end end }]]
+      m.timers.tick = { every = '100ms', run = function(ctx) if ctx.db.rows:has 'armed' then %s end end }]]
     form(3, timers:format 'crash(1)')
     provoke 'call m.arm'
     skip 'the timer m.tick'

@@ -5,9 +5,9 @@ local SERVICE = [=[
 return { name = 's', version = 1,
   state = { m = 'map', typed = { row = 'name [n:number] [tags[]] [at:ms] [address.city]' } },
   commands = {
-    clear = function(ctx) ctx.db.m:clear(nil, { limit = 20000 }) ctx.db.typed:clear() end,
+    clear = function(ctx) ctx.db.m:clear(ctx.all, { limit = 20000 }) ctx.db.typed:clear(ctx.all) end,
     count = { args = 'name', run = function(ctx, name) ctx.db.m:add(name, 1) end } },
-  queries = { rows = function(ctx, map) return ctx.db[map]:list { row = function(key, row) return { key, row } end } end } }
+  queries = { rows = function(ctx, map) return ctx.db[map]:list { keys = ctx.all, row = function(key, row) return { key, row } end } end } }
 ]=]
 
 describe('tidelock import', function()

@@ -11,7 +11,7 @@ return { name = 'shop', version = 1,
       ctx.db.seen:add(id, 1)
       ctx.db.notes:put('user', ctx.user or 'nobody')
     end },
-    clear = function(ctx) return ctx.db.seen:clear(nil, { limit = 10000 }) + ctx.db.items:clear() end },
+    clear = function(ctx) return ctx.db.seen:clear(ctx.all, { limit = 10000 }) + ctx.db.items:clear(ctx.all) end },
   queries = {
     item = { args = 'key', run = function(ctx, key) return ctx.db.items:get(key) end },
     by_mail = { args = 'mail', run = function(ctx, mail) return (ctx.db.items:one('mail', mail)) end },

@@ -12,7 +12,7 @@ describe('the JavaScript client of an end user', function()
     assert(P.sh(('cp build/src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(p.dir, modules, p.dir)) == 0)
     p:write('tally.lua', [[return { name = 'tally', version = 1, state = { count = 'map' },
       commands = { add = { allow = 'guests', run = function(ctx) return ctx.db.count:add(ctx.user, 1) end },
-        reset = function(ctx) ctx.db.count:clear() end },
+        reset = function(ctx) ctx.db.count:clear(ctx.all) end },
       queries = { secret = { allow = 'users', run = function(ctx) return ctx.user end }, mine = { allow = 'guests',
         run = function(ctx) return { user = ctx.user, count = ctx.db.count:get(ctx.user) or 0 } end } } }]])
     p:start(1, 'n1', ('--machine examples/seats.lua --machine %s --cluster %s'):format(p:path 'tally.lua', p.line))

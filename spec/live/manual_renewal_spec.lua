@@ -6,7 +6,7 @@ local TIMER, WORKER = file:read '*a':match '\n## Keys after a restore\n.-```lua\
 file:close()
 
 local SHOP = [[
-local shop = { name = 'shop', version = 1, edition = 2, commands = {}, timers = {}, tasks = { charge = {} } }
+local shop = { name = 'shop', version = 1, commands = {}, timers = {}, tasks = { charge = {} } }
 function shop.commands.subscribe(ctx) ctx.after(86400000, 'renew', 'ann', 'may') end
 ]] .. TIMER .. 'return shop'
 

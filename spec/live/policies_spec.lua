@@ -29,7 +29,7 @@ local function wait_for_members(expected)
 end
 
 local EVICT = [[
-return { name = 'evict', edition = 2, every = '1s', admit = function() return true end,
+return { name = 'evict', every = '1s', admit = function() return true end,
   review = function(_, view)
     local slow, spare
     for _, m in ipairs(view.members) do

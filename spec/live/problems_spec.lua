@@ -8,7 +8,7 @@ function s.commands.repair(ctx) ctx.db.m:put('price', { n = 1 }) end
 function s.flows.order() error 'a bug in the flow' end
 s.timers = { billing = { every = '100ms', run = function(ctx) return ctx.db.m:get('price').n end } }
 return s]]
-local POLICY = "return { name = 'p', version = %d, every = 100, review = function() %s end }"
+local POLICY = "return { name = 'p', version = %d, every = '100ms', review = function() %s end }"
 local FORMAT = "return { name = 'f', version = 1, write = function() error 'a bug in the format' end, read = function() end }"
 
 describe('the problems of a node', function()

@@ -6,7 +6,7 @@ local proxy = require 'spec.support.proxy'
 
 local SERVICE = [[
 local function take(ctx) ctx.state.count = ctx.state.count + 1 end
-return { name = 'inbox', version = 1, edition = 2, vars = { count = 0 },
+return { name = 'inbox', version = 1, vars = { count = 0 },
   queries = { count = function(ctx) return ctx.state.count end },
   commands = { take = { allow = 'guests', webhook = {}, args = 'body', run = take } } }]]
 

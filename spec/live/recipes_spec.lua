@@ -9,7 +9,7 @@ file:close()
 local ROWS, BUSY_ACCOUNTS, RESTORE_JUMP = 30, 10, 2 ^ 32
 
 local SHOP = [[
-local shop = { name = 'shop', version = %d, edition = 2, commands = {}, queries = {}, timers = {}, flows = {} }
+local shop = { name = 'shop', version = %d, commands = {}, queries = {}, timers = {}, flows = {} }
 shop.state = { deposits = 'map', progress = 'map',
   accounts = { row = 'cents:int', index = { cents = 'cents' } },
   prices = { row = 'cents:int', unique = { 'cents' } } }

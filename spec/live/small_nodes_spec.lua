@@ -8,7 +8,7 @@ return { name = 'm', version = 1, state = { rows = 'map' },
     heap = function(ctx) ctx.db.rows:put('heap', #strings(100000, 1000000)) end,
     rewrite = function(ctx) local text = ('x'):rep(1000000) for _ = 1, 150 do ctx.db.rows:put('one', text) end end,
     fill = function(ctx, from) local text = ('x'):rep(1000) for i = from, from + 7999 do ctx.db.rows:put(i, text) end end,
-    clear = function(ctx) return ctx.db.rows:clear(nil, { limit = 9000 }) end,
+    clear = function(ctx) return ctx.db.rows:clear(ctx.all, { limit = 9000 }) end,
   },
   queries = {
     heap_query = function() return #strings(100000, 1000000) end,

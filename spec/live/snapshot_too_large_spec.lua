@@ -3,7 +3,7 @@ local P = require 'spec.support.processes'
 
 local SERVICE = [[return { name = 'big', version = 1, state = { rows = 'map' },
   commands = { fill = function(ctx, first) for id = first, first + 199 do ctx.db.rows:put(id, ('x'):rep(2 ^ 16)) end end,
-    clear = function(ctx) ctx.db.rows:clear() end, put = function(ctx, id) ctx.db.rows:put(id, true) end },
+    clear = function(ctx) ctx.db.rows:clear(ctx.all) end, put = function(ctx, id) ctx.db.rows:put(id, true) end },
   queries = { count = function(ctx) return ctx.db.rows:len() end } }]]
 
 describe('a snapshot that is too large for a node', function()

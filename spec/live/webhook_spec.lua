@@ -13,7 +13,7 @@ return { name = 'echo', version = 1, commands = {
   closed = { webhook = { 'Idempotency-Key' }, args = 'body id', run = echo },
   plain = { args = 'body id', run = echo } } }]]
 local INBOX = [[
-return { name = 'inbox', version = 1, edition = 2, vars = { total = 0 }, state = { seen = 'map' },
+return { name = 'inbox', version = 1, vars = { total = 0 }, state = { seen = 'map' },
   queries = { total = function(ctx) return { ctx.state.total, ctx.db.seen:len(ctx.all) } end },
   commands = { take = { allow = 'guests', webhook = { 'Id', 'Signature' }, args = 'body id signature', run = function(ctx, body, id, signature)
     if signature ~= require('tidelock.hash').hmac_sha256('secret', id .. body) then return ctx.fail('UNSIGNED', 'wrong signature') end

@@ -24,7 +24,7 @@ function s.commands.retry(ctx, k, v)
   pcall(function() store(ctx, k, -2) error('no') end)
   ctx.db.rows:put(k, v, 'no_expiry') -- retry
 end
-function s.commands.clear(ctx, first) ctx.db.rows:clear { first } end -- clear
+function s.commands.clear(ctx, first) ctx.db.rows:clear { first, ctx.all } end -- clear
 function s.commands.relay(ctx, to, k, v) return ctx.call(to .. '.put', k, v) end
 function s.commands.later(ctx, k, v) ctx.after(1, 'ring', k, v) end
 function s.timers.ring(ctx, k, v) ctx.db.rows:put(k, v, 'no_expiry') ctx.db.other:put('at', ctx.index) end -- ring

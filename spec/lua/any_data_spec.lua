@@ -27,8 +27,8 @@ local function source(bodies, more)
 end
 
 -- Runs the bodies as commands. Returns the last answer, or the first error's message; and the machine.
-local function run(bodies, more)
-  local m = machine.new { t = source(bodies, more) }
+local function run(bodies, more, runtime)
+  local m = machine.new { t = source(bodies, more), runtime = runtime }
   local answer, err
   for i = 1, #bodies do
     answer, err = m:call(('t.%c'):format(96 + i))
@@ -123,13 +123,13 @@ describe('a row of ctx.state', function()
   end
 
   it('refuses keys that are tables of another module, because they have no order', function()
-    local m = machine.new { t = source({ "s.x = ctx.call 'u.a'" }), u = source({ 'return { [ITEMS[1]] = 1, [Set] = 2 }' }, '') }
+    local m = machine.new { runtime = 9, t = source({ "s.x = ctx.call 'u.a'" }), u = source({ 'return { [ITEMS[1]] = 1, [Set] = 2 }' }, '') }
     assert.matches("another service's module", select(2, m:call 't.a').message)
   end)
 
   it('copies undeclared tables and drops a metatable without __index in edition 1, as 0.4.0 did', function()
     assert.same({ false, true }, answer({ 's.x = { ITEMS[1], setmetatable({}, Set) }',
-      'return { s.x[1] == ITEMS[1], not getmetatable(s.x[2]) }' }, ''))
+      'return { s.x[1] == ITEMS[1], not getmetatable(s.x[2]) }' }, '', 9))
   end)
 end)
 
@@ -185,7 +185,7 @@ describe('ctx.db', function()
   it('finds a converted row by its indexes, and forgets it', function()
     local stored = "s.users.a = { name = 'a', item = ITEMS.sword, tags = { 'x' }, best = 9, more = Pil:new { n = 4, [0] = 0 } }"
     local counts = [[return { db.users:one('item', 'Sword') or '-', db.users:one('tag', 'x') or '-', db.users:one('kind', 4) or '-',
-      db.users:one('best', { from = 5 }) or '-' }]]
+      db.users:one('best', { from = 5, to = ctx.all }) or '-' }]]
     assert.same({ 'a', 'a', 'a', 'a' }, answer { stored, counts })
     assert.same({ '-', '-', '-', '-' }, answer { stored, "s.users.a = { name = 'a' }", counts })
     assert.same({ '-', '-', '-', '-' }, answer { stored, 's.users.a = nil', counts })
@@ -223,7 +223,7 @@ describe('a deploy', function()
 
   it('gives converted rows to upgrade_row, new defaults and new indexes', function()
     local _, m = run { "s.rows.a = { at = vec(1), item = ITEMS.sword }" }
-    local v2 = CONSTANTS .. " m.version, m.state.rows = 2, { row = 'n:int=3 ...', index = { item = 'item.name' } }"
+    local v2 = CONSTANTS .. " m.version, m.state.rows = 2, { row = 'n:int=3 [item.name] [item.tags[]] ...', index = { item = 'item.name' } }"
     assert(deploy(m, source({ "return { s.rows.a.n, (db.rows:one('item', 'Sword')) }" }, v2)))
     assert.same({ 3, 'a' }, (m:call 't.a'))
     assert(deploy(m, source({ "db.rows:add('a', 1, 'n')", 'return { s.rows.a.at.x, s.rows.a.n, s.rows.a.item == ITEMS.sword }' },

@@ -58,7 +58,7 @@ describe('arguments with bounds, lists and maps', function()
   it('are the same by place, where plain ones go a short way, as by name', function()
     local values = { 0, 7, -1, 2 ^ 31 - 1, 2 ^ 31, -2 ^ 31, 2 ^ 53, 1.5, true, '', '7', 'abcd', '\255\0', ('x'):rep(1535), ('x'):rep(1536) }
     for _, kind in ipairs { 'text', 'text(1..3)', 'chars(..3)', 'any', 'json', 'int', 'int(0..7)', 'number(..6)', 'ms', 'bool', 'int[]' } do
-      for _, last in ipairs { '[z]', 'z=last', 'z', 'z...' } do
+      for _, last in ipairs { '[z]', 'z:text=last', 'z', 'z...' } do
         local m = machine.new { m = module(('a v:%s %s'):format(kind, last)) }
         for _, value in ipairs(values) do
           assert.same({ m:call('m.c', { a = 'a', v = value }) }, { m:call('m.c', 'a', value) })
@@ -82,7 +82,7 @@ describe('arguments with bounds, lists and maps', function()
 
   it('give a default as if it had come as text', function()
     for word, value in pairs { ['n:int=-7'] = -7, ['n:int=1e3'] = 1000, ['n:int=4294967296'] = 2 ^ 32, ['n:ms=2s'] = 2000,
-      ['n:number=0.5'] = 0.5, ['n=12'] = '12', ['n:any=12'] = '12', ['n:chars=ä'] = 'ä', ['n:bool=true'] = true, ['n:json=12'] = 12 } do
+      ['n:number=0.5'] = 0.5, ['n:text=12'] = '12', ['n:chars=ä'] = 'ä', ['n:bool=true'] = true, ['n:json=12'] = 12 } do
       local m = machine.new { m = module('first ' .. word) }
       assert.same({ 'a', value }, m:call('m.c', 'a'))
     end
@@ -120,7 +120,7 @@ describe('arguments with bounds, lists and maps', function()
       ['n:int[][]'] = 'lists do not nest; declare a list of lists as any',
       ['n:int(1..)x'] = 'the types are any text int number bool ms flag json map chars',
       ['n:int(1..5)=6'] = 'the default must be from 1 to 5, got 6',
-      ['n:text(2..)=a'] = 'the default must have at least 2 bytes, got 1', ['n[]=a'] = 'the default has no place here; write [name:type]',
+      ['n:text(2..)=a'] = 'the default must have at least 2 bytes, got 1', ['n:text[]=a'] = 'the default has no place here; write [name:type]',
       ['N:int'] = 'a name is made of a-z, 0-9 and _', ['(1..2)'] = 'a name is made of a-z, 0-9 and _' } do
       assert.equal(why, refused(args), args)
     end
@@ -176,7 +176,7 @@ describe('declarations at random', function()
   it('are refused with a reason, or described with one argument for each word', function()
     math.randomseed(11)
     local taken = 0
-    for _ = 1, seeds.some(800) do
+    for _ = 1, seeds.some(1600) do
       local list = {}
       for i = 1, math.random(6) do list[i] = parts[math.random(#parts)] end
       local args = 'k' .. table.concat(list)
@@ -185,7 +185,7 @@ describe('declarations at random', function()
         local of = machine.new { m = module(args) }:query('tidelock.code', 'm', 'interface').commands.c.args
         assert.equal(select(2, args:gsub('%S+', '')), #of, args)
         taken = taken + 1
-      else assert.truthy(why:find('commands.c: args: "', 1, true), args .. ': ' .. why) end
+      else assert.truthy(why:find('commands.c: args: ', 1, true), args .. ': ' .. why) end
     end
     assert.is_true(taken > 10, taken)
   end)

@@ -17,7 +17,7 @@ return m]]
 
 -- Returns the flow, the order, the first remark of the tools, and the units that were spent.
 local function run(case, edition, before, runtime)
-  local m = machine.new { runtime = runtime, instruments = WATCHES_COPIES,
+  local m = machine.new { runtime = runtime or 9, instruments = WATCHES_COPIES,
     m = MODULE:format(edition and 'edition = 2,' or '', before, case[1], case[2]) }
   m:cost 'm.start'
   local remark
@@ -68,6 +68,7 @@ for _, before in ipairs { 0, 20 } do
         local flow, _, strict_remark = run(case, 2, before)
         assert.same({ 'failed', 'SCRIPT_ERROR' }, { flow.state, flow.error and flow.error.code })
         assert.matches(says, flow.error.message)
+        assert.equal(flow.error.message, run(case, nil, before, 10).error.message)
         local old, _, remark = run(case, nil, before)
         assert.same({ 'ended' }, { old.state, old.error })
         assert.matches('^module.lua:5: .*' .. says, remark)

@@ -62,7 +62,8 @@ describe('by contents alone', function()
       assert.truthy(err.message:find(what, 1, true), err.message)
     end
     says('ctx.db.rows:put("a", 1, { ttl = 5, seconds = 3, at = 1 })', "there is no option 'at'; there is ttl")
-    says("for _ in ctx.db.rows:pairs(nil, { max = 5, from = 'a', order = 'desc' }) do end", "no option 'from'; there are limit reverse after")
+    says("for _ in ctx.db.rows:pairs(ctx.all, { max = 5, from = 'a', order = 'desc' }) do end",
+      "no option 'from'; there are limit reverse after")
     says("local t = {} t[4] = 'x' t.owner = 'x' t[7] = 'x' return table.concat(t)", 'nothing at 1, and something at 4')
     says("ctx.db.rows:list { keys = { from = 1, to = 2, [3] = 3, [4.5] = 4 } }", "there is no option 'number'; there are from to prefix")
     says('for k in pairs { [{}] = 1, [pairs] = 1, [ctx.db.rows] = 1 } do end', 'have no order')

@@ -25,7 +25,7 @@ end
 
 local function new(n) return { n = n, list = { n }, sub = n % 2 == 0 and { n = n, list = {} } or nil } end
 
-local function run(s, db, try, fail, program)
+local function run(s, db, try, fail, program, all)
   local log, held, replaced = {}, {}, 0
   local function step(op, map, key, other, n, inner)
     local slot = n % 3
@@ -41,7 +41,7 @@ local function run(s, db, try, fail, program)
     elseif op == 'count' then s.count = s.count + n
     elseif op == 'bump_all' then for _, row in pairs(s[map]) do row.n = row.n + 1 end
     elseif op == 'show' then log[#log + 1] = show(t) .. show(s[map][key])
-    elseif op == 'get' then log[#log + 1] = show(db[map]:get(key)) .. db[map]:len() .. ' ' .. db[map]:sum { field = 'n' }
+    elseif op == 'get' then log[#log + 1] = show(db[map]:get(key)) .. db[map]:len() .. ' ' .. db[map]:sum { keys = all, field = 'n' }
     elseif op == 'add' and db[map]:has(key) then db[map]:add(key, n, 'n')
     elseif op == 'fail' then fail 'NO'
     elseif op == 'pcall' then
@@ -67,8 +67,9 @@ local function dump(s) return show_map(s.a) .. ' | ' .. show_map(s.b) .. ' | ' .
 ]]
 
 local SERVICE = INTERPRETER .. [[
-return { name = 't', version = 1, vars = { count = 0, record = new(0) }, state = { a = 'map', b = { index = { n = 'n' } } },
-  commands = { run = function(ctx, program) return run(ctx.state, ctx.db, pcall, ctx.fail, program) end },
+return { name = 't', version = 1, vars = { count = 0, record = new(0) },
+  state = { a = 'map', b = { row = '[n:any] ...', index = { n = 'n' } } },
+  commands = { run = function(ctx, program) return run(ctx.state, ctx.db, pcall, ctx.fail, program, ctx.all) end },
   queries = { dump = function(ctx) return dump(ctx.state) end } }]]
 
 local run, dump, new, show = assert(loadstring(INTERPRETER .. 'return run, dump, new, show'))()

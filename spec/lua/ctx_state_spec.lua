@@ -5,7 +5,7 @@ local machine = require 'spec.support.machine'
 local function module(run, look, more)
   return ([[
 local m = { name = 't', version = 1, vars = { turn = 0, line = {}, winner = false }, commands = {}, queries = {}, state = { players = 'map',
-  users = { row = 'name [age:int] role=guest', unique = { 'name' }, index = { age = 'age' } } } }
+  users = { row = 'name [age:int] role:text=guest', unique = { 'name' }, index = { age = 'age' } } } }
 function m.commands.run(ctx, a, b) local s = ctx.state %s end
 function m.queries.look(ctx, a) local s = ctx.state %s end
 function m.commands.put(ctx, map, key, value, ttl) ctx.db[map]:put(key, value, ttl and { ttl = ttl } or nil) end
@@ -106,7 +106,7 @@ describe('ctx.state', function()
       local p = s.players.ann
       local bag = p.bag
       p.score = 5
-      local sum = ctx.db.players:sum { field = 'score' }
+      local sum = ctx.db.players:sum { keys = ctx.all, field = 'score' }
       ctx.db.players:add('ann', 1, 'score')
       bag[2] = p.score
       return { sum, ctx.db.players:get 'ann', ctx.db.players:take 'bob', s.players.bob == nil }]]
@@ -146,8 +146,9 @@ describe('ctx.state', function()
     assert.same({ nil, 1, 9 }, { get(m, 'players', 'ann'), get(m, 'players', 'bob').score, get(m, 'vars', 'winner').score })
   end)
 
-  it('treats a constant as any other table, and restores it after the call', function()
-    local m = start('local p = s.players[a] or NEW s.players[a] = p p.score = p.score + 5', nil, 'NEW = { score = 0 }')
+  it('treats a constant as any other table in edition 1, and restores it after the call', function()
+    local m = machine.new { runtime = 9,
+      t = module('local p = s.players[a] or NEW s.players[a] = p p.score = p.score + 5', nil, 'NEW = { score = 0 }') }
     for _, who in ipairs { 'cy', 'di', 'cy' } do m:cost('t.run', who) end
     assert.same({ 10, 5 }, { get(m, 'players', 'cy').score, get(m, 'players', 'di').score })
   end)
@@ -198,7 +199,6 @@ describe('ctx.state', function()
     ['ctx.state.players: the key must be'] = { 's.players[print] = 1' },
     ['ctx.state.winner: it shares a table with ctx.state.players%["ann"%]'] = { 's.winner = s.players.ann' },
     ['%["bob"%].bag: it shares a table with ctx.state.players%["ann"%].bag'] = { 'local bag = s.players.ann.bag s.players.bob.bag = bag' },
-    ['%["bob"%].bag: it shares a table.*`constants`'] = { 's.players.ann.bag, s.players.bob.bag = EMPTY, EMPTY', nil, 'EMPTY = {}' },
     ['count the rows of a map with'] = { 'return #s.players' },
     ['the answer: value: a whole map is no value'] = { 'return s.players' },
     ['ctx.state is no value'] = { 'return { s }' },
@@ -209,6 +209,11 @@ describe('ctx.state', function()
   } do
     it('refuses: ' .. source[1], function() refused(pattern, unpack(source, 1, 3)) end)
   end
+
+  it('refuses one table of the module in two rows of edition 1', function()
+    local m = machine.new { runtime = 9, t = module('s.players.ann, s.players.bob = { bag = EMPTY }, { bag = EMPTY }', nil, 'EMPTY = {}') }
+    assert.matches('%.bag: it shares a table.*`constants`', select(2, m:call 't.run').message)
+  end)
 
   -- any_data_spec.lua has what runtime 5 does instead.
   for pattern, source in pairs {
@@ -258,7 +263,7 @@ describe('ctx.state', function()
   it('gives a new variable its row at the deploy, and keeps the values of the others', function()
     local m = start()
     deploy(m, module(nil, nil, 'm.version, m.vars.turn, m.vars.round = 2, 50, { n = 1 } function m.migrate(ctx) ctx.state.round.n = 2 end'))
-    deploy(m, module('ctx.db.vars:clear() return s.turn', nil, 'm.version, m.vars.turn, m.vars.limit = 3, 70, 10'))
+    deploy(m, module('ctx.db.vars:clear(ctx.all) return s.turn', nil, 'm.version, m.vars.turn, m.vars.limit = 3, 70, 10'))
     assert.same({ 0, { n = 2 }, 10 }, { get(m, 'vars', 'turn'), get(m, 'vars', 'round'), get(m, 'vars', 'limit') })
     assert.equal(70, m:call 't.run')
   end)

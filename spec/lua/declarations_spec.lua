@@ -25,7 +25,7 @@ describe('white space in row and args', function()
     snapshot.with_disk(function(disk)
       local m = machine.new { runtime = 4, m = module 'a size=small\n [colour]' }
       assert.equal('OK', (snapshot.take(m, disk, 'a')))
-      for _, one in ipairs { m, assert(snapshot.build(disk, 'a')), machine.new { m = module 'a size=small\n [colour]' } } do
+      for _, one in ipairs { m, assert(snapshot.build(disk, 'a')), machine.new { runtime = 9, m = module 'a size=small\n [colour]' } } do
         assert.same({ a = 'x', size = 'small\n' }, (one:call 'm.put'))
         assert.same({ 'x', 'small\n' }, (one:call('m.echo', 'x')))
       end
@@ -35,12 +35,13 @@ end)
 
 describe('edition 2', function()
   local function refuses(fields, ...)
-    assert.is_nil(machine.refusal(service(fields)))
-    local why = machine.refusal(service('edition = 2, ' .. fields))
+    assert.is_nil(machine.refusal(service(fields), 9))
+    local why = machine.refusal(service(fields))
+    assert.equal(why, machine.refusal(service('edition = 2, ' .. fields), 9))
     for _, part in ipairs { ... } do assert.matches(part, why, 1, true) end
   end
 
-  local function accepts(fields) assert.is_nil(machine.refusal(service('edition = 2, ' .. fields))) end
+  local function accepts(fields) assert.is_nil(machine.refusal(service(fields))) end
 
   it('refuses a default without a type or in quotes, and shows a form that it accepts', function()
     for slip, form in pairs { ['done=false'] = 'done:bool=false', ['n=0'] = 'n:int=0', ['[n=0.5]'] = 'n:number=0.5', ['s=open'] = 's:text=open',
@@ -78,7 +79,7 @@ describe('edition 2', function()
   end)
 
   it("needs a unit in a policy's every", function()
-    local text = "return { name = 'p', edition = 2, every = %s, review = function() end }"
+    local text = "return { name = 'p', every = %s, review = function() end }"
     assert.matches("every = 1000 needs a unit; write '1s'", select(2, membership.bundle(text:format(1000))), 1, true)
     assert(membership.bundle(text:format "'1s'"))
   end)

@@ -36,7 +36,7 @@ end)
 
 describe('a default of a row', function()
   it('is stored and indexed when a write lacks the field', function()
-    local m = machine.new { m = module 'a=x [name] paid:bool=false wait:ms=2s z:number=0.5 lines[].k:int=1 place.city=Rome ...' }
+    local m = machine.new { m = module 'a:text=x [name] paid:bool=false wait:ms=2s z:number=0.5 lines[].k:int=1 place.city:text=Rome ...' }
     assert.same({ a = 'x', b = 1, paid = false, wait = 2000, z = 7, lines = { { k = 1 }, { k = 3 } } },
       m:call('m.put', { b = 1, z = 7, lines = { {}, { k = 3 } } }))
     assert.equal(1, m:query 'm.unpaid')
@@ -47,7 +47,7 @@ describe('a default of a row', function()
   end)
 
   it('counts towards the size of the row', function()
-    local m = machine.new { m = module('lines[].note=' .. ('x'):rep(1000)) }
+    local m = machine.new { m = module('lines[].note:text=' .. ('x'):rep(1000)) }
     assert(select(2, m:limit('row_bytes', 2000)) == nil)
     assert.is_nil(refusal(m, 'm.put', { lines = { {} } }))
     assert.equal('TOO_LARGE', refusal(m, 'm.put', { lines = { {}, {}, {} } }):match '^[%u_]+')

@@ -185,8 +185,8 @@ describe('migrate', function()
 
   it('that fails leaves everything as it was', function()
     local count, bytes = rows(m)
-    for _, body in ipairs { 'ctx.db.rows:clear() ctx.db.new:put(1, 2) error("no")', 'ctx.db.rows:clear() return nil, "no"',
-      'ctx.db.rows:clear() while true do end', 'ctx.db.rows:clear() ctx.call("t.run")' } do
+    for _, body in ipairs { 'ctx.db.rows:clear(ctx.all) ctx.db.new:put(1, 2) error("no")', 'ctx.db.rows:clear(ctx.all) return nil, "no"',
+      'ctx.db.rows:clear(ctx.all) while true do end', 'ctx.db.rows:clear(ctx.all) ctx.call("t.run")' } do
       local value, err = deploy(m, 't', second(body))
       assert.is_nil(value)
       assert.is_string(err.code)
@@ -204,7 +204,7 @@ describe('migrate', function()
     assert(deploy(m, 't', second(body), { budget = 100000000 }))
   end)
 
-  local steps = 'local n = 0 for k, v in ctx.db.rows:pairs(nil, { limit = 4 }) do n = n + 1 '
+  local steps = 'local n = 0 for k, v in ctx.db.rows:pairs(ctx.all, { limit = 4 }) do n = n + 1 '
     .. 'ctx.db.new:put(k, v) ctx.db.rows:del(k) end if n == 4 then return "more" end'
 
   it('goes on in further entries, while the mount is busy', function()
@@ -409,7 +409,7 @@ describe('any history of deploys', function()
     local hooks = ({ '', 'function m.migrate(ctx, from) for k, v in ctx.db.rows:pairs() do ctx.db.rows:put(k, v + from) end end',
       'function m.migrate(ctx, from) local n = ctx.db.rows:len() ctx.db.rows:put("step", ctx.db.rows:get("step") or 0) '
         .. 'if ctx.db.rows:add("step", 1) % 3 ~= 0 then return "more" end end',
-      'function m.migrate(ctx, from) ctx.db.rows:clear() ctx.db.rows:put("step", 0) error("fails") end',
+      'function m.migrate(ctx, from) ctx.db.rows:clear(ctx.all) ctx.db.rows:put("step", 0) error("fails") end',
       'function m.migrate(ctx, from) if ctx.db.rows:add("step", 1) % 3 ~= 2 then ctx.db.rows:del(2) return "more" end '
         .. 'error("late") end' })[random(5)]
     if random(3) == 1 then hooks = hooks .. '\nfunction m.upgrade_row(map, key, row, from) return row + from end' end

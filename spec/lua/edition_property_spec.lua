@@ -80,7 +80,8 @@ describe('a generated service', function()
     for seed in seeds.each(first, last) do
       math.randomseed(seed)
       local text = source()
-      local old, new = machine.new { x = text .. '\nreturn m' }, machine.new { x = text .. '\nm.edition = 2 return m' }
+      local old = machine.new { runtime = 9, x = text .. '\nreturn m' }
+      local new = machine.new { runtime = 9, x = text .. '\nm.edition = 2 return m' }
       for i = 1, COMMANDS do
         local name, where = 'x.run' .. i, ('seed %d: %s'):format(seed, text:match('run' .. i .. '%(.-finish%(%)'))
         local _, without = old.own:try(name, machine.pack {}, nil, old.now)

@@ -82,12 +82,12 @@ describe('errors of maps', function()
 
   it('know the options of pairs and range', function()
     each({
-      ["rows:pairs('a', { limt = 1 })"] = "rows:pairs: there is no option 'limt'; there are limit reverse after",
-      ['rows:pairs(nil, { 5 })'] = "rows:pairs: there is no option 'number'",
-      ['rows:pairs(nil, { limit = -1 })'] = 'rows:pairs: the option limit must be a whole number from 0, got -1',
-      ['rows:pairs(nil, { limit = 1.5 })'] = 'rows:pairs: the option limit must be a whole number from 0, got 1.5',
-      ["rows:pairs(nil, { limit = '1' })"] = 'rows:pairs: the option limit must be a whole number from 0, got string',
-      ['rows:pairs(nil, { limit = 0 / 0 })'] = 'rows:pairs: the option limit must be a whole number from 0, got nan',
+      ["rows:pairs(ctx.all, { limt = 1 })"] = "rows:pairs: there is no option 'limt'; there are limit reverse after",
+      ['rows:pairs(ctx.all, { 5 })'] = "rows:pairs: there is no option 'number'",
+      ['rows:pairs(ctx.all, { limit = -1 })'] = 'rows:pairs: the option limit must be a whole number from 0, got -1',
+      ['rows:pairs(ctx.all, { limit = 1.5 })'] = 'rows:pairs: the option limit must be a whole number from 0, got 1.5',
+      ["rows:pairs(ctx.all, { limit = '1' })"] = 'rows:pairs: the option limit must be a whole number from 0, got string',
+      ['rows:pairs(ctx.all, { limit = 0 / 0 })'] = 'rows:pairs: the option limit must be a whole number from 0, got nan',
       ['rows:range(1, 2, { reverse = 1 })'] = 'rows:range: the option reverse must be true or false, got number',
       ['rows:range(1, 2, { after = f })'] = 'rows:range: the option after ' .. key .. 'function',
       ['rows:range(1, 2, 3)'] = 'rows:range: the options must be a table like { limit = 10 }, got number',
@@ -95,8 +95,8 @@ describe('errors of maps', function()
       ['rows:range(1, f)'] = 'rows:range: hi ' .. key .. 'function',
     }, 'SCRIPT_ERROR')
     local m = lines { 'for i = 1, 5 do rows:put(i, i) end local s = "" '
-      .. 'for k in rows:pairs(nil, { limit = 2, reverse = true, after = 4 }) do s = s .. k end '
-      .. 'for k in rows:range(2, 5, { limit = 2 }) do s = s .. k end for k in rows:pairs(nil, {}) do s = s .. k end return s' }
+      .. 'for k in rows:pairs(ctx.all, { limit = 2, reverse = true, after = 4 }) do s = s .. k end '
+      .. 'for k in rows:range(2, 5, { limit = 2 }) do s = s .. k end for k in rows:pairs(ctx.all, {}) do s = s .. k end return s' }
     assert.equal('322312345', m:call('t.c1'))
   end)
 
@@ -111,7 +111,7 @@ describe('errors of maps', function()
   end)
 
   it('refuse writing in a query by the name of the method', function()
-    local m = lines { 'rows:put(1, 1)', 'rows:add(1, 1)', 'rows:clear()', 'return ctx.id()' }
+    local m = lines { 'rows:put(1, 1)', 'rows:add(1, 1)', 'rows:clear(ctx.all)', 'return ctx.id()' }
     for i, method in ipairs { 'put', 'add', 'clear' } do
       assert.equal(('module.lua:%d: rows:%s: a query does not write; make it a command'):format(i + 2, method),
         select(2, m:query('t.q' .. i)).message)
@@ -155,7 +155,7 @@ describe('errors of ctx', function()
       ["ctx.after('1s', 'tick')"] = 'ctx.after: the time must be a whole number of milliseconds from 0, got string',
       ["ctx.after(-1, 'tick')"] = 'ctx.after: the time must be a whole number of milliseconds from 0, got -1',
       ["ctx.at(0/0, 'tick')"] = 'ctx.at: the time must be a whole number of milliseconds from 0, got nan',
-      ["ctx.after(2 * 4503599627370495, 'tick')"] = 'ctx.after: there is no such time',
+      ["ctx.after(2 * 4503599627370495, 'tick')"] = 'ctx.after: a delay of',
       ['ctx.after(1)'] = "ctx.after: the timer must be the name of a function in the module's timers, got no value",
       ["ctx.after(1, 'tack')"] = "ctx.after: there is no timer 'tack'; there are tick tock",
       ["ctx.after(1, 'tick', 1, f)"] = 'ctx.after: argument 2 of tick: value: a function is no value',

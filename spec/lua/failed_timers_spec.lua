@@ -174,7 +174,7 @@ describe('a failed timer or hook', function()
   end)
 
   it('is kept once for a schedule, also if a deploy changes its times', function()
-    local tick = "m.timers.tick = { every = %d, run = function(ctx) run(ctx) end }"
+    local tick = "m.timers.tick = { every = '%dms', run = function(ctx) run(ctx) end }"
     local m = machine.new { m = module(1, tick:format(100)) }
     for _ = 1, 3 do advance(m, 100) end
     deploy(m, module(2, tick:format(200)))

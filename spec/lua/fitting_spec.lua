@@ -131,7 +131,8 @@ for _, at_once in ipairs { 4000, 3 } do
     it('is refused if its defaults exceed the quota', function()
       local m = start(200)
       assert(m:limit('quota', 65536))
-      assert.matches('beyond the limit quota', deploy(m, module(2, ("{ row = 'room [votes:int] note=%s' }"):format(('x'):rep(400)))).message)
+      assert.matches('beyond the limit quota', deploy(m,
+        module(2, ("{ row = 'room [votes:int] note:text=%s' }"):format(('x'):rep(400)))).message)
     end)
 
     it('changes no row in runtime 3', function()

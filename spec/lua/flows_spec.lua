@@ -462,7 +462,8 @@ describe('a deploy under open flows', function()
     local m = machine.new { m = module("flow.wait('go')", 1,
       'function m.commands.fill(ctx, v) for i = 1, 20 do ctx.db.rows:put(i, { v = v }) end end') }
     local function text(body)
-      return module(body, 2, "m.state.rows = { index = { v = 'v' } } function m.queries.with(ctx, v) return ctx.db.rows:count('v', v) end")
+      return module(body, 2, "m.state.rows = { row = '[v:any] ...', index = { v = 'v' } } "
+        .. "function m.queries.with(ctx, v) return ctx.db.rows:count('v', v) end")
     end
     call(m, 'fill', 1)
     assert.is_true(send(m, text "if input < 12 then flow.wait('go') end").migrating)

@@ -100,7 +100,7 @@ describe('a version that waits, and has read a converted row', function()
     C.machine_sweep_rows = 2
     local m = machine.new { runtime = runtime, m = SERVICE:format(1, "'map'") }
     local order = machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm' }
-    assert(m:entry(C.ENTRY_DEPLOY, order .. machine.bundle('m', SERVICE:format(2, "{ index = { n = 'n' } }"))))
+    assert(m:entry(C.ENTRY_DEPLOY, order .. machine.bundle('m', SERVICE:format(2, "{ index = { n = 'n' } }"), runtime)))
     assert(m:entry(C.ENTRY_MIGRATE, ''))
     assert.is_true(m:status().waiting)
     return m

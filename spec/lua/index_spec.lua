@@ -1,6 +1,7 @@
 -- Declared indexes through the machine alone: what `by`, `count` and `one` give is what a scan gives, after whatever commands do.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local OPEN = require 'spec.support.open_selector'
 local seeds = require 'spec.support.seeds'
 local snapshot = require 'spec.support.snapshot'
 
@@ -14,14 +15,14 @@ local declared = {
 }
 
 -- Does to a map what the list says; what is in a list of its own is done under pcall, and fails at its end if it begins with 'fail'.
-local run = [[
-local function run(items, steps)
+local run = OPEN .. [[
+local function run(ctx, items, steps)
   local function one(step)
     local verb, key, row, ttl = step[1], step[2], step[3], step[4]
     if verb == 'put' then items:put(key, row, ttl and { ttl = ttl } or nil)
     elseif verb == 'del' then items:del(key)
     elseif verb == 'take' then items:take(key)
-    elseif verb == 'clear' then items:clear(key)
+    elseif verb == 'clear' then items:clear(open(ctx, key, true))
     elseif verb == 'update' then
       items:update(key, function(was) if was then was.price = row.price was.tags = row.tags end return was end)
     elseif verb == 'patch' and items:has(key) then
@@ -35,7 +36,7 @@ end
 ]]
 
 -- A service that is given the map by the other, and changes it.
-local far = run .. "return { name = 'far', version = 1, commands = { run = function(ctx, steps) run(ctx.call 'm.items', steps) end } }"
+local far = run .. "return { name = 'far', version = 1, commands = { run = function(ctx, steps) run(ctx, ctx.call 'm.items', steps) end } }"
 
 -- The names in a set: in order, so that a seed does the same in each process.
 local function sorted(names)
@@ -49,19 +50,20 @@ end
 local function module(version, names, more)
   local list = {}
   for i, name in ipairs(sorted(names)) do list[i] = declared[name] end
-  return run .. ([[
-return { name = 'm', version = %d, state = { items = { index = { %s }, unique = { %s } } }, %s
-]]):format(version, table.concat(list, ', '), names.code and "'code'" or '', more or '') .. [[
+  return run .. ([=[
+return { name = 'm', version = %d, state = { items = {
+  row = '[tags:any[]] [price:any] [code:any] [at.city:any] [at.street:any] ...', index = { %s }, unique = { %s } } }, %s
+]=]):format(version, table.concat(list, ', '), names.code and "'code'" or '', more or '') .. [[
   commands = {
-    run = function(ctx, steps) run(ctx.db.items, steps) end,
+    run = function(ctx, steps) run(ctx, ctx.db.items, steps) end,
     items = function(ctx) return ctx.db.items end,
     -- Runs turns[i] in the i-th turn of a loop. Returns the rows of the loop, and a scan of the map before it and after each turn.
     walk = function(ctx, name, value, opts, turns)
-      local function scan() return ctx.db.items:list { row = function(key, row) return { key, row } end } end
+      local function scan() return ctx.db.items:list { keys = ctx.all, row = function(key, row) return { key, row } end } end
       local out, scans = {}, { scan() }
-      for key, row in ctx.db.items:by(name, value ~= '' and value or nil, opts) do
+      for key, row in ctx.db.items:by(name, open(ctx, value ~= '' and value or nil), opts) do
         out[#out + 1] = { key, row }
-        pcall(run, ctx.db.items, turns[#out] or {})
+        pcall(run, ctx, ctx.db.items, turns[#out] or {})
         scans[#scans + 1] = scan()
       end
       return { out, scans }
@@ -76,7 +78,7 @@ return { name = 'm', version = %d, state = { items = { index = { %s }, unique = 
     by = function(ctx, name, value, opts)
       local out = {}
       local all = value == ''
-      if all then value = nil end
+      if all then value = ctx.all else value = open(ctx, value) end
       for key, row in ctx.db.items:by(name, value, opts) do out[#out + 1] = { key, row } end
       return { out, ctx.db.items:count(name, value), all and { ctx.db.items:one(name) } or { ctx.db.items:one(name, value) } }
     end,
@@ -372,7 +374,7 @@ describe('an index', function()
 
   it('skips a row whose key the loop has changed, under runtime 2', function()
     for runtime, count in pairs { [2] = 1, [3] = 2 } do
-      local m = machine.new { runtime = runtime, m = module(1, { price = true }) }
+      local m = machine.new { runtime = runtime, m = (module(1, { price = true }):gsub('ctx%.all', 'nil')) }
       m:call('m.run', { { 'put', 1, { price = 1 } }, { 'put', 2, { price = 2 } } })
       assert.equal(count, #m:call('m.walk', 'price', '', { map = true }, { { { 'put', 2, { price = 3 } } } })[1])
     end

@@ -1,8 +1,9 @@
 -- Declared indexes as authors use them: what `by`, `count` and `one` take and give, and what is refused, with why.
 local machine = require 'spec.support.machine'
+local OPEN = require 'spec.support.open_selector'
 
 local function module(state, body)
-  return ([[
+  return OPEN .. ([[
 local HOLD = { ctx = false }
 local m = { name = 'm', version = 1, state = { items = %s }, commands = {}, queries = {} }
 function m.commands.put(ctx, key, row, ttl) ctx.db.items:put(key, row, ttl and { ttl = ttl }) end
@@ -35,10 +36,11 @@ local function deploy(m, text)
 end
 
 describe('by', function()
-  local keys = 'local out = {} for key in ctx.db.items:by(a, b, c) do out[#out + 1] = key end return out'
+  local keys = 'local out = {} for key in ctx.db.items:by(a, open(ctx, b), c) do out[#out + 1] = key end return out'
   local m
   before_each(function()
-    m = new("{ index = { price = 'price', tag = 'tags[]', place = { 'city', 'street' } } }", 'return ctx.db.items:clear()',
+    m = new("{ row = '[price:any] [tags:any[]] [city:any] [street:any] ...', "
+      .. "index = { price = 'price', tag = 'tags[]', place = { 'city', 'street' } } }", 'return ctx.db.items:clear(ctx.all)',
       'local c = nil if type(b) == "table" and b.opts then b, c = b.of, b.opts end ' .. keys)
     m:call('m.put', 1, { price = 5, tags = { 'hot', 'new', 'hot' }, city = 'Rome', street = 'Via Appia' })
     m:call('m.put', 2, { price = 1, tags = { n = 0 }, city = 'Rome', street = 'Corso' })
@@ -88,7 +90,7 @@ end)
 
 describe('a loop over an index', function()
   it('passes rows that its body takes out of the index, and gives the others as they are', function()
-    local m = new("{ index = { tag = 'tags[]' } }", [[
+    local m = new("{ row = '[tags:any[]] ...', index = { tag = 'tags[]' } }", [[
       local seen = {}
       for key, row in ctx.db.items:by('tag') do
         seen[#seen + 1] = { key, row.v }
@@ -113,7 +115,8 @@ end)
 describe('a row with several keys in an index', function()
   local m
   before_each(function()
-    m = new("{ index = { tag = 'tags[]', word = function(_, row) return unpack(row.tags) end, pair = { 'cents', 'tags[]' } } }", [[
+    m = new("{ row = '[tags:any[]] [cents:any] ...', "
+      .. "index = { tag = 'tags[]', word = function(_, row) return unpack(row.tags) end, pair = { 'cents', 'tags[]' } } }", [[
       local seen = {}
       for key, row in ctx.db.items:by(a) do
         seen[#seen + 1] = key
@@ -124,6 +127,7 @@ describe('a row with several keys in an index', function()
         if other.tags[1] == 'x' then other.tags[2] = 'a' ctx.db.items:put(3, other) end
       end
       return seen]], [[
+      b = open(ctx, b)
       local o = { by = a, keys = b }
       local names = ctx.db.items:list { by = a, keys = b, row = function(key) return key end }
       o.field = 'cents'
@@ -155,7 +159,7 @@ end)
 
 describe('count', function()
   it('leaves out rows that have expired, as by does, before an entry takes them away', function()
-    local m = new("{ index = { tag = 'tags[]', first = function(_, row) return row.tags[1] end } }", '',
+    local m = new("{ row = '[tags:any[]] ...', index = { tag = 'tags[]', first = function(_, row) return row.tags[1] end } }", '',
       'if not b then return { ctx.db.items:count(a), ctx.db.items:one(a) } end return { ctx.db.items:count(a, b), ctx.db.items:one(a, b) }')
     for i = 1, 4 do m:call('m.put', i, { tags = { 'hot', i } }, i * 10) end
     assert.equal(4, m:query('m.look', 'tag', 'hot')[1])
@@ -172,7 +176,8 @@ end)
 
 describe('one', function()
   it('gives the first row of all where no key is wanted, and none where a key is missing', function()
-    local m = new("{ unique = { 'token' } }", nil, 'if a == 0 then return ctx.db.items:one "token" end return ctx.db.items:one("token", a)')
+    local m = new("{ row = '[token:any] ...', unique = { 'token' } }", nil,
+      'if a == 0 then return ctx.db.items:one "token" end return ctx.db.items:one("token", a)')
     m:call('m.put', 7, { token = 'secret' })
     assert.equal(7, m:query('m.look', 'secret'))
     assert.equal(7, m:query('m.look', 0))
@@ -183,7 +188,8 @@ end)
 describe('unique', function()
   local m
   before_each(function()
-    m = new("{ index = { name = function(_, row) return row.name and row.name:lower() end }, unique = { 'iban', 'name' } }",
+    m = new("{ row = '[iban:any] ...', "
+      .. "index = { name = function(_, row) return row.name and row.name:lower() end }, unique = { 'iban', 'name' } }",
       'local ok, err = pcall(ctx.db.items.put, ctx.db.items, a, b) return { ok, err }')
     m:call('m.put', 7, { iban = 'DE1', name = 'Ann' })
   end)
@@ -214,7 +220,7 @@ end)
 
 describe('a row', function()
   it('is refused where the index wants another value', function()
-    local m = new("{ index = { price = 'price', tag = 'tags[]' } }")
+    local m = machine.new { runtime = 9, m = module "{ index = { price = 'price', tag = 'tags[]' } }" } -- no schema refuses them first
     local function why(row) return (error_of(m:call('m.put', 1, row)):gsub('^SCRIPT_ERROR: module.lua:3: items:put: ', '')) end
     assert.equal('the index price wants a text, a number or a boolean in the field price, got a list', why { price = { 1 } })
     assert.equal('the index tag wants a list of texts, numbers or booleans in the field tags, got no list', why { tags = 'hot' })
@@ -263,7 +269,7 @@ describe("an index's function", function()
   it('gives one list if it is declared with each: more keys than a function returns', function()
     local m = new([[{ index = { w = { each = function(key, row)
         return type(row) ~= "number" and row or row > 0 and utf8.words(("a b "):rep(row) .. "c") or nil
-      end } } }]], '', 'return ctx.db.items:count("w", a)')
+      end } } }]], '', 'return ctx.db.items:count("w", open(ctx, a))')
     for key, value in pairs { 3000, -1, { { 'a', 1 }, 'c' } } do assert.is_nil(error_of(m:call('m.put', key, value))) end
     assert.same({ 2, 2, 5 }, { m:query('m.look', 'a'), m:query('m.look', 'c'), m:query 'm.look' })
     local function why(row) return (error_of(m:call('m.put', 9, row)):gsub('^SCRIPT_ERROR: module.lua:%d: items:put: ', '')) end
@@ -295,20 +301,22 @@ describe('a declaration', function()
       ["{ index = { 'price' } }"] = 'the names of indexes must be text',
       ["{ index = { price = 'a..b' } }"] = "index.price must be a field like 'price', 'address.city' or 'tags[]', a part of "
         .. "the key like 'key[2]', a list of up to 8 of these with at most one [], a function(key, row), or { each = function }",
-      ["{ index = { price = { 'tags[]', 'more[]' } } }"] = "index.price must be a field like 'price', 'address.city' or 'tags[]', a part of "
+      ["{ row = 'tags[] more[]', index = { price = { 'tags[]', 'more[]' } } }"] =
+        "index.price must be a field like 'price', 'address.city' or 'tags[]', a part of "
         .. "the key like 'key[2]', a list of up to 8 of these with at most one [], a function(key, row), or { each = function }",
       ["{ unique = { 'key[1]' } }"] = "unique: 'key[1]' is no plain field; give it an index, and name that here",
-      ["{ index = { Price = 'price' } }"] = 'the index Price: a name is made of a-z, 0-9 and _, and begins with a letter',
-      ["{ index = { ['" .. ('x'):rep(47) .. "'] = 'price' } }"] = 'the names of the map and of the index xxxxxxxxxxxxxxxxxxxx... have '
+      ["{ row = 'price', index = { Price = 'price' } }"] = 'the index Price: a name is made of a-z, 0-9 and _, and begins with a letter',
+      ["{ row = 'price', index = { ['" .. ('x'):rep(47) .. "'] = 'price' } }"] =
+        'the names of the map and of the index xxxxxxxxxxxxxxxxxxxx... have '
         .. 'more than 50 bytes together',
       ["{ unique = 'iban' }"] = "unique must be a list of fields or indexes, like { 'email' }",
-      ["{ unique = { 'tags[]' } }"] = "unique: 'tags[]' is no plain field; give it an index, and name that here",
+      ["{ row = 'tags[]', unique = { 'tags[]' } }"] = "unique: 'tags[]' is no plain field; give it an index, and name that here",
     } do assert.equal('module.lua: state.items: ' .. why, refused(state)) end
   end)
 
   it('is nothing that a module may have by the rules of version 0.1.0', function()
     local m = machine.new { runtime = 1, m = module "'map'" }
-    local _, err = deploy(m, (module("{ index = { price = 'price' } }"):gsub('version = 1', 'version = 2')))
+    local _, err = deploy(m, (module("{ row = '[price:any] ...', index = { price = 'price' } }"):gsub('version = 1', 'version = 2')))
     assert.equal("module.lua: state.items: state is a table like { rows = 'map' }, names made of a-z, 0-9 and _", err.message)
   end)
 end)
@@ -323,13 +331,13 @@ describe('a deploy that adds an index', function()
   local function version(state) return (module(state, look):gsub('version = 1', 'version = 2')) end
 
   it('fills it in the same entry', function()
-    assert.is_truthy(deploy(m, version "{ index = { v = 'v' } }"))
+    assert.is_truthy(deploy(m, version "{ row = '[v:any] ...', index = { v = 'v' } }"))
     assert.same({ 3, 1, 4, 2, 5 }, m:query 'm.look')
   end)
 
   it('is refused, and changes nothing, where two rows have one unique key', function()
     local digest = m:status().quota_bytes
-    local _, err = deploy(m, version "{ unique = { 'v' } }")
+    local _, err = deploy(m, version "{ row = '[v:any] ...', unique = { 'v' } }")
     assert.same({ code = 'EXISTS', message = 'the row 4 cannot be indexed: items:index: the row 1 has the v 1 already',
       data = { index = 'v', value = 1, key = 1 } }, err)
     assert.equal(digest, m:status().quota_bytes)
@@ -381,7 +389,7 @@ end } } }, commands = { fill = function(ctx, from, to) for i = from, to do ctx.d
 
   it('is another one where it gives a list', function()
     local function version(number, at)
-      local text = module(('{ index = { at = %s } }'):format(at), bodies('', 'return ctx.db.items:count("at", a)'))
+      local text = module(('{ index = { at = %s } }'):format(at), bodies('', 'return ctx.db.items:count("at", open(ctx, a))'))
       return ('local function tags(_, row) return row.tags end\n' .. text):gsub('version = 1', 'version = ' .. number)
     end
     local m = machine.new { m = version(1, 'tags') }
@@ -395,9 +403,9 @@ end)
 describe('a deploy that changes the fields of an index', function()
   it('builds it anew, whatever is in their names', function()
     local look, row = bodies('', 'return ctx.db.items:count("at")'), { ['a b'] = 1, code = 2 }
-    for before, now in pairs { ["{ index = { at = 'a b' } }"] = "{ index = { at = { 'a', 'b' } } }",
-      ["{ index = { at = { 'unique', 'code' } } }"] = "{ index = { at = 'code' }, unique = { 'at' } }" } do
-      local m = machine.new { m = module(before, look) }
+    for before, now in pairs { ["{ index = { at = 'a b' } }"] = "{ row = '[a:any] [b:any] ...', index = { at = { 'a', 'b' } } }",
+      ["{ index = { at = { 'unique', 'code' } } }"] = "{ row = '[code:any] ...', index = { at = 'code' }, unique = { 'at' } }" } do
+      local m = machine.new { runtime = 9, m = module(before, look) } -- a schema cannot declare the field 'a b'
       m:call('m.put', 1, row)
       local had = m:query 'm.look'
       assert.is_truthy(deploy(m, (module(now, look):gsub('version = 1', 'version = 2'))))
@@ -408,7 +416,7 @@ end)
 
 describe('a row that leaves an index', function()
   it('costs what it takes to pass its large fields: by del, and when it expires', function()
-    local m = new("{ index = { z = 'z' } }", [[
+    local m = new("{ row = '[z:any] ...', index = { z = 'z' } }", [[
       local row = { a = {}, z = 1 }
       for i = 1, 40000 do row.a[i] = i % 100 end
       for key = 1, 61 do ctx.db.items:put(key, row, key > 1 and { ttl = 10 } or nil) end]])

@@ -58,11 +58,12 @@ describe('a version whose indexes take many entries', function()
   local m
   before_each(function()
     C.machine_sweep_rows = 5
-    m = machine.new { m = module(1, "{ index = { g = 'g' } }") }
+    m = machine.new { m = module(1, "{ row = '[g:any] ...', index = { g = 'g' } }") }
     for i = 1, ROWS do m:call('m.put', { i, { g = i % 4, v = i } }) end
   end)
   after_each(function() C.machine_sweep_rows = C.MACHINE_SWEEP_ROWS end)
-  local wanted = module(2, "{ index = { g = 'g', half = function(key, row) return math.floor(row.v / 2) end }, unique = { 'v' } }")
+  local wanted = module(2, "{ row = '[g:any] [v:any] ...', "
+    .. "index = { g = 'g', half = function(key, row) return math.floor(row.v / 2) end }, unique = { 'v' } }")
 
   it('waits, a few rows in each entry, while the one in force serves', function()
     local answer = assert(deploy(m, wanted))
@@ -104,7 +105,7 @@ describe('a version whose indexes take many entries', function()
     local now, ended = migration(m)
     assert.matches(why, now and now.failed.message or ended[1].failed.message)
     assert.matches(why, ended[1].failed.message)
-    assert.is_truthy(deploy(m, module(3, "{ index = { g = 'g' } }", 'function m.timers.late() end')))
+    assert.is_truthy(deploy(m, module(3, "{ row = '[g:any] ...', index = { g = 'g' } }", 'function m.timers.late() end')))
   end
 
   local function put(...)
@@ -181,7 +182,7 @@ function m.migrate(ctx)
   end
   ctx.emit('moved')
 end]]
-    local text = module(2, "{ index = { g = 'g' }, unique = { 'w' } }", migrate .. ' function m.timers.late() end')
+    local text = module(2, "{ row = '[g:any] [w:any] ...', index = { g = 'g' }, unique = { 'w' } }", migrate .. ' function m.timers.late() end')
     m:call('m.put', { 20, { v = 3, g = 0 } })
     local before = m:status().quota_bytes
     assert(deploy(m, text))
@@ -211,7 +212,7 @@ function m.queries.runs(ctx) return ctx.db.items:get('runs').v end]]
     local m = machine.new { m = module(1, "'map'"), runtime = runtime }
     m:entry(14, machine.pack(runtime) .. machine.pack(1000000)) -- state_bytes
     m:call('m.put', { 'runs', { v = 0 } })
-    assert.is_true(deploy(m, module(2, "{ index = { g = 'g' } }", MIGRATE)).migrating)
+    assert.is_true(deploy(m, module(2, "{ row = '[g:any] ...', index = { g = 'g' } }", MIGRATE)).migrating)
     m = machine.of(assert(m.own:through()), m.index, m.now) -- its snapshot is valid
     finish(m)
     return m:query 'm.runs'

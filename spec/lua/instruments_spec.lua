@@ -161,7 +161,7 @@ describe('a host with instruments', function()
 
   it('says that a function changed a row and returned nothing to update', function()
     local function said(name)
-      local m = machine.new { m = module, instruments = COPIES }
+      local m = machine.new { m = module, instruments = COPIES, runtime = 9 } -- new code gets an error instead
       m:call('m.' .. name)
       return remark(m)
     end

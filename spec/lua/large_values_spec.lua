@@ -68,7 +68,7 @@ describe('a large table', function()
   it('costs what it takes to look through it', function()
     local SIZE = 4000
     for body, units_each in pairs {
-      ['pcall(function() rows:pairs(nil, t) end)'] = 2, ['pcall(function() rows:put(1, 1, t) end)'] = 2,
+      ['pcall(function() rows:pairs(ctx.all, t) end)'] = 2, ['pcall(function() rows:put(1, 1, t) end)'] = 2,
       ['pcall(ctx.call, "m.nothing", t)'] = 3.5, ['for _ in pairs(t) do break end'] = 6,
     } do
       local m = new { body }

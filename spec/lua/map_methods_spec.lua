@@ -1,17 +1,20 @@
 -- Methods of maps that save authors a loop: list and sum against loops, rows that must be there or must not, and parts of rows.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local OPEN = require 'spec.support.open_selector'
 local seeds = require 'spec.support.seeds'
 
--- A service whose command `go` and query `look` have this body.
-local function new(body, runtime)
-  return machine.new { runtime = runtime, m = ([[
+local INDEXED = "{ row = '[price:any] [tags:any[]] ...', index = { price = 'price', tag = { 'tags[]', 'price' } } }"
+
+-- A service whose command `go` and query `look` have this body. `items` declares that map.
+local function new(body, runtime, items)
+  return machine.new { runtime = runtime, m = OPEN .. ([=[
 local m = { name = 'm', version = 1, commands = {}, queries = {}, state = { rows = 'map',
-  items = { index = { price = 'price', tag = { 'tags[]', 'price' } } } } }
+  items = %s } }
 function m.commands.put(ctx, key, row, ttl) ctx.db.items:put(key, row, ttl and { ttl = ttl }) end
 local function go(ctx, a, b, c, d) %s end
 m.commands.go, m.queries.look = go, go
-return m]]):format(body) }
+return m]=]):format(items or INDEXED, body) }
 end
 
 local function error_of(_, err) return err and err.code .. ': ' .. err.message:gsub('module.lua:%d+: ', '') end
@@ -22,7 +25,7 @@ describe('list and sum', function()
       local function fits(_, row) return row.price ~= 2 end
       local o = a
       o.where = o.odd and fits or nil
-      o.odd = nil
+      o.odd, o.keys = nil, open(ctx, o.keys)
       local list, prices, sum = ctx.db.items:list(o), {}, 0
       local loop = { limit = o.limit, reverse = o.reverse, where = o.where }
       if not o.by then loop.after = o.after end
@@ -56,7 +59,7 @@ describe('list and sum', function()
   end)
 
   it('cost as much as they look at', function()
-    for _, what in ipairs { 'sum()', 'list { limit = 20000, row = function() return 1 end }' } do
+    for _, what in ipairs { 'sum()', 'list { keys = ctx.all, limit = 20000, row = function() return 1 end }' } do
       local m = new('for i = 1, 20000 do ctx.db.rows:put(i, i) end for _ = 1, a do ctx.db.rows:' .. what .. ' end')
       assert.same({}, { error_of(m:call('m.go', 2)) })
       assert.matches('^BUDGET', error_of(m:call('m.go', 200)))
@@ -68,15 +71,15 @@ describe('list and sum', function()
       ctx.db.items:insert(1, { price = 5, name = 'x' })
       ctx.db.rows:insert(1, b or 9007199254740992)
       ctx.db.rows:insert(2, 1)
-      local o = { by = 'price', after = 1 }
+      local o = { by = 'price', keys = ctx.all, after = 1 }
       if a == 1 then ctx.db.items:list(o) end
-      if a == 2 then ctx.db.items:list { row = function() end } end
+      if a == 2 then ctx.db.items:list { keys = ctx.all, row = function() end } end
       if a == 3 then ctx.db.rows:sum() end
       if a == 4 then ctx.db.items:sum() end
-      if a == 5 then ctx.db.items:sum { field = 'name' } end
-      if a == 6 then ctx.db.rows:list { row = 1 } end
-      if a == 7 then ctx.db.rows:sum { row = 1 } end
-      if a == 8 then ctx.db.items:sum { field = 'price\0' } end
+      if a == 5 then ctx.db.items:sum { keys = ctx.all, field = 'name' } end
+      if a == 6 then ctx.db.rows:list { keys = ctx.all, row = 1 } end
+      if a == 7 then ctx.db.rows:sum { keys = ctx.all, row = 1 } end
+      if a == 8 then ctx.db.items:sum { keys = ctx.all, field = 'price\0' } end
       if a == 9 then ctx.db.items:add(1, 1, ('x'):rep(64)) end]]
     for i, why in ipairs { "items:list: after is a row's own key, and goes with no index; map:page goes on in one",
       'items:list: the function row has returned nothing: it returns what stands in the list for a row',
@@ -128,6 +131,7 @@ describe('patch', function()
     assert.equal("SCRIPT_ERROR: items:patch: the fields must have names, as in { open = false }", error_of(m:call('m.go', 1, { 5 })))
     m.now = m.now + 100
     assert.same({ false, 0 }, m:call 'm.go')
+    m = new('return ctx.db.items:patch(a, b)', nil, "'map'")
     for row, why in pairs { [5] = 'the row is a number, and has no fields; put stores another one',
       [{ 5 }] = 'the row is a list, and has no fields; put stores another one' } do
       m:call('m.put', 3, row)
@@ -184,7 +188,7 @@ end)
 
 describe('add', function()
   it('adds to a field of a row, also inside another, and can set when a row expires', function()
-    local m = new 'return ctx.db.items:add(a, b, c, d)'
+    local m = new('return ctx.db.items:add(a, b, c, d)', nil, "'map'")
     m:call('m.put', 1, { price = 1, deep = { a = 1 }, name = 'x' })
     assert.same({ 3, 5, 4 }, { m:call('m.go', 1, 2, 'price'), m:call('m.go', 1, 4, 'deep.a'), m:call('m.go', 1, 4, 'deep.b') })
     assert.equal('NOT_FOUND: items has no row 2', error_of(m:call('m.go', 2, 1, 'price')))

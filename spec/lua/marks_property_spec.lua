@@ -108,8 +108,9 @@ end
 local function check_seed(runtime, harmless, seed)
   math.randomseed(seed)
   for _, edition in ipairs { '1', '2' } do
-    compare(runtime, harmless, edition, 'nil')
-    compare(runtime, harmless, edition, '{ FIXED = FIXED }')
+    local under = runtime or edition == '1' and 9 or nil -- only stored code has edition 1
+    compare(under, harmless, edition, 'nil')
+    compare(under, harmless, edition, '{ FIXED = FIXED }')
   end
 end
 

@@ -70,14 +70,14 @@ describe('a table migrate', function()
   end)
 end)
 
-describe('in edition 2, the result of migrate', function()
+describe('in new code, the result of migrate', function()
   for _, form in ipairs { 'migrate = %s', 'migrate = { [2] = %s }' } do
     it("is no boolean, and no string but 'more': " .. form, function()
       for result, is_slip in pairs { ['true'] = true, ['false'] = true, ["'again'"] = true, ['nil'] = false, ['5'] = false } do
         local fields = form:format(("function(ctx) step('a')(ctx) return %s end"):format(result))
-        assert(deploy(machine.new { m = module(1) }, 2, fields))
+        assert(deploy(machine.new { m = module(1), runtime = 9 }, 2, fields))
         local m = machine.new { m = module(1) }
-        local ok, err = deploy(m, 2, 'edition = 2, ' .. fields)
+        local ok, err = deploy(m, 2, fields)
         assert.equal(is_slip, not ok, result)
         assert.equal(not is_slip and 'a' or nil, (m:query 'm.log'))
         if is_slip then assert.matches("return 'more' to continue", err.message) end

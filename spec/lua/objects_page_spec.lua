@@ -136,7 +136,7 @@ local ONE_VARIABLE = PLAIN:gsub('return drive\n$', [[
     folders = ctx.state.folders
     return drive.edit(...)
   end
-  return { name = 'drive', version = 1, edition = 2, vars = { folders = folders }, commands = { fill = fill, edit = edit } }]])
+  return { name = 'drive', version = 1, vars = { folders = folders }, commands = { fill = fill, edit = edit } }]])
 
 local function edit_cost_in_variable(files)
   local m = machine.new { drive = ONE_VARIABLE }

@@ -21,7 +21,7 @@ end
 
 describe('a deploy', function()
   local m
-  local first = module(1, "old = { index = { g = 'g' } }, spare = 'map'")
+  local first = module(1, "old = { row = '[g:any] ...', index = { g = 'g' } }, spare = 'map'")
 
   local function change(facts, text)
     facts.kind, facts.mount, facts.expect = 'machine', 'm', m:code_hash 'm'
@@ -53,7 +53,7 @@ describe('a deploy', function()
   after_each(function() C.machine_sweep_rows = C.MACHINE_SWEEP_ROWS end)
 
   it('keeps the rows, indexes and expiry times of a renamed map, in one entry', function()
-    local state = "new = { was = 'old', index = { g = 'g' } }"
+    local state = "new = { was = 'old', row = '[g:any] ...', index = { g = 'g' } }"
     m:call('m.put', 'old', 100, { g = 9 }, 1000)
     assert.is_false(assert(change({ keep_rows = true }, module(2, state))).migrating)
     assert.same({ 4, 8, 12, 16, 20 }, m:query('m.by', 'new', 'g', 0))
@@ -70,7 +70,8 @@ describe('a deploy', function()
 
   it('builds a new index of a renamed map in steps, also for the same version', function()
     local migrate = 'function m.migrate() error "it ran" end'
-    assert.is_true(assert(change({ any_version = true }, module(1, "new = { was = 'old', unique = { 'v' } }", migrate))).migrating)
+    assert.is_true(assert(change({ any_version = true },
+      module(1, "new = { was = 'old', row = '[v:any] ...', unique = { 'v' } }", migrate))).migrating)
     finish()
     assert.same({ 7 }, m:query('m.by', 'new', 'v', 7))
     assert.same({ new = ROWS }, rows())
@@ -78,9 +79,10 @@ describe('a deploy', function()
 
   it('gives the old name back if it fails', function()
     m:call('m.put', 'old', 99, { g = 9, v = 1 })
-    assert(change({}, module(2, "new = { was = 'old', index = { g = 'g' }, unique = { 'v' } }")))
+    assert(change({}, module(2, "new = { was = 'old', row = '[g:any] [v:any] ...', index = { g = 'g' }, unique = { 'v' } }")))
     finish()
-    assert.is_nil(change({}, module(2, "new = { was = 'old', index = { g = 'g' } }", 'function m.migrate() error "no" end')))
+    assert.is_nil(change({}, module(2, "new = { was = 'old', row = '[g:any] ...', index = { g = 'g' } }",
+      'function m.migrate() error "no" end')))
     assert.same({ old = ROWS + 1, spare = 0 }, rows())
     assert.same({ 99 }, m:query('m.by', 'old', 'g', 9))
   end)
@@ -109,11 +111,11 @@ describe('a deploy', function()
     assert.matches('would remove m.old with 23 rows', select(2, change({ keep_rows = true }, module(2, "spare = 'map'"))).message)
     assert.equal('CONFLICT', select(2, change { keep_rows = true, undeploy = true }).code)
     assert.equal(ROWS, m:query('m.len', 'old'))
-    assert(change({ keep_rows = true }, module(2, "old = { index = { g = 'g' } }")))
+    assert(change({ keep_rows = true }, module(2, "old = { row = '[g:any] ...', index = { g = 'g' } }")))
   end)
 
   it('with keep_rows sees a row that was written while its indexes were built', function()
-    assert.is_true(assert(change({ keep_rows = true }, module(2, "old = { unique = { 'v' } }"))).migrating)
+    assert.is_true(assert(change({ keep_rows = true }, module(2, "old = { row = '[v:any] ...', unique = { 'v' } }"))).migrating)
     m:call('m.put', 'spare', 1, 1)
     finish()
     assert.same({ old = ROWS, spare = 1 }, rows())

@@ -6,16 +6,16 @@ local function source(body)
 end
 
 -- `files`: { name, source } for each required file.
-local function host(main, files)
-  local m = machine.new {}
+local function host(main, files, runtime)
+  local m = machine.new { runtime = runtime }
   local ok, err = m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = '' }
     .. machine.pack { 1, 'machine', 'm', 'main', { { 'main', main }, unpack(files or {}) } })
   assert(ok, err and err.message)
   return m
 end
 
-local function run(body, files)
-  local got, err = host(source(body), files):call 'm.run'
+local function run(body, files, runtime)
+  local got, err = host(source(body), files, runtime):call 'm.run'
   return assert(not err, err and err.message) and got
 end
 
@@ -55,9 +55,9 @@ describe('a service computes what plain Lua does:', function()
 end)
 
 describe('next', function()
-  it('stores and returns a table whose metatable only tags it, as JSON libraries do', function()
-    assert.same({ { a = 1 }, { 2 } }, run [[ctx.db.rows:put(1, setmetatable({ a = 1 }, { __jsontype = 'object' }))
-      return { ctx.db.rows:get(1), setmetatable({ 2 }, {}) }]])
+  it('stores and returns a table whose metatable only tags it, as JSON libraries do, in edition 1', function()
+    assert.same({ { a = 1 }, { 2 } }, run([[ctx.db.rows:put(1, setmetatable({ a = 1 }, { __jsontype = 'object' }))
+      return { ctx.db.rows:get(1), setmetatable({ 2 }, {}) }]], nil, 9))
   end)
 
   it('visits keys in the order of pairs', function()

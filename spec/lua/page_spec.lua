@@ -1,6 +1,7 @@
 -- Loops that choose rows by a function, and maps that are given page by page: against a plain model, and as authors use them.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local OPEN = require 'spec.support.open_selector'
 local seeds = require 'spec.support.seeds'
 local snapshot = require 'spec.support.snapshot'
 
@@ -29,12 +30,17 @@ local keys = { 0, -1.5, 7, 1e300, true, false, '', '\0', '\0\255', '\0\0', '\255
   { 'a', 1 }, { 'a', '' }, ('long'):rep(50), ('long'):rep(50) .. '1', ('long'):rep(50) .. '\0' }
 for i = 1, 40 do keys[#keys + 1] = i * 3 end
 
-local paged = [[
+local paged = OPEN .. [[
+local function with_keys(ctx, o)
+  o = o or {}
+  if type(o) == 'table' then o.keys = ctx.all end
+  return o
+end
 function m.queries.page(ctx, o)
-  return ctx.db.items:page { limit = o.limit, page = o.page, reverse = o.reverse, by = o.by, keys = o.keys,
+  return ctx.db.items:page { limit = o.limit, page = o.page, reverse = o.reverse, by = o.by, keys = open(ctx, o.keys),
     where = o.even and function(_, row) return row.v % 2 == 0 end or nil }
 end]]
-local priced = "items = { index = { price = 'price', tag = 'tags[]' } }"
+local priced = "items = { row = '[price:any] [tags:any[]] ...', index = { price = 'price', tag = 'tags[]' } }"
 local choices = { { map = true, prefix = 'h' }, 'hot', { map = true, from = 'hot' } } -- of tags
 
 -- Rows in both machines, and in a model: { [packed key] = { key, row, till, since, even_since, keys_since } }: the steps since when it is
@@ -154,7 +160,8 @@ describe('a page', function()
   local m
   before_each(function()
     m = machine.new { m = module(1, priced .. ", plain = 'map'", paged
-      .. " function m.queries.any(ctx, o) return ctx.db.items:page(o) end function m.queries.plain(ctx, o) return ctx.db.plain:page(o) end") }
+      .. " function m.queries.any(ctx, o) return ctx.db.items:page(with_keys(ctx, o)) end"
+      .. ' function m.queries.plain(ctx, o) return ctx.db.plain:page(with_keys(ctx, o)) end') }
     for i = 1, 9 do m:call('m.put', i, { v = i, price = i % 3 }) end
   end)
   local function page(o) o.map = true return m:query('m.page', o) end
@@ -227,7 +234,7 @@ describe('a page', function()
     local store = module(1, 'items = "map"', 'function m.queries.map(ctx) return ctx.db.items end')
     local both = machine.new { a = store, b = store, reader = [[
 return { name = 'reader', version = 1, commands = {},
-  queries = { page = function(ctx, mount, token) return ctx.call(mount .. '.map'):page { limit = 1, page = token } end } }]] }
+  queries = { page = function(ctx, mount, token) return ctx.call(mount .. '.map'):page { keys = ctx.all, limit = 1, page = token } end } }]] }
     for _, mount in ipairs { 'a', 'b' } do both:call(mount .. '.fill', 1, 2) end
     local next = both:query('reader.page', 'a').next
     assert.equal(2, both:query('reader.page', 'a', next).rows[1][1])
@@ -237,10 +244,10 @@ return { name = 'reader', version = 1, commands = {},
 
   it('goes on after a deploy, unless that has changed the index', function()
     local rows, prices = page({ limit = 2 }).next, page({ limit = 2, by = 'price' }).next
-    deploy(m, module(2, "more = 'map', items = { index = { other = 'v', price = 'price' } }", paged))
+    deploy(m, module(2, "more = 'map', items = { row = '[v:any] [price:any] ...', index = { other = 'v', price = 'price' } }", paged))
     assert.same({ 3, 4 }, keys_of(page { limit = 2, page = rows }))
     assert.same({ 9, 1 }, keys_of(page { limit = 2, by = 'price', page = prices }))
-    deploy(m, module(3, "items = { index = { price = 'v' } }", paged))
+    deploy(m, module(3, "items = { row = '[v:any] ...', index = { price = 'v' } }", paged))
     assert.same({ 3, 4 }, keys_of(page { limit = 2, page = rows }))
     assert.is_truthy(error_of(page { limit = 2, by = 'price', page = prices }):find('or the index has changed', 1, true))
   end)
@@ -249,7 +256,7 @@ return { name = 'reader', version = 1, commands = {},
     local function why(name, o) return (error_of(m:query(name, o)):gsub('^SCRIPT_ERROR: %w+:page: ', '')) end
     assert.equal('a page has at least one row: limit is from 1 on', why('m.any', { limit = 0 }))
     assert.equal("there is no option 'after'; there are limit reverse where by keys page", why('m.any', { after = 1 }))
-    assert.equal('the options must be a table like { limit = 10 }, got number', why('m.any', 5))
+    assert.matches('the option keys is nil or missing', why('m.any', 5))
     assert.equal('the option where must be a function of key and row, got boolean', why('m.any', { where = true }))
     assert.equal('the option by is the name of an index, got number', why('m.any', { by = 5 }))
     assert.equal("there is no index 'prize'; there are price tag", why('m.any', { by = 'prize' }))
@@ -268,12 +275,12 @@ describe('where', function()
       local out = {}
       local function all(...) for key in ... do out[#out + 1] = key end out[#out + 1] = 0 end
       local odd = function(key, row) return row.v % 2 == 1 and key end
-      all(ctx.db.items:pairs(nil, { where = odd, limit = 2 }))
-      all(ctx.db.items:pairs(nil, { where = odd, limit = 2, reverse = true, after = 7 }))
+      all(ctx.db.items:pairs(ctx.all, { where = odd, limit = 2 }))
+      all(ctx.db.items:pairs(ctx.all, { where = odd, limit = 2, reverse = true, after = 7 }))
       all(ctx.db.items:range(4, 8, { where = odd }))
       all(ctx.db.items:by('city', 'Oslo', { where = function(key) return key > 2 end, limit = 3 }))
-      all(ctx.db.items:pairs(nil, { where = function() end }))
-      return out]], "items = { index = { city = 'city' } }")
+      all(ctx.db.items:pairs(ctx.all, { where = function() end }))
+      return out]], "items = { row = '[city:any] ...', index = { city = 'city' } }")
     m:call('m.fill', 1, 9)
     assert.same({ 1, 3, 0, 5, 3, 0, 5, 7, 0, 3, 5, 7, 0, 0 }, m:call 'm.go')
   end)
@@ -285,10 +292,10 @@ describe('where', function()
         function() ctx.after(5, 't') end, function() ctx.cancel(1) end, function() ctx.call('m.del', 1) end,
         function(key) return pcall(ctx.db.items.put, ctx.db.items, key, 1) end }
       for i, where in ipairs(tries) do
-        local ok, err = pcall(function() for _ in ctx.db.items:pairs(nil, { where = where }) do end end)
+        local ok, err = pcall(function() for _ in ctx.db.items:pairs(ctx.all, { where = where }) do end end)
         out[i] = ok or err.message
       end
-      for key in ctx.db.items:pairs(nil, { where = function(key) return ctx.db.items:has(key + 1) end }) do ctx.db.items:del(key) end
+      for key in ctx.db.items:pairs(ctx.all, { where = function(key) return ctx.db.items:has(key + 1) end }) do ctx.db.items:del(key) end
       out[#out + 1] = ctx.db.items:len()
       return out]])
     m:call('m.fill', 1, 3)
@@ -303,7 +310,7 @@ describe('a filter that finds little', function()
   local function spent(where, state)
     local m = machine.new { m = module(1, state or "items = 'map'", ([[
       function m.commands.go(ctx, city, opts)
-        for key in ctx.db.items:pairs(nil, { where = %s }) do ctx.log(key) end
+        for key in ctx.db.items:pairs(ctx.all, { where = %s }) do ctx.log(key) end
       end]]):format(where)) }
     m:call('m.fill', 1, 5000)
     m:limit('budget', 100000)
@@ -324,7 +331,7 @@ describe('a filter that finds little', function()
     assert.equal(". An index would have these rows: state = { items = { index = { city_v = { 'city', 'v' } } } }, then items:by('city_v', ...)",
       spent 'function(_, row) return row.city == city and row.v > 5 end')
     assert.equal(". Its index has these rows: items:by('town', ...)",
-      spent('function(_, row) return row.city == city end', "items = { index = { town = 'city' } }"))
+      spent('function(_, row) return row.city == city end', "items = { row = '[city:any] ...', index = { town = 'city' } }"))
   end)
 
   it('names one that has its rows among others, where only a part of the function compares a field', function()
@@ -343,7 +350,8 @@ describe('a filter that finds little', function()
     assert.equal(". An index would leave fewer to look at: state = { items = { index = { city_v = { 'city', 'v' } } } }, then "
       .. "items:by('city_v', ..., { where = ... })", spent 'function(_, row) return row.city == city and row.v == 5 and not row.paid end')
     assert.equal(". Its index leaves fewer to look at: items:by('town', ..., { where = ... })", spent(
-      'function(_, row) return row.city == city and not row.paid end', "items = { index = { town = { 'city', 'v' }, v = 'v' } }"))
+      'function(_, row) return row.city == city and not row.paid end',
+        "items = { row = '[city:any] [v:any] ...', index = { town = { 'city', 'v' }, v = 'v' } }"))
   end)
 
   it('names only fields that each row has which is kept: conditions at random', function()
@@ -359,7 +367,7 @@ describe('a filter that finds little', function()
     for i = 1, seeds.most(150) do
       texts[i] = draw(0)
       body[i] = ([[function m.commands.q%d(ctx)
-        for _ in ctx.db.items:pairs(nil, { where = function(_, row) return (%s) and row.last end }) do end
+        for _ in ctx.db.items:pairs(ctx.all, { where = function(_, row) return (%s) and row.last end }) do end
       end]]):format(i, texts[i])
     end
     local m = machine.new { m = module(1, "items = 'map'", table.concat(body, '\n')) }
@@ -386,10 +394,10 @@ describe('a filter that finds little', function()
     assert.equal(". state.items: row has no field 'ctiy'; did you mean city?", spent(where:format 'ctiy', "items = { row = 'v:int city' }"))
     assert.equal(". An index would have these rows: state = { items = { index = { town2 = '_Town2' } } }, then items:by('town2', ...)",
       spent(where:format '_Town2'))
-    assert.equal('', spent(where:format 'none', "items = { index = { none = 'city' } }"))
+    assert.equal('', spent(where:format 'none', "items = { row = '[city:any] ...', index = { none = 'city' } }"))
     local many = {}
     for i = 1, 16 do many[i] = ('i%d = "city"'):format(i) end
-    assert.equal('', spent(where:format 'none', ('items = { index = { %s } }'):format(table.concat(many, ', '))))
+    assert.equal('', spent(where:format 'none', ("items = { row = 'city ...', index = { %s } }"):format(table.concat(many, ', '))))
     local long = ('x'):rep(60) -- its name would be too long
     local name, by = spent(where:format(long)):match "index = { (x+) = '.*:by%('(x+)'"
     assert.same({ 45, name }, { #name, by })
@@ -409,7 +417,7 @@ describe('a filter that finds little', function()
 
   it('costs no less than a loop over the same rows', function()
     local m = machine.new { m = module(1, "items = 'map'", [[
-      function m.commands.none(ctx) for _ in ctx.db.items:pairs(nil, { where = function() end }) do end end
+      function m.commands.none(ctx) for _ in ctx.db.items:pairs(ctx.all, { where = function() end }) do end end
       function m.commands.all(ctx) for _ in ctx.db.items:pairs() do end end]]) }
     m:call('m.fill', 1, 2000)
     local function cost(name)

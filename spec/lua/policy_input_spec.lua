@@ -28,7 +28,7 @@ local SHOW = "return { wait = 1000, why = json.encode(view.input):sub(1, 50) .. 
 
 local function policy(input, review)
   return ([[local json = require 'tidelock.json'
-    return { name = 'p', every = 1000, input = %q, state = { seen = 'map' }, review = function(ctx, view) %s end,
+    return { name = 'p', every = '1s', input = %q, state = { seen = 'map' }, review = function(ctx, view) %s end,
       admit = function(ctx, view) return view.input == 'open', 'closed' end }]]):format(input, review or SHOW)
 end
 
@@ -196,7 +196,7 @@ describe("a policy's input", function()
     for _, name in ipairs { '', 'ops', 'ops.', '.x', 'a.b.c', 'a.b\0', 'a.' .. ('b'):rep(200) } do
       assert.matches('input must be the name of a query', (select(2, membership.bundle(policy(name)))))
     end
-    assert.matches('input needs every', (select(2, membership.bundle((policy('a.b'):gsub('every = 1000,', ''))))))
+    assert.matches('input needs every', (select(2, membership.bundle((policy('a.b'):gsub("every = '1s',", ''))))))
     assert.matches('input', select(2, membership.new { 1, runtime = 6 }:deploy(policy 'a.b')).message)
   end)
 end)

@@ -126,7 +126,7 @@ describe('a policy', function()
       function P.review(ctx, view)
         local all = {}
         for _, text in ctx.db.seen:pairs() do all[#all + 1] = text end
-        ctx.db.seen:clear()
+        ctx.db.seen:clear(ctx.all)
         return { op = 'address', id = 1, address = 'h:1', why = table.concat(all, ', ') } end
       function P.admit(ctx, view, change) return true end]])
     local function said(facts)
@@ -171,7 +171,7 @@ describe('a policy', function()
   end)
 
   it('is asked again when it says so, or each `every` ms, or not at all', function()
-    local m = four(policy([[function P.review(ctx, view) end]], 'every = 2500'))
+    local m = four(policy([[function P.review(ctx, view) end]], "every = '2500ms'"))
     m:observe()
     assert.equal(m.now + 2500, due(m))
     m = four(policy [[function P.review(ctx, view) return { wait = 700, why = 'node 4 is new' } end]])
@@ -378,7 +378,7 @@ describe("a policy's memory", function()
       for _, one in ipairs(kept) do one.n = one.n + 1 end
       local n = ctx.db.seen:add({ 'n', true }, 1)
       local list = {}
-      for k, v in ctx.db.seen:pairs('n') do list[#list + 1] = k[1] .. '=' .. v end
+      for k, v in ctx.db.seen:pairs { prefix = 'n' } do list[#list + 1] = k[1] .. '=' .. v end
       for k in ctx.db.seen:range('m', 'o') do list[#list + 1] = k[1] end
       local k, v = ctx.db.seen:first()
       return { op = 'address', id = 1, address = 'h:1',
@@ -497,7 +497,7 @@ describe('a policy in force', function()
       ["return { name = 'p', review = 1 }"] = 'review must be a function',
       ["return { name = 'P', review = function() end }"] = 'name must be text',
       ["return { name = 'p', version = 0, review = function() end }"] = 'version must be a whole number from 1',
-      ["return { name = 'p', every = 10, review = function() end }"] = 'every must be a duration from 100 ms to 1 day',
+      ["return { name = 'p', every = '10ms', review = function() end }"] = 'every must be a duration from 100 ms to 1 day',
       ["return { name = 'p', rewiew = function() end, admit = function() end }"] = "there is no field 'rewiew'; did you mean review?",
       ["return { name = 'p', version = 1, commands = {} }"] = 'this is a service, not a membership policy: give it with --machine',
       ["return { name = 'p', state = { a = 'list' }, admit = function() end }"] = 'state.a: state is a table like',

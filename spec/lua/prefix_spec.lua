@@ -2,31 +2,32 @@
 -- the code of a key gives a meaning (state/key.h).
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local OPEN = require 'spec.support.open_selector'
 local seeds = require 'spec.support.seeds'
 
 -- Each row holds its place in the order of keys.
-local service = [[
+local service = OPEN .. [[
 local m = { name = 'm', version = 1, commands = {}, queries = {}, state = { rows = 'map' } }
 function m.commands.put(ctx, key, place, ttl) ctx.db.rows:put(key, place, ttl and { ttl = ttl }) end
-function m.commands.clear(ctx, prefix) return ctx.db.rows:clear(prefix) end
+function m.commands.clear(ctx, prefix) return ctx.db.rows:clear(open(ctx, prefix, true)) end
 local function loop(rows, prefix, options)
   local out = {}
   for _, place in rows:pairs(prefix, options) do out[#out + 1] = place end
   return out
 end
-function m.queries.pairs(ctx, prefix) return loop(ctx.db.rows, prefix) end
+function m.queries.pairs(ctx, prefix) return loop(ctx.db.rows, open(ctx, prefix, true)) end
 function m.queries.look(ctx, prefix)
-  local rows = ctx.db.rows
-  local paged, token = {}, nil
+  local rows, paged, token = ctx.db.rows, {}, nil
+  prefix = open(ctx, prefix, true)
   repeat
-    local page = rows:page { keys = type(prefix) == 'table' and prefix or { prefix = prefix }, limit = 2, page = token }
+    local page = rows:page { keys = prefix, limit = 2, page = token }
     for _, row in ipairs(page.rows) do paged[#paged + 1] = row[2] end
     token = page.next
   until not token
   return { pairs = loop(rows, prefix), back = loop(rows, prefix, { reverse = true }), len = rows:len(prefix), page = paged,
     first = select(2, rows:first(prefix)), last = (select(2, rows:last(prefix))) }
 end
-function m.queries.listed(ctx, keys) return { ctx.db.rows:list { keys = keys }, ctx.db.rows:sum { keys = keys } } end
+function m.queries.listed(ctx, keys) return { ctx.db.rows:list { keys = open(ctx, keys) }, ctx.db.rows:sum { keys = open(ctx, keys) } } end
 return m]]
 
 local elements = { false, true, -1, 0, '', '\0', '\0\0', '\0\255', 'z', 'z\0', 'z\0\0', 'z\0a', 'z\1', 'z\255', '\255' } -- in order
@@ -86,7 +87,7 @@ describe('a prefix', function()
 
   it('takes in texts that go on with a zero byte by the rules of version 0.1.0, so that an old log clears what it cleared', function()
     for runtime, left in ipairs { { 3 }, { 2, 3 } } do
-      local m = machine.new { runtime = runtime, m = service }
+      local m = machine.new { runtime = runtime, m = (service:gsub('open%(ctx, prefix, true%)', 'prefix')) }
       for place, first in ipairs { 'z', 'z\0', 'z\1' } do m:call('m.put', { first, 1 }, place) end
       assert.equal(3 - #left, m:call('m.clear', { 'z' }))
       assert.same(left, m:query('m.pairs'))

@@ -20,7 +20,7 @@ local FAULTS = {
 
 local SHOP = [[
 local m = { name = 'm', version = VERSION, state = { reserved = 'map', booked = 'map' }, commands = {}, queries = {}, flows = {},
-  tasks = { charge = { tries = 2, backoff = 10 }, refund = { tries = 2, backoff = 10 }, pack = {}, label = {} } }
+  tasks = { charge = { tries = 2, backoff = '10ms' }, refund = { tries = 2, backoff = '10ms' }, pack = {}, label = {} } }
 m.flows.checkout = { keep = '300d',
   run = function(flow, order)
     flow.step('reserve', function(ctx) ctx.db.reserved:add(order, 1) end)

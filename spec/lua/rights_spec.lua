@@ -20,15 +20,17 @@ local KINDS = {
   ['a command'] = { 'use(ctx)' },
   ['a command, after its own query'] = { "ctx.call 'm.look' use(ctx)" },
   ['a command, after a query and a filter have failed'] = {
-    "pcall(ctx.call, 'm.raise') pcall(ctx.db.rows.list, ctx.db.rows, { where = function(k) error(ctx.state.rows[k]) end }) use(ctx)" },
+    "pcall(ctx.call, 'm.raise') "
+      .. "pcall(ctx.db.rows.list, ctx.db.rows, { keys = ctx.all, where = function(k) error(ctx.state.rows[k]) end }) use(ctx)" },
   ['a called command'] = { "ctx.call 'm.inner'" },
   ['a timer'] = { "ctx.after(0, 'timer')", later = true },
   ['a step of a flow'] = { "ctx.start('step', 'step')", later = true },
   ['a query'] = { '', query = true, refusal = 'a query' },
   ['a called query'] = { "ctx.call 'm.use'", refusal = 'a query' },
   ['a called query, with the ctx of the command'] = { "kept = ctx ctx.call 'm.use'", refusal = 'a query' },
-  ['a filter'] = { 'ctx.db.rows:list { where = function() use(ctx) end }', refusal = 'where' },
-  ['a filter of open rows'] = { 'ctx.state.rows.a[1], ctx.state.list[1] = 0, 0 ctx.db.rows:list { where = function() use(ctx) end }',
+  ['a filter'] = { 'ctx.db.rows:list { keys = ctx.all, where = function() use(ctx) end }', refusal = 'where' },
+  ['a filter of open rows'] = {
+    'ctx.state.rows.a[1], ctx.state.list[1] = 0, 0 ctx.db.rows:list { keys = ctx.all, where = function() use(ctx) end }',
     refusal = 'where' },
   ['the function of an index'] = { "kept = ctx ctx.db.indexed:put('a', 1)", refusal = 'index', is_blind = true },
 }
@@ -83,7 +85,7 @@ describe('the rights of a call', function()
   end
 
   it('stay as they were under runtime 4', function()
-    assert.is_nil(try(KINDS['a filter'], USES.state[3], 4))
+    assert.is_nil(try({ 'ctx.db.rows:list { where = function() use(ctx) end }' }, USES.state[3], 4))
     assert.is_nil(try(KINDS['a called query, with the ctx of the command'], USES.emit, 4))
   end)
 
@@ -92,7 +94,7 @@ describe('the rights of a call', function()
       fill = function(ctx, n) for i = 1, n do ctx.db.rows:put(i, true) ctx.db.seen:put(i, { n = 0 }) end end,
       count = function(ctx)
         local seen = ctx.state.seen
-        for i in ctx.db.rows:pairs(nil, { where = function(i) return seen[i].n + seen[1].n >= 0 end }) do seen[i].n = seen[i].n + 1 end
+        for i in ctx.db.rows:pairs(ctx.all, { where = function(i) return seen[i].n + seen[1].n >= 0 end }) do seen[i].n = seen[i].n + 1 end
         return seen[1].n
       end } }]] }
     m:cost('m.fill', 500)

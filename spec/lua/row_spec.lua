@@ -339,9 +339,11 @@ describe('a schema', function()
       ["{ 'name', 'x' }"] = "row has no field 'x'; there are at free lines name price tags",
     } do assert.equal('the index i: ' .. why, refused(('{ index = { i = %s }, %s }'):format(index, row))) end
     assert.equal("the index emial: row has no field 'emial'; did you mean email?", refused "{ unique = { 'emial' }, row = 'email' }")
-    assert.equal('taken', refused("{ index = { a = 'free.x', b = 'at.city', c = 'tags[]', d = { 'name', 'price' }, e = function() end }, "
+    assert.equal('taken', refused("{ index = { b = 'at.city', c = 'tags[]', d = { 'name', 'price' }, e = function() end }, "
       .. row .. ' }'))
-    assert.equal('taken', refused "{ index = { a = 'x' }, row = 'name ...' }")
+    assert.equal('taken', refused "{ index = { a = 'x' }, row = 'name [x:any] ...' }")
+    assert.is_nil(machine.refusal([[return { name = 'm', version = 1, queries = {},
+      state = { users = { row = 'free:map ...', index = { a = 'free.x', b = 'x' } } } }]], 9))
   end)
 
   it('looks at no row when it is deployed, and at each that is written from then on', function()
@@ -382,7 +384,7 @@ describe('a schema', function()
   end)
 
   it('is what sum looks at: a field that no row has is refused, but in migrate', function()
-    local sum = 'function m.queries.sum(ctx, field) return ctx.db.users:sum { field = field } end '
+    local sum = 'function m.queries.sum(ctx, field) return ctx.db.users:sum { keys = ctx.all, field = field } end '
     local m = machine.new { m = module('cents:int at.free:int lines[].size:int [other:map]', 1, sum) }
     m:call('m.put', 1, { cents = 5, at = { free = 2 }, lines = { { size = 1 } } })
     local function why(field) return (select(2, m:query('m.sum', field)).message:gsub('^module.lua:%d+: users:sum: ', '')) end
@@ -392,7 +394,7 @@ describe('a schema', function()
     assert.equal("row has no field 'lines.size': what it would be in is a list", why 'lines.size')
     assert.is_true((deploy(m, module('euros:int', 2, sum .. [[
       function m.migrate(ctx)
-        local all = ctx.db.users:sum { field = 'cents' }
+        local all = ctx.db.users:sum { keys = ctx.all, field = 'cents' }
         ctx.db.users:put(1, { euros = all })
       end]]))))
     assert.equal(5, m:query('m.sum', 'euros'))

@@ -37,7 +37,7 @@ end
 
 describe('a schedule', function()
   it('fires its timer at each multiple of its time', function()
-    local m = machine.new { m = module(1, '{ tick = { every = 1000 } }') }
+    local m = machine.new { m = module(1, '{ tick = { every = "1s" } }') }
     local began = m.now
     assert.same({ began + 1000, began + 2000, began + 3000 }, advance(m, 3500))
     assert.equal(0, tonumber(m:status().timers)) -- they are not of those that a service arms
@@ -46,14 +46,14 @@ describe('a schedule', function()
   end)
 
   it('goes on whatever a timer does: its budget is spent, it fails', function()
-    local m = machine.new { m = module(1, "{ tick = { every = '1s' }, bad = { every = '1s' }, cross = { every = 500 } }") }
+    local m = machine.new { m = module(1, "{ tick = { every = '1s' }, bad = { every = '1s' }, cross = { every = '500ms' } }") }
     assert.equal(5, #advance(m, 5000))
     assert.equal(15, tonumber(m:status().timers_failed))
     assert.equal(0, m:query('m.get', 'bad'))
   end)
 
   it('is named by status after a run failed: when, and why', function()
-    local text = "{ tick = { every = 1000 }, cross = { every = '1s' } }"
+    local text = "{ tick = { every = '1s' }, cross = { every = '1s' } }"
     local heals = "function m.timers.cross(ctx) if ctx.db.rows:len() < 2 then error('too few') end end"
     local m = machine.new { m = module(1, text, heals), other = 'return { name = "other", version = 1, commands = { a = function() end } }' }
     assert.same({}, m:info().failures)
@@ -70,7 +70,7 @@ describe('a schedule', function()
   end)
 
   it('makes up for time that passed unseen with one call', function()
-    local m = machine.new { m = module(1, '{ tick = { every = 1000 } }') }
+    local m = machine.new { m = module(1, '{ tick = { every = "1s" } }') }
     local began = m.now
     m.now = m.now + 10500
     m:due()
@@ -79,16 +79,16 @@ describe('a schedule', function()
   end)
 
   it('ends at the last time that an entry can have', function()
-    local m = machine.new { m = module(1, '{ tick = { every = 1000 } }') }
+    local m = machine.new { m = module(1, '{ tick = { every = "1s" } }') }
     m.now = 2 ^ 53
     for _ = 1, 2 do assert.is_true((m:due())) end
     assert.equal(1, m:query('m.get', 'tick'))
-    deploy(m, module(2, '{ tick = { every = 2000 } }'))
+    deploy(m, module(2, '{ tick = { every = "2s" } }'))
     assert.equal(2 ^ 64, tonumber(m:status().next_due_ms)) -- nothing waits
   end)
 
   it('is in snapshots', function()
-    local m = machine.new { m = module(1, '{ tick = { every = 1000 } }') }
+    local m = machine.new { m = module(1, '{ tick = { every = "1s" } }') }
     advance(m, 1700)
     snapshot.with_disk(function(disk)
       assert.equal('OK', (snapshot.take(m, disk, 'a')))
@@ -100,26 +100,26 @@ describe('a schedule', function()
   end)
 
   it('stays where it is when a deploy leaves it as it is; others begin anew, or end', function()
-    local m = machine.new { m = module(1, '{ tick = { every = 1000 }, cross = { every = 700 } }') }
+    local m = machine.new { m = module(1, '{ tick = { every = "1s" }, cross = { every = "700ms" } }') }
     local began = m.now
     advance(m, 400)
-    deploy(m, module(2, '{ tick = { every = 1000 }, bad = { every = 100000 } }'))
+    deploy(m, module(2, '{ tick = { every = "1s" }, bad = { every = "100s" } }'))
     assert.same({ began + 1000 }, advance(m, 800))
     assert.equal(0, tonumber(m:status().timers_failed))
-    deploy(m, module(3, '{ tick = { every = 300 } }'))
+    deploy(m, module(3, '{ tick = { every = "300ms" } }'))
     assert.same({ began + 1500, began + 1800 }, advance(m, 600))
     deploy(m, module(4, 'nil'))
     assert.same({}, advance(m, 100000))
-    deploy(m, module(5, '{ tick = { every = 300 } }'))
+    deploy(m, module(5, '{ tick = { every = "300ms" } }'))
     assert.is_true((m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = m:query('tidelock.code')[1].hash, undeploy = true })))
     assert.same({}, advance(m, 100000))
   end)
 
   it('waits for the end of a migration, and is as before when that is taken back', function()
-    local m = machine.new { m = module(1, '{ tick = { every = 1000 } }') }
+    local m = machine.new { m = module(1, '{ tick = { every = "1s" } }') }
     for _, way in ipairs { 'fails', 'ends' } do
       local began, ticks = m.now, m:query('m.get', 'tick')
-      deploy(m, module(way == 'ends' and 2 or 3, '{ tick = { every = 5000 } }', ([[
+      deploy(m, module(way == 'ends' and 2 or 3, '{ tick = { every = "5s" } }', ([[
         function m.migrate(ctx)
           if ctx.db.rows:add('step', 1) %% 2 == 1 then return 'more' end
           if %s then error('no') end
@@ -135,10 +135,10 @@ describe('a schedule', function()
   end)
 
   it('that makes no sense is refused, with the reason', function()
-    for schedule, why in pairs { ['{ tick = { every = 99 } }'] = 'schedule.tick: every must be a time of 100 ms to 366 days',
+    for schedule, why in pairs { ['{ tick = { every = "99ms" } }'] = 'schedule.tick: every must be a time of 100 ms to 366 days',
       ["{ tick = { every = '1y' } }"] = 'schedule.tick: every must be', ['{ tick = 1000 }'] = "it must be a table like { every = '1m' }",
-      ['{ tick = { every = 1000, at = 5 } }'] = "schedule.tick: there is no field 'at'; there are every missed",
-      ['{ tock = { every = 1000 } }'] = 'schedule.tock: there is no such function in timers', ['5'] = 'schedule must be a table' } do
+      ['{ tick = { every = "1s", at = 5 } }'] = "schedule.tick: there is no field 'at'; there are every missed",
+      ['{ tock = { every = "1s" } }'] = 'schedule.tock: there is no such function in timers', ['5'] = 'schedule must be a table' } do
       local bundle, said = machine.bundle('m', module(1, schedule))
       assert.is_nil(bundle)
       assert.truthy(said:find(why, 1, true), said)
@@ -148,7 +148,7 @@ describe('a schedule', function()
   it('is no field of a module for an entry by the rules of version 0.1.0', function()
     local m = machine.new { runtime = 1, other = 'return { name = "other", version = 1, commands = { a = function() end } }' }
     local ok, err = m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = '' } .. assert(machine.bundle('m',
-      module(1, '{ tick = { every = 1000 } }'))))
+      module(1, '{ tick = { every = "1s" } }'))))
     assert.is_false(ok)
     assert.equal("module.lua: there is no field 'schedule'; there are name version state init commands queries apply query timers "
       .. 'on_expire on_session_end migrate upgrade_row workload invariant', err.message)
@@ -270,7 +270,7 @@ describe('a timer that says when it is due', function()
     local m = machine.new { m = module(1, "{ tick = { every = '1m' } }") }
     local began = m.now
     advance(m, 1000)
-    deploy(m, repeats(2, "every = 60000"))
+    deploy(m, repeats(2, "every = '60s'"))
     advance(m, 1000)
     deploy(m, repeats(3, "every = '1m', missed = 'all'"))
     m.now = began + 3 * MINUTE
@@ -293,19 +293,19 @@ describe('a timer that says when it is due', function()
 
   it('that makes no sense is refused, with the reason', function()
     local many = {}
-    for i = 1, 64 do many[i] = ('m.timers.t%d = { every = 1000, run = tell }'):format(i) end
+    for i = 1, 64 do many[i] = ('m.timers.t%d = { every = "1s", run = tell }'):format(i) end
     local scheduled = table.concat(many, ' ')
     for text, why in pairs { ["every = '* 25 * * *'"] = "timers.tick: every: the hour is '25', and must be of 0 to 23",
       ["every = '0 0 30 2 *'"] = 'timers.tick: every: it is never due',
-      ['at = 5, every = 1000'] = "timers.tick: there is no field 'at'; there are every run missed",
+      ['at = 5, every = "1s"'] = "timers.tick: there is no field 'at'; there are every run missed",
       ["evry = '1m'"] = "there is no field 'evry'; did you mean every?",
       ['missed = "all"'] = 'timers.tick: every must be a time of 100 ms to 366 days',
       ["every = '1m', missed = 'none'"] = "timers.tick: missed must be 'once', 'skip' or 'all'",
       ["every = '30s', missed = 'all'"] = "timers.tick: missed = 'all' needs an every of at least one minute",
-      ["every = 1000 } m.schedule = { tick = { every = 1000 }"] =
+      ["every = '1s' } m.schedule = { tick = { every = '1s' }"] =
         'schedule.tick: its table in timers says when it is due; take it out of schedule',
-      ['every = 1000 } m.timers.tock = { '] = 'timers.tock: it has no function run',
-      ['every = 1000 } ' .. scheduled .. ' m.timers.more = { every = 1000, run = tell'] = 'more than 64 timers are on a schedule' } do
+      ['every = "1s" } m.timers.tock = { '] = 'timers.tock: it has no function run',
+      ['every = "1s" } ' .. scheduled .. ' m.timers.more = { every = "1s", run = tell'] = 'more than 64 timers are on a schedule' } do
       local bundle, said = machine.bundle('m', repeats(1, text))
       assert.is_nil(bundle, text)
       assert.truthy(said:find(why, 1, true), said)
@@ -315,7 +315,7 @@ describe('a timer that says when it is due', function()
   it('is no timer for an entry by the rules of version 0.1.0', function()
     local m = machine.new { runtime = 1, other = 'return { name = "other", version = 1, commands = { a = function() end } }' }
     local ok, err = m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = '' } .. assert(machine.bundle('m',
-      repeats(1, 'every = 1000'))))
+      repeats(1, 'every = "1s"'))))
     assert.is_false(ok)
     assert.equal('module.lua: timers.tick: it must be a function', err.message)
   end)

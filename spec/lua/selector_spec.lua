@@ -4,7 +4,7 @@ local machine = require 'spec.support.machine'
 local SERVICE = [[
 local function keys(loop) local all = {} for key in loop do all[#all + 1] = table.concat(type(key) == 'table' and key or { key }) end
   return table.concat(all, ' ') end
-return { name = 'm', version = 1, %s timers = { tick = function() end },
+return { name = 'm', version = 1, timers = { tick = function() end },
   flows = { nap = function(flow, ms) flow.sleep(ms) end, wait = function(flow, ms) flow.wait('go', ms) end },
   state = { rows = { row = 'org n:int',
     index = { org = 'org', both = { 'org', 'n' }, made = function(_, row) return { row.org, row.n } end } } },
@@ -15,9 +15,10 @@ return { name = 'm', version = 1, %s timers = { tick = function() end },
     end,
     run = function(ctx) local rows, all = ctx.db.rows, %s return %s end } }]]
 
+-- New code has edition 2. Code without it was stored under runtime 9, unless `runtime` names another.
 local function start(edition, code, runtime)
-  local source = SERVICE:format(edition and 'edition = 2,' or '', runtime and 'nil' or 'ctx.all', code)
-  local m = machine.new { m = source, runtime = runtime }
+  local source = SERVICE:format(runtime and 'nil' or 'ctx.all', code)
+  local m = machine.new { m = source, runtime = runtime or not edition and 9 or nil }
   m:cost 'm.fill'
   return m
 end

@@ -121,7 +121,7 @@ local function calls_of(name, arguments)
 end
 
 local SERVICE = [[
-local s = { name = 's', version = 1, edition = 2, commands = { idle = function() end }, queries = {}, timers = { tick = function() end },
+local s = { name = 's', version = 1, commands = { idle = function() end }, queries = {}, timers = { tick = function() end },
   tasks = { job = {} }, state = { rows = { row = 'n:int [note]', index = { n = 'n' } } },
   flows = { waits = function(flow) flow.wait 'go' end } }
 local calls = { %s }

@@ -2,7 +2,7 @@
 local machine = require 'spec.support.machine'
 
 local module = [[
-return { name = 'm', version = 1, state = { rows = 'map', users = { index = { city = 'city' } } },
+return { name = 'm', version = 1, state = { rows = 'map', users = { row = '[city:any] ...', index = { city = 'city' } } },
   commands = {
     put = function(ctx, key, size, times) for _ = 1, times or 1 do ctx.db.rows:put(key, ('x'):rep(size)) end end,
     take = function(ctx, key) return ctx.db.rows:take(key) end,
@@ -13,7 +13,7 @@ return { name = 'm', version = 1, state = { rows = 'map', users = { index = { ci
     repeats = function(ctx) ctx.after(1, 'again') end,
     users = function(ctx, from, to) for i = from, to do ctx.db.users:put('u' .. i, { city = 'c' .. i % 5 }) end end,
     clear = function(ctx, ...) return ctx.db.users:clear(...) end,
-    clear_all = function(ctx, options) return ctx.db.users:clear(nil, options) end,
+    clear_all = function(ctx, options) return ctx.db.users:clear(ctx.all, options) end,
   },
   timers = { again = function(ctx) ctx.after(1, 'again') end, rewrite = function(ctx) ctx.db.rows:put(1, ('y'):rep(40000)) end },
   queries = { count = function(ctx) return { ctx.db.users:len(), ctx.db.users:count('city', 'c1') } end } }
@@ -94,7 +94,7 @@ describe("the memory of open loops", function()
         for i = 1, 5000 do ctx.db.rows:put(i, 1) end
         local open = {}
         for i = 1, count do open[i] = ctx.db.rows:pairs() end
-        ctx.db.rows:clear()
+        ctx.db.rows:clear(ctx.all)
         for i = 1, count do open[i]() end
         return count
       end } }]] }
@@ -109,7 +109,7 @@ describe('clear', function()
     local m = machine.new { m = module }
     m:call('m.users', 1, 25)
     assert.equal(0, (m:call('m.clear_all', { limit = 0 })))
-    assert.equal(3, (m:call('m.clear', 'u2', { limit = 3 })))
+    assert.equal(3, (m:call('m.clear', { prefix = 'u2' }, { limit = 3 })))
     assert.same({ 22, 4 }, (m:query 'm.count'))
     for _, removed in ipairs { 10, 10, 2, 0 } do assert.equal(removed, (m:call('m.clear_all', { limit = 10 }))) end
     assert.same({ 0, 0 }, (m:query 'm.count'))
@@ -120,14 +120,14 @@ describe('clear', function()
     local m = machine.new { m = module }
     m:call('m.users', 1, 5000)
     m:limit('budget', 100000)
-    local _, err = m:call('m.clear')
+    local _, err = m:call('m.clear_all')
     assert.equal('BUDGET', err.code)
     assert.truthy(err.message:find('clear(prefix, { limit = 1000 })', 1, true), err.message)
     assert.equal(500, (m:call('m.clear_all', { limit = 500 })))
   end)
 
   it('takes no options in runtime 2', function()
-    local _, err = machine.new { m = module, runtime = 2 }:call('m.clear_all', { limit = 1 })
+    local _, err = machine.new { m = module, runtime = 2 }:call('m.clear', 'u', { limit = 1 })
     assert.truthy(err.message:find('takes at most 1 argument', 1, true), err.message)
   end)
 end)

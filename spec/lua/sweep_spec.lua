@@ -19,7 +19,7 @@ end
 local move = [[
 function m.migrate(ctx)
   local moved = 0
-  for k, v, expires in ctx.db.a:pairs(nil, { limit = 4 }) do
+  for k, v, expires in ctx.db.a:pairs(ctx.all, { limit = 4 }) do
     ctx.db.b:put(k, v, expires and { expires = expires })
     ctx.db.a:del(k)
     moved = moved + 1

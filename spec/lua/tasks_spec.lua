@@ -169,7 +169,7 @@ describe('tasks', function()
   describe('are declared', function()
     for fields, wanted in pairs {
       ['tasks = 1'] = 'module.lua: tasks must be a table',
-      ['tasks = { {} }'] = 'tasks: a name is made of',
+      ['tasks = { {} }'] = 'tasks: the names must be text',
       ['tasks = { ["a.b"] = {} }'] = 'tasks: a name is made of',
       ['tasks = { tasks = {} }'] = 'tasks.tasks: this name is reserved',
       ['tasks = { a = print }'] = 'tasks.a: it must be a table',
@@ -178,7 +178,7 @@ describe('tasks', function()
       ['tasks = { a = { tries = 0 } }'] = 'tasks.a: tries must be an integer',
       ['tasks = { a = { tries = "5s" } }'] = 'tasks.a: tries must be an integer',
       ['tasks = { a = { timeout = "soon" } }'] = 'tasks.a: timeout must be a duration',
-      ['tasks = { a = { lease = 99 } }'] = 'tasks.a: lease must be a duration from 100 ms',
+      ['tasks = { a = { lease = "99ms" } }'] = 'tasks.a: lease must be a duration from 100 ms',
       ['tasks = { a = { backoff = 0/0 } }'] = 'tasks.a: backoff must be a duration',
     } do
       it('not as ' .. fields, function()

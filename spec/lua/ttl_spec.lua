@@ -1,6 +1,7 @@
 -- Rows with a ttl, through the machine alone: held against a plain model in every method of a map, and in what on_expire is told.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local OPEN = require 'spec.support.open_selector'
 local seeds = require 'spec.support.seeds'
 local snapshot = require 'spec.support.snapshot'
 
@@ -14,21 +15,21 @@ for _, name in ipairs { 'sorted_text', 'csv_orders' } do
 end
 
 -- `run` does what a list of operations says, and gives what each gave; those inside a 'pcall' are undone.
-local module = [=[
-local look, run = {}, {}
+local module = OPEN .. [=[
+local look, run, ctx = {}, {}, nil
 function look.get(m, k) return m:get(k) end
 function look.has(m, k) return m:has(k) end
-function look.len(m, p) return m:len(p) end
-function look.first(m, p) return { m:first(p) } end
-function look.last(m, p) return { m:last(p) } end
+function look.len(m, p) return m:len(open(ctx, p, true)) end
+function look.first(m, p) return { m:first(open(ctx, p, true)) } end
+function look.last(m, p) return { m:last(open(ctx, p, true)) } end
 function look.pairs(m, opts)
   local list = {}
-  for k, v in m:pairs(nil, opts) do list[#list + 1] = { k, v } end
+  for k, v in m:pairs(ctx.all, opts) do list[#list + 1] = { k, v } end
   return list
 end
 function look.range(m, lo, hi, opts)
   local list = {}
-  for k, v in m:range(lo, hi, opts) do list[#list + 1] = { k, v } end
+  for k, v in m:range(lo == nil and ctx.all or lo, hi == nil and ctx.all or hi, opts) do list[#list + 1] = { k, v } end
   return list
 end
 function run.put(m, k, v, ttl) m:put(k, v, ttl and { ttl = ttl } or 'no_expiry') end
@@ -36,18 +37,19 @@ function run.del(m, k) return m:del(k) end
 function run.take(m, k) return m:take(k) end
 function run.add(m, k, n) return m:add(k, n) end
 function run.update(m, k, n) return m:update(k, function(old) if n == 0 then return nil end return (old or 0) + n end) end
-function run.clear(m, p) return m:clear(p) end
+function run.clear(m, p) return m:clear(open(ctx, p, true)) end
 local all
-local function one(ctx, op)
+local function one(op)
   if op[1] == 'pcall' then
     pcall(function() all(ctx, op[2]) error('undo') end)
     return nil
   end
   return (run[op[1]] or look[op[1]])(ctx.db.rows, unpack(op, 2))
 end
-all = function(ctx, list)
+all = function(context, list)
   local out = {}
-  for i, op in ipairs(list) do out[i] = { one(ctx, op) } end
+  ctx = context
+  for i, op in ipairs(list) do out[i] = { one(op) } end
   return out
 end
 return { name = 'm', version = 1, state = { rows = 'map', gone = 'map', other = 'map' },

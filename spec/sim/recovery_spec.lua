@@ -5,7 +5,7 @@ local recovery = require 'spec.support.recovery'
 local seeds = require 'spec.support.seeds'
 local FIRST, LAST = seeds.range(100)
 
-local SERVICE = [[return { name = 'n', version = 1, edition = 2, vars = { n = 0 },
+local SERVICE = [[return { name = 'n', version = 1, vars = { n = 0 },
   commands = { add = function(ctx) ctx.state.n = ctx.state.n + 1 end } }]]
 
 local PRELUDE = [[

@@ -9,7 +9,7 @@ local function second(step, more)
 return { name = 'counter', version = 2, state = { sum = 'map' },
   migrate = function(ctx)
     local n = 0
-    for name, value in ctx.db.count:pairs(nil, { limit = %d }) do
+    for name, value in ctx.db.count:pairs(ctx.all, { limit = %d }) do
       ctx.db.sum:put(name, value * 10)
       ctx.db.count:del(name)
       n = n + 1

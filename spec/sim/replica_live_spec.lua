@@ -6,7 +6,7 @@ local W = require 'spec.support.replicas'
 
 local service = [[
 return { name = 'shop', version = 1,
-  state = { rows = 'map', items = { index = { tag = 'tag' } } },
+  state = { rows = 'map', items = { row = '[tag:any] ...', index = { tag = 'tag' } } },
   commands = {
     put = function(ctx, k, v) ctx.db.rows:put(k, v) end,
     ttl = function(ctx, k, v, ms) ctx.db.rows:put(k, v, { ttl = ms }) end,
@@ -19,7 +19,7 @@ return { name = 'shop', version = 1,
     len = function(ctx) return ctx.db.rows:len() end,
     first = function(ctx, n)
       local list = {}
-      for k, v in ctx.db.rows:pairs(nil, { limit = n }) do list[#list + 1] = k .. '=' .. v end
+      for k, v in ctx.db.rows:pairs(ctx.all, { limit = n }) do list[#list + 1] = k .. '=' .. v end
       return list
     end,
     tagged = function(ctx, tag)
@@ -296,7 +296,7 @@ return { name = 'shop', version = 1, commands = { put = function() end }, querie
     assert.is_true(entries > 30)
     assert.equal(2, runs) -- the mount is busy from one entry on, and no more from another
 
-    runs, entries = deploy(3, (service:gsub("tag = 'tag'", "tag = 'tag', n = 'n'")))
+    runs, entries = deploy(3, (service:gsub("tag = 'tag'", "tag = 'tag', n = 'n'"):gsub('%[tag:any%]', '%0 [n:any]')))
     assert.is_true(entries > 6)
     assert.equal(1, runs)
   end)

@@ -539,9 +539,9 @@ describe('a policy', function()
   end
 
   for what, text in pairs {
-    ['has a bug'] = "return { name = 'p', version = 1, every = 200, review = function() local x = nil; return x.y end }",
-    ['loops'] = "return { name = 'p', version = 1, every = 200, review = function() while true do end end }",
-    ['asks to remove everyone'] = [[return { name = 'p', version = 1, every = 200, review = function(_, view)
+    ['has a bug'] = "return { name = 'p', version = 1, every = '200ms', review = function() local x = nil; return x.y end }",
+    ['loops'] = "return { name = 'p', version = 1, every = '200ms', review = function() while true do end end }",
+    ['asks to remove everyone'] = [[return { name = 'p', version = 1, every = '200ms', review = function(_, view)
       local list = { why = 'away with them' }
       for i, m in ipairs(view.members) do list[i] = { op = 'remove', id = m.id } end
       return list end }]],
@@ -561,7 +561,7 @@ describe('a policy', function()
   end
 
   it('is asked as often as it wants, and its decision is carried out', function()
-    local w = governed [[return { name = 'p', version = 1, every = 300, state = { seen = 'map' }, review = function(ctx)
+    local w = governed [[return { name = 'p', version = 1, every = '300ms', state = { seen = 'map' }, review = function(ctx)
       if ctx.db.seen:add('reviews', 1) == 4 then return { op = 'demote', id = 3, why = 'the fourth time' } end end }]]
     w:until_members(0, { 'voter', 'voter', 'learner' })
     local lines = w:history(1)

@@ -7,12 +7,12 @@ local C = W.C
 local MINUTE = 60000
 
 -- Raises the alarm if any review sees a silence of half a minute.
-local WATCHFUL = [[ every = 1000, review = function(_, view)
+local WATCHFUL = [[ every = '1s', review = function(_, view)
   for _, member in ipairs(view.members) do assert(member.silent_ms < 30000, 'long silence') end
 end ]]
 local IDLE = 'review = function() end'
 local NO_EVENTS = 'review = function() end, observe = function(_, event) error(event.kind) end'
-local PERIODIC = 'every = 1000, review = function() end'
+local PERIODIC = 'every = "1s", review = function() end'
 local WAITING = "review = function() return { wait = 1000, why = 'not yet' } end"
 
 -- Starts three voters under a policy with these fields. Returns the world, its leader and the two followers.

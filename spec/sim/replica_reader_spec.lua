@@ -18,7 +18,7 @@ local function shop(version, state)
     queries = { seen = function(ctx) return ctx.db.seen:get 'x' or 0 end, %s } }]])
     :format(version, state or "'map'", version > 1 and look or '', version > 1 and '' or "look = function() return 'read' end")
 end
-local INDEXED, LOOK = "{ index = { tag = 'tag' } }", { 'shop.look', {} }
+local INDEXED, LOOK = "{ row = '[tag:any] ...', index = { tag = 'tag' } }", { 'shop.look', {} }
 local RAW = [[return { name = 'raw', version = 1, apply = function() return 'command' end, query = function() return 'query' end }]]
 
 -- The client may read `shop` and `raw`, and write `counter`. -> the world, its leader, how the client asks

@@ -9,7 +9,7 @@ local SHOP = [[return { name = 'shop', version = 2, state = { rows = 'map' },
   queries = { ordered = function(ctx) return ctx.db.rows:get(0) or 0 end,
     done = function(ctx)
       local counts = {}
-      for _, count in ctx.db.rows:range(1) do counts[#counts + 1] = count end
+      for _, count in ctx.db.rows:range(1, ctx.all) do counts[#counts + 1] = count end
       return counts
     end } }]]
 local RAW = [[return { name = 'shop', version = 1, apply = function() return 'raw' end }]]

@@ -25,10 +25,10 @@ end
 -- Runs `tidelock check` with these words. -> its exit status, what it said
 function checker.check_fully(words) return checker.sh(('timeout 600 %s check %s 2>&1'):format(checker.BIN, words)) end
 
--- Removes the notes about tolerated script errors and about edition 2, which most of the specs' small services get.
+-- Removes the notes about tolerated script errors, which most of the specs' small services get.
 function checker.without_asides(said)
   return (said:gsub('[^\n]*\n', function(line)
-    return (line:find '^note: .*: some calls of ' or line:find '^note: .*: with edition = 2: ') and '' or nil
+    return line:find '^note: .*: some calls of ' and '' or nil
   end))
 end
 

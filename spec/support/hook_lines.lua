@@ -5,7 +5,7 @@ local FILES = {}
 
 FILES['shop.lua'] = [[
 return {
-  name = 'shop', version = 1, edition = 2, state = { seats = 'map' },
+  name = 'shop', version = 1, state = { seats = 'map' },
   commands = {
     hold = function(ctx, seat)
       ctx.db.seats:put(seat, true, { ttl = 50 })
@@ -45,7 +45,7 @@ return {
 
 FILES['policy.lua'] = [[
 return {
-  name = 'patient', version = 1, edition = 2, state = { memory = 'map' },
+  name = 'patient', version = 1, state = { memory = 'map' },
   admit = function() return nil, 'not today' end,
   review = function(ctx)
     local round = (ctx.db.memory:get 'round' or 0) + 1
@@ -56,7 +56,7 @@ return {
   end,
 }]]
 
-FILES['bad_policy.lua'] = "return { name = 'bad', version = 1, edition = 2, review = function() error('confused', 0) end }"
+FILES['bad_policy.lua'] = "return { name = 'bad', version = 1, review = function() error('confused', 0) end }"
 
 FILES['bad_format.lua'] = [[
 return {

@@ -75,11 +75,12 @@ function M.unpack_all(bytes)
   return list, #bytes
 end
 
--- The bundle of a module's text; nil, why.
-function M.bundle(mount, text)
+-- The bundle of a module's text; nil, why. With a runtime before 10, the text may have the forms that only stored code has today.
+function M.bundle(mount, text, runtime)
   local file = M.pack { 1, 'machine', mount, 'module', { { 'module', text } } }
   local why = core.buffer()
-  if tonumber(C.bundle_check(core.slice(file), why)) == 0 then return file end
+  local status = runtime and runtime < 10 and C.bundle_interface(core.slice(file), core.buffer(), why) or C.bundle_check(core.slice(file), why)
+  if tonumber(status) == 0 then return file end
   return nil, core.buffer_text(why)
 end
 
@@ -107,7 +108,7 @@ function M.bundles(modules)
   local mounts, list = {}, {}
   for mount, text in pairs(modules) do if type(text) == 'string' then mounts[#mounts + 1] = mount end end
   table.sort(mounts)
-  for i, mount in ipairs(mounts) do list[i] = assert(M.bundle(mount, modules[mount])) end
+  for i, mount in ipairs(mounts) do list[i] = assert(M.bundle(mount, modules[mount], modules.runtime)) end
   return list
 end
 

@@ -10,7 +10,7 @@ local STEADY_MS, DEAD_MS, BEGINS_MS, HOUR_MS = 3000, 20000, 30000, 3600000
 -- Waits until `begins`, so that a seed can fill disks first. A blind one ignores them, like the autopilot of 0.6.0.
 local POLICY = [[
 local pilot = require 'tidelock.policy'.autopilot { target = $target, steady = $steady, dead = $dead }
-return { name = 'pilot', edition = 2, every = $every, admit = pilot.admit,
+return { name = 'pilot', every = $every, admit = pilot.admit,
   review = function(ctx, view)
     if view.now < $begins then return { wait = $begins - view.now, why = 'it is too early' } end
     if $blind then

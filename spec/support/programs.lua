@@ -61,11 +61,13 @@ local newer_lines = {
   'say(utf8.words(s .. " %n"))', 'say(utf8.upper(%v), utf8.fold(%v))', 'say(utf8.char(%v, %i))', 'say(hash.sha256(s), hash.xxh3(%v))',
   'ctx.db.items:put(%k, %v)', 'ctx.db.items:put(%k, { x = %v, list = %t, %n = %v }, %o)', 'say(ctx.db.items:count("list", %v))',
   'for k, v in ctx.db.items:by("x", %v, %o) do say(k, v) ctx.db.items:put(%k, { x = %i }) end', 'say(ctx.db.items:one("parts", %v))',
-  'for k, v in ctx.db.items:pairs(nil, { where = function(k, v) %t.%n = v return %v end, limit = %i }) do say(k, v) end',
-  'for k, v in ctx.db.items:by("x", nil, { where = function(k, v) say(k) return ctx.db.items:has(%i) end }) do say(v) end',
-  'a = ctx.db.items:page { limit = %i, by = "x", page = a.next } say(a)', 'say(ctx.db.items:page(%o))', 'say(ctx.db.items:page { keys = %v })',
-  'a = ctx.db.rows:page { limit = %i, page = a.next, where = function(k, v) return v ~= %v end } say(a)',
+  'for k, v in ctx.db.items:pairs(ctx.all, { where = function(k, v) %t.%n = v return %v end, limit = %i }) do say(k, v) end',
+  'for k, v in ctx.db.items:by("x", ctx.all, { where = function(k, v) say(k) return ctx.db.items:has(%i) end }) do say(v) end',
+  'a = ctx.db.items:page { keys = ctx.all, limit = %i, by = "x", page = a.next } say(a)', 'say(ctx.db.items:page(%o))',
+    'say(ctx.db.items:page { keys = %v })',
+  'a = ctx.db.rows:page { keys = ctx.all, limit = %i, page = a.next, where = function(k, v) return v ~= %v end } say(a)',
   'say(ctx.db.items:list { by = "x", keys = %v, limit = %i, row = function(k, v) say(k) return %v end })', 'say(ctx.db.rows:list(%o))',
+  'for k, v in ctx.db.rows:pairs(ctx.all, %o) do say(k, v) end', 'say(ctx.db.rows:clear { %k, ctx.all })',
   'say(ctx.db.rows:sum(%o))', 'say(ctx.db.items:sum { field = "%n", keys = %v })', 'say(ctx.db.rows:need(%k))',
   'say(ctx.db.items:insert(%k, %v))',
   'a = ctx.db.items:patch(%k, %t) say(a)', 'a = ctx.db.items:patch(%k, { %n = %v, x = %v }) say(a)', 'say(ctx.db.items:add(%k, %i, "%n"))',
@@ -103,13 +105,14 @@ local function text(v, deep)
 end
 ]]
 
-local INDEXED = [[state = { rows = 'map', items = { unique = { 'open' }, index = { x = 'x', list = 'list[]', part = 'key[2]',
+local INDEXED = [=[state = { rows = 'map', items = { row = '[open:any] [x:any] [list:any[]] ...', unique = { 'open' }, index = {
+  x = 'x', list = 'list[]', part = 'key[2]',
   both = { 'x', 'list[]' }, each = { each = function(_, row) return type(row) == 'table' and row.list or nil end }, parts = function(key, row)
   if type(row) ~= 'table' then return row end
   local out = {}
   for name, one in pairs(row) do out[#out + 1] = type(one) == 'table' and #one or name end
   return #row, unpack(out)
-end } } }]]
+end } } }]=]
 
 -- The text of a module with so many commands, c1 and up, without arguments. newer: it need not load in version 0.1.0.
 function programs.module(seed, commands, newer)

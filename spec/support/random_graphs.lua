@@ -131,7 +131,7 @@ end
 graphs.MAPS = { 'free', 'typed', 'vars' }
 
 graphs.SERVICE = INTERPRETER .. [[
-return { name = 't', version = 1, edition = 2, constants = { Vec = Vec, Set = Set, ITEMS = ITEMS, red = red }, vars = { 'x', 'y' },
+return { name = 't', version = 1, constants = { Vec = Vec, Set = Set, ITEMS = ITEMS, red = red }, vars = { 'x', 'y' },
   state = { free = 'map', typed = { row = 'count:int=0 [a:any] ...',
     index = { count = 'count', class = function(_, row) return NAMES[getmetatable(row) or 0] end } } },
   commands = {

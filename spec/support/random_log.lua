@@ -114,7 +114,7 @@ function random_log.make(seed, length, options)
   writer.log, writer.term, writer.runtime = {}, 1, options.runtime or C.RUNTIME_NEWEST
   writer.look = reached.look(writer)
   -- A whole log is without constants, because a deploy that drops them is mostly refused.
-  writer.style = { without_constants = seed % 4 == 1, without_messages = options.without_messages }
+  writer.style = { without_constants = seed % 4 == 1, without_messages = options.without_messages, is_strict = writer.runtime >= 10 }
   assert(deploy(writer, 'relay', { { 'module', services.RELAY } }))
   set_runtime(writer, 0)
   write(writer, C.ENTRY_LIMIT, pack { 'budget', 100000 })

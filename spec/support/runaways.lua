@@ -19,7 +19,7 @@ local runaways = {
   absent_items = 'local t, x = {} for i = 1, 1e9 do t[i] = { ' .. ('x, '):rep(40) .. '} end',
   nil_fields = 'local t = {} for i = 1, 1e9 do t[i] = { left = nil, right = nil, parent = nil } end',
   listed = "local row = {} for i = 1, 300 do row[i] = {} end for i = 1, 2000 do ctx.db.rows:put(i, row) end "
-    .. 'local t while true do t = { t, ctx.db.rows:list { limit = 1000 } } end',
+    .. 'local t while true do t = { t, ctx.db.rows:list { keys = ctx.all, limit = 1000 } } end',
   errors = "local t = {} for i = 1, 1e9 do t[i] = select(2, pcall(error, ('x'):rep(900) .. i)) end",
   fractions = 'local t = {} for i = 0.5, 1e9 do t[i] = i end',
   names = "local t = {} for i = 1, 1e9 do t['user:' .. i] = { i } end",

@@ -14,7 +14,7 @@ M.values = {
   '""', '"12"', '" 0x1p4 "', '"1e999"', '"a\\0b"', '"\\255é"', '"#"', '"(%a)(.-)()"', '"!*t"', '"NOT_FOUND"', '"probe.echo"',
   '"tick"', '"part"',
   '"%s"', '"%q"', '"%-9q"', '"%p"', '"%d %5.2f"', [['{"b":[1,null],"a":{}}']], [['a,b\n1,"x"\n']], '("ab "):rep(500)',
-  'ctx.db.rows:page { limit = 1 }.next',
+  'ctx.db.rows:page { keys = ctx.all, limit = 1 }.next',
   '{}', 'ctx.map()', '{ "a", "b" }', '{ 1, nil, 3, nil, nil, 6 }', 'grown(9, 3, 4, 8)', '{ { 1, "a" }, { b = {} } }', 'cycle()',
   '{ a = type, b = {}, c = zero / zero, d = ctx, [true] = 1, [0.5] = 2 }', '{ [{}] = 1, [{}] = 2, [function() end] = 3, [type] = 4 }',
   '{ [ctx] = 1, [CONSTANT] = 2, [string] = 3, [math] = 4 }', '{ [ctx.db.rows] = 1, [ctx.db.indexed] = 2 }',
@@ -35,7 +35,8 @@ end
 
 -- Once a command has a long string, the host charges for all its comparisons of strings (script/language/heavy.h).
 M.long = { '("ab "):rep(2000)', '("7"):rep(2000)', '{ ("k"):rep(2000), [("k"):rep(2000)] = 1 }',
-  'ctx.db.indexed:page { by = "path", limit = 1 }.next', '{ by = "path", page = ctx.db.indexed:page { by = "path", limit = 1 }.next }' }
+  'ctx.db.indexed:page { by = "path", keys = ctx.all, limit = 1 }.next',
+    '{ by = "path", keys = ctx.all, page = ctx.db.indexed:page { by = "path", keys = ctx.all, limit = 1 }.next }' }
 
 -- Operators get these in pairs. `overload` makes an object that has its argument as every metamethod.
 M.operands = { 'nil', '2', '"a"', '"12"', '{}', 'ctx.db.rows', 'function(...) return ... end',
@@ -140,8 +141,8 @@ local function run(ctx, path, calls)
 end
 
 local function fill(ctx)
-  ctx.db.rows:clear()
-  ctx.db.indexed:clear()
+  ctx.db.rows:clear(ctx.all)
+  ctx.db.indexed:clear(ctx.all)
   for i = 1, 3 do
     ctx.db.rows:put(i, i == 1 and { n = 1 } or i)
     ctx.db.indexed:put(('k'):rep(700) .. i, { path = ('p'):rep(700) }) -- short strings that make a long page token
@@ -166,7 +167,8 @@ local function walk(found, value, path, words, seen)
   end
 end
 
-return { name = 'probe', version = 1, state = { rows = 'map', indexed = { index = { path = 'path' } } }, timers = { tick = function() end },
+return { name = 'probe', version = 1, state = { rows = 'map', indexed = { row = '[path:any] ...', index = { path = 'path' } } },
+  timers = { tick = function() end },
   queries = { look = run },
   commands = {
     echo = function(_, ...) return { ... } end,

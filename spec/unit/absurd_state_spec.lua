@@ -17,7 +17,7 @@ local function service(version, more)
   function m.commands.arm(ctx, ms) return ctx.after(ms, 'ring', 'a') end
   function m.commands.cancel(ctx, id) return ctx.cancel(id) end
   function m.commands.id(ctx) return ctx.id() end
-  function m.commands.clear(ctx) ctx.db.rows:clear() end
+  function m.commands.clear(ctx) ctx.db.rows:clear(ctx.all) end
   function m.queries.all(ctx) local n = 0 for _, v in ctx.db.rows:pairs() do n = n + #tostring(v) end return n end
   function m.timers.ring(ctx, a) ctx.db.rows:add('rung', 1) end
   function m.on_expire(ctx, map, k, v) ctx.db.rows:add('expired', 1) end
@@ -28,7 +28,7 @@ local function service(version, more)
 end
 
 local policy = [[
-  return { name = 'p', version = 1, state = { seen = 'map' }, every = 5000,
+  return { name = 'p', version = 1, state = { seen = 'map' }, every = '5s',
     observe = function(ctx, event) ctx.db.seen:put(event.id, event.kind) end,
     review = function(ctx, view) ctx.db.seen:add('n', 1) return { wait = 1000, why = 'later' } end,
     admit = function() return true end }]]

@@ -37,7 +37,7 @@ local function storable()
   return values
 end
 
-local odd = { name = 'odd', version = 1, edition = 2, constants = { Vec = Vec, KINDS = KINDS, red = red }, commands = {}, queries = {},
+local odd = { name = 'odd', version = 1, constants = { Vec = Vec, KINDS = KINDS, red = red }, commands = {}, queries = {},
   state = { rows = 'map', keys = 'map', expiring = 'map' }, vars = { 'all', 'deepest', 'unset', broken = false }, timers = {}, flows = {} }
 
 local function may_fail(ctx, data)

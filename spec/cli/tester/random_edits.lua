@@ -30,7 +30,7 @@ local function held(x) return type(x) == 'table' and x.part or x end
 local function add(id, label, x) LIST[#LIST + 1], KEYS[id], LABELS[label], TRUTH[held(x)] = x, x, x, id end
 $elements
 local MENU, ALIAS = { $menu }, { first = KEYS.$default }
-local M = { name = 'm', version = $version, edition = 2, state = { rows = 'map' }, commands = {}, queries = {}, $classes
+local M = { name = 'm', version = $version, state = { rows = 'map' }, commands = {}, queries = {}, $classes
   vars = { $counter = 0 }, $was
   constants = { A = A, B = B, Base = Base, $declared } }
 function M.commands.set(ctx, id) for x, its in pairs(TRUTH) do if its == id then ctx.state.rows[id] = { x = x } end end end

@@ -1,9 +1,10 @@
 -- The examples of 0.1.0 and 0.5.0 with rows in them become those of today: `tidelock test` runs this for spec/cli/released_examples_spec.lua.
 --
--- Two hosts get the same random calls. One goes on with the old file, the other deploys today's in the middle. They answer alike to the end,
--- and tell of the same events.
+-- Two hosts get the same random calls. Both store the old file under runtime 9. In the middle, one switches to the newest runtime and
+-- deploys today's file. They answer alike to the end, and tell of the same events.
 local random_calls, test = require 'tools.test.random_calls', require 'tidelock.test'
 local node, wire = require 'tidelock.node', require 'tidelock.wire'
+local C = require 'tools.native'.C
 
 local RELEASED = { -- by their paths below examples/
   { '0.1.0', 'bank counter kv kv_v2 leaderboard lock orders queue rate_limiter session_store' },
@@ -70,6 +71,13 @@ local function never(bundle, succeeded)
   return out
 end
 
+-- Bundles an old file under the mount of today's, although new code may not have its declarations.
+local function stored(path, name)
+  local mount = next(test.bundles('examples/' .. name .. '.lua'))
+  local accepted, _, refused = node.bundle(mount, path)
+  return { [mount] = accepted or refused }
+end
+
 local show = require 'tidelock.determinism'.literal
 
 for _, one_release in ipairs(RELEASED) do
@@ -77,13 +85,15 @@ for _, one_release in ipairs(RELEASED) do
   for name in names:gmatch '%S+' do
     it(('%s of %s answers as before after a deploy'):format(name, release), function()
       local path = ('spec/fixtures/%s/examples/%s.lua'):format(release, name:match '[^/]+$')
-      local same = io.open(path):read '*a' == io.open('examples/' .. name .. '.lua'):read '*a'
+      local bundles = stored(path, name)
       local succeeded, rows = {}, 0 -- after the deploy, and before it
       for seed = 1, SEEDS do
-        local steps = random_calls.steps(test.bundles(path), seed, CALLS)
-        local old, new, ids = test.host(path, { seed = seed }), test.host(path, { seed = seed }), {}
+        local steps = random_calls.steps(bundles, seed, CALLS, { runtime = 9 })
+        local how, ids = { seed = seed, runtime = 9 }, {}
+        local old, new = test.host_of(bundles, how), test.host_of(bundles, how)
         for i, step in ipairs(steps) do
-          if i == math.floor(#steps / 2) and not same then
+          if i == math.floor(#steps / 2) then
+            new:apply(C.ENTRY_RUNTIME, wire.pack(C.RUNTIME_NEWEST))
             rows = rows + #wire.parts(new.machine:rows())
             local answer, err = new:deploy('examples/' .. name .. '.lua')
             assert.is_truthy(answer, tostring(err))
@@ -100,8 +110,8 @@ for _, one_release in ipairs(RELEASED) do
         end
         assert.is_true(is_same(events_of(old), events_of(new), ids), 'the events differ')
       end
-      assert.is_true(same or rows > SEEDS, 'hardly a row to deploy over')
-      assert.same({}, never(select(2, next(test.bundles(path))), succeeded))
+      assert.is_true(rows > SEEDS, 'hardly a row to deploy over')
+      assert.same({}, never(select(2, next(bundles)), succeeded))
     end)
   end
 end

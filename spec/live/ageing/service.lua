@@ -7,7 +7,7 @@ local AGE = (ROUND - 1) % CYCLE
 -- Rows grow through the sizes of small blocks, and then start over. A few are larger than any block of the pool.
 local SMALL_BYTES, LARGE_BYTES = 8 + 15 * AGE, 600 + 250 * AGE
 
-local aged = { name = 'aged', version = ROUND, edition = 2, commands = {}, queries = {}, timers = {}, flows = {} }
+local aged = { name = 'aged', version = ROUND, commands = {}, queries = {}, timers = {}, flows = {} }
 
 -- Each version adds a field with a default, so its deploy rewrites all profiles.
 local PROFILE = ('text [field%d:int] field%d:int=%d'):format(ROUND - 1, ROUND, ROUND)

@@ -24,12 +24,12 @@ return { name = 'MOUNT', version = 1, state = { ended = 'map', ballast = 'map' }
     fill = function(ctx, rows)
       for _ = 1, rows do ctx.db.ballast:put(ctx.db.ballast:len() + 1, ('x'):rep(20000)) end
     end,
-    empty = function(ctx) ctx.db.ballast:clear() end,
+    empty = function(ctx) ctx.db.ballast:clear(ctx.all) end,
   },
   queries = {
     ended = { args = 'name', run = function(ctx, name)
       local list = {}
-      for _, outcome in ctx.db.ended:pairs { name } do list[#list + 1] = outcome end
+      for _, outcome in ctx.db.ended:pairs { name, ctx.all } do list[#list + 1] = outcome end
       return list
     end },
   } }

@@ -1,7 +1,7 @@
 -- game.lua: tic-tac-toe for two users, with a ranking and a timer. game.mjs plays it on dev's page.
 local LINES = { { 1, 2, 3 }, { 4, 5, 6 }, { 7, 8, 9 }, { 1, 4, 7 }, { 2, 5, 8 }, { 3, 6, 9 }, { 1, 5, 9 }, { 3, 5, 7 } }
 
-local game = { name = 'game', version = 1, edition = 2, commands = {}, queries = {}, timers = {},
+local game = { name = 'game', version = 1, commands = {}, queries = {}, timers = {},
   vars = { opened = 0 }, state = { games = 'map', wins = 'map' } }
 
 local function has_line(board, mark)

@@ -74,7 +74,8 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     local lines = { 'shop.fill_odd' }
     for last = 2000, 1000000, 2000 do lines[#lines + 1] = ('shop.fill %d %d'):format(last - 1999, last) end
     p:says('repl --timeout 60000 --stop-on-error < ' .. p:write('lines', table.concat(lines, '\n')), 0)
-    p:write('broken.lua', "return { name = 'shop', version = 2, state = { items = { index = { shelf = 'shelf' } }, odd = 'map' },\n"
+    p:write('broken.lua', "return { name = 'shop', version = 2, state = { items = { row = '[shelf:any] ...', "
+      .. "index = { shelf = 'shelf' } }, odd = 'map' },\n"
       .. "  migrate = function(ctx) return ctx.db.items:get(0).stock end, queries = { one = function() return 1 end } }")
     local code, said = P.sh(('node spec/live/page/data.mjs %d %d %s %s %s 2>&1'):format(p.ports[1], p.pids[1].pid, P.BIN, p:path 'broken.lua',
       os.getenv('SHOTS') or ''))
@@ -398,7 +399,7 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
   it("acts as a guest and as each user on dev's page, but not on a node's", function()
     local p = P.new(0)
     finally(function() p:close() end)
-    p:write('club.lua', [[return { name = 'club', version = 1, edition = 2, state = { notes = 'map' },
+    p:write('club.lua', [[return { name = 'club', version = 1, state = { notes = 'map' },
       commands = {
         write = { allow = 'guests', session = true, args = 'text', run = function(ctx, text) ctx.state.notes[ctx.user] = text end },
         reset = { args = '', run = function() end },

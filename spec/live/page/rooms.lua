@@ -1,7 +1,7 @@
 -- The service of project.mjs: a booking gets a reminder for next month, and a webhook pays it.
 local MONTH_MS = 30 * 86400 * 1000
 
-local rooms = { name = 'rooms', version = 1, edition = 2, commands = {}, queries = {}, timers = {},
+local rooms = { name = 'rooms', version = 1, commands = {}, queries = {}, timers = {},
   state = { bookings = { row = 'guest status created:int' } } }
 
 rooms.commands.book = { args = 'guest count:int(1..200)=1', run = function(ctx, guest, count)

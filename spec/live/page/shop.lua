@@ -1,5 +1,6 @@
 -- The service that data.mjs browses.
-local shop = { name = 'shop', version = 1, commands = {}, queries = {}, state = { items = { index = { shelf = 'shelf' } }, odd = 'map' } }
+local shop = { name = 'shop', version = 1, commands = {}, queries = {},
+  state = { items = { row = '[shelf:any] ...', index = { shelf = 'shelf' } }, odd = 'map' } }
 
 shop.commands.fill = { args = 'first:int last:int', help = 'add numbered items', run = function(ctx, first, last)
   for id = first, last do ctx.db.items:put(id, { shelf = 's' .. id % 1000, stock = 5 }) end

@@ -1,5 +1,5 @@
 -- The service in the README's screenshot (screenshot.mjs): seats on trains, and their tickets.
-local trains = { name = 'trains', version = 1, edition = 2, commands = {}, queries = {}, state = {
+local trains = { name = 'trains', version = 1, commands = {}, queries = {}, state = {
   departures = { row = 'from to leaves price:number free:int(0..) sleeper:bool [note]', index = { to = 'to' } },
   tickets = { row = 'train user seats:int total:number' },
 } }

@@ -1,5 +1,5 @@
 -- The service of workbench.mjs: values that look alike, and three functions. The case adds more by replacing the last line.
-local bench = { name = 'bench', version = 1, edition = 2, commands = {}, queries = {},
+local bench = { name = 'bench', version = 1, commands = {}, queries = {},
   state = { things = { row = 'zone [value:any] [amount:number] ...' }, trees = { row = 'name root:any' } } }
 
 function bench.init(ctx)

@@ -3,7 +3,7 @@ local Keeper, Markup = {}, {}
 Keeper.__index, Markup.__index = Keeper, Markup
 local FOODS = { hay = { price = 2 } }
 
-local zoo = { name = 'zoo', version = 1, edition = 2, commands = {}, vars = { 'last', visits = 0, hours = { open = 9 } },
+local zoo = { name = 'zoo', version = 1, commands = {}, vars = { 'last', visits = 0, hours = { open = 9 } },
   constants = { Keeper = Keeper, FOODS = FOODS, ['<img src=x>'] = Markup },
   state = { empty = { row = 'name age:int' }, hostile = 'map', keepers = 'map', wide = 'map' } }
 

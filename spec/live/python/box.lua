@@ -15,7 +15,7 @@ function box.queries.ended(ctx, session) return ctx.db.rows:get(session) or fals
 function box.on_session_end(ctx, session) ctx.db.rows:put(session, true) end
 
 local function done(ctx, name, result, err) ctx.emit('done', name, err and err.code or result) end
-box.tasks = { job = { tries = 1, lease = '1m', done = done }, brief = { timeout = 200, backoff = '1h', done = done } }
+box.tasks = { job = { tries = 1, lease = '1m', done = done }, brief = { timeout = '200ms', backoff = '1h', done = done } }
 function box.commands.order(ctx, task, name) return ctx.task(task, name) end
 
 return box

@@ -37,7 +37,8 @@ local planted = {
   },
   register = {
     { 'mail:lower()', 'mail' }, { 'known.changes + 1', 'known.changes' }, { '+ 1 or 0 })', '+ 1 or 1 })' }, { 'known ~= nil', 'known == nil' },
-    { 'users:put(who', 'users:insert(who' }, { '+ 1 or 0 })', '+ 1 or 0 }, { ttl = 20 })' }, { "{ unique = { 'mail' } }", "'map'" },
+    { 'users:put(who', 'users:insert(who' }, { '+ 1 or 0 })', '+ 1 or 0 }, { ttl = 20 })' },
+      { "{ row = '[mail:any] ...', unique = { 'mail' } }", "'map'" },
   },
   hold = {
     { 'holder and holder ~= who', 'holder' }, { 'holder and holder ~= who', 'false' }, { "held', holder)", "held', who)" },
@@ -84,7 +85,7 @@ local rewritten = {
   { '  local prize =', '  for _ = 1, 20000 do end\n  local prize =', dearer = 'shop.draw' },
   { "log = 'map',", "log = 'map', seen = 'map',", '  local id = ctx.id()', '  ctx.db.seen:put(who, 1, { ttl = 40 })\n  local id = ctx.id()',
     '(ctx, _, item, who)', "(ctx, map, item, who)\n  if map == 'seen' then return end" },
-  { '\nreturn shop', "\nshop.schedule = { idle = { every = 100 } }\nfunction shop.timers.idle() end\nreturn shop" },
+  { '\nreturn shop', "\nshop.schedule = { idle = { every = '100ms' } }\nfunction shop.timers.idle() end\nreturn shop" },
   { '\nreturn shop', '\nfunction shop.migrate(_, from) assert(from == 1) end\nreturn shop' },
   { '\nreturn shop', '\nfunction shop.upgrade_row(_, _, value) return value end\nreturn shop' },
 }

@@ -1,8 +1,8 @@
 -- shop.lua: the service in which changes.lua plants changes of behaviour. It has indexes, ids, timers, rows with a ttl and events.
 local shop = { name = 'shop', version = 1, commands = {}, timers = {}, state = {
   stock = 'map', money = 'map', holds = 'map', notes = 'map', log = 'map',
-  orders = { index = { customer = 'customer' } },
-  users = { unique = { 'mail' } },
+  orders = { row = '[customer:any] [item:any] ...', index = { customer = 'customer' } },
+  users = { row = '[mail:any] ...', unique = { 'mail' } },
 } }
 
 shop.commands.restock = { args = 'item count:int', run = function(ctx, item, count)

@@ -2,7 +2,8 @@
 -- `here`, to which its migrate takes them from `before`, `step` in an entry; one that `fails` does so when that many rows have moved. All
 -- do the same, and tell whoever watches: when a version took its place, each id, each row that ran out, each timer. Their indexes differ; what
 -- one says is held against the rows with each count.
-local indexes = { [0] = 'map', { index = { n = 'n' } }, { index = { n = 'n' }, unique = { 'key' } },
+local indexes = { [0] = 'map', { row = '[n:any] ...', index = { n = 'n' } },
+  { row = '[n:any] [key:any] ...', index = { n = 'n' }, unique = { 'key' } },
   { index = { n = function(_, row) return row.n end, letters = function(key) return key:sub(1, 1), key:sub(2, 2) end } } }
 
 return function(how)
@@ -23,7 +24,7 @@ return function(how)
     migrate = function(ctx)
       local from, to, moved = ctx.db[before], ctx.db[here], 0
       new_id(ctx)
-      for key, value, expires in from:pairs(nil, { limit = step }) do
+      for key, value, expires in from:pairs(ctx.all, { limit = step }) do
         to:put(key, value, expires and { expires = expires })
         from:del(key)
         moved = moved + 1
@@ -35,7 +36,7 @@ return function(how)
     end,
     timers = {
       ring = function(ctx, key) ctx.emit('rang', key) end,
-      beat = { every = 500, run = function(ctx) ctx.emit('beat', 'at', ctx.now) end },
+      beat = { every = '500ms', run = function(ctx) ctx.emit('beat', 'at', ctx.now) end },
       toll = { every = '* * * * *', missed = 'all', run = function(ctx, due) ctx.emit('toll', 'at', due) end },
     },
     on_expire = function(ctx, _, key) ctx.emit('gone', key) end,

@@ -61,6 +61,13 @@ function kinds.partition(id)
   apart(id, w.cut, math.random(2500, 5000))
 end
 
+-- Runtime 9 accepts a version whose declaration and migration new code may not have.
+function kinds.older(id)
+  local _, opened = wire.unpack(new.bundle)
+  opened[5][1][2] = opened[5][1][2]:gsub('ctx%.all', 'nil'):gsub('version = 2,', '%0 timers = { t = { every = 9e8, run = function() end } },')
+  call(id, 'tidelock.deploy', { { kind = 'machine', mount = 'tally', expect = old.hash }, wire.pack(opened) }, 5000)
+end
+
 function kinds.lost_deploy(id)
   isolate(id, w.cut, true)
   send_deploy(id)
@@ -217,6 +224,7 @@ local function record(seed, kind, path)
   w = world.new { seed = seed, nodes = #ids, founders = #ids, bundles = { old.bundle }, delay_ms = 3, write_ms = 2, apply_ms = 1,
     snapshot_ms = 20, election_ms = 1000, heartbeat_ms = 100, snapshot_bytes = 0, snapshot_entries = 0, snapshot_every = 0, snapshot_keep = 0,
     sweep_rows = 0, keep_log = true }
+  if kind == 'older' then native.hold_runtime(w, 9) end
   for _, id in ipairs(ids) do assert(w:start(id)) end
   repeat run(500) until leader()
   for i = 1, kind == 'text' and 0 or 3 do clients[i] = { at = 0 } end

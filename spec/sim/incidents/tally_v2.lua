@@ -2,7 +2,7 @@
 return {
   name = 'tally', version = 2, state = { cells = 'map' },
   migrate = function(ctx)
-    for key, sum in ctx.db.sums:pairs(nil, { limit = 1 }) do
+    for key, sum in ctx.db.sums:pairs(ctx.all, { limit = 1 }) do
       ctx.db.cells:put(key, { sum = sum })
       ctx.db.sums:del(key)
     end

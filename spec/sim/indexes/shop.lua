@@ -2,11 +2,11 @@
 local function upper(_, row) return row.code:upper() end
 local function price_and_tags(_, row) return row.price, unpack(row.tags) end
 
--- By version: indexes come, go, and become others under the same name. Some versions say what the rows are.
+-- By version: indexes come, go, and become others under the same name. Versions 2 and 4 say exactly what the rows are.
 local declared = {
-  { index = { price = 'price' } },
+  { row = '[price:any] ...', index = { price = 'price' } },
   { index = { price = 'price', tag = 'tags[]', some = upper }, row = 'price:int(0..) code:text(1..) tags[](3..3)' },
-  { index = { tag = 'tags[]', some = price_and_tags }, unique = { 'code' } },
+  { row = '[tags:any[]] [code:any] ...', index = { tag = 'tags[]', some = price_and_tags }, unique = { 'code' } },
   { index = { some = 'tags[]' }, unique = { 'code', 'price' }, row = 'price:int code tags[] [note]' },
   'map',
 }
@@ -63,7 +63,7 @@ return function(version)
       end },
       del = { args = 'key', run = function(ctx, key) return ctx.db.items:del(key) end },
       wrong = function(ctx) -- a row that is none, where the version says so: nothing may be left of it
-        if not declared[version].row then return 'BAD_ARGS' end
+        if version ~= 2 and version ~= 4 then return 'BAD_ARGS' end
         local ok, err = pcall(ctx.db.items.put, ctx.db.items, 'wrong', { price = 1, code = 'wrong', tags = { 1 } })
         return (ok or ctx.db.items:has 'wrong') and 'STORED' or err.code
       end,

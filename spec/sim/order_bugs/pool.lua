@@ -16,7 +16,7 @@ s.commands.release = { args = 'id:int', run = function(ctx, id)
 end }
 
 function s.invariant(ctx)
-  local open = #ctx.db.loans:list { where = function(_, loan) return loan.open end }
+  local open = #ctx.db.loans:list { keys = ctx.all, where = function(_, loan) return loan.open end }
   return ctx.db.free:get 'count' + open == 2, 'the pool has grown or shrunk'
 end
 

@@ -32,7 +32,7 @@ accounts.commands.capture = { args = 'id amount:int hold:int', run = function(ct
 end }
 
 accounts.commands.write = { args = 'user room text', run = function(ctx, user, room, text)
-  local n = ctx.db.notes:len { room } + 1
+  local n = ctx.db.notes:len { room, ctx.all } + 1
   ctx.db.notes:put({ room, n }, { user = user, text = text })
   return n
 end }

@@ -48,12 +48,13 @@ local function settle(flow, order, outcome)
 end
 
 shop.tasks.mail = { tries = 2, backoff = 0, lease = '1h', timeout = '2h' }
-shop.tasks.charge = { tries = 3, lease = 600, timeout = '2s', backoff = 100, simulate = charge, done = function(ctx, input, result, err, key)
+shop.tasks.charge = { tries = 3, lease = '600ms', timeout = '2s', backoff = '100ms', simulate = charge,
+  done = function(ctx, input, result, err, key)
   move(ctx, input.order, 'charging', outcome_of(input.order, result, err, key))
   if result then ctx.task('mail', 'receipt ' .. input.order) end
 end }
 shop.tasks.capture = { tries = 8, keep = KEEP, simulate = charge }
-shop.tasks.book = { tries = 1, lease = 100, timeout = 100, keep = KEEP, simulate = charge } -- its results often come late
+shop.tasks.book = { tries = 1, lease = '100ms', timeout = '100ms', keep = KEEP, simulate = charge } -- its results often come late
 
 shop.flows.checkout = { keep = KEEP }
 

@@ -1,5 +1,5 @@
 -- The service that shop.lua calls.
-local ledger = { name = 'ledger', version = 1, edition = 2, vars = { balance = 0 }, commands = {}, queries = {} }
+local ledger = { name = 'ledger', version = 1, vars = { balance = 0 }, commands = {}, queries = {} }
 
 ledger.commands.book = { internal = true, args = 'cents:int(1..)', run = function(ctx, cents)
   ctx.state.balance = ctx.state.balance + cents

@@ -1,5 +1,5 @@
 -- With ledger.lua, the application of spec/cli/application_spec.lua. That spec makes other versions by replacing parts of this text.
-local shop = { name = 'shop', version = 1, edition = 2, commands = {}, queries = {}, flows = {}, timers = {} }
+local shop = { name = 'shop', version = 1, commands = {}, queries = {}, flows = {}, timers = {} }
 
 local PLANS = { basic = { cents = 500 }, ['pro-2026'] = { cents = 2500 } }
 local Order = {}
