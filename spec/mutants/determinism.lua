@@ -73,7 +73,7 @@ return {
     seed = 1 },
   { name = 'random_state_survives_an_entry', fault = 'The random generator is not reseeded for each entry.',
     file = 'script/language/lua_state.c', find = '    vm_clear_progress(vm);',
-    replace = '    vm->progress = (struct vm_progress){.prng = vm->progress.prng, .prng_seeded = vm->progress.prng_seeded};',
+    replace = '    vm->progress = (struct vm_progress){.streams = vm->progress.streams};',
     seed = 1 },
   { name = 'ctx_is_made_at_its_first_use', fault = 'A command that calls a query of its own service loses its ctx on some nodes.',
     file = 'script/old/ctx_reading.c', find = 'vm->ctx_reading = reading;', replace = 'vm->ctx_reading = CTX_REPLAYED; (void)reading;',

@@ -13,9 +13,8 @@ return { name = 'many', version = 1, state = { rows = 'map' },
     sum = function(ctx, times)
       local sum = 0
       for _ = 1, times do for _, v in ctx.db.rows:pairs() do sum = sum + v end end
-      return { sum, ctx.now, ctx.random(1000000) }
+      return { sum, ctx.now }
     end,
-    short = function(ctx) return { 0, ctx.now, ctx.random(1000000) } end,
     loop = function(ctx) while true do end end,
     deep = function(ctx) local n = 0 while n < 50000 do n = n + 1 end local function f() return 1 + f() end return f() end,
     refuse = function(ctx) local n = 0 while n < 50000 do n = n + 1 end return nil, { code = 'NOT_FOUND', message = 'no' } end,
@@ -41,7 +40,6 @@ describe('a query that takes long', function()
     local leader = w:leader()
     local value = w:query(leader, 'many.sum', 50).value
     assert.equal(5050 * 50, value[1])
-    assert.equal(w:query(leader, 'many.short').value[3], value[3]) -- the same state, so the same chance
     assert.is_true(value[2] >= tonumber(w:status(leader).stamp_ms))
   end)
 

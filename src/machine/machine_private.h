@@ -4,6 +4,7 @@
 
 #include "machine/apply/digest_history.h"
 #include "machine/apply/lookahead.h"
+#include "machine/apply/secret.h"
 #include "machine/old/self_calls.h"
 #include "machine/machine.h"
 #include "rows/read_notes.h"
@@ -65,6 +66,7 @@ struct machine {
     uint64_t chain; /* of the entry applied last */
     uint64_t now_ms;
     uint64_t cluster_id;
+    struct cluster_secret secret; /* as its row says */
     raft_index configuration_index;
     struct buffer configuration; /* payload of the entry at that index */
     uint64_t results_hash;       /* of all answers so far */
@@ -87,10 +89,11 @@ struct machine {
     struct machine_frozen *frozen; /* views in use, youngest first */
     struct machine_skip *skips;    /* entries that a SKIP of the log names, not applied yet */
     size_t skips_count;
-    const struct entry *entry;  /* in progress */
-    uint64_t parts;             /* of it, that ran */
-    struct slice running;       /* the name of its command or part in progress, or empty */
-    struct machine_crash crash; /* machine_options */
+    const struct entry *entry;        /* in progress */
+    uint64_t parts;                   /* of it, that ran */
+    const struct vm_request *dry_run; /* what that entry only tries; NULL: it is a real one */
+    struct slice running;             /* the name of its command or part in progress, or empty */
+    struct machine_crash crash;       /* machine_options */
     uint64_t parked_part;
     raft_index parked_at;
     raft_index broken_seal; /* see machine_status */

@@ -55,6 +55,9 @@ enum vm_outcome machine_ask(struct machine *machine, const struct vm_limits *lim
                                    .term = machine->term,
                                    .now_ms = now_ms > machine->now_ms ? now_ms : machine->now_ms,
                                    .seed = machine_seed(machine->cluster_id, machine->applied),
+                                   .secret = machine->secret.bytes,
+                                   .request = &(struct vm_request){name, args},
+                                   .purpose = PURPOSE_QUERY,
                                    .user = machine->user,
                                    .claims = machine->claims};
     const tree_mark before = tree_savepoint(machine->tree);
@@ -222,7 +225,10 @@ void machine_try(struct machine *machine, struct slice name, struct slice args, 
         machine->parts = 0;
         vm_events_clear(machine->vm);
         traceback_set_run(RUN_DRY, 0);
+        const struct vm_request request = {name, args};
+        machine->dry_run = &request;
         outcome = try_request(machine, &next, name, args, ticket);
+        machine->dry_run = NULL;
         traceback_set_run(RUN_ENTRY, 0);
         if (outcome == VM_OK)
             show_tried(machine);

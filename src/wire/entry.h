@@ -45,7 +45,8 @@ enum entry_kind {
     ENTRY_SKIP = 11,        /* list [index[, part]]: the entry at this index, or one part of a DUE, is refused */
     ENTRY_MEMBERSHIP = 12,  /* list [by, force, expected_id, [change, ...]] (machine/membership/membership.h) */
     ENTRY_OBSERVATION = 13, /* list [leader, [[id, silent_since_ms, lag, caught_up, parked], ...][, id]] */
-    /* numbers: the limits runtime [, state_bytes [, call_bytes]] from this entry on; version 0.1.0 parks at it */
+    /* numbers: the limits runtime [, state_bytes [, call_bytes]] from this entry on; version 0.1.0 parks at it.
+     * From runtime 10 on, the bytes of a new secret may follow (machine/apply/secret.h), which no tool may print */
     ENTRY_RUNTIME = 14,
     /* From runtime 3 on, a TOKEN may also be ["issuer", arguments] (machine/apply/issuers.h). */
     ENTRY_TOKEN = 15, /* list [name, hash, roles, ends_ms], or [name]: it is revoked (machine/apply/tokens.h) */

@@ -16,7 +16,7 @@ struct session_ticket;
 void machine_begin(struct machine *machine, const struct entry *entry, uint64_t part,
                    const struct session_ticket *ticket);
 
-/* The seed of what an entry draws, or a query of the state at it. */
+/* Returns vm_entry.seed for an entry, or for a query of the state at it. */
 uint64_t machine_seed(uint64_t cluster_id, raft_index index);
 
 /* Calls one command; `name` may be of any client's making. */

@@ -103,6 +103,9 @@ enum vm_outcome machine_raise_runtime(struct machine *machine, struct slice payl
     uint64_t call_bytes = 0;
     if (number >= 4 && pack_read_u64(&reader, &call_bytes) == STATUS_OK && call_bytes <= STATE_BYTES_MAX)
         limits_set_call_bytes(machine, call_bytes);
+    struct slice secret;
+    if (runtime_has(number, RULE_SECRET_RANDOM) && pack_read_text(&reader, &secret) == STATUS_OK)
+        secret_put(machine, secret);
     if (!raises)
         return VM_OK;
     if (runtime_has(number, RULE_ONE_COUNTER) && !runtime_has(machine->limits.runtime, RULE_ONE_COUNTER))

@@ -287,6 +287,7 @@ static enum status build(struct building *building, const struct machine_options
     sweep_load(building->machine); /* by the rows that are there by now */
     restore_facts(building->machine, &source->head);
     membership_load(building->machine);
+    secret_load(building->machine);
     return membership_policy_is_supported(building->machine, source->why) ? check_state(building)
                                                                           : STATUS_UNSUPPORTED;
 }

@@ -27,7 +27,8 @@
 
 /* Of keys: t a text, n a whole number, * whatever follows. Of values: u a number up to RAFT_NUMBER_MAX, U any whole
  * one, n a number, b a boolean, t a text, v any value, e an error map, c changes of members, l one of Lua's, r roles, a an
- * address, i an issuer, w a reason, m a mount's name, p a policy's, 1 to 9 a list of so many, which follow; * whatever follows. */
+ * address, i an issuer, w a reason, m a mount's name, p a policy's, s a secret, 1 to 9 a list of so many, which follow;
+ * * whatever follows. */
 struct form {
     enum host_kind kind;
     const char *first; /* text of the key; NULL: any */
@@ -104,6 +105,7 @@ static const struct form forms[] = {
     {HOST_MEMBERSHIP, "reach", "tt", "r"},
     {HOST_MEMBERSHIP, "removed", "tt", "v"},
     {HOST_MEMBERSHIP, "runtime", "tt", "u"},
+    {HOST_MEMBERSHIP, "secret", "t", "Us"},
     {HOST_MEMBERSHIP, "steady", "t", "U"},
     {HOST_MEMBERSHIP, "token", "tt", "3trU"},
     {HOST_MEMBERSHIP, "transferred", "t", "U"},
@@ -188,6 +190,8 @@ static bool part_fits(struct pack_reader *reader, char form)
                text.size < sizeof((struct machine_migration *)0)->mount;
     case 'p':
         return pack_read_text(reader, &text) == STATUS_OK && text.size < POLICY_NAME_BYTES;
+    case 's':
+        return pack_read_text(reader, &text) == STATUS_OK && text.size == SHA256_BYTES;
     case 'c':
         return are_changes(reader);
     case 'l':

@@ -6,7 +6,6 @@
 #include "machine/machine_private.h"
 #include "machine/snapshot/snapshot_private.h"
 #include "rows/deadlines.h"
-#include "rows/row_text.h"
 #include "state/key.h"
 #include "state/view.h"
 #include "wire/pack.h"
@@ -129,11 +128,9 @@ static void next_own(struct own *own)
 
 static void say_own(const struct own *own, const char *how, struct buffer *what)
 {
-    struct slice value = own->value;
-    (void)deadline_split(&value);
     say_row(own->view, own->key, what);
     snapshot_say(what, " is ");
-    row_text_value(what, value);
+    snapshot_say_value(what, own->key, own->value);
     const bool rotten = !same(own->kept, tree_row_hash(own->key, own->value));
     snapshot_say(what, " here%s%s", rotten ? ", which nobody put, for memory rotted" : "", how);
 }
@@ -218,10 +215,9 @@ enum compare_verdict compare_with(const struct machine_frozen *frozen, struct bu
 
 static void say_rotten(const struct view *view, struct slice key, struct slice value, struct buffer *what)
 {
-    (void)deadline_split(&value);
     say_row(view, key, what);
     snapshot_say(what, " is ");
-    row_text_value(what, value);
+    snapshot_say_value(what, key, value);
     snapshot_say(what, ", which nobody put: memory rotted");
 }
 

@@ -3,6 +3,7 @@
 #ifndef MACHINE_SNAPSHOT_SNAPSHOT_PRIVATE_H
 #define MACHINE_SNAPSHOT_SNAPSHOT_PRIVATE_H
 
+#include "machine/apply/secret.h"
 #include "machine/snapshot/snapshot.h"
 #include "script/extension/format.h"
 #include "state/view.h"
@@ -14,6 +15,7 @@ struct machine_frozen {
     struct view *view;
     struct snapshot_head head;
     struct vm_limits limits;
+    struct cluster_secret secret;
     struct buffer configuration;
 };
 
@@ -24,6 +26,9 @@ void snapshot_say(struct buffer *why, const char *format, ...) __attribute__((fo
 
 /* Appends kv.rows key "a" for a row's key. */
 void snapshot_say_row(struct buffer *why, const struct format_maps *maps, struct slice key);
+
+/* Appends the value of a row without its deadline, unless it is the cluster's secret. */
+void snapshot_say_value(struct buffer *why, struct slice key, struct slice value);
 
 /* Appends what to do about a format that lacks the memory to read a published snapshot. */
 void snapshot_advise_memory(struct buffer *why);

@@ -339,7 +339,7 @@ void change_turn(struct replica *replica)
         return;
     }
     if (replica_is_parked(replica) || replica->shutdown.stopping || replica->now.boot_ms < all->try_at ||
-        replica_has_old_runtime(replica) ||
+        replica_awaits_runtime(replica) ||
         raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term)
         return;
     if (all->since == 0)

@@ -77,7 +77,7 @@ void queries_turn(struct replica *replica)
     reads_ask(replica);
     read_pass_on(replica);
     if (replica->reads.count == 0 || replica->reads.job_out || !apply_has_room(replica) ||
-        replica_is_unverified(replica))
+        replica_is_unverified(replica) || replica->machine.lacks_secret)
         return;
     struct query_batch batch = {.now_ms = replica_leads(replica) ? clock_tell(replica) : 0};
     reads_filter(replica, try_read, &batch);

@@ -23,7 +23,7 @@
 /* Lets a request wait if it may not enter the log yet. */
 static bool is_held(struct replica *replica, struct pending *request)
 {
-    if (!replica_has_old_runtime(replica))
+    if (!replica_awaits_runtime(replica))
         return access_holds(replica, request);
     request_wait(replica, request);
     return true;

@@ -6,7 +6,7 @@
 #include "replica/replica_private.h"
 
 extern inline bool replica_leads(const struct replica *replica);
-extern inline bool replica_has_old_runtime(const struct replica *replica);
+extern inline bool replica_awaits_runtime(const struct replica *replica);
 extern inline const char *runtime_differs(const struct replica *replica);
 extern inline bool replica_is_parked(const struct replica *replica);
 extern inline bool replica_is_unverified(const struct replica *replica);

@@ -14,10 +14,11 @@ inline bool replica_leads(const struct replica *replica)
     return replica->core.raft != NULL && replica->core.effects.role == RAFT_LEADER;
 }
 
-/* True if the state is below RUNTIME_OLDEST_LIVE. A leader then proposes no request until it has applied the switch. */
-inline bool replica_has_old_runtime(const struct replica *replica)
+/* True if the state is below RUNTIME_OLDEST_LIVE, or lacks its secret. A leader then proposes no request until it has applied
+ * its entry RUNTIME. */
+inline bool replica_awaits_runtime(const struct replica *replica)
 {
-    return replica->machine.runtime < RUNTIME_OLDEST_LIVE;
+    return replica->machine.runtime < RUNTIME_OLDEST_LIVE || replica->machine.lacks_secret;
 }
 
 /* Why this node waits for another leader: the runtimes differ (replica/state/runtimes.c). NULL: it does not wait. */

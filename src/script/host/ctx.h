@@ -57,7 +57,7 @@ enum ctx_place {
       "Works like math.random, with the same result on every replica.") \
     X(user, FIELD, 2, CTX_SERVICE, "string?", "", "The name of the calling client's token, or of the end user: ISSUER|SUBJECT.") \
     X(claims, FIELD, 3, CTX_SERVICE, "table?", "", "The chosen claims of the end user's login; nil for other clients.") \
-    X(uuid, FUNCTION, 2, CTX_COMMAND, "fun(): string", "", "Returns a random UUID (version 4), the same on every replica. It is no secret.") \
+    X(uuid, FUNCTION, 2, CTX_COMMAND, "fun(): string", "", "Returns a random UUID (version 4), the same on every replica. Clients cannot predict it.") \
     X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): integer", "task value", \
       "Orders one of the module's tasks, unless the command fails, and returns its id.") \
     X(start, FUNCTION, 3, CTX_COMMAND, "fun(name: string, id: string, input?: tidelock.value, options?: { replace?: boolean })", \

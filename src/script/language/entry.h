@@ -35,12 +35,26 @@ struct vm_limits {
     uint64_t runtime;         /* by which rules it computes: script/language/runtime.h */
 };
 
+/* Each purpose has random numbers of its own (script/language/random_stream.h). Results depend on these values. */
+enum vm_purpose { PURPOSE_ENTRY, PURPOSE_POLICY, PURPOSE_QUERY, PURPOSE_DRY_RUN };
+
+struct vm_request {
+    struct slice name;
+    struct slice args;
+};
+
 /* The facts under which an entry or a query runs. */
 struct vm_entry {
     uint64_t index;
     uint64_t term;
     uint64_t now_ms;
-    uint64_t seed;            /* of ctx.random: the cluster and the index */
+    uint64_t part; /* the number of a timer or hook within its entry; 0: the whole entry */
+    uint64_t seed; /* a hash of the cluster's id, the index and the part, which any client can compute */
+    /* The SHA256_BYTES of the cluster's secret, borrowed until vm_end. NULL for formats and workloads: their random numbers
+     * follow from the seed alone, as all did before RULE_SECRET_RANDOM. */
+    const uint8_t *secret;
+    const struct vm_request *request; /* of a query or a dry run, borrowed likewise; NULL for others */
+    enum vm_purpose purpose;
     uint32_t client;          /* not 0: a workload is asked what this client does next (tools/test/sim_hooks.h) */
     struct slice session;     /* of the client, borrowed until vm_end; no data: none */
     struct slice user;        /* the name of the client's token or of an end user, borrowed likewise; empty: none */

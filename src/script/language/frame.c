@@ -26,7 +26,7 @@ static const struct refusal {
                    {IN_NO_CALL, "ctx.%s: there is no entry in progress"}},
     [RIGHT_CTX_CHANGE] = {{IN_FILTER, "ctx.%s: where only looks at rows; do this in the loop"},
                           {IN_QUERY, "ctx.%s: a query changes nothing; make it a command"}},
-    /* A query draws the numbers that the last entry has drawn. */
+    /* A query repeats its numbers on the same state. */
     [RIGHT_UUID] = {{IN_QUERY, "ctx.%s: a query gives the same one twice; make it a command"}},
     [RIGHT_CALL] = {{IN_MIGRATE,
                      "ctx.%s: migrate changes the maps of its own mount alone: others go on meanwhile"}},

@@ -443,12 +443,12 @@ static uint32_t pack_map_change(struct machine *machine, uint32_t number)
     return count;
 }
 
-/* Returns an entry's payload without the code in it. */
+/* Returns an entry's payload without the code or the secret in it. */
 static struct slice payload_shown(const struct entry *entry)
 {
     struct pack_reader reader = pack_reader_make(entry->payload);
     struct slice facts = {0};
-    if (entry->kind == ENTRY_DEPLOY)
+    if (entry->kind == ENTRY_DEPLOY || entry->kind == ENTRY_RUNTIME)
         return pack_skip(&reader, PACK_DEPTH_MAX, &facts) == STATUS_OK ? facts : (struct slice){0};
     return entry->kind == ENTRY_BUNDLE ? facts : entry->payload;
 }
