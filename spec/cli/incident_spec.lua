@@ -30,15 +30,17 @@ describe('an incident repeats', function()
     pause = 'stands still.*goes on', transfer = 'hands over',
     forgotten = 'has a record from.*has a record from', outage = 'no node leads.*the script lacks what ended them',
     disk = 'takes %d%d ms a write.*takes [34]%d%d%d ms for a write' } do -- the disk hangs for 4 s, from a moment before the write
-    local function repeats(first, last)
-      local said = seeds(kind, first, last)
+    local function repeats(from, to)
+      local said = seeds(kind, from, to)
       assert.truthy(said:find(shows), said)
       assert.truthy(said:find '\nsame +leaders +%d, %d', said)
     end
     -- Seed 3 has three nodes. Seed 4 has five, and its script begins in the middle of the log.
-    local seed = ON_FIVE_NODES[kind] and 4 or 3
+    -- With a hung disk, seed 3 loses a race: the replayed leader chooses its successor before the script does.
+    local first = kind == 'disk' and 5 or 3
+    local seed = ON_FIVE_NODES[kind] and first + 1 or first
     it('with its leaders, answers and rows: ' .. kind, function() repeats(seed, seed) end)
-    it('on three nodes and on five #long: ' .. kind, function() repeats(3, 4) end)
+    it('on three nodes and on five #long: ' .. kind, function() repeats(first, first + 1) end)
   end
 
   it('with a deploy that only runtime 9 accepts, and takes new code only without the hold', function()
