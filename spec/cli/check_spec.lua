@@ -208,7 +208,7 @@ return { name = 'shop', version = 1, state = { rows = { row = %s, index = { city
     local write_back = 'local row = rows:get(id) row.price = 1 rows:put(id, row)'
     for _, body in ipairs { 'rows:patch(id, { price = 1 })', "rows:add(id, 1, 'price')",
       'rows:update(id, function(row) row.price = 1 return row end)' } do
-      assert.same({ 0, '' }, { check_shop('nil', body) }, body)
+      assert.same({ 0, '' }, { check_shop("'[city] ...'", body) }, body)
     end
     assert.same({ 0, '' }, { check_shop("'city price:int'", write_back) })
     for _, body in ipairs { 'rows:put(id, { price = 1 })', 'rows:update(id, function(row) return row or { price = 1 } end)' } do

@@ -6,10 +6,11 @@ teardown(checker.close)
 local function service(run, look)
   return checker.write('s.lua', ([[
 local Player = {} Player.__index = Player function Player:win() self.score = self.score + 1 end
-local m = { name = 's', version = 1, vars = { turn = 0, line = {}, winner = false, 'head' }, classes = { players = Player },
-  commands = {}, queries = {}, state = { players = 'map', items = { index = { price = 'price' } }, users = { row = 'name age:int' } } }
+local m = { name = 's', version = 1, vars = { turn = 0, line = {}, winner = false, 'head' }, commands = {}, queries = {},
+  state = { players = 'map', items = { row = '[price:int] ...', index = { price = 'price' } }, users = { row = 'name age:int' } } }
 function m.commands.run(ctx) local s = ctx.state %s end
 function m.queries.look(ctx) local s = ctx.state %s end
+m.classes = { players = Player }
 return m]]):format(run or '', look or ''))
 end
 

@@ -3,7 +3,7 @@ local P = require 'spec.support.processes'
 local json = require 'dkjson'
 
 local SERVICE = [[
-local function look(row) return row.%s end return { name = 'talk', version = 1, commands = {
+local function look(row) return row.%s end return { name = 'talk', version = 1, commands = { -- check: as it is
   say = function(_, text) print(text) end,
   crash = function() return look(nil) + 1 end } }]]
 

@@ -12,7 +12,7 @@ function shop.commands.fill(ctx)
   ctx.db.items:put('7', { name = 'Zoë, "Z"', sold = false })
   ctx.db.free:put({ 'eu', 7 }, '\255')
   ctx.db.free:put(true, ctx.map())
-  ctx.db.old:put(1, 0.1)
+  ctx.db.old:put(1, 0.1) -- check: as it is
 end
 function shop.commands.id(ctx) return ctx.id() end
 function shop.commands.bytes(ctx) ctx.db.items:put('bytes', { name = '\255' }) end

@@ -1,12 +1,15 @@
 -- The review's warning about the number of arguments in ctx.call, compared with what the machine does.
 local P, json, machine = require 'spec.support.processes', require 'dkjson', require 'spec.support.machine'
 
-local DECLARATIONS = { 'nil', "''", "'a'", "'a b'", "'a [b]'", "'a b=1'", "'[a] [b]'", "'a b c'", "'a more...'", "'a:any'", "'a:any b'" }
+local DECLARATIONS = { 'nil', "''", "'a'", "'a b'", "'a [b]'", "'a b:any=x'", "'[a] [b]'", "'a b c'", "'a more...'", "'a:any'", "'a:any b'" }
 local COUNTED = { '', ', 1', ", 'a', true", ', 1, 2, tostring(1) .. 1', ', tostring(1), {} and 2, 3, 4' }
 local UNKNOWN = { ', x', ', 1, x', ', 1, 2, x', ', x or 1' }
 local SKIPPED = { ', tostring(1)', ', (tostring(1))', ', 1, ...', ', 1, (...)', ', 1, nil', ', 1, nil, nil' }
 local TABLES = { ', {}', ', { a = 1, b = 2 }', ', 1, { b = x }', ', 1, 2, { tostring(1) }' }
 local MAPS = { { a = 1 }, { b = 1 }, { c = 1 }, { a = 1, b = 1 }, { b = 1, c = 1 }, { a = 1, b = 1, c = 1 } }
+
+-- Beside its caller, the file would let `check` find the wrong calls, and refuse the deploy before the review.
+local PAY = 'other/pay.lua'
 
 local function callee(version, declarations)
   local lines = {}
@@ -38,7 +41,7 @@ describe("the review of a call's arguments", function()
   local p
 
   local function start(shop, pay)
-    p:start(1, 'n1', ('--cluster %s --machine %s --machine %s'):format(p.line, p:write('shop.lua', shop), p:write('pay.lua', pay)))
+    p:start(1, 'n1', ('--cluster %s --machine %s --machine %s'):format(p.line, p:write('shop.lua', shop), p:write(PAY, pay)))
     p:says('status --wait --timeout 20s', 0)
   end
 
@@ -70,7 +73,10 @@ describe("the review of a call's arguments", function()
     end
   end
 
-  before_each(function() p = P.new(1) end)
+  before_each(function()
+    p = P.new(1)
+    P.sh('mkdir ' .. p:path 'other')
+  end)
   after_each(function() p:close() end)
 
   it('warns of the calls that a new callee breaks', function()
@@ -86,7 +92,7 @@ describe("the review of a call's arguments", function()
     local before, after = machine.new { shop = shop, pay = callee(1, old) }, machine.new { shop = shop, pay = callee(2, new) }
     start(shop, callee(1, old))
     local function works_before(i, x) return before:call('shop.go', i, x) == true end
-    compare(calls, warned_lines('pay.lua', callee(2, new)), works_before, after,
+    compare(calls, warned_lines(PAY, callee(2, new)), works_before, after,
       function(call) return old[call.callee] .. ' -> ' .. new[call.callee] end)
   end)
 
@@ -111,17 +117,17 @@ describe("the review of a call's arguments", function()
     p:says('backup ' .. p:path 'backup', 0)
     for command, status in pairs { deploy = 6, ['rehearse --seeds none --from ' .. p:path 'backup'] = 1 } do
       local words = command .. ' --fail-on-warning '
-      p:says(words .. p:write('pay.lua', pay(2, "'amount currency'")), status,
+      p:says(words .. p:write(PAY, pay(2, "'amount currency'")), status,
         "shop.lua:1: ctx.call passes 1 argument, and 'pay.f1' needs 2 (amount currency)", 'optional until shop passes it')
       local said = p:says(words .. p:write('shop.lua', shop(2, ', 1, x')), status, "passes 2 arguments, and 'pay.f1' takes at most 1",
         'first deploy pay with the new argument as optional')
       assert.not_matches('warning: [^\n]*pay%.f2', said)
     end
-    p:says('deploy --fail-on-warning ' .. p:write('pay.lua', pay(2, "'amount [currency]'")), 0)
+    p:says('deploy --fail-on-warning ' .. p:write(PAY, pay(2, "'amount [currency]'")), 0)
     p:says('deploy --fail-on-warning ' .. p:write('shop.lua', shop(2, ', 1, x')), 0)
-    p:says('deploy --fail-on-warning ' .. p:write('pay.lua', pay(3, "'amount currency'")), 0)
+    p:says('deploy --fail-on-warning ' .. p:write(PAY, pay(3, "'amount currency'")), 0)
     local token = p:says('token add pay --role pay=deploy', 0):match '%f[^\n%z](%S+)\n'
-    local status, said = p:run('deploy --fail-on-warning ' .. p:write('pay.lua', pay(4, "'amount'")), 'TIDELOCK_TOKEN=' .. token .. ' ')
+    local status, said = p:run('deploy --fail-on-warning ' .. p:write(PAY, pay(4, "'amount'")), 'TIDELOCK_TOKEN=' .. token .. ' ')
     assert.equal(0, status, said)
     assert.matches('were not checked for calls of pay', said)
   end)
@@ -134,8 +140,8 @@ describe("the review of a call's arguments", function()
       return ctx.call('pay.f1', later(), 2)
     end } }]]
     start(source:format(1, 'a b'), callee(1, { "'order:map [n]'" }))
-    assert.same({ [2] = true }, warned_lines('pay.lua', callee(2, { "'order:map n'" })))
-    assert.same({ [5] = true }, warned_lines('pay.lua', callee(2, { "'order:map'" })))
+    assert.same({ [2] = true }, warned_lines(PAY, callee(2, { "'order:map n'" })))
+    assert.same({ [5] = true }, warned_lines(PAY, callee(2, { "'order:map'" })))
     assert.same({ [3] = true }, warned_lines('shop.lua', source:format(2, 'a')))
   end)
 end)

@@ -90,7 +90,7 @@ describe('the review of a deploy', function()
   end)
 
   it("points to the log for a crash in an end user's flow, and the log has its line and cause", function()
-    local LEASE = [[function M.flows.lease(flow, key) %s flow.wait 'end' end
+    local LEASE = [[function M.flows.lease(flow, key) %s flow.wait 'end' end -- check: as it is
       M.commands.lease = { allow = 'guests', run = function(ctx) ctx.start('lease', 'a\nb', 'soon') end }]]
     start()
     p:says('deploy ' .. file(2, LEASE:format ''), 0)

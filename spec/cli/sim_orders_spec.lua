@@ -108,7 +108,7 @@ the invariant of lease does not hold: a has lost a lease before its end
       end } }, timers = { over = function(ctx) ctx.db.m:put('over', true) end }]] .. ' --exhaustive 2 --faults none', 1,
       '2. 30 d later: the timer s.over fires', 'used after the trial')
     says(said:match 'tidelock sim (%S+)', 1, 'used after the trial')
-    says(service [[commands = { arm = { args = '', session = true, run = function(ctx) ctx.after(36500 * 86400000, 'ring') end } },
+    says(service [[commands = { arm = { args = '', session = true, run = function(ctx) ctx.after(7300 * 86400000, 'ring') end } },
       timers = { ring = function() end }]] .. ' --exhaustive 1', 0, 'within ten years', 'note: s.ring never ran')
   end)
 

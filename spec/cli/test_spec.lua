@@ -38,7 +38,6 @@ describe('tidelock test', function()
     local status, said = run('test spec/cli/tester/host.lua')
     assert.equal(0, status, said)
     assert.truthy(said:find('\n19 passed, 0 failed, 0 pending\n$'), said)
-    assert.truthy(said:find('\n  note    mistakes.lua:%d+: the function that rows:update was given changes the row and returns nothing'), said)
   end)
 
   it('passes the specs of all examples', function()

@@ -3,8 +3,7 @@ local P = require 'spec.support.processes'
 
 local SHOP = [=[
 return { name = 'shop', version = %d, state = { items = { row = '[tags:any[]] [city:any] [floor:any] ...',
-  index = { tag = 'tags[]', place = { 'city', 'floor' } } } },
-  migrate = function() %s end,
+  index = { tag = 'tags[]', place = { 'city', 'floor' } } } }, migrate = function() %s end,
   commands = { put = { args = 'key:any row:any [ttl:ms]',
     run = function(ctx, key, row, ttl) ctx.db.items:put(key, row, ttl and { ttl = ttl }) end } } }]=]
 
@@ -30,7 +29,7 @@ describe('for the data browser, a node', function()
   teardown(function() p:close() end)
 
   it('names the indexes of a map, and selects rows by them', function()
-    p:says('query tidelock.code shop interface', 0, '"items":{"indexes":["place","tag"]}')
+    p:says('query tidelock.code shop interface', 0, '"items":{"indexes":["place","tag"],')
     p:wait('d expires', function() return keys '{"by":"tag"}' == 'aabc' end)
     assert.equal('ab', keys '{"key":"red","by":"tag"}')
     assert.equal('cba', keys '{"by":"tag","prefix":"red","reverse":true}')

@@ -9,7 +9,7 @@ function shop.commands.put(ctx, k, v) ctx.db.stock:put(k, v) end
 function shop.commands.relay(ctx, k)
   ctx.call('kv.set', k, 'relayed')
 end
-function shop.commands.fill(ctx, n) for i = 1, n do ctx.db.old:put(i, i) end end
+function shop.commands.fill(ctx, n) for i = 1, n do ctx.db.old:put(i, i) end end -- check: as it is
 function shop.commands.burst(ctx) ctx.db.stock:put('a', 'burst') math.frexp(666001) end
 function shop.commands.pad() end
 --MORE

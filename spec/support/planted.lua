@@ -17,7 +17,7 @@ local mistakes = {
   { 'a mistyped method', 'orders', 'ctx.db.orders:patch(id', 'ctx.db.orders:pach(id', 'did you mean patch?' },
   { 'a method that maps do not have, in a query', 'lock', 'ctx.db.waiting:len {', 'ctx.db.waiting:size {', 'did you mean len?' },
   { 'a method with a dot', 'session_store', 'ctx.db.sessions:del(id)', 'ctx.db.sessions.del(id)', 'with a colon: map:del(...)' },
-  { 'a row as a field of its map', 'kv', 'ctx.db.rows:update(key, function() return new end)', 'ctx.db.rows[key] = new',
+  { 'a row as a field of its map', 'kv', "ctx.db.rows:put(key, new, 'keep_expiry')", 'ctx.db.rows[key] = new',
     "rows of the map 'rows' are put" },
   { 'ctx.fail with a colon', 'bank', "ctx.fail('NO_FUNDS'", "ctx:fail('NO_FUNDS'", 'call it with a dot, ctx.fail(...)' },
   { 'a field that ctx does not have', 'rate_limiter', 'at = ctx.now }', 'at = ctx.time }', "no field 'time'; did you mean now?" },
@@ -28,8 +28,8 @@ local mistakes = {
   { 'a timer that nobody wrote', 'queue', 'function queue.timers.ready(ctx, id) ready(ctx, id, ctx.db.jobs:get(id)) end', '',
     "no timer 'ready'; write it", at = "ctx.after(delay, 'ready', id)" },
   { 'a timer without a name', 'queue', "ctx.after(delay, 'ready', id)", 'ctx.after(delay)', 'takes at least 2 arguments, and gets 1' },
-  { 'an index of a mistyped field', 'lock', "row = 'owner ttl:ms'", "index = { owner = 'onwer' }", 'did you mean owner?',
-    at = 'ctx.db.waiting:put' },
+  { 'an index of a mistyped field', 'lock', "row = 'owner ttl:ms'", "row = '[onwer] ...', index = { owner = 'onwer' }",
+    'did you mean owner?', at = 'ctx.db.waiting:put' },
   { 'a field that the schema of its map lacks', 'lock', 'one.owner == owner', 'one.onwer == owner',
     "has no field 'onwer'; did you mean owner?" },
   { 'a row with a field that the schema lacks', 'orders', 'paid = false', 'payed = false', "has no field 'payed'; did you mean paid?",
@@ -70,8 +70,8 @@ local mistakes = {
     "'ready' is nil when the file has been loaded", at = 'return ready(ctx, id, job)' },
   { 'a helper that gets too little', 'session_store', 'find(ctx, id)\n    ctx.db.sessions:del', 'find(ctx)\n    ctx.db.sessions:del',
     'is nil', at = 'ctx.db.sessions:need(id' },
-  { 'an update that returns nothing', 'kv', 'function() return new end', 'function(row) row.value = new end',
-    'returns nothing, which deletes the row' },
+  { 'an update that returns nothing', 'kv', "ctx.db.rows:put(key, new, 'keep_expiry')",
+    'ctx.db.rows:update(key, function(row) row.value = new end)', 'returns nothing, which deletes the row' },
   { 'what the module remembers', 'queue', "ctx.emit('ready', job.queue, id)", 'queue.state.last = id', "writes to the table 'queue.state'",
     passes = true },
   { 'a default row that is written to', 'session_store', 'local session = find(ctx, id)\n    session.data[field]',
@@ -112,15 +112,16 @@ local mistakes = {
     'a timer is given by its name' },
   { 'a timer after a time', 'queue', 'ctx.after(delay', 'ctx.after(ctx.now + delay', 'leave out ctx.now' },
   { 'a timer at a duration', 'queue', 'ctx.after(delay', 'ctx.at(5000', 'write ctx.now + 5000' },
-  { 'a row in place of the function that changes it', 'kv', 'function() return new end', '{ value = new }', 'must be a function' },
+  { 'a row in place of the function that changes it', 'kv', "ctx.db.rows:put(key, new, 'keep_expiry')",
+    'ctx.db.rows:update(key, { value = new })', 'must be a function' },
   { 'a key with names', 'orders', 'ctx.db.orders:insert(ctx.id(),', 'ctx.db.orders:insert({ id = 1 },',
     'this is a table with names' },
   { 'a function in a row', 'orders', 'paid = false', 'paid = function() return false end', "the value has a field 'paid' that is a function",
     at = 'ctx.db.orders:insert' },
   { 'a number as a code', 'kv', "ctx.fail('EXISTS'", 'ctx.fail(409', "must be text, and is a number; write one like 'NOT_FOUND'" },
-  { 'a number that is declared as text', 'rate_limiter', "args = 'key cost:number(0..)=1", "args = 'key cost=1",
+  { 'a number that is declared as text', 'rate_limiter', "args = 'key cost:number(0..)=1", "args = 'key cost:text=1",
     'declare it as cost:number', at = 'if cost > size' },
-  { 'a text that is added', 'counter', "args = 'name n:int=1'", "args = 'name n=1'", 'declare it as n:number' },
+  { 'a text that is added', 'counter', "args = 'name n:int=1'", "args = 'name n:text=1'", 'declare it as n:number' },
   { 'a list that is declared as text', 'orders', 'local order = {', 'for _ in ipairs(item) do end\n    local order = {',
     'declare it as item:json' },
   { 'a method that text does not have', 'kv', 'local value = ctx.db.rows:get(key)', 'local value = ctx.db.rows:get(key:trim())',
@@ -155,10 +156,10 @@ planted.right = {
       row.n = row.n + 1
       ctx.db.rows:put(key, row)
     end]] },
-  { 'an update that returns nothing when a row has run out', [[
+  { 'an update that returns nil when a row has run out', [[
     function m.commands.run(ctx, key)
-      ctx.db.rows:update(key, function(n) n = (n or 3) - 1 if n > 0 then return n end end)
-      ctx.db.rows:update(key, function() end)
+      ctx.db.rows:update(key, function(n) n = (n or 3) - 1 return n > 0 and n or nil end)
+      ctx.db.rows:update(key, function() return nil end)
     end]] },
   { 'a look at what a later version may have', [[
     function m.commands.run(ctx, key)

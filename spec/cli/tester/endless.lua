@@ -1,5 +1,5 @@
 -- A version whose migrate always has more to do.
-return { name = 'counter', version = 3, state = { count = 'map' }, commands = { add = function() end },
+return { name = 'counter', version = 4, state = { count = 'map' }, commands = { add = function() end },
   migrate = function(ctx)
     ctx.db.count:add('steps', 1)
     return 'more'

@@ -135,10 +135,10 @@ describe('a service with mistakes', function()
       'host.lua:%d+: mistakes.forgets: mistakes.lua:6: this writes to the copy of a row that rows gave at mistakes.lua:5')
   end)
 
-  it('hears what may be meant, and goes on', function()
+  it('keeps the row if the function of update returns nothing', function()
     local h = test.host 'spec/cli/tester/mistakes.lua'
-    h:call 'lowers'
-    assert.holds(h, 'rows', {})
+    assert.matches('the function returned nothing', select(2, h:call 'lowers').message)
+    assert.holds(h, 'rows', { a = { n = 1 } })
   end)
 
   it('has events without a key and without data', function()

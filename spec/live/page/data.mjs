@@ -78,7 +78,7 @@ await step('updates rows and shows the history of one', async () => {
   await until('text("row-value").includes("stock = 3") && table()[1].join() === "999998,s998,3"')
   await run('$("row-why").click()')
   await until('$("row-history").children.length === 2')
-  assert.match(await run('text("row-history")'), /shop.sell \[999998,2\]Lineshop.lua:11 .*stock = 5.*stock = 3.*shop.fill.*no row/)
+  assert.match(await run('text("row-history")'), /shop.sell \[999998,2\]Lineshop.lua:12 .*stock = 5.*stock = 3.*shop.fill.*no row/)
   await checkLayouts('history')
   await run('$("row-dialog").close()')
 })
