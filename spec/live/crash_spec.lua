@@ -87,7 +87,7 @@ describe('a crash', function()
     assert.matches('tidelock skip ' .. at, (select(2, p:run 'doctor')))
     for id = 1, 3 do start(id) end
     skip 'm.bad'
-    succeeds('deploy ' .. service(2, 'function m.commands.bad() end'))
+    succeeds('deploy ' .. service(2, 'function m.commands.bad() end -- check: as it is'))
     succeeds 'call m.bad 1'
     assert.same({ 1, 0 }, { get 'kept', get 'bad' })
     for id = 1, 3 do
