@@ -61,7 +61,7 @@ describe('a project of several services', function()
     it('skips code that the deployer may not read, with a note', function()
       for mount, note in pairs { shop = 'calls between shop and pay were not checked', pay = 'were not checked for calls of pay' } do
         local token = p:says(('token add %s --role %s=deploy'):format(mount, mount), 0):match '%f[^\n%z](%S+)\n'
-        local file = service(mount, 2, asks 'pay.ask')
+        local file = service(mount, 2, asks 'pay.ask' .. ' -- check: as it is\n')
         local status, said = p:run('deploy --dry-run --fail-on-warning ' .. file, 'TIDELOCK_TOKEN=' .. token .. ' ')
         assert.equal(0, status, said)
         assert.matches(note, said, 1, true)
