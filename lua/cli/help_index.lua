@@ -21,8 +21,9 @@ index.synonyms = [[
 ---@type table<string, string>
 index.terms = {
   ['api#fields-of-a-module'] = [[module fields, service definition, service structure, init, initialize, initial data, initial state, hooks,
-    lifecycle, startup hook, on start, callbacks, edition, version field, default values, initial values, first start, constructor,
+    lifecycle, startup hook, on start, callbacks, version field, default values, initial values, first start, constructor,
     module table, service name, on init, bootstrap data, on deploy]],
+  ['api#random-numbers'] = [[unguessable, secure random, random secret, predictable]],
   ['api#arguments'] = [[arguments, args, argument types, optional argument, default argument, default value, multiple arguments, varargs,
     list argument, table argument, array argument, enum, args syntax, declare arguments, command arguments, string length, BAD_ARGS,
     named arguments, required argument, type checking, boolean argument, argument order, signature]],
@@ -320,7 +321,7 @@ index.terms = {
   ['howto#expose-dev-through-a-tunnel'] = [[tunnel, ngrok, cloudflared, webhook localhost]],
   ['howto#give-a-service-a-setting-or-a-secret'] = [[secrets, store secrets, api secrets, service config, feature flags,
     service environment, environment variables, environment, dotenv, getenv, api key, credentials, settings, secret key, service settings,
-    config values, random token, unguessable, secure random, random secret, predictable]],
+    config values, random token]],
   ['howto#restrict-access-authentication-permissions-and-roles'] = [[permissions, roles, authorization, admin, restrict, protect command]],
   ['howto#let-users-sign-up-and-log-in'] = [[login, signup, register, registration, accounts, user accounts, password, authentication,
     user authentication, magic link, password reset, bcrypt, create user, create account, email password, forgot password, 2fa, mfa,
@@ -446,8 +447,6 @@ index.terms = {
   ['objects#find-children-by-an-index'] = [[children, parent child, tree, hierarchy]],
   ['objects#share-an-object-between-owners'] = [[shared object, several owners, reference counting, orphan]],
   ['objects#limits-of-one-variable'] = [[large variable, variable size]],
-
-  ['api#editions'] = [[edition, edition 2]],
 
   ['policies'] = [[autopilot, automatic replace, self healing, spare, standby, zones, availability zones, rack, automatic membership,
     autoscaling, membership policy, automatic promote, automatic delete node, failure domains]],
@@ -646,6 +645,7 @@ index.terms = {
   ['changelog'] = [[release notes, version history]],
   ['upgrading#upgrade-tidelock'] = [[upgrade, rolling upgrade, rolling restart, upgrade cluster, upgrade binary, update tidelock,
     upgrade node, mixed versions]],
+  ['upgrading#code-with-older-rules'] = [[older rules, service_older_rules, policy_older_rules]],
   ['upgrading#hold-the-runtime'] = [[downgrade, rollback upgrade]],
   ['upgrading#upgrade-the-system'] = [[os upgrade]],
 

@@ -55,13 +55,13 @@ describe("the manual's approval", function()
 
   it('takes each approver in turn, and refuses a repeated signal', function()
     p:says('check ' .. p:write('shop.lua', SOURCE), 0)
-    p:says('test ' .. p:write('shop_spec.lua', SPEC), 0, 'twice: NOT_YOUR_TURN, open')
+    p:says('test ' .. p:write('shop_spec.lua', SPEC), 0, 'twice: CONFLICT, open')
   end)
 
-  it('refuses that signal without the option too, and counts it as the next approval only with buffer = true', function()
-    p:write('shop.lua', (SOURCE:gsub(', { buffer = false }', '')))
-    p:says('test ' .. p:write('shop_spec.lua', SPEC), 0, 'twice: CONFLICT, open')
-    p:write('shop.lua', (SOURCE:gsub('buffer = false', 'buffer = true')))
-    p:says('test ' .. p:write('shop_spec.lua', SPEC), 0, 'twice: nil, ended')
+  it('drops that signal with buffer = false, and counts it as the next approval with buffer = true', function()
+    for buffer, outcome in pairs { [false] = 'twice: NOT_YOUR_TURN, open', [true] = 'twice: nil, ended' } do
+      p:write('shop.lua', (SOURCE:gsub("id, 'approve'", ('%%0, true, { buffer = %s }'):format(buffer))))
+      p:says('test ' .. p:write('shop_spec.lua', SPEC), 0, outcome)
+    end
   end)
 end)
