@@ -155,7 +155,7 @@ describe('the option remove of patch', function()
 
   it('removes one field or several, and then sets fields', function()
     assert.same({ title = 'Emma', reader = 'ann', due = 5 }, m:call('m.patch', 'books', 1, {}, { remove = {} }))
-    assert.same({ title = 'Emma', due = 6 }, m:call('m.patch', 'books', 1, { due = 6 }, { remove = { 'reader', 'due', 'absent' } }))
+    assert.same({ title = 'Emma', due = 6 }, m:call('m.patch', 'books', 1, { due = 6 }, { remove = { 'reader', 'due', 'reader' } }))
     assert.same({ title = 'Emma' }, m:call('m.patch', 'books', 1, {}, { remove = 'due' }))
     assert.equal('{"title":"Emma"}', m:call('m.get', 'books', 1))
   end)

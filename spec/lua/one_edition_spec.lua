@@ -165,13 +165,18 @@ end)
 
 describe('a policy', function()
   local POLICY = [[return { name = 'p', version = %d, every = %s, state = { seen = 'map' }, review = function() end,
-    admit = function(ctx) return nil, pcall(ctx.db.seen.len, ctx.db.seen, nil) and 'loose' or 'strict' end }]]
+    admit = function(ctx)
+      local seen, twice = ctx.db.seen, {}
+      seen:put(1, { twice, twice })
+      local function rules(...) return pcall(...) and 'loose' or 'strict' end
+      return nil, rules(seen.len, seen, nil) .. ' ' .. rules(seen.range, seen, 0, '2') .. ' ' .. rules(seen.put, seen, 1, 1 / 0)
+    end }]]
 
   local function bundle(...) return machine.pack { 1, 'policy', '', 'policy', { { 'policy', POLICY:format(...) } } } end
 
   local function assert_policy_rules(expected, m)
     for _, one in ipairs { m, restarted(m) } do
-      assert.matches(expected .. '$', select(2, membership.ask(one, 'operator', { op = 'demote', id = 3 })).message)
+      assert.matches(expected .. ' ' .. expected .. ' strict$', select(2, membership.ask(one, 'operator', { op = 'demote', id = 3 })).message)
     end
   end
 

@@ -100,11 +100,96 @@ describe('a repeated table', function()
     end)
   end
 
-  it('may be a cycle, and excuses no other fault of the value', function()
-    local m = new('local t = {} t.me = t rows:put(1, t) t = rows:get(1) return t.me == t', 'local t = {} rows:put(1, { t, t, 1 / 0 })')
-    assert.is_true(run(m, 1))
-    assert.matches('value.3: NaN and infinities are no values', run(m, 2))
+  it('may be a cycle', function()
+    assert.is_true(run(new 'local t = {} t.me = t rows:put(1, t) t = rows:get(1) return t.me == t'))
   end)
+end)
+
+describe('put without constants', function()
+  for value, test in pairs { ['{ 1, nil, 3 }'] = 'row[3] == 3', ['{ [0] = 1 }'] = 'row[0] == 1', ['1 / 0'] = 'row == math.huge',
+    ["{ '\\1v', {}, 1 }"] = '#row == 3' } do
+    it('stores ' .. value .. ', whatever the call has read', function()
+      local body = ('rows:put(1, %s) local row = rows:get(1) return %s'):format(value, test)
+      local bodies = { 'state.rows[2] = { [5] = 1 }', body, 'rows:get(2) ' .. body }
+      local m, old = new(unpack(bodies)), stored(unpack(bodies))
+      assert.same({ nil, true, true }, { run(m, 1), run(m, 2), run(m, 3) })
+      run(old, 1)
+      assert.matches('rows:put: ', run(old, 2))
+      assert.is_true(run(old, 3))
+    end)
+  end
+end)
+
+describe('the function of update', function()
+  local function body(inner)
+    return ([[rows:put(1, { n = 1, c = 0 }) rows:put(2, { c = 0 })
+      rows:update(1, function(row) %s row.n = 2 return row end) return rows:get(1).c .. rows:get(2).c]]):format(inner)
+  end
+
+  for _, write in ipairs { "rows:add(1, 5, 'c')", 'rows:del(1)', 'state.rows[1] = 5', 'state.rows[1].c = 5',
+    'rows:update(1, function() return 5 end)' } do
+    it('cannot write its own row with ' .. write, function()
+      assert.matches('rows:update: the function wrote the row that its result replaces; change', run(new(body(write))), 1, true)
+      assert.equal('00', run(stored(body(write))))
+    end)
+  end
+
+  it('can read its row, write others, and undo a write', function()
+    assert.equal('06', run(new(body [[rows:add(2, 5, 'c') state.rows[2].c = 5 + state.rows[1].n
+      pcall(function() rows:del(1) error 'undone' end)]])))
+  end)
+end)
+
+describe('patch', function()
+  local rows = "rows:put(1, { card = { num = 1 }, ['card.old'] = 1, n = 1 }) items:put(1, { price = 1 }) "
+  local path = "' is a path, but patch takes only fields of the row itself; use update, or change the row through ctx.state"
+  for body, message in pairs {
+    ["rows:patch(1, {}, { remove = 'card.num' })"] = "'card.num" .. path,
+    ["rows:patch(1, { ['card.z'] = 1, ['card.a.b'] = 1, ['card.num'] = 2 })"] = "'card.a.b" .. path,
+    ["items:patch(1, {}, { remove = { 'city', 'prise' } })"] = "cannot remove 'prise', which neither the schema nor the row has",
+  } do
+    it('refuses ' .. body, function()
+      assert.matches(message, run(new(rows .. body)), 1, true)
+      assert.is_nil(run(stored(rows .. body)))
+    end)
+  end
+
+  it('takes other names with dots, and removes absent fields that a row may have', function()
+    assert.same({ ['card.old'] = 2, ['n.x'] = 3, ['example.com'] = 4 }, run(new(rows .. [[items:patch(1, {}, { remove = 'city' })
+      rows:patch(1, { ['card.old'] = 2, ['n.x'] = 3, ['example.com'] = 4 }, { remove = { 'card.old', 'absent' } })
+      return rows:patch(1, {}, { remove = { 'card', 'n' } })]])))
+  end)
+
+  it('removes a field of an earlier schema in migrate', function()
+    local m = new(rows)
+    run(m)
+    assert.is_nil(deploy(m, module(2, {}, "migrate = function(ctx) ctx.db.items:patch(1, {}, { remove = 'legacy' }) end")))
+  end)
+end)
+
+describe("a map's class", function()
+  local SERVICE = [[local Unit = { hp = 100, private = true }
+    Unit.__index = %s
+    return { name = 't', version = 1, edition = 2, state = { units = 'map' }, classes = { units = Unit }, %s commands = {
+      c1 = function(ctx) ctx.state.units.k = { name = 'k' } end,
+      c2 = function(ctx) return { ctx.db.units:add('k', -10, 'hp'), ctx.db.units:add('k', 1, 'hits'), ctx.db.units:get('k') } end,
+      c3 = function(ctx) return #ctx.db.units:list { keys = ctx.all, where = function(_, row) return not row.private end } end } }]]
+
+  local function results(runtime, index, fields)
+    local m = machine.new { runtime = runtime, t = SERVICE:format(index, fields) }
+    if runtime then assert(m:entry(machine.C.ENTRY_RUNTIME, machine.pack(tonumber(machine.C.RUNTIME_NEWEST)))) end
+    run(m, 1)
+    return { run(m, 2), run(m, 3) }
+  end
+
+  for _, index in ipairs { 'Unit', 'function(_, name) return Unit[name] end' } do
+    for fields, listed in pairs { [''] = 1, ['constants = { Unit = Unit },'] = 0 } do
+      it(('counts for add and where, with %s %s'):format(index, fields), function()
+        assert.same({ { 90, 1, { name = 'k', hp = 90, hits = 1 } }, 0 }, results(nil, index, fields))
+        assert.same({ { -10, 1, { name = 'k', hp = -10, hits = 1 } }, listed }, results(9, index, fields))
+      end)
+    end
+  end
 end)
 
 describe('bounds', function()

@@ -68,7 +68,7 @@ local function send(ctx, name, value)
   ctx.task('echo', value)
   for _, flow in ipairs { 'waits', 'ends', 'fails' } do
     ctx.start(flow, flow .. '-' .. name, value, { replace = true })
-    ctx.signal(flow .. '-' .. name, 'unread', value)
+    ctx.signal(flow .. '-' .. name, 'unread', value, { buffer = true })
   end
 end
 

@@ -55,19 +55,11 @@ int map_has(lua_State *L)
     return 1;
 }
 
-/* Packs a table for ctx.db under RULE_REPEATED_TABLES_KEPT. It must be plain, except that a table may occur more than once. */
-static const char *pack_keeping_repeats(lua_State *L, struct vm *vm, int at, uint64_t row_bytes, size_t *size,
-                                        bool *converts)
+/* Whether ctx.db stores what ctx.state does, whatever the call has met before. The memory of a policy holds only plain values. */
+static bool stores_any_data(const struct use *use)
 {
-    const size_t start = vm->value.size;
-    struct value_options options = {.finds_repeats = true};
-    const char *why = value_pack_charged(L, vm, at, &vm->value, row_bytes, size, &options);
-    *converts = why == NULL && options.has_repeats;
-    if (!*converts)
-        return why;
-    vm->value.size = start;
-    return graph_pack(L, &(struct graph){.mount = vm->rows_of, .kind = GRAPH_COPY}, at, &vm->value, row_bytes,
-                      size);
+    const struct vm *vm = use->vm;
+    return map_has_rule(vm, use->map, RULE_STORABLE_BY_VALUE) && !vm->policy && vm->rows_of->names_ref != LUA_NOREF;
 }
 
 void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, uint64_t row_bytes)
@@ -87,15 +79,22 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     vm->frame.keeps_metatables =
         vm->rows_of != NULL && vm->rows_of->edition >= EDITION_2 && use->map->name[0] != INTERNAL_MARK;
     const char *why = NULL;
-    if (converts)
+    if (!converts && lua_istable(L, at) && stores_any_data(use)) {
+        struct value_options options = {.finds_repeats = true};
+        why = value_pack_charged(L, vm, at, &vm->value, row_bytes, &size, &options);
+        converts = why != NULL || options.has_repeats ||
+                   row_is_marked(slice_make(vm->value.data + start, vm->value.size - start));
+    } else if (!converts) {
+        why = value_pack_quickly(L, vm, at, &vm->value, row_bytes, &size);
+        converts = why != NULL && stores_any_data(use);
+    }
+    if (converts) {
+        lua_pop(L, why != NULL);
+        vm->value.size = start;
         why = graph_pack(
             L, use->graph != NULL ? use->graph : &(struct graph){.mount = vm->rows_of, .kind = GRAPH_COPY}, at,
             &vm->value, row_bytes, &size);
-    else if (lua_istable(L, at) && map_has_rule(vm, use->map, RULE_REPEATED_TABLES_KEPT) &&
-             vm->rows_of->names_ref != LUA_NOREF)
-        why = pack_keeping_repeats(L, vm, at, row_bytes, &size, &converts);
-    else
-        why = value_pack_quickly(L, vm, at, &vm->value, row_bytes, &size);
+    }
     vm->frame.keeps_metatables = false;
     if (why != NULL && use->member != NULL)
         vm->map_hooks->refuse_value(L, use->member, buffer_slice(&vm->key), why);
@@ -270,6 +269,19 @@ static void check_update(lua_State *L, const struct use *use, bool exists)
         map_refuse(L, use, "the function returned false and a reason; to refuse, return nil and the reason");
 }
 
+/* Whether the row has been written since `mark`, or has been changed inside its table of ctx.state. */
+static bool was_written(lua_State *L, struct vm *vm, struct slice key, tree_mark mark)
+{
+    for (; mark < tree_savepoint(vm->tree); mark++) {
+        struct slice changed;
+        struct slice before;
+        (void)tree_change(vm->tree, mark, &changed, &before);
+        if (slice_equal(changed, key))
+            return true;
+    }
+    return vm->open_count > 0 && vm->map_hooks->before_visit(L, &key);
+}
+
 int map_update(lua_State *L)
 {
     struct use use = map_use(L, "update", WRITES, 2);
@@ -294,6 +306,7 @@ int map_update(lua_State *L)
         deadline_ms = DEADLINE_NEVER;
         lua_pushnil(L);
     }
+    const tree_mark mark = tree_savepoint(use.vm->tree);
     budget_charge_call(L, 4);
     lua_call(L, 1, LUA_MULTRET);
     use.vm->rows_of = map_mount(use.vm, use.map); /* the function may have used other maps */
@@ -301,6 +314,10 @@ int map_update(lua_State *L)
     check_update(L, &use, exists);
     lua_settop(L, 4);
     struct slice key = map_key(L, &use, "the key", 2); /* the function may have used the scratch */
+    if (map_has_rule(use.vm, use.map, RULE_UPDATE_WRITES_ALONE) && was_written(L, use.vm, key, mark))
+        map_refuse(
+            L, &use,
+            "the function wrote the row that its result replaces; change only its argument, and return that");
     if (nothing && use.vm->test_hooks != NULL)
         use.vm->test_hooks->note_nothing(L, 3, key, use.map->name);
     if (lua_isnil(L, 4))

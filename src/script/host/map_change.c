@@ -5,7 +5,9 @@
 #include "rows/deadlines.h"
 #include "rows/row_text.h"
 #include "script/host/map.h"
+#include "script/host/map_class.h"
 #include "script/module/declared_index.h"
+#include "script/module/row_schema.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/errors.h"
 #include "script/language/identity.h"
@@ -168,6 +170,21 @@ static void check_writable(lua_State *L, const struct use *use)
                    "upgrade_row returned a table with a metatable, which cannot be stored; return a plain table");
 }
 
+/* Pushes the field that the table at the top inherits, as ctx.state would read it. `is_row`: the table is the whole row [-0, +1]. */
+static void push_inherited(lua_State *L, const struct use *use, const char *name, bool is_row)
+{
+    struct vm_mount *const mount = use->vm->rows_of;
+    const int table = lua_gettop(L);
+    const bool is_map = value_is_map(L, table);
+    const bool lends_class = is_row && map_class_give(L, mount, use->map->name, CLASS_FOR_NOW);
+    budget_check_depth(L);
+    lua_getfield(L, table, name);
+    if (lends_class)
+        value_mark_map(L, table, is_map);
+    use->vm->rows_of = mount; /* __index may be a function, which may have used other maps and the scratch */
+    map_key(L, use, "the key", 2);
+}
+
 /* Adds n to the field of the row at the top. The new number is left there [-0, +1]. */
 static void add_to_field(lua_State *L, const struct use *use, const char *field, double n)
 {
@@ -180,10 +197,14 @@ static void add_to_field(lua_State *L, const struct use *use, const char *field,
     check_writable(L, use);
     lua_pushstring(L, name);
     lua_rawget(L, -2);
-    if (lua_isnil(L, -1) && vm_has_rule(use->vm, RULE_ANY_DATA) && value_has_class(L, lua_gettop(L) - 1))
+    if (lua_isnil(L, -1) && map_has_rule(use->vm, use->map, RULE_CLASSES_ALWAYS)) {
+        lua_pop(L, 1);
+        push_inherited(L, use, name, name == field);
+    } else if (lua_isnil(L, -1) && vm_has_rule(use->vm, RULE_ANY_DATA) && value_has_class(L, lua_gettop(L) - 1)) {
         map_refuse(L, use,
                    "the object has no field %s of its own; add to it through ctx.state, which sees its class",
                    field);
+    }
     add_number(L, use, "the field", n);
     lua_pushstring(L, name);
     lua_pushvalue(L, -2);
@@ -239,6 +260,54 @@ static bool is_mixed(lua_State *L, const struct use *use, int row)
     return has_name;
 }
 
+#define PATH_REFUSAL                                                                                               \
+    "'%s' is a path, but patch takes only fields of the row itself; use update, or change the row through "        \
+    "ctx.state"
+
+/* Returns the type of a field of the row at `row` [-0, +0]. */
+static int type_of_field(lua_State *L, int row, struct slice name)
+{
+    lua_pushlstring(L, (const char *)name.data, name.size);
+    lua_rawget(L, row);
+    const int type = lua_type(L, -1);
+    lua_pop(L, 1);
+    return type;
+}
+
+/* Whether `add` would take the name for a path into a table of the row at `row`, which has no field of that name. */
+static bool is_path(lua_State *L, int row, struct slice name)
+{
+    const uint8_t *const dot = name.size < INDEX_FIELD_BYTES ? memchr(name.data, '.', name.size) : NULL;
+    return dot != NULL && type_of_field(L, row, name) == LUA_TNIL &&
+           type_of_field(L, row, slice_make(name.data, (size_t)(dot - name.data))) == LUA_TTABLE;
+}
+
+/* Refuses a path among the fields of the table at 3. The error names the least, because the order of lua_next differs between nodes. */
+static void check_new_fields(lua_State *L, const struct use *use, int row)
+{
+    const char *path = NULL;
+    slots_fit(L, 3);
+    for (lua_pushnil(L); lua_next(L, 3) != 0; lua_pop(L, 1))
+        if (lua_type(L, -2) == LUA_TSTRING && is_path(L, row, stack_bytes(stack_value(L, -2))) &&
+            (path == NULL || strcmp(lua_tostring(L, -2), path) < 0))
+            path = lua_tostring(L, -2);
+    if (path != NULL)
+        map_refuse(L, use, PATH_REFUSAL, path);
+}
+
+/* Refuses to remove the name at the top if that would leave what it means. A migration removes fields that its schema has lost. */
+static void check_removal(lua_State *L, const struct use *use, int row)
+{
+    const struct slice name = stack_bytes(stack_value(L, -1));
+    char why[ROW_SAYS_BYTES];
+    if (is_path(L, row, name))
+        map_refuse(L, use, PATH_REFUSAL, lua_tostring(L, -1));
+    if (use->map->row != NULL && name.size < INDEX_FIELD_BYTES && !frame_is_in(&use->vm->frame, IN_MIGRATE) &&
+        type_of_field(L, row, name) == LUA_TNIL && !row_schema_knows(use->map->row, lua_tostring(L, -1), why))
+        map_refuse(L, use, "cannot remove '%s', which neither the schema nor the row has; correct the name",
+                   lua_tostring(L, -1));
+}
+
 /* Sets the fields of the table at 3 in the row at `row`. */
 static void set_fields(lua_State *L, const struct use *use, int row, bool may_have_list)
 {
@@ -273,6 +342,8 @@ static void remove_field(lua_State *L, const struct use *use, int row)
     if (lua_type(L, -1) != LUA_TSTRING)
         map_refuse(L, use,
                    "the option remove must be a field name or a list of them, as in { remove = { 'note' } }");
+    if (map_has_rule(use->vm, use->map, RULE_PATCH_NAMES_CHECKED))
+        check_removal(L, use, row);
     budget_charge(L, CHARGE_FIELD);
     lua_pushnil(L);
     lua_rawset(L, row);
@@ -338,6 +409,8 @@ int map_patch(lua_State *L)
         use.change = CHANGE_EDITS;
         use.vm->map_hooks->before_update(L, map_key(L, &use, "the key", 2));
     }
+    if (map_has_rule(use.vm, use.map, RULE_PATCH_NAMES_CHECKED))
+        check_new_fields(L, &use, ROW);
     const bool may_have_list = is_mixed(L, &use, ROW);
     if (!lua_isnil(L, 4))
         remove_fields(L, &use, ROW);

@@ -13,7 +13,10 @@ bool map_class_applies(const struct vm_mount *mount)
 bool map_class_give(lua_State *L, const struct vm_mount *mount, const char *map, enum class_kind kind)
 {
     const int row = lua_gettop(L);
-    if (mount == NULL || !map_class_applies(mount) || !lua_istable(L, row))
+    if (mount == NULL || !mount->has_classes || !lua_istable(L, row))
+        return false;
+    if (!map_class_applies(mount) &&
+        !(kind == CLASS_FOR_NOW && runtime_has(mount->deployed_in, RULE_CLASSES_ALWAYS)))
         return false;
     luaL_checkstack(L, 8, "too deep");
     vm_push_ref(L, vm_of(L), mount->state_ref);
@@ -24,7 +27,7 @@ bool map_class_give(lua_State *L, const struct vm_mount *mount, const char *map,
     bool gives = has_class && !constants_include(L, mount, row) && !value_push_metatable(L, row);
     if (gives) {
         stack_push_value(L, member->class);
-        gives = kind == CLASS_OF_ANY_KIND || constants_include(L, mount, -1);
+        gives = kind != CLASS_IF_DECLARED || constants_include(L, mount, -1);
     }
     if (gives) {
         lua_setmetatable(L, row);

@@ -1,4 +1,4 @@
-/* script/host/map_class.h - gives the class that `classes` names for a map to the rows that index functions, filters and on_expire see.
+/* script/host/map_class.h - gives the class that `classes` names for a map to the rows that index functions, filters, `add` and on_expire see.
  *
  * ctx.state omits that class when it stores a row, and ctx.db does not, so these functions would depend on which wrote the row last.
  * Private to script/.
@@ -8,8 +8,11 @@
 
 #include "script/host/vm_private.h"
 
-/* on_expire may store its row elsewhere, which would fail if the row had a class that `constants` lacks. */
-enum class_kind { CLASS_OF_ANY_KIND, CLASS_IF_DECLARED };
+enum class_kind {
+    CLASS_FOR_NOW, /* filters and `add`: under RULE_CLASSES_ALWAYS, they need no constants */
+    CLASS_OF_ANY_KIND, /* index functions: only with constants does a deploy that changes the class build the index again */
+    CLASS_IF_DECLARED /* on_expire may store its row elsewhere, which would fail if the row had a class that `constants` lacks */
+};
 
 /* Whether the service has constants, and was deployed under RULE_CLASSES_EVERYWHERE. */
 bool map_class_applies(const struct vm_mount *mount);

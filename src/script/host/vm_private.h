@@ -94,6 +94,7 @@ struct vm_mount {
     uint64_t contents_hash; /* of the fields of its constants; 0 before runtime 6 */
     uint64_t deployed_in;   /* vm_set_deployed_in */
     bool converts;          /* ctx.db stores any Lua data: it has constants, or see graph_note_met */
+    bool has_classes;       /* `classes` names a map or a variable */
     /* The version of rows without a mark (script/host/row_upgrade.h); 0: all rows are of this mount's version. */
     uint64_t upgrade_base;
     bool filling;                    /* vm_set_filling */
@@ -118,6 +119,9 @@ struct vm_mount {
     struct buffer error_codes; /* error_codes_pack */
     struct vm_mount *next;
 };
+
+/* As vm_set_deployed_in, also for the mount of a policy. */
+void vm_mount_set_deployed_in(struct vm_mount *mount, uint64_t runtime);
 
 /* Whether the module whose function runs has edition 2. */
 static inline bool vm_runs_edition_2(const struct vm *vm)
