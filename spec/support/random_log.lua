@@ -105,7 +105,7 @@ end
 function random_log.new_machine(instruments) return machine.new { runtime = C.RUNTIME_FIRST, instruments = instruments } end
 
 -- Returns a list of at least `length` entries { index, term, now, kind, payload, skipped_part?, reached }. It sets machine_sweep_rows for
--- that log. options: { runtime?, without_messages? }, or nil.
+-- that log. options: { runtime?, without_messages?, with_changed_forms? }, or nil.
 function random_log.make(seed, length, options)
   options = options or {}
   math.randomseed(seed)
@@ -115,6 +115,8 @@ function random_log.make(seed, length, options)
   writer.look = reached.look(writer)
   -- A whole log is without constants, because a deploy that drops them is mostly refused.
   writer.style = { without_constants = seed % 4 == 1, without_messages = options.without_messages, is_strict = writer.runtime >= 10 }
+  writer.style.with_changed_forms = options.with_changed_forms
+  writer.style.has_edition_2 = options.with_changed_forms and seed % 3 == 0 -- stored code may have either edition
   assert(deploy(writer, 'relay', { { 'module', services.RELAY } }))
   set_runtime(writer, 0)
   write(writer, C.ENTRY_LIMIT, pack { 'budget', 100000 })

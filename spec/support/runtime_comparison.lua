@@ -40,7 +40,7 @@ core.load 'machine/code/deploy_private.h'
 ---@field prepare? fun(m: table, case: comparison.case) changes a copy of case.before, on which the old runtime then runs the entry again
 ---@field amend? fun(expected: comparison.outcome, case: comparison.case) edits the outcome of the old runtime
 ---@field extra_units? integer added to the expected charge
----@field synonyms? table<string, string> patterns to replace in both answers and rows; an error with such a code keeps only its code
+---@field synonyms? table<string, string> patterns to replace in answers, events and rows; an error with such a code keeps only its code
 
 ---@class comparison.rules
 ---@field old integer the runtime that is compared with the next
@@ -49,6 +49,10 @@ core.load 'machine/code/deploy_private.h'
 ---@field may_charge_less? boolean
 ---@field comparable_row? fun(key: string, bytes: string): string? removes what differs in every log
 ---@field is_left_out? fun(entry: table): any whether the old runtime has no result to compare with
+---@field left_out_states? table<string, true> the states of reached.lua that other entries seldom reach
+---@field ordinary? comparison.example an entry that needs no exception, if the default one is left out
+---@field with_changed_forms? boolean the services also use the forms whose meaning runtime 10 changes for new code
+---@field raised_counters? string[] counters that the raise itself sets; the copy keeps their old values
 
 local comparison = { ENTRIES = 50 }
 
@@ -158,7 +162,9 @@ local function difference(rules, expected, new)
   if expected.ok ~= new.ok or not is_same_value(rules, expected.synonyms, expected.answer, new.answer) then
     return ('the answer is %s %q, not %s %q'):format(new.ok, new.answer, expected.ok, expected.answer)
   end
-  if expected.events ~= new.events then return ('the events are %q, not %q'):format(new.events, expected.events) end
+  if not is_same_value({}, expected.synonyms, expected.events, new.events) then
+    return ('the events are %q, not %q'):format(new.events, expected.events)
+  end
   for _, rows in ipairs { expected.rows, new.rows } do
     for key in next, rows do
       if not is_same_row(rules, key, expected, new) then
@@ -283,22 +289,31 @@ end
 
 -- --- logs ---
 
+local function copy_host_row(from, to, kind, name)
+  local value = core.ffi.new 'struct slice'
+  if C.host_get(from.m.tree, kind, core.slice(name), NO_TEXT, value) then
+    C.host_put(to.m.tree, kind, core.slice(name), NO_TEXT, value)
+  else
+    C.host_del(to.m.tree, kind, core.slice(name), NO_TEXT)
+  end
+end
+
 -- Returns a copy of a machine under the new runtime. An entry RUNTIME would take the index of the entry that is to be compared.
 local function raised(rules, m)
   local copy = random_log.reloaded(m)
   local payload = machine.pack(rules.old + 1)
   assert(C.machine_raise_runtime(copy.m, core.slice(payload)) == C.VM_OK)
   -- Each raise restarts the time for which the founding members count as steady.
-  local steady = core.ffi.new 'struct slice'
-  assert(C.host_get(m.m.tree, C.HOST_MEMBERSHIP, core.slice 'steady', NO_TEXT, steady))
-  C.host_put(copy.m.tree, C.HOST_MEMBERSHIP, core.slice 'steady', NO_TEXT, steady)
+  copy_host_row(m, copy, C.HOST_MEMBERSHIP, 'steady')
+  for _, name in ipairs(rules.raised_counters or {}) do copy_host_row(m, copy, C.HOST_COUNTERS, name) end
   C.tree_commit(copy.m.tree)
   return copy
 end
 
 local function make_log(rules, seed, length)
   progress.step(('seed %d of runtime %d'):format(seed, rules.old + 1))
-  return random_log.make(seed, length, { runtime = rules.old, without_messages = rules.may_reword })
+  local options = { runtime = rules.old, without_messages = rules.may_reword, with_changed_forms = rules.with_changed_forms }
+  return random_log.make(seed, length, options)
 end
 
 -- Applies the entries before `index` that a machine lacks, and returns the entry at `index`.
@@ -356,7 +371,11 @@ end
 
 -- Fails unless so many logs have reached every state often, and needed each exception seldom.
 function comparison.assert_coverage(rules, counts, logs)
-  reached.assert_often(counts, reached.names(rules.old), logs / 6)
+  local states = {}
+  for _, name in ipairs(reached.names(rules.old)) do
+    if not (rules.left_out_states or {})[name] then table.insert(states, name) end
+  end
+  reached.assert_often(counts, states, logs / 6)
   for _, exception in ipairs(rules.exceptions) do
     assert((counts[exception.name] or 0) < logs * comparison.ENTRIES / 20, 'too frequent: ' .. exception.name)
   end
@@ -430,6 +449,22 @@ function comparison.assert_falsified_fails(rules, example, exception)
   for _, one in ipairs { m, before, copy } do one.own:close() end
 end
 
+-- Returns how an example's outcome differs once `prepare` has changed the raised copy, or nil if the exceptions explain it.
+---@param rules comparison.rules
+---@param example comparison.example
+---@param prepare fun(copy: table)
+---@return string?
+function comparison.unexplained(rules, example, prepare)
+  local m, entry = set_up(rules, example)
+  local before = random_log.reloaded(m)
+  local copy = raised(rules, before)
+  prepare(copy)
+  local case = { entry = entry, before = before, old = observe(m, entry), expected = {} }
+  local _, why = explain(rules, case, observe_new(rules, copy, entry))
+  for _, one in ipairs { m, before, copy } do one.own:close() end
+  return why
+end
+
 -- Declares the cases that every runtime has. `tag` ends the titles of the cases that apply the logs.
 ---@param rules comparison.rules
 ---@param tag? string
@@ -448,7 +483,9 @@ function comparison.declare_cases(rules, tag)
     comparison.assert_coverage(rules, counts, last - first + 1)
   end)
 
-  busted.it('fails with a falsified outcome of an ordinary entry', function() comparison.assert_falsified_fails(rules, { seed = 2, index = 7 }) end)
+  busted.it('fails with a falsified outcome of an ordinary entry', function()
+    comparison.assert_falsified_fails(rules, rules.ordinary or { seed = 2, index = 7 })
+  end)
 
   for _, exception in ipairs(rules.exceptions) do
     busted.it('fails with a falsified outcome of ' .. exception.name, function()
