@@ -6,7 +6,8 @@ local NEWEST = tonumber(require 'spec.support.machine'.C.RUNTIME_NEWEST)
 
 -- It has no field `edition`, and `loose` uses a form that new code may not.
 local SHOP = [[
-local shop = { name = 'shop', version = VERSION, state = { totals = 'map', scratch = 'map' }, commands = {}, queries = {}, flows = {}, timers = {} }
+local shop = { name = 'shop', version = VERSION, state = { totals = 'map', scratch = 'map' },
+  commands = {}, queries = {}, flows = {}, timers = {} }
 shop.tasks = { pack = { lease = '3s', tries = 100, backoff = '10ms' } }
 function shop.flows.order(flow)
   assert(flow.task('pack', flow.id) == flow.id)
@@ -88,7 +89,8 @@ describe('a cluster of #0.11.0', function()
     restart(2)
     assert_refused(1, 'waits for node 3, which runs an older version')
     assert.matches('the switch to runtime %d+ waits for node 3, which runs an older version', output 'doctor')
-    local script = "print(select(2, require 'tidelock.cluster' { nodes = 1, machine = 'examples/kv.lua', flags = { '--runtime', '9' } }:deploy(...)).message)"
+    local script = [[local c = require 'tidelock.cluster' { nodes = 1, machine = 'examples/kv.lua', flags = { '--runtime', '9' } }
+      print(select(2, c:deploy(...)).message)]]
     p:says(('run %s %s'):format(p:write('script.lua', script), shop(2)), 0, 'waits for node 1, which is held')
 
     p:says('deploy ' .. shop(1), 0, 'already deployed')

@@ -114,7 +114,7 @@ describe('a row of ctx.state', function()
     { 'for i = 1, 2 do BIG[i * 300][1] = 0 end', 'changed the constant BIG%[300%]',
       'BIG = {} for i = 1, 900 do BIG[i] = { i } end m.constants = { BIG = BIG }' },
     { 's.x = ctx.copy { setmetatable({}, Set) }', 'its metatable is not declared', 'm.edition = 2' },
-    { "db.rows:put('a', setmetatable({}, Set))", 'its metatable is not declared', 'm.edition = 2' },
+    { "db.rows:put('a', setmetatable({}, Set))", 'its metatable would be lost', 'm.edition = 2' },
     { 's.n = nil', "declare it as vars = { 'n' }" },
     { 's.head = 1', "vars = { 'head' }" },
   } do
@@ -151,13 +151,9 @@ describe('ctx.db', function()
     assert.matches('no field n of its own', answer({ "s.rows.a = vec(1) db.rows:add('a', 1, 'n')" }, nil, 9))
   end)
 
-  it('takes only plain values in runtime 9, unless the service has constants', function()
-    assert.matches('keys must be 1..n', answer({ "db.rows:put('a', { [0] = 1 })" }, '', 9))
-    assert.matches("host's own mark", answer({ "db.rows:put('a', { '\\1v', {}, 1 })" }, '', 9))
-    assert.matches('its metatable would be lost', answer({ "db.rows:put('a', setmetatable({}, Set))" }, 'm.edition = 2', 9))
-  end)
-
-  it('keeps repeated tables, objects and constants', function()
+  it('takes only plain values and repeated tables, unless the service has constants', function()
+    assert.matches('keys must be 1..n', answer({ "db.rows:put('a', { [0] = 1 })" }, ''))
+    assert.matches("host's own mark", answer({ "db.rows:put('a', { '\\1v', {}, 1 })" }, ''))
     assert.same({ true, true }, answer({ "local t = {} db.rows:put('a', { t, t }) s.x = ctx.copy { t, t }",
       'return { s.rows.a[1] == s.rows.a[2], s.x[1] == s.x[2] }' }, ''))
     assert.equal(true, answer { "db.rows:put('a', { vec(1), ITEMS })", 'return getmetatable(s.rows.a[1]) == Vec and s.rows.a[2] == ITEMS' })

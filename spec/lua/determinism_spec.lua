@@ -116,7 +116,7 @@ describe('one text in several places (bug 107)', function()
 
   it('takes no list with holes for state (6)', function()
     for _, list in ipairs { '{ 1, nil, 3 }', '{ [1] = 1, [3] = 3 }', '{ 1, 2, [4] = 4 }' } do
-      fails('ctx.db.rows:put(1, ' .. list .. ')', 'a list with holes', 9)
+      fails('ctx.db.rows:put(1, ' .. list .. ')', 'a list with holes')
       fails('return ' .. list, 'a list with holes')
     end
     fails('return { [ctx.id() + 100] = 1 }', 'a list with holes; if its keys are ids, ')
@@ -141,10 +141,10 @@ describe('one text in several places (bug 107)', function()
   it('keeps copies, and refuses what cannot be copied (11, 54)', function()
     assert.same({ true, 1 }, everywhere [[local a = { 1 } ctx.db.rows:put(1, { a, a })
       local b = ctx.db.rows:get(1) return { b[1] == b[2], b[2][1] } ]])
-    fails('local a = {} for _ = 1, 40 do a = { a } end ctx.db.rows:put(1, a)', 'nested too deep, or a cycle', 9)
-    fails('ctx.db.rows:put(1, { f = pairs })', 'value.f: this function is not declared')
+    fails('local a = {} for _ = 1, 40 do a = { a } end ctx.db.rows:put(1, a)', 'nested too deep, or a cycle')
+    fails('ctx.db.rows:put(1, { f = pairs })', 'value.f: a function is no value')
     fails('ctx.db.rows:put(1, ctx.db.rows)', 'a userdata is no value')
-    fails('ctx.db.rows:put(1, setmetatable({}, { __index = {} }))', 'a table with a metatable is no value', 9)
+    fails('ctx.db.rows:put(1, setmetatable({}, { __index = {} }))', 'a table with a metatable is no value')
   end)
 
   it('has one zero as key, and no NaN (12, 18, 19)', function()
@@ -152,7 +152,7 @@ describe('one text in several places (bug 107)', function()
       return tostring(1 / k) .. ' ' .. tostring(k) .. ' ' .. tostring(1 / ctx.db.rows:get(0)) ]])
     fails('local t = {} t[0 / 0] = 1', 'table index is NaN')
     for _, body in ipairs { 'ctx.db.rows:put(1, 0 / 0)', 'return 0 / 0', 'return { a = -(0 / 0) }', 'return 1 / 0' } do
-      fails(body, 'NaN and infinities are no values', body:find 'put' and 9)
+      fails(body, 'NaN and infinities are no values')
     end
     assert.equal('nan nan nan nan', everywhere "local n = 0 / 0 return tostring(n) .. ' ' .. tostring(-n) .. (' %g %.1f'):format(n, -n)")
   end)

@@ -1,4 +1,4 @@
--- A flow receives exactly the values that a signal or a step gives it (RULE_FLOW_VALUES_EXACT).
+-- A flow receives exactly the value that a signal gives it (RULE_NIL_SIGNALS_REFUSED).
 local flows = require 'spec.support.flows'
 local machine = require 'spec.support.machine'
 
@@ -32,25 +32,5 @@ describe('ctx.signal', function()
     assert.is_true(received(new, "'ok'"))
     assert.is_true(received(new, "'ok', nil, { buffer = false }"))
     assert.is_false(received(new, "'ok', false"))
-  end)
-end)
-
-describe('a step', function()
-  local function step(results) return ("return flow.step('s', function(ctx) count(ctx) return %s end)"):format(results) end
-
-  it('fails with further results, and runs again after a deploy', function()
-    for _, results in ipairs { '100, 20', '100, nil, 20', 'nil, nil, 20' } do
-      local m = new(step(results))
-      assert.equal('failed', flows.flow(m).state)
-      assert.matches('^the step returned several values, but only one is saved; return them in a table', flows.flow(m).error.message)
-      assert.is_nil(flows.deploy(m, flows.module(step '{ 100, 20 }', 2, 'm.retry_on_deploy = true')))
-      assert.same({ { 100, 20 }, 1 }, { flows.flow(m).result, (m:query('m.row', 'count')) })
-      assert.equal('ended', flows.flow(stored(step(results))).state)
-    end
-  end)
-
-  it('may return further nils, or refuse', function()
-    assert.equal(100, flows.flow(new(step '100, nil')).result)
-    assert.same({ code = 'FAILED', message = 'no' }, flows.flow(new(step "nil, 'no', 3")).error)
   end)
 end)

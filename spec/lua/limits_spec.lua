@@ -22,7 +22,7 @@ describe('a limit', function()
     limit(1022, "ctx.db.rows:put(('k'):rep(n), 1)", 'TOO_LARGE', 'rows:put: the key of more than 1024 bytes')
     limit(1048571, "ctx.db.rows:put(1, (('v'):rep(n)))", 'TOO_LARGE', 'rows:put: a row of 1048577 bytes')
     limit(16, 'local k = {} for i = 1, n do k[i] = i end ctx.db.rows:put(k, 1)', 'SCRIPT_ERROR', 'a list has 1 to 16 elements')
-    limit(31, 'local v = 1 for _ = 1, n do v = { v } end ctx.emit("t", "k", v)', 'SCRIPT_ERROR',
+    limit(31, 'local v = 1 for _ = 1, n do v = { v } end ctx.db.rows:put(1, v)', 'SCRIPT_ERROR',
       'nested too deep, or a cycle; at most 31 levels')
   end)
 

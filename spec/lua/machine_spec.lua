@@ -40,8 +40,8 @@ describe('a service', function()
     function Q.get(ctx, k) return ctx.db.rows:get(k) end
     function Q.write(ctx) ctx.db.rows:put('x', 1) end
     function Q.order(ctx) local o = {} for k in pairs { b = 1, a = 1, c = 1, [2] = 1, [1] = 1 } do o[#o + 1] = tostring(k) end return o end
-    function C.bad() return { 1, nil, 3 } end
-    function C.nan() return { a = 0 / 0 } end
+    function C.bad(ctx) ctx.db.rows:put('h', { 1, nil, 3 }) end
+    function C.nan(ctx) ctx.db.rows:put('h', { a = 0 / 0 }) end
   ]], kv = file('examples/kv.lua'), bank = file('examples/bank.lua'), counter = file('examples/counter.lua') }
 
   it('stores what is put, and lists keys in order', function()
@@ -98,7 +98,7 @@ describe('a service', function()
     assert.is_true(b > a)
   end)
 
-  it('refuses writing in a query, and answers with holes or NaN, each with a sentence', function()
+  it('refuses writing in a query, holes and NaN, each with a sentence', function()
     assert.truthy(select(2, m:query('t.write')).message:find('a query does not write'))
     assert.truthy(select(2, m:call('t.bad')).message:find('a list with holes'))
     assert.truthy(select(2, m:call('t.nan')).message:find('value.a: NaN', 1, true))

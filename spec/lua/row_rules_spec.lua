@@ -100,24 +100,11 @@ describe('a repeated table', function()
     end)
   end
 
-  it('may be a cycle', function()
-    assert.is_true(run(new 'local t = {} t.me = t rows:put(1, t) t = rows:get(1) return t.me == t'))
+  it('may be a cycle, and excuses no other fault of the value', function()
+    local m = new('local t = {} t.me = t rows:put(1, t) t = rows:get(1) return t.me == t', 'local t = {} rows:put(1, { t, t, 1 / 0 })')
+    assert.is_true(run(m, 1))
+    assert.matches('value.3: NaN and infinities are no values', run(m, 2))
   end)
-end)
-
-describe('put without constants', function()
-  for value, test in pairs { ['{ 1, nil, 3 }'] = 'row[3] == 3', ['{ [0] = 1 }'] = 'row[0] == 1', ['1 / 0'] = 'row == math.huge',
-    ["{ '\\1v', {}, 1 }"] = '#row == 3' } do
-    it('stores ' .. value .. ', whatever the call has read', function()
-      local body = ('rows:put(1, %s) local row = rows:get(1) return %s'):format(value, test)
-      local bodies = { 'state.rows[2] = { [5] = 1 }', body, 'rows:get(2) ' .. body }
-      local m, old = new(unpack(bodies)), stored(unpack(bodies))
-      assert.same({ nil, true, true }, { run(m, 1), run(m, 2), run(m, 3) })
-      run(old, 1)
-      assert.matches('rows:put: ', run(old, 2))
-      assert.is_true(run(old, 3))
-    end)
-  end
 end)
 
 describe('the function of update', function()
@@ -214,7 +201,8 @@ describe('bounds', function()
   end
 
   it('of one type are accepted', function()
-    assert.is_nil(run(new [[rows:range(ctx.all, 'a') rows:range(false, true) rows:range({ 'a', 1 }, 'b') rows:range('a', { 'a', 1 })
+    assert.is_nil(run(new [[rows:range({ 'a', 0 }, { 'b', 'z' })
+      rows:range(ctx.all, 'a') rows:range(false, true) rows:range({ 'a', 1 }, 'b') rows:range('a', { 'a', 1 })
       items:count('hot', { from = false, to = true }) items:count('price', { from = 0.5, to = ctx.all })
       items:count('note', { from = 'a', to = 'b' }) items:count('note', { from = 1, to = 2 }) items:count('own', { from = 1, to = 2 })
       items:count('place', { from = { 'Rome', 1 }, to = { 'Rome', 2 } })]]))

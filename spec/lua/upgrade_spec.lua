@@ -133,8 +133,9 @@ return { name = 'm', version = 3, state = { rows = 'map', other = 'map' },
   end)
 
   it('cannot be cheated by a value', function()
-    assert.is_nil(select(2, m:call('t.raw', 'x', { '\1v', 9, 'x' })))
-    assert.same({ '\1v', 9, 'x' }, m:call('t.take', 'x'))
+    local _, err = m:call('t.raw', 'x', { '\1v', 9, 'x' })
+    assert.truthy(err.message:find("the host's own mark", 1, true), err.message)
+    assert.is_nil(select(2, m:call('t.raw', 'x', { '\1w', 9, 'x' })))
   end)
 
   it('serves migrate, which sees rows as the new version does', function()

@@ -3,7 +3,7 @@ local shop = { name = 'shop', version = 1, flows = {}, commands = {} }
 shop.tasks = { charge = { tries = 1, lease = '1h', timeout = '1h' }, mail = {} }
 
 function shop.flows.checkout(flow, input)
-  flow.step('reserve', function() return (assert(input.item, 'there is no <b>item</b>')) end)
+  flow.step('reserve', function() return assert(input.item, 'there is no <b>item</b>') end)
   flow.wait('paid')
 end
 

@@ -60,7 +60,8 @@ static enum vm_outcome run_query(struct machine *machine, struct slice name, str
         return VM_REFUSED;
     if (kind == VM_NONE)
         return machine_refuse(result, ERROR_UNKNOWN_COMMAND, "there is no such query; deploy its service");
-    machine_begin(machine, machine->entry, 1, NULL); /* the policy draws the random numbers of part 0 */
+    machine_begin(machine, machine->entry, 1,
+                  NULL); /* before runtime 10, the policy has the random numbers of part 0 */
     machine->running = name;
     const enum vm_outcome outcome = policy_call_input(machine->vm, name, result);
     machine->running.size = 0;

@@ -55,11 +55,19 @@ int map_has(lua_State *L)
     return 1;
 }
 
-/* Whether ctx.db stores what ctx.state does, whatever the call has met before. The memory of a policy holds only plain values. */
-static bool stores_any_data(const struct use *use)
+/* Packs a table for ctx.db under RULE_REPEATED_TABLES_KEPT. It must be plain, except that a table may occur more than once. */
+static const char *pack_keeping_repeats(lua_State *L, struct vm *vm, int at, uint64_t row_bytes, size_t *size,
+                                        bool *converts)
 {
-    const struct vm *vm = use->vm;
-    return map_has_rule(vm, use->map, RULE_STORABLE_BY_VALUE) && !vm->policy && vm->rows_of->names_ref != LUA_NOREF;
+    const size_t start = vm->value.size;
+    struct value_options options = {.finds_repeats = true};
+    const char *why = value_pack_charged(L, vm, at, &vm->value, row_bytes, size, &options);
+    *converts = why == NULL && options.has_repeats;
+    if (!*converts)
+        return why;
+    vm->value.size = start;
+    return graph_pack(L, &(struct graph){.mount = vm->rows_of, .kind = GRAPH_COPY}, at, &vm->value, row_bytes,
+                      size);
 }
 
 void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, uint64_t row_bytes)
@@ -79,22 +87,15 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     vm->frame.keeps_metatables =
         vm->rows_of != NULL && vm->rows_of->edition >= EDITION_2 && use->map->name[0] != INTERNAL_MARK;
     const char *why = NULL;
-    if (!converts && lua_istable(L, at) && stores_any_data(use)) {
-        struct value_options options = {.finds_repeats = true};
-        why = value_pack_charged(L, vm, at, &vm->value, row_bytes, &size, &options);
-        converts = why != NULL || options.has_repeats ||
-                   row_is_marked(slice_make(vm->value.data + start, vm->value.size - start));
-    } else if (!converts) {
-        why = value_pack_quickly(L, vm, at, &vm->value, row_bytes, &size);
-        converts = why != NULL && stores_any_data(use);
-    }
-    if (converts) {
-        lua_pop(L, why != NULL);
-        vm->value.size = start;
+    if (converts)
         why = graph_pack(
             L, use->graph != NULL ? use->graph : &(struct graph){.mount = vm->rows_of, .kind = GRAPH_COPY}, at,
             &vm->value, row_bytes, &size);
-    }
+    else if (lua_istable(L, at) && map_has_rule(vm, use->map, RULE_REPEATED_TABLES_KEPT) &&
+             vm->rows_of->names_ref != LUA_NOREF && !vm->policy) /* a policy's memory holds only plain values */
+        why = pack_keeping_repeats(L, vm, at, row_bytes, &size, &converts);
+    else
+        why = value_pack_quickly(L, vm, at, &vm->value, row_bytes, &size);
     vm->frame.keeps_metatables = false;
     if (why != NULL && use->member != NULL)
         vm->map_hooks->refuse_value(L, use->member, buffer_slice(&vm->key), why);

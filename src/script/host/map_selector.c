@@ -91,6 +91,18 @@ static int type_of_element(lua_State *L, int at, int n)
     return type;
 }
 
+/* Whether both bounds are lists with the same n-th element. After a difference, the later elements of the two are unrelated. */
+static bool share_element(lua_State *L, int lower, int n)
+{
+    if (!lua_istable(L, lower) || !lua_istable(L, lower + 1))
+        return false;
+    lua_rawgeti(L, lower, n);
+    lua_rawgeti(L, lower + 1, n);
+    const bool is_same = lua_rawequal(L, -1, -2);
+    lua_pop(L, 2);
+    return is_same;
+}
+
 /* Returns the type that the schema gives the n-th field of the index, or LUA_TNIL. In migrate, rows may have an earlier schema. */
 static int type_of_field(const struct use *use, const struct vm_index *index, int n)
 {
@@ -118,17 +130,19 @@ __attribute__((flatten)) void map_check_bounds(lua_State *L, const struct use *u
     if (!map_has_rule(use->vm, use->map, RULE_BOUNDS_OF_ONE_TYPE))
         return;
     const int elements_max = lua_istable(L, lower) || lua_istable(L, lower + 1) ? KEY_ELEMENTS_MAX : 1;
+    bool are_related = true;
     for (int n = 1; n <= elements_max; n++) {
         const int low = type_of_element(L, lower, n), high = type_of_element(L, lower + 1, n);
-        const int given = low != LUA_TNIL ? low : high;
-        if (given == LUA_TNIL)
+        if (low == LUA_TNIL && high == LUA_TNIL)
             return;
-        if (high != LUA_TNIL && high != given)
+        if (are_related && low != LUA_TNIL && high != LUA_TNIL && low != high)
             map_refuse(L, use, "the lower bound has a %s where the upper bound has a %s; %s", lua_typename(L, low),
                        lua_typename(L, high), advice);
         const int declared = type_of_field(use, index, n);
+        const int given = low != LUA_TNIL && (low != declared || high == LUA_TNIL) ? low : high;
         if (declared != LUA_TNIL && declared != given)
             map_refuse(L, use, "a bound has a %s where the field %s is a %s; %s", lua_typename(L, given),
                        index->declared.fields[n - 1], lua_typename(L, declared), advice);
+        are_related = are_related && share_element(L, lower, n);
     }
 }
