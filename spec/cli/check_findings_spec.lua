@@ -56,6 +56,7 @@ describe('a second definition', function()
   local GO = 'function m.commands.go() return 1 end\n'
   finds('m.lua:3: m.commands.go is defined twice, and the definition in line 2 never runs; remove or rename one', GO .. GO)
   finds('m.queries.get is defined twice', "m.queries.get = { args = 'a',\nrun = function() end }\nm.queries.get = function() end")
+  passes(GO .. 'm.commands.go = nil')
   passes(GO .. 'm.commands.go = { run = m.commands.go }')
   passes(GO .. 'local old = m.commands.go\nfunction m.commands.go() return old() + 1 end')
   passes('--[[\n' .. GO .. ']]\n' .. GO)

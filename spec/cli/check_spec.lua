@@ -154,7 +154,7 @@ return shop
     assert.equal([[
 shop.lua:2: text has no 'lowr'; write a function for it
 shop.lua:3: count: the map 'items' has no index 'tga'; did you mean tag?
-shop.lua:4: the map 'plain' has no index; declare one: state = { plain = { index = { NAME = 'field' } } }
+shop.lua:4: the map 'plain' has no index; declare one: state = { plain = { row = 'field ...', index = { NAME = 'field' } } }
 shop.lua:5: the map 'plain' has no method 'count'; did you mean len?
 shop.lua:6: one: there is no option 'form'; did you mean from?
 shop.lua:7: by: there is no option 'after'; there are limit reverse where
@@ -347,7 +347,7 @@ return shop
 ]])
     assert.equal([[
 shop.lua:3: page: the map 'items' has no index 'tga'; did you mean tag?
-shop.lua:4: the map 'plain' has no index; declare one: state = { plain = { index = { NAME = 'field' } } }
+shop.lua:4: the map 'plain' has no index; declare one: state = { plain = { row = 'field ...', index = { NAME = 'field' } } }
 shop.lua:5: page: there is no option 'token'; there are by keys limit page reverse where
 shop.lua:6: pairs: the option where must be a function that gets key and row, and is text
 shop.lua:9: there is no map 'palin'; did you mean plain?

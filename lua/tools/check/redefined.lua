@@ -29,7 +29,7 @@ local function definitions(source)
     if (token == 'commands' or token == 'queries') and tokens[at + 1] == '.' then
       local first = tokens[at - 1] == '.' and at - 2 or at
       local is_function = depth == 1 and tokens[first - 1] == 'function' and tokens[at + 3] == '('
-      if is_function or depth == 0 and tokens[first - 1] ~= '.' and tokens[at + 3] == '=' then
+      if is_function or depth == 0 and tokens[first - 1] ~= '.' and tokens[at + 3] == '=' and tokens[at + 4] ~= 'nil' then
         open = { path = table.concat(tokens, '', first, at + 2), line = lines[at], function_line = is_function and lines[at] or nil }
         list[#list + 1] = open
       end
