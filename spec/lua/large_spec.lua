@@ -47,7 +47,9 @@ describe('a value that names the same again and again', function()
       for _, make in ipairs { 'lines', 'tree' } do
         body = body .. ('function C.%s(ctx) ctx.db.rows:put(1, 1) %s end\n'):format(make, line:format(make .. '()'))
       end
-      local m = machine.new { lua_bytes_max = 64 * MIB, m = module(body .. 'function Q.len(ctx) return ctx.db.rows:len() end') }
+      local runtime = door == 'row' and 9 or nil -- newer code stores a repeated table once
+      local m = machine.new { lua_bytes_max = 64 * MIB, runtime = runtime,
+        m = module(body .. 'function Q.len(ctx) return ctx.db.rows:len() end') }
       local before = peak()
       for _, make in ipairs { 'lines', 'tree' } do
         -- A tree is walked until the budget is spent. One case shows that the whole budget is safe.

@@ -94,7 +94,7 @@ describe("the memory of open loops", function()
         for i = 1, 5000 do ctx.db.rows:put(i, 1) end
         local open = {}
         for i = 1, count do open[i] = ctx.db.rows:pairs() end
-        ctx.db.rows:clear(ctx.all)
+        for i = 1, 5000 do ctx.db.rows:put(i, 2) end
         for i = 1, count do open[i]() end
         return count
       end } }]] }
