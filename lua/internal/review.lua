@@ -206,7 +206,7 @@ local function check_next_rule(self)
   local deployed_under = packed and select(2, wire.unpack(packed)) or 0
   if deployed_under >= MARKS_IGNORED or not uses_next(self.before) then return end
   self:warn('next_rule', 'from this deploy on, a table of 32 or more keys that next has seen behaves like a small one: in a call that uses it, '
-    .. 'put refuses holes and cycles, and put and ctx.copy separate a repeated table. If the service needs such values, declare `constants`')
+    .. 'put refuses holes and other keys than 1 to n. If the service needs such values, declare `constants`')
 end
 
 ---@param self internal.review
