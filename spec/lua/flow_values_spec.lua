@@ -1,4 +1,4 @@
--- A flow receives exactly the value that a signal gives it (RULE_NIL_SIGNALS_REFUSED).
+-- What a flow receives from a signal, and what errors tell new code (RULE_NIL_SIGNALS_REFUSED, RULE_CURRENT_REMEDIES).
 local flows = require 'spec.support.flows'
 local machine = require 'spec.support.machine'
 
@@ -32,5 +32,20 @@ describe('ctx.signal', function()
     assert.is_true(received(new, "'ok'"))
     assert.is_true(received(new, "'ok', nil, { buffer = false }"))
     assert.is_false(received(new, "'ok', false"))
+  end)
+end)
+
+describe('an error of new code', function()
+  it('quotes the message of an error object that a replay meets', function()
+    local m = new "flow.step('s', function() end) flow.wait 'ok'"
+    flows.settle(m)
+    local err = flows.deploy(m, flows.module("flow.step('s', function() end) flow.wait('ok', 1e13)", 2))
+    assert.matches('raises "[^"]*over 31 years', err.message)
+  end)
+
+  it('recommends a way to empty a map that this code may use', function()
+    local REPLACES = 'function m.commands.replace(ctx) ctx.state.rows = {} end'
+    assert.matches('ctx.db.rows:clear(ctx.all)', select(2, new('', REPLACES):call 'm.replace').message, 1, true)
+    assert.matches('ctx.db.rows:clear()', select(2, stored('', REPLACES):call 'm.replace').message, 1, true)
   end)
 end)

@@ -89,7 +89,8 @@ local function field_of_ctx(say, of, name)
 end
 
 local function no_index(map)
-  return ("the map '%s' has no index; declare one: state = { %s = { row = 'field ...', index = { NAME = 'field' } } }"):format(map.name, map.name)
+  return ("the map '%s' has no index; declare one: state = { %s = { row = 'field ...', index = { NAME = 'field' } } }")
+    :format(map.name, map.name)
 end
 
 local function method_of_map(module, say, map, name)

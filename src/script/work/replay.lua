@@ -192,7 +192,7 @@ function work.replay(id, row, f, run_step, watch)
   is_inside = true
   if failure then error(failure, 0) end -- here, where the flow's own pcall cannot catch it
   if not stop and position < row.steps then
-    position = position + 1
+    position, result = position + 1, type(result) == 'table' and host.quotes_errors() and rawget(result, 'message') or result
     mismatch = ok and 'returns there' or ('raises "%s" there'):format(host.charged(tostring, result):sub(1, 300))
   end
   if not mismatch then return stop, ok, result, err end
