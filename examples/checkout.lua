@@ -98,7 +98,8 @@ shop.commands.cancel = {
     if flow and (flow.step == 'ship' or flow.step == 'finish') then
       return false
     end
-    return ctx.signal(id, 'cancel')
+    -- Asking twice does no harm, so the second request is no conflict.
+    return ctx.signal(id, 'cancel', true, { buffer = true })
   end,
 }
 

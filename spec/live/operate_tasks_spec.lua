@@ -166,7 +166,7 @@ describe('a service with tasks', function()
     p:says('tasks --release', 2, 'name the mount')
     assert.matches('no service with tasks or flows runs as other', (select(2, p:run 'tasks other')))
 
-    local changed = p:write('next.lua', (SHOP:gsub('VERSION', 2):gsub('mail = {}', 'mail = {}, ship = {}'):gsub('flows.broken', 'flows.new')))
+    local changed = p:write('next.lua', (SHOP:gsub('VERSION', 2):gsub('mail = {}', 'mail = {}, ship = {}'):gsub('broken', 'new')))
     assert.not_matches(' map _', p:says('deploy --dry-run ' .. changed, 0, '+ task ship', '+ flow new', '- flow broken'))
     p:says('deploy ' .. source(2), 0)
     await('query shop.done', '1')

@@ -1,7 +1,7 @@
 -- tools/check/redefined.lua: finds a command or query that a later statement replaces, so that it can never run.
 --
 -- The loaded module has only the last definition, so this reads tokens. tools/check/slips.lua notes the same inside one constructor.
-local bytecode, tokenize = require 'tools.check.bytecode', require 'tools.native.tokens'
+local bytecode = require 'tools.check.bytecode'
 
 local NESTING = { ['do'] = 1, ['if'] = 1, ['repeat'] = 1, ['function'] = 1, ['{'] = 1, ['end'] = -1, ['until'] = -1, ['}'] = -1 }
 
@@ -19,11 +19,21 @@ local function reach(one, set)
   return set
 end
 
+-- A node checks its first modules, and would keep the memory of the lexer's FFI declarations. Most sources need no lexer.
+local function repeats_a_name(source)
+  local seen = {}
+  for kind, name in source:gmatch '%f[%w_]([cq]%l+s)%.([%w_]+)' do
+    if seen[kind .. name] then return true end
+    seen[kind .. name] = kind == 'commands' or kind == 'queries'
+  end
+  return false
+end
+
 -- Lists the statements `function M.commands.NAME` and `M.commands.NAME =` outside of any block, and the same for queries.
 ---@param source string
 ---@return { path: string, line: integer, function_line: integer? }[]
 local function definitions(source)
-  local tokens, lines = tokenize(source)
+  local tokens, lines = require 'tools.native.tokens'(source)
   local list, depth, open = {}, 0, nil
   for at, token in ipairs(tokens) do
     if (token == 'commands' or token == 'queries') and tokens[at + 1] == '.' then
@@ -50,7 +60,8 @@ return function(is)
   for file, source in pairs(is.sources) do
     local latest = {}
     -- A file that is never required need not compile.
-    for _, one in ipairs(not is.third_party[file] and bytecode.load(source, file) and definitions(source) or {}) do
+    local is_read = not is.third_party[file] and repeats_a_name(source) and bytecode.load(source, file)
+    for _, one in ipairs(is_read and definitions(source) or {}) do
       local earlier = latest[one.path]
       latest[one.path] = one
       if earlier and earlier.function_line then

@@ -3,7 +3,6 @@ local schema, flow, variables = require 'internal.schema', require 'tools.check.
 local escape, flow_object, parameters = require 'internal.escape', require 'tools.check.flow_object', require 'tools.check.parameters'
 local stored, value = require 'tools.check.stored', require 'tools.check.value'
 local redefined, second_result = require 'tools.check.redefined', require 'tools.check.second_result'
-local tokenize = require 'tools.native.tokens'
 local hooks = require 'tidelock.api'.hooks
 
 local service = {}
@@ -142,6 +141,7 @@ local SHIFTED = {
 
 -- True if a function mentions a name again after declaring it.
 local function is_used(is, info, name)
+  local tokenize = require 'tools.native.tokens' -- loaded late, as in tools/check/redefined.lua
   local count, tokens, lines = 0, tokenize(is.sources[info.source:sub(2)] or '')
   for at, token in ipairs(tokens) do
     local is_inside = lines[at] >= info.linedefined and lines[at] <= info.lastlinedefined

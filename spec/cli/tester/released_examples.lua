@@ -20,6 +20,7 @@ local function is_same(old, new, ids)
     return ids[old] == new
   end
   if type(old) ~= 'table' or type(new) ~= 'table' then return old == new end
+  if old.attempt and old.key then ids['task ' .. old.id], new.id = new.id, old.id end -- runtime 10 numbers tasks otherwise
   for key, value in pairs(old) do if not is_same(value, new[ids[key] or key], ids) then return false end end
   for key in pairs(new) do
     local known = old[key] ~= nil
@@ -34,6 +35,7 @@ local function with_ids(value, ids)
   if type(value) ~= 'table' then return ids[value] or value end
   local out = setmetatable({}, getmetatable(value))
   for key, inner in pairs(value) do out[key] = with_ids(inner, ids) end
+  if out.attempt and out.key then out.id = ids['task ' .. tostring(out.id)] or out.id end
   return out
 end
 
@@ -78,6 +80,14 @@ local function stored(path, name)
   return { [mount] = accepted or refused }
 end
 
+-- The stored code refuses an empty table at the end, and new code takes it for no named arguments. So that no call ends with one, and each
+-- entry keeps its index, such a call gets a name that does not exist.
+local function without_empty_names(step)
+  local last = step.list and step.list[step.list.n]
+  if step.name and type(last) == 'table' and not next(last) then step.name = step.name .. '_' end
+  return step
+end
+
 local show = require 'tidelock.determinism'.literal
 
 for _, one_release in ipairs(RELEASED) do
@@ -98,7 +108,7 @@ for _, one_release in ipairs(RELEASED) do
             local answer, err = new:deploy('examples/' .. name .. '.lua')
             assert.is_truthy(answer, tostring(err))
           end
-          local one, other = play(old, step), play(new, translated(step, ids))
+          local one, other = play(old, without_empty_names(step)), play(new, translated(step, ids))
           if one.code and one.data == nil then other.data = nil end -- an error may say more than it did
           if one.code == 'SCRIPT_ERROR' and other.code == 'BAD_ARGS' then one = other end -- a mended mistake of the service
           if other.code == 'SCRIPT_ERROR' and type(one.value) == 'number' and one.value > EXACT_MAX then one = other end -- it was a wrong sum

@@ -4,4 +4,4 @@ return { name = 'journal', version = 1, state = { rows = 'map' },
     ctx.db.rows:put({ key, ctx.id() }, n)
     return padding
   end } },
-  queries = { all = { allow = 'guests', args = 'key', run = function(ctx, key) return ctx.db.rows:list { keys = { key } } end } } }
+  queries = { all = { allow = 'guests', args = 'key', run = function(ctx, key) return ctx.db.rows:list { keys = { key, ctx.all } } end } } }
