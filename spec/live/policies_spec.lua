@@ -51,7 +51,7 @@ it('evicts', function()
 end)]]
 
 local ENDLESS_MIGRATION = [[
-ops.version = 2
+ops.version = ops.version + 1
 ops.state = { steps = 'map' }
 function ops.migrate(ctx)
   ctx.db.steps:add('count', 1)
