@@ -1,7 +1,7 @@
 -- internal/review.lua: the review of a deploy: what it changes for stored data, and one list of warnings, for deploy, rehearse and dev.
 --
--- To add a warning, add a function to CHECKS, and its kind to lua/help/errors.md. Any request may fail, for example if the
--- deployer lacks a role.
+-- To add a warning, add a function to CHECKS, and its kind to KINDS and lua/help/errors.md. A warning stops a deploy, so what correct
+-- programs often do is a note. Any request may fail, for example if the deployer lacks a role.
 local constant_changes, deploy, escape = require 'internal.constant_changes', require 'internal.deploy', require 'internal.escape'
 local bytecode, stored_names = require 'tools.check.bytecode', require 'internal.stored_names'
 local review_calls, row_changes = require 'internal.review_calls', require 'internal.row_changes'
@@ -31,9 +31,15 @@ local CLASSES_EVERYWHERE, MARKS_IGNORED = 6, 7 -- the runtimes of these rules; s
 local review = {}
 review.__index = review
 
+---@type table<string, true>
+review.KINDS = { arguments = true, call = true, class = true, class_rule = true, conversion = true, dropped = true, inserted = true,
+  left_over = true, moved = true, next_rule = true, numbers_moved = true, renamed = true, replaced = true, shifted = true, skipped = true,
+  task_order = true, unknown = true }
+
 ---@param kind string
 ---@param text string? nil: there is nothing to warn of
 function review:warn(kind, text)
+  assert(review.KINDS[kind], kind)
   if text then table.insert(self.warnings, { kind = kind, text = text }) end
 end
 

@@ -125,12 +125,11 @@ describe('a closure that forgets', function()
   local account = 'local function Account() local n = 0 return { add = function() n = n + 1 return n end } end\n'
     .. 'local account = Account() M.vars = { account = account } '
 
-  it('is a note, and fails --strict', function()
+  it('is a finding', function()
     local source = service(account .. 'M.constants = { account = account }', 'return ctx.state.account.add()')
     local status, said = check('', source)
-    assert.equal(0, status)
-    assert.matches('^note: m.lua:4: m.set%(%) writes to the module.* closure', said)
-    assert.equal(1, (check('--strict', source)))
+    assert.equal(1, status)
+    assert.matches('^m.lua:4: m.set%(%) writes to the module.* closure', said)
   end)
 
   it('is named with the declaration that would hide it', function()

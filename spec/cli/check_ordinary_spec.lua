@@ -40,7 +40,7 @@ describe('a field that is nil in a table constructor', function() -- src/script/
 end)
 
 describe('a write to the module', function()
-  local PROVEN = 'note: s.lua:2: s.go() writes to the module, and the answer of a later s.go() shows that the write was forgotten; '
+  local PROVEN = 's.lua:2: s.go() writes to the module, and a later s.go() shows that the write was forgotten; '
     .. 'declare the value in `vars`, and keep it in ctx.state (tidelock help services)\n'
 
   for _, case in ipairs {
@@ -53,13 +53,13 @@ describe('a write to the module', function()
     { 'local t = {}', 't.inner = { n = 1 } return t.inner.n', "writes to the table 't'" },
     { 'local id = {}', 'return setmetatable({}, { __call = function() id.n = 1 end })()', "writes to the table 'id'" },
   } do
-    it('is a note of check, and no failure: ' .. case[2], function()
-      assert.same({ 0, 'note: s.lua:2: this ' .. case[3] .. RESTORED .. (case.proof or '') }, check(case[1], case[2]))
+    it('is a note of check, which fails only with a proof: ' .. case[2], function()
+      assert.same({ case.proof and 1 or 0, 'note: s.lua:2: this ' .. case[3] .. RESTORED .. (case.proof or '') }, check(case[1], case[2]))
     end)
   end
 
   it('is found in an object that is called', function()
-    assert.same({ 0, "note: s.lua:1: this writes to the table 'id'" .. RESTORED .. PROVEN },
+    assert.same({ 1, "note: s.lua:1: this writes to the table 'id'" .. RESTORED .. PROVEN },
       check('local id = setmetatable({ n = 0 }, { __call = function(self) self.n = self.n + 1 return self.n end })', 'return id()'))
   end)
 
@@ -70,7 +70,7 @@ describe('a write to the module', function()
 
   it("is noted in the author's other files", function()
     write { ['lib/ids.lua'] = 'local n = 0\nreturn function() n = n + 1 return n end' }
-    assert.same({ 0, "note: lib/ids.lua:2: this assigns the variable 'n'" .. RESTORED .. PROVEN },
+    assert.same({ 1, "note: lib/ids.lua:2: this assigns the variable 'n'" .. RESTORED .. PROVEN },
       check("local id = require 'lib.ids'", 'return id()'))
   end)
 
@@ -82,31 +82,31 @@ describe('a write to the module', function()
   end)
 
   it('is a note of dev', function()
-    write { ['s.lua'] = service('local n = 0', 'n = n + 1 return n') }
+    write { ['s.lua'] = service('local n = 0', 'n = 1 return n') }
     p:background(('dev %s --nodes 1'):format(p:path 's.lua'), 'dev', 'TMPDIR=' .. p.dir .. ' ')
     p:wait('the note', function() return p:read 'dev.said':find("note: s.lua:2: this assigns the variable 'n'", 1, true) end)
   end)
 end)
 
-describe('check --strict', function()
-  local function strict(top, add, get)
+describe('the proof of a lost write', function()
+  local function checked(top, add, get)
     write { ['s.lua'] = ([[%s
       return { name = 's', version = 1, state = { rows = 'map' },
         commands = { add = { args = 'n:int', run = function(ctx, n) %s end } },
         queries = { get = { args = 'n:int', run = function(ctx, n) %s end } } }]]):format(top, add, get or 'return 0') }
-    assert.equal(0, (p:run('check ' .. p:path 's.lua')))
-    return p:run('check --strict ' .. p:path 's.lua')
+    return p:run('check ' .. p:path 's.lua')
   end
 
   for name, case in pairs {
     ['a counter'] = { 'local count = 0', 'count = count + 1 return count' },
     ['a counter of rows'] = { 'local count = 0', 'count = count + 1 ctx.db.rows:put(count, n) return count' },
+    ['a counter that no answer shows'] = { 'local count = 0', 'count = count + 1 ctx.db.rows:put(count, n)' },
     ['a table that only a query reads'] = { 'local seen = {}', 'seen[n] = true', 'return seen[n] or ctx.fail "NOT_FOUND"' },
   } do
-    it('fails ' .. name .. ', whose answers show a forgotten write', function()
-      local code, said = strict(unpack(case))
+    it('fails ' .. name .. ', which forgets a write', function()
+      local code, said = checked(unpack(case))
       assert.equal(1, code)
-      assert.matches('\ns.lua:3: s.add%b() writes to the module, and the answer of a later s.%a+%b() shows [^\n]*ctx.state', said)
+      assert.matches('\ns.lua:3: s.add%b() writes to the module, and a later s.%a+%b() shows [^\n]*ctx.state', said)
     end)
   end
 
@@ -119,7 +119,7 @@ describe('check --strict', function()
     ['a ctx in a variable'] = { 'local saved', 'saved = saved or ctx return saved.db.rows:add(n, 1)' },
   } do
     it('only notes ' .. name, function()
-      local code, said = strict(unpack(case))
+      local code, said = checked(unpack(case))
       assert.equal(0, code, said)
       assert.matches('^note: ', said)
     end)

@@ -33,7 +33,7 @@ local any, known, holds = value.any, value.known, module_of.holds
 ---@field gives boolean? a path ends with `return VALUE`
 ---@field changed integer? the line that changes the first argument
 ---@field calls table<string, true> the names that it may give to ctx.call; '?': one that is computed
----@field writes table<table, true> the tables of the module that it may change
+---@field writes table<any, true> the tables and variables of the module that it may change
 ---@field library_writes lint.finding[] the writes to the module that it may make in third-party code
 
 local function file_of(f) return debug.getinfo(f, 'S').source:sub(2) end
@@ -70,6 +70,7 @@ end
 -- Notes a write that the host undoes. Each variable or table gets one note, at the first line that was found.
 function walk:note_write(at, target, what)
   if not self.final then return end
+  self.result.writes[target] = true
   local file, line = self.code.file, self.code.lines[at] or 0
   if self.run.module.third_party[file] then
     return add(self.result.library_writes, { key = target, file = file, line = line, text = what })
@@ -355,6 +356,11 @@ function walk:look_at_step(say, f)
   self:adopt(result)
   local why = result.returns and parameters.look({}, 'answer', result.returns, 1)
   if why then say('flow.step: ' .. why) end
+  local assigned = f.kind == 'closure' and flow_object.assigned_variable(f.code, f.upvalues.of_module)
+  if assigned then
+    say(("flow.step: the step assigns '%s', a variable of its flow, and later steps do not see that; return the value, as in %s = "
+      .. 'flow.step(...)'):format(assigned, assigned))
+  end
   if result.false_at then say('flow.step: the step' .. second_result.AFTER_FALSE) end
 end
 

@@ -49,6 +49,22 @@ function flow_object.look_at_discarded(module, say, name, args)
     .. '`local _ = flow.%s(...)`'):format(name, KEPT[name], name))
 end
 
+--- Finds an assignment to a variable outside a step. It is lost when the flow is replayed, because the step does not run again.
+---@param code lint.function of the step, or of a function in it
+---@param ignored table<integer, any> the upvalues that are not variables of the flow
+---@return string? name
+function flow_object.assigned_variable(code, ignored)
+  for _, i in ipairs(code.code) do
+    if i.op:find '^USET' and not ignored[i.a] then return code.upvalues[i.a].name end
+    if i.op == 'FNEW' then
+      local inner, own = code.constants[i.d], {}
+      for n = 0, inner.upvalues_count - 1 do own[n] = inner.upvalues[n].is_local or ignored[inner.upvalues[n].index] end
+      local name = flow_object.assigned_variable(inner, own)
+      if name then return name end
+    end
+  end
+end
+
 --- Records the literal names that a call of ctx.signal sends, or that a call of flow.wait accepts.
 ---@param run { sent: table<string, table>, awaited: table<string, true>, awaits_any?: boolean }
 ---@param f { what: string, name: string } a function of the host

@@ -24,6 +24,7 @@ local module = {}
 ---@field calls table<string, true> services that it calls and that are there
 ---@field callees table<string, table<string, true>> by function, as 'commands.pay', what it gives to ctx.call
 ---@field library_writes table<string, lint.finding[]> by function, its writes to the module in third-party code
+---@field writers table<string, boolean> by function; true: it may write to the module
 ---@field unread_results table<string, boolean> by function; true: only a call can show whether it returns a second result
 ---@field wants table<string, true> services that it calls and that are not there
 ---@field bundle string
@@ -113,7 +114,7 @@ function module.load(bundle, unwrap)
     timers = field 'timers', commands = field 'commands', queries = field 'queries', dispatches = is.apply ~= nil, others = {}, calls = {},
     wants = {}, callees = {}, bundle = bundle, sources = files, main = opened[4] .. '.lua', standard = standard,
     written = {}, sets_own_index = {}, library_writes = {}, unread_results = {}, tasks = field 'tasks', flows = field 'flows',
-    third_party = find_third_party(files, opened[4] .. '.lua') }
+    writers = {}, third_party = find_third_party(files, opened[4] .. '.lua') }
 end
 
 -- True if a table of the module contains a table or function at any depth.

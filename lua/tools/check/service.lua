@@ -21,6 +21,7 @@ local PLAIN_MAX = 4 -- arguments for which all combinations of types are tried
 ---@field branch string? names the instruction, if a condition may skip it
 ---@field call string? of a trial: the command or query of which no call succeeded
 ---@field doubt boolean? of a trial: a note, which does not fail the service
+---@field needs_state boolean? of a trial: a crash that other rows or arguments may avoid, so that it does not stop a deploy
 
 -- Returns the arguments that the host passes to a command with declared `args`: each has its type, and further ones are nil.
 local function declared(where, text, params)
@@ -222,6 +223,7 @@ function service.look(is)
     local result = flow.call(run, value.known(entry.run), entry.args, entry.open, 0)
     is.callees[entry.where] = result.calls
     is.library_writes[entry.where] = result.library_writes
+    is.writers[entry.where] = next(result.writes) ~= nil
     local short, second = entry.where:match '^commands%.(.*)' or entry.where:match '^queries%.(.*)', debug.getlocal(entry.run, 2)
     if HOOKS[short] and not is.table[short] then
       table.insert(run.notes, at_definition(result, ('%s never runs as the hook %s; for that, move it out of the table %s')
