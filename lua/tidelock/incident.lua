@@ -294,6 +294,8 @@ end
 ---@field code? string the main file, from the folder of the incident's files on; without it, an undeploy
 ---@field expect string the hash of the recorded code that it follows
 ---@field hash? string of the recorded code
+---@field drop? string[] the maps whose rows it may delete
+---@field accept_misfits? boolean
 ---@field paced? boolean its migration makes only the steps that `migrate` allows
 
 --- Sends a deploy. The next step waits for its answer.
@@ -307,7 +309,7 @@ function player:deploy(how)
     self.hashes[how.hash or ''] = how.hash and hash_of(bundle)
   end
   local facts = { kind = how.kind or 'machine', mount = how.mount, expect = self.hashes[how.expect] or how.expect, budget = how.budget,
-    any_version = how.any_version, abort = how.abort }
+    any_version = how.any_version, drop = how.drop, accept_misfits = how.accept_misfits, abort = how.abort }
   settle(self)
   if how.paced then pace(self, true) end
   ask(self, self.deploys, node, bundle and 'tidelock.deploy' or 'tidelock.undeploy', must(wire.pack { facts, bundle }), how)

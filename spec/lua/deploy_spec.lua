@@ -32,7 +32,7 @@ local function deploy(m, mount, text, options)
   options = options or {}
   local bundle = text:sub(1, 1) == '\149' and text or assert(machine.bundle(mount, text))
   return answer(m:entry(8, machine.pack { kind = 'machine', mount = mount, expect = options.expect or in_force(m, mount),
-    budget = options.budget } .. bundle))
+    budget = options.budget, drop = options.drop } .. bundle))
 end
 
 local function undeploy(m, mount, flag)
@@ -176,7 +176,7 @@ describe('migrate', function()
 
   it('reads maps that the module no longer names, which are gone when it has ended', function()
     local count = rows(m)
-    assert(deploy(m, 't', second 'for k, v in ctx.db.rows:pairs() do ctx.db.new:put(k, from .. v) end'))
+    assert(deploy(m, 't', second 'for k, v in ctx.db.rows:pairs() do ctx.db.new:put(k, from .. v) end', { drop = { 'rows' } }))
     assert.equal('1v7', m:query('t.get', 7))
     assert.equal(10, m:call('t.run'))
     assert.truthy(select(2, m:call('t.old', 1)).message:find("there is no map 'rows'", 1, true))
@@ -201,7 +201,7 @@ describe('migrate', function()
     assert.equal('BUDGET', select(2, deploy(m, 't', second(body), { budget = 1000000 })).code)
     assert.equal(100000000, m:limit('migrate_budget', 1000000))
     assert.equal('BUDGET', select(2, deploy(m, 't', second(body))).code)
-    assert(deploy(m, 't', second(body), { budget = 100000000 }))
+    assert(deploy(m, 't', second(body), { budget = 100000000, drop = { 'rows' } }))
   end)
 
   local steps = 'local n = 0 for k, v in ctx.db.rows:pairs(ctx.all, { limit = 4 }) do n = n + 1 '
@@ -427,7 +427,8 @@ describe('any history of deploys', function()
     if what <= 2 then
       versions[mount] = (versions[mount] or 1) + random(0, 1)
       local module_text = text(random, 'm' .. random(2), versions[mount])
-      return function(m) return deploy(m, mount, module_text) end
+      local drop = { 'extra' .. random(3), 'extra' .. random(3) }
+      return function(m) return deploy(m, mount, module_text, { drop = drop }) end
     elseif what == 3 then
       local flag = random(3) == 1 and 'undeploy' or 'abort'
       return function(m) return undeploy(m, mount, flag) end

@@ -32,7 +32,8 @@ local function start(rows, runtime)
 end
 
 local function send(m, text, strict)
-  local facts = { kind = 'machine', mount = 't', expect = m:code_hash 't', strict = strict }
+  local facts = { kind = 'machine', mount = 't', expect = m:code_hash 't' }
+  if m:info().limits.runtime < 10 then facts.strict = strict else facts.accept_misfits = not strict end
   return m:entry(DEPLOY, machine.pack(facts) .. assert(machine.bundle('t', text)))
 end
 
@@ -88,8 +89,28 @@ for _, at_once in ipairs { 4000, 3 } do
       assert.same({ 2, 7, 10 }, { m:query('t.get', 2).votes, m:query('t.get', 3).votes, (m:query('t.count', 'votes')) })
     end)
 
-    it('counts the rows that do not fit at each deploy, until they do; a strict deploy refuses', function()
-      local m, strict = start(10), "{ row = 'room votes:int' }"
+    it('is refused for rows that do not fit, unless it accepts them', function()
+      local m, required = start(10), "{ row = 'room votes:int' }"
+      local err = deploy(m, module(2, required), true)
+      assert.equal('CONFLICT', err.code)
+      assert.matches('^9 rows do not fit the new schema, such as cards 2: votes is missing; .* add %-%-accept misfits@2$', err.message)
+      assert.is_nil(deploy(m, module(2, required)))
+      assert.equal(9, misfits(m).rows)
+    end)
+
+    for _, runtime in ipairs { 9, 10 } do
+      it(('is not stopped by the misfits of runtime %d in a map whose schema stays'):format(runtime), function()
+        local m, indexed = start(10, runtime), "{ row = 'room votes:int', index = { room = 'room' } }"
+        assert.is_nil(deploy(m, module(2, "{ row = 'room votes:int' }")))
+        assert(m:entry(C.ENTRY_RUNTIME, machine.pack(10)))
+        assert.is_nil(deploy(m, module(3, indexed), true))
+        assert.is_nil(deploy(m, module(4, indexed), true))
+        assert.matches('misfits@5$', deploy(m, module(5, "{ row = 'room votes:int [more]' }"), true).message)
+      end)
+    end
+
+    it('counts the rows that do not fit at each deploy under runtime 9, until they do; a strict deploy refuses', function()
+      local m, strict = start(10, 9), "{ row = 'room votes:int' }"
       local err = deploy(m, module(2, strict), true)
       assert.equal('CONFLICT', err.code)
       assert.matches('^9 rows do not fit the new schema, such as cards 2: votes is missing', err.message)

@@ -1,4 +1,4 @@
--- What a deploy does with maps that its module no longer declares: `was`, the record of removed rows, and keep_rows.
+-- What a deploy does with maps that its module no longer declares: `was`, the record of removed rows, drop and keep_rows.
 local machine = require 'spec.support.machine'
 local snapshot = require 'spec.support.snapshot'
 local C, ffi = machine.C, require 'spec.support.core'.ffi
@@ -100,11 +100,78 @@ describe('a deploy', function()
 
   it('records the rows that it removes, until the next deploy', function()
     local at = m.index
-    assert(change({}, module(2, "other = 'map'")))
+    assert(change({ drop = { 'old' } }, module(2, "other = 'map'")))
     assert.same({ at = at, rows = { old = ROWS } }, removed())
     finish()
     assert(change({}, module(3, "other = 'map'")))
     assert.is_nil(removed())
+  end)
+
+  it('refuses to remove rows that it does not name, and lists them all', function()
+    m:call('m.put', 'spare', 1, 1)
+    local second = module(2, "other = 'map'")
+    assert.same({ code = 'CONFLICT', message = 'this would remove m.old with 23 rows and m.spare with 1 row, so nothing was changed; keep the '
+      .. 'map, name it in `was` if it was renamed, or delete its rows with --drop old --drop spare' }, select(2, change({}, second)))
+    assert.matches('remove m.spare with 1 row, .* with %-%-drop spare$', select(2, change({ drop = { 'old' } }, second)).message)
+    assert.equal('BAD_REQUEST', select(2, change({ drop = 'old' }, second)).code)
+    assert.same({ old = ROWS, spare = 1 }, rows())
+    assert(change({ drop = { 'spare', 'absent', 'other', 'old' } }, second))
+    assert.same({ other = 0 }, rows())
+  end)
+
+  it('refuses to remove the values of variables', function()
+    m = machine.new { m = module(1, '', 'm.vars = { turn = 1 }') }
+    assert.matches('m.vars with 1 row %(the values of its variables%).* %-%-drop vars$', select(2, change({}, module(2, ''))).message)
+    assert(change({ drop = { 'vars' } }, module(2, '')))
+  end)
+
+  it('sees a row that was written while it waited, and remembers what it may drop', function()
+    local second = module(2, "old = { row = '[v:any] ...', unique = { 'v' } }")
+    assert.is_true(assert(change({}, second)).migrating)
+    m:call('m.put', 'spare', 1, 1)
+    finish()
+    assert.matches('would remove m.spare with 1 row,', m:info().migration.failed.message)
+    assert.is_true(assert(change({ drop = { 'spare' } }, second)).migrating)
+    finish()
+    assert.same({ old = ROWS }, rows())
+  end)
+
+  for _, step in ipairs { 10, 100 } do
+    local function moving(left)
+      return module(2, "new = 'map'", ([[m.migrate = { [2] = function(ctx)
+        for key, row in ctx.db.old:pairs(ctx.all, { limit = %d }) do
+          if key > ROWS - %d then return end
+          ctx.db.new:put(key, row)
+          ctx.db.old:del(key)
+        end
+        if ctx.db.new:len() < ROWS then return 'more' end
+      end }]]):gsub('ROWS', ROWS):format(step, left))
+    end
+
+    it(('is undone if migrate leaves rows behind, in steps of %d'):format(step), function()
+      local _, err = change({}, moving(2))
+      finish()
+      assert.matches('m.old with 2 rows, .* let migrate empty the map, .* %-%-drop old$', (err or m:info().migration.failed).message)
+      assert.same({ old = ROWS, spare = 0 }, rows())
+      assert(change({ drop = { 'old' } }, moving(2)))
+      finish()
+      assert.same({ new = ROWS - 2 }, rows())
+    end)
+
+    it(('needs no drop if migrate leaves only expired rows, in steps of %d'):format(step), function()
+      m:call('m.put', 'old', 100, {}, 10)
+      m.now = m.now + 1000
+      assert(change({}, moving(0)))
+      finish()
+      assert.same({ new = ROWS }, rows())
+    end)
+  end
+
+  it('removes rows unasked under runtime 9', function()
+    m = machine.new { m = first, runtime = 9 }
+    m:call('m.put', 'old', 1, {})
+    assert(change({}, module(2, "other = 'map'")))
+    assert.same({ other = 0 }, rows())
   end)
 
   it('with keep_rows fails if a map that would go has rows', function()

@@ -31,6 +31,7 @@ struct operation {
     struct buffer value; /* of the program's answer */
 
     const struct tidelock_service *service; /* deploy */
+    struct buffer drop;                     /* a packed copy of that option */
     struct buffer outcome;                  /* of a deploy that has succeeded; no later error replaces it */
     struct buffer kept_rules;               /* the note of tzdata_settle */
     const char *const *finding;             /* the one of FINDINGS that was asked for */
@@ -67,6 +68,7 @@ static void close_disk(struct operation *self)
 static void operation_free(struct operation **self)
 {
     buffer_close(&(*self)->value);
+    buffer_close(&(*self)->drop);
     buffer_close(&(*self)->outcome);
     buffer_close(&(*self)->kept_rules);
     buffer_close(&(*self)->why);
@@ -187,6 +189,10 @@ static void send_deploy(struct operation *self, struct slice expect)
     CHECK(bundle_kind(bundle, &kind) == STATUS_OK && bundle_mount(bundle, &mount) == STATUS_OK);
     pack_array(&args, 2);
     const struct pack_fields map = pack_fields(&args);
+    if (self->options.accept_misfits)
+        pack_put_boolean(map, "accept_misfits", true);
+    if (self->drop.size > 0)
+        pack_put_packed(map, "drop", buffer_slice(&self->drop));
     pack_put_text(map, "expect", expect);
     pack_put_string(map, "kind", bundle_kind_name(kind));
     pack_put_text(map, "mount", mount);
@@ -252,6 +258,13 @@ uint64_t tidelock_deploy(struct tidelock *node, const struct tidelock_service *s
 {
     struct operation *self = operation_new(node, options, callback, context);
     self->service = service;
+    uint32_t count = 0;
+    while (self->failure == NULL && self->options.drop != NULL && self->options.drop[count] != NULL)
+        count++;
+    if (count > 0)
+        pack_array(&self->drop, count);
+    for (uint32_t i = 0; i < count; i++)
+        pack_text(&self->drop, slice_text(self->options.drop[i]));
     if (self->failure == NULL && service == NULL) {
         self->failure = "BAD_REQUEST";
         buffer_append_text(&self->why, "the service is NULL: give one with a `path` or a `source`");

@@ -181,6 +181,9 @@ struct tidelock_request_options {
     const char *prefix; /* watches: only events whose keys begin with this string */
 
     const char *traceparent; /* a W3C trace context, which the nodes' spans continue */
+
+    const char *const *drop; /* deploys: the maps whose rows may be deleted, like --drop; NULL ends the list */
+    bool accept_misfits;     /* deploys: keep stored rows that do not fit the new schemas, like --accept misfits */
 };
 
 /* An answer and its strings are valid until the callback returns. */
@@ -241,7 +244,8 @@ bool tidelock_cancel(struct tidelock *node, uint64_t id);
  * their requests, and `msgpack`. */
 
 /* Replaces the code of a mount, or adds a mount; it also takes a snapshot format or a membership policy. It reads and compiles the
- * files before it returns. Deploying the same code again changes nothing, so it is safe to repeat. The value has `mount`,
+ * files before it returns. Deploying the same code again changes nothing, so it is safe to repeat. It fails with CONFLICT if it
+ * would delete rows or leave misfits, unless the options `drop` and `accept_misfits` allow that. The value has `mount`,
  * `version`, `unchanged` and `migrating`. If the last is true, the migration may still fail; see tidelock.code. Otherwise it
  * has `removed` and `misfits`, as tidelock.code does, if this code has deleted maps with rows or found rows that do not fit their
  * schema. Both are missing if the node stops or loses its leader right after the deploy; a repetition then has them. */

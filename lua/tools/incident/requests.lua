@@ -29,7 +29,8 @@ local function deploy_of(facts, bundle)
   if type(facts) ~= 'table' or type(facts.mount) ~= 'string' or type(facts.expect) ~= 'string' then return nil end
   bundle = type(bundle) == 'string' and bundle ~= '' and bundle or nil
   return 'deploy', { mount = facts.mount, kind = facts.kind ~= 'machine' and facts.kind or nil, expect = facts.expect, budget = facts.budget,
-    any_version = facts.any_version or nil, abort = facts.abort or nil, bundle = bundle, hash = bundle and node.hash(bundle) }
+    any_version = facts.any_version or nil, drop = facts.drop, accept_misfits = facts.accept_misfits, abort = facts.abort or nil,
+    bundle = bundle, hash = bundle and node.hash(bundle) }
 end
 
 local readers = {}

@@ -110,7 +110,8 @@ end
 -- Runs clients, faults and the deploy, until the new version has served a cluster without faults for a while.
 local function live(cluster, how, report)
   local w, built = cluster.world, how.built
-  local facts = { kind = 'machine', mount = built.mount, expect = how.before.hash, budget = how.budget }
+  local facts = { kind = 'machine', mount = built.mount, expect = how.before.hash, budget = how.budget, drop = how.drop,
+    accept_misfits = how.accept_misfits }
   local deploy = { at = w:now() + BEFORE_MS, args = wire.pack { facts, built.bundle }, moved_at = 0 }
   report.clients, report.faults = clients.new(cluster, how.keys), faults.draw(cluster, deploy.at, how.entries)
   report.clients:use(how.before, false)

@@ -9,6 +9,18 @@ enum { MOUNT_TEXT = 60 };
 
 static const char reach_is_internal[] = "reach cannot be given: the leader takes it from the roles of the deployer";
 
+static const char drop_is_a_list[] = "drop must be a list of the names of maps";
+
+static bool is_list_of_texts(struct slice packed)
+{
+    struct pack_reader reader = pack_reader_make(packed);
+    uint32_t count = 0;
+    bool is_list = pack_read_array(&reader, &count) == STATUS_OK;
+    for (; is_list && count > 0; count--)
+        is_list = pack_read_text(&reader, &(struct slice){0}) == STATUS_OK;
+    return is_list;
+}
+
 static const char *read_field(struct pack_reader *reader, struct deploy *deploy)
 {
     struct slice key;
@@ -40,11 +52,19 @@ static const char *read_field(struct pack_reader *reader, struct deploy *deploy)
                                                                           : "keep_rows must be true or false";
     if (slice_equal(key, slice_text("strict")))
         return pack_read_boolean(reader, &deploy->strict) == STATUS_OK ? NULL : "strict must be true or false";
+    if (slice_equal(key, slice_text("accept_misfits")))
+        return pack_read_boolean(reader, &deploy->accept_misfits) == STATUS_OK
+                   ? NULL
+                   : "accept_misfits must be true or false";
+    if (slice_equal(key, slice_text("drop")))
+        return pack_skip(reader, PACK_DEPTH_MAX, &deploy->drop) == STATUS_OK &&
+                       (is_list_of_texts(deploy->drop) || slice_equal(deploy->drop, DEPLOY_DROP_ALL))
+                   ? NULL
+                   : drop_is_a_list;
     bool any_version = slice_equal(key, slice_text("any_version"));
     if (!any_version && !slice_equal(key, slice_text("undeploy")) && !slice_equal(key, slice_text("abort")))
-        return "a field is not known; there are kind, mount, expect, budget, any_version, keep_rows, strict, "
-               "undeploy, "
-               "abort";
+        return "a field is not known; there are kind, mount, expect, budget, any_version, drop, accept_misfits, "
+               "keep_rows, undeploy, abort";
     if (pack_read_boolean(reader, &flag) != STATUS_OK)
         return "any_version, undeploy and abort must be true or false";
     if (any_version)
@@ -90,9 +110,13 @@ const char *deploy_read(struct slice payload, struct deploy *deploy)
 void deploy_pack(const struct deploy *deploy, bool undeploy, struct buffer *payload)
 {
     const struct pack_fields fields = pack_fields(payload);
+    if (deploy->accept_misfits)
+        pack_put_boolean(fields, "accept_misfits", true);
     pack_put_boolean(fields, "any_version", deploy->any_version);
     if (deploy->budget > 0)
         pack_put_u64(fields, "budget", deploy->budget);
+    if (deploy->drop.size > 0)
+        pack_put_packed(fields, "drop", deploy->drop);
     pack_put_text(fields, "expect", deploy->expect);
     if (deploy->keep_rows)
         pack_put_boolean(fields, "keep_rows", true);
@@ -116,6 +140,8 @@ const char *deploy_from_request(struct slice args, bool undeploy, struct buffer 
     const char *why = read_fields(&reader, &deploy);
     if (why == NULL && deploy.reach.size > 0)
         why = reach_is_internal;
+    if (why == NULL && slice_equal(deploy.drop, DEPLOY_DROP_ALL))
+        why = drop_is_a_list;
     if (why == NULL && !undeploy && deploy.verb != DEPLOY_PUT)
         why = "undeploy and abort are asked of tidelock.undeploy";
     if (why == NULL && !undeploy && pack_read_text(&reader, &deploy.bundle) != STATUS_OK)
@@ -139,13 +165,25 @@ void deploy_add_reach(struct slice roles, struct buffer *payload)
     *payload = limited;
 }
 
-struct slice deploy_mount(struct slice args)
+/* Invalid arguments have no facts. */
+static struct deploy facts_of(struct slice args)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct deploy deploy;
     uint32_t count = 0;
     const bool sound = pack_read_array(&reader, &count) == STATUS_OK && read_map(&reader, &deploy) == NULL;
-    return sound ? deploy.mount : (struct slice){0};
+    return sound ? deploy : (struct deploy){0};
+}
+
+struct slice deploy_mount(struct slice args)
+{
+    return facts_of(args).mount;
+}
+
+bool deploy_names_harm(struct slice args)
+{
+    const struct deploy deploy = facts_of(args);
+    return deploy.drop.size > 0 || deploy.accept_misfits;
 }
 
 bool deploy_may_join(struct slice args, struct hash128 migrating)

@@ -15,13 +15,18 @@ struct deploy {
     struct slice expect; /* the hash of the bundle in force, as text; empty: no bundle */
     uint64_t budget;     /* of each step of migrate; 0: the limit's */
     bool any_version;    /* the version need not be raised; if it stays, migrate does not run */
-    bool keep_rows;      /* it fails if it would remove a map that has rows */
-    bool strict;         /* it fails if stored rows do not fit the schemas */
+    bool keep_rows;      /* it fails if it would remove a map that has rows; now only an undeploy needs it */
+    bool strict;         /* before RULE_HARM_NAMED: it fails if stored rows do not fit the schemas */
+    bool accept_misfits; /* under that rule: it does not fail for them */
     bool waited;         /* not in the payload: its rows were walked while the old version served */
     uint64_t runtime;    /* not in the payload: under which it began (machine/code/deployed_runtime.h) */
     struct slice reach;  /* the roles that limit ctx.call of this code (rows/roles.h); empty: no limit */
+    struct slice drop;   /* packed: the list of maps whose rows may go, or DEPLOY_DROP_ALL; empty: none */
     struct slice bundle;
 };
+
+/* A packed `true`, for tools that try code on a copy. No request can give it. */
+#define DEPLOY_DROP_ALL slice_text("\xc3")
 
 /* Reads an entry's payload. NULL, or a static sentence that says why it is invalid. */
 const char *deploy_read(struct slice payload, struct deploy *deploy);
@@ -133,6 +138,12 @@ uint32_t old_rows_count(const struct machine *machine, struct slice mount, enum 
 /* Records the rows that a deploy or undeploy removes, or refuses it for keep_rows. A deploy has mounted its module. */
 enum vm_outcome old_rows_note(struct machine *machine, const struct entry *entry, const struct deploy *deploy,
                               struct buffer *result);
+
+/* Under RULE_HARM_NAMED, refuses a deploy that would remove rows which its `drop` does not name. If it `runs_migrate`, which may empty
+ * those maps, the row "drop" keeps the names until old_rows_check_left decides. */
+enum vm_outcome old_rows_check(struct machine *machine, const struct deploy *deploy, bool runs_migrate,
+                               struct buffer *result);
+enum vm_outcome old_rows_check_left(struct machine *machine, struct slice mount, struct buffer *result);
 
 /* Appends that record of a mount, or nil. */
 void old_rows_pack(const struct machine *machine, struct slice mount, struct buffer *out);

@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "machine/apply/defaults.h"
-#include "machine/code/deploy_private.h"
 #include "rows/host_rows.h"
+#include "script/language/runtime.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -45,8 +45,9 @@ void fitting_save(struct machine *machine, struct fitting *fitting)
     buffer_close(&fitting->fit.example);
 }
 
-void fitting_begin(struct machine *machine, bool strict)
+void fitting_begin(struct machine *machine, const struct deploy *deploy)
 {
+    const bool strict = runtime_has(deploy->runtime, RULE_HARM_NAMED) ? !deploy->accept_misfits : deploy->strict;
     fitting_save(machine, &(struct fitting){.exists = machine->limits.runtime >= 4, .strict = strict});
 }
 
@@ -77,6 +78,16 @@ static void list(struct machine *machine, struct slice mount, const struct vm_sc
         pack_text(&value, slice_text("+")); /* its rows may use constants */
     host_put(machine->tree, HOST_MAPS, mount, slice_text(schema->map), buffer_slice(&value));
     buffer_close(&value);
+}
+
+void fitting_excuse(struct machine *machine, const struct deploy *deploy)
+{
+    struct vm_schema_facts schema;
+    if (deploy->waited || !runtime_has(deploy->runtime, RULE_HARM_NAMED) ||
+        !host_get(machine->tree, HOST_MEMBERSHIP, slice_text("misfits"), deploy->mount, &(struct slice){0}))
+        return;
+    for (size_t at = 0; vm_get_schema(machine->vm, deploy->mount, at, &schema); at++)
+        list(machine, deploy->mount, &schema, true);
 }
 
 bool fitting_checks(const struct machine *machine, struct slice mount, uint32_t map)
@@ -130,7 +141,8 @@ void fitting_distrust_schemas(struct machine *machine, struct slice mount)
 
 /* --- the end --- */
 
-enum vm_outcome fitting_judge(const struct machine *machine, const struct fitting *fitting, struct buffer *result)
+enum vm_outcome fitting_judge(const struct machine *machine, struct slice mount, const struct fitting *fitting,
+                              struct buffer *result)
 {
     const struct vm_fit *fit = &fitting->fit;
     const struct vm_limits *limits = &machine->limits;
@@ -138,10 +150,16 @@ enum vm_outcome fitting_judge(const struct machine *machine, const struct fittin
     const bool exceeds_quota = limits->quota > 0 && tree_user_bytes(machine->tree) + added > limits->quota;
     char text[1000];
     if (fit->misfits > 0 && (fitting->strict || fitting->migrated)) {
-        snprintf(text, sizeof text, "%s%lld row%s not fit the new schema, such as %.*s; %s",
+        char option[100] = "";
+        const char *name = NULL;
+        double version = (double)machine->waiting.version;
+        CHECK(mount.size == 0 || vm_describe(machine->vm, mount, &name, &version));
+        if (!fitting->migrated && runtime_has(limits->runtime, RULE_HARM_NAMED))
+            snprintf(option, sizeof option, "; to keep them as they are, add --accept misfits@%.0f", version);
+        snprintf(text, sizeof text, "%s%lld row%s not fit the new schema, such as %.*s; %s%s",
                  fitting->migrated ? "at the end of migrate, " : "", (long long)fit->misfits,
                  fit->misfits == 1 ? " does" : "s do", (int)fit->example.size, (const char *)fit->example.data,
-                 "give the field a default, make it optional, or change such rows in migrate");
+                 "give the field a default, make it optional, or change such rows in migrate", option);
         error_pack(result, fitting->migrated ? ERROR_BAD_ARGS : ERROR_CONFLICT, text);
         return VM_REFUSED;
     }

@@ -10,13 +10,14 @@
  *
  * The hash also covers the names of the module's constants. If they change, the walk fails at a row that uses a name which is gone.
  *
- * Rows that do not fit fail the deploy if it is strict, or if its migrate has written such a row. Otherwise their maps stay unchecked, so
- * the next deploy reports them again. Private to machine/.
+ * Rows that do not fit fail the deploy if it is strict, or if its migrate has written such a row. Otherwise their maps stay unchecked. Under
+ * RULE_HARM_NAMED, a deploy is strict unless it has accept_misfits, and the next one checks such a map only if it changes the schema or
+ * the constants. Private to machine/.
  */
 #ifndef MACHINE_CODE_FITTING_H
 #define MACHINE_CODE_FITTING_H
 
-#include "machine/machine_private.h"
+#include "machine/code/deploy_private.h"
 
 struct fitting {
     bool exists; /* false: the deploy began before runtime 4 */
@@ -26,7 +27,10 @@ struct fitting {
     struct vm_fit fit;
 };
 
-void fitting_begin(struct machine *machine, bool strict);
+void fitting_begin(struct machine *machine, const struct deploy *deploy);
+
+/* Keeps the misfits that the latest deploy has left from stopping this one. The old module must still be mounted. */
+void fitting_excuse(struct machine *machine, const struct deploy *deploy);
 
 /* Reads the row. fitting_save writes it back, and frees the struct's memory. */
 struct fitting fitting_read(const struct machine *machine);
@@ -47,8 +51,9 @@ void fitting_distrust(struct machine *machine, struct slice mount);
 /* The new version changes the contents of constants, which a schema may look into: the rows of all maps that have one must be checked. */
 void fitting_distrust_schemas(struct machine *machine, struct slice mount);
 
-/* The walk has ended. VM_REFUSED, with the error in `result`: the deploy must fail. */
-enum vm_outcome fitting_judge(const struct machine *machine, const struct fitting *fitting, struct buffer *result);
+/* The walk has ended. VM_REFUSED, with the error in `result`: the deploy must fail. An empty `mount` is the version that waits. */
+enum vm_outcome fitting_judge(const struct machine *machine, struct slice mount, const struct fitting *fitting,
+                              struct buffer *result);
 
 /* The version has the mount for good, or the mount is removed. */
 void fitting_end(struct machine *machine, struct slice mount);

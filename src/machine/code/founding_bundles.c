@@ -108,7 +108,7 @@ static enum vm_outcome mount_bundle(struct machine *machine, const struct entry 
     else
         schedule_follow(machine, mount);
     if (outcome == VM_OK) {
-        fitting_begin(machine, false); /* init has written all rows, so they fit */
+        fitting_begin(machine, &(struct deploy){0}); /* init has written all rows, so they fit */
         fitting_end(machine, mount);
     }
     return outcome;

@@ -178,7 +178,7 @@ enum vm_outcome indexes_build(struct machine *machine, const struct entry *entry
     *more = build.more;
     fitting.done = !build.more;
     if (outcome == VM_OK && fitting.done)
-        outcome = fitting_judge(machine, &fitting, result);
+        outcome = fitting_judge(machine, mount, &fitting, result);
     fitting_save(machine, &fitting);
     if (outcome == VM_OK && build.more) {
         pack_bin(&value, buffer_slice(&build.position));

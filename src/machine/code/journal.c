@@ -261,6 +261,7 @@ static enum vm_outcome take_some_back(struct machine *machine, bool note, struct
     migration_del(machine, "facts");
     migration_del(machine, "back");
     migration_del(machine, "reached");
+    migration_del(machine, "drop");
     migration_del(machine, "indexed");
     migration_del(machine, "fitting");
     sweep_load(machine); /* a node that started meanwhile has seen old indexes, which are now in use again */

@@ -246,6 +246,10 @@ static enum vm_outcome run_step(struct machine *machine, const struct entry *ent
         save_reached(machine, migrating.reached);
     if (outcome == VM_OK && vm_wrote_misfit(machine->vm))
         fitting_distrust(machine, slice_text(migration->mount));
+    if (outcome == VM_OK && !*more && old_rows_check_left(machine, slice_text(migration->mount), result) != VM_OK) {
+        vm_rollback(machine->vm, mark);
+        return VM_REFUSED;
+    }
     if (outcome == VM_OK && !*more) {
         migration_del(machine, "reached");
         indexes_begin(machine, slice_text(migration->mount), true);

@@ -13,7 +13,9 @@
 #include "base/check.h"
 #include "machine/apply/sweep.h"
 #include "machine/code/deploy_private.h"
+#include "rows/deadlines.h"
 #include "rows/host_rows.h"
+#include "script/language/runtime.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -133,6 +135,93 @@ enum vm_outcome old_rows_note(struct machine *machine, const struct entry *entry
     buffer_close(&counts);
     buffer_close(&key);
     buffer_close(&value);
+    return outcome;
+}
+
+static bool is_dropped(struct slice drop, struct slice map)
+{
+    struct pack_reader reader = pack_reader_make(drop);
+    uint32_t count = 0;
+    if (drop.size == 0 || pack_read_array(&reader, &count) != STATUS_OK)
+        return slice_equal(drop, DEPLOY_DROP_ALL);
+    for (; count > 0; count--)
+        if (slice_equal(pack_text_of(pack_own_next(&reader)), map))
+            return true;
+    return false;
+}
+
+/* Rows that have expired are no loss, and a migrate cannot see them to remove them. */
+static bool has_live_row(const struct machine *machine, uint32_t map)
+{
+    struct slice key, value;
+    bool is_live = false;
+    struct tree_cursor *cursor = row_cursor(machine->tree, map, (struct slice){0});
+    while (!is_live && tree_cursor_next(cursor, &key, &value))
+        is_live = deadline_split(&value) > machine->now_ms;
+    tree_cursor_close(cursor);
+    return is_live;
+}
+
+static enum vm_outcome refuse_unnamed(const struct machine *machine, struct slice mount, struct slice drop,
+                                      const char *remedy, struct buffer *result)
+{
+    struct buffer counts = {0}, text = {0}, options = {0};
+    uint32_t count = old_rows_count(machine, mount, MAPS_UNDECLARED, &counts);
+    struct pack_reader reader = pack_reader_make(buffer_slice(&counts));
+    CHECK(pack_read_map(&reader, &count) == STATUS_OK);
+    for (; count > 0; count--) {
+        const struct slice map = pack_text_of(pack_own_next(&reader));
+        uint64_t rows = 0;
+        CHECK(pack_read_u64(&reader, &rows) == STATUS_OK);
+        if (is_dropped(drop, map) || !has_live_row(machine, machine_find_map(machine, mount, map)))
+            continue;
+        char part[300];
+        snprintf(part, sizeof part, "%s %.*s.%.*s with %llu row%s%s", text.size == 0 ? "this would remove" : " and",
+                 (int)mount.size, (const char *)mount.data, (int)map.size, (const char *)map.data,
+                 (unsigned long long)rows, rows == 1 ? "" : "s",
+                 slice_equal(map, slice_text("vars")) ? " (the values of its variables)" : "");
+        buffer_append_text(&text, part);
+        buffer_append_text(&options, " --drop ");
+        buffer_append(&options, map.data, map.size);
+    }
+    const bool loses = text.size > 0;
+    if (loses) {
+        buffer_append_text(&text, ", so nothing was changed; ");
+        buffer_append_text(&text, remedy);
+        buffer_append_text(&text, ", name it in `was` if it was renamed, or delete its rows with");
+        buffer_append(&text, options.data, options.size);
+        const struct pack_fields error = pack_fields(result); /* error_pack would truncate a long list */
+        pack_put_string(error, "code", "CONFLICT");
+        pack_put_text(error, "message", buffer_slice(&text));
+    }
+    buffer_close(&counts);
+    buffer_close(&text);
+    buffer_close(&options);
+    return loses ? VM_REFUSED : VM_OK;
+}
+
+enum vm_outcome old_rows_check(struct machine *machine, const struct deploy *deploy, bool runs_migrate,
+                               struct buffer *result)
+{
+    if (!runtime_has(deploy->runtime, RULE_HARM_NAMED))
+        return VM_OK;
+    if (!runs_migrate)
+        return refuse_unnamed(machine, deploy->mount, deploy->drop, "keep the map", result);
+    struct buffer value = {0};
+    pack_bin(&value, deploy->drop);
+    migration_put(machine, "drop", &value);
+    buffer_close(&value);
+    return VM_OK;
+}
+
+enum vm_outcome old_rows_check_left(struct machine *machine, struct slice mount, struct buffer *result)
+{
+    struct slice value;
+    if (!migration_get(machine, "drop", &value))
+        return VM_OK;
+    const enum vm_outcome outcome =
+        refuse_unnamed(machine, mount, pack_text_of(value), "let migrate empty the map", result);
+    migration_del(machine, "drop");
     return outcome;
 }
 

@@ -166,7 +166,7 @@ enum vm_outcome waiting_begin(struct machine *machine, const struct entry *entry
     waiting->steps = 0;
     save(machine);
     deployed_runtime_put_waiting(machine, deploy->runtime);
-    fitting_begin(machine, deploy->strict);
+    fitting_begin(machine, deploy);
     migration_del(machine, "failed");
     journal_begin(machine, entry->index);
     waiting_load(machine);

@@ -66,6 +66,7 @@ static const struct form forms[] = {
     {HOST_MIGRATION, "check", "t", "t"},
     {HOST_MIGRATION, "defaults", "t", "mt*"},
     {HOST_MIGRATION, "deploy", "t", "*"}, /* waiting_is_sound */
+    {HOST_MIGRATION, "drop", "t", "t"},
     {HOST_MIGRATION, "ended", "tn", "tv"},
     {HOST_MIGRATION, "fitting", "t", "bbbuut"},
     {HOST_MIGRATION, "indexed", "t", "t"},

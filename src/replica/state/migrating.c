@@ -11,6 +11,7 @@
 #include "machine/code/deploy.h"
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"
+#include "script/language/runtime.h"
 #include "wire/pack.h"
 
 /* Whether a name is of the mount that is being migrated. */
@@ -67,6 +68,11 @@ bool migrating_refuse_session(struct replica *replica, struct pending *request)
 /* The end of the migration itself goes into the log, and the deploy that began it, sent twice: it is told so. */
 bool migrating_refuse_deploy(struct replica *replica, struct pending *request)
 {
+    if (!runtime_has(replica->machine.runtime, RULE_HARM_NAMED) && deploy_names_harm(request_args(request))) {
+        request_fail(replica, request, ERROR_CONFLICT,
+                     "drop and accept_misfits need runtime 10; upgrade all nodes first (tidelock help upgrading)");
+        return true;
+    }
     const bool goes_on = replica->machine.migrating || replica->machine.waiting;
     const bool wanted = goes_on || replica->machine.clearing;
     if (!wanted || deploy_may_join(request_args(request), replica->machine.migrating_hash))

@@ -45,7 +45,12 @@ bool machine_put_code(struct machine *machine, struct slice bundle, struct buffe
     /* A cluster moves to the newest runtime before it accepts new code, so the trial uses the rules that the code would get then. */
     const uint64_t runtime =
         machine->limits.runtime >= RUNTIME_OLDEST_LIVE ? RUNTIME_NEWEST : machine->limits.runtime;
-    struct deploy deploy = {.kind = BUNDLE_MACHINE, .any_version = true, .bundle = bundle, .runtime = runtime};
+    struct deploy deploy = {.kind = BUNDLE_MACHINE,
+                            .any_version = true,
+                            .accept_misfits = true,
+                            .drop = DEPLOY_DROP_ALL,
+                            .bundle = bundle,
+                            .runtime = runtime};
     if (bundle_mount(bundle, &deploy.mount) != STATUS_OK || deploy.mount.size == 0) {
         error_pack(answer, ERROR_BAD_REQUEST, "not a bundle of a service");
         return false;

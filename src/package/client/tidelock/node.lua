@@ -172,17 +172,27 @@ local function is_service(service)
   return service.path or service.source
 end
 
+local function is_deploy_options(options)
+  if type(options) ~= 'table' then return false end
+  for name, value in pairs(options) do
+    if type(value) ~= ({ drop = 'table', accept_misfits = 'boolean' })[name] then return false end
+  end
+  return true
+end
+
 --- Deploys a service, a snapshot format or a membership policy.
 ---@param service string|{ path?: string, source?: string, mount?: string } a string is the path
+---@param options? { drop?: string[], accept_misfits?: boolean } the maps whose rows may be deleted; whether rows may stay that do not fit
 ---@return { mount: string, version: number, unchanged?: boolean, migrating?: boolean, removed?: table, misfits?: table }? outcome
 ---@return tidelock.error? error
-function node:deploy(service, ...)
+function node:deploy(service, options)
+  options = options or {}
   if type(service) == 'string' then service = { path = service } end
-  if ... ~= nil or not is_service(service) then
-    return nil, failure('BAD_ARGS', 'deploy takes only a path, or { path = FILE or source = TEXT, mount = NAME }; for options such as '
-      .. '--dry-run, use `tidelock deploy`')
+  if not (is_service(service) and is_deploy_options(options)) then
+    return nil, failure('BAD_ARGS', 'deploy takes only a path, or { path = FILE or source = TEXT, mount = NAME }, and then '
+      .. '{ drop = { MAP }, accept_misfits = true }; for options such as --dry-run, use `tidelock deploy`')
   end
-  return operate(self, 'deploy', service, nil, { timeout_ms = self.timeout })
+  return operate(self, 'deploy', service, nil, { timeout_ms = self.timeout, drop = options.drop or {}, accept_misfits = options.accept_misfits })
 end
 
 --- Takes a snapshot, and copies it to a new file.

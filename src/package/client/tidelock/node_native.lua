@@ -17,7 +17,8 @@ struct tidelock_options { size_t size; const char *data; uint64_t id; const char
   const char *binary; const char *const *settings; const char *join;
   void (*on_change)(void *context, const struct tidelock_state *state); };
 struct tidelock_request_options { size_t size; uint32_t timeout_ms; int read; bool msgpack; size_t args_size;
-  const char *session; uint64_t seq, done_below; const char *from; const char *prefix; const char *traceparent; };
+  const char *session; uint64_t seq, done_below; const char *from; const char *prefix; const char *traceparent;
+  const char *const *drop; bool accept_misfits; };
 struct tidelock_answer { uint64_t id; const char *code; const char *message; const char *value; size_t size; uint64_t index;
   const char *position; bool definite; bool last; uint32_t command; bool unchanged; };
 typedef void (*tidelock_callback)(void *context, const struct tidelock_answer *answer);
@@ -184,10 +185,12 @@ function native.send(handle, kind, name, args, options)
   local struct = ffi.new('struct tidelock_request_options', { msgpack = true, args_size = args and #args,
     timeout_ms = math.min(options.timeout_ms or 0, 2 ^ 31), read = READS[options.read or 'linearizable'] or -1,
     session = options.session, seq = options.seq, done_below = options.done_below,
-    from = options.from, prefix = options.prefix, traceparent = options.traceparent })
+    from = options.from, prefix = options.prefix, traceparent = options.traceparent, accept_misfits = options.accept_misfits })
   struct.size = ffi.sizeof(struct)
   if kind == 'deploy' then
-    local service = ffi.new('struct tidelock_service', name)
+    local service, drop = ffi.new('struct tidelock_service', name), ffi.new('const char *[?]', #options.drop + 1)
+    for i, map in ipairs(options.drop) do drop[i - 1] = map end
+    struct.drop, handle.drop = drop, drop -- the struct does not keep the array alive
     return assert(tonumber(C.tidelock_deploy(handle.pointer, service, struct, callbacks.answer, handle.context)))
   end
   return assert(tonumber(C['tidelock_' .. kind](handle.pointer, name, args, struct, callbacks.answer, handle.context)))
