@@ -10,7 +10,7 @@ local task_order, wire, sorted = require 'internal.task_order', require 'tideloc
 local ABOUT_ROWS = { moved = true, dropped = true, class = true, class_rule = true, unknown = true } -- beyond the listed changes
 local CLASSES_EVERYWHERE, MARKS_IGNORED = 6, 7 -- the runtimes of these rules; stored services may have been deployed before them
 
----@alias internal.warning { kind: string, text: string }
+---@alias internal.warning { kind: string, text: string, is_note: boolean? }
 ---@alias internal.listed { rows: table<string, integer>?, variables: table<string, integer>? }
 
 ---@class internal.review
@@ -32,15 +32,17 @@ local review = {}
 review.__index = review
 
 ---@type table<string, true>
-review.KINDS = { arguments = true, call = true, class = true, class_rule = true, conversion = true, dropped = true, inserted = true,
-  left_over = true, moved = true, next_rule = true, numbers_moved = true, renamed = true, replaced = true, shifted = true, skipped = true,
-  task_order = true, unknown = true }
+review.KINDS = { arguments = true, call = true, class = true, class_rule = true, conversion = true, dropped = true, left_over = true,
+  moved = true, numbers_moved = true, renamed = true, reordered = true, replaced = true, shifted = true, skipped = true, task_order = true,
+  unknown = true }
 
 ---@param kind string
 ---@param text string? nil: there is nothing to warn of
-function review:warn(kind, text)
+---@param is_note boolean? it is harmless in this case
+function review:warn(kind, text, is_note)
   assert(review.KINDS[kind], kind)
-  if text then table.insert(self.warnings, { kind = kind, text = text }) end
+  if not text then return end
+  if is_note then table.insert(self.notes, text) else table.insert(self.warnings, { kind = kind, text = text }) end
 end
 
 --- Asks tidelock.code about the mount.
@@ -77,11 +79,8 @@ end
 local function warn_of_names(self, warnings, migrates)
   for _, warning in ipairs(warnings) do
     local text = self.has_read_rows and warning.text or warning.text:gsub('^rows store', 'rows may store')
-    if warning.kind == 'dropped' and migrates then -- the cluster refuses the deploy if such a row remains
-      table.insert(self.notes, text)
-    else
-      self:warn(warning.kind, text)
-    end
+    local is_left_to_cluster = warning.kind == 'dropped' and migrates -- it refuses the deploy if such a row remains
+    self:warn(warning.kind, text, warning.is_note or is_left_to_cluster)
   end
 end
 
@@ -137,27 +136,6 @@ local function check_variables(self)
     .. 'value in a migrate'):format(loss, table.concat(added, ', ')))
 end
 
---- Whether a class gives its rows more than methods.
----@param version internal.version
----@param number integer
----@return boolean
-local function has_defaults(version, number)
-  local metatable, seen = version.objects[number], {}
-  if metatable.fields['"__metatable"'] then return true end
-  while metatable and not seen[metatable] do
-    seen[metatable] = true
-    local index = version.objects[metatable.fields['"__index"']]
-    if not index then return false end
-    if index.code then return true end
-    for key, value in pairs(index.fields) do
-      local is_method = version.objects[value] and version.objects[value].code
-      if not (is_method or key == '"__index"' or key == '(metatable)') then return true end
-    end
-    metatable = version.objects[index.fields['(metatable)']]
-  end
-  return false
-end
-
 --- The first deploy with constants under RULE_CLASSES_EVERYWHERE changes what some functions see, although their source is the same.
 ---@param self internal.review
 local function check_class_rule(self)
@@ -167,7 +145,7 @@ local function check_class_rule(self)
   for old_name, map in pairs(deploy.kept_members(self.before, self.built)) do
     local class = version.classes[map]
     local keeps_class = class and old.classes[old_name] ~= nil and new.state[map] ~= nil
-    if keeps_class and (new.on_expire or has_defaults(version, class.object)) then maps[map] = true end
+    if keeps_class and (new.on_expire or stored_names.has_defaults(version, class.object)) then maps[map] = true end
   end
   if not next(maps) then return end
   local text = ('from this deploy on, filters, index functions and on_expire get the rows of %s with their class. To keep their results, '
@@ -211,8 +189,8 @@ local function check_next_rule(self)
   local packed = self:ask 'runtime'
   local deployed_under = packed and select(2, wire.unpack(packed)) or 0
   if deployed_under >= MARKS_IGNORED or not uses_next(self.before) then return end
-  self:warn('next_rule', 'from this deploy on, a table of 32 or more keys that next has seen behaves like a small one: in a call that uses it, '
-    .. 'put refuses holes and other keys than 1 to n. If the service needs such values, declare `constants`')
+  table.insert(self.notes, 'from this deploy on, a table of 32 or more keys that next has seen behaves like a small one: in a call that uses '
+    .. 'it, put refuses holes and other keys than 1 to n. If the service needs such values, declare `constants`')
 end
 
 ---@param self internal.review
@@ -266,7 +244,7 @@ local function check_task_order(self)
 end
 
 local CHECKS = { check_constants, check_variables, check_class_rule, check_next_rule, check_conversions, check_open_work, check_task_order,
-  review_calls.check }
+  review_calls.check_order, review_calls.check }
 
 --- Reviews a deploy, and changes nothing.
 ---@param client table

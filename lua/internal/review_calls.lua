@@ -1,8 +1,8 @@
--- internal/review_calls.lua: the part of a deploy's review that finds the literal calls between services that the deploy breaks.
+-- internal/review_calls.lua: the part of a deploy's review that finds the calls that the deploy breaks.
 --
 -- Deployed code may be someone else's, so it must never run outside the sandbox: calls come from bytecode, and callees from shapes.
 local deploy, literal_calls = require 'internal.deploy', require 'internal.literal_calls'
-local call_arity, wire = require 'internal.call_arity', require 'tidelock.wire'
+local call_arity, wire, sorted = require 'internal.call_arity', require 'tidelock.wire', require 'internal.names'.sorted
 
 local review_calls = {}
 
@@ -32,7 +32,8 @@ end
 local function check_call(review, caller, call, shape)
   local prefix = ('a call in %s will fail: %s: ctx.call'):format(caller, call.place)
   if not shape then
-    review:warn('call', ("%s: the service '%s' is not deployed; deploy it, too"):format(prefix, call.mount))
+    -- Of services that call each other, one has to come first.
+    table.insert(review.notes, ("%s: the service '%s' is not deployed; deploy it, too"):format(prefix, call.mount))
   elseif not answers(shape, call.name) then
     review:warn('call', ("%s: there is no '%s.%s'; define it, or change the call"):format(prefix, call.mount, call.name))
   end
@@ -178,6 +179,26 @@ function review_calls.check(review)
   if not new then return end
   check_callees(review)
   if old and may_break_callers(old, new) then check_callers(review) end
+end
+
+--- Warns of an argument that has another position, because clients that pass arguments in order would fill the wrong one.
+---@param review internal.review
+function review_calls.check_order(review)
+  local old, new = review.before.shape, review.built.shape
+  if not (old and new) then return end
+  for _, kind in ipairs { 'commands', 'queries' } do
+    for _, name in ipairs(sorted(old[kind])) do
+      local was, is, positions = call_arity.of(old, name), call_arity.of(new, name), {}
+      for position, field in ipairs(is.fields) do positions[field.name] = position end
+      for position, field in ipairs(was.fields) do
+        if (positions[field.name] or position) ~= position then
+          review:warn('reordered', ("'%s' was argument %d of %s, and is now argument %d (%s), so existing callers pass it in the wrong place; "
+            .. 'keep the order, and add arguments at the end'):format(field.name, position, name, positions[field.name], is.text))
+          break
+        end
+      end
+    end
+  end
 end
 
 return review_calls

@@ -1,4 +1,4 @@
--- The findings of `check` that stop a deploy (cli.check.findings).
+-- What stops a deploy: the findings of `check` (cli.check.findings), and nothing in a harmless edit.
 local P = require 'spec.support.processes'
 
 local p
@@ -39,4 +39,8 @@ describe('a deploy', function()
   } do
     it('does not stop at ' .. name, function() assert.equal('', findings(body)) end)
   end
+end)
+
+it('harmless edits of the examples give neither a warning nor a finding, unlike similar harmful ones', function()
+  assert.equal('', p:says('run spec/cli/tester/example_edits.lua ' .. p:path 'edited.lua', 0))
 end)

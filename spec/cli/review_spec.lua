@@ -193,10 +193,9 @@ describe('the review of a deploy', function()
     assert.not_matches('the same as', p:says('deploy --fail-on-warning ' .. inserted, 0, 'rows that store PLANS[2] get PLANS[3]'))
   end)
 
-  it('warns if a map loses its class, or is converted while only some rows may store it', function()
+  it('warns if a map loses its class', function()
     start()
     assert.equal('class', warnings { classes = '' })
-    assert.equal('conversion', warnings { more = 'function M.migrate() end' })
   end)
 
   it('tells a replaced class without a name from an edited one', function()
@@ -246,15 +245,15 @@ describe('the review of a deploy', function()
     end
   end)
 
-  it('warns once when next stops converting the rows of a service that was deployed under runtime 6', function()
+  it('notes once when next stops converting the rows of a service that was deployed under runtime 6', function()
     if not recorded.open(p, '0.11.0/held6') then return pending(recorded.NO_NAMESPACE) end
     p:start(1, '.')
     p:ready()
     p:wait('the runtime has risen', function() return tonumber(p:says('limits runtime', 0):match '%d+') > 6 end)
     local _, agenda = P.sh 'cat spec/fixtures/0.7.0/agenda.lua'
     local function deploy(version) return 'deploy ' .. p:write('agenda.lua', (agenda:gsub('= VERSION,', '= ' .. version .. ','))) end
-    assert.equal('next_rule', kinds(deploy(2), 0))
-    assert.equal('', kinds(deploy(3), 0))
+    p:says(deploy(2), 0, 'note: from this deploy on, a table of 32')
+    assert.not_matches('from this deploy on', p:says(deploy(3), 0))
   end)
 
   -- Reviews a deploy with a client that only says under which runtime the old version was deployed.
@@ -263,17 +262,18 @@ describe('the review of a deploy', function()
       local deploy, wire = require 'internal.deploy', require 'tidelock.wire'
       local client = { raw = function(_, _, args) return args == wire.pack { 'app', 'runtime' } and wire.pack(tonumber(arg[1])) or nil end }
       local reviewed = require 'internal.review'.of(client, assert(deploy.build(arg[2])), assert(deploy.build(arg[3])))
-      for _, warning in ipairs(reviewed.warnings) do print(warning.kind, warning.text) end]])
+      for _, warning in ipairs(reviewed.warnings) do print(warning.kind, warning.text) end
+      for _, note in ipairs(reviewed.notes) do print('note', note) end]])
     return p:says(('run %s %d %s %s'):format(script, runtime, old, new), 0)
   end
 
-  it('warns of next only if the stored code is of edition 2 and reads that global', function()
+  it('notes next only if the stored code is of edition 2 and reads that global', function()
     local function review(edition, body)
       local text = "return { name = 'app', version = %d, %s commands = { run = function(_, t) return %s end } }"
       return review_under(6, p:write('old.lua', text:format(1, edition == 2 and 'edition = 2,' or '', body)),
         p:write('new.lua', text:format(2, '', body)))
     end
-    assert.matches('^next_rule', review(2, 'next(t)'))
+    assert.matches('^note\tfrom this deploy on', review(2, 'next(t)'))
     assert.equal('', review(1, 'next(t)'))
     assert.equal('', review(2, 't.next'))
   end)

@@ -23,7 +23,7 @@ local CASES = { -- the usual kind of warning, and how both versions, or the seco
   { 'moved', both = { bought = 'OLD' }, second = { plans = MOVE } },
   { 'dropped', second = { plans = '[$to] = OLD' } },
   { 'dropped', second = { root = 'TARIFFS' } },
-  { 'replaced', both = { from = '2' }, second = { price = 20 } },
+  { 'replaced', both = { from = '2' }, second = { price = 20, old_id = '"other"' } },
 }
 
 local function pick(list) return list[math.random(#list)] end
