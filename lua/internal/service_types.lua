@@ -75,7 +75,7 @@ function service_types.members(object, class, row)
     local text = service_types.of_member(member, row)
     if not row or text ~= member.type then
       if object == 'map' then text = 'fun(self: ' .. class .. (text:find '^fun%(%)' and '' or ', ') .. text:sub(#'fun(' + 1) end
-      if object == 'hooks' and member.name == 'migrate' then text = ('table<integer, %s>|%s'):format(text, text) end
+      if object == 'hooks' and member.name == 'migrate' then text = ('table<integer, %s>'):format(text) end
       lines[#lines + 1] = ('--- %s\n---@field %s%s %s'):format(member.help, member.name, object == 'hooks' and '?' or '', text)
     end
   end

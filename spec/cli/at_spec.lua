@@ -78,7 +78,7 @@ describe('tidelock at', function()
     call 'shop.order anna mint 3'
     P.sh('mkdir ' .. p:path 'v2')
     p:says('deploy ' .. p:write('v2/shop.lua', (SHOP:gsub('version = 1', 'version = 2'):gsub('return shop\n$',
-      "function shop.migrate(ctx, from)\n  ctx.db.orders:put('from', from)\nend\n%0"))), 0)
+      "shop.migrate = { [shop.version] = function(ctx, from)\n  ctx.db.orders:put('from', from)\nend }\n%0"))), 0)
     p:sealed()
     deployed = tonumber(at('last', 'where'):match 'after entry (%d+)')
   end)

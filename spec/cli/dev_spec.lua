@@ -10,7 +10,7 @@ function m.queries.get(ctx, key) return ctx.db.rows:get(key) end
 return m
 ]]
 local function migrate(value)
-  return ('function m.migrate(ctx)\n  for key, value in ctx.db.rows:pairs() do ctx.db.rows:put(key, %s) end\nend'):format(value)
+  return ('m.migrate = { [m.version] = function(ctx)\n  for key, value in ctx.db.rows:pairs() do ctx.db.rows:put(key, %s) end\nend }'):format(value)
 end
 local into, back = migrate '{ cents = value * 100 }', migrate 'value.cents / 100'
 

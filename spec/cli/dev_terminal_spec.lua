@@ -84,7 +84,7 @@ describe("dev's terminal", function()
     run 'call app.t_loop'
     run 'call app.t_work'
     await 'the task app.mail FAILED at entry %d+: '
-    p:write('new', SERVICE:format(2, "function m.migrate() print('migrating') error('stuck') end"))
+    p:write('new', SERVICE:format(2, "m.migrate = { [m.version] = function() print('migrating') error('stuck') end }"))
     os.rename(p:path 'new', p:path 'app.lua')
     await 'migrating'
     run 'call app.t_say last'
@@ -122,7 +122,7 @@ describe("dev's terminal", function()
   end)
 
   it('warns of skipped versions', function()
-    p:write('new', (SERVICE:format(5, "function m.migrate() error('no') end"):gsub('title owner', '%0 votes:int=0')))
+    p:write('new', (SERVICE:format(5, "m.migrate = { [m.version] = function() error('no') end }"):gsub('title owner', '%0 votes:int=0')))
     os.rename(p:path 'new', p:path 'app.lua')
     await 'warning: this deploy skips [^\n]*new defaults are cards.votes=0.*was not deployed'
   end)
@@ -137,7 +137,7 @@ describe("dev's terminal", function()
   end)
 
   it('shows the prints of a migration that runs again on a restored state', function()
-    p:write('new', SERVICE:format(2, "function m.migrate() print('moving') end"))
+    p:write('new', SERVICE:format(2, "m.migrate = { [m.version] = function() print('moving') end }"))
     os.rename(p:path 'new', p:path 'app.lua')
     await 'moving'
     for _ = 1, 20 do run 'call app.t_say later' end
@@ -176,7 +176,7 @@ describe("dev's terminal", function()
     await '%+ timer pay'
     run 'call app.t_pay'
     await 'app.pay FAILED'
-    p:write('new', SERVICE:format(4, code .. 'function m.migrate() end'))
+    p:write('new', SERVICE:format(4, code .. 'm.migrate = { [m.version] = function() end }'))
     os.rename(p:path 'new', p:path 'app.lua')
     await 'warning: failed calls of pay %(1 kept%)'
   end)

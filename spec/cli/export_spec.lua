@@ -206,7 +206,7 @@ describe('tidelock export', function()
 
   it('refuses a state in the middle of a migration', function()
     local before = p:sealed()
-    deploy(3, "steps = 'map',", "function shop.migrate(ctx) return ctx.db.steps:add('n', 1) < 3 and 'more' or nil end")
+    deploy(3, "steps = 'map',", "shop.migrate = { [shop.version] = function(ctx) return ctx.db.steps:add('n', 1) < 3 and 'more' or nil end }")
     assert.falsy(p:says('export shop.items --at ' .. before + 1, 1, 'shop is being migrated'):find '"key"')
     p:says('export shop.steps', 0, '{"key":"n","value":3}')
   end)

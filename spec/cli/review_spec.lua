@@ -171,7 +171,7 @@ describe('the review of a deploy', function()
     start('', { version = 1, more = "M.vars = { 'unset', last = 0 }" })
     assert.equal('renamed', warnings { more = "M.vars = { 'unset', serial = 0 }" })
     assert.equal('', warnings { more = 'M.vars = { last = 0, serial = 0 }' })
-    assert.not_matches('renamed', warnings { more = 'M.vars = { serial = 0 } function M.migrate() end' })
+    assert.not_matches('renamed', warnings { more = 'M.vars = { serial = 0 } M.migrate = { [M.version] = function() end }' })
     p:says('deploy --dry-run --fail-on-warning ' .. file { more = "M.vars = { 'unset' }" }, 0, 'note: this version drops the variable last')
   end)
 
@@ -204,13 +204,13 @@ describe('the review of a deploy', function()
     assert.equal('class', warnings { more = classes:format(1, 'B') })
     assert.equal('', warnings { more = classes:format(2, 'A') })
     assert.equal('', warnings { more = classes:format(2, 'A M.constants.A = A') })
-    p:says('deploy --dry-run ' .. file { more = 'function M.migrate() end' }, 0, 'Check that the migrate')
+    p:says('deploy --dry-run ' .. file { more = 'M.migrate = { [M.version] = function() end }' }, 0, 'Check that the migrate')
   end)
 
   it('leaves a dropped name to the cluster if a migrate runs', function()
     start('', { version = 1, classes = '' })
     local function deploy(body)
-      return 'deploy --fail-on-warning ' .. file { plans = 'free trial', classes = '', more = ('function M.migrate(ctx) %s end'):format(body) }
+      return 'deploy --fail-on-warning ' .. file { plans = 'free trial', classes = '', more = ('M.migrate = { [M.version] = function(ctx) %s end }'):format(body) }
     end
     p:says(deploy '', 6, 'a row uses the constant PLANS[4]')
     p:says(deploy 'ctx.db.users:put(1, {})', 0, 'note: rows store PLANS[4]')

@@ -45,7 +45,7 @@ describe('the review of a deploy', function()
         local _ = flow.tasks { %s = { 'mail', 1 }, room = { 'mail', 2 } } end
       function M.commands.trip(ctx) ctx.start('trip', 't') end
       function M.commands.go(ctx) ctx.signal('t', 'go') end
-      function M.migrate() end]]
+      M.migrate = { [M.version] = function() end }]]
     local function review(name, ...) return p:says('deploy --dry-run --json --fail-on-warning ' .. file(3, TRIP:format(name)), ...) end
     start()
     p:says('deploy ' .. file(2, TRIP:format 'car'), 0)

@@ -152,7 +152,7 @@ function cases.reach()
   expect('BAD_ARGS', 'a reach that the client claims', team:raw('tidelock.deploy', claim, {}))
 
   -- The reach changes with the code, and only with it.
-  local FAILS_LATER = "function m.migrate(ctx) if ctx.db.rows:add('step', 1) > 1 then error 'no' end return 'more' end"
+  local FAILS_LATER = "m.migrate = { [m.version] = function(ctx) if ctx.db.rows:add('step', 1) > 1 then error 'no' end return 'more' end }"
   local function reaches(wanted, what) expect(wanted, what, holder:call('shop.go', 'vault.get', 'k')) end
   assert(not put(holder, 'shop', 2, FAILS_LATER))
   reaches('DENIED', 'after a migration that was rolled back')
@@ -173,7 +173,7 @@ end
 
 function cases.lists()
   assert(put(holder, 'hidden', 1))
-  assert(not put(holder, 'hidden', 2, "function m.migrate(ctx) if ctx.db.rows:add('step', 1) > 1 then error 'no' end return 'more' end"))
+  assert(not put(holder, 'hidden', 2, "m.migrate = { [m.version] = function(ctx) if ctx.db.rows:add('step', 1) > 1 then error 'no' end return 'more' end }"))
   expect('ok', 'the command', holder:call 'hidden.crash')
   eventually('the timer fails', function() return holder:status().service.failures[1] end)
   expect('ok', 'set', holder:call('kv.set', 'k', 1))

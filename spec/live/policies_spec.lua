@@ -53,10 +53,10 @@ end)]]
 local ENDLESS_MIGRATION = [[
 ops.version = ops.version + 1
 ops.state = { steps = 'map' }
-function ops.migrate(ctx)
+ops.migrate = { [ops.version] = function(ctx)
   ctx.db.steps:add('count', 1)
   return 'more'
-end
+end }
 return ops]]
 
 describe('on real nodes', function()

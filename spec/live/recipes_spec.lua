@@ -281,7 +281,7 @@ describe('the recipe', function()
     ask('export shop.goods -o ' .. p:path 'rows.jsonl')
     ask('deploy --yes ' .. write_shop('emptied.lua', 3, [[
       shop.state.goods = { row = 'cents:int' }
-      function shop.migrate(ctx) ctx.db.goods:clear(ctx.all) end]]))
+      shop.migrate = { [shop.version] = function(ctx) ctx.db.goods:clear(ctx.all) end }]]))
     p:write('cents.lua', assert(PAGE:match '```lua\n(return function%(record%).-)```'))
     follow({ recipe('Rows were deleted')[3] .. ' --convert cents.lua' }, { accounts = 'goods' })
     ask('export shop.goods', '{"key":"tea","value":{"cents":300}}')

@@ -74,7 +74,7 @@ describe('a service with tasks and flows', function()
   end)
 
   it('runs in a shadow, which reports a done that differs and nothing else', function()
-    local file = version_2("'paid '(.*)return shop", "'PAID '%1function shop.migrate() end return shop")
+    local file = version_2("'paid '(.*)return shop", "'PAID '%1shop.migrate = { [shop.version] = function() end } return shop")
     p:background(('deploy %s --shadow 5m --eager'):format(file), 'shadow')
     p:wait('the shadow', function() return p:read('shadow.said'):find 'runs beside' end)
     expect_untouched()

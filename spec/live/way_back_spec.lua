@@ -45,7 +45,7 @@ describe('the way back', function()
     start(1)
     p:says('deploy shop=' .. p:write('v2.lua', [[return { name = 'shop', version = 2, state = { goods = { was = 'items' } },
       commands = { pad = function() end },
-      migrate = function(ctx) ctx.db.goods:put('pear', { price = 30 }) ctx.db.goods:del('plum') end }]]), 0)
+      migrate = { [2] = function(ctx) ctx.db.goods:put('pear', { price = 30 }) ctx.db.goods:del('plum') end } }]]), 0)
     assert.matches('after +{"price":30}.*renamed the map items to goods.*before +{"price":3}\n +after +{"price":3}',
       p:says('why shop.goods pear', 0))
     assert.matches('after +no row.*renamed the map items to goods', p:says('why shop.goods plum', 0))

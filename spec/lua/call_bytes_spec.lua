@@ -119,7 +119,7 @@ describe('the limit call_bytes', function()
   it('refuses a deploy whose load or migration exceeds it', function()
     local m = small 'commands = { one = function() return 1 end }'
     exceeded(deploy(m, HOG .. ' ' .. service('commands = {}', 2)))
-    exceeded(deploy(m, service(('commands = {}, migrate = function() %s end'):format(HOG), 2)))
+    exceeded(deploy(m, service(('commands = {}, migrate = { [2] = function() %s end }'):format(HOG), 2)))
     assert.is_true((call(m, 't.one')))
   end)
 

@@ -73,7 +73,7 @@ return M]]
   }
   local INDEXES = { "size = 'size'", "level = 'level'", "zip = 'place.zip'",
     'qty = function(_, row) return row.lines and row.lines[1] and row.lines[1].qty end' }
-  local MIGRATE = 'function M.migrate(ctx) for _, row in pairs(ctx.state.rows) do row.size = 0 end end'
+  local MIGRATE = 'M.migrate = { [M.version] = function(ctx) for _, row in pairs(ctx.state.rows) do row.size = 0 end end }'
   local UPGRADE = 'function M.upgrade_row(_, _, row) row.tags = {} return row end'
 
   -- Returns the sources with plain rows and with objects.
@@ -280,7 +280,7 @@ describe('a converted row', function()
       end
       %s
       return M]]
-    local SETS_FIELD = 'function M.migrate(ctx) for _, row in pairs(ctx.state.rows) do row.selected.n = 1 end end'
+    local SETS_FIELD = 'M.migrate = { [M.version] = function(ctx) for _, row in pairs(ctx.state.rows) do row.selected.n = 1 end end }'
     local ROWS = 4
 
     -- The other path sorts before the indexed one, or after it.
@@ -464,8 +464,8 @@ describe('the class of a map, in a service with constants,', function()
     raise(m)
     m:cost('t.renew', 2)
     assert.same(OLD, m:query 't.open')
-    assert.is_nil(deploy(m, service(2, [[function M.migrate(ctx)
-      assert(not ctx.db.expired:has 'step') ctx.db.expired:put('step', 1) return 'more' end]]), nil, 0))
+    assert.is_nil(deploy(m, service(2, [[M.migrate = { [M.version] = function(ctx)
+      assert(not ctx.db.expired:has 'step') ctx.db.expired:put('step', 1) return 'more' end }]]), nil, 0))
     for _ = 1, 5 do m:entry(C.ENTRY_MIGRATE, machine.pack 't') end
     assert.same(OLD, m:query 't.open')
     assert.is_nil(deploy(m, service(2)))
@@ -485,7 +485,7 @@ describe('the class of a map, in a service with constants,', function()
   end)
 
   it('is the cause that the error for an index in migrate names', function()
-    local err = deploy(with_loans(), service(2, "function M.migrate(ctx) ctx.db.loans:count('status', 'open') end"))
+    local err = deploy(with_loans(), service(2, "M.migrate = { [M.version] = function(ctx) ctx.db.loans:count('status', 'open') end }"))
     assert.matches('because each deploy of a service with constants', err.message)
   end)
 end)

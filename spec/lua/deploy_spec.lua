@@ -168,7 +168,7 @@ describe('migrate', function()
   -- Version 2 has the map `new` in place of `rows`.
   local function second(body)
     return ("local m = { name = 'm', version = 2, state = { new = 'map' }, commands = {}, queries = {} }\n"
-      .. 'function m.migrate(ctx, from) %s end\n'
+      .. 'm.migrate = { [m.version] = function(ctx, from) %s end }\n'
       .. 'function m.commands.run(ctx) return ctx.db.new:len() end\n'
       .. 'function m.queries.get(ctx, k) return ctx.db.new:get(k) end\n'
       .. 'function m.commands.old(ctx, k) return ctx.db.rows:get(k) end\nreturn m'):format(body)
@@ -406,12 +406,12 @@ describe('any history of deploys', function()
     if random(2) == 1 then maps[#maps + 1] = 'extra' .. random(3) end
     local state = {}
     for i, map in ipairs(maps) do state[i] = map .. " = 'map'" end
-    local hooks = ({ '', 'function m.migrate(ctx, from) for k, v in ctx.db.rows:pairs() do ctx.db.rows:put(k, v + from) end end',
-      'function m.migrate(ctx, from) local n = ctx.db.rows:len() ctx.db.rows:put("step", ctx.db.rows:get("step") or 0) '
-        .. 'if ctx.db.rows:add("step", 1) % 3 ~= 0 then return "more" end end',
-      'function m.migrate(ctx, from) ctx.db.rows:clear(ctx.all) ctx.db.rows:put("step", 0) error("fails") end',
-      'function m.migrate(ctx, from) if ctx.db.rows:add("step", 1) % 3 ~= 2 then ctx.db.rows:del(2) return "more" end '
-        .. 'error("late") end' })[random(5)]
+    local hooks = ({ '', 'm.migrate = { [m.version] = function(ctx, from) for k, v in ctx.db.rows:pairs() do ctx.db.rows:put(k, v + from) end end }',
+      'm.migrate = { [m.version] = function(ctx, from) local n = ctx.db.rows:len() ctx.db.rows:put("step", ctx.db.rows:get("step") or 0) '
+        .. 'if ctx.db.rows:add("step", 1) % 3 ~= 0 then return "more" end end }',
+      'm.migrate = { [m.version] = function(ctx, from) ctx.db.rows:clear(ctx.all) ctx.db.rows:put("step", 0) error("fails") end }',
+      'm.migrate = { [m.version] = function(ctx, from) if ctx.db.rows:add("step", 1) % 3 ~= 2 then ctx.db.rows:del(2) return "more" end '
+        .. 'error("late") end }' })[random(5)]
     if random(3) == 1 then hooks = hooks .. '\nfunction m.upgrade_row(map, key, row, from) return row + from end' end
     return ("local m = { name = '%s', version = %d, state = { %s }, commands = {}, timers = {} }\n"
       .. 'function m.commands.add(ctx, k, n) ctx.after(n, "ring", k) return ctx.db.rows:add(k, n * %d) end\n'

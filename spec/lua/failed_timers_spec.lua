@@ -144,8 +144,8 @@ describe('a failed timer or hook', function()
     assert.same({ 3, 'on_expire' }, { #m:query 'm.ran', by_name(m:query 'm.ran')[1][1] })
   end)
 
-  for name, migrate in pairs { deploy = '', ['short migration'] = 'function m.migrate() end',
-    ['long migration'] = "function m.migrate(ctx) if ctx.db.rows:add('steps', 1) < 2 then return 'more' end end" } do
+  for name, migrate in pairs { deploy = '', ['short migration'] = 'm.migrate = { [m.version] = function() end }',
+    ['long migration'] = "m.migrate = { [m.version] = function(ctx) if ctx.db.rows:add('steps', 1) < 2 then return 'more' end end }" } do
     it('is retried once after a ' .. name .. ' with retry_on_deploy', function()
       local m = machine.new { m = module(1) }
       m:call('m.arm', 1)
@@ -162,7 +162,7 @@ describe('a failed timer or hook', function()
     local id = m:call('m.arm', 1)
     advance(m, 10)
     local before = list(m)
-    deploy(m, module(2, ("function m.migrate(ctx) assert(ctx.cancel(%d)) return 'more' end"):format(id)))
+    deploy(m, module(2, ("m.migrate = { [m.version] = function(ctx) assert(ctx.cancel(%d)) return 'more' end }"):format(id)))
     assert.same({}, list(m).rows)
     m = restored(m)
     assert.is_true((m:entry(ENTRY_DEPLOY, machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm', abort = true })))

@@ -82,10 +82,10 @@ for _, at_once in ipairs { 4000, 3 } do
 
     it('shows migrate the rows without them, and keeps its old indexes until it ends', function()
       local m = start(10)
-      assert.is_nil(deploy(m, module(2, DEFAULT, [[function m.migrate(ctx)
+      assert.is_nil(deploy(m, module(2, DEFAULT, [[m.migrate = { [m.version] = function(ctx)
         assert(ctx.db.cards:count 'votes' == 1 and ctx.db.cards:get(2).votes == nil)
         ctx.db.cards:patch(2, { votes = 2 })
-      end]])))
+      end }]])))
       assert.same({ 2, 7, 10 }, { m:query('t.get', 2).votes, m:query('t.get', 3).votes, (m:query('t.count', 'votes')) })
     end)
 
@@ -134,11 +134,11 @@ for _, at_once in ipairs { 4000, 3 } do
 
     it('lets migrate write rows that fit only at its end, and undoes it if they do not', function()
       local last = "{ row = 'room [votes:int] created:int owner' }"
-      local blocks = [[function m.migrate(ctx)
+      local blocks = [[m.migrate = { [m.version] = function(ctx)
         for key in ctx.db.cards:pairs() do ctx.db.cards:patch(key, { created = 1 }) end
         assert(not pcall(ctx.db.cards.put, ctx.db.cards, 1, {}))
         for key in ctx.db.cards:pairs() do if key ~= %d then ctx.db.cards:patch(key, { owner = 'x' }) end end
-      end]]
+      end }]]
       local m = start(10)
       local err = deploy(m, module(3, last, blocks:format(9)))
       assert.equal('BAD_ARGS', err.code)
@@ -146,7 +146,7 @@ for _, at_once in ipairs { 4000, 3 } do
       assert.same({ room = 'a' }, m:query('t.get', 2))
       assert.is_nil(deploy(m, module(3, last, blocks:format(0))))
       assert.same({ room = 'a', created = 1, owner = 'x' }, m:query('t.get', 9))
-      assert.matches('other 1: n is missing', deploy(m, module(4, last, 'function m.migrate(ctx) ctx.db.other:put(1, {}) end')).message)
+      assert.matches('other 1: n is missing', deploy(m, module(4, last, 'm.migrate = { [m.version] = function(ctx) ctx.db.other:put(1, {}) end }')).message)
     end)
 
     it('is refused if its defaults exceed the quota', function()
@@ -207,7 +207,7 @@ describe('a new schema on a large map', function()
 
   it('keeps replicas equal if one restarts during a migration that is then undone', function()
     local m = start(10)
-    assert(send(m, module(2, DEFAULT, 'function m.migrate() end')))
+    assert(send(m, module(2, DEFAULT, 'm.migrate = { [m.version] = function() end }')))
     local other = restarted(m)
     for _, one in ipairs { m, other } do
       assert(one:entry(DEPLOY, machine.pack { kind = 'machine', mount = 't', expect = one:code_hash 't', abort = true }))

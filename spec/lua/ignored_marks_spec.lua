@@ -146,7 +146,7 @@ describe('a service of edition 2 that was deployed before runtime 7', function()
 
     for _, fields in ipairs { 'edition = 2', 'edition = 2, constants = { K = { a = 1 } }' } do
       it(('is unchanged by an undone migration of runtime %d to %s'):format(runtime, fields), function()
-        local migrate = ', migrate = function(ctx) assert(not ctx.state.v) ctx.state.v = 1 return "more" end'
+        local migrate = ', migrate = { [2] = function(ctx) assert(not ctx.state.v) ctx.state.v = 1 return "more" end }'
         local m = service(runtime, 2, BODIES['a repeated table'])
         local old_hash = m:code_hash 'x'
         deploy(m, (SERVICE:format(2, ''):gsub('edition = 2', fields .. migrate)))

@@ -7,7 +7,7 @@ local MAPS = { "'map'", "'map'", "{ row = 'a:number [b] [c:bool]' }", "{ row = '
   "{ row = 'a:number ...', index = { a = 'a' } }", "{ row = ':int' }" }
 local MORE = { '', '', '', 'edition = 2,', 'constants = { K = { 1 } },', 'tasks = { send = {} },' }
 local NEXT = { '', 'upgrade_row = function(_, _, row) return row end,',
-  "migrate = function(ctx) ctx.db.rows:put('m', { a = 1, b = 'x' }) return 'more' end," }
+  "migrate = { [2] = function(ctx) ctx.db.rows:put('m', { a = 1, b = 'x' }) return 'more' end }," }
 local LIMITS = { quota = { 200, 3000 }, row_bytes = { 64, 90 }, key_bytes = { 16, 40 }, args_bytes = { 1024, 1600 } }
 -- Packed, because most are not what a packer writes: long forms, -0, NaN, infinity, 2^53 and beyond, bin for text and str for bytes.
 local ODD = { '\204\1', '\208\1', '\202\63\128\0\0', '\203\128\0\0\0\0\0\0\0', '\203\127\248\0\0\0\0\0\0', '\202\127\128\0\0',

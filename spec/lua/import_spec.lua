@@ -89,7 +89,7 @@ describe('an entry IMPORT', function()
   it('is refused during a migration, and for the maps of tasks', function()
     deploy(module(2, nil, 'tasks = { send = {} },'))
     for _, target in ipairs { 't._tasks', 't.', 't', '', 'u.rows' } do assert.equal('NOT_FOUND', import(target, '', '', {}).code) end
-    deploy(module(3, nil, "tasks = { send = {} }, migrate = function(ctx) ctx.db.rows:add('k', 1) return 'more' end,"))
+    deploy(module(3, nil, "tasks = { send = {} }, migrate = { [3] = function(ctx) ctx.db.rows:add('k', 1) return 'more' end },"))
     assert.equal('BUSY', import('t.rows', '', 'a', { { 'k', 1 } }).code)
   end)
 end)

@@ -381,11 +381,11 @@ describe('an index', function()
   end)
 
   it('stays right through versions that add, change and drop indexes, change rows, or see them otherwise', function()
-    local migrate = [[ migrate = function(ctx)
+    local migrate = [[ migrate = { [2] = function(ctx)
         for key, row in ctx.db.items:pairs() do
           if row.tags and row.tags[1] then table.remove(row.tags) ctx.db.items:put(key, row) return 'more' end
         end
-      end, ]]
+      end }, ]]
     snapshot.with_disk(function(disk)
       for seed in seeds.each(seeds.range(20)) do
         local random, names, upgrades = core.random(seed), { tags = true }, false

@@ -172,7 +172,7 @@ describe('a version whose indexes take many entries', function()
 
   it('builds them after its migrate, and both are undone together', function()
     local migrate = [[
-function m.migrate(ctx)
+m.migrate = { [m.version] = function(ctx)
   for key, row in ctx.db.items:pairs() do
     if not row.w then
       row.w = row.v
@@ -181,7 +181,7 @@ function m.migrate(ctx)
     end
   end
   ctx.emit('moved')
-end]]
+end }]]
     local text = module(2, "{ row = '[g:any] [w:any] ...', index = { g = 'g' }, unique = { 'w' } }", migrate .. ' function m.timers.late() end')
     m:call('m.put', { 20, { v = 3, g = 0 } })
     local before = m:status().quota_bytes
@@ -202,10 +202,10 @@ end)
 
 describe('a migrate that writes so much that its entry has no room to build the index', function()
   local MIGRATE = [[
-function m.migrate(ctx)
+m.migrate = { [m.version] = function(ctx)
   if ctx.db.items:add('runs', 1, 'v') > 1 then return end
   for i = 1, 30 do ctx.db.items:put(i, { v = ('x'):rep(10000) }) end
-end
+end }
 function m.queries.runs(ctx) return ctx.db.items:get('runs').v end]]
 
   local function count_runs(runtime)

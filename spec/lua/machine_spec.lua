@@ -362,7 +362,7 @@ describe('loading a module', function()
 
   it('under runtime 2 may keep a map of another service, and is told when the module that it was of is gone', function()
     local other = [[ return { name = 'o', version = %d, state = { items = { index = { n = function(_, row) return row end } } },
-      migrate = function(ctx) if ctx.db.items:take(1) then return 'more' end end,
+      migrate = { [2] = function(ctx) if ctx.db.items:take(1) then return 'more' end end },
       commands = { items = function(ctx) return ctx.db.items end } } ]]
     local m = machine.new { runtime = 2, o = other:format(1), m = [[
       local HOLD = { items = false }

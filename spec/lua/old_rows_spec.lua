@@ -69,7 +69,7 @@ describe('a deploy', function()
   end)
 
   it('builds a new index of a renamed map in steps, also for the same version', function()
-    local migrate = 'function m.migrate() error "it ran" end'
+    local migrate = 'm.migrate = { [m.version] = function() error "it ran" end }'
     assert.is_true(assert(change({ any_version = true },
       module(1, "new = { was = 'old', row = '[v:any] ...', unique = { 'v' } }", migrate))).migrating)
     finish()
@@ -82,7 +82,7 @@ describe('a deploy', function()
     assert(change({}, module(2, "new = { was = 'old', row = '[g:any] [v:any] ...', index = { g = 'g' }, unique = { 'v' } }")))
     finish()
     assert.is_nil(change({}, module(2, "new = { was = 'old', row = '[g:any] ...', index = { g = 'g' } }",
-      'function m.migrate() error "no" end')))
+      'm.migrate = { [m.version] = function() error "no" end }')))
     assert.same({ old = ROWS + 1, spare = 0 }, rows())
     assert.same({ 99 }, m:query('m.by', 'old', 'g', 9))
   end)

@@ -102,20 +102,20 @@ describe('code that was stored under runtime 9', function()
   it('stays loose if the next deploy is refused', function()
     local m = switch(stored(LOOSE))
     assert.is_false((deploy(m, 2, LOOSE)))
-    assert.is_false((deploy(m, 2, "migrate = function() error 'no' end")))
+    assert.is_false((deploy(m, 2, "migrate = { [2] = function() error 'no' end }")))
     assert_rules('loose', m)
   end)
 
   it('is loose again after a failed migration, also with a restart during it', function()
     local m = switch(stored(LOOSE))
-    assert(deploy(m, 2, "migrate = function(ctx) ctx.db.rows:insert(10, { n = 10 }) return 'more' end"))
+    assert(deploy(m, 2, "migrate = { [2] = function(ctx) ctx.db.rows:insert(10, { n = 10 }) return 'more' end }"))
     assert.is_true(m:status().migrating)
     for _, one in ipairs { restarted(m), m } do assert_rules('loose', finish_deploy(one)) end
   end)
 
   it('is loose again after an aborted migration', function()
     local m = switch(stored(LOOSE))
-    assert(deploy(m, 2, "migrate = function(ctx) ctx.db.rows:put(ctx.id() + 9, { n = 0 }) return 'more' end"))
+    assert(deploy(m, 2, "migrate = { [2] = function(ctx) ctx.db.rows:put(ctx.id() + 9, { n = 0 }) return 'more' end }"))
     for _, one in ipairs { restarted(m), m } do
       assert(one:entry(C.ENTRY_DEPLOY, machine.pack { kind = 'machine', mount = 'm', expect = one:code_hash 'm', abort = true }))
       assert_rules('loose', finish_deploy(one))

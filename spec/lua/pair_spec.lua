@@ -84,7 +84,7 @@ describe('the timers that migrate arms', function()
   it('take no id from a real timer, and keep their own', function()
     local both = lamp [[
       s.state.own = 'map'
-      function s.migrate(ctx) ctx.db.own:put('timer', ctx.after(1000, 'ring', 'nobody')) end
+      s.migrate = { [s.version] = function(ctx) ctx.db.own:put('timer', ctx.after(1000, 'ring', 'nobody')) end }
       local stop = s.commands.stop
       function s.commands.stop(ctx, key) assert(ctx.cancel(ctx.db.own:get 'timer')) return stop(ctx, key) end]]
     for i = 1, 5 do both:call('arm', 'key ' .. i, 100 * i) end
@@ -96,7 +96,7 @@ describe('the timers that migrate arms', function()
   it('go on arming themselves, also in an entry with real timers', function()
     local both = lamp [[
       s.state.own = 'map'
-      function s.migrate(ctx) ctx.after(100, 'tick') end
+      s.migrate = { [s.version] = function(ctx) ctx.after(100, 'tick') end }
       function s.timers.tick(ctx) ctx.db.own:add('ticks', 1) ctx.after(100, 'tick') end
       s.queries = { ticks = function(ctx) return ctx.db.own:get 'ticks' end }]]
     for i = 1, 3 do both:call('arm', 'key ' .. i, 150 * i) end
@@ -106,7 +106,7 @@ describe('the timers that migrate arms', function()
   end)
 
   it('differ by what they do to shared rows', function()
-    local both = lamp "function s.migrate(ctx) ctx.after(100, 'ring', 'old') end"
+    local both = lamp "s.migrate = { [s.version] = function(ctx) ctx.after(100, 'ring', 'old') end }"
     both:pass(1000)
     assert.same({ 's.ring: row' }, both.found)
   end)
@@ -200,7 +200,7 @@ end
   end)
 
   it('gives a timer that is due at once the real id, though only the new version has rows with a ttl', function()
-    local both = lamp "s.state.own = 'map' function s.migrate(ctx) ctx.db.own:put('a', 1, { ttl = 1000 }) end"
+    local both = lamp "s.state.own = 'map' s.migrate = { [s.version] = function(ctx) ctx.db.own:put('a', 1, { ttl = 1000 }) end }"
     both:call('arm', 'now', 0)
     both:pass(2000)
     assert.same({}, both.found)
@@ -208,7 +208,7 @@ end
 
   for name, timers in pairs { chain = 'timers that timers arm for now', twice = 'a timer behind one that was taken back' } do
     it('gives the real ids to ' .. timers, function()
-      local both = lamp "s.state.own = 'map' function s.migrate(ctx) for i = 1, 9 do ctx.db.own:put(i, 1, { ttl = 1000 }) end end"
+      local both = lamp "s.state.own = 'map' s.migrate = { [s.version] = function(ctx) for i = 1, 9 do ctx.db.own:put(i, 1, { ttl = 1000 }) end end }"
       both:call(name)
       both:pass(100)
       assert.same({}, both.found)

@@ -109,7 +109,7 @@ describe('a pending timer', function()
   it('cannot be changed while its service migrates', function()
     local m = machine.new { m = module() }
     local id = m:call('m.arm', HOUR)
-    assert(deploy(m, "function m.migrate(ctx) record(ctx) return 'more' end"))
+    assert(deploy(m, "m.migrate = { [m.version] = function(ctx) record(ctx) return 'more' end }"))
     assert.equal('BUSY', change(m, 'cancel', id))
   end)
 

@@ -21,7 +21,7 @@ local SERVICE = [[
   return { name = 'ops', version = %d, state = { rows = 'map' },
     commands = { set = function(ctx, wish) ctx.db.rows:put('wish', wish) end },
     queries = { wishes = { internal = true, run = wishes }, open = wishes },
-    migrate = function(ctx) return ctx.db.rows:add('steps', 1) %% 3 ~= 0 and 'more' or nil end }
+    migrate = { [2] = function(ctx) return ctx.db.rows:add('steps', 1) %% 3 ~= 0 and 'more' or nil end } }
 ]]
 
 local SHOW = "return { wait = 1000, why = json.encode(view.input):sub(1, 50) .. ' ' .. (view.input_error or 'ok') }"

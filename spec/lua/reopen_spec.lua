@@ -73,11 +73,11 @@ describe('the history of a flow that has ended with an error', function()
 
   it('stays if a migration replaces the flow, and then fails', function()
     local m = started(GATED)
-    local migrate = [[function m.migrate(ctx)
+    local migrate = [[m.migrate = { [m.version] = function(ctx)
       if ctx.flow('a').state == 'open' then error 'second step' end
       ctx.start('f', 'a', nil, { replace = true })
       return 'more'
-    end]]
+    end }]]
     assert.equal('SCRIPT_ERROR', deploy(m, module(GATED, 2, migrate)).code)
     assert.is_true(show(m).kept)
   end)

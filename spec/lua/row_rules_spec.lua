@@ -150,7 +150,7 @@ describe('patch', function()
   it('removes a field of an earlier schema in migrate', function()
     local m = new(rows)
     run(m)
-    assert.is_nil(deploy(m, module(2, {}, "migrate = function(ctx) ctx.db.items:patch(1, {}, { remove = 'legacy' }) end")))
+    assert.is_nil(deploy(m, module(2, {}, "migrate = { [2] = function(ctx) ctx.db.items:patch(1, {}, { remove = 'legacy' }) end }")))
   end)
 end)
 
@@ -209,7 +209,7 @@ describe('bounds', function()
   end)
 
   it('may have the type of an earlier schema in migrate', function()
-    assert.is_nil(deploy(new(), module(2, {}, "migrate = function(ctx) ctx.db.items:count('price', { from = '', to = ctx.all }) end")))
+    assert.is_nil(deploy(new(), module(2, {}, "migrate = { [2] = function(ctx) ctx.db.items:count('price', { from = '', to = ctx.all }) end }")))
   end)
 end)
 
@@ -241,7 +241,7 @@ describe('a typed field', function()
   end)
 
   it('refuses an infinity from migrate and upgrade_row', function()
-    local migrate = 'migrate = function(ctx) ctx.state.items[1] = { ratio = 1 / 0 } end'
+    local migrate = 'migrate = { [2] = function(ctx) ctx.state.items[1] = { ratio = 1 / 0 } end }'
     assert.matches(refusal, deploy(new(), module(2, {}, migrate)), 1, true)
     local m = new 'state.counts[1] = 1'
     run(m)

@@ -374,7 +374,7 @@ describe('a schema', function()
   it('holds for what migrate puts, and the deploy is refused', function()
     local m = machine.new { m = (module 'x'):gsub("{ row = 'x' }", "'map'") }
     m:call('m.put', 'ann', { name = 'Ann' })
-    local migrate = [[function m.migrate(ctx) for key, row in ctx.db.users:pairs() do row.age = %s ctx.db.users:put(key, row) end end]]
+    local migrate = [[m.migrate = { [m.version] = function(ctx) for key, row in ctx.db.users:pairs() do row.age = %s ctx.db.users:put(key, row) end end }]]
     local ok, why = deploy(m, module('name age:int', 2, migrate:format "'old'"))
     assert.is_false(ok)
     assert.truthy(why:find('such as users "ann": age must be a whole number, got a text', 1, true), why)
@@ -393,10 +393,10 @@ describe('a schema', function()
     assert.equal("row has no field 'at.fre'; did you mean free?", why 'at.fre')
     assert.equal("row has no field 'lines.size': what it would be in is a list", why 'lines.size')
     assert.is_true((deploy(m, module('euros:int', 2, sum .. [[
-      function m.migrate(ctx)
+      m.migrate = { [m.version] = function(ctx)
         local all = ctx.db.users:sum { keys = ctx.all, field = 'cents' }
         ctx.db.users:put(1, { euros = all })
-      end]]))))
+      end }]]))))
     assert.equal(5, m:query('m.sum', 'euros'))
   end)
 

@@ -120,10 +120,10 @@ describe('a schedule', function()
     for _, way in ipairs { 'fails', 'ends' } do
       local began, ticks = m.now, m:query('m.get', 'tick')
       deploy(m, module(way == 'ends' and 2 or 3, '{ tick = { every = "5s" } }', ([[
-        function m.migrate(ctx)
+        m.migrate = { [m.version] = function(ctx)
           if ctx.db.rows:add('step', 1) %% 2 == 1 then return 'more' end
           if %s then error('no') end
-        end]]):format(tostring(way == 'fails'))))
+        end }]]):format(tostring(way == 'fails'))))
       m.now = m.now + 2500
       m:due()
       m:entry(9, machine.pack 'm')

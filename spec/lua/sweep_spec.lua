@@ -17,7 +17,7 @@ return m]]):format(version, here, here, here, more or '')
 end
 
 local move = [[
-function m.migrate(ctx)
+m.migrate = { [m.version] = function(ctx)
   local moved = 0
   for k, v, expires in ctx.db.a:pairs(ctx.all, { limit = 4 }) do
     ctx.db.b:put(k, v, expires and { expires = expires })
@@ -26,7 +26,7 @@ function m.migrate(ctx)
   end
   if FAILS and moved < 4 then error('at last') end
   return moved == 4 and 'more' or nil
-end]]
+end }]]
 
 local function change(m, facts, bundle)
   facts.kind, facts.mount = 'machine', 'm'

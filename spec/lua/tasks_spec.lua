@@ -289,7 +289,7 @@ describe('tasks', function()
       it('get one more lease after a migration that ' .. outcome .. ', during which workers got BUSY', function()
         order('quick')
         take('quick', 1, 'a')
-        deploy(version_2("function shop.migrate(ctx) if ctx.db.rows:add('steps', 1) < 2 then return 'more' end " .. ending .. ' end'))
+        deploy(version_2("shop.migrate = { [shop.version] = function(ctx) if ctx.db.rows:add('steps', 1) < 2 then return 'more' end " .. ending .. ' end }'))
         assert.matches('^BUSY', refusal(m:call('shop.quick.renew', { 'a' })))
         m.now = m.now + 60000
         while m:status().migrating do m:entry(9, machine.pack 'shop') end
@@ -589,7 +589,7 @@ describe('tasks', function()
       order('mail')
       report('mail', take('mail')[1])
       deploy [[return { name = 'shop', version = 2, state = { rows = 'map' }, queries = { seen = function(ctx) return ctx.db.rows:get(1) end },
-        migrate = function(ctx) ctx.db.rows:put(1, (pcall(function() return ctx.db._leases end))) end }]]
+        migrate = { [2] = function(ctx) ctx.db.rows:put(1, (pcall(function() return ctx.db._leases end))) end } }]]
       advance(10000)
       assert.same({ false, 0 }, { m:query('shop.seen'), tonumber(m:status().timers_failed) })
     end)

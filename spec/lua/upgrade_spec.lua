@@ -139,8 +139,8 @@ return { name = 'm', version = 3, state = { rows = 'map', other = 'map' },
   end)
 
   it('serves migrate, which sees rows as the new version does', function()
-    assert(deploy(m, module(3, true, "function m.migrate(ctx, from) for k, row in ctx.db.rows:pairs() do row.migrated = from "
-      .. 'ctx.db.rows:put(k, row) end end')))
+    assert(deploy(m, module(3, true, "m.migrate = { [m.version] = function(ctx, from) for k, row in ctx.db.rows:pairs() do row.migrated = from "
+      .. 'ctx.db.rows:put(k, row) end end }')))
     local row = m:query('t.get', 'a')
     assert.same({ 3, 2, 1 }, { row.v, row.migrated, row.from })
   end)

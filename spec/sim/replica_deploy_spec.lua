@@ -7,7 +7,7 @@ local W = require 'spec.support.replicas'
 local function second(step, more)
   return ([[
 return { name = 'counter', version = 2, state = { sum = 'map' },
-  migrate = function(ctx)
+  migrate = { [2] = function(ctx)
     local n = 0
     for name, value in ctx.db.count:pairs(ctx.all, { limit = %d }) do
       ctx.db.sum:put(name, value * 10)
@@ -16,7 +16,7 @@ return { name = 'counter', version = 2, state = { sum = 'map' },
     end
     %s
     return n == %d and 'more' or nil
-  end,
+  end },
   commands = { add = { args = 'name n:int=1', run = function(ctx, name, n) return ctx.db.sum:add(name, n) end } },
   queries = { value = { args = 'name', run = function(ctx, name) return ctx.db.sum:get(name) or 0 end } } }]]):format(step, more or '', step)
 end

@@ -288,11 +288,11 @@ return { name = 'shop', version = 1, commands = { put = function() end }, querie
     end
 
     local runs, entries = deploy(2, (service:gsub('version = 1,', [[version = 1,
-      migrate = function(ctx)
+      migrate = { [2] = function(ctx)
         local at = ctx.db.items:len()
         ctx.db.items:put(at, { tag = 'step', n = at })
         return at < 30 and 'more' or nil
-      end,]])))
+      end },]])))
     assert.is_true(entries > 30)
     assert.equal(2, runs) -- the mount is busy from one entry on, and no more from another
 

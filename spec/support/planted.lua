@@ -168,10 +168,10 @@ planted.right = {
       pcall(ctx.call, 'audit.note', key)
     end]] },
   { 'a migrate that reads maps of the version before', [[
-    function m.migrate(ctx) for key, row in ctx.db.old:pairs() do ctx.db.rows:put(key, row) end end]] },
+    m.migrate = { [m.version] = function(ctx) for key, row in ctx.db.old:pairs() do ctx.db.rows:put(key, row) end end }]] },
   { 'a migrate that all versions share', [[
     m.version = 1
-    function m.migrate(ctx) for key, n in ctx.db.even:pairs() do ctx.db.rows:put(key, n) end end]] },
+    m.migrate = { [m.version] = function(ctx) for key, n in ctx.db.even:pairs() do ctx.db.rows:put(key, n) end end }]] },
   { 'functions that call each other, and closures that count', [[
     local odd
     local function even(n) if n == 0 then return true end return odd(n - 1) end

@@ -49,7 +49,13 @@ local function deploy(writer, mount, sources)
   return write(writer, C.ENTRY_DEPLOY, pack(order) .. (sources and pack { 1, 'machine', mount, 'module', sources } or ''))
 end
 
-local function deploy_next(writer, mount, ending) return deploy(writer, mount, services.make(writer.index, writer.style, ending)) end
+-- Services have the function form of migrate, which only older runtimes accept.
+local AS_TABLE = '\nm.migrate = m.migrate and m.version > 1 and { [m.version] = m.migrate } or nil'
+
+local function deploy_next(writer, mount, ending)
+  if writer.runtime >= 10 then ending = (ending or '') .. AS_TABLE end
+  return deploy(writer, mount, services.make(writer.index, writer.style, ending))
+end
 
 -- A few services exceed a limit while they load, or in init.
 local function deploy_until_accepted(writer, mount, ending)

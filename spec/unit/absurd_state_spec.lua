@@ -65,11 +65,11 @@ local function rich(more)
     m:entry(9, pack '')
     assert.is_true(m:status().waiting)
   elseif more == 'migrates' then
-    assert(deploy(m, 'a', service(2, [[function m.migrate(ctx)
+    assert(deploy(m, 'a', service(2, [[m.migrate = { [m.version] = function(ctx)
       local n = ctx.db.old:add('step', 1)
       ctx.db.rows:put('moved' .. n, n)
       return n < 4 and 'more' or nil
-    end]])))
+    end }]])))
     m:entry(9, pack 'a')
   else
     m:ask('operator', { op = 'transfer', id = 3 })

@@ -172,7 +172,7 @@ local function try(seed)
     local released = start(6, before, ids)
     expect(not released.deploy(built, before.hash), 'runtime 6 accepts what runtime 7 refuses')
     released.machine:close()
-    p.migrate = 'function M.migrate() end' -- lets it pass, to show what would have happened
+    p.migrate = 'M.migrate = { [M.version] = function() end }' -- lets it pass, to show what would have happened
     if not node.deploy(build(p, 2), before.hash) then harms = true end
   end
   for i, name in ipairs(node.names) do

@@ -76,7 +76,7 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     p:says('repl --timeout 60000 --stop-on-error < ' .. p:write('lines', table.concat(lines, '\n')), 0)
     p:write('broken.lua', "return { name = 'shop', version = 2, state = { items = { row = '[shelf:any] ...', "
       .. "index = { shelf = 'shelf' } }, odd = 'map' },\n"
-      .. "  migrate = function(ctx) return ctx.db.items:get(0).stock end, queries = { one = function() return 1 end } }")
+      .. "  migrate = { [2] = function(ctx) return ctx.db.items:get(0).stock end }, queries = { one = function() return 1 end } }")
     local code, said = P.sh(('node spec/live/page/data.mjs %d %d %s %s %s 2>&1'):format(p.ports[1], p.pids[1].pid, P.BIN, p:path 'broken.lua',
       os.getenv('SHOTS') or ''))
     if code == 0 then p.pids[1] = nil end -- it was killed

@@ -86,7 +86,7 @@ local rewritten = {
   { "log = 'map',", "log = 'map', seen = 'map',", '  local id = ctx.id()', '  ctx.db.seen:put(who, 1, { ttl = 40 })\n  local id = ctx.id()',
     '(ctx, _, item, who)', "(ctx, map, item, who)\n  if map == 'seen' then return end" },
   { '\nreturn shop', "\nshop.schedule = { idle = { every = '100ms' } }\nfunction shop.timers.idle() end\nreturn shop" },
-  { '\nreturn shop', '\nfunction shop.migrate(_, from) assert(from == 1) end\nreturn shop' },
+  { '\nreturn shop', '\nshop.migrate = { [shop.version] = function(_, from) assert(from == 1) end }\nreturn shop' },
   { '\nreturn shop', '\nfunction shop.upgrade_row(_, _, value) return value end\nreturn shop' },
 }
 

@@ -21,7 +21,7 @@ return function(how)
     name = 'tenant', version = how.version,
     state = { [here] = indexes[how.version % 4], paid = { index = { parity = function(_, times) return times % 2 == how.version % 2 end } } },
     init = function(ctx) ctx.emit('began', how.label) end,
-    migrate = function(ctx)
+    migrate = how.version > 1 and { [how.version] = function(ctx)
       local from, to, moved = ctx.db[before], ctx.db[here], 0
       new_id(ctx)
       for key, value, expires in from:pairs(ctx.all, { limit = step }) do
@@ -33,7 +33,7 @@ return function(how)
       if moved == step then return 'more' end
       if how.fails then error('as asked, at last') end
       ctx.emit('began', how.label)
-    end,
+    end } or nil,
     timers = {
       ring = function(ctx, key) ctx.emit('rang', key) end,
       beat = { every = '500ms', run = function(ctx) ctx.emit('beat', 'at', ctx.now) end },

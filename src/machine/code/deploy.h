@@ -6,7 +6,7 @@
  * takes its place at this one index: entries before ran the old code, entries behind run the new one, on every node and
  * in every replay.
  *
- * In place of init, a module that follows another runs `migrate(ctx, from_version)` under a budget of its own (the
+ * In place of init, a module that follows another runs the functions of `migrate` under a budget of its own (the
  * limit migrate_budget, or the entry's). Maps that it no longer names are in migrate's ctx.db, and are gone when it has
  * ended. If it fails, everything is as it was and the error is the answer. If it returns "more", it continues in
  * entries MIGRATE, each a step with a budget of its own (machine/code/migrate.c). Until the end the mount answers BUSY,
