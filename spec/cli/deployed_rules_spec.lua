@@ -9,7 +9,7 @@ local function check_rule(ctx)
   assert(copy[1] == copy[2], 'the wrong rule')
 end
 m.init = check_rule
-m.migrate = check_rule
+m.migrate = m.version > 1 and { [m.version] = check_rule } or nil
 m.commands.run = { args = '', run = check_rule }
 return m]]
 

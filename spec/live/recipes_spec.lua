@@ -287,16 +287,14 @@ describe('the recipe', function()
     ask('export shop.goods', '{"key":"tea","value":{"cents":300}}')
   end)
 
-  it("for a bad deploy keeps the old code's table of migrations, but not its function migrate", function()
-    local as_table, as_function = TO_CENTS .. 'shop.migrate = { [2] = to_cents }', TO_CENTS .. 'shop.migrate = to_cents'
+  it("for a bad deploy keeps the old code's table of migrations", function()
+    local as_table = TO_CENTS .. 'shop.migrate = { [2] = to_cents }'
     ask('deploy --yes ' .. write_shop('old.lua', 2, as_table))
     ledger.accounts[30] = 3000
     ask('deploy --yes ' .. write_shop('bad.lua', 3, (RENUMBERING:gsub('%[2%]', '[3]'):gsub('%- 1', '+ 1000'))))
     write_shop('fixed.lua', 4, as_table)
     follow_from_entry 'A deploy damaged rows'
     check_production()
-    ask('deploy --yes ' .. write_shop('again.lua', 5, as_function))
-    ask('export shop.accounts', '"key":30,"value":{"cents":300000}')
   end)
 
   it('for a bad deploy undoes an upgrade_row', function()

@@ -73,7 +73,7 @@ return M]]
   }
   local INDEXES = { "size = 'size'", "level = 'level'", "zip = 'place.zip'",
     'qty = function(_, row) return row.lines and row.lines[1] and row.lines[1].qty end' }
-  local MIGRATE = 'M.migrate = { [M.version] = function(ctx) for _, row in pairs(ctx.state.rows) do row.size = 0 end end }'
+  local MIGRATE = 'M.migrate = M.version > 1 and { [M.version] = function(ctx) for _, row in pairs(ctx.state.rows) do row.size = 0 end end } or nil'
   local UPGRADE = 'function M.upgrade_row(_, _, row) row.tags = {} return row end'
 
   -- Returns the sources with plain rows and with objects.
@@ -125,7 +125,7 @@ return M]]
         end
         sources = { make_version(version, version >= upgrades_from) }
         local strict, where = random(3) == 1, ('seed %d, version %d'):format(seed, version)
-        local errors = { deploy(plain, sources[1], { strict = strict }), deploy(objects, sources[2], { strict = strict }) }
+        local errors = { deploy(plain, sources[1], { accept_misfits = not strict }), deploy(objects, sources[2], { accept_misfits = not strict }) }
         assert.same(errors[1], errors[2], where)
         both(where, 'query', 'tidelock.code', 't', 'misfits')
         accepted, refused = accepted + (errors[1] and 0 or 1), refused + (errors[1] and 1 or 0)
@@ -243,7 +243,7 @@ describe('a converted row', function()
 
       it(('gets a default inside %s, with a restart after each step'):format(name), function()
         local m = machine_with_rows(6)
-        assert.is_nil(deploy(m, WITHOUT_CONSTANTS:format(2, NEW_SCHEMA, row), { strict = true }, 0))
+        assert.is_nil(deploy(m, WITHOUT_CONSTANTS:format(2, NEW_SCHEMA, row), {}, 0))
         for _ = 1, 20 do
           m = machine.of(assert(m.own:through()), m.index, m.now)
           m:entry(C.ENTRY_MIGRATE, machine.pack '')
@@ -380,13 +380,13 @@ describe('a converted row', function()
     local m = machine.new { t = service(1, ROW) }
     m:cost 't.put'
     local spent = m:status().spent
-    assert.is_nil(deploy(m, service(2, ROW), { strict = true }))
+    assert.is_nil(deploy(m, service(2, ROW), {}))
     assert.equal(spent, m:status().spent)
-    local err = deploy(m, service(3, ROW, 'KINDS.book.rate = 2.5'), { strict = true })
+    local err = deploy(m, service(3, ROW, 'KINDS.book.rate = 2.5'), {})
     assert.matches('kind.rate must be a whole number', err.message)
     C.machine_sweep_rows = 1 -- the version waits
     m:cost('t.put', 2)
-    err = deploy(m, service(3, ROW, 'KINDS.book.rate = 2.5'), { strict = true })
+    err = deploy(m, service(3, ROW, 'KINDS.book.rate = 2.5'), {})
     assert.matches('kind.rate must be a whole number', err.message)
   end)
 end)

@@ -294,7 +294,9 @@ describe('migrate', function()
 
   -- Sends seq 2 with done_below 2 during a migration, and then finishes the migration.
   local function drop_first_answer_while_busy(session)
-    assert(deploy(m, 't', second('if not ctx.db.new:has(1) then ctx.db.new:put(1, 1) return "more" end')))
+    local text = second 'if not ctx.db.new:has(1) then ctx.db.new:put(1, 1) return "more" end'
+    if m:info().limits.runtime < 5 then text = text:gsub('return m$', 'm.migrate = m.migrate[2] %0') end
+    assert(deploy(m, 't', assert(machine.bundle('t', text, 4))))
     assert.equal('BUSY', select(2, m:ticket(session, 2, 2, 't.run')).code)
     assert.is_false(migrate(m, 't'))
   end
@@ -412,6 +414,7 @@ describe('any history of deploys', function()
       'm.migrate = { [m.version] = function(ctx, from) ctx.db.rows:clear(ctx.all) ctx.db.rows:put("step", 0) error("fails") end }',
       'm.migrate = { [m.version] = function(ctx, from) if ctx.db.rows:add("step", 1) % 3 ~= 2 then ctx.db.rows:del(2) return "more" end '
         .. 'error("late") end }' })[random(5)]
+    if version == 1 then hooks = '' end
     if random(3) == 1 then hooks = hooks .. '\nfunction m.upgrade_row(map, key, row, from) return row + from end' end
     return ("local m = { name = '%s', version = %d, state = { %s }, commands = {}, timers = {} }\n"
       .. 'function m.commands.add(ctx, k, n) ctx.after(n, "ring", k) return ctx.db.rows:add(k, n * %d) end\n'

@@ -423,7 +423,7 @@ describe('a deploy under open flows', function()
   end)
 
   local MIGRATE = "m.migrate = { [m.version] = function(ctx) if ctx.db.rows:add('migrated', 1) < 3 then return 'more' end end }"
-  for _, case in ipairs { { 'without migrate', 2, '' }, { 'after migrate', 2, MIGRATE, 3 }, { 'in a reload', 1, MIGRATE } } do
+  for _, case in ipairs { { 'without migrate', 2, '' }, { 'after migrate', 2, MIGRATE, 3 }, { 'in a reload', 1, '' } } do
     it('checks many flows in portions ' .. case[1] .. ', across snapshots', function()
       C.machine_sweep_rows = 5
       local m = machine.new { m = module(OLD) }

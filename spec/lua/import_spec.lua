@@ -16,7 +16,8 @@ describe('an entry IMPORT', function()
     return (select(2, m:entry(17, machine.pack { target, target == 't.add', before, after, rows })))
   end
   local function deploy(text, expect)
-    local ok, err = m:entry(8, machine.pack { kind = 'machine', mount = 't', expect = expect or m:code_hash 't' } .. machine.bundle('t', text))
+    local ok, err = m:entry(8, machine.pack { kind = 'machine', mount = 't', expect = expect or m:code_hash 't', drop = { 'rows' } }
+      .. machine.bundle('t', text))
     assert(ok, err.message)
   end
 

@@ -202,17 +202,18 @@ end)
 
 describe('a migrate that writes so much that its entry has no room to build the index', function()
   local MIGRATE = [[
-m.migrate = { [m.version] = function(ctx)
+function m.migrate(ctx)
   if ctx.db.items:add('runs', 1, 'v') > 1 then return end
   for i = 1, 30 do ctx.db.items:put(i, { v = ('x'):rep(10000) }) end
-end }
+end
 function m.queries.runs(ctx) return ctx.db.items:get('runs').v end]]
 
   local function count_runs(runtime)
     local m = machine.new { m = module(1, "'map'"), runtime = runtime }
     m:entry(14, machine.pack(runtime) .. machine.pack(1000000)) -- state_bytes
     m:call('m.put', { 'runs', { v = 0 } })
-    assert.is_true(deploy(m, module(2, "{ row = '[g:any] ...', index = { g = 'g' } }", MIGRATE)).migrating)
+    local bundle = assert(machine.bundle('m', module(2, "{ row = '[g:any] ...', index = { g = 'g' } }", MIGRATE), runtime))
+    assert.is_true(select(2, m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm' } .. bundle)).migrating)
     m = machine.of(assert(m.own:through()), m.index, m.now) -- its snapshot is valid
     finish(m)
     return m:query 'm.runs'

@@ -47,7 +47,7 @@ describe('kv_v2', function()
   end)
 
   it('keeps the cells of an earlier kv_v2, whose version is also that of kv.lua', function()
-    local m = machine.new { kv = v2:gsub('version = %d+', (v1:match 'version = %d+')) }
+    local m = machine.new { kv = v2:gsub('version = %d+', (v1:match 'version = %d+')):gsub('kv%.migrate =', 'local _ =') }
     m:call('kv.set', 'colour', 'teal')
     assert.is_false(deploy(m, v2).migrating)
     assert.same({ value = 'teal', revision = 1 }, m:query('kv.cell', 'colour'))

@@ -362,7 +362,7 @@ describe('loading a module', function()
 
   it('under runtime 2 may keep a map of another service, and is told when the module that it was of is gone', function()
     local other = [[ return { name = 'o', version = %d, state = { items = { index = { n = function(_, row) return row end } } },
-      migrate = { [2] = function(ctx) if ctx.db.items:take(1) then return 'more' end end },
+      migrate = function(ctx) if ctx.db.items:take(1) then return 'more' end end,
       commands = { items = function(ctx) return ctx.db.items end } } ]]
     local m = machine.new { runtime = 2, o = other:format(1), m = [[
       local HOLD = { items = false }
@@ -373,7 +373,7 @@ describe('loading a module', function()
     assert.equal(1, m:call('m.put', 1))
     local hash
     for _, one in ipairs(m:query 'tidelock.code') do hash = one.mount == 'o' and one.hash or hash end
-    assert.is_true((m:entry(8, machine.pack { kind = 'machine', mount = 'o', expect = hash } .. assert(machine.bundle('o', other:format(2))))))
+    assert.is_true((m:entry(8, machine.pack { kind = 'machine', mount = 'o', expect = hash } .. assert(machine.bundle('o', other:format(2), 2)))))
     assert.matches('items:put: the module that this map is of is no longer in force', select(2, m:call('m.put', 2)).message)
     assert.equal('BUSY', select(2, m:call 'm.get').code)
     m:entry(9, machine.pack 'o')

@@ -16,7 +16,7 @@ local function module(version, fields)
 end
 
 local function deploy(m, ...)
-  return m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm' } .. assert(machine.bundle('m', module(...))))
+  return m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm' } .. assert(machine.bundle('m', module(...), 9)))
 end
 
 -- Ends a migration, with a restart from a snapshot before each step.
@@ -70,18 +70,28 @@ describe('a table migrate', function()
   end)
 end)
 
-describe('in new code, the result of migrate', function()
-  for _, form in ipairs { 'migrate = %s', 'migrate = { [2] = %s }' } do
-    it("is no boolean, and no string but 'more': " .. form, function()
-      for result, is_slip in pairs { ['true'] = true, ['false'] = true, ["'again'"] = true, ['nil'] = false, ['5'] = false } do
-        local fields = form:format(("function(ctx) step('a')(ctx) return %s end"):format(result))
-        assert(deploy(machine.new { m = module(1), runtime = 9 }, 2, fields))
-        local m = machine.new { m = module(1) }
-        local ok, err = deploy(m, 2, fields)
-        assert.equal(is_slip, not ok, result)
-        assert.equal(not is_slip and 'a' or nil, (m:query 'm.log'))
-        if is_slip then assert.matches("return 'more' to continue", err.message) end
-      end
-    end)
-  end
+describe('in new code, migrate', function()
+  it("returns no boolean, and no string but 'more'", function()
+    for result, is_slip in pairs { ['true'] = true, ['false'] = true, ["'again'"] = true, ['nil'] = false, ['5'] = false } do
+      local fields = ("migrate = { [2] = function(ctx) step('a')(ctx) return %s end }"):format(result)
+      assert(deploy(machine.new { m = module(1), runtime = 9 }, 2, fields))
+      local m = machine.new { m = module(1) }
+      local ok, err = deploy(m, 2, fields)
+      assert.equal(is_slip, not ok, result)
+      assert.equal(not is_slip and 'a' or nil, (m:query 'm.log'))
+      if is_slip then assert.matches("return 'more' to continue", err.message) end
+    end
+  end)
+
+  it('is no function, which would run at every version', function()
+    assert.matches('migrate must be a table by version', select(2, machine.bundle('m', module(2, "migrate = step 'a'"))))
+    assert.matches('write migrate = { %[N%] =', machine.refusal(module(2, "migrate = step 'a'"), 10))
+  end)
+end)
+
+it('a function migrate of runtime 9 ends under runtime 10, and its module keeps loading', function()
+  local m = machine.new { m = module(1), runtime = 9 }
+  assert(deploy(m, 2, "migrate = step('a', 3)"))
+  assert(m:entry(machine.C.ENTRY_RUNTIME, machine.pack(10)))
+  assert.equal('aaa', finish(m):query 'm.log')
 end)

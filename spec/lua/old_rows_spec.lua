@@ -69,9 +69,10 @@ describe('a deploy', function()
   end)
 
   it('builds a new index of a renamed map in steps, also for the same version', function()
-    local migrate = 'm.migrate = { [m.version] = function() error "it ran" end }'
+    assert(change({}, (first:gsub('version = 1', 'version = 2'))))
+    local migrate = 'm.migrate = { [2] = function() error "it ran" end }'
     assert.is_true(assert(change({ any_version = true },
-      module(1, "new = { was = 'old', row = '[v:any] ...', unique = { 'v' } }", migrate))).migrating)
+      module(2, "new = { was = 'old', row = '[v:any] ...', unique = { 'v' } }", migrate))).migrating)
     finish()
     assert.same({ 7 }, m:query('m.by', 'new', 'v', 7))
     assert.same({ new = ROWS }, rows())

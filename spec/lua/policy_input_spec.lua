@@ -18,10 +18,11 @@ local SERVICE = [[
     %s
     return wish
   end
-  return { name = 'ops', version = %d, state = { rows = 'map' },
+  local version = %d
+  return { name = 'ops', version = version, state = { rows = 'map' },
     commands = { set = function(ctx, wish) ctx.db.rows:put('wish', wish) end },
     queries = { wishes = { internal = true, run = wishes }, open = wishes },
-    migrate = { [2] = function(ctx) return ctx.db.rows:add('steps', 1) %% 3 ~= 0 and 'more' or nil end } }
+    migrate = version > 1 and { [version] = function(ctx) return ctx.db.rows:add('steps', 1) %% 3 ~= 0 and 'more' or nil end } or nil }
 ]]
 
 local SHOW = "return { wait = 1000, why = json.encode(view.input):sub(1, 50) .. ' ' .. (view.input_error or 'ok') }"

@@ -18,7 +18,8 @@ return m]]):format(version or 1, row, more or '')
 end
 
 local function deploy(m, text)
-  local ok, value = m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm' } .. assert(machine.bundle('m', text)))
+  local ok, value = m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm', accept_misfits = true }
+    .. assert(machine.bundle('m', text)))
   return ok, type(value) == 'table' and value.message or value
 end
 

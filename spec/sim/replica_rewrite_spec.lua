@@ -31,7 +31,7 @@ local function deploy(w, version, fields, migrate)
   for _, one in ipairs(w:query(0, 'tidelock.code').value) do
     if one.mount == 'app' then facts.expect = one.hash end
   end
-  local bundle = assert(machine.bundle('app', SERVICE:format(version, fields, migrate or 'nil')))
+  local bundle = assert(machine.bundle('app', SERVICE:format(version, fields, migrate and ('{ [%d] = %s }'):format(version, migrate) or 'nil')))
   local reply = w:call(0, 'tidelock.deploy', facts, bundle)
   assert.is_true(reply.ok, reply.message)
   w:until_true('the rewrite begins', function() return is_rewriting(w) end)

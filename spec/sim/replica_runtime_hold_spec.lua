@@ -36,6 +36,16 @@ local function runtime_of(w)
 end
 
 describe('a hold of the runtime', function()
+  it('keeps the facts of a deploy that older nodes cannot read out of the log', function()
+    local w = formed { [1] = HELD }
+    local bundle = assert(machine.bundle('other', "return { name = 'other', version = 1, commands = {} }"))
+    for name, value in pairs { drop = { 'rows' }, accept_misfits = true } do
+      local reply = w:call(0, 'tidelock.deploy', { kind = 'machine', mount = 'other', expect = '', [name] = value }, bundle)
+      assert.matches('need runtime 10; upgrade all nodes', reply.message)
+    end
+    assert.is_true(w:call(0, 'tidelock.deploy', { kind = 'machine', mount = 'other', expect = '' }, bundle).ok)
+  end)
+
   it('is reported by every member, until the last one has dropped it', function()
     local w = formed { [1] = HELD, [2] = HELD }
     for node = 0, 2 do assert.same({ by = 2, lowest = HELD, own = node > 0 and HELD or 0 }, w:report(node).runtime_hold) end

@@ -1,1 +1,1 @@
-return require 'tenant' { label = 'fails', version = 6, here = 'even', fails = 1 }
+return require 'tenant' { label = 'fails', version = 14, here = 'even', fails = 1 }

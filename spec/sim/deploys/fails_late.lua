@@ -1,1 +1,1 @@
-return require 'tenant' { label = 'fails_late', version = 7, here = 'even', step = 3, fails = 10 }
+return require 'tenant' { label = 'fails_late', version = 15, here = 'even', step = 3, fails = 10 }

@@ -11,11 +11,9 @@ local c = require 'tidelock.cluster'.open_prepared { world = { sweep_rows = fals
   machines = { tenant = HERE .. 'first.lua', beside = HERE .. 'beside.lua' },
   snapshots = { entries = 20 + math.random(60), keep = math.random(60) } }
 
--- By version.
-local versions = { 'first', 'at_once', 'in_steps', 'back_at_once', 'back_in_steps', 'fails', 'fails_late', 'back_fails_late' }
-local forth = { 'at_once', 'in_steps', 'in_steps', 'fails', 'fails_late' }
-local back = { 'back_at_once', 'back_in_steps', 'back_in_steps', 'back_fails_late' }
-local is_back = { first = true, back_at_once = true, back_in_steps = true, back_fails_late = true }
+-- By version. Rows move back and forth between two maps, but a migration runs only if the version rises, so the same ways come three times.
+local versions = { 'first', 'at_once', 'in_steps', 'back_at_once', 'back_in_steps', 'at_once_2', 'in_steps_2', 'back_at_once_2',
+  'back_in_steps_2', 'at_once_3', 'in_steps_3', 'back_at_once_3', 'back_in_steps_3', 'fails', 'fails_late', 'back_fails_late' }
 
 local serial, listening = 0, true
 local anew = false -- a new cluster has begun, and nobody has heard of its events yet
@@ -60,26 +58,29 @@ end
 
 -- --- who changes it ---
 
--- Returns the code in force; nil: there is none.
+-- Returns the version in force; nil: there is none.
 local function in_force()
   while true do
     local list, _, index = c:query 'tidelock.code'
     for _, one in ipairs(list or {}) do
-      if one.mount == 'tenant' then return versions[one.version], index end
+      if one.mount == 'tenant' then return one.version, index end
     end
     if list then return nil, index end
   end
 end
 
 local function deploy(label)
-  local answer, err = c:deploy('tenant=' .. HERE .. label .. '.lua', { any_version = true })
+  local answer, err = c:deploy('tenant=' .. HERE .. label .. '.lua')
   model.deployed(label, answer, err)
   return answer
 end
 
 local function choose_next()
   local now = in_force()
-  return not now and 'first' or pick(is_back[now] and forth or back)
+  if not now then return 'first' end
+  local at_once = now + 2 - now % 2 -- the next version that has the other map; after the last round, only those that fail are left
+  local is_back = at_once % 4 == 0
+  return pick { versions[at_once], versions[at_once + 1], versions[at_once + 1], is_back and 'back_fails_late' or pick { 'fails', 'fails_late' } }
 end
 
 local function deploy_next() deploy(choose_next()) end

@@ -1,0 +1,1 @@
+return require 'tenant' { label = 'at_once_3', version = 10, here = 'even' }

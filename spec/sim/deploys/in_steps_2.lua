@@ -1,0 +1,1 @@
+return require 'tenant' { label = 'in_steps_2', version = 7, here = 'even', step = 2 }
