@@ -23,6 +23,13 @@ describe('a deploy', function()
     ['a counter in a local'] = { 'local n = 0 function M.commands.go(ctx) n = n + 1 ctx.db.rows:put(n, true) end', 'was forgotten' },
     ['a change to a copy'] = { "function M.init(ctx) ctx.db.rows:put('a', { n = 0 }) end "
       .. "function M.commands.go(ctx) local row = ctx.db.rows:get 'a' row.n = row.n + 1 end", ':2: ' },
+    ['a copy that is not put, beside one that is'] = { [[function M.init(ctx) for i = 1, 2 do ctx.db.rows:put(i, { n = 0 }) end end
+function M.commands.go(ctx)
+  local from, to = ctx.db.rows:get(1), ctx.db.rows:get(2)
+  from.n = from.n - 1
+  to.n = to.n + 1
+  ctx.db.rows:put(2, to)
+end]], ':5: this writes to the copy' },
     ['a step that assigns a variable of its flow'] = { flow "local n flow.step('a', function() n = 1 end) return n", "assigns 'n'" },
     ['a function in such a step'] = { flow "local n flow.step('a', function() pcall(function() n = 1 end) end) return n", "assigns 'n'" },
   } do
@@ -33,6 +40,13 @@ describe('a deploy', function()
     ['scratch space'] = 'local n function M.commands.go(ctx) n = ctx.id() ctx.db.rows:put(n, true) return n end',
     ['scratch space in a step'] = 'local n ' .. flow "return flow.step('a', function() n = 1 return n end)",
     ["a step's own variable"] = flow "return flow.step('a', function() local n pcall(function() n = 1 end) return n end)",
+    ['a change that only a refusal discards'] = [[function M.init(ctx) ctx.db.rows:put('a', { n = 0 }) end
+function M.commands.go(ctx)
+  local row = ctx.db.rows:get 'a'
+  row.n = row.n - 1
+  if row.n < 0 then return ctx.db.rows:add('refused', 1) end
+  ctx.db.rows:put('a', row)
+end]],
     ['a crash without imported rows'] = "function M.commands.go(ctx) return ctx.db.rows:get('config').rate end",
     ['a crash for made-up arguments'] = "M.commands.go = { args = 'day:text', run = function(_, day) return day:match '^%d+%-(%d+)$' + 1 end }",
     ['a command that takes its whole budget'] = "function M.commands.go(ctx) while not ctx.db.rows:get 'done' do end end",

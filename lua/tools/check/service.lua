@@ -21,7 +21,7 @@ local PLAIN_MAX = 4 -- arguments for which all combinations of types are tried
 ---@field branch string? names the instruction, if a condition may skip it
 ---@field call string? of a trial: the command or query of which no call succeeded
 ---@field doubt boolean? of a trial: a note, which does not fail the service
----@field needs_state boolean? of a trial: a crash that other rows or arguments may avoid, so that it does not stop a deploy
+---@field is_unproven boolean? of a trial: other rows or arguments may avoid it, so it does not stop a deploy
 
 -- Returns the arguments that the host passes to a command with declared `args`: each has its type, and further ones are nil.
 local function declared(where, text, params)
