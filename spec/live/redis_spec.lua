@@ -15,6 +15,9 @@ return { name = 't', version = 1, state = { rows = 'map' },
 }
 ]]
 
+local AMBIGUOUS = '(error) ERR %s may be a value or the name of an argument; give the first optional argument by its name, in capitals '
+  .. '(tidelock help redis)'
+
 -- Sends the bytes of a file, and prints what comes back until the node closes the connection.
 local TALK = [[
 io.stdout:setvbuf 'no'
@@ -122,6 +125,8 @@ describe('a Redis client', function()
     for _, case in ipairs { { 'kv.set o 2 TTL 5s NX', '(error) EXISTS the key is taken' }, { 'kv.set NX TTL', '(nil)' },
       { 'kv.get NX', '"TTL"' },
       { 'kv.list LIMIT 1 PREFIX o', '1) 1) "o"\n   2) "2"' }, { 'kv.list limit', '(empty array)' },
+      { 'kv.list LIMIT 1', AMBIGUOUS:format 'LIMIT' }, { 'kv.list LIMIT 1 AFTER a', AMBIGUOUS:format 'LIMIT' },
+      { 'kv.list PREFIX 1', '(empty array)' }, { 'kv.list AFTER z', '(empty array)' },
       { 'kv.set o 1 TTL', '(error) ERR TTL wants a value' },
       { 'kv.set o 1 NX nx', "(error) ERR after an argument by its name, 'nx' must be the name of another one, in capitals" },
       { 'kv.set o 1 nx NX', '(error) ERR NX is given twice' }, { 'kv.set o 1 TTL 1s 2 3 4', "(error) ERR after an argument by its name, '2' "

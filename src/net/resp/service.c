@@ -55,16 +55,15 @@ struct places {
     size_t count;
 };
 
-/* Takes the next name from a list. */
-static struct slice next_name(struct slice *names, bool *is_flag)
+/* Takes the next name from a list. `mark` gets the mark of its type (args_list_optional), or 0. */
+static struct slice next_name(struct slice *names, uint8_t *mark)
 {
     size_t size = 0;
     while (size < names->size && names->data[size] != ' ')
         size++;
     struct slice name = slice_make(names->data, size);
     *names = slice_make(names->data + size + (size < names->size), names->size - size - (size < names->size));
-    *is_flag = size > 0 && name.data[size - 1] == '!';
-    name.size -= *is_flag;
+    *mark = size > 0 && strchr("!?#*", name.data[size - 1]) != NULL ? name.data[--name.size] : 0;
     return name;
 }
 
@@ -78,13 +77,53 @@ static bool is_capital(struct slice word, struct slice name)
 }
 
 /* Finds an optional argument by its name. Returns its place; 0: there is none, or it is a required one. */
-static size_t find_named(const struct places *places, struct slice word, bool *is_flag)
+static size_t find_named(const struct places *places, struct slice word, uint8_t *mark)
 {
     struct slice names = places->names;
     for (size_t place = places->first; names.size > 0; place++)
-        if (is_capital(word, next_name(&names, is_flag)))
+        if (is_capital(word, next_name(&names, mark)))
             return place + 1;
     return 0;
+}
+
+static bool may_be_name(struct slice word)
+{
+    for (size_t i = 0; i < word.size; i++) {
+        const uint8_t c = word.data[i];
+        if (!((c >= 'A' && c <= 'Z') || c == '_' || (i > 0 && c >= '0' && c <= '9')))
+            return false;
+    }
+    return word.size > 0;
+}
+
+/* Judges by the mark alone, so it accepts a value that is out of bounds. */
+static bool may_be_value(struct slice word, struct slice name, uint8_t mark)
+{
+    if (mark == '!' || mark == '?')
+        return slice_is(word, "true") || slice_is(word, "false") || (mark == '!' && slice_equal(word, name));
+    if (mark == '#')
+        return word.size > 0 && strchr("+-.0123456789", word.data[0]) != NULL;
+    return mark == 0 || !may_be_name(word);
+}
+
+/* True if the call also fits the declaration with `word` as the next value by place. */
+static bool fits_as_value(const struct places *places, struct slice word, struct resp_words rest)
+{
+    struct slice names = places->names;
+    uint8_t mark = 0;
+    for (size_t place = places->first; names.size > 0; place++) {
+        const struct slice name = next_name(&names, &mark);
+        if (place < places->count)
+            continue;
+        if (!may_be_value(word, name, mark))
+            return false;
+        if (rest.left == 0)
+            return true;
+        word = resp_next(&rest);
+        if (find_named(places, word, &mark) > place + 1 && (mark == '!' || rest.left > 0))
+            return true;
+    }
+    return false;
 }
 
 /* Puts the words at their places. Answers what is wrong. */
@@ -93,9 +132,20 @@ static bool place_words(struct client *client, struct places *places, struct res
     bool by_name = false;
     while (words->left > 0) {
         const struct slice word = resp_next(words);
-        bool is_flag = false;
+        uint8_t mark = 0;
         const int size = (int)(word.size < 64 ? word.size : 64);
-        size_t place = places->count >= places->first ? find_named(places, word, &is_flag) : 0;
+        size_t place = places->count >= places->first ? find_named(places, word, &mark) : 0;
+        const bool is_flag = mark == '!';
+        /* A name at its own place is always a name, so that every value has a spelling. */
+        if (!by_name && place > places->count + 1 && (is_flag || words->left > 0) &&
+            fits_as_value(places, word, *words)) {
+            resp_wrong(
+                client,
+                "%.*s may be a value or the name of an argument; give the first optional argument by its name, "
+                "in capitals (tidelock help redis)",
+                size, (const char *)word.data);
+            return false;
+        }
         if (place == 0 && by_name) {
             resp_wrong(client, "after an argument by its name, '%.*s' must be the name of another one, in capitals",
                        size, (const char *)word.data);
@@ -128,8 +178,7 @@ static bool ask_placed(struct client *client, struct resp_ask *ask, struct slice
                        struct resp_words *words)
 {
     struct places places = {.first = (size_t)strtoul((const char *)optional.data, NULL, 10)};
-    bool is_flag = false;
-    (void)next_name(&optional, &is_flag);
+    (void)next_name(&optional, &(uint8_t){0});
     places.names = optional;
     if (!place_words(client, &places, words))
         return false;
@@ -155,16 +204,6 @@ static void ask_plain(struct resp_ask *ask, struct slice name, struct resp_words
         else
             pack_text(ask->bytes, word);
     }
-}
-
-static bool may_be_name(struct slice word)
-{
-    for (size_t i = 0; i < word.size; i++) {
-        const uint8_t c = word.data[i];
-        if (!((c >= 'A' && c <= 'Z') || c == '_' || (i > 0 && c >= '0' && c <= '9')))
-            return false;
-    }
-    return word.size > 0;
 }
 
 /* Without a possible name, the words have the same places under any code. */

@@ -220,6 +220,19 @@ uint64_t args_map_places(const struct args *args)
     return places;
 }
 
+static const char *mark_of(const struct type *type)
+{
+    const enum type_kind base = type_base(type);
+    bool takes_capitals = type->choices.size == 0;
+    for (size_t i = 0; i < type->choices.size; i++)
+        takes_capitals |= type->choices.data[i] >= 'A' && type->choices.data[i] <= 'Z';
+    if (type->list || base == TYPE_JSON || base == TYPE_MAP || !takes_capitals)
+        return "*";
+    if (base == TYPE_BOOL)
+        return type->kind == TYPE_FLAG ? "!" : "?";
+    return base == TYPE_TEXT || base == TYPE_ANY ? "" : "#";
+}
+
 void args_list_optional(const struct args *args, struct buffer *out)
 {
     char text[24];
@@ -233,8 +246,7 @@ void args_list_optional(const struct args *args, struct buffer *out)
     for (size_t i = first; i < args->count; i++) {
         buffer_append_byte(out, ' ');
         buffer_append_text(out, args->list[i].name);
-        if (args->list[i].type.kind == TYPE_FLAG)
-            buffer_append_byte(out, '!');
+        buffer_append_text(out, mark_of(&args->list[i].type));
     }
 }
 

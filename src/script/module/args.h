@@ -23,9 +23,9 @@ void args_free(struct args *args);
  * bit also stands for all later places. `args` NULL: 0. */
 uint64_t args_map_places(const struct args *args);
 
-/* Appends the names of the arguments that may be left out, for protocols that have words alone: "2 nx! ttl" says that the
- * third argument is nx, a flag, and the fourth ttl. Appends nothing if there are none, or if the call takes any number of
- * arguments. */
+/* Appends the names of the arguments that may be left out, for protocols that have words alone: "2 nx! ttl#" says that the third
+ * argument is nx, a flag, and the fourth ttl, a number. The mark ? means a bool, and * another type that takes no word in capitals.
+ * Appends nothing if there are none, or if the call takes any number of arguments. */
 void args_list_optional(const struct args *args, struct buffer *out);
 
 /* Appends a list of what each argument is: type_pack_field. */
