@@ -372,7 +372,7 @@ function call.go(list, cli, is_query)
   local declared = interface.arguments(offer)
   local given, wrong = words.place(line, declared, call.near_argument(cli))
   if not given then cli.stop(2, wrong) end
-  option_slips.check(line, given, offer, cli)
+  option_slips.check(line, given, cli)
   local options, packed = given.options, nil
   if options.as then client.token = require 'cli.dev_users'.credential(options, cli) end
   call.check_read(options, cli)

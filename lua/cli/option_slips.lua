@@ -1,13 +1,10 @@
--- cli/option_slips.lua: finds mistyped options of tidelock among those that go to a command without `args`, which accepts any option.
+-- cli/option_slips.lua: refuses mistyped options of tidelock among those that go to a command without `args`, which accepts any option.
 local declaration, node, words = require 'cli.declaration', require 'tidelock.node', require 'cli.words'
-local interface = require 'internal.interface'
 
 local option_slips = {}
 
 local OWN = declaration.index(words.OPTIONS)
-local DRY_RUN = { dry_run = true, dryrun = true }
 local DASHES = { ['-'] = true, ['–'] = true, ['—'] = true }
-local YES = { ['true'] = true, ['1'] = true, yes = true, on = true }
 local ORDINARY = { ask = true, head = true, match = true, next = true, patch = true, ready = true, set = true, test = true, top = true,
   watch = true }
 
@@ -26,41 +23,25 @@ local function intended(name)
   return best
 end
 
---- True if the call would change the state, and its function provably never sees the map of options, which follows the arguments.
----@param given cli.Given
----@param offer? tidelock.Offer
----@return boolean
-local function writes_without_options(given, offer)
-  if given.options['dry-run'] then return false end
-  if given.options.batch then return true end
-  local parameters = interface.parameters[offer]
-  return parameters ~= nil and parameters <= #given.arguments
-end
-
---- Warns of each near miss. Ends the command if an intended dry run would certainly be a real one.
+--- Ends the command at a near miss, because the call would run for real, or at another cluster.
 ---@param line cli.Line
 ---@param given cli.Given
----@param offer? tidelock.Offer
 ---@param cli table
-function option_slips.check(line, given, offer, cli)
+function option_slips.check(line, given, cli)
   if not line.name and not given.options.batch then return end
   local receiver = line.name or 'a batch'
-  if line.stray then cli.say(('warning: --%s is not an option of tidelock, so %s gets it as a text argument'):format(line.stray, receiver)) end
+  if line.stray then cli.stop(2, '--', line.stray, ' is not an option of tidelock; to pass it as text, write it after ', receiver) end
   for _, word in ipairs(line.rest) do
     if line.plain or word == '--' then break end
     if DASHES[word:match '^(.-)dry[-_]?run$'] then
-      cli.say(('warning: %s gets %s as text; for a dry run, write --dry-run, with two hyphens'):format(receiver, word))
+      cli.stop(2, word, ' is not an option; for a dry run, write --dry-run, with two hyphens. To pass it as text, write it after a word --')
     end
   end
   for _, option in ipairs(given.named) do
-    local is_known = option.place or OWN[option.name]
-    local own = not is_known and intended(option.name)
+    local own = not (option.place or OWN[option.name]) and intended(option.name)
     if own then
-      local asks_dry_run = DRY_RUN[option.name] and YES[tostring(option.value):lower()] and not line.is_query
-      if asks_dry_run and writes_without_options(given, offer) then
-        cli.stop(2, receiver, ' cannot receive --', option.name, ', so nothing was run; for a dry run, write --dry-run')
-      end
-      cli.say(("warning: %s does not declare --%s; did you mean tidelock's --%s?"):format(receiver, option.name, own))
+      cli.stop(2, ("%s does not declare --%s; did you mean tidelock's --%s? To pass it on, declare it in `args`, or write a map: '{\"%s\": ...}'")
+        :format(receiver, option.name, own, option.name))
     end
   end
 end

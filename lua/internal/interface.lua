@@ -26,16 +26,9 @@ local interface = {}
 ---@field topics? string[] sorted; nil: they cannot be read from the code
 ---@field unloadable? string why the code cannot be loaded here; then only the commands and queries are known
 
--- How many arguments a command's function can receive; nil: any number, or unknown. It is not a field, because offers are printed as JSON.
----@type table<tidelock.Offer, integer>
-interface.parameters = setmetatable({}, { __mode = 'k' })
-
-local function offers(declared, help, parameters)
+local function offers(declared, help)
   local out = {}
-  for name, text in pairs(declared or {}) do
-    out[name] = { args = text or nil, help = help[name] or nil }
-    interface.parameters[out[name]] = parameters[name]
-  end
+  for name, text in pairs(declared or {}) do out[name] = { args = text or nil, help = help[name] or nil } end
   return out
 end
 
@@ -108,8 +101,8 @@ function interface.of(client, mount, read)
     return public
   end
   return { name = shape.name, version = shape.version, open = shape.apply or shape.query,
-    commands = offers(shape.commands, shape.help_of_commands, shape.parameters_of_commands),
-    queries = offers(shape.queries, shape.help_of_queries, {}),
+    commands = offers(shape.commands, shape.help_of_commands),
+    queries = offers(shape.queries, shape.help_of_queries),
     schedule = shape.schedule or {}, rows = rows(shape.state), vars = next(shape.vars) and shape.vars or nil,
     topics = interface.topics(select(2, wire.unpack(bundle))[5]) }
 end

@@ -37,7 +37,7 @@ local function read(console, line)
   local given, wrong = words.place(line, declared, call.near_argument(cli))
   if not given then cli.stop(2, wrong) end
   check(given)
-  option_slips.check(line, given, offer, cli)
+  option_slips.check(line, given, cli)
   local options = given.options
   if options.batch then
     if line.name or line.is_query then cli.stop(2, '--batch goes without the name of a command') end
