@@ -25,12 +25,12 @@ local members = {
     for the invitation. If a policy is deployed (deploy --policy), it may refuse the change.
     --force skips the policy, and lets a node vote that has not caught up; the history records it.]],
     [[A node that still runs at its old address is cut off by members address, until it restarts at the new one. If that leaves no
-    majority, the command warns, and makes the change all the same.]] },
+    majority, the command refuses the change without --force.]] },
   options = {
     { '--why TEXT', 'the reason, for the history' },
     { '--expect ID', 'only if this is the current configuration (members --json shows it)' },
     { '--no-wait', 'wait neither for a node that has yet to join, nor until the change is done' },
-    { '--force', 'skip the policy, and the check that a node has caught up' },
+    { '--force', 'skip the policy, and the checks that a node has caught up and that a new address leaves a majority' },
     common.read 'a list or the history', common.to(), common.timeout '30s; a list or the history: 5s',
     common.json 'a list has the members as the log has them',
   },
@@ -132,8 +132,9 @@ local function change(options, words, c, deadline, cli)
   local wide, all = widen(c, options, deadline)
   if not wide then return refused(options, all, cli, true) end
   -- The checks get a small part of the time, so that a hung node cannot make the change time out.
-  local warning = majority.warning(changes, call.addresses(options), math.max(1, math.min(ASK_MS, (deadline - c:clock()) / 10)))
-  if warning then cli.say('tidelock: ', warning) end
+  local ask_ms = math.max(1, math.min(ASK_MS, (deadline - c:clock()) / 10))
+  local refusal = not options.force and majority.refusal(changes, call.addresses(options), ask_ms)
+  if refusal then return call.refused(options, refusal, cli) end
   local answer, err, index, now = membership.ask(wide, all, changes, how, deadline, function(late) cli.say('tidelock: ', late) end)
   local code = 0
   if not answer then code = refused(options, err, cli, false, now, changes)

@@ -37,12 +37,12 @@ local function answers_at(node, address, timeout)
   return answer ~= nil and answer.id == node.id
 end
 
---- Returns a warning if the changes cut off running voters, and leave no majority.
+--- Returns an error if the changes cut off running voters, and leave no majority.
 ---@param changes cli.member_change[]
 ---@param addresses string of the cluster
 ---@param timeout number ms for each answer
----@return string?
-function majority.warning(changes, addresses, timeout)
+---@return tidelock.error?
+function majority.refusal(changes, addresses, timeout)
   local moves = {}
   for _, change in ipairs(changes) do
     if change.op == 'address' then moves[change.id] = change.address end
@@ -64,8 +64,9 @@ function majority.warning(changes, addresses, timeout)
   end
   -- A sole voter needs no link to itself.
   if not cut_off[1] or left * 2 > count or count == 1 then return nil end
-  return ('warning: this change gives up the majority: %s. That leaves %d of %d voters, so writes stop, and the change cannot be undone with '
-    .. 'this command. Restart the moved nodes at their new addresses (tidelock help members)'):format(table.concat(cut_off, '; '), left, count)
+  local message = 'this change gives up the majority: %s. That leaves %d of %d voters, so writes would stop until the moved nodes restart at '
+    .. 'their new addresses. Bring the other voters up first, or add --force (tidelock help members)'
+  return { code = 'CONFLICT', message = message:format(table.concat(cut_off, '; '), left, count), definite = true }
 end
 
 return majority
