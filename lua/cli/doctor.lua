@@ -17,12 +17,11 @@ local doctor = {
   },
   exits = [[0 all is well, 1 there are findings, 3 no node answers, 7 the nodes deny access. Notices about the cluster, such as flows that ended
     with an error, may be normal for a service: they are listed, and the exit code stays 0. So it does for notices about clients, such as
-    failed webhooks, and for link_slow, apply_paused and memory_pauses, which a burst of load can cause.]],
+    failed webhooks.]],
 }
 
 local CLOCK_MS = 500 -- a larger difference between clocks is a finding
 local TOKEN_NOTICE_MS = 30 * 86400000 -- as for certificates
-local OF_BURSTS = { link_slow = true, apply_paused = true, memory_pauses = true } -- a healthy cluster can report these under load
 
 -- Reads metrics -> { name = value }; with labels, the name has them: 'tidelock_member_linked{member="2"}'
 local function read_metrics(lines)
@@ -214,7 +213,7 @@ end
 ---@return integer
 function doctor.exit_code(findings)
   for _, one in ipairs(findings) do
-    local may_be_normal = one.node == 0 and one.severity == 'notice' or OF_BURSTS[one.code]
+    local may_be_normal = one.node == 0 and one.severity == 'notice'
     if not may_be_normal then return 1 end
   end
   return 0

@@ -116,11 +116,9 @@ return { nodes, said, own, sum }
     assert.equal(it .. 'this command used that\n', plain 'own.plain = true')
   end)
 
-  it('exits with 0 for what a burst of load causes', function()
-    local script = "print(require 'cli.doctor'.exit_code { { node = 1, code = '%s', severity = 'warning' } })"
-    for code, wanted in pairs { link_slow = '0\n', apply_paused = '0\n', memory_pauses = '0\n', link_silent = '1\n' } do
-      assert.same({ 0, wanted }, { P.sh(('%s run -e "%s" 2>&1'):format(P.BIN, script:format(code))) })
-    end
+  it('exits with 1 for every warning, even if a burst of load can cause it', function()
+    local script = "print(require 'cli.doctor'.exit_code { { node = 1, code = 'link_slow', severity = 'warning' } })"
+    assert.same({ 0, '1\n' }, { P.sh(('%s run -e "%s" 2>&1'):format(P.BIN, script)) })
   end)
 
   it('asks a real cluster', function()
