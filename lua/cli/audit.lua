@@ -1,9 +1,9 @@
--- cli/audit.lua: prints who changed code, access, limits and members.
+-- cli/audit.lua: prints who changed code, access, limits, members, tasks and flows.
 local wire, call = require 'tidelock.wire', require 'cli.call'
 local escape, time_text, common = require 'internal.escape', require 'internal.time_text', require 'cli.common_options'
 
 local audit = {
-  summary = 'list who changed code, tokens, limits and members', part = 'Operate', pages = 'security',
+  summary = 'list who changed code, tokens, limits, members, tasks and flows', part = 'Operate', pages = 'security',
   forms = { { 'tidelock audit' } },
   paragraphs = { 'Prints the latest changes, oldest first: cluster time, log index, who, action and detail. It needs the role admin.' },
   options = {

@@ -2,7 +2,7 @@
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local call, escape, work, common = require 'cli.call', require 'internal.escape', require 'cli.work_text', require 'cli.common_options'
 local failed_timers, packed = require 'internal.failed_timers', require 'tools.packed'
-local cancel_warnings = require 'cli.cancel_warnings'
+local cancel_checks = require 'cli.cancel_checks'
 local flow_actions, pending_timers = require 'cli.flow_actions', require 'internal.pending_timers'
 
 local tasks = {
@@ -29,7 +29,7 @@ local tasks = {
     --settle. Any other ID names a flow. With --name, --state, --code, --timers, --pending or --reopen, the ID `all` selects what the list
     holds at that moment, except schedules; the command shows the count, and asks first. --reopen all continues after a flow that it cannot
     reopen, and then exits with the code of that refusal.]],
-    [[--cancel warns if a flow has the same ID as the task, or, without --force, if a task of the flow has an unknown outcome.]] },
+    [[--cancel needs --force if a flow has the same ID as the task, or if a task of the flow has an unknown outcome.]] },
   options = {
     { '--flows', 'list flows instead of tasks' },
     { '--timers', 'list failed timers and hooks instead of tasks; an ID names one of them' },
@@ -43,7 +43,7 @@ local tasks = {
     { '--reopen ID', 'turn a flow that ended with an error into a failed one, which you can retry or cancel' },
     { '--run ID', "with --pending: run a timer now, or add one run of a schedule. With --flows: end one flow's sleep or timeout" },
     { '--cancel ID', 'end a task or flow with the error CANCELLED, or discard a failed or pending timer, or a failed or late task' },
-    { '--force', 'with --cancel: end a flow at once, without running its function cancel' },
+    { '--force', 'with --cancel: end a flow at once, without running its function cancel; or cancel a task whose ID a flow has too' },
     { '--settle ID', 'end one flow for good and discard its history, without its function cancel, even if it has ended with an error' },
     { '--yes', 'do not ask for confirmation; `all` needs it without a terminal' },
     { '--release', 'let workers take tasks again after a restore' },
@@ -327,7 +327,8 @@ local function change_all(c, mount, action, options, cli)
   if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
   local selected, changed, last_index = cli.count(#found.rows, noun), 0, 0
   c.notice = nil -- a long run is no sign of trouble
-  if action == 'cancel' and noun == 'flow' and not options.force then cancel_warnings.of_flows(c, mount, found.rows, cli) end
+  local doubt = action == 'cancel' and noun == 'flow' and not options.force and cancel_checks.of_flows(c, mount, found.rows)
+  if doubt then return call.refused(options, doubt, cli) end
   if found.rows[1] and not options.yes then
     if action == 'reopen' then flow_actions.say_codes(found.by_code, cli) end
     if not (sys.isatty(0) and sys.isatty(2)) then cli.stop(2, 'this would ', action, ' ', selected, ' of ', mount, '; add --yes') end
@@ -373,8 +374,10 @@ local function change(c, mount, action, options, cli)
   if action == 'run' and options.flows then return flow_actions.run(c, mount, options.run, options, cli) end
   local id = word and read_id(word, options, cli)
   local kind = timer_flag(options) and 'timer' or type(id) == 'string' and 'flow' or 'task'
-  local is_forced_flow = kind == 'flow' and options.force
-  if word and action == 'cancel' and not is_forced_flow then cancel_warnings.of_one(c, mount, kind, word, cli) end
+  if word and action == 'cancel' and not options.force then
+    local doubt = kind == 'flow' and cancel_checks.of_flows(c, mount, { word }) or kind == 'task' and cancel_checks.of_task(c, mount, word)
+    if doubt then return call.refused(options, doubt, cli) end
+  end
   local value, err, index = c:raw(request(mount, action, id, options))
   if word and err and err.code == 'NOT_FOUND' and not timer_flag(options) then
     flow_actions.explain_not_found(c, mount, word, err, options.force)

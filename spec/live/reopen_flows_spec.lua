@@ -151,30 +151,31 @@ describe('tidelock tasks', function()
     assert.equal('all', listed '--flows --state failed')
   end)
 
-  it('warns before it cancels a task whose id is also that of a flow, and does not stop a script on a terminal', function()
+  it('cancels a task whose id is also that of a flow only by force', function()
     start()
     start_payment '999'
     local id = p:says('tasks shop --flows 999', 0):match 'waits for the task (%d+)'
     start_payment(id)
     local other = p:says('tasks shop --flows ' .. id, 0):match 'waits for the task (%d+)'
-    local status, said = on_terminal('n', ('tasks shop --cancel %s --timeout 60s'):format(id))
-    assert.equal(0, status)
-    assert.matches(('tidelock tasks shop .*%%-%%-flows %%-%%-cancel %s.*task %s is cancelled'):format(id, id), said)
-    assert.not_matches('warning', p:says('tasks shop --cancel 999', 5))
-    assert.not_matches('warning', p:says('tasks shop --cancel ' .. other, 0))
+    p:says('tasks shop --yes --cancel ' .. id, 6, 'both a task (send) and a flow', '--force', '--flows')
+    p:says('tasks shop --force --cancel ' .. id, 0, ('task %s is cancelled'):format(id))
+    p:says('tasks shop --cancel 999', 5)
+    p:says('tasks shop --cancel ' .. other, 0)
   end)
 
-  it('warns before it cancels a flow with an unknown outcome, and then says how to end it', function()
+  it('refuses to cancel a flow with an unknown outcome, and says how to end it', function()
     start()
     fail_payment('refused', { code = 'DOWN', definite = true })
     fail_payment('delayed', { code = 'LOST', definite = false })
     fail_payment('lost', { code = 'LOST', definite = false, retry = false })
     await('tasks shop lost', 'ended')
     p:says('tasks shop --reopen lost', 0)
-    p:says('tasks shop --flows --name pay --cancel all </dev/null', 2, 'outcome is unknown in 2 flows', 'would cancel 3 flows')
-    assert.not_matches('warning', p:says('tasks shop --cancel refused', 0))
-    assert.matches('unknown.*delayed is cancelled', (select(2, on_terminal('n', 'tasks shop --cancel delayed --timeout 60s'))))
-    p:says('tasks shop --cancel lost --timeout 60s', 0, 'outcome is unknown in flow lost', 'gets a late result', 'is cancelled')
+    p:says('tasks shop --flows --name pay --cancel all --yes', 6, 'outcome is unknown in flow')
+    p:says('tasks shop --cancel refused', 0)
+    for _, id in ipairs { 'delayed', 'lost' } do
+      local said = p:says('tasks shop --cancel ' .. id, 6, 'outcome is unknown in flow ' .. id, '--retry', '--force')
+      assert.equal('true\n', p:says(said:match 'tidelock (call [^\n]*)', 0))
+    end
     await('tasks shop lost', 'if it was cancelled before, only its `cancel` continues')
     local advice = p:says('tasks shop --reopen lost', 0, 'gets the late results', 'tidelock tasks shop --cancel lost --force')
     assert.not_matches('no step will run again', advice)
@@ -188,11 +189,42 @@ describe('tidelock tasks', function()
     fail_payment('7', { code = 'LOST', definite = false, retry = false })
     await('tasks shop --flows 7', 'ended')
     p:says('tasks shop --reopen 7', 0)
-    p:says('tasks shop --flows --cancel 7', 0)
+    p:says('call shop.tasks.cancel --text -- 7', 0)
     await('tasks shop --flows 7', 'if it was cancelled before')
     local said = p:says('tasks shop --flows --state error --reopen all --yes', 0, '1 flow will give late results')
     local advice = assert(said:match 'settled by hand with ([^\n]*)', said)
     p:says('tasks shop ' .. advice:gsub('ID', '7'), 0, 'flow 7 is cancelled')
+  end)
+
+  for runtime, expected in pairs { [9] = {}, [10] = { 'shop.tasks.reopen 7', 'shop.tasks.retry 7', 'shop.tasks.reopen 8; shop.tasks.cancel 8 true' } } do
+    it(('audits %d operations on flows under runtime %d'):format(#expected, runtime), function()
+      start('--runtime ' .. runtime)
+      end_with_error('order', '7')
+      end_with_error('order', '8')
+      p:says('tasks shop --retry none', 5)
+      p:says('tasks shop --reopen 7', 0)
+      p:says('tasks shop --flows --retry 7', 0)
+      p:says('tasks shop --settle 8', 0)
+      p:says('call --dry-run shop.tasks.release', 0)
+      p:says('call --batch ' .. p:write('batch', '[["shop.tasks.counts", []], ["shop.open", []]]'), 0)
+      local details = {}
+      for i, record in ipairs(json.decode(p:says('audit --json', 0)).ok) do
+        assert.same({ 'anonymous', 'tasks' }, { record.who, record.action })
+        details[i] = record.detail
+      end
+      assert.same(expected, details)
+      p:says('backup ' .. p:path 'backup', 0)
+      p:says(('restore %s --data %s'):format(p:path 'backup', p:path 'n2'), 0)
+    end)
+  end
+
+  it('audits the cancellation of a timer', function()
+    start()
+    p:says('deploy --yes ' .. p:write('bell.lua', [[return { name = 'bell', version = 1, timers = { ring = function() end },
+      commands = { set = function(ctx) ctx.after(3600000, 'ring') end } }]]), 0)
+    p:says('call bell.set', 0)
+    p:says('tasks bell --pending --cancel all --yes', 0)
+    p:says('audit', 0, 'tidelock.pending_timer_change bell cancel ')
   end)
 
   it('settles an ended flow in one entry, so that no deploy can continue it, and settles an open one', function()

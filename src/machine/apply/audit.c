@@ -8,9 +8,11 @@
 #include "base/escape.h"
 #include "machine/machine_private.h"
 #include "rows/host_rows.h"
+#include "rows/roles.h"
+#include "script/language/runtime.h"
 #include "wire/pack.h"
 
-static const char *const trails[AUDIT_TRAILS] = {"audit", "audit_code"};
+static const char *const trails[AUDIT_TRAILS] = {"audit", "audit_code", "audit_work"};
 
 static uint64_t count(const struct machine *machine, enum audit_trail trail)
 {
@@ -57,10 +59,59 @@ void audit_add(struct machine *machine, enum audit_trail trail, const char *acti
     buffer_close(&value);
 }
 
+/* Appends the name and the scalars among the arguments. JSON would tie this replicated text to a format that may change. */
+static void describe_call(struct buffer *out, struct slice name, struct slice args)
+{
+    struct pack_reader reader = pack_reader_make(args);
+    struct pack_item item;
+    buffer_append_text(out, out->size > 0 ? "; " : "");
+    buffer_append(out, name.data, name.size);
+    while (out->size < AUDIT_DETAIL_BYTES && pack_read(&reader, &item) == STATUS_OK) {
+        char word[AUDIT_DETAIL_BYTES + 1] = "";
+        if (item.type == PACK_STR || item.type == PACK_BIN)
+            snprintf(word, sizeof word, " %.*s", (int)item.bytes.size, (const char *)item.bytes.data);
+        else if (item.type == PACK_INT)
+            snprintf(word, sizeof word, " %lld", (long long)item.integer);
+        else if (item.type == PACK_BOOLEAN)
+            snprintf(word, sizeof word, " %s", item.boolean ? "true" : "false");
+        buffer_append_text(out, word);
+    }
+}
+
+static bool is_operators_command(const struct machine *machine, struct slice name)
+{
+    const size_t mount = roles_mount_of(name).size, task = roles_task_of(name).size;
+    return task > 0 && slice_is(slice_make(name.data + mount, task - mount), ".tasks") &&
+           vm_find_command(machine->vm, name) != NULL;
+}
+
+void audit_work(struct machine *machine, struct slice name, struct slice args)
+{
+    if (!runtime_has(machine->limits.runtime, RULE_WORK_AUDITED))
+        return;
+    struct buffer detail = {};
+    struct pack_reader batch = pack_reader_make(args);
+    uint32_t left = 0, parts = 0;
+    if (name.size == 0)
+        CHECK(pack_read_array(&batch, &left) == STATUS_OK);
+    else if (machine->entry->kind != ENTRY_COMMAND || is_operators_command(machine, name))
+        describe_call(&detail, name, args);
+    for (; left > 0; left--) {
+        CHECK(pack_read_array(&batch, &parts) == STATUS_OK && pack_read_text(&batch, &name) == STATUS_OK &&
+              pack_skip(&batch, PACK_DEPTH_MAX, &args) == STATUS_OK);
+        if (is_operators_command(machine, name))
+            describe_call(&detail, name, args);
+    }
+    if (detail.size > 0)
+        audit_add(machine, AUDIT_WORK, "tasks", "%.*s", (int)detail.size, (const char *)detail.data);
+    buffer_close(&detail);
+}
+
 void audit_list(const struct machine *machine, struct buffer *result)
 {
     struct slice key, value;
-    pack_array(result, (uint32_t)(count(machine, AUDIT_ADMIN) + count(machine, AUDIT_CODE)));
+    pack_array(result,
+               (uint32_t)(count(machine, AUDIT_ADMIN) + count(machine, AUDIT_CODE) + count(machine, AUDIT_WORK)));
     for (size_t i = 0; i < AUDIT_TRAILS; i++) {
         struct tree_cursor *cursor = row_cursor(machine->tree, HOST_MEMBERSHIP, slice_text(trails[i]));
         while (tree_cursor_next(cursor, &key, &value))

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "machine/apply/audit.h"
 #include "machine/apply/failures.h"
 #include "machine/apply/run_entry.h"
 #include "rows/failed_rows.h"
@@ -358,6 +359,7 @@ enum vm_outcome failed_timers_change(struct machine *machine, struct slice paylo
         failures_end(machine, what);
         drop(machine, mount, id);
     }
+    audit_work(machine, slice_text("tidelock.failed_timer_change"), payload);
     pack_boolean(result, true);
     return VM_OK;
 }

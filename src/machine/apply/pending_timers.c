@@ -2,6 +2,7 @@
 #include "machine/apply/pending_timers.h"
 
 #include "base/check.h"
+#include "machine/apply/audit.h"
 #include "machine/apply/failed_timers.h"
 #include "machine/apply/run_entry.h"
 #include "rows/deadlines.h"
@@ -156,6 +157,7 @@ enum vm_outcome pending_timers_change(struct machine *machine, struct slice payl
     else
         return machine_refuse(result, ERROR_CONFLICT,
                               "a schedule cannot be cancelled; deploy a version without it");
+    audit_work(machine, slice_text("tidelock.pending_timer_change"), payload);
     pack_boolean(result, true);
     return VM_OK;
 }

@@ -81,6 +81,7 @@ static const struct form forms[] = {
     {HOST_MEMBERSHIP, "aside", "tn", "*"},
     {HOST_MEMBERSHIP, "audit", "tn", "v"},
     {HOST_MEMBERSHIP, "audit_code", "tn", "v"},
+    {HOST_MEMBERSHIP, "audit_work", "tn", "v"},
     {HOST_MEMBERSHIP, "decision", "t", "7UUbttct"},
     {HOST_MEMBERSHIP, "doing", "t", "U"},
     {HOST_MEMBERSHIP, "due", "t", "U"},
