@@ -49,7 +49,7 @@ x-node: &node
       --advertise $${HOSTNAME}:7301
   environment: # also for commands that are run in the container
     TIDELOCK_CLUSTER_KEY: /run/secrets/cluster.key
-    TIDELOCK_CLUSTER_ID: ${TIDELOCK_CLUSTER_ID:-}
+    TIDELOCK_CLUSTER_ID: # from .env; unset until the id is there
     TIDELOCK_TO: node-1:7301,node-2:7301,node-3:7301
   secrets: [cluster.key]
   healthcheck: # /livez would only say that the node runs

@@ -42,8 +42,9 @@ call.raw = true
 
 -- Returns the nodes to ask -> HOST:PORT,HOST:PORT. Ends the command if the given addresses are invalid.
 function call.addresses(options)
-  local given = options.to or client.given_addresses()
-  if not given then return client.default_addresses() end
+  local given, empty = options.to, nil
+  if not given then given, empty = client.default_addresses() end
+  if not given then return require 'cli.cli'.stop(2, empty) end
   local text, why = address.text(given)
   if not text then require 'cli.cli'.stop(2, options.to and '--to: ' or 'TIDELOCK_TO: ', why) end
   return text

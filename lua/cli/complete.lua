@@ -18,7 +18,7 @@ end
 -- given: options of tidelock on this line -> a client; nil: there is none
 local function connect(given, cli)
   cli.encrypt(given)
-  return client.new(given.to or client.given_addresses() or client.default_addresses(), { timeout = ASK_MS })
+  return client.new(given.to, { timeout = ASK_MS })
 end
 
 -- Adds what the running services offer. given: options of tidelock on this line; kinds: which of their names; nil: their mounts

@@ -39,8 +39,8 @@ end
 -- Returns the keys of the file by which this command is encrypted, the oldest first, and its `name`. plain: the command uses no TLS
 function keys.own()
   local files = transport.default_files()
-  local path = files.key ~= '' and files.key or nil
-  local list = { name = path, plain = not path and (files.ca or '') == '' }
+  local path = files.key
+  local list = { name = path, plain = not path and not files.ca }
   local file = path and io.open(path, 'rb')
   if not file then return list end
   local text = file:read(1024 * 1024) or ''

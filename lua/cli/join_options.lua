@@ -14,10 +14,10 @@ local function is_loopback(host) return host == 'localhost' or host == '::1' or 
 ---@return string[] notes what the operator has to provide on the new machine
 return function(metrics, listen, options)
   local files, words, notes = transport.default_files(), {}, {}
-  local function file(path, placeholder) return (path or '') ~= '' and quote(path) or placeholder end
+  local function file(path, placeholder) return path and quote(path) or placeholder end
   local function is_set(name) return metrics:find('\n' .. name .. ' 1\n', 1, true) ~= nil end
-  local has_key = (files.key or '') ~= '' or metrics:find('\ntidelock_cluster_key{', 1, true) ~= nil
-    or metrics == '' and (files.ca or '') ~= '' -- never suggest --insecure for a cluster that is reached by TLS
+  local has_key = files.key ~= nil or metrics:find('\ntidelock_cluster_key{', 1, true) ~= nil
+    or metrics == '' and files.ca ~= nil -- never suggest --insecure for a cluster that is reached by TLS
   local is_proven, allows_plain = has_key or is_set 'tidelock_members_proven', is_set 'tidelock_plain_allowed'
   if client.cluster_id then words[#words + 1] = '--cluster-id ' .. client.cluster_id end
   if has_key then

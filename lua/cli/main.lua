@@ -206,10 +206,6 @@ function cli.encrypt(options)
   if (options['tls-cert'] == nil) ~= (options['tls-key'] == nil) then cli.stop(2, '--tls-cert and --tls-key go together') end
   if options['cluster-key'] or options['tls-ca'] or options['tls-cert'] then
     local ca = options['tls-ca'] or os.getenv 'TIDELOCK_TLS_CA'
-    if ca == '' and options['tls-cert'] and not options['cluster-key'] then
-      cli.say('tidelock: --tls-ca or TIDELOCK_TLS_CA is empty, so this command ignores --tls-cert and connects without TLS; ',
-        'to use TLS, name the trusted certificates, or give --tls-ca system')
-    end
     transport.files = { key = options['cluster-key'], ca = ca or options['tls-cert'] and 'system',
       cert = options['tls-cert'], cert_key = options['tls-key'] }
   end

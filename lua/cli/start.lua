@@ -159,6 +159,9 @@ local function validate(options, cli)
       options[row.name], variables[row.name] = value, row.variable .. '='
     end
   end
+  for option, name in pairs { ['cluster-id'] = 'TIDELOCK_CLUSTER_ID', ['tls-ca'] = options.join and 'TIDELOCK_TLS_CA' } do
+    if not options[option] and os.getenv(name) == '' then cli.stop(2, name, ' is empty; give it a value, or unset it') end
+  end
   local valid, code, why = node.check(options)
   if not valid then cli.stop(code, (why:gsub('^%-%-(%S+) ', variables))) end
   if (tonumber(options.election) or math.huge) < 50 then -- the bound of the problem election_short

@@ -39,9 +39,9 @@ end
 
 -- Runs a command for one event. Words NAME=VALUE before it are variables, as in a shell. -> its exit status
 local function run(words, event, cli)
-  local data = as_text(event)
+  local data, key = as_text(event), transport.default_files().key
   local variables = { 'TIDELOCK_TOPIC=' .. event.topic, 'TIDELOCK_KEY=' .. event.key, 'TIDELOCK_ID=' .. event.id,
-    'TIDELOCK_DATA=' .. (#data > DATA_BYTES_MAX and '' or data), 'TIDELOCK_CLUSTER_KEY=' .. (transport.default_files().key or '') }
+    'TIDELOCK_DATA=' .. (#data > DATA_BYTES_MAX and '' or data), key and 'TIDELOCK_CLUSTER_KEY=' .. key or 'TIDELOCK_CLUSTER_KEY' }
   for i, variable in ipairs(variables) do variables[i] = variable:gsub('%z', '') end
   local first = 1
   while words[first + 1] and words[first]:find('^[%a_][%w_]*=') do

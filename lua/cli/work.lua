@@ -34,7 +34,7 @@ local EX_DATAERR, EX_TEMPFAIL = 65, 75
 ---@return string output
 local function execute(name, words, input, task)
   local variables = { 'TIDELOCK_TASK_NAME=' .. name, 'TIDELOCK_TASK_KEY=' .. task.key, ('TIDELOCK_TASK_ID=%.0f'):format(task.id),
-    ('TIDELOCK_TASK_ATTEMPT=%d'):format(task.attempt), 'TIDELOCK_TOKEN', 'TIDELOCK_CLUSTER_KEY', 'TIDELOCK_KEY', 'TIDELOCK_PARENT',
+    ('TIDELOCK_TASK_ATTEMPT=%d'):format(task.attempt), 'TIDELOCK_TOKEN', 'TIDELOCK_CLUSTER_KEY', 'TIDELOCK_PARENT',
     task.traceparent and 'TRACEPARENT=' .. task.traceparent or 'TRACEPARENT' }
   local socket, pid = command.start(words, variables, wire.pack_json(wire.pack(input)) .. '\n', task.timeout_ms)
   if not socket then task.fail('WORKER_ERROR', pid, { definite = true }) end

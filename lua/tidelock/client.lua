@@ -59,15 +59,13 @@ local QUICK_MS = 250 -- an answer within this time shows that the link is not sl
 local LARGE_BYTES = 16384 -- of a request that may hold up the next one
 local MEMBERS_MS = 1000 -- between a subscription's requests for the members
 
--- Returns TIDELOCK_TO; nil: it is not set, or empty.
-function client.given_addresses()
-  local given = os.getenv('TIDELOCK_TO')
-  return given and given:find('%S') and given or nil
-end
-
--- Returns HOST:PORT,... from TIDELOCK_TO, or the default addresses.
+--- Returns HOST:PORT,... from TIDELOCK_TO, or the default addresses. An empty variable usually comes from a script that has lost its value.
+---@return string? addresses
+---@return string? why
 function client.default_addresses()
-  return client.given_addresses() or '127.0.0.1:' .. table.concat(client.DEFAULT_PORTS, ',127.0.0.1:')
+  local given = os.getenv('TIDELOCK_TO')
+  if given and not given:find('%S') then return nil, 'TIDELOCK_TO is empty; set it to the addresses of the nodes, or unset it' end
+  return given or '127.0.0.1:' .. table.concat(client.DEFAULT_PORTS, ',127.0.0.1:')
 end
 
 -- Requests notifications on this connection (tidelock/subscription.lua). -> like client:attempt
@@ -109,7 +107,7 @@ function client.given_token()
 end
 
 -- The pin of clients that name none. Scripts on virtual time have no environment.
-client.cluster_id = (rawget(os, 'getenv') and os.getenv('TIDELOCK_CLUSTER_ID') or ''):match('%S.*')
+client.cluster_id = rawget(os, 'getenv') and os.getenv('TIDELOCK_CLUSTER_ID')
 
 -- The set of addresses of nodes that this process has started. That pin is not meant for them, and their clients follow a restore.
 client.own_nodes = {}
@@ -148,7 +146,9 @@ local function make(addresses, options, token, is_visitor)
   if addresses and type(addresses) ~= 'string' then
     error(("the addresses come first, as a string 'HOST:PORT,...' or nil, not as a %s; the options come last"):format(type(addresses)), 2)
   end
-  local list, why = read_addresses(addresses or client.default_addresses())
+  local list, why
+  if not addresses then addresses, why = client.default_addresses() end
+  if addresses then list, why = read_addresses(addresses) end
   if not list then return nil, why end
   local dial, problem, is_encrypted = transport.dialer(options, is_visitor)
   if not dial then return nil, problem end

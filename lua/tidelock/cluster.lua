@@ -37,7 +37,7 @@ end
 local function check(options)
   local function wrong(text) error('cluster: ' .. text, 4) end
   if type(options) ~= 'table' then wrong("takes a table, like { nodes = 3, machine = 'kv.lua' }") end
-  local unknown = known.check('cluster', options)
+  local unknown = known.check(options)
   if unknown then wrong(unknown) end
   local mode = options.mode or 'live'
   if mode ~= 'live' and mode ~= 'sim' then wrong("mode '" .. tostring(mode) .. "' is not there; 'live' and 'sim' are") end

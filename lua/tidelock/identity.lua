@@ -11,7 +11,7 @@ identity.BRIEF_MS = 200
 ---@return string? why
 function identity.read(id)
   if type(id) == 'string' and #id == 16 and not id:find '%X' and id:find '[^0]' then return id:lower() end
-  return nil, ('%s is no cluster id: give the 16 hex digits that tidelock status shows'):format(tostring(id))
+  return nil, ('%s is no cluster id: give the 16 hex digits that tidelock status shows'):format(id == '' and 'an empty value' or tostring(id))
 end
 
 --- Finds the id that most addresses have.

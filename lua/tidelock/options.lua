@@ -1,6 +1,6 @@
 -- tidelock/options.lua: checks a table of options against the list of those that a function takes, like 'ttl:ms renew:boolean'.
 --
--- A slip is a warning, because a program that has one may work otherwise. The client for plain Lua has this file too.
+-- An ignored option could lose data, so a slip is an error. The client for plain Lua has this file too.
 local options = {}
 
 if jit then jit.off(true, true) end -- a compiled loop over pairs() can miss keys: LuaJIT's issues 827 and 1510
@@ -47,17 +47,6 @@ function options.warn(text)
   warned[text] = true
 end
 
----@param given table
----@param list string
----@return string? why a key is not in the list
-function options.unknown(given, list)
-  for key in pairs(given) do
-    if type(key) ~= 'string' or not (' ' .. list):find(' ' .. key .. ':', 1, true) then
-      return ('unknown key %s; there are %s'):format(tostring(key), (list:gsub(':%S+', ''):gsub(' ', ', ')))
-    end
-  end
-end
-
 -- Returns what the value should have been; nil if it is of one of these kinds.
 local function expected(value, kinds)
   local words = {}
@@ -68,19 +57,26 @@ local function expected(value, kinds)
   return table.concat(words, ' or ')
 end
 
---- Warns of unknown and mistyped options. `false` counts as absent, as in `token = secure and TOKEN`.
----@param name string the function
+--- Looks for an unknown or mistyped option. `false` counts as absent, as in `token = secure and TOKEN`.
 ---@param given any
----@param list? string by default, options.OF[name]
-function options.check(name, given, list)
-  if not given then return end
-  if type(given) ~= 'table' then return options.warn(('%s: the options must be a table, not a %s'):format(name, type(given))) end
-  list = list or options.OF[name]
-  for key, value in pairs(given) do
-    local unknown = options.unknown({ [key] = true }, list)
-    local wanted = not unknown and value and expected(value, (' ' .. list):match(' ' .. key .. ':(%S+)'))
-    if unknown or wanted then options.warn(name .. ': ' .. (unknown or ('%s must be %s'):format(key, wanted))) end
+---@param list string
+---@return string? why
+function options.fault(given, list)
+  if given and type(given) ~= 'table' then return 'the options must be a table, not a ' .. type(given) end
+  for key, value in pairs(given or {}) do
+    local kinds = type(key) == 'string' and key:find '^[%w_]+$' and (' ' .. list):match(' ' .. key .. ':(%S+)')
+    if not kinds then return ('unknown key %s; there are %s'):format(tostring(key), (list:gsub(':%S+', ''):gsub(' ', ', '))) end
+    local wanted = value and expected(value, kinds)
+    if wanted then return ('%s must be %s'):format(key, wanted) end
   end
+end
+
+--- Raises an error at the line that called the function, if its options have a fault.
+---@param name string the function, a key of options.OF
+---@param given any
+function options.check(name, given)
+  local why = options.fault(given, options.OF[name])
+  if why then error(name .. ': ' .. why, 3) end
 end
 
 return options

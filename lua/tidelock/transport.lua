@@ -19,10 +19,9 @@ function transport.poll(sockets, seconds) return sys.poll(sockets, seconds) end
 -- The files of clients that name none, instead of those of the environment: { key = FILE, ca = FILE, cert = FILE, cert_key = FILE }
 transport.files = nil
 
--- Returns transport.files, or those of the environment. TIDELOCK_CLUSTER_KEY comes first, also if it is empty: for the command of
--- `tidelock watch`, TIDELOCK_KEY is the key of an event.
+-- Returns transport.files, or those of the environment.
 function transport.default_files()
-  return transport.files or { key = os.getenv('TIDELOCK_CLUSTER_KEY') or os.getenv('TIDELOCK_KEY'), ca = os.getenv('TIDELOCK_TLS_CA') }
+  return transport.files or { key = os.getenv('TIDELOCK_CLUSTER_KEY'), ca = os.getenv('TIDELOCK_TLS_CA') }
 end
 
 local contexts = {} -- for TLS, by the files
@@ -30,13 +29,15 @@ local contexts = {} -- for TLS, by the files
 -- Returns what sys.connect needs for TLS; nil: connections are plain; nil, why: a file cannot be used.
 local function context_of(options, is_visitor)
   local files = (options.key or options.ca) and options or transport.default_files()
+  if files.key == '' then return nil, '--cluster-key or TIDELOCK_CLUSTER_KEY is empty; name the file of the key, or leave it unset' end
+  if files.ca == '' then return nil, '--tls-ca or TIDELOCK_TLS_CA is empty; name the trusted certificates, or leave it unset' end
   if is_visitor then
-    if (files.key or '') ~= '' and (files.ca or '') == '' then
+    if files.key and not files.ca then
       return nil, "a visitor cannot use the cluster key: give the cluster's certificate as `ca` or TIDELOCK_TLS_CA"
     end
     files = { ca = files.ca }
   end
-  local key, ca = files.key ~= '' and files.key or nil, files.ca ~= '' and files.ca or nil
+  local key, ca = files.key, files.ca
   if not key and not ca then return nil end
   if key and ca then ca = nil end -- the key says enough
   local name = (key or '') .. '\0' .. (ca or '') .. '\0' .. (files.cert or '')

@@ -336,10 +336,14 @@ describe('the command line', function()
     says('call kv.none --help', 0, 'tidelock call MOUNT.NAME')
   end)
 
-  it('takes an empty TIDELOCK_TO for none', function()
-    local asks = BIN .. [[ run -e 'print(require("tidelock.client").default_addresses())']]
-    assert.equal('127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303\n', select(2, sh('TIDELOCK_TO= ' .. asks)))
-    assert.equal('a:1\n', select(2, sh('TIDELOCK_TO=a:1 ' .. asks)))
+  it('refuses an empty variable that would choose the cluster or its credentials', function()
+    for _, name in ipairs { 'TIDELOCK_TO', 'TIDELOCK_CLUSTER_ID', 'TIDELOCK_CLUSTER_KEY', 'TIDELOCK_TLS_CA' } do
+      local prefix = ('TIDELOCK_TO=127.0.0.1:%d %s= %s '):format(port, name, BIN)
+      local status, said = sh(prefix .. 'call kv.set emptied 1 2>&1')
+      assert.is_true(status == 2 or status == 78, said)
+      assert.matches(name .. '.* empty', said)
+      assert.matches('^nil\t.*empty', (select(2, sh(prefix .. [[run -e 'print(require("tidelock.client").new())' 2>&1]]))))
+    end
   end)
 
   it('guesses what was meant', function()

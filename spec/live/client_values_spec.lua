@@ -43,16 +43,16 @@ it('the Lua client parses an answer in linear time, wherever it is cut', functio
     print 'all read']]), 0, 'all read')
 end)
 
-it('the JavaScript client warns once for each type that it can only send as {}', function()
+it('the JavaScript client refuses values that it could only send as {}', function()
   P.sh(('cp src/web/client/*.js %s'):format(p.dir))
   local status, said = P.sh(('node %s 2>&1'):format(p:write('try.js', [[
     import { encode } from './values.js'
     const lost = [new Blob(['a']), new URLSearchParams('a=1'), new Error('a'), /a/, new WeakMap()]
     const kept = [{}, [], null, Object.create(null), new (class Options {})(), new Date(), new Map(), new Uint8Array(), Object(1), Object('')]
-    for (const value of [...lost, ...lost]) console.assert(encode({ value }) === '{"value":{}}')
+    for (const value of lost) try { encode({ value }) } catch (error) { console.log(error.code, error.message) }
     encode(kept)]])))
   assert.equal(0, status, said)
-  assert.equal('Blob URLSearchParams Error RegExp WeakMap ', (said:gsub('tidelock: warning: a value of type (%w+) is sent as {}.-\n', '%1 ')))
+  assert.equal('Blob URLSearchParams Error RegExp WeakMap ', (said:gsub('BAD_ARGS .-of type (%w+) has no JSON form.-\n', '%1 ')))
 end)
 
 describe('the Lua client', function()

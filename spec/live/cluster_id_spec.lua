@@ -40,7 +40,7 @@ describe('addresses of two clusters', function()
       assert.equal(3, status, said)
       assert.matches('WRONG_CLUSTER.*' .. id, said)
     end
-    assert.same({ 0, '1\n' }, { ours:run('query kv.get most', 'TIDELOCK_CLUSTER_ID= ') })
+    assert.same({ 0, '1\n' }, { ours:run 'query kv.get most' })
     ours:says('status --cluster-id 12', 2, '16 hex digits')
   end)
 

@@ -373,7 +373,7 @@ describe('every client', function()
       secure:says('key new ' .. secure:path(key), 0)
       secure:write(key .. '.crt', secure:says('key cert ' .. secure:path(key), 0))
     end
-    secure.times, secure.binary = TIMES, ('env TIDELOCK_KEY=%s %s'):format(secure:path 'key', P.BIN)
+    secure.times, secure.binary = TIMES, ('env TIDELOCK_CLUSTER_KEY=%s %s'):format(secure:path 'key', P.BIN)
     for id = 1, 3 do secure:start(id, 'n' .. id, ('%s --cluster %s --key %s'):format(MACHINE, secure.line, secure:path 'key')) end
     secure:ready()
     secure:transfer(1)

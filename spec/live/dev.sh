@@ -36,10 +36,10 @@ await() { sh spec/support/await.sh grep -q "$1" "$dir/dev3" || wrong "dev does n
 service() { echo "$1 return { name = 'app', version = 1, queries = { word = function() return $2 end } }" > "$dir/app.lua"; }
 service '' "'old'"
 "$tidelock" key new "$dir/key" 2> /dev/null # of another cluster, so dev must not use it
-TIDELOCK_KEY=$dir/key "$tidelock" dev "$dir/app.lua" --nodes 1 > "$dir/dev3" 2>&1 &
+TIDELOCK_CLUSTER_KEY=$dir/key "$tidelock" dev "$dir/app.lua" --nodes 1 > "$dir/dev3" 2>&1 &
 pids="$! $pids"
 await 'query app.word'
-await 'unset TIDELOCK_KEY'
+await 'unset TIDELOCK_CLUSTER_KEY'
 service "local words = require 'words'" words.word
 await 'words'
 echo 'return {' > "$dir/words.lua"

@@ -21,7 +21,7 @@ for _, release in ipairs { false, '0.11.0' } do
     end)
     p:says('key new ' .. p:path 'key', 0)
     local ca = p:write('cluster.crt', p:says('key cert ' .. p:path 'key', 0))
-    p.binary = ('env TIDELOCK_KEY=%s %s'):format(p:path 'key', release and P.released(release) or P.BIN)
+    p.binary = ('env TIDELOCK_CLUSTER_KEY=%s %s'):format(p:path 'key', release and P.released(release) or P.BIN)
     p:start(1, 'n1', ('--machine %smatrix.lua --cluster %s --key %s'):format(HERE, p.line, p:path 'key'))
     for i, name in ipairs { 'lua', 'python', 'javascript' } do clients[i] = drivers.spawn(p, name, drivers.commands[name](p.dir)) end
     p:ready()

@@ -94,7 +94,7 @@ local KEYS = { '--key', path 'key', '--tls-cert', path 'node.crt', '--tls-key', 
 
 -- Runs tidelock on the clients' machine, as an operator who has the key.
 local function operate(words)
-  return sh('TIDELOCK_TO=%s TIDELOCK_KEY=%s nsenter --net=/run/netns/m1 %s %s', ALL, path 'key', sys.exe(), words)
+  return sh('TIDELOCK_TO=%s TIDELOCK_CLUSTER_KEY=%s nsenter --net=/run/netns/m1 %s %s', ALL, path 'key', sys.exe(), words)
 end
 
 local function complete() operate 'status --wait --up all --timeout 30000' end

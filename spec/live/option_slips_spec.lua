@@ -1,5 +1,5 @@
 -- Slips with every option in the tables of the three clients and the test host: absent, false, empty, another type, another unit, and a
--- misspelt name. The programs in slips/ make them. Each must be an error or a warning, or have a reason here.
+-- misspelt name. The programs in slips/ make them. Each must be an error, or have a reason here.
 -- Needs: python node npm
 local P = require 'spec.support.processes'
 local npm = require 'spec.support.npm'
@@ -13,7 +13,6 @@ local REASONS = {
   ['^lua .* false$'] = '`condition and value` leaves an option out',
   [' prefix %S+ empty$'] = 'every key has the empty prefix',
   [' message string empty$'] = 'an error need not have a message',
-  ['^[jp]%l+ connect ca %S+ empty$'] = 'like an empty environment variable, it names no certificates',
   ['^[jp]%l+ call traceparent %S+ empty$'] = 'W3C Trace Context asks that an invalid value is ignored',
   ['^js watch from %S+ empty$'] = 'the node refuses it later, to onError',
   ['^js whileHolding field %S+ empty$'] = 'it is refused later, when the result has no such field',
@@ -43,7 +42,7 @@ describe('a slip in an option', function()
   end)
   lazy_teardown(function() p:close() end)
 
-  it('is an error or a warning, or has a reason', function()
+  it('is an error, or has a reason', function()
     local unexplained, unused = {}, {}
     for pattern in pairs(REASONS) do unused[pattern] = true end
     for language, said in pairs {
@@ -65,10 +64,13 @@ describe('a slip in an option', function()
     assert.same({}, unused)
   end)
 
-  it('is reported once in Lua, and the program goes on', function()
-    assert.equal('tidelock: warning: client:watch: unknown key after; there are from, prefix\n'
-      .. 'tidelock: warning: h:always: the function returned nil and "too many", which passes; return false to fail the test\n', lua [[
-      for _ = 1, 2 do assert(require 'tidelock.client'.new(nil, { timeout = 60000 }):watch('box', { after = '1' })) end
+  it('is raised in Lua at the line that has it', function()
+    assert.matches('slip.lua:2: client:watch: unknown key after; there are from, prefix\n$', lua [[local c = require 'tidelock.client'.new()
+      print(select(2, pcall(function() c:watch('box', { after = '1' }) end)))]])
+  end)
+
+  it('is a warning in Lua if an invariant returns nil and a reason', function()
+    assert.equal('tidelock: warning: h:always: the function returned nil and "too many", which passes; return false to fail the test\n', lua [[
       local h = require 'tidelock.test'.host 'spec/live/python/box.lua':always(function() return nil, 'too many' end)
       for _ = 1, 2 do assert(h:call('large', 1)) end]])
   end)
@@ -86,21 +88,23 @@ describe('a slip in an option', function()
       await db.close()]])))
   end)
 
-  it('is reported in a script on virtual time', function()
-    assert.equal('tidelock: warning: cut: one_way must be a boolean\n', succeeds(('%s run --mode sim --seed 1 %s'):format(p.binary,
+  it('is refused in a script on virtual time', function()
+    assert.equal('cut: one_way must be a boolean\n', succeeds(('%s run --mode sim --seed 1 %s'):format(p.binary,
       p:write('script.lua', [[local c = require 'tidelock.cluster' { machine = 'examples/kv.lua' }
-        c:cut(1, 2, { one_way = 'no' })
+        print((select(2, pcall(c.cut, c, 1, 2, { one_way = 'no' }))))
         assert(c:session { keep = false })
         assert(c:watch('kv', { node = 3 }))]]))))
   end)
 
-  it('is reported once in JavaScript, and refused if the call cannot work', function()
-    assert.equal('tidelock: warning: call: unknown key dryRun; there are timeout, read, traceparent\n'
-      .. 'tidelock: warning: call: timeout must be a positive number of ms\nBAD_REQUEST\nBAD_ARGS\n', node(p:write('slip.mjs', [[
+  it('rejects a call in JavaScript, as an empty TIDELOCK_TO refuses a client', function()
+    assert.equal('call: unknown key dryRun; there are timeout, read, traceparent\ncall: timeout must be a positive number of ms\n'
+      .. 'TIDELOCK_TO is empty; set it to the addresses of the nodes, or unset it\nBAD_ARGS\n', node(p:write('slip.mjs', [[
       import { connect } from './client.mjs'
       const db = connect(undefined, { timeout: 60_000 })
-      for (const n of [1, 2]) await db.call('box.echo', [n], { dryRun: true })
-      await db.call('box.echo', [1], { timeout: '5000' }).catch(error => console.error(error.code))
+      await db.call('box.echo', [1], { dryRun: true }).catch(error => console.error(error.message))
+      await db.request('box.echo', [1], { timeout: '5000' }).catch(error => console.error(error.message))
+      process.env.TIDELOCK_TO = ''
+      try { connect() } catch (error) { console.error(error.message) }
       await db.box.echo(Promise.resolve(1)).catch(error => console.error(error.code))
       await db.close()]])))
   end)

@@ -11,7 +11,7 @@ describe('a Redis client with Sentinel discovery', function()
     p.times = '--heartbeat 20 --election 400'
     p:says('key new ' .. p:path 'key', 0)
     p:write('crt', p:says('key cert ' .. p:path 'key', 0))
-    p.binary = ('env TIDELOCK_KEY=%s %s'):format(p:path 'key', P.BIN)
+    p.binary = ('env TIDELOCK_CLUSTER_KEY=%s %s'):format(p:path 'key', P.BIN)
     for id = 1, 3 do start(id) end
     p:ready()
     token = p:says('token add app --role kv=write 2> /dev/null | cat', 0):match '%S+'

@@ -1,4 +1,4 @@
--- tools/cluster/options.lua: the options of tidelock.cluster. An unknown key is an error, and a value of another kind at least a warning.
+-- tools/cluster/options.lua: the options of tidelock.cluster. An unknown key or a value of another kind is an error.
 local shared, setting = require 'tidelock.options', require 'tools.cluster.script_options'
 
 local options = {}
@@ -40,14 +40,12 @@ local IGNORED = {
   command = { where = 'on a worker that is a command', 'on_error' },
 }
 
---- Warns of mistyped options.
----@param name string the method, or 'cluster'
 ---@param given any
 ---@param keys? string as in tidelock/options.lua; without it, those of a cluster
----@return string? why a key is refused
-function options.check(name, given, keys)
+---@return string? why an option is refused
+function options.check(given, keys)
   if type(given) ~= 'table' or given.cluster and given.id then return nil end -- some methods take a node in the same position
-  return shared.unknown(given, keys or CLUSTER_KEYS) or shared.check(name, given, keys or CLUSTER_KEYS)
+  return shared.fault(given, keys or CLUSTER_KEYS)
 end
 
 --- Makes the methods of a class check their options before they run.
@@ -57,7 +55,7 @@ function options.enforce(class)
     local method = class[name]
     class[name] = method and function(self, ...)
       for i = 1, select('#', ...) do
-        local why = positions[i] and options.check(name, select(i, ...), positions[i])
+        local why = positions[i] and options.check((select(i, ...)), positions[i])
         if why then error(name .. ': ' .. why, 2) end
       end
       return method(self, ...) -- a tail call, so the method's errors still name the script's line

@@ -28,7 +28,7 @@ local function read_options(given)
   local function wrong(text) error('step: ' .. text, 4) end
   if given == nil then return {} end
   if type(given) ~= 'table' then wrong "the options must be a table, like { focus = 'nodes' }" end
-  local unknown = options.unknown(given, 'focus:any speed:any')
+  local unknown = options.fault(given, 'focus:any speed:any')
   if unknown then wrong(unknown) end
   local speed = given.speed or nil
   if speed and not (type(speed) == 'number' and speed >= SPEED_MIN and speed <= 1) then

@@ -18,9 +18,11 @@ local function record(self, state) self.cluster.recording:add('worker', { client
 local function spawn(self)
   local c, files = self.cluster, transport.default_files()
   local directory = assert(sys.follow_links(sys.exe())):match '^.*/' -- once the binary is replaced, its path is a link in /proc
-  local words = { 'env', 'TIDELOCK_TO=' .. c.to, 'TIDELOCK_CLUSTER_KEY=' .. (files.key or ''), 'TIDELOCK_TLS_CA=' .. (files.ca or ''),
-    ('PATH=%s:%s'):format(directory, os.getenv 'PATH' or '/usr/bin:/bin'),
-    sys.exe(), 'work', self.name, '--concurrency=' .. (self.options.concurrency or 1) }
+  local words = { 'env', '-u', 'TIDELOCK_CLUSTER_KEY', '-u', 'TIDELOCK_TLS_CA', 'TIDELOCK_TO=' .. c.to,
+    ('PATH=%s:%s'):format(directory, os.getenv 'PATH' or '/usr/bin:/bin') }
+  words[#words + 1] = files.key and 'TIDELOCK_CLUSTER_KEY=' .. files.key
+  words[#words + 1] = files.ca and 'TIDELOCK_TLS_CA=' .. files.ca
+  for _, word in ipairs { sys.exe(), 'work', self.name, '--concurrency=' .. (self.options.concurrency or 1) } do words[#words + 1] = word end
   if (client.token or '') ~= '' then -- other users can read a command line, but not the cluster's directory
     assert(c.back.write_file(c.dir .. '/token', client.token))
     words[#words + 1] = '--token-file=' .. c.dir .. '/token'

@@ -14,9 +14,9 @@ at() { echo "$(host "$1"):$((TB + $1))"; }
 TO=$(at 1),$(at 2),$(at 3); SECRET=(${APART:+--insecure})
 claim $((TB + 1)) $((TB + 2)) $((TB + 3))
 if [ -n "${KEY:-}" ]; then
-  export TIDELOCK_KEY=$DATA/cluster.key
-  "$TIDELOCK" key new "$TIDELOCK_KEY" &> /dev/null && "$TIDELOCK" key cert "$TIDELOCK_KEY" > "$DATA/cluster.crt" || exit 1
-  SECRET=(--key "$TIDELOCK_KEY"); fi
+  export TIDELOCK_CLUSTER_KEY=$DATA/cluster.key
+  "$TIDELOCK" key new "$TIDELOCK_CLUSTER_KEY" &> /dev/null && "$TIDELOCK" key cert "$TIDELOCK_CLUSTER_KEY" > "$DATA/cluster.crt" || exit 1
+  SECRET=(--key "$TIDELOCK_CLUSTER_KEY"); fi
 start() { # start NODE
   $(on "$1") "$TIDELOCK" start --id "$1" --data "$DATA/n$1${APART:+/data}" --listen "$(at "$1")" --cluster "1=$(at 1),2=$(at 2),3=$(at 3)" \
     --machine "$MACHINE" --heartbeat $HB --election $EL "${SECRET[@]}" >> "$DATA/t$1.log" 2>&1 &

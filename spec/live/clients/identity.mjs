@@ -43,8 +43,10 @@ await {
     const message = RegExp(`${a}.*${other.address}.*${b}`)
     await assert.rejects(open([other]).kv.set('k', 1), { code: 'WRONG_CLUSTER', definite: true, message })
     process.env.TIDELOCK_CLUSTER_ID = ''
+    assert.throws(() => open([other]), /16 hex/)
+    delete process.env.TIDELOCK_CLUSTER_ID
     assert.equal(await idOf(open([other])), b)
-    for (const clusterId of ['', 'abc', '0'.repeat(16), 1234567890123456]) assert.throws(() => open([own], { clusterId }), /16 hex/)
+    for (const clusterId of ['', 'abc', '0'.repeat(16)]) assert.throws(() => open([own], { clusterId }), /16 hex/)
   },
   async majority() {
     assert.equal(await idOf(open(await relays(B, A, undefined, A))), a)

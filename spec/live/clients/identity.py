@@ -69,8 +69,10 @@ async def pinned(a, b):
     with fails(f'WRONG_CLUSTER.*{a}.*{other.address}.*{b}'):
         await connect([other]).kv.set('k', 1)
     os.environ['TIDELOCK_CLUSTER_ID'] = ''
+    check.assertRaisesRegex(ValueError, '16 hex', tidelock.connect, other.address)
+    del os.environ['TIDELOCK_CLUSTER_ID']
     assert await id_of(connect([other])) == b
-    for wrong in '', 'abc', '0' * 16, 1234567890123456:
+    for wrong in '', 'abc', '0' * 16:
         check.assertRaisesRegex(ValueError, '16 hex', tidelock.connect, own.address, cluster_id=wrong)
 
 

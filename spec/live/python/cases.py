@@ -120,8 +120,14 @@ class Blocking(unittest.TestCase):
                         raise
         self.assertTrue(caught.exception.definite)
 
+    def test_an_empty_variable_is_refused(self):
+        for name in 'TIDELOCK_TO', 'TIDELOCK_TLS_CA':
+            with unittest.mock.patch.dict(os.environ, {name: ''}):
+                self.assertRaisesRegex(ValueError, name + ' is empty', tidelock.connect)
+
     def test_a_missing_ca_is_explained(self):
-        with unittest.mock.patch.dict(os.environ, TIDELOCK_TLS_CA=''), tidelock.connect() as db:
+        without_ca = {name: value for name, value in os.environ.items() if name != 'TIDELOCK_TLS_CA'}
+        with unittest.mock.patch.dict(os.environ, without_ca, clear=True), tidelock.connect() as db:
             def errors():
                 for _ in range(600):
                     try:

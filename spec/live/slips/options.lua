@@ -24,7 +24,7 @@ local function try_all(_, task)
     ['client:session'] = function(o) assert(client:session(o)):close() end,
     ['client:watch'] = function(o) assert(client:watch('box', o)):close() end,
     ['client:work'] = function(o) require 'tidelock.worker'.new(client, 'box.job', print, o) end,
-    ['task.fail'] = function(o) pcall(task.fail, 'NO', 'no', o) end,
+    ['task.fail'] = function(o) assert(type(select(2, pcall(task.fail, 'NO', 'no', o))) == 'table') end,
     ['test.host'] = function(o) test.host(BOX, o) end,
     ['test.policy'] = function(o) test.policy('examples/policy_autopilot.lua', o) end,
     ['h:advance'] = function(o) test.host(BOX):advance(1, o) end,
@@ -47,10 +47,8 @@ local function try_all(_, task)
     for option, kind in list:gmatch '(%S+):(%S+)' do
       for slip, given in pairs { absent = {}, ['false'] = { [option] = false }, empty = { [option] = '' }, name = { [option .. 'x'] = true },
         type = { [option] = (kind:find 'text' or kind:find 'string') and 5 or '5000' }, unit = kind == 'ms' and { [option] = 5 } or nil } do
-        local warned = false
-        function known.warn() warned = true end
-        local ok = pcall(calls[name], given)
-        print(name, option, kind, slip, ok and not warned and 'silent' or 'told')
+        local is_empty_token = option == 'token' and slip == 'empty' -- a warning, which client_identity_spec.lua checks
+        if not is_empty_token then print(name, option, kind, slip, pcall(calls[name], given) and 'silent' or 'told') end
       end
     end
   end

@@ -1,11 +1,6 @@
 """Makes each slip with each option of the Python client, for option_slips_spec.lua."""
-import logging
-
 import tidelock
-from tidelock._options import OPTIONS, _warn_once, warn_of_empty_token
-
-warnings = []
-logging.getLogger('tidelock').addFilter(warnings.append)
+from tidelock._options import OPTIONS
 
 with tidelock.connect(timeout=60) as db:
     calls = {
@@ -21,11 +16,11 @@ with tidelock.connect(timeout=60) as db:
             slips = {'absent': {}, 'None': {option: None}, 'false': {option: False}, 'empty': {option: ''}, 'name': {option + 'x': True},
                      'type': {option: 5 if 'str' in kind else '5000'}, **({'unit': {option: 5000}} if 'seconds' in kind else {})}
             for slip, given in slips.items():
-                warnings.clear()
-                _warn_once.cache_clear()
-                warn_of_empty_token.cache_clear()
+                if option == 'token' and slip in ('None', 'empty'):
+                    continue  # it is a warning, which client_identity_spec.lua checks
+                verdict = 'silent'
                 try:
                     calls[name](**given)
-                except Exception as error:
-                    warnings.append(error)
-                print(name, option, kind, slip, 'told' if warnings else 'silent', sep='\t')
+                except Exception:
+                    verdict = 'told'
+                print(name, option, kind, slip, verdict, sep='\t')

@@ -13,7 +13,7 @@ export class ClusterChoice {
 
   /** @param {Dialer} dialer */
   constructor(dialer) {
-    const pin = dialer.options.clusterId ?? (host.process?.env?.TIDELOCK_CLUSTER_ID || undefined)
+    const pin = dialer.options.clusterId ?? host.process?.env?.TIDELOCK_CLUSTER_ID
     if (pin !== undefined && (typeof pin !== 'string' || !/^[0-9a-f]{16}$/i.test(pin) || pin === NO_CLUSTER))
       throw new TypeError('clusterId or TIDELOCK_CLUSTER_ID is not the id of a cluster: give the 16 hex digits from tidelock status')
     this.dialer = dialer

@@ -39,7 +39,7 @@ class Tenure {
     this.db = db
     this.engine = engine
     this.claim = claim
-    this.deadline = now() + Number(claim.timeout ?? Infinity)
+    this.deadline = now() + (claim.timeout ?? Infinity)
   }
 
   /** @type {(holder: unknown, error?: Error) => void} */
@@ -214,7 +214,6 @@ export async function hold(db, engine, claim, action) {
   if (typeof claim?.acquire !== 'function' || !Array.isArray(claim.holder) || !Array.isArray(claim.holder[1] ?? [])
     || typeof action !== 'function')
     throw new TypeError('whileHolding needs { acquire: a function, holder: [name, a list of arguments] }, and a function to run')
-  if (!(Number(claim.timeout ?? 1) > 0)) throw new TypeError('the timeout of whileHolding must be a positive number of milliseconds')
   const key = encode([claim.holder[0], claim.holder[1] ?? []]), { tenures } = engine
   do {
     // A service gives all claims of one session the same token, so those of one client take turns.

@@ -1,4 +1,4 @@
-// Checks the options that the application passes. A slip is a warning, because a program that has one may work otherwise.
+// Checks the options that the application passes. An ignored option, such as `dryRun`, could lose data, so a slip is an error.
 
 /** @type {Record<string, [string, (value: any) => boolean]>} the kinds that are not results of `typeof` */
 const OPTION_KINDS = {
@@ -7,12 +7,13 @@ const OPTION_KINDS = {
   list: ['an array', Array.isArray],
   ms: ['a positive number of ms', value => typeof value === 'number' && value > 0],
   read: ["'linearizable', 'lease' or 'stale'", value => ['linearizable', 'lease', 'stale'].includes(value)],
+  text: ['a string that is not empty', value => typeof value === 'string' && value !== ''],
   signal: ['an AbortSignal', value => typeof value.aborted === 'boolean'],
 }
 
 /** @type {Record<string, Record<string, string>>} the kinds of each option, by function */
 export const OPTIONS = {
-  connect: { token: 'string|function', guest: 'boolean', timeout: 'ms', discover: 'boolean', tls: 'boolean', ca: 'string|bytes|list', ttl: 'ms',
+  connect: { token: 'string|function', guest: 'boolean', timeout: 'ms', discover: 'boolean', tls: 'boolean', ca: 'text|bytes|list', ttl: 'ms',
     keepLogin: 'boolean', clusterId: 'string', onState: 'function', onUser: 'function', onSessionLost: 'function', WebSocket: 'function' },
   call: { timeout: 'ms', read: 'read', traceparent: 'string' },
   watch: { from: 'string|number', prefix: 'string|bytes', onStart: 'function', onError: 'function' },
@@ -22,27 +23,26 @@ export const OPTIONS = {
   TaskError: { definite: 'boolean', retry: 'boolean', data: 'any' },
 }
 
-const warnings = new Set()
+let hasWarnedOfToken = false
 
 /**
- * Warns once of each unknown or mistyped option, and returns the options. null and undefined count as absent, except as a token.
+ * Throws for an unknown or mistyped option, or returns the options. null and undefined count as absent, except as a token.
  * @type {<T>(name: string, options: T) => T}
  */
 export function checkOptions(name, options) {
   const known = OPTIONS[name]
-  const warn = (/** @type {string} */ text) => {
-    if (!warnings.has(name + text)) console.warn(`tidelock: warning: ${name}: ${text}`)
-    warnings.add(name + text)
-  }
-  if (typeof (options ?? {}) !== 'object') warn(`the options must be an object, not a ${typeof options}`)
-  else for (const [key, value] of Object.entries(options ?? {})) {
+  if (typeof (options ?? {}) !== 'object') throw new TypeError(`${name}: the options must be an object, not a ${typeof options}`)
+  for (const [key, value] of Object.entries(options ?? {})) {
     const kinds = Object.hasOwn(known, key) && known[key].split('|')
-    if (!kinds) warn(`unknown key ${key}; there are ${Object.keys(known).join(', ')}`)
-    else if (value !== undefined && value !== null && !kinds.some(kind => OPTION_KINDS[kind]?.[1](value) ?? typeof value === kind))
-      warn(`${key} must be ${kinds.map(kind => OPTION_KINDS[kind]?.[0] ?? `a ${kind}`).join(' or ')}`)
+    if (!kinds) throw new TypeError(`${name}: unknown key ${key}; there are ${Object.keys(known).join(', ')}`)
+    if (value !== undefined && value !== null && !kinds.some(kind => OPTION_KINDS[kind]?.[1](value) ?? typeof value === kind))
+      throw new TypeError(`${name}: ${key} must be ${kinds.map(kind => OPTION_KINDS[kind]?.[0] ?? `a ${kind}`).join(' or ')}`)
   }
   const { token, guest } = Object(options)
-  if (name === 'connect' && 'token' in Object(options) && (token ?? '') === '' && !guest)
-    warn('token is empty, so the client may have the rights of TIDELOCK_TOKEN, or all rights; use connectVisitor for a visitor, or omit token')
+  if (name === 'connect' && 'token' in Object(options) && (token ?? '') === '' && !guest && !hasWarnedOfToken) {
+    hasWarnedOfToken = true
+    console.warn('tidelock: warning: connect: token is empty, so the client may have the rights of TIDELOCK_TOKEN, or all rights; '
+      + 'use connectVisitor for a visitor, or omit token')
+  }
   return options
 }

@@ -17,7 +17,7 @@ SURVEY_SECONDS = 0.25, 1  # for the other addresses; between these, twice as lon
 
 class ClusterChoice:
     def __init__(self, pin: str | None, given: list[str], ask: Callable[[str], Awaitable[str]]):
-        pin = (os.environ.get('TIDELOCK_CLUSTER_ID') or None) if pin is None else pin
+        pin = os.environ.get('TIDELOCK_CLUSTER_ID') if pin is None else pin
         if pin is not None and (not isinstance(pin, str) or not re.fullmatch('[0-9a-fA-F]{16}', pin) or pin == NO_CLUSTER):
             raise ValueError('cluster_id or TIDELOCK_CLUSTER_ID is not the id of a cluster: give the 16 hex digits from tidelock status')
         self.pinned, self.id, self._given, self._ask = bool(pin), (pin or '').lower(), given, ask

@@ -55,8 +55,6 @@ class Tenure:
 
     def __init__(self, db: 'Client', caller: object, acquire: Step, holder: Holder, field: str, renew: Step | None,
                  release: Step | None, ticket: bool, timeout: float | None):
-        if timeout is not None and not (isinstance(timeout, (int, float)) and timeout > 0):
-            raise TypeError('the timeout of while_holding must be a positive number of seconds')
         check_options('while_holding', ticket=ticket, timeout=timeout)
         args = holder[-1] if len(holder) > 1 else []
         if not isinstance(args, (list, tuple)):

@@ -1,4 +1,4 @@
-"""Checks the values of options; Python itself refuses unknown ones. A slip is a warning, because a program that has one may work otherwise."""
+"""Checks the values of options; Python itself refuses unknown ones."""
 import functools
 import logging
 import numbers
@@ -13,7 +13,7 @@ ABSENT: Any = object()  # a default that differs from None
 KINDS: dict[str, tuple[str, Callable[[Any], bool]]] = {
     'bool': ('True or False', lambda value: isinstance(value, bool)),
     'bytes': ('bytes', lambda value: isinstance(value, (bytes, bytearray, memoryview))),
-    'ca': ('a path or an SSLContext', lambda value: isinstance(value, (str, os.PathLike, ssl.SSLContext))),
+    'ca': ('a path or an SSLContext', lambda value: isinstance(value, (str, os.PathLike, ssl.SSLContext)) and value != ''),
     'function': ('a function', callable),
     'int': ('an int', lambda value: isinstance(value, int) and not isinstance(value, bool)),
     'None': ('None', lambda value: value is None),
@@ -34,12 +34,6 @@ OPTIONS = {
 
 
 @functools.cache
-def _warn_once(function: str, option: str) -> None:
-    wanted = ' or '.join(KINDS[kind][0] for kind in OPTIONS[function][option].split('|'))
-    logging.getLogger('tidelock').warning('%s: %s must be %s', function, option, wanted)
-
-
-@functools.cache
 def warn_of_empty_token() -> None:
     logging.getLogger('tidelock').warning('connect: token is empty, so the client may have the rights of TIDELOCK_TOKEN, or all rights; '
                                           'use connect_visitor for a visitor, or omit token')
@@ -53,7 +47,15 @@ def visitor_token(token: object, options: dict[str, Any]) -> str:
     return token
 
 
+def variable(name: str) -> str | None:
+    """An empty variable is an error, because it usually comes from a script that has lost the value."""
+    value = os.environ.get(name)
+    if value is not None and not value.strip():
+        raise ValueError(f'{name} is empty; give it a value, or unset it')
+    return value
+
+
 def check_options(function: str, **given: object) -> None:
     for option, kinds in OPTIONS[function].items():
         if not any(KINDS[kind][1](given[option]) for kind in kinds.split('|')):
-            _warn_once(function, option)
+            raise TypeError(f'{function}: {option} must be ' + ' or '.join(KINDS[kind][0] for kind in kinds.split('|')))
