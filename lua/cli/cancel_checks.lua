@@ -13,8 +13,8 @@ local function conflict(format, ...) return { code = 'CONFLICT', message = forma
 ---@return tidelock.error? error
 local function show(c, mount, ...)
   local shown, err = c:query(mount .. '.tasks.show', ...)
-  if not err or err.code == 'NOT_FOUND' or err.code == 'UNKNOWN_COMMAND' then return shown end
-  return nil, { code = err.code, definite = true, message = 'nothing was cancelled, because the check before it failed: ' .. (err.message or '') }
+  if not err or err.code == 'NOT_FOUND' or err.code == 'UNKNOWN_COMMAND' then return shown --[[@as table?]] end
+  return nil, { code = err.code, definite = true, message = 'nothing was cancelled, because a check failed: ' .. (err.message or '') }
 end
 
 --- Refuses flows with a task whose outcome is unknown, because it cannot run again once the flow is cancelled.

@@ -40,7 +40,7 @@ function option_slips.check(line, given, cli)
   for _, option in ipairs(given.named) do
     local own = not (option.place or OWN[option.name]) and intended(option.name)
     if own then
-      cli.stop(2, ("%s does not declare --%s; did you mean tidelock's --%s? To pass it on, declare it in `args`, or write a map: '{\"%s\": ...}'")
+      cli.stop(2, ("%s does not declare --%s; did you mean tidelock's --%s? Otherwise declare it in `args`, or pass a map: '{\"%s\": ...}'")
         :format(receiver, option.name, own, option.name))
     end
   end

@@ -124,8 +124,8 @@ describe('a credential', function()
         assert(not who or who.user, 'the query ran without a user')
       until err and err.code == 'DENIED' or sys.wall() > tonumber(arg[2]) + 60]])
     local expiry = os.time() + 2
-    assert.same({ 0, '' }, { sh(('TIDELOCK_CLUSTER_KEY=%s TIDELOCK_TO=127.0.0.1:%d %s run %s %s %d 2>&1'):format(p:path 'key', p.ports[1], p.BIN,
-      script, issuer:mint('ann', { exp = expiry }), expiry)) })
+    assert.same({ 0, '' }, { sh(('TIDELOCK_CLUSTER_KEY=%s TIDELOCK_TO=127.0.0.1:%d %s run %s %s %d 2>&1'):format(p:path 'key', p.ports[1],
+      p.BIN, script, issuer:mint('ann', { exp = expiry }), expiry)) })
   end)
 
   it('comes from no issuer whose names could collide', function()

@@ -196,7 +196,8 @@ describe('tidelock tasks', function()
     p:says('tasks shop ' .. advice:gsub('ID', '7'), 0, 'flow 7 is cancelled')
   end)
 
-  for runtime, expected in pairs { [9] = {}, [10] = { 'shop.tasks.reopen 7', 'shop.tasks.retry 7', 'shop.tasks.reopen 8; shop.tasks.cancel 8 true' } } do
+  local OPERATIONS = { 'shop.tasks.reopen 7', 'shop.tasks.retry 7', 'shop.tasks.reopen 8; shop.tasks.cancel 8 true' }
+  for runtime, expected in pairs { [9] = {}, [10] = OPERATIONS } do
     it(('audits %d operations on flows under runtime %d'):format(#expected, runtime), function()
       start('--runtime ' .. runtime)
       end_with_error('order', '7')
