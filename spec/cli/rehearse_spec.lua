@@ -61,7 +61,9 @@ describe('tidelock rehearse', function()
   it('finds rows that fail only when they are read or written', function()
     rehearse(shop(2, 'function shop.upgrade_row(_, _, value) return value * 100 end'), '', 1, 'the deploy succeeds in 1 entry',
       '1 row fails in version 2; the first: shop.prices 250 = "free"', 'attempt to perform arithmetic')
-    rehearse(shop(2, '', "{ row = 'cents:int' }"), '', 1, '300 rows fail in version 2; the first: shop.prices 1 = 1', 'does not fit the schema')
+    local file = shop(2, '', "{ row = 'cents:int' }")
+    rehearse(file, '--accept misfits@3', 1, 'CONFLICT: 300 rows do not fit', 'add --accept misfits@2')
+    rehearse(file, '--accept misfits@2', 1, '300 rows fail in version 2; the first: shop.prices 1 = 1', 'does not fit the schema')
   end)
 
   it('holds the invariant on the real rows', function()

@@ -116,15 +116,17 @@ describe('the rock in a plain LuaJIT', function()
     assert.equal('false\n', run 'luajit deploy.lua')
   end)
 
-  it('reports the rows that a deploy has removed, and those that do not fit', function()
+  it('removes rows and leaves misfits only if it is told to, and reports both', function()
     p:write('one.lua', [[return { name = 'shop', version = 1, state = { old = 'map', items = 'map' },
       commands = { fill = function(ctx) ctx.db.old:put('a', 1) ctx.db.items:put('b', { price = 1 }) end } }]])
     p:write('two.lua', "return { name = 'shop', version = 2, state = { items = { row = 'price:int owner' } }, commands = {} }")
     p:write('deploy.lua', [[
       local node = assert(require 'tidelock.node'.open { data = 'data', service = 'one.lua', timeout = 60000 })
       assert(not select(2, node:call 'shop.fill'))
+      assert(select(2, node:deploy('two.lua', { accept_misfits = true })).message:find '%-%-drop old$')
+      assert(select(2, node:deploy('two.lua', { drop = { 'old' } })).message:find 'misfits@2$')
       for _, file in ipairs { 'one.lua', 'two.lua', 'two.lua' } do
-        local outcome = assert(node:deploy(file))
+        local outcome = assert(node:deploy(file, { drop = { 'none', 'old' }, accept_misfits = true }))
         print(outcome.unchanged, outcome.removed and outcome.removed.rows.old, outcome.misfits and outcome.misfits.rows)
       end]])
     assert.equal('true\tnil\tnil\nfalse\t1\t1\ntrue\t1\t1\n', run 'luajit deploy.lua')

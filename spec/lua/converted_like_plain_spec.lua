@@ -125,7 +125,8 @@ return M]]
         end
         sources = { make_version(version, version >= upgrades_from) }
         local strict, where = random(3) == 1, ('seed %d, version %d'):format(seed, version)
-        local errors = { deploy(plain, sources[1], { accept_misfits = not strict }), deploy(objects, sources[2], { accept_misfits = not strict }) }
+        local errors = { deploy(plain, sources[1], { accept_misfits = not strict }),
+          deploy(objects, sources[2], { accept_misfits = not strict }) }
         assert.same(errors[1], errors[2], where)
         both(where, 'query', 'tidelock.code', 't', 'misfits')
         accepted, refused = accepted + (errors[1] and 0 or 1), refused + (errors[1] and 1 or 0)

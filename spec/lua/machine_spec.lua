@@ -373,7 +373,8 @@ describe('loading a module', function()
     assert.equal(1, m:call('m.put', 1))
     local hash
     for _, one in ipairs(m:query 'tidelock.code') do hash = one.mount == 'o' and one.hash or hash end
-    assert.is_true((m:entry(8, machine.pack { kind = 'machine', mount = 'o', expect = hash } .. assert(machine.bundle('o', other:format(2), 2)))))
+    assert.is_true((m:entry(8, machine.pack { kind = 'machine', mount = 'o', expect = hash }
+      .. assert(machine.bundle('o', other:format(2), 2)))))
     assert.matches('items:put: the module that this map is of is no longer in force', select(2, m:call('m.put', 2)).message)
     assert.equal('BUSY', select(2, m:call 'm.get').code)
     m:entry(9, machine.pack 'o')

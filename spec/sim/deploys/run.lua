@@ -79,8 +79,8 @@ local function choose_next()
   local now = in_force()
   if not now then return 'first' end
   local at_once = now + 2 - now % 2 -- the next version that has the other map; after the last round, only those that fail are left
-  local is_back = at_once % 4 == 0
-  return pick { versions[at_once], versions[at_once + 1], versions[at_once + 1], is_back and 'back_fails_late' or pick { 'fails', 'fails_late' } }
+  local failing = at_once % 4 == 0 and 'back_fails_late' or pick { 'fails', 'fails_late' }
+  return pick { versions[at_once], versions[at_once + 1], versions[at_once + 1], failing }
 end
 
 local function deploy_next() deploy(choose_next()) end

@@ -192,7 +192,8 @@ function node:deploy(service, options)
     return nil, failure('BAD_ARGS', 'deploy takes only a path, or { path = FILE or source = TEXT, mount = NAME }, and then '
       .. '{ drop = { MAP }, accept_misfits = true }; for options such as --dry-run, use `tidelock deploy`')
   end
-  return operate(self, 'deploy', service, nil, { timeout_ms = self.timeout, drop = options.drop or {}, accept_misfits = options.accept_misfits })
+  return operate(self, 'deploy', service, nil,
+    { timeout_ms = self.timeout, drop = options.drop or {}, accept_misfits = options.accept_misfits })
 end
 
 --- Takes a snapshot, and copies it to a new file.
