@@ -8,7 +8,7 @@ function old.commands.put(ctx, first, count, size)
   for i = first, first + count - 1 do ctx.db.rows:put(i, value) end
 end
 
-old.migrate = { [old.version] = function(ctx)
+old.migrate = old.version > 1 and { [old.version] = function(ctx)
   local last
   for key, value in ctx.db.rows:pairs(ctx.all, { after = ctx.db.progress:get('last'), limit = STEP_ROWS }) do
     ctx.db.rows:put(key, 'y' .. value:sub(2))
@@ -17,6 +17,6 @@ old.migrate = { [old.version] = function(ctx)
   if not last then return ctx.db.progress:clear(ctx.all) end
   ctx.db.progress:put('last', last)
   return 'more'
-end }
+end } or nil
 
 return old

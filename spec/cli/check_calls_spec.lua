@@ -34,7 +34,7 @@ describe('tidelock check', function()
       ship = 'function m.commands.ship(ctx, order) ctx.db.rows:put(order.id, order.address.street) end',
       send = "m.commands.send = { args = 'order:json', run = function(_, order) return order.address.street.name end }",
       by = "m.queries.by = { args = 'name', run = function(ctx, name) return ctx.db[name .. '!']:len() end }",
-      add = 'function m.commands.add(ctx, key) return ctx.db.rows:get(key).v.w end m.migrate = { [m.version] = function() end }',
+      add = 'function m.commands.add(ctx, key) return ctx.db.rows:get(key).v.w end m.version, m.migrate = 2, { [2] = function() end }',
       use = "m.commands.use = { args = 'key', run = function(ctx, key) return ctx.db.plans:need(key).limits.seats.most end }"
         .. " m.state.plans = 'map' m.commands.plan = { args = 'key plan:json', run = function(ctx, ...) ctx.db.plans:put(...) end }",
     } do

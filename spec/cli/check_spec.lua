@@ -234,7 +234,8 @@ function C.older(ctx, id) ctx.db.users:update(id, function(user) user.age = user
 function Q.plain(ctx, id) return { ctx.db.seen:get(id).nmae, ctx.db.sums:get(id):upper(), ctx.db.open:get(id).nmae } end
 function Q.with_id(ctx, id) local user = ctx.db.users:get(id) user.id = id return user.id and user end
 function Q.perhaps(ctx, id) local user = ctx.db.users:get(id) or { nmae = 1 } return user.nmae end
-shop.migrate = { [shop.version] = function(ctx) for id, user in ctx.db.users:pairs() do if user.names then ctx.db.users:del(id) end end end }
+local function convert(ctx) for id, user in ctx.db.users:pairs() do if user.names then ctx.db.users:del(id) end end end
+shop.migrate = shop.version > 1 and { [2] = convert } or nil
 return shop
 ]]
     local sure = [[
@@ -276,7 +277,7 @@ function Q.fine(ctx, by)
   local list = ctx.db.x:list { keys = ctx.all, row = function(key, row) return { id = key, cent = row.cents } end }
   return { k, r.tags[1], r.at.zip:upper(), #r.lines, sum, list[1].cent, ctx.db.x:list()[1].cents }
 end
-shop.migrate = { [shop.version] = function(ctx) return ctx.db.x:sum { keys = ctx.all, field = 'old' } > 0 and nil end }
+shop.version, shop.migrate = 2, { [2] = function(ctx) return ctx.db.x:sum { keys = ctx.all, field = 'old' } > 0 and nil end }
 return shop
 ]])
     assert.equal([[

@@ -6,7 +6,7 @@ local NAMES = { 'shop', 'pay', 'mail' }
 local SERVICE = [[
 local M = { name = '$name', version = $version, state = { rows = 'map' }, commands = {}, queries = {} }
 function M.init(ctx) ctx.state.rows.price = 1 end
-M.migrate = { [M.version] = function(ctx) ctx.state.rows.price = ctx.state.rows.price * $factor end }
+M.migrate = M.version > 1 and { [$version] = function(ctx) ctx.state.rows.price = ctx.state.rows.price * $factor end } or nil
 M.commands.set = { args = 'key', run = function(ctx, key) ctx.state.rows[key] = 1 end }
 M.queries.get = { args = 'key', run = function(ctx, key) return ctx.state.rows[key] end }
 $more

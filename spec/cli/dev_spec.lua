@@ -10,7 +10,8 @@ function m.queries.get(ctx, key) return ctx.db.rows:get(key) end
 return m
 ]]
 local function migrate(value)
-  return ('m.migrate = { [m.version] = function(ctx)\n  for key, value in ctx.db.rows:pairs() do ctx.db.rows:put(key, %s) end\nend }'):format(value)
+  return ('m.migrate = { [m.version] = function(ctx)\n  \z
+    for key, value in ctx.db.rows:pairs() do ctx.db.rows:put(key, %s) end\nend }'):format(value)
 end
 local into, back = migrate '{ cents = value * 100 }', migrate 'value.cents / 100'
 
@@ -79,10 +80,10 @@ describe('dev', function()
     save(3, '', 'deployed again')
   end)
 
-  it('says that a migrate did not run, or runs again', function()
+  it('says that a migrate did not run, or that there is none', function()
     save(3, into, 'note: migrate did not run, for this is version 3 again')
     assert.equal('3\n', run 'query price.get tea')
-    save(4, into, 'note: version 4 has the migrate of version 3')
+    save(4, into, 'deployed again')
     save(5, '', 'note: price: version 4 changes rows in its migrate, and version 5 has none')
     save(6, '', 'note: version 6 has no migrate: rows stay as version 5 left them')
   end)

@@ -51,7 +51,8 @@ describe('tidelock rehearse', function()
   end)
 
   it('names the row at which migrate fails', function()
-    local file = shop(2, 'shop.migrate = { [shop.version] = function(ctx) for k, v in ctx.db.prices:pairs() do ctx.db.prices:put(k, v * 100) end end }')
+    local file = shop(2, 'shop.migrate = { [shop.version] = function(ctx) \z
+      for k, v in ctx.db.prices:pairs() do ctx.db.prices:put(k, v * 100) end end }')
     rehearse(file, '', 1, 'the deploy fails in its entry 1, and is undone: SCRIPT_ERROR: shop.lua:6:', 'shop.prices 250 = "free"')
     rehearse(file, '--json', 1, '"row":{"map":"shop.prices","key":250,"value":"free"}')
     assert.is_nil(rehearse(file, '--budget 1000', 1, 'BUDGET'):find 'last row')

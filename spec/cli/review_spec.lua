@@ -210,7 +210,8 @@ describe('the review of a deploy', function()
   it('leaves a dropped name to the cluster if a migrate runs', function()
     start('', { version = 1, classes = '' })
     local function deploy(body)
-      return 'deploy --fail-on-warning ' .. file { plans = 'free trial', classes = '', more = ('M.migrate = { [M.version] = function(ctx) %s end }'):format(body) }
+      return 'deploy --fail-on-warning ' .. file { plans = 'free trial', classes = '', more = ('M.migrate = { [M.version] = function(ctx) \z
+        %s end }'):format(body) }
     end
     p:says(deploy '', 6, 'a row uses the constant PLANS[4]')
     p:says(deploy 'ctx.db.users:put(1, {})', 0, 'note: rows store PLANS[4]')

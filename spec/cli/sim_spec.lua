@@ -304,7 +304,7 @@ for key in ctx.db.orders:pairs({ id, ctx.all }) do return key[2] end
   end)
 
   it('says what reading the service finds, though no seed fails', function()
-    local status, said = sim(service "m.migrate = { [m.version] = function(ctx) ctx.db.row:clear(ctx.all) end }\nfunction m.commands.c() end" .. CALM)
+    local status, said = sim(service "function m.timers.never(ctx) ctx.db.row:clear(ctx.all) end\nfunction m.commands.c() end" .. CALM)
     assert.equal(1, status, said)
     has("\nm.lua:2: there is no map 'row'; did you mean rows?\n", said)
   end)

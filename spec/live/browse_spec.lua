@@ -2,8 +2,9 @@
 local P = require 'spec.support.processes'
 
 local SHOP = [=[
-return { name = 'shop', version = %d, state = { items = { row = '[tags:any[]] [city:any] [floor:any] ...',
-  index = { tag = 'tags[]', place = { 'city', 'floor' } } } }, migrate = { [2] = function() %s end },
+local version = %d
+return { name = 'shop', version = version, state = { items = { row = '[tags:any[]] [city:any] [floor:any] ...',
+  index = { tag = 'tags[]', place = { 'city', 'floor' } } } }, migrate = version > 1 and { [2] = function() %s end } or nil,
   commands = { put = { args = 'key:any row:any [ttl:ms]',
     run = function(ctx, key, row, ttl) ctx.db.items:put(key, row, ttl and { ttl = ttl }) end } } }]=]
 

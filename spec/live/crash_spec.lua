@@ -122,7 +122,8 @@ describe('a crash', function()
     form(1)
     for _, case in ipairs {
       { 'the deploy of m', 'crash(1)' },
-      { 'the migration of m', "m.migrate = { [m.version] = function(ctx) if ctx.db.rows:add('bad', 1) < 3 then return 'more' end crash(1) end }" },
+      { 'the migration of m', "m.migrate = { [m.version] = function(ctx) \z
+        if ctx.db.rows:add('bad', 1) < 3 then return 'more' end crash(1) end }" },
     } do
       provoke('deploy ' .. service(2, case[2]))
       skip(case[1])

@@ -173,7 +173,8 @@ end
 
 function cases.lists()
   assert(put(holder, 'hidden', 1))
-  assert(not put(holder, 'hidden', 2, "m.migrate = { [m.version] = function(ctx) if ctx.db.rows:add('step', 1) > 1 then error 'no' end return 'more' end }"))
+  assert(not put(holder, 'hidden', 2, "m.migrate = { [m.version] = function(ctx) \z
+    if ctx.db.rows:add('step', 1) > 1 then error 'no' end return 'more' end }"))
   expect('ok', 'the command', holder:call 'hidden.crash')
   eventually('the timer fails', function() return holder:status().service.failures[1] end)
   expect('ok', 'set', holder:call('kv.set', 'k', 1))

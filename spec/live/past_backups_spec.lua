@@ -25,7 +25,8 @@ after_each(function() p:close() end)
 describe('a backup', function()
   it('names an unfinished deploy, and so does its restore', function()
     form(1)
-    local migrate = "shop.version = 2 shop.migrate = { [shop.version] = function(ctx) if ctx.db.stock:add('a', 1) < 3 then return 'more' end end } return shop"
+    local migrate = "shop.version = 2 shop.migrate = { [shop.version] = function(ctx) \z
+      if ctx.db.stock:add('a', 1) < 3 then return 'more' end end } return shop"
     p:says('deploy --yes ' .. p:write('shop.lua', (SHOP:gsub('return shop', migrate))), 0)
     local index = tonumber(p:says('audit', 0):match '(%d+) +%S+ +deploy')
     p:says(('backup %s --at %d'):format(p:path 'during', index), 0, 'a deploy of shop is unfinished', 'tidelock audit')

@@ -162,6 +162,7 @@ describe('deploy --shadow', function()
     p:says('deploy examples/kv.lua --shadow 8d', 2, 'expects a duration from 1ms to 7d')
     p:says('deploy examples/kv.lua --shadow 1s --dry-run', 2, 'leave out --dry-run')
     p:says(('deploy kv=%s --shadow 1s --eager'):format(p:write('bad.lua',
-      "return { name = 'kv', version = 9, commands = { a = function() end }, migrate = { [9] = function() error 'no' end } }")), 1, 'cannot take over')
+      "return { name = 'kv', version = 9, commands = { a = function() end }, migrate = { [9] = function() \z
+        error 'no' end } }")), 1, 'cannot take over')
   end)
 end)

@@ -32,9 +32,9 @@ function s.commands.brief(ctx, k, v) ctx.db.rows:put(k, v, { ttl = 1 }) end -- b
 function s.on_expire(ctx) ctx.db.other:put('at', ctx.index) end
 function s.commands.pad() end
 function s.queries.at(ctx) return ctx.db.other:get('at') or 0 end
-s.migrate = { [s.version] = function(ctx)
+s.migrate = s.version > 1 and { [s.version] = function(ctx)
   for k, v in ctx.db.rows:pairs() do ctx.db.rows:put(k, v + 1000, 'no_expiry') end -- migrate
-end }
+end } or nil
 return s]]
 
 local KEYS = { 'a', 7, { 'p', 1 }, { 'p', 'x' } }

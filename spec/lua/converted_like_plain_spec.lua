@@ -73,7 +73,8 @@ return M]]
   }
   local INDEXES = { "size = 'size'", "level = 'level'", "zip = 'place.zip'",
     'qty = function(_, row) return row.lines and row.lines[1] and row.lines[1].qty end' }
-  local MIGRATE = 'M.migrate = M.version > 1 and { [M.version] = function(ctx) for _, row in pairs(ctx.state.rows) do row.size = 0 end end } or nil'
+  local MIGRATE = 'M.migrate = M.version > 1 and { [M.version] = function(ctx) \z
+    for _, row in pairs(ctx.state.rows) do row.size = 0 end end } or nil'
   local UPGRADE = 'function M.upgrade_row(_, _, row) row.tags = {} return row end'
 
   -- Returns the sources with plain rows and with objects.

@@ -262,7 +262,8 @@ describe('ctx.state', function()
 
   it('gives a new variable its row at the deploy, and keeps the values of the others', function()
     local m = start()
-    deploy(m, module(nil, nil, 'm.version, m.vars.turn, m.vars.round = 2, 50, { n = 1 } m.migrate = { [m.version] = function(ctx) ctx.state.round.n = 2 end }'))
+    deploy(m, module(nil, nil, 'm.version, m.vars.turn, m.vars.round = 2, 50, { n = 1 } m.migrate = { [m.version] = function(ctx) \z
+      ctx.state.round.n = 2 end }'))
     deploy(m, module('ctx.db.vars:clear(ctx.all) return s.turn', nil, 'm.version, m.vars.turn, m.vars.limit = 3, 70, 10'))
     assert.same({ 0, { n = 2 }, 10 }, { get(m, 'vars', 'turn'), get(m, 'vars', 'round'), get(m, 'vars', 'limit') })
     assert.equal(70, m:call 't.run')

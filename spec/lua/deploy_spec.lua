@@ -408,7 +408,8 @@ describe('any history of deploys', function()
     if random(2) == 1 then maps[#maps + 1] = 'extra' .. random(3) end
     local state = {}
     for i, map in ipairs(maps) do state[i] = map .. " = 'map'" end
-    local hooks = ({ '', 'm.migrate = { [m.version] = function(ctx, from) for k, v in ctx.db.rows:pairs() do ctx.db.rows:put(k, v + from) end end }',
+    local hooks = ({ '', 'm.migrate = { [m.version] = function(ctx, from) \z
+      for k, v in ctx.db.rows:pairs() do ctx.db.rows:put(k, v + from) end end }',
       'm.migrate = { [m.version] = function(ctx, from) local n = ctx.db.rows:len() ctx.db.rows:put("step", ctx.db.rows:get("step") or 0) '
         .. 'if ctx.db.rows:add("step", 1) % 3 ~= 0 then return "more" end end }',
       'm.migrate = { [m.version] = function(ctx, from) ctx.db.rows:clear(ctx.all) ctx.db.rows:put("step", 0) error("fails") end }',

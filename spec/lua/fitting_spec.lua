@@ -146,7 +146,8 @@ for _, at_once in ipairs { 4000, 3 } do
       assert.same({ room = 'a' }, m:query('t.get', 2))
       assert.is_nil(deploy(m, module(3, last, blocks:format(0))))
       assert.same({ room = 'a', created = 1, owner = 'x' }, m:query('t.get', 9))
-      assert.matches('other 1: n is missing', deploy(m, module(4, last, 'm.migrate = { [m.version] = function(ctx) ctx.db.other:put(1, {}) end }')).message)
+      assert.matches('other 1: n is missing', deploy(m, module(4, last, 'm.migrate = { [m.version] = function(ctx) \z
+        ctx.db.other:put(1, {}) end }')).message)
     end)
 
     it('is refused if its defaults exceed the quota', function()

@@ -208,7 +208,8 @@ end
 
   for name, timers in pairs { chain = 'timers that timers arm for now', twice = 'a timer behind one that was taken back' } do
     it('gives the real ids to ' .. timers, function()
-      local both = lamp "s.state.own = 'map' s.migrate = { [s.version] = function(ctx) for i = 1, 9 do ctx.db.own:put(i, 1, { ttl = 1000 }) end end }"
+      local both = lamp "s.state.own = 'map' s.migrate = { [s.version] = function(ctx) \z
+        for i = 1, 9 do ctx.db.own:put(i, 1, { ttl = 1000 }) end end }"
       both:call(name)
       both:pass(100)
       assert.same({}, both.found)

@@ -209,7 +209,8 @@ describe('bounds', function()
   end)
 
   it('may have the type of an earlier schema in migrate', function()
-    assert.is_nil(deploy(new(), module(2, {}, "migrate = { [2] = function(ctx) ctx.db.items:count('price', { from = '', to = ctx.all }) end }")))
+    assert.is_nil(deploy(new(), module(2, {}, "migrate = { [2] = function(ctx) \z
+      ctx.db.items:count('price', { from = '', to = ctx.all }) end }")))
   end)
 end)
 

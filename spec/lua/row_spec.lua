@@ -375,7 +375,8 @@ describe('a schema', function()
   it('holds for what migrate puts, and the deploy is refused', function()
     local m = machine.new { m = (module 'x'):gsub("{ row = 'x' }", "'map'") }
     m:call('m.put', 'ann', { name = 'Ann' })
-    local migrate = [[m.migrate = { [m.version] = function(ctx) for key, row in ctx.db.users:pairs() do row.age = %s ctx.db.users:put(key, row) end end }]]
+    local migrate = [[m.migrate = { [m.version] = function(ctx)
+      for key, row in ctx.db.users:pairs() do row.age = %s ctx.db.users:put(key, row) end end }]]
     local ok, why = deploy(m, module('name age:int', 2, migrate:format "'old'"))
     assert.is_false(ok)
     assert.truthy(why:find('such as users "ann": age must be a whole number, got a text', 1, true), why)

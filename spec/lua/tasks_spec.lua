@@ -289,7 +289,8 @@ describe('tasks', function()
       it('get one more lease after a migration that ' .. outcome .. ', during which workers got BUSY', function()
         order('quick')
         take('quick', 1, 'a')
-        deploy(version_2("shop.migrate = { [shop.version] = function(ctx) if ctx.db.rows:add('steps', 1) < 2 then return 'more' end " .. ending .. ' end }'))
+        deploy(version_2("shop.migrate = { [shop.version] = function(ctx) \z
+          if ctx.db.rows:add('steps', 1) < 2 then return 'more' end " .. ending .. ' end }'))
         assert.matches('^BUSY', refusal(m:call('shop.quick.renew', { 'a' })))
         m.now = m.now + 60000
         while m:status().migrating do m:entry(9, machine.pack 'shop') end

@@ -194,7 +194,8 @@ describe('a name that a deploy makes a command of', function()
   local service = [[return { name = 'm', version = 1, state = { rows = 'map' },
     commands = { add = function(ctx, k) return ctx.db.rows:add(k, 1) end },
     queries = { get = function(ctx, k) return ctx.db.rows:get(k) or 0 end, take = function(ctx, k) return 0 end } }]]
-  local later = service:gsub('version = 1', 'version = 2, migrate = { [2] = function() end }'):gsub(', take = function%(ctx, k%) return 0 end', '')
+  local later = service:gsub('version = 1', 'version = 2, migrate = { [2] = function() \z
+    end }'):gsub(', take = function%(ctx, k%) return 0 end', '')
     :gsub('commands = {', 'commands = { take = function(ctx, k) return ctx.db.rows:add(k, 1) end,')
 
   local function formed(seed)

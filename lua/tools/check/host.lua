@@ -112,7 +112,7 @@ end
 ---@param is_assigned boolean
 function host.check_state(module, say, of, name, is_assigned)
   if not module.members[name] then
-    if of == 'migrate' and module.version > 1 then return end -- it may be a map of the previous version
+    if of == 'migrate' then return end -- it may be a map of the previous version
     say(("ctx.state has no '%s'; %s"):format(name, words.likely(name, module.members, {}) or "declare it in the module's vars or state"))
   elseif is_assigned and module.members[name] == 'map' then
     say(('ctx.state.%s is a map, and cannot be replaced; assign to its rows'):format(name))
@@ -131,10 +131,8 @@ function host.field(module, say, object, name)
     return value.any
   end
   if object.what == 'db' then
-    -- In migrate, the maps of the previous version exist too, except for version 1. So there only a name close to an existing one counts as
-    -- mistyped.
-    local before = object.of == 'migrate' and (module.version > 1 or not words.nearest(name, module.maps))
-    if module.maps[name] or before then return value.host('map', name, object.of) end
+    -- In migrate, the maps of the previous version exist too.
+    if module.maps[name] or object.of == 'migrate' then return value.host('map', name, object.of) end
     say(("there is no map '%s'; %s"):format(name, next(module.maps) and words.instead(name, module.maps)
       or ("name it in the module's state: state = { %s = 'map' }"):format(name)))
     return value.any
