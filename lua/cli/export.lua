@@ -20,6 +20,7 @@ local export = {
     { '--format F', [[jsonl, json (one array), csv, or spreadsheet: CSV in which text like 02134 is marked, so that it stays text. By default
       csv if FILE ends with .csv, else jsonl]] },
     { '--at MOMENT', 'a past state: an index, 10:32, "5m ago" or 2026-12-25T10:00:00Z. The map need not exist now' },
+    { '--unmigrated', 'with --at: write the rows as they were, although the service had another version then' },
     { '--from BACKUP', 'read this backup instead of a cluster; - is standard input' },
     common.to(), common.timeout('10m and 10s', 'as in tidelock backup'),
     { '--json', 'with -o FILE: print {"ok":{"file":name, "format":F}, "index":n}, with any "warning" about --at' },
@@ -36,14 +37,9 @@ for ending in ('tsv tab xls xlsx ods xml html yaml yml toml sql db sqlite parque
   ENDINGS[ending] = true
 end
 
--- Returns a file without a name, which disappears however the process ends, and the directory that has it.
 local function temporary(cli)
-  local directory, why = sys.tmpdir()
-  if not directory then cli.stop(1, why) end
-  local file = assert(io.open(directory .. '/rows', 'w+b'))
-  os.remove(directory .. '/rows')
-  os.remove(directory)
-  return file, directory:match '^.*/'
+  local file, directory_or_why = require 'internal.temporary_file'()
+  return file or cli.stop(1, directory_or_why), directory_or_why
 end
 
 -- Returns a temporary file, and a function that appends to it.
@@ -89,6 +85,7 @@ end
 
 local function deliver(file, path, cli)
   flush(file, cli)
+  sys.private_files() -- like a backup
   if path then
     local replaced, failure = sys.replace_file(path, ffi.C.fileno(file))
     if replaced then return end
@@ -119,17 +116,17 @@ end
 ---@param machine table the past state
 ---@param mount string
 ---@param options table
----@return string? warning
+---@return string? doubt
 local function compare_versions(machine, mount, options)
   local past = version_in(select(2, machine:query('tidelock.code', wire.pack {}, 0)), mount)
   local c = assert(client.new(call.addresses(options), { timeout = VERSION_TIMEOUT_MS }))
   local function list_modules(read) return c:raw('tidelock.code', wire.pack {}, { query = true, read = read }, true) end
   local modules = list_modules 'linearizable' or list_modules 'stale' -- --at also works without a majority
   c:close()
-  if not modules then return ('%s had version %s then, and its current version cannot be read; see tidelock code'):format(mount, past) end
+  if not modules then return ('%s had version %s then, and its current version cannot be read'):format(mount, past) end
   local current = version_in(modules, mount)
   if not current or current == past then return nil end
-  return ('%s had version %s then, and has version %s now. %s'):format(mount, past, current, NO_MIGRATION)
+  return ('%s had version %s then, and has version %s now'):format(mount, past, current)
 end
 
 --- An export from a backup asks no cluster, so the user must compare the versions.
@@ -171,7 +168,7 @@ function export.run(options, rest, cli)
     from.part = got
   end
   local bundle, index_or_why, missing = require 'tools.native.map_export'(from, mount, map, rows, kind == 'CSV')
-  local version_warning = bundle and from.machine and compare_versions(from.machine, mount, options)
+  local doubt = bundle and from.machine and not options.unmigrated and compare_versions(from.machine, mount, options)
   if from.part then from.part:close() elseif from.machine then from.machine:close() end
   if bundle == nil then cli.stop(missing and 5 or 1, backup_input.explain(from.path, index_or_why)) end
   if not bundle then
@@ -179,8 +176,7 @@ function export.run(options, rest, cli)
     return cli.stop(5, 'there is no map ', rest[1], where or '; if it was removed, name an earlier moment with --at')
   end
   index = index or index_or_why
-  if version_warning and options.json then warning = (warning and warning .. '; ' or '') .. version_warning
-  elseif version_warning then cli.say('warning: ', version_warning) end
+  if doubt then cli.stop(6, doubt, '. To export the rows as they were, add --unmigrated. ', NO_MIGRATION) end
   if options.from then cli.say('note: ', describe_version(bundle, mount)) end
   flush(rows, cli)
   if kind == 'CSV' then rows = to_csv(rows, (assert(deploy.shape(bundle)).state or {})[map] or nil, format == 'spreadsheet', cli)

@@ -157,7 +157,7 @@ index.terms = {
 
   ['data'] = [[import csv, export csv, import json, export json, load data, import data, export data, csv, bulk load, bulk import, seed,
     seed data, sample data, test data, fixtures, initial data, preload, import file, load file, populate, dump load]],
-  ['data#import'] = [[import, bulk insert, import rows, import postgres, import sqlite, existing data]],
+  ['data#import'] = [[import, bulk insert, import rows, import postgres, import sqlite, existing data, import replace]],
   ['data#missing-rows'] = [[import missing, skip existing rows, import without overwriting]],
   ['data#resuming'] = [[resume import, interrupted import]],
   ['data#files'] = [[import format, jsonl, json lines, ndjson]],

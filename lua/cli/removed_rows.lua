@@ -42,9 +42,9 @@ function removed_rows.tell(removed, mount, options, cli)
     local name = mount .. '.' .. map
     cli.say(('removed %s with %s; to get them back, deploy a version that declares the map, and run as admin:'):format(name,
       cli.count(removed.rows[map], 'row')))
-    cli.say(('  tidelock export %s --at %.0f | tidelock import %s - --missing'):format(name, removed.at, name))
+    cli.say(('  tidelock export %s --at %.0f --unmigrated | tidelock import %s - --missing'):format(name, removed.at, name))
   end
-  cli.say('--missing keeps the rows that clients or init have written since; omit it to replace them')
+  cli.say('--missing keeps the rows that clients or init have written since; use --replace instead to replace them')
   cli.say(retention(call.addresses(options)))
 end
 

@@ -8,6 +8,7 @@ local find, byte = string.find, string.byte
 ---@class cell.Style how a file spells its values
 ---@field decimal? '.'|','
 ---@field commas? boolean commas separate its cells, so a point is a decimal point
+---@field semicolons? boolean semicolons separate its cells, as where the comma is the decimal mark
 ---@field drop_zeros? boolean 007 is 7
 ---@field list_separator? string
 
@@ -110,7 +111,7 @@ function readers.any(text, style)
   elseif first == BRACKET or first == BRACE then return readers.map(text) or text
   elseif first <= NINE and #text < 40 and find(text, '^%-?%d') and looks_numeric(text) then
     local value, why, ambiguous = readers.number(text, style)
-    if value and not style.decimal and text:find(',', 1, true) then
+    if value and not style.decimal and text:find(style.semicolons and ',.*,' or ',') then
       return nil, 'may be a number: name the decimal mark with --decimal point or --decimal comma, or give the column a type with --types'
     end
     return value or not ambiguous and text or nil, why

@@ -11,7 +11,7 @@ local SAMPLE_RECORDS, SAMPLE_BYTES = 10000, 4 * 2 ^ 20
 column_types.MISSING = {}
 for mark in ('NA \\N NULL null NaN nan <NA> NaT None N/A n/a #N/A'):gmatch '%S+' do column_types.MISSING[mark] = true end
 
--- Returns the kind of a cell, and true if export would have spelled its value differently.
+-- Returns the kind of a cell, true if export would have spelled its value differently, and the value.
 local function kind_of(text, style)
   if text == '' then return 'empty' elseif column_types.MISSING[text] then return 'missing' end
   local value = any(text, style)
@@ -19,7 +19,7 @@ local function kind_of(text, style)
   if type(value) == 'table' then return text:find '^{' and 'map' or 'any[]' end
   if value == nil then return 'number', true end -- reading it will ask for --decimal
   local kind = type(value) == 'boolean' and 'bool' or value % 1 == 0 and math.abs(value) <= 2 ^ 53 and not text:find '%.' and 'int' or 'number'
-  return kind, text ~= tostring(value) and text ~= wire.pack_json(wire.pack(value))
+  return kind, text ~= tostring(value) and text ~= wire.pack_json(wire.pack(value)), value
 end
 
 -- Returns the type that holds all kinds of cells in a column, and true if they are mixed.
@@ -83,7 +83,7 @@ local function describe(columns, exported, partial, remarks)
     if column.seen.empty or column.seen.missing and kind ~= 'text' and kind ~= 'any' then word = '[' .. word .. ']' end
     table.insert(name:find '^[%w_]*$' and pcall(schemas.row, word) and words or others, word)
     if mixed then
-      remarks[#remarks + 1] = ('%s has cells of several types%s'):format(escape.line(column.name), not exported
+      remarks[#remarks + 1] = ('%s has cells of several types, or one number in two spellings%s'):format(escape.line(column.name), not exported
         and (column.seen.text and (', so it is text; see line %d'):format(column.seen.text) or ', so it is text')
         or ', which they keep because the file looks like an export; --types COLUMN:text makes them text')
     end
@@ -101,17 +101,22 @@ end
 ---@param partial boolean a schema declares other columns
 function column_types.choose(columns, reader, style, partial)
   local exported, chosen = has_header_of_export(reader), false
-  for _, column in ipairs(columns) do column.seen = {} end
+  for _, column in ipairs(columns) do column.seen, column.spellings = {}, {} end
   survey(reader, function(record, line)
     for _, column in ipairs(columns) do
       local text, seen = record[column.at], column.seen --[[@as table]]
-      local kind, respelled = kind_of(text, style)
+      local kind, respelled, value = kind_of(text, style)
+      if type(value) == 'number' and column.untyped then
+        local spelling = respelled and text or true
+        if (column.spellings[value] or spelling) ~= spelling then kind = 'text' end -- 1.10 and 1.1 may be two versions
+        column.spellings[value] = spelling
+      end
       if respelled and column.untyped and not chosen then exported = false end
       if not seen[kind] then
         seen[kind] = line
         if column.read == read_other and type_of(column) == 'text' then
           error({ line = line, column = column.at, message = ('%s: "%s" does not have the type of the cells above it; choose with --types '
-            .. 'COLUMN:text or COLUMN:any, and add --restart'):format(escape.line(column.name), escape.line(text:sub(1, 60))) }, 0)
+            .. 'COLUMN:text or COLUMN:any'):format(escape.line(column.name), escape.line(text:sub(1, 60))) }, 0)
         end
       end
     end

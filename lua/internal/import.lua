@@ -2,28 +2,33 @@
 --
 -- The cluster keeps a position for each target: "RUN open|done COUNT FIRST HASH". HASH covers the first COUNT rows and FIRST the first
 -- one, so a later run can tell whether its input begins in the same way. RUN keeps a delayed batch out of a later run.
-local client, wire, xxh3 = require 'tidelock.client', require 'tidelock.wire', require 'tidelock.hash'.xxh3
-local header, select_missing = require 'internal.header', require 'internal.import_missing'
+local wire, xxh3 = require 'tidelock.wire', require 'tidelock.hash'.xxh3
+local chunks, header, select_missing = require 'internal.import_chunks', require 'internal.header', require 'internal.import_missing'
 
 local import = {}
 
-local BATCH_ROWS, BATCH_BYTES, ARGS_BYTES = 1000, 128 * 1024, 1024 * 1024 - 1024
 local KEY_TAKEN = 'the map already has a row with this key' -- a unique index also refuses with EXISTS
+local REPLACE = 'replace such rows with --replace, or keep them with --missing'
+local REMEDIES = { ['the map has a different row with this key'] = REPLACE,
+  [KEY_TAKEN] = 'under its runtime, the cluster cannot tell whether they are equal; ' .. REPLACE,
+  ['the row with this key expires, and the record has no expiry'] = 'give it one, or make such rows permanent with --drop-expiry' }
+-- What takes the place of a mode under a runtime that lacks it.
+local OLDER_MODES = { keep = 'new', replace = false }
 
 ---@class import.Job
 ---@field target string
 ---@field calls boolean the target is a command
+---@field mode string|boolean of tidelock.import
+---@field last_wins? boolean
+---@field total? integer records of the input, once it is read
 ---@field numbered? string --number-from: the keys are invented, so they must replace no row
 ---@field missing? boolean --missing: only absent keys are added, and no position is kept
 ---@field present integer with `missing`: rows that were left out
----@field repeated integer those of them whose key came from an earlier row of the input
 ---@field expired integer with `missing`: absent rows whose expiry has passed
 ---@field uncertain? boolean with `missing`: the answer to a batch was lost, so `present` may count rows that this run stored
 ---@field free_number integer is above the numeric keys that the map had at the start
 ---@field dry_run? boolean
 ---@field restart? boolean
----@field reads_ahead? boolean reading never blocks, so it can go on while a batch is on its way
----@field input records.Reader its `first` identifies the input in place of the first row, which a changed function would change
 ---@field position string as the cluster has it
 ---@field had integer rows of the map at the start
 ---@field has integer rows of the map now
@@ -31,13 +36,13 @@ local KEY_TAKEN = 'the map already has a row with this key' -- a unique index al
 ---@field sent integer rows that this run has imported
 ---@field skipped integer rows that an earlier run imported
 ---@field last_id? integer ctx.id continues after this, if the imported keys have moved it
+---@field conflicts? boolean a record would have changed a row without the option for that
 ---@field differs? boolean the input is not that of the earlier run
 
 -- Sends rows[from..to]. -> nil, or the error
 local function request(c, job, after, rows, from, to, dry_run)
   local count = to - from + 1
-  local mode = (job.numbered or job.missing) and 'new' or job.calls
-  local args = table.concat { '\149', wire.pack(job.target), wire.pack(mode), wire.pack(job.position or ''),
+  local args = table.concat { '\149', wire.pack(job.target), wire.pack(job.mode), wire.pack(job.position or ''),
     wire.pack(after), header('list', count), table.concat(rows, '', from, to) }
   local value, err, index = c:raw('tidelock.import', args, { dry_run = dry_run }, dry_run)
   if not value then return err end
@@ -52,27 +57,14 @@ end
 ---@param job import.Job
 function import.look(c, job)
   local err = request(c, job, '', {}, 1, 0, true)
+  if err and err.code == 'BAD_ARGS' and OLDER_MODES[job.mode] ~= nil then
+    job.mode = OLDER_MODES[job.mode]
+    return import.look(c, job)
+  end
   job.had = job.has
   if not err then return end
   if err.code == 'NOT_FOUND' then err.message = ('%s: %s; see tidelock code %s'):format(job.target, err.message, job.target:match '[^.]*') end
   error(err, 0)
-end
-
--- Returns a function that reads the next chunk: a list of rows with `lines`, the `count` and `hash` of the rows before it, and `last` at the
--- end of the input. Only the rows decide where a chunk ends, so every run computes the same hashes.
-local function chunks_of(next_row)
-  local count, hash, row, line = 0, '', next_row()
-  return function()
-    local chunk, lines, size, bytes = { count = count, hash = hash }, {}, 0, 0
-    while row and size < BATCH_ROWS and (size == 0 or bytes + #row <= BATCH_BYTES) do
-      if #row > ARGS_BYTES then error({ message = 'a record must be smaller than 1 MiB', line = line }, 0) end
-      size, bytes = size + 1, bytes + #row
-      chunk[size], lines[size] = row, line
-      row, line = next_row()
-    end
-    chunk.lines, chunk.last, count, hash = lines, not row, count + size, xxh3(hash .. table.concat(chunk))
-    return chunk
-  end
 end
 
 local function hash_up_to(chunk, to) return xxh3(chunk.hash .. table.concat(chunk, '', 1, to)) end
@@ -96,6 +88,8 @@ local function send_chunk(c, job, run, chunk, from, progress)
       run.limit = math.ceil(run.limit / 2) -- after a lost answer all its keys are taken, and each refused batch goes into the log
     else
       err.line = err.command and chunk.lines[from + err.command - 1]
+      job.conflicts = err.code == 'EXISTS' and not job.numbered and REMEDIES[err.message] ~= nil
+      if job.conflicts then err.message = err.message .. '; ' .. REMEDIES[err.message] end
       error(err, 0)
     end
   until from > #chunk and not err -- a refusal does not say how many rows the map has
@@ -104,16 +98,14 @@ end
 --- Sends the rows that the target has not got yet. Raises the cluster's error, with `line` if it refused a row.
 ---@param c tidelock.client
 ---@param job import.Job after import.look
----@param next_row fun(): string?, integer? returns a packed row and its line
+---@param next_chunk import.Chunks
 ---@param progress fun() is called between batches
-function import.send(c, job, next_row, progress)
-  local number, state, done, first, hash = job.position:match '^(%d+) (%l+) (%d+) (%x*) (%x*)$'
-  local next_chunk = chunks_of(next_row)
-  local chunk, ahead = next_chunk(), nil
-  local run = { number = (number or 0) + 1, first = job.input.first or xxh3(chunk[1] or ''), limit = BATCH_ROWS }
-  local same_first = first == run.first or first == xxh3(chunk[1] or '')
-  -- Rows may be stored again, for example after a mistake has changed them. Calls must not be repeated by accident.
-  local resumes = not job.restart and (state == 'open' or job.calls and (same_first or not chunk[1]))
+function import.send(c, job, next_chunk, progress)
+  local number, state, done, hash = job.position:match '^(%d+) (%l+) (%d+) %x* (%x*)$'
+  local chunk = next_chunk()
+  local run = { number = (number or 0) + 1, first = xxh3(chunk[1] or ''), limit = chunks.ROWS }
+  -- Rows may be stored again. Calls must not be repeated by accident, and a sorted copy of a file looks like a new one.
+  local resumes = not job.restart and (state == 'open' or job.calls)
   local skip = resumes and tonumber(done) or 0
   if not job.calls and job.had < skip then skip = 0 end -- the map may have been cleared since
   if job.numbered and skip == 0 and job.free_number > math.max(1, tonumber(job.numbered) or 0) then -- rather now than after some batches
@@ -121,37 +113,45 @@ function import.send(c, job, next_row, progress)
       .. 'use --number-from %.0f'):format(job.target, job.free_number - 1, job.free_number) }, 0)
   end
   job.sent, job.skipped = 0, skip
-  while chunk.count + #chunk < skip and not chunk.last and same_first do
+  while chunk.count + #chunk < skip and not chunk.last do
     progress()
     chunk = next_chunk()
   end
   if skip > 0 and (chunk.count + #chunk < skip or hash_up_to(chunk, skip - chunk.count) ~= hash) then
     job.differs = true
-    error({ exit = 6, message = ('it does not begin with the %.0f records that an earlier import sent to %s; give the same input%s '
-      .. 'to continue, or --restart to begin at the first record')
-      :format(skip, job.target, job.input.first and ', options and function' or ' and options') }, 0)
-  end
-  function c.await(...) -- converts the next chunk while the cluster applies this one
-    ahead = ahead or job.reads_ahead and not chunk.last and { pcall(next_chunk) }
-    return client.await(...)
+    error({ exit = 6, message = ('it does not begin with the %.0f records that an earlier import sent to %s; give the same input and '
+      .. 'options to continue, or --restart to send every record of this input'):format(skip, job.target) }, 0)
   end
   while true do
     send_chunk(c, job, run, chunk, math.max(1, skip - chunk.count + 1), progress)
     if chunk.last then return end
-    if ahead and not ahead[1] then error(ahead[2], 0) end
-    chunk, ahead = ahead and ahead[2] or next_chunk(), nil
+    chunk = next_chunk()
   end
+end
+
+--- Raises the error that import.send would meet at an existing row, and changes nothing.
+---@param c tidelock.client
+---@param job import.Job after import.look
+---@param next_chunk import.Chunks
+---@param progress fun()
+function import.try(c, job, next_chunk, progress)
+  local trial = setmetatable({ dry_run = true }, { __index = job })
+  local ok, err = pcall(import.send, c, trial, next_chunk, progress)
+  -- The batches of a dry run do not see each other, so a unique value may seem taken although an earlier batch replaces its row.
+  if ok or job.mode == 'replace' and err.code == 'EXISTS' and not trial.conflicts then return end
+  job.sent, job.skipped, job.differs, job.conflicts = 0, trial.skipped or 0, trial.differs, trial.conflicts
+  error(err, 0)
 end
 
 --- Works like import.send, but sends the rows whose keys are absent.
 ---@param c tidelock.client
 ---@param job import.Job after import.look
----@param next_row fun(): string?, integer?
+---@param next_chunk import.Chunks
 ---@param progress fun()
-function import.send_missing(c, job, next_row, progress)
-  job.sent, job.skipped, job.present, job.repeated, job.expired = 0, 0, 0, 0, 0
-  local next_chunk = chunks_of(select_missing(c, job, next_row, progress))
-  local run = { limit = BATCH_ROWS }
+function import.send_missing(c, job, next_chunk, progress)
+  job.sent, job.skipped, job.present, job.expired = 0, 0, 0, 0
+  next_chunk = chunks.of(select_missing(c, job, chunks.rows(next_chunk), progress))
+  local run = { limit = chunks.ROWS }
   repeat
     local chunk = next_chunk()
     send_chunk(c, job, run, chunk, 1, progress)

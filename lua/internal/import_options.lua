@@ -1,4 +1,4 @@
--- internal/import_options.lua: the options that say how import reads a file, and the formats to which each applies.
+-- internal/import_options.lua: the options that say how import reads a file and treats its keys, and the formats to which each applies.
 local import_options = {}
 
 --- Rows as in cli/declaration.lua. `only` is the one format that takes the option; `keys` marks an option that --through does not take.
@@ -8,8 +8,13 @@ import_options.ROWS = {
   { '--separator C', 'the separator of a CSV file, if it is not detected', only = 'csv' },
   { '--header-line N', 'the line of a CSV file that has the header, if it is not detected; 0: it has none', only = 'csv' },
   { '--no-quotes', 'a quote in a CSV file is an ordinary character', only = 'csv' },
+  { '--multiline', 'a quoted cell may have lines that look like rows', only = 'csv' },
+  { '--totals skip|keep', 'what to do with a last row that looks like totals', only = 'csv' },
   { '--key COLUMN', 'the column with the keys (key); id:int gives its type, and a,b makes a list of two', keys = true },
   { '--number-from N', 'the file has no keys: give its rows the keys N, N+1, ...', keys = true },
+  { '--last-wins', 'if different records have the same key, take the last one', keys = true },
+  { '--replace', 'replace existing rows that differ from their records', keys = true },
+  { '--drop-expiry', 'with --replace: a record without an expiry makes its row permanent', keys = true },
   { '--convert FILE.lua', 'pass each record through the function that this file returns' },
   { '--types C:TYPE,...', 'types of columns that the schema does not declare, like zip:text; notes:skip leaves a column out' },
   { '--decimal MARK', 'point or comma, for numbers like 1,234' }, -- this and the next also apply to numbers in the strings of JSON

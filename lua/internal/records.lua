@@ -8,6 +8,8 @@ local input_of = require 'internal.records.input'
 ---@field encoding? string any name that iconv knows; by default UTF-8
 ---@field header_line? integer 0: there is no header, and the columns are named 1, 2, ...
 ---@field no_quotes? boolean CSV: a quote is an ordinary character
+---@field multiline? boolean CSV: a quoted cell may have lines that look like rows
+---@field totals? string CSV: `skip` or `keep` a last row that looks like totals
 ---@field exact? boolean JSON: a number that Lua cannot hold becomes a string
 ---@field key? string|false COLUMN[:TYPE][,...], which helps to find the header; false if records have no keys
 ---@field column? string if they have none: another column that the header probably names
@@ -20,7 +22,7 @@ local input_of = require 'internal.records.input'
 ---@field keyed? boolean the file is one JSON object, and each member becomes the record { key = name, value = value }
 ---@field crlf? boolean the header is the first line, and ends with CR LF
 ---@field converted? boolean the records come from the user's function (records/convert.lua)
----@field first? string if so, a hash of the first record that it got
+---@field finish? fun() raises a doubt that only the end of the input can settle
 ---@field free_number? integer what errors suggest for --number-from
 ---@field again? fun(): records.Reader opens the file once more; nil for a pipe
 ---@field notes (string|fun(): string?)[] for the user; a function is called after the last record
@@ -40,6 +42,7 @@ local FORMATS = { csv = 'csv', tsv = 'csv', json = 'json', jsonl = 'jsonl', ndjs
 function records.open(path, options)
   options = options or {}
   if options.format and not FORMATS[options.format] then error({ message = '--format is csv, json or jsonl' }, 0) end
+  if options.totals and options.totals ~= 'skip' and options.totals ~= 'keep' then error({ message = '--totals is skip or keep' }, 0) end
   local reader = { notes = {}, bytes_read = 0 }
   local input = input_of(path, options.encoding, reader)
   input.exact, reader.again = options.exact, reader.size and path ~= '-' and function() return records.open(path, options) end or nil

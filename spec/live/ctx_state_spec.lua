@@ -25,7 +25,7 @@ describe('a service in ctx.state', function()
     p:says("at last -e 'break poll.lua:11' -e 'poll.vote x --dry-run' -e 'print s.total'", 0, '<not visible here')
 
     local file = p:write('vars.jsonl', (p:says('export poll.vars --format jsonl', 0, '"total"'):match '[^\n]+':gsub('2', '7')))
-    p:says(('import poll.vars %s'):format(file), 0)
+    p:says(('import poll.vars %s --replace'):format(file), 0)
     p:says('query poll.result tea', 0, '"total":7')
 
     local format = ' --format examples/formats/jsonl.lua'

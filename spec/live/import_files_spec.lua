@@ -3,9 +3,10 @@ local P = require 'spec.support.processes'
 
 local SERVICE = [=[
 return { name = 's', version = 1,
-  state = { m = 'map', typed = { row = 'name [n:number] [tags[]] [at:ms] [address.city]' } },
+  state = { m = 'map', typed = { row = 'name [n:number] [tags[]] [at:ms] [address.city]' },
+    mails = { row = 'mail role:text=user', unique = { 'mail' } } },
   commands = {
-    clear = function(ctx) ctx.db.m:clear(ctx.all, { limit = 20000 }) ctx.db.typed:clear(ctx.all) end,
+    clear = function(ctx) ctx.db.m:clear(ctx.all, { limit = 20000 }) ctx.db.typed:clear(ctx.all) ctx.db.mails:clear(ctx.all) end,
     count = { args = 'name', run = function(ctx, name) ctx.db.m:add(name, 1) end } },
   queries = { rows = function(ctx, map) return ctx.db[map]:list { keys = ctx.all, row = function(key, row) return { key, row } end } end } }
 ]=]
@@ -26,7 +27,8 @@ describe('tidelock import', function()
 
   it('gives each column one type, and prints a schema that the rows fit', function()
     local schema = import('s.m', 'key,zip,town,rate,n,ok,l,First Name\na,02134,Allston,.5,NA,TRUE,[1],A\nb,25988,True,1.5,2,,[],B\n', '', 0,
-      'zip has cells of several types, so it is text; see line 2', '"NA" is read as a missing value', 'First Name'):match "row = '(.-)'"
+      'zip has cells of several types, or one number in two spellings, so it is text; see line 2',
+      '"NA" is read as a missing value', 'First Name'):match "row = '(.-)'"
     assert.equal('zip town rate:number [n:int] [ok:bool] l:any[] ...', schema)
     local stored = rows 'm'
     assert.matches('{"First Name":"B","l":[],"n":2,"rate":1.5,"town":"True","zip":"25988"}', stored, 1, true)
@@ -48,14 +50,75 @@ describe('tidelock import', function()
     p:says('import s.m - --number-from 1 --dry-run < ' .. p:write('data', 'a,b\n' .. ('1,\n'):rep(10001) .. '1.5,2\n'), 0, "'a:number [b]'")
   end)
 
+  local function mails(count) return (('x'):rep(count):gsub('()x', 'm%1\n')) end
+
   it('numbers rows, also when it resumes', function()
-    local text = 'name,n\n' .. ('x,1\n'):rep(1500)
-    import('s.typed', text, '', 2, '--number-from 1')
-    import('s.typed', text .. 'y,two\n', '--number-from 5', 2, '1,000 records are imported')
-    import('s.typed', text .. 'y,2\n', '--number-from 6', 6)
-    import('s.typed', text .. 'y,2\n', '--number-from 5', 0, 'imported 501 rows', 'now has 1,501')
-    assert.matches('[1505,{"n":2,"name":"y"}]]', rows 'typed', 1, true)
-    import('s.typed', text, '--number-from 5 --key name', 2, 'not both')
+    local text = 'mail\n' .. mails(1500)
+    import('s.mails', text, '', 2, '--number-from 1')
+    import('s.mails', text .. 'm1\n', '--number-from 5', 6, '1,000 records are imported')
+    import('s.mails', text .. 'y\n', '--number-from 6', 6)
+    import('s.mails', text .. 'y\n', '--number-from 5', 0, 'imported 501 rows', 'now has 1,501')
+    assert.matches('[1505,{"mail":"y","role":"user"}]]', rows 'mails', 1, true)
+    import('s.mails', text, '--number-from 5 --key mail', 2, 'not both')
+  end)
+
+  it('changes no row without --replace, and finds the conflict before the first write', function()
+    local text = 'key,mail\n' .. mails(1500):gsub('%w+', '%0,%0')
+    import('s.mails', 'key,mail\nz,old\n', '', 0)
+    import('s.mails', text .. 'z,new\n', '', 6, 'line 1502', '--replace', '--missing', 'nothing was imported')
+    assert.equal('[["z",{"mail":"old","role":"user"}]]', rows 'mails')
+    for _ = 1, 2 do import('s.mails', text .. 'z,old\n', '', 0, 'now has 1,501') end
+    import('s.mails', 'key,mail\nz,new\n' .. text:gsub('key,mail\n', '') .. 'y,old\n', '--replace', 0, 'now has 1,502')
+  end)
+
+  it('changes no row under runtime 9 either', function()
+    local old = P.new(1)
+    finally(function() old:close() end)
+    old:start(1, 'n1', ('--runtime 9 --machine %s --cluster %s'):format(p:path 's.lua', old.line))
+    old:ready()
+    old:says('import s.m ' .. old:write('data', 'key,value\na,x\n'), 0)
+    old:says('import s.m ' .. old:write('data', 'key,value\nb,x\na,y\n'), 6, 'line 3', '--replace', 'nothing was imported')
+    old:says('import s.m --replace ' .. old:path 'data', 0, 'now has 2')
+  end)
+
+  it('removes no expiry without --drop-expiry', function()
+    import('s.m', 'key,value,$expires\na,1,4000000000000\n', '', 0)
+    import('s.m', 'key,value\na,1\n', '', 6, '--replace')
+    import('s.m', 'key,value\na,2\n', '--replace', 6, 'line 2', '--drop-expiry')
+    import('s.m', 'key,value,$expires\na,2,4000000000001\n', '--replace', 0)
+    import('s.m', 'key,value\na,3\n', '--replace --drop-expiry', 0)
+    assert.equal('{"key":"a","value":3}\n', p:says('export s.m', 0))
+  end)
+
+  it('refuses different records with one key without --last-wins', function()
+    import('s.m', 'key,value\na,x\n' .. mails(1500):gsub('\n', ',x\n') .. 'a,y\n', '', 2,
+      'line 1503: the key "a" is also on line 2', '--last-wins')
+    p:says('import s.m - < ' .. p:write('data', '{"key":7,"n":1}\n{"key":[7],"n":2}\n'), 2, '--last-wins')
+    assert.equal('[]', rows 'm')
+    import('s.m', 'key,value\nb,x\nb,x\n', '', 0, 'imported 1 row ')
+    for _ = 1, 2 do import('s.m', 'key,value\na,x\nb,x\na,y\n', '--last-wins', 0) end
+    import('s.m', 'key,value\na,y\na,z\n', '--last-wins', 6, '--replace')
+    assert.equal('[["a","y"],["b","x"]]', rows 'm')
+  end)
+
+  it('stops at a late doubt before the first write', function()
+    local text = 'key,name\n' .. mails(1500):gsub('\n', ',x\n') .. 'Total,3\n'
+    import('s.typed', text, '', 2, 'line 1502', '--totals skip')
+    assert.equal('[]', rows 'typed')
+    import('s.typed', text, '--totals skip', 0, 'now has 1,500')
+    import('s.typed', text, '--totals keep', 0, 'now has 1,501')
+  end)
+
+  it('skips a repeated header, but no row of an export', function()
+    import('s.typed', 'key,name\na,x\n\239\187\191key,name\r\nb,y\nkey,name\nc,z\n', '', 0, 'line 3 repeats the header', 'imported 3 rows')
+    import('s.m', '{"key":"key","value":"value"}\n{"key":"total","value":"x"}\n', '', 0)
+    import('s.m', p:says('export s.m --format csv', 0), '', 0, 'imported 2 rows')
+  end)
+
+  it('infers no number that would make two cells equal, and reads decimal commas between semicolons', function()
+    import('s.m', 'key;release;price\na;1.10;1234,5\nb;1.1;12,75\n', '', 0, 'two spellings')
+    assert.equal('[["a",{"price":1234.5,"release":"1.10"}],["b",{"price":12.75,"release":"1.1"}]]', rows 'm')
+    import('s.m', 'key;price\nc;1,234\n', '', 2, '--decimal')
   end)
 
   it('replaces no row with a number that it invents', function()
@@ -63,12 +126,12 @@ describe('tidelock import', function()
     import('s.typed', 'name\na\n', '', 2, '--number-from 3')
     for _, how in ipairs { '', '--dry-run' } do import('s.typed', 'name\na\nb\n', '--number-from 1 ' .. how, 6, 'EXISTS', '--number-from 3') end
     assert.equal('[[2,{"name":"kept"}]]', rows 'typed')
-    local text = 'name,n\n' .. ('x,1\n'):rep(1001)
-    import('s.typed', text .. 'y,two\n', '--number-from 3', 2, '1,000 records are imported')
-    p:says([[call tidelock.import s.typed false '' '' '[ [1003,{"name":"mine"}] ]']], 0)
-    import('s.typed', text, '--number-from 3', 6, 'line 1002', '1,000 records are imported; import the others')
-    assert.matches('[1003,{"name":"mine"}]]', rows 'typed', 1, true)
-    import('s.typed', 'name\nx\n', '--number-from 1004 --restart', 0)
+    local text = 'mail\n' .. mails(1001)
+    import('s.mails', text .. 'm1\n', '--number-from 3', 6, '1,000 records are imported')
+    p:says([[call tidelock.import s.mails false '' '' '[ [1003,{"mail":"mine"}] ]']], 0)
+    import('s.mails', text, '--number-from 3', 6, 'line 1002', '1,000 records are imported; import the others')
+    assert.matches('[1003,{"mail":"mine","role":"user"}]]', rows 'mails', 1, true)
+    import('s.mails', 'mail\nx\n', '--number-from 1004 --restart', 0)
   end)
 
   it('names the function that returns no key, and a null in a list', function()
@@ -84,8 +147,10 @@ describe('tidelock import', function()
 
   it('lets no quote swallow rows silently', function()
     local text = 'key\tname\tn\na\t"Cut off\t1\nb\tPlain\t2\nc\tSingle 12"\t3\n'
-    import('s.typed', text, '--dry-run', 0, 'line 2: a quoted cell runs to line 4', '--no-quotes')
-    import('s.typed', text:gsub('\t', ','), '--dry-run', 0, 'line 2: a quoted cell runs to line 4')
+    import('s.typed', text, '', 2, 'line 2: a quoted cell runs to line 4', '--no-quotes', '--multiline')
+    import('s.typed', text, '--multiline --dry-run', 0, '1 row')
+    import('s.typed', 'key,name\na,"Dear Ann\nthanks, Bob"\n', '--dry-run', 0)
+    import('s.typed', text:gsub('\t', ','), '', 2, 'line 2: a quoted cell runs to line 4')
     assert.not_matches('quot', import('s.typed', 'key,name,n\na,"two,\nlines",1\n', '--dry-run', 0))
     import('s.typed', text, '--no-quotes', 0, 'imported 3 rows')
     assert.matches('"\\"Cut off"', rows 'typed', 1, true)
@@ -115,7 +180,7 @@ describe('tidelock import', function()
 
   it('repeats no call if the function has changed', function()
     import('s --through count', 'name\na\n', convert 'return r', 0, 'made 1 call')
-    import('s --through count', 'name\na\nb\n', convert 'r.name = r.name:upper() return r', 6, 'options and function')
+    import('s --through count', 'name\na\nb\n', convert 'r.name = r.name:upper() return r', 6, 'the same input and options')
     import('s --through count', 'name\na\nb\n', convert 'return { name = r.name }', 0, 'made 1 call')
     assert.equal('[["a",1],["b",1]]', rows 'm')
   end)
@@ -125,25 +190,30 @@ describe('tidelock import', function()
     assert.matches('{"id":"7","ok":"false","zip":"123456789012345"}', rows 'm', 1, true)
   end)
 
-  it('notes a type that has no effect', function()
-    import('s.typed', 'key,name,n\na,x,1\n', '--types zip:text,n:text', 0, 'the type for "zip"', 'the type for "n"')
-    import('s.m', '[{"id":7,"ok":1}]', '--key id:text --types ok:bool', 0, '"ok" stays a number')
+  it('refuses a type that has no effect', function()
+    import('s.typed', 'key,name,n\na,x,1\n', '--types zip:text', 2, 'the type for "zip"', 'no column')
+    import('s.typed', 'key,name,n\na,x,1\n', '--types n:text', 2, 'the type for "n"', 'the schema')
+    import('s.typed', 'key,name,n\na,x,1\n', '--types n:int', 0)
+    import('s.m', '[{"id":7,"ok":1}]', '--key id:text --types ok:bool', 2, '"ok" is a number')
   end)
 
   -- For each option: its value, and the field and cell of a record on which it must change the outcome.
   local USES = { format = { 'xml' }, encoding = { 'latin1', 'name', '\233' }, convert = { 'absent.lua' }, types = { 'z:skip', 'z', 'x' },
     decimal = { 'comma', 'n', '1,234' }, ['drop-zeros'] = { '', 'n', '007' }, separator = { '/' }, ['header-line'] = { '2' },
-    ['no-quotes'] = { '' }, ['list-separator'] = { '+', 'tags', 'a|b' }, key = { 'z' }, ['number-from'] = { 'one' } }
+    ['no-quotes'] = { '' }, ['list-separator'] = { '+', 'tags', 'a|b' }, key = { 'z' }, ['number-from'] = { 'one' },
+    totals = false, multiline = false, replace = false, ['last-wins'] = false, ['drop-expiry'] = false } -- false: tested above
   local FORMS = { csv = '"key","name"%s\nk,x%s\n', json = '[{"key":"k","name":"x"%s}]', jsonl = '{"key":"k","name":"x"%s}\n' }
   for format, form in pairs(FORMS) do
     it('follows each option for ' .. format .. ', or says that it has no effect', function()
       for name in pairs((require 'cli.declaration'.index(require 'internal.import_options'.ROWS))) do
-        local value, field, cell = unpack((assert(USES[name], name)))
-        local text = field == 'name' and form:format('', ''):gsub('x', cell) or not field and form:format('', '')
-          or format == 'csv' and form:format(',' .. field, ',"' .. cell .. '"') or form:format((',"%s":"%s"'):format(field, cell))
-        local command = ('import s.typed %s --dry-run'):format(p:write('data.' .. format, text))
-        local said, notes = select(2, p:run(('%s --%s %s'):format(command, name, value))):gsub('note: %-%-%S+ has no effect[^\n]*\n', '')
-        assert.equal(said == select(2, p:run(command)) and 1 or 0, notes, name)
+        if USES[name] ~= false then
+          local value, field, cell = unpack((assert(USES[name], name)))
+          local text = field == 'name' and form:format('', ''):gsub('x', cell) or not field and form:format('', '')
+            or format == 'csv' and form:format(',' .. field, ',"' .. cell .. '"') or form:format((',"%s":"%s"'):format(field, cell))
+          local command = ('import s.typed %s --dry-run'):format(p:write('data.' .. format, text))
+          local said, notes = select(2, p:run(('%s --%s %s'):format(command, name, value))):gsub('note: %-%-%S+ has no effect[^\n]*\n', '')
+          assert.equal(said == select(2, p:run(command)) and 1 or 0, notes, name)
+        end
       end
     end)
   end

@@ -11,7 +11,7 @@ return { name = 'shop', version = 1,
       ctx.db.seen:add(id, 1)
       ctx.db.notes:put('user', ctx.user or 'nobody')
     end },
-    clear = function(ctx) return ctx.db.seen:clear(ctx.all, { limit = 10000 }) + ctx.db.items:clear(ctx.all) end },
+    clear = function(ctx) return ctx.db.seen:clear(ctx.all, { limit = 10000 }) + ctx.db.items:clear(ctx.all, { limit = 10000 }) end },
   queries = {
     item = { args = 'key', run = function(ctx, key) return ctx.db.items:get(key) end },
     by_mail = { args = 'mail', run = function(ctx, mail) return (ctx.db.items:one('mail', mail)) end },
@@ -115,19 +115,18 @@ describe('tidelock import', function()
     assert.equal('1600 ids, 1600 calls', seen())
     p:says('why shop.seen 1002', 0, 'an import to shop.see 1002')
     p:write('ids.csv', 'id\n2000\n')
-    p:says(import, 0, 'made 1 call of')
+    p:says(import, 6, '--restart')
     p:says(import .. ' --restart', 0, 'made 1 call of')
-    assert.equal('1601 ids, 1602 calls', seen())
+    assert.equal('1601 ids, 1601 calls', seen())
   end)
 
   it('begins again if the map has lost rows since an import stopped', function()
-    local rows = 'key,value\n' .. ids(1, 1500, 'k,1')
-    local import = 'import shop.seen ' .. p:write('seen.csv', rows .. ',1\n')
-    p:says(import, 2, '1,000 records are imported')
+    local rows = 'key,name,price,mail\n1501k,x,1,a@x\n' .. ids(2, 1500, 'k,x,1,')
+    local import = 'import shop.items ' .. p:write('items.csv', rows .. 'z,x,1,a@x\n')
+    p:says(import, 6, '1,000 records are imported')
     p:says('call shop.clear', 0)
-    p:write('seen.csv', rows)
+    p:write('items.csv', rows)
     p:says(import, 0, 'imported 1,500 rows')
-    assert.equal('1500 ids, 1500 calls', seen())
   end)
 
   it('applies a batch that arrives twice once, and none at another position', function()
@@ -145,7 +144,7 @@ describe('tidelock import', function()
       p:path 'token', address(leader() % 3 + 1)), 0)
     assert.equal('12 ids, 12 calls', seen())
     p:says('query shop.note user', 0, 'anna')
-    p:says('import shop --through see ' .. p:write('ids.csv', 'id,work\n20,1\n21,2000000000\n'), 1, 'BUDGET', 'line 3')
+    p:says('import shop --through see ' .. p:write('ids.csv', 'id,work\n20,1\n21,2000000000\n') .. ' --restart', 1, 'BUDGET', 'line 3')
   end)
 
   it('continues after Ctrl-C, from a snapshot', function()

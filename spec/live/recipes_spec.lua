@@ -310,7 +310,7 @@ describe('the recipe', function()
   it('for a bad deploy undoes the renumbering of a unique field, and keeps newer rows', function()
     ask('export shop.prices -o ' .. p:path 'old.jsonl')
     ask('deploy --yes ' .. write_shop('bad.lua', 2, RENUMBERING))
-    p:says('import shop.prices ' .. p:path 'old.jsonl' .. production, 6, 'EXISTS', 'line 1')
+    p:says('import shop.prices ' .. p:path 'old.jsonl' .. ' --replace' .. production, 6, 'EXISTS', 'line 1')
     ask 'call shop.put prices 31 777'
     ledger.prices[31] = 777
     write_shop('fixed.lua', 3, "shop.state.prices = { row = 'cents:int', index = { cents = 'cents' } }")

@@ -57,7 +57,7 @@ describe('the way back', function()
     p:stop(1)
     p:says('call shop.put items fig 5', 0)
     local line = p:says('deploy ' .. service(p, 2, "other = 'map'"), 0, 'removed shop.items with 3 rows', 'filled the archive (')
-      :match '\n  tidelock (export shop.items %-%-at %d+ | tidelock import shop.items [^\n]+)'
+      :match '\n  tidelock (export shop.items %-%-at %d+ %-%-unmigrated | tidelock import shop.items [^\n]+)'
     local fill = p:write('fill.lua', "local c = require 'tidelock.client'.new() for _ = 1, 20 do c:call('shop.pad', ('x'):rep(900000)) end")
     for _ = 1, 2 do
       p:says('run ' .. fill, 0)

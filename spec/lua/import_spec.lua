@@ -38,6 +38,20 @@ describe('an entry IMPORT', function()
     assert.is_nil(import('t.rows', '', '', { { 1, 1 } }).last_number)
   end)
 
+  it('replaces only equal rows, or removes no expiry, from runtime 10 on', function()
+    local function send(mode, rows) return (select(2, m:entry(17, machine.pack { 't.rows', mode, '', '', rows }))) end
+    local rows = { { 'flat', { v = 1 } }, { 'timed', 1, 4e12 } }
+    for _ = 1, 2 do assert.same({ position = '', rows = 2 }, send('keep', rows)) end
+    for _, row in ipairs { { 'flat', { v = 2 } }, { 'timed', 1 } } do
+      local err = send('keep', { { 'other', 1 }, row })
+      assert.same({ 'EXISTS', 2, { v = 1 } }, { err.code, err.command, m:query('t.get', 'flat'), (m:query('t.get', 'other')) })
+    end
+    assert.equal('EXISTS', send('replace', { { 'timed', { v = 2 } } }).code)
+    assert.equal(2, send('replace', { { 'flat', 2 }, { 'timed', 2, 5e12 } }).rows)
+    m = machine.new { t = module(1), runtime = 9 }
+    for _, mode in ipairs { 'keep', 'replace' } do assert.equal('BAD_ARGS', send(mode, rows).code) end
+  end)
+
   it('leaves neither rows nor a position if one row exceeds the quota', function()
     m:limit('quota', 1000)
     local err = import('t.rows', '', 'a', { { 'small', 1 }, { 'large', ('x'):rep(2000) } })

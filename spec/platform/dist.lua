@@ -102,7 +102,7 @@ for _, suite in ipairs { 'bookworm', 'trixie' } do
           for id, city in ipairs { 'Zürich', '東京' } do
             p:wait('a transfer', function() return p:run('transfer ' .. id .. key) == 0 end)
             must([[printf 'key,value\ncity,%s\n' | iconv -f UTF-8 -t UTF-16 > %s]], city, p:path(id .. '.csv'))
-            p:says(('import kv.rows %d.csv --encoding utf-16 %s'):format(id, key), 0)
+            p:says(('import kv.rows %d.csv --encoding utf-16 --replace %s'):format(id, key), 0)
             for _, port in ipairs(p.ports) do p:says(('query kv.get city --to 127.0.0.1:%d %s'):format(port, key), 0, city) end
           end
           p:wait('equal digests', function()

@@ -61,7 +61,7 @@ local function read(bytes, encoding)
   local file = assert(io.open(path, 'wb'))
   file:write(bytes)
   file:close()
-  local reader, all = records.open(path, { encoding = encoding }), {}
+  local reader, all = records.open(path, { encoding = encoding, multiline = true }), {}
   for record, line in reader.next do all[#all + 1] = { record, line } end
   assert(reader.next() == nil and reader.bytes_read == #bytes and reader.size == #bytes)
   return all

@@ -9,6 +9,7 @@
 #include <lua.h>
 
 #include "base/check.h"
+#include "base/checksum.h"
 #include "cli/bind.h"
 #include "wire/csv_pack.h"
 #include "wire/json_read.h"
@@ -244,6 +245,37 @@ static int text_csv_pack(lua_State *L)
     return 2;
 }
 
+/* seen_keys(seen, packed list of rows) -> the places of the rows whose keys may have occurred before. `seen` collects their hashes. */
+static int text_seen_keys(lua_State *L)
+{
+    struct slice rows, row, key;
+    uint32_t count = 0, parts = 0;
+    luaL_checktype(L, 1, LUA_TTABLE);
+    rows.data = (const uint8_t *)luaL_checklstring(L, 2, &rows.size);
+    struct pack_reader reader = pack_reader_make(rows);
+    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
+    lua_newtable(L);
+    for (uint32_t i = 1; i <= count; i++) {
+        CHECK(pack_skip(&reader, PACK_SKIP_DEPTH, &row) == STATUS_OK);
+        struct pack_reader fields = pack_reader_make(row);
+        CHECK(pack_read_array(&fields, &parts) == STATUS_OK &&
+              pack_skip(&fields, PACK_SKIP_DEPTH, &key) == STATUS_OK);
+        const size_t head = key.data[0] == 0x91; /* [7] and 7 are the same key */
+        const double hash = (double)(hash64(key.data + head, key.size - head) >> 11);
+        lua_pushnumber(L, hash);
+        lua_rawget(L, 1);
+        if (lua_toboolean(L, -1)) {
+            lua_pushinteger(L, i);
+            lua_rawseti(L, -3, (int)lua_objlen(L, -3) + 1);
+        }
+        lua_pop(L, 1);
+        lua_pushnumber(L, hash);
+        lua_pushboolean(L, 1);
+        lua_rawset(L, 1);
+    }
+    return 1;
+}
+
 /* json_end(text, at) -> the position after the value at `at`, or nil if the text ends first. It checks no syntax. */
 static int text_json_end(lua_State *L)
 {
@@ -364,6 +396,7 @@ int bind_text(struct lua_State *L)
                                          {"json", text_json},
                                          {"csv_row", text_csv_row},
                                          {"json_end", text_json_end},
+                                         {"seen_keys", text_seen_keys},
                                          {"csv_lines", text_csv_lines},
                                          {"csv_pack", text_csv_pack},
                                          {"compressed", text_compressed},

@@ -1,5 +1,5 @@
 -- internal/records/convert.lua: passes each record of a file through the user's function (--convert).
-local escape, wire, xxh3 = require 'internal.escape', require 'tidelock.wire', require 'tidelock.hash'.xxh3
+local escape = require 'internal.escape'
 
 local function load_function(path)
   local chunk, why = require 'tidelock.text_file'.load(path)
@@ -29,7 +29,6 @@ return function(reader, path)
   table.insert(reader.notes, function() return skipped > 0 and ('--convert skipped %d of the records'):format(skipped) or nil end)
   function reader.next()
     for record, line in read do
-      reader.first = reader.first or xxh3(wire.pack(record) or '')
       local ok, result, more = pcall(convert, reader.columns and by_name(record, reader) or record, line)
       if not ok then fail(line, type(result) == 'table' and result.message or result) end
       if result ~= false then

@@ -4,6 +4,7 @@ ffi.cdef [[void *iconv_open(const char *to, const char *from); int iconv_close(v
   size_t iconv(void *converter, const char **from, size_t *from_left, char **to, size_t *to_left);]]
 
 local CHUNK, RECORD_MAX, CHARACTER_MAX, EINVAL = 65536, 8 * 2 ^ 20, 4, 22
+local MARK = '^\239\187\191'
 local REMEDY = "name the file's encoding, such as --encoding windows-1252 for Excel's plain CSV in Western Europe and the Americas, "
   .. 'or --encoding utf-16 for its Unicode text'
 local NOT_TEXT = { ['^PK\3\4'] = 'a workbook or a ZIP archive; save the sheet as CSV',
@@ -83,7 +84,10 @@ return function(path, encoding, progress)
   for pattern, what in pairs(NOT_TEXT) do if (head or ''):find(pattern) then fail('the file is ' .. what) end end
   local decode = decoder(encoding)
   local first, invalid = decode(head)
-  local input = { text = first:gsub('^\239\187\191', ''), at = 1, ended = not head }
+  if (head or ''):find(MARK) and not first:find(MARK) then
+    fail(('the file begins with the mark of UTF-8; leave out --encoding, or remove the mark if the text is %s'):format(encoding))
+  end
+  local input = { text = first:gsub(MARK, ''), at = 1, ended = not head }
   local newline = first:match '[\r\n]+' and not first:match '[\r\n]+':find '\n' and '\r' or '\n'
   -- The current line lies between the positions `from` and `to`, after `dropped` characters that have left the window.
   local line, from, to, dropped = 1, 1, input.text:find(newline, 1, true), 0

@@ -65,7 +65,7 @@ local function check(seed, format, schema, rows, lines)
   file:write(table.concat(lines, '\r\n'), '\r\n')
   file:close()
   local ok, back = pcall(function()
-    local reader, out = records.open(path, { format = format }), {}
+    local reader, out = records.open(path, { format = format, multiline = true }), {}
     local convert = cells.importer(schema, reader, {})
     for one, line in reader.next do
       for _, item in ipairs(format == 'csv' and one or {}) do

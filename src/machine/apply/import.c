@@ -7,6 +7,7 @@
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "rows/roles.h"
+#include "script/language/runtime.h"
 #include "state/key.h"
 #include "wire/pack.h"
 
@@ -20,21 +21,29 @@ static const double id_limit = 1e12;
 static const char usage[] = "tidelock.import takes MOUNT.MAP or MOUNT.COMMAND, true for a command, the positions "
                             "before and after the batch (texts of up to 200 bytes), and a list of rows";
 
+/* Which existing rows a batch may replace: all, none, equal ones, or all that lose no expiry. */
+enum guard { GUARD_NONE, GUARD_NEW, GUARD_KEEP, GUARD_REPLACE, GUARD_COUNT };
+static const char *const guard_names[GUARD_COUNT] = {[GUARD_NEW] = "new", "keep", "replace"};
+
 struct batch {
     struct slice target, before, after, rows, ticket;
-    bool calls, only_new;
+    bool calls;
+    enum guard guard;
 };
 
-/* Reads true for calls, false for rows, or "new" for rows that must replace none. */
+/* Reads true for calls, and false or the name of a guard for rows. */
 static bool read_mode(struct pack_reader *reader, struct batch *batch)
 {
     struct pack_reader ahead = *reader;
     struct slice word;
-    batch->calls = false;
-    batch->only_new = pack_read_text(&ahead, &word) == STATUS_OK && slice_equal(word, slice_text("new"));
-    if (batch->only_new)
-        *reader = ahead;
-    return batch->only_new || pack_read_boolean(reader, &batch->calls) == STATUS_OK;
+    *batch = (struct batch){.target = batch->target};
+    if (pack_read_text(&ahead, &word) != STATUS_OK)
+        return pack_read_boolean(reader, &batch->calls) == STATUS_OK;
+    *reader = ahead;
+    for (enum guard guard = GUARD_NEW; guard < GUARD_COUNT; guard++)
+        if (slice_equal(word, slice_text(guard_names[guard])))
+            batch->guard = guard;
+    return batch->guard != GUARD_NONE;
 }
 
 static bool read_batch(struct slice payload, struct batch *batch)
@@ -59,21 +68,34 @@ const char *import_encode(struct slice args, struct buffer *payload)
     return read_batch(args, &batch) ? NULL : usage;
 }
 
-/* True if the map has a row, not yet expired, with the key of this one. */
-static bool is_taken(const struct machine *machine, uint32_t map, struct slice row)
+/* Sets `key` to that of the next row. If the map has such a row, not yet expired, copies it to `old` and returns true. */
+static bool find_old(const struct machine *machine, uint32_t map, struct pack_reader rows, struct buffer *key,
+                     struct buffer *old)
 {
-    struct pack_reader fields = pack_reader_make(row);
-    struct buffer key = {0};
     struct slice value;
     uint8_t head[ROW_NUMBER_BYTES];
     uint32_t count = 0;
     row_number_write(head, map);
-    buffer_append(&key, head, sizeof head);
-    const bool taken = pack_read_array(&fields, &count) == STATUS_OK && row_key_unpack(&fields, false, &key) &&
-                       tree_get(machine->tree, buffer_slice(&key), &value) &&
-                       deadline_split(&value) > machine->now_ms;
-    buffer_close(&key);
-    return taken;
+    buffer_clear(key);
+    buffer_append(key, head, sizeof head);
+    if (pack_read_array(&rows, &count) != STATUS_OK || count == 0 || !row_key_unpack(&rows, false, key) ||
+        !tree_get(machine->tree, buffer_slice(key), &value))
+        return false;
+    buffer_clear(old);
+    buffer_append(old, value.data, value.size);
+    return deadline_split(&value) > machine->now_ms;
+}
+
+/* Returns why a guard refuses the row that has replaced `old`, or NULL. Stored rows are compared, because put adds defaults. */
+static const char *find_harm(const struct machine *machine, enum guard guard, struct slice key, struct slice old)
+{
+    struct slice stored;
+    if (!tree_get(machine->tree, key, &stored) || slice_equal(stored, old))
+        return NULL;
+    if (guard == GUARD_KEEP)
+        return "the map has a different row with this key";
+    const bool loses_expiry = deadline_split(&old) != DEADLINE_NEVER && deadline_split(&stored) == DEADLINE_NEVER;
+    return loses_expiry ? "the row with this key expires, and the record has no expiry" : NULL;
 }
 
 /* Returns the whole part of the greatest number from 1 to id_limit with which a key of the map begins; 0: none. */
@@ -128,35 +150,48 @@ static void note_ids(struct slice key, uint64_t *greatest)
     buffer_close(&elements.scratch);
 }
 
-/* All rows share one budget, so a batch delays other writes no longer than one command can. *greatest is raised to
- * the ids in their keys. */
+/* Stores the next row, or calls the command with it. *greatest is raised to the ids in its key. */
+static enum vm_outcome apply_row(struct machine *machine, const struct batch *batch, uint32_t map,
+                                 struct pack_reader *rows, uint64_t *greatest, struct buffer *answer)
+{
+    if (!batch->calls && vm_put_flat(machine->vm, map, rows)) {
+        note_ids(row_key(vm_last_key(machine->vm)), greatest);
+        return VM_OK;
+    }
+    struct slice row;
+    CHECK(pack_skip(rows, PACK_SKIP_DEPTH, &row) == STATUS_OK);
+    if (batch->calls)
+        return machine_call(machine, batch->target, row, answer);
+    struct pack_reader fields = pack_reader_make(row);
+    struct buffer key = {0};
+    uint32_t parts = 0;
+    if (pack_read_array(&fields, &parts) == STATUS_OK && row_key_unpack(&fields, false, &key))
+        note_ids(buffer_slice(&key), greatest);
+    buffer_close(&key);
+    return vm_put(machine->vm, batch->target, row, answer);
+}
+
+/* All rows share one budget, so a batch delays other writes no longer than one command can. */
 static enum vm_outcome apply_rows(struct machine *machine, const struct batch *batch, uint32_t map,
                                   uint64_t *greatest, struct buffer *result)
 {
     struct pack_reader reader = pack_reader_make(batch->rows);
     const struct vm_mark mark = vm_savepoint(machine->vm);
-    struct buffer answer = {0}, key = {0};
-    struct slice row;
+    struct buffer answer = {0}, key = {0}, old = {0};
     enum vm_outcome outcome = VM_OK;
     uint32_t count = 0, done = 0;
     CHECK(pack_read_array(&reader, &count) == STATUS_OK);
     for (; outcome == VM_OK && done < count; done++) {
-        if (!batch->calls && !batch->only_new && vm_put_flat(machine->vm, map, &reader)) {
-            note_ids(row_key(vm_last_key(machine->vm)), greatest);
-            continue;
-        }
-        CHECK(pack_skip(&reader, PACK_SKIP_DEPTH, &row) == STATUS_OK);
-        struct pack_reader fields = pack_reader_make(row);
-        uint32_t parts = 0;
-        buffer_clear(&key);
-        if (!batch->calls && pack_read_array(&fields, &parts) == STATUS_OK && row_key_unpack(&fields, false, &key))
-            note_ids(buffer_slice(&key), greatest);
-        buffer_clear(&answer);
-        if (batch->only_new && is_taken(machine, map, row))
-            outcome = machine_refuse(&answer, ERROR_EXISTS, "the map already has a row with this key");
-        else
-            outcome = batch->calls ? machine_call(machine, batch->target, row, &answer)
-                                   : vm_put(machine->vm, batch->target, row, &answer);
+        const bool is_taken = batch->guard != GUARD_NONE && find_old(machine, map, reader, &key, &old);
+        const char *harm = is_taken && batch->guard == GUARD_NEW ? "the map already has a row with this key" : NULL;
+        if (harm == NULL)
+            outcome = apply_row(machine, batch, map, &reader, greatest, &answer);
+        if (harm == NULL && is_taken && outcome == VM_OK)
+            harm = find_harm(machine, batch->guard, buffer_slice(&key), buffer_slice(&old));
+        if (outcome == VM_OK)
+            buffer_clear(&answer);
+        if (harm != NULL)
+            outcome = machine_refuse(&answer, ERROR_EXISTS, harm);
     }
     if (outcome == VM_REFUSED) {
         machine_name_command(&answer, done);
@@ -166,6 +201,7 @@ static enum vm_outcome apply_rows(struct machine *machine, const struct batch *b
         vm_rollback(machine->vm, mark);
     buffer_close(&answer);
     buffer_close(&key);
+    buffer_close(&old);
     return outcome;
 }
 
@@ -206,7 +242,8 @@ enum vm_outcome import_apply(struct machine *machine, struct slice payload, cons
     struct batch batch;
     struct session_ticket ticket;
     if (machine->limits.runtime < 3 || !read_batch(payload, &batch) ||
-        !session_read_ticket(batch.ticket, &ticket) || (batch.only_new && machine->limits.runtime < 4))
+        !session_read_ticket(batch.ticket, &ticket) || (batch.guard == GUARD_NEW && machine->limits.runtime < 4) ||
+        (batch.guard > GUARD_NEW && !runtime_has(machine->limits.runtime, RULE_HARM_NAMED)))
         return machine_refuse(result, ERROR_BAD_ARGS, usage);
     const uint32_t map = batch.calls ? 0 : vm_map_number(machine->vm, batch.target);
     if (batch.calls ? vm_find_command(machine->vm, batch.target) == NULL : map == 0)

@@ -5,7 +5,8 @@
  * replaces it, so a batch that is sent twice applies once.
  *
  * From runtime 4 on, a batch of rows also moves the mount's ctx.id past the whole numbers of up to 12 digits in its keys, and a
- * batch of "new" rows is refused if it would replace one.
+ * batch of "new" rows is refused if it would replace one. With RULE_HARM_NAMED, the modes "keep" and "replace" refuse to change a
+ * row, and to remove its expiry.
  */
 #ifndef MACHINE_APPLY_IMPORT_H
 #define MACHINE_APPLY_IMPORT_H
