@@ -49,6 +49,7 @@ function M.commands.go(ctx)
 end]],
     ['a crash without imported rows'] = "function M.commands.go(ctx) return ctx.db.rows:get('config').rate end",
     ['a crash for made-up arguments'] = "M.commands.go = { args = 'day:text', run = function(_, day) return day:match '^%d+%-(%d+)$' + 1 end }",
+    ['a command that writes megabytes'] = "function M.commands.go(ctx) for _ = 1, 4 do ctx.emit('t', 'k', ('x'):rep(1e6)) end end",
     ['a command that takes its whole budget'] = "function M.commands.go(ctx) while not ctx.db.rows:get 'done' do end end",
   } do
     it('does not stop at ' .. name, function() assert.equal('', findings(body)) end)
