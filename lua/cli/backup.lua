@@ -17,15 +17,17 @@ local backup = {
     [[Has a node take a snapshot, fetches the file in pieces, checks every hash, and only then names it FILE. If FILE exists, the command
       refuses. tidelock restore makes a new cluster from the backup. The printed index is the last entry that the backup contains, and node the
       one that took it. A snapshot needs a majority: if a node knows no leader for 5 s, the command tries the next, at most three.]],
+    'If the file cannot be restored, or has the default format because the deployed one failed, the command keeps it and exits with 1.',
     'With - for FILE, the backup is checked in TMPDIR first, and then written to standard output; the result goes to standard error.',
   },
   options = {
     { '--at MOMENT', [[the state after an entry (4711), or at a time (10:32, "5m ago"). It is built in this process from a node's archive, and
       needs the role admin]] },
     common.to 'nodes to ask: the first that answers, or the next one if it stops meanwhile',
-    { '--format F', [[write the file in this format, a Lua module, instead of the cluster's. A format that loses a part of the state makes an
-      export: other programs can read it (tidelock snapshot inspect FILE --raw), restore refuses it. If F is default, a restored cluster has the
+    { '--format F', [[write the file in this format, a Lua module, instead of the cluster's. If F is default, a restored cluster has the
       default format, too. While another format is deployed, the state is then built as with --at]] },
+    { '--lossy', [[accept a --format that loses a part of the state. Other programs can read such an export (tidelock snapshot inspect FILE
+      --raw), but restore refuses it]] },
     common.timeout('10m and 10s', 'give up if the snapshot takes longer, or if no piece arrives for so long'),
     { '--json', [[print {"ok":{"bytes":n, "file":name, "format":name, "index":n, "node":id, "term":n}, "index":n} or {"error":{...}}. With --at,
       "ok" has a "warning" if the node may lack entries from before that moment. It has "format_failed", with the error, if the node wrote the
@@ -125,13 +127,13 @@ local function copy_past(options, path, _, cli, moment)
   if options.format == 'default' then remove_format(m, cli) end
   local file, why = files.begin(path)
   if not file then cli.stop(1, path, ': ', why) end
-  local term, wrong = require 'tools.native.past'.write_snapshot(m, function(piece)
+  local term, failure = require 'tools.native.past'.write_snapshot(m, function(piece)
     local ok, trouble = file:write(piece)
     if not ok then cli.stop(1, path, ': ', trouble) end
   end)
   m:close()
-  if not term then cli.stop(1, wrong) end
-  return { index = index, term = term, warning = warning, unfinished_deploy = unfinished }, file
+  if not term then cli.stop(1, failure) end
+  return { index = index, term = term, warning = warning, unfinished_deploy = unfinished, format_failed = failure }, file
 end
 
 -- Works like copy, in the default format. Only an entry can remove a deployed format from the state, so the state is built here.
@@ -150,7 +152,8 @@ local function copy_default(options, path, timeout, cli)
   return facts, file, call.addresses(options)
 end
 
--- Gives `part` its name, and converts it if another format is wanted. -> the open file, whether it can be restored; or nil, where it is damaged
+-- Gives `part` its name, and converts it if another format is wanted. -> the open file, and why it cannot be restored, if so;
+-- or nil, where it is damaged
 local function keep(part, path, format, cli)
   local name = path:match('[^/]*$')
   local ok, why, status
@@ -158,10 +161,7 @@ local function keep(part, path, format, cli)
   part:close()
   if status == 'CORRUPT' then return nil, (why:gsub('^file .-%.part, ', '')) end
   if not ok then cli.stop(status == 'EXISTS' and 6 or 1, why) end
-  if format and why ~= '' then
-    cli.say('tidelock: an export that cannot be restored: ', why)
-  end
-  return assert(io.open(path, 'rb')), not format or why == ''
+  return assert(io.open(path, 'rb')), format and why ~= '' and why or nil
 end
 
 local function write_out(file, cli)
@@ -197,6 +197,7 @@ function backup.run(options, rest, cli)
   if not path or rest[2] then cli.stop(2, 'backup into which file? like: tidelock backup FILE') end
   local target = choose_target(path, cli)
   local timeout = options.timeout
+  if options.lossy and not options.format then cli.stop(2, '--lossy needs --format F') end
   local is_default = options.format == 'default'
   local format = not is_default and start.other('format', options.format, cli)
   for attempt = 1, ATTEMPTS do
@@ -212,7 +213,6 @@ function backup.run(options, rest, cli)
     local file, detail = keep(got, target, format, cli)
     if file then
       facts.format = files.format(target)
-      if facts.format_failed and not format then cli.say('tidelock: the backup has the default format, because the deployed one failed') end
       local compressor = COMPRESSORS[path:lower():match '%.(%w+)$']
       if compressor then
         cli.say('warning: ', path, ' is not in the format of ', compressor, '; rename it, or use tidelock backup - | ', compressor, ' > FILE')
@@ -224,9 +224,16 @@ function backup.run(options, rest, cli)
       facts.bytes, facts.file = file:seek('end'), path
       file:close()
       -- For the metric of the last backup. An error is ignored, because the backup is good.
-      if address and detail then client.new(address, { timeout = RECORD_MS }):raw('tidelock.backup_done', wire.pack {}, {}) end
+      if address and not detail then client.new(address, { timeout = RECORD_MS }):raw('tidelock.backup_done', wire.pack {}, {}) end
       if path == '-' then io.stderr:write(wire.pack_json(wire.pack(facts)), '\n')
       else call.print_answer(options, wire.pack(facts), facts.index) end
+      if detail and not options.lossy then
+        cli.stop(1, 'the file is an export that cannot be restored: ', detail, '; add --lossy if you want that')
+      end
+      if facts.format_failed and not format then
+        cli.stop(1, 'the backup is intact, but has the default format, because the deployed one failed: ', facts.format_failed,
+          '; deploy a corrected format, or add --format default')
+      end
       return 0
     end
     if not facts.node then cli.stop(1, path, ' was damaged while it was written: ', detail) end

@@ -93,7 +93,8 @@ function project:restore()
   self:save()
   for id = 1, self.state.nodes do
     self:remove('n' .. id)
-    local done, why = files.restore(self.dir .. '/' .. backups[#backups].file, self.dir .. '/n' .. id)
+    local done, why = files.restore(self.dir .. '/' .. backups[#backups].file, self.dir .. '/n' .. id, nil,
+      { keep_tokens = true, keep_ids = true })
     if not done then error({ exit = 1, text = why }, 0) end
   end
   self.state.restoring = nil

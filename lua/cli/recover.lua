@@ -17,6 +17,9 @@ local recover = {
   options = {
     { '--data DIR', 'the directory of the stopped node' },
     { '--force-new-cluster', 'required: confirms that you abandon the old cluster' },
+    { '--drop-tokens', 'drop all tokens; a node that has tokens needs this option or the next' },
+    { '--keep-tokens', 'keep the tokens, even those whose revocation only other nodes had' },
+    { '--keep-ids', 'do not advance ctx.id, because this node has every entry of the old cluster' },
     { '--drop-damaged', 'discard the first damaged or missing entry, and all later ones' },
     { '--ignore-seals', 'accept a replay that differs from what the cluster acknowledged (tidelock help repair)' },
     { '--written-on SYSTEM', [[debian12 or debian13: the system on which the log was written, if recover asks (tidelock help
@@ -47,8 +50,10 @@ function recover.run(options, rest, cli)
   if not options['force-new-cluster'] then
     cli.stop(2, 'recover needs --force-new-cluster: it creates a new cluster from the data of this node alone (tidelock help recover)')
   end
+  local choices = restore.read_choices(options, cli)
   local function run(foresee)
-    return files.recover(options.data, options.listen, options['drop-damaged'], foresee, options['ignore-seals'], cli.written_on(options))
+    return files.recover(options.data, options.listen, options['drop-damaged'], foresee, options['ignore-seals'], cli.written_on(options),
+      choices)
   end
   local who, bad, status = files.who(options.data)
   if not who then
@@ -85,9 +90,6 @@ function recover.run(options, rest, cli)
       options.data, report.cluster, report.rows, report.digest, report.from))
     cli.say(('%.0f entries of the log after the last snapshot were applied; the last of them may never have been '
       .. 'committed'):format(report.replayed))
-  end
-  if report.tokens > 0 then
-    cli.say('a token whose revocation only other nodes had is valid again: check tidelock token list after the start')
   end
   restore.tell_hold(report, cli)
   cli.say('start the node as before, but without --cluster and --join; if it uses --config, remove both keys from that file')

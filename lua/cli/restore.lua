@@ -1,5 +1,5 @@
 -- cli/restore.lua: makes a directory for a node of a new cluster from a snapshot's file.
-local files, sys, wire = require 'tidelock.files', require 'tidelock.sys', require 'tidelock.wire'
+local files, wire = require 'tidelock.files', require 'tidelock.wire'
 local backup_input, start, token = require 'cli.backup_input', require 'cli.start', require 'cli.token'
 
 local restore = {
@@ -15,16 +15,17 @@ local restore = {
     [[restore reads the whole file and compares its digest before it writes anything. The file contains the services, so start needs no
       --machine. Nodes refuse each other if their directories come from different files. The new cluster has its own id, and its entries begin
       4294967296 after those of the old one.]],
-    [[The tokens in the file are valid again, even those that were revoked after the backup. restore lists them, and at a terminal it asks
-      whether to drop them. Make the same choice for every directory.]],
+    [[A file with tokens needs --drop-tokens or --keep-tokens. The new cluster advances ctx.id by 100 for each millisecond since the backup,
+      so that it repeats no id of the old one. Give the same options for every directory.]],
   },
   options = {
     { '--data DIR', 'an empty directory, or one that does not exist yet' },
     { '--cluster ID=H:P', 'begin the new cluster with this node alone, and print its id; add the other nodes later' },
     { '--format F', 'read the file with this Lua module instead of the format in the file' },
     { '--drop-tokens', 'drop all tokens; the row anonymous stays' },
-    { '--drop-token NAME', 'drop this token', many = true },
-    { '--keep-tokens', 'keep all tokens, and do not ask' },
+    { '--keep-tokens', 'keep the tokens, even those that were revoked after the backup' },
+    { '--drop-token NAME', 'with --keep-tokens: drop this one', many = true },
+    { '--keep-ids', 'do not advance ctx.id, because the old cluster wrote nothing after the backup' },
     { '--json', 'print what was restored as JSON; "unfinished_deploy" names a service whose deploy will continue' },
   },
 }
@@ -32,44 +33,31 @@ local restore = {
 -- 6: the target exists; 5: the file does not exist; 78: the directory is in use; 1: other errors of the file or the disk.
 restore.exit_codes = { EXISTS = 6, NOT_FOUND = 5, LOCKED = 78 }
 
--- Returns whether to drop all tokens. It asks only at a terminal, and only if no option has decided.
-local function drops_all(valid, options, cli)
-  if options['drop-tokens'] then return true end
-  if #valid == 0 or options['drop-token'] or options['keep-tokens'] then return false end
-  if options.json or not (sys.isatty(0) and sys.isatty(2)) then return false end
-  cli.say('the file has these tokens, which may have been revoked since:')
-  for _, one in ipairs(valid) do cli.say('  ', token.describe(one)) end
-  io.stderr:write('drop them all? [y/N] ')
-  return (io.stdin:read('*l') or ''):lower():find('^%s*y') ~= nil
+--- Returns the choices for files.restore and files.recover.
+---@param options table
+---@param cli table
+---@return table
+function restore.read_choices(options, cli)
+  if options['keep-tokens'] and options['drop-tokens'] then cli.stop(2, '--keep-tokens cannot be combined with --drop-tokens') end
+  local named, packed = {}, ''
+  for _, name in ipairs(options['drop-token'] or {}) do
+    if not named[name] then named[name], packed = true, packed .. wire.pack(name) end
+  end
+  return { keep_tokens = options['keep-tokens'], drop_tokens = options['drop-tokens'], keep_ids = options['keep-ids'], drop_named = packed,
+    named = named }
 end
 
--- Sorts the file's tokens into `found`: { kept = rows that are valid again, dropped = names, anonymous = its row }. The row anonymous is never
--- dropped, because a cluster without a key is open to all without it. -> the names to drop, packed
-local function review(list, found, options, cli)
-  local rows, valid, named, packed = {}, {}, {}, {}
-  for _, one in ipairs(list) do
+---@param report table
+---@param choices table
+---@return { kept: table[], dropped: string[], anonymous: table? }
+local function sort_tokens(report, choices)
+  local found = { kept = {}, dropped = {} }
+  for _, one in ipairs((select(2, wire.unpack(report.tokens)))) do
     if one.name == 'anonymous' then found.anonymous = one
-    else
-      rows[one.name] = one
-      if one.ends_ms == 0 or one.ends_ms > sys.wall() * 1000 then valid[#valid + 1] = one end
-    end
+    elseif choices.drop_tokens or choices.named[one.name] then table.insert(found.dropped, one.name)
+    else table.insert(found.kept, one) end
   end
-  for _, name in ipairs(options['drop-token'] or {}) do
-    if not rows[name] then error(('--drop-token %s: the file has no token of this name; nothing was restored'):format(name), 0) end
-    named[name] = true
-  end
-  local all = drops_all(valid, options, cli)
-  for _, one in ipairs(list) do
-    if rows[one.name] and (all or named[one.name]) then
-      named[one.name] = true
-      table.insert(found.dropped, one.name)
-      packed[#packed + 1] = wire.pack(one.name)
-    end
-  end
-  for _, one in ipairs(valid) do
-    if not named[one.name] then table.insert(found.kept, one) end
-  end
-  return table.concat(packed)
+  return found
 end
 
 local function tell_tokens(found, cli)
@@ -77,10 +65,7 @@ local function tell_tokens(found, cli)
     cli.say('dropped tokens: ', table.concat(found.dropped, ', '), '. Drop the same ones in every directory. Create new tokens with the '
       .. 'cluster key; a cluster without a key may need one first (tidelock help security)')
   end
-  if #found.kept > 0 then
-    cli.say('these tokens are VALID AGAIN, even if they were revoked after the backup. To drop them, restore into an empty directory with '
-      .. '--drop-tokens or --drop-token NAME:')
-  end
+  if #found.kept > 0 then cli.say('kept tokens:') end
   for _, one in ipairs(found.kept) do cli.say('  ', token.describe(one)) end
   if found.anonymous then cli.say('clients without a token have the roles that they had at the backup: ', token.describe(found.anonymous))
   else cli.say('the file has no row anonymous: unless the nodes start with a key, clients without a token may do everything') end
@@ -108,19 +93,15 @@ function restore.run(options, rest, cli)
   local path = rest[1]
   if not path or rest[2] then cli.stop(2, 'restore expects one file, as in: tidelock restore FILE --data DIR') end
   if not options.data then cli.stop(2, 'restore needs --data DIR') end
-  if options['keep-tokens'] and (options['drop-tokens'] or options['drop-token']) then
-    cli.stop(2, '--keep-tokens cannot be combined with --drop-tokens or --drop-token')
-  end
+  local choices = restore.read_choices(options, cli)
   if (options.cluster or ''):find ',' then
     cli.stop(2, '--cluster takes one node here; for several, restore each directory without it, and give it to tidelock start')
   end
   path = backup_input.open(path, 1, cli)
-  local found = { kept = {}, dropped = {} }
-  local report, why, status = files.restore(path, options.data, start.other('format', options.format, cli), function(list)
-    return review(select(2, wire.unpack(list)), found, options, cli)
-  end, options.cluster)
+  local report, why, status = files.restore(path, options.data, start.other('format', options.format, cli), choices, options.cluster)
   local cluster = report and options.cluster and report.cluster
   if not report then cli.stop(restore.exit_codes[status] or 1, backup_input.explain(path, why)) end
+  local found = sort_tokens(report, choices)
   if report.format_failed then
     cli.say('the directory has the default format, because the deployed one failed: ', report.format_failed,
       '. If restore does not say this on every node, they will refuse each other: copy this directory to all before the first start')

@@ -141,7 +141,7 @@ describe('awkward values', function()
   function cases.audit() shows('audit', 0) end
   function cases.backup()
     says(('backup @past --at %d'):format(touched_at), 0)
-    says('backup @lossy --format @lossy.lua', 0, 'cycle')
+    says('backup @lossy --format @lossy.lua', 1, 'cycle')
   end
   function cases.call() shows('call odd.touch null 1 --dry-run', 0, '9007199254740991') end
   function cases.check() says('check @odd.lua @exact.lua', 0) end

@@ -130,8 +130,8 @@ describe('with a cluster,', function()
     p:says('backup --json --format default ' .. p:path 'first', 0, '"node":1') -- no format is deployed, so the node takes it
     p:says('deploy --unchecked --format ' .. changed('broken', 'view:maps()', 'view:map()'), 0)
     p:says('call kv.set a 2', 0)
-    local index = p:says('backup ' .. p:path 'plain', 0, '"format":"rows"', '"format_failed":'):match '"index":(%d+)'
-    p:says(('backup %s --at %s'):format(p:path 'past', index), 0, '"format":"rows"')
+    local index = p:says('backup ' .. p:path 'plain', 1, '"format":"rows"', '"format_failed":', 'add --format default'):match '"index":(%d+)'
+    p:says(('backup %s --at %s'):format(p:path 'past', index), 1, '"format":"rows"', 'the deployed one failed')
     p:says(('backup %s --format examples/formats/jsonl.lua'):format(p:path 'lines'), 0, '"format":"jsonl"')
     for _, name in ipairs { 'plain', 'past', 'lines' } do p:says(('restore %s --data %s'):format(p:path(name), p:path(name .. '.data')), 0) end
     p:says('backup --format default ' .. p:path 'second', 0)

@@ -87,8 +87,10 @@ describe('backup', function()
   end)
 
   it('takes one that does not, says what it loses, and the file is never restored', function()
-    p:says('backup ' .. p:path('keys') .. ' --format ' .. p:path('keys.lua'), 0, 'an export that cannot be restored: ',
-      'the format keys 1 does not give back what it was given: ')
+    p:says('backup ' .. p:path('keys') .. ' --format ' .. p:path('keys.lua'), 1, 'an export that cannot be restored: ',
+      'the format keys 1 does not give back what it was given: ', 'add --lossy')
+    p:says('backup ' .. p:path('wanted') .. ' --lossy --format ' .. p:path('keys.lua'), 0)
+    p:says('backup ' .. p:path('x') .. ' --lossy', 2, '--lossy needs --format')
     p:says('snapshot inspect ' .. p:path('keys'), 0, 'verdict      ok, but an export that may hold less than the state')
     assert.equal('big1\nbig2\nbig3\nbig4\nk1\nk2\nk3\nk4\nk5\n', (p:says('snapshot inspect --raw ' .. p:path('keys'), 0)))
     p:says('restore ' .. p:path('keys') .. ' --data ' .. p:path('of_keys'), 1, 'keys: an export in the format keys, which does not')

@@ -242,8 +242,8 @@ describe('recover', function()
     C.committed_save(disk, ffi.new('struct committed_entry', m.index + 5, 3))
     for _, name in ipairs { 'vote', 'log-00000001' } do log_files.remove(disk, name) end
     local options = ffi.new('struct machine_options', { lua_bytes_max = 64 * 1024 * 1024 })
-    assert.equal(OK, tonumber(C.restore_foresee(disk, nil, options, 9, false, ffi.new 'struct snapshot_progress',
-      ffi.new 'struct restore_report', core.buffer())))
+    assert.equal(OK, tonumber(C.restore_foresee(disk, nil, options, ffi.new 'struct restore_choices', 9, false,
+      ffi.new 'struct snapshot_progress', ffi.new 'struct restore_report', core.buffer())))
     assert.equal(m.index, assert(R.alone(disk)).from)
     assert.equal(m:digest(), start(disk, 'a snapshot alone'):digest())
     disk.free(disk)

@@ -86,7 +86,7 @@ local typed = {
   { 'snapshot' },
   { 'backup copy' },
   { 'rehearse note=note3.lua --from copy --seeds 1..1' },
-  { 'restore copy --data restored' },
+  { 'restore copy --data restored --keep-tokens' },
   { 'rebuild 4' },
   { 'undeploy note --yes' },
   { 'recover --data restored --force-new-cluster --yes', 5 }, -- it was never a node

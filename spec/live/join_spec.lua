@@ -109,7 +109,7 @@ describe('start --join', function()
       logs(name, 'asking again')
       p:stop(2)
     end
-    p:says(('restore %s --data %s'):format(p:path 'f', p:path 'restored'), 0)
+    p:says(('restore %s --data %s --keep-tokens'):format(p:path 'f', p:path 'restored'), 0)
     assert.matches('start without --cluster-id', log_of 'founded', 1, true)
     p:start(2, 'founded', ('%s --join %s'):format(founder, address(2)))
     p:says('call kv.set a 1 --timeout 30000 --to ' .. address(2), 0)

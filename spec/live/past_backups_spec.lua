@@ -18,7 +18,7 @@ local function form(nodes, words)
   p:says('call shop.fill', 0)
 end
 
-local function restore(file, data, ...) return p:says(('restore %s --data %s'):format(p:path(file), p:path(data)), 0, ...) end
+local function restore(file, data, ...) return p:says(('restore %s --data %s --keep-ids'):format(p:path(file), p:path(data)), 0, ...) end
 
 after_each(function() p:close() end)
 

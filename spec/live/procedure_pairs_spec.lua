@@ -53,7 +53,7 @@ local function force_new_cluster()
   local id = cluster.ids[3]
   cluster:stop_all 'KILL'
   cluster.ids = { id }
-  local command = 'recover --force-new-cluster --data ' .. cluster:data(id)
+  local command = 'recover --force-new-cluster --keep-ids --data ' .. cluster:data(id)
   local code, printed = cluster.p:run(command)
   if code ~= 0 then
     local prefix = assert(printed:match 'names that begin with (%S+): move them elsewhere, or remove them', printed)
@@ -85,7 +85,8 @@ local function restore()
   cluster:stop_all 'KILL'
   for _, id in ipairs(cluster.ids) do
     cluster:new_directory(id)
-    cluster.p:says(('restore %s --data %s'):format(backup, cluster:data(id)), 0, 'with --cluster and without --cluster-id')
+    cluster.p:says(('restore %s --data %s --keep-ids'):format(backup, cluster:data(id)), 0,
+      'with --cluster and without --cluster-id')
   end
   cluster:found ''
   cluster.p:says('query kv.get late --timeout 60s' .. cluster:client_options(), 5, 'there is no such key')

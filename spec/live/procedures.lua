@@ -86,7 +86,7 @@ assert(run(0, run(5, 'tidelock token revoke nobody ' .. token):match '; (tideloc
 run(0, 'tidelock call kv.set colour teal ' .. token)
 settle(token)
 for id = 1, 3 do stop(id) end
-run(0, "tidelock recover --data 'node 1' --force-new-cluster")
+run(0, "tidelock recover --data 'node 1' --force-new-cluster --keep-tokens")
 start(1, own(1) .. "--key 'my key'")
 settle(token)
 grow(2, to .. " --cluster-key 'my key'", { DIR = "'new 2'" })

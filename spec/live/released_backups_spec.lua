@@ -66,7 +66,7 @@ for _, version in ipairs(releases.VERSIONS) do describe('a backup of ' .. versio
       local summary = json.decode(p:says('snapshot inspect --json ' .. backup, 0))
       assert.equal(format == 'jsonl', summary.format.name == 'jsonl')
 
-      p:says(('restore %s --data %s'):format(backup, p:path 'node'), 0)
+      p:says(('restore %s --data %s --keep-ids'):format(backup, p:path 'node'), 0)
       p:start(1, 'node', '--cluster ' .. p.line)
       p:ready()
       p:wait('the newest runtime', function() return select(2, p:run 'limits runtime') == NEWEST .. '\n' end)

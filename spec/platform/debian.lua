@@ -31,7 +31,7 @@ for _, writer in ipairs { 'debian12', 'debian13' } do
       it('has the recorded digest: ' .. name, function()
         extract(name)
         p.binary = ('env TIDELOCK_WRITTEN_ON=%s %s'):format(writer, reader)
-        p:says('recover --force-new-cluster --yes --json --data ' .. p:path 'n1', 0, facts[name].digest)
+        p:says('recover --force-new-cluster --keep-tokens --yes --json --data ' .. p:path 'n1', 0, facts[name].digest)
       end)
     end
 
@@ -54,7 +54,7 @@ for _, version in ipairs { unpack(releases.VERSIONS, 4) } do describe('a log of 
       it('has the recorded digest: ' .. name, function()
         assert.equal(0, (P.sh(('tar -C %s -xzf spec/fixtures/%s/%s.tar.gz'):format(p.dir, version, name))))
         p.binary = THIS.debian13
-        p:says('recover --force-new-cluster --yes --json --data ' .. p:path(name), 0, fact.digest)
+        p:says('recover --force-new-cluster --keep-tokens --yes --json --data ' .. p:path(name), 0, fact.digest)
       end)
     end
   end

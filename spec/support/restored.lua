@@ -21,21 +21,25 @@ local function finish(status, why, report)
     replayed = tonumber(r.replayed), aside = tonumber(r.aside), cluster = tostring(r.cluster) }
 end
 
--- `tidelock restore`: -> report; or nil, why, status
-function R.restore(source, name, target, format)
+local AS_IT_WAS = { keep_tokens = true, keep_ids = true }
+
+-- `tidelock restore`, by default with --keep-tokens and --keep-ids: -> report; or nil, why, status
+function R.restore(source, name, target, format, choices, step)
   local options, progress = ffi.new('struct machine_options[1]'), ffi.new('struct snapshot_progress[1]')
   local report, why = ffi.new('struct restore_report[1]'), core.buffer()
   options[0].lua_bytes_max = 64 * 1024 * 1024
   if format then options[0].format = core.slice(format) end
-  return finish(C.restore_file(source, name, options, target, progress, report, why), why, report)
+  choices = ffi.new('struct restore_choices', choices or AS_IT_WAS)
+  return finish(C.restore_file(source, name, options, choices, target, step or 2 ^ 32, progress, report, why), why, report)
 end
 
--- `tidelock recover --force-new-cluster`: -> report; or nil, why, status
+-- `tidelock recover --force-new-cluster --keep-tokens --keep-ids`: -> report; or nil, why, status
 function R.alone(disk, address, seed, drop)
   local options, progress = ffi.new('struct machine_options[1]'), ffi.new('struct snapshot_progress[1]')
   local report, why = ffi.new('struct restore_report[1]'), core.buffer()
   options[0].lua_bytes_max = 64 * 1024 * 1024
-  return finish(C.restore_alone(disk, address, options, seed or 9, drop or false, progress, report, why), why, report)
+  local choices = ffi.new('struct restore_choices', AS_IT_WAS)
+  return finish(C.restore_alone(disk, address, options, choices, seed or 9, drop or false, progress, report, why), why, report)
 end
 
 -- The identity of a directory; nil, why, status.

@@ -315,16 +315,23 @@ static void set_id(lua_State *L, const char *name, uint64_t id)
     lua_setfield(L, -2, name);
 }
 
-static int push_report(lua_State *L, const struct restore_report *report)
+/* Returns the report, with the packed list `tokens`, or the failure. Closes both buffers. */
+static int push_report(lua_State *L, enum status status, const struct restore_report *report, struct buffer *tokens,
+                       struct buffer *why)
 {
     lua_newtable(L);
+    lua_pushlstring(L, tokens->size > 0 ? (const char *)tokens->data : "", tokens->size);
+    lua_setfield(L, -2, "tokens");
+    buffer_close(tokens);
+    if (status != STATUS_OK)
+        return fail(L, status, why);
+    buffer_close(why);
     bind_set_number(L, "from", report->from);
     bind_set_number(L, "index", report->index);
     bind_set_number(L, "term", report->term);
     bind_set_number(L, "rows", report->rows);
     bind_set_number(L, "bytes", report->bytes);
     bind_set_number(L, "replayed", report->replayed);
-    bind_set_number(L, "tokens", report->tokens);
     bind_set_number(L, "holds_tasks", report->holds_tasks);
     bind_set_number(L, "aside", report->aside);
     if (report->owes)
@@ -348,34 +355,23 @@ static int push_report(lua_State *L, const struct restore_report *report)
     return 1;
 }
 
-struct restoring {
-    lua_State *L;
-    struct snapshot_progress *progress;
-    struct progress_printer *printer;
-    struct buffer *why;
-};
-
-/* Calls the fourth argument of files_restore, which may ask a question: no progress is printed meanwhile. */
-static bool review_tokens(void *context, struct slice list, struct buffer *drop)
+/* Reads the table { keep_tokens, drop_tokens, drop_named, keep_ids }, whose fields it leaves on the stack. */
+static struct restore_choices read_choices(lua_State *L, int at, struct buffer *tokens)
 {
-    struct restoring *restoring = context;
-    lua_State *L = restoring->L;
-    size_t size = 0;
-    if (lua_isnoneornil(L, 4))
-        return true;
-    progress_printer_stop(restoring->printer);
-    lua_pushvalue(L, 4);
-    lua_pushlstring(L, (const char *)list.data, list.size);
-    const bool proceeds = lua_pcall(L, 1, 1, 0) == 0;
-    const char *text = lua_tolstring(L, -1, &size);
-    buffer_append(proceeds ? drop : restoring->why, text, size);
-    lua_pop(L, 1);
-    restoring->printer = progress_printer_start("restoring", restoring->progress);
-    return proceeds;
+    struct restore_choices choices = {.tokens = tokens};
+    luaL_checktype(L, at, LUA_TTABLE);
+    lua_getfield(L, at, "keep_tokens");
+    lua_getfield(L, at, "drop_tokens");
+    lua_getfield(L, at, "keep_ids");
+    lua_getfield(L, at, "drop_named");
+    choices.keep_tokens = lua_toboolean(L, -4);
+    choices.drop_tokens = lua_toboolean(L, -3);
+    choices.keep_ids = lua_toboolean(L, -2);
+    choices.drop_named.data = (const uint8_t *)lua_tolstring(L, -1, &choices.drop_named.size);
+    return choices;
 }
 
-/* restore(path, directory, format's bundle or nil [, review]) -> report (replica/restore/restore.h). `review` gets the packed list
- * of tokens, and returns the packed names to drop, or raises a message. */
+/* restore(path, directory, format's bundle or nil, choices [, ID=HOST:PORT]) -> report (replica/restore/restore.h) */
 static int files_restore(lua_State *L)
 {
     struct disk *source = NULL;
@@ -387,6 +383,8 @@ static int files_restore(lua_State *L)
     const char *name = NULL;
     how.format.data = (const uint8_t *)luaL_optlstring(L, 3, "", &how.format.size);
     const char *line = lua_tostring(L, 5);
+    struct buffer tokens = {0};
+    const struct restore_choices choices = read_choices(L, 4, &tokens);
     struct identity_member members[RAFT_MEMBERS_MAX];
     size_t count = 0;
     uint64_t seed = 0;
@@ -397,10 +395,9 @@ static int files_restore(lua_State *L)
     if (status == STATUS_OK)
         status = disk_posix_open(luaL_checkstring(L, 2), true, true, &target, &why);
     if (status == STATUS_OK) {
-        struct restoring restoring = {L, &progress, progress_printer_start("restoring", &progress), &why};
-        const struct restore_review review = {review_tokens, &restoring};
-        status = restore_file_reviewed(source, name, &how, target, &review, &progress, &report, &why);
-        progress_printer_stop(restoring.printer);
+        struct progress_printer *printer = progress_printer_start("restoring", &progress);
+        status = restore_file(source, name, &how, &choices, target, SNAPSHOT_ANEW_STEP, &progress, &report, &why);
+        progress_printer_stop(printer);
     }
     if (status == STATUS_OK && count == 1)
         status = restore_found_alone(target, members[0].id, line, seed, &report, &why);
@@ -408,13 +405,10 @@ static int files_restore(lua_State *L)
         target->free(target);
     if (source != NULL)
         source->free(source);
-    if (status != STATUS_OK)
-        return fail(L, status, &why);
-    buffer_close(&why);
-    return push_report(L, &report);
+    return push_report(L, status, &report, &tokens, &why);
 }
 
-/* recover(directory, HOST:PORT or nil, drop damaged entries, only foresee, ignore seals, written on) -> report */
+/* recover(directory, HOST:PORT or nil, drop damaged entries, only foresee, ignore seals, written on, choices) -> report */
 static int files_recover(lua_State *L)
 {
     struct disk *disk = NULL;
@@ -423,6 +417,8 @@ static int files_recover(lua_State *L)
     struct snapshot_progress progress = {0};
     struct restore_report report = {0};
     struct buffer why = {0};
+    struct buffer tokens = {0};
+    const struct restore_choices choices = read_choices(L, 7, &tokens);
     uint64_t seed = 0;
     log_setup(LOG_WARN, LOG_TEXT);
     CHECK(getentropy(&seed, sizeof seed) == 0);
@@ -431,15 +427,12 @@ static int files_recover(lua_State *L)
         const bool foresee = lua_toboolean(L, 4);
         struct progress_printer *progress_printer =
             progress_printer_start(foresee ? "checking" : "recovering", &progress);
-        status = (foresee ? restore_foresee : restore_alone)(disk, luaL_optstring(L, 2, NULL), &how, seed,
+        status = (foresee ? restore_foresee : restore_alone)(disk, luaL_optstring(L, 2, NULL), &how, &choices, seed,
                                                              lua_toboolean(L, 3), &progress, &report, &why);
         progress_printer_stop(progress_printer);
         disk->free(disk);
     }
-    if (status != STATUS_OK)
-        return fail(L, status, &why);
-    buffer_close(&why);
-    return push_report(L, &report);
+    return push_report(L, status, &report, &tokens, &why);
 }
 
 /* lock(directory) -> true: this process holds the lock of a data directory until it ends. Fails with LOCKED. */

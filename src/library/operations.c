@@ -385,7 +385,7 @@ uint64_t tidelock_backup(struct tidelock *node, const struct tidelock_disk *disk
 
 struct restoring {
     struct operation source;
-    const struct node_options *node;
+    const struct settings *settings;
     enum status status;
 };
 
@@ -393,7 +393,10 @@ struct restoring {
 static void *restore(void *context)
 {
     struct restoring *self = context;
-    const struct node_options *node = self->node;
+    const struct node_options *node = &self->settings->node;
+    const struct tidelock_options *given = &self->settings->program;
+    const struct restore_choices choices = {
+        .keep_tokens = given->keep_tokens, .drop_tokens = given->drop_tokens, .keep_ids = given->keep_ids};
     const struct machine_options how = {.lua_bytes_max = node->lua_bytes_max};
     struct snapshot_progress progress = {0};
     struct restore_report report = {0};
@@ -408,8 +411,8 @@ static void *restore(void *context)
     if (target == NULL &&
         (self->status = disk_posix_open(node->data, true, true, &target, &self->source.why)) != STATUS_OK)
         return NULL;
-    self->status =
-        restore_file(self->source.disk, self->source.name, &how, target, &progress, &report, &self->source.why);
+    self->status = restore_file(self->source.disk, self->source.name, &how, &choices, target, SNAPSHOT_ANEW_STEP,
+                                &progress, &report, &self->source.why);
     target->free(target);
     return NULL;
 }
@@ -425,7 +428,7 @@ bool tidelock_restore(const struct tidelock_options *options, const struct tidel
         objection = thread_shortage;
     buffer_append_text(why, objection != NULL ? objection : "");
     int code = objection != NULL ? NODE_EXIT_FAILED : settings_make(options, &settings, why);
-    self.node = settings != NULL ? &settings->node : NULL;
+    self.settings = settings;
     if (code == NODE_EXIT_OK && (self.status = open_disk(&self.source, disk, name)) == STATUS_OK)
         CHECK_EQ(pthread_join(thread_start("tidelock-build", restore, &self), NULL), 0);
     if (self.status != STATUS_OK)

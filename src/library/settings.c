@@ -250,6 +250,8 @@ int settings_make(const struct tidelock_options *options, struct settings **made
     struct node_options *node = &settings->node;
     if (options == NULL || !settings_copy_sized(&settings->program, sizeof settings->program, options))
         return refuse(why, NODE_EXIT_USAGE, settings_wrong_size);
+    if (given->keep_tokens && given->drop_tokens)
+        return refuse(why, NODE_EXIT_USAGE, "`keep_tokens` cannot be combined with `drop_tokens`");
     settings->embedded = true;
     if (given->disk != NULL)
         node->data = copy(settings, given->data != NULL ? given->data : "the program's disk");

@@ -141,6 +141,9 @@ struct tidelock_options {
     /* Runs in tidelock_poll or tidelock_close once the node has a role, and after each change of the state. It gets only the
      * latest state, which may be out of date already, so it is no lock. `state` is valid until it returns. */
     void (*on_change)(void *context, const struct tidelock_state *state);
+
+    /* For tidelock_restore, as the flags of `tidelock restore`. A backup with tokens needs one of the first two. */
+    bool keep_tokens, drop_tokens, keep_ids;
 };
 
 /* A function for the option `log`, which writes each line to stderr. */
@@ -260,7 +263,7 @@ uint64_t tidelock_backup(struct tidelock *node, const struct tidelock_disk *disk
                          const struct tidelock_request_options *options, tidelock_callback callback, void *context);
 
 /* Verifies the backup that `disk` and `name` identify as above, and writes it to the empty `disk` or `data` of `options`. Do that
- * for each node of a new cluster, and then open them with `cluster`. The backup's tokens are valid again, and its tasks are held;
+ * for each node of a new cluster, and then open them with `cluster`. Its tasks are held, and its ids advance;
  * see `tidelock help backups`. It blocks. Returns false after filling `error`, which may be NULL. */
 bool tidelock_restore(const struct tidelock_options *options, const struct tidelock_disk *disk, const char *name,
                       struct tidelock_error *error);

@@ -342,7 +342,9 @@ function live:restore(one)
   if moved ~= 0 then return nil, 'the node has no snapshot' end
   for id, n in ipairs(self.list) do
     local command = 'rm -rf ' .. shell.quote(n.data)
-    if id <= self.founders then command = ('%s; "%s" restore "%s" --data "%s" >> "%s" 2>&1'):format(command, sys.exe(), file, n.data, n.log) end
+    if id <= self.founders then
+      command = ('%s; "%s" restore "%s" --data "%s" --keep-tokens >> "%s" 2>&1'):format(command, sys.exe(), file, n.data, n.log)
+    end
     if os.execute(command) ~= 0 then return nil, n:said():match('([^\n]+)\n*$') end
   end
   return self:start_restored()

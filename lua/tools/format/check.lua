@@ -7,7 +7,7 @@ local escape, machine, test = require 'internal.escape', require 'tools.native.m
 local check = {}
 
 local SEEDS, STEPS, SPENT_MAX = 3, 120, 60e6 -- runs of a service, calls of each, instructions of each
-local EXPORT_NOTE = 'read puts no rows, so the format is only for exports: tidelock backup FILE --format'
+local EXPORT_NOTE = 'read puts no rows, so the format is only for exports: tidelock backup FILE --lossy --format'
 local LATER = 1800000000123 -- ms
 
 ---@param list any[]

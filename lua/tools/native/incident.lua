@@ -49,7 +49,8 @@ function incident.load_state(w, directory, index)
   return in_directory(directory, function(disk, why)
     local report = ffi.new 'struct restore_report'
     for _, node in ipairs(w.numbers) do
-      local status = C.restore_file_near(disk, STATE, ffi.new 'struct machine_options', C.replica_world_disk(w.w, node), step,
+      local status = C.restore_file(disk, STATE, ffi.new 'struct machine_options',
+        ffi.new('struct restore_choices', { keep_tokens = true, keep_ids = true }), C.replica_world_disk(w.w, node), step,
         ffi.new 'struct snapshot_progress', report, why)
       if status ~= C.STATUS_OK then return status end
       if report.from ~= index then

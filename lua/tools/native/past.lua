@@ -164,12 +164,13 @@ end
 --- Takes a snapshot of a machine in memory, and gives it to `write` piece by piece.
 ---@param m table a machine
 ---@param write fun(piece: string)
----@return integer? term of the machine's last entry, string? why
+---@return integer? term of the machine's last entry, string? why there is no snapshot, or why it has the default format
 function past.write_snapshot(m, write)
   local disk, why, piece, frozen = C.sim_disk_new(1), native.buffer(), native.buffer(), C.machine_freeze(m.m)
   local term, offset = tonumber(C.machine_frozen_head(frozen).term), 0
+  local failure = ffi.new 'struct format_failure'
   local status = C.snapshot_take_or_default(frozen, ffi.new 'struct snapshot_options', disk, 'snapshot',
-    ffi.new 'struct snapshot_progress', ffi.new 'struct snapshot_seal', nil, why)
+    ffi.new 'struct snapshot_progress', ffi.new 'struct snapshot_seal', failure, why)
   C.machine_thaw(m.m, frozen)
   while status == C.STATUS_OK do
     piece.size = 0
@@ -179,7 +180,7 @@ function past.write_snapshot(m, write)
     write(native.text(piece))
   end
   disk.free(disk)
-  if status == C.STATUS_OK then return term end
+  if status == C.STATUS_OK then return term, failure.status ~= C.STATUS_OK and ffi.string(failure.why) or nil end
   return nil, why.size > 0 and native.text(why) or ffi.string(C.status_text(status))
 end
 

@@ -23,8 +23,9 @@ end
 -- Gives the disks of a world's first `nodes` nodes what `tidelock restore` makes of a file. The state moves by `step` entries, which may be
 -- negative. Call it before any node runs. -> true; or nil, why
 function rehearsal.restore(world, nodes, path, step)
+  local choices = ffi.new('struct restore_choices', { keep_tokens = true, keep_ids = true })
   local done, why = machine.with_file(path, function(disk, name, wrong)
-    return C.restore_file_near(disk, name, ffi.new 'struct machine_options', C.replica_world_disk(world.w, 0), ffi.cast('int64_t', step),
+    return C.restore_file(disk, name, ffi.new 'struct machine_options', choices, C.replica_world_disk(world.w, 0), ffi.cast('int64_t', step),
       ffi.new 'struct snapshot_progress', ffi.new 'struct restore_report', wrong)
   end)
   for node = 1, done and nodes - 1 or 0 do C.replica_world_copy_disk(world.w, 0, node) end

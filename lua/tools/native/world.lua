@@ -131,8 +131,10 @@ function methods:restore(old, id, founders)
   C.snapshot_name(name, index[0])
   local options = ffi.new('struct machine_options', { lua_bytes_max = LUA_BYTES_MAX })
   for i = 0, whole('founders', founders, 1, #self.numbers) - 1 do
-    if C.restore_file_near(source, name, options, C.replica_world_disk(self.w, i), RESTORE_STEP, ffi.new 'struct snapshot_progress',
-      ffi.new 'struct restore_report', why) ~= C.STATUS_OK then return nil, native.text(why) end
+    if C.restore_file(source, name, options, ffi.new('struct restore_choices', { keep_tokens = true }), C.replica_world_disk(self.w, i),
+      RESTORE_STEP, ffi.new 'struct snapshot_progress', ffi.new 'struct restore_report', why) ~= C.STATUS_OK then
+      return nil, native.text(why)
+    end
   end
   return true
 end

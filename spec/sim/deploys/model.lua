@@ -90,7 +90,9 @@ end
 -- before its event.
 function model.restored(index)
   local kept = {}
-  for _, event in ipairs(model.events) do if event.index <= index then kept[#kept + 1] = event end end
+  for _, event in ipairs(model.events) do -- an id stays issued, so the new cluster must not repeat it
+    if event.index <= index or event.topic == 'id' then kept[#kept + 1] = event end
+  end
   model.events = kept
   local began = count_began()
   for label, one in pairs(model.deploys) do model.undone[label] = math.max(0, one.done - (began[label] or 0)) end

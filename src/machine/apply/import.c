@@ -216,9 +216,10 @@ static uint64_t reserve_ids(struct machine *machine, const struct batch *batch, 
         struct pack_reader reader = pack_reader_make(stored);
         CHECK(pack_read_u64(&reader, &last) == STATUS_OK);
     }
-    if (id <= last)
+    const uint64_t skipped = host_counter(machine->tree, "ids_skipped");
+    if (id <= last + skipped)
         return 0;
-    pack_u64(&value, id);
+    pack_u64(&value, id - skipped);
     host_put(machine->tree, HOST_IDS, mount, (struct slice){0}, buffer_slice(&value));
     buffer_close(&value);
     return id;

@@ -126,10 +126,11 @@ uint64_t tokens_count(const struct machine *machine)
     return row_count(machine->tree, HOST_MEMBERSHIP, slice_text(TOKEN));
 }
 
-void tokens_drop(struct machine *machine, struct slice name)
+bool tokens_drop(struct machine *machine, struct slice name)
 {
-    (void)host_del(machine->tree, HOST_MEMBERSHIP, slice_text(TOKEN), name);
+    const bool found = host_del(machine->tree, HOST_MEMBERSHIP, slice_text(TOKEN), name);
     tree_commit(machine->tree);
+    return found;
 }
 
 static enum vm_outcome put(struct machine *machine, const struct token *token, struct slice key,

@@ -26,8 +26,8 @@ struct slice tokens_keep_anonymous(struct slice args);
 /* Applies an entry TOKEN: the answer is true. */
 enum vm_outcome tokens_change(struct machine *machine, struct slice payload, struct buffer *result);
 
-/* Removes a token outside the log, from the state that a new cluster begins with. */
-void tokens_drop(struct machine *machine, struct slice name);
+/* Removes a token outside the log, from the state that a new cluster begins with. False: there is none. */
+bool tokens_drop(struct machine *machine, struct slice name);
 
 uint64_t tokens_count(const struct machine *machine);
 

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "machine/apply/ids.h"
 #include "machine/apply/limits.h"
 #include "machine/code/deploy_private.h"
 #include "machine/code/open_work.h"
@@ -106,10 +107,12 @@ enum vm_outcome machine_raise_runtime(struct machine *machine, struct slice payl
     struct slice secret;
     if (runtime_has(number, RULE_SECRET_RANDOM) && pack_read_text(&reader, &secret) == STATUS_OK)
         secret_put(machine, secret);
-    if (!raises)
-        return VM_OK;
     if (runtime_has(number, RULE_ONE_COUNTER) && !runtime_has(machine->limits.runtime, RULE_ONE_COUNTER))
         open_work_share_ids(machine);
+    if (runtime_has(number, RULE_IDS_ADVANCED))
+        ids_advance(machine);
+    if (!raises)
+        return VM_OK;
     limits_set_runtime(machine, number);
     membership_begin_steady(machine);
     return VM_OK;

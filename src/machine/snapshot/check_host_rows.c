@@ -55,6 +55,8 @@ static const struct form forms[] = {
     {HOST_COUNTERS, "grant", "t", "u"},
     {HOST_COUNTERS, "history", "tntn*", "l"},
     {HOST_COUNTERS, "history_order", "tn", "ut"},
+    {HOST_COUNTERS, "ids_since", "t", "u"},
+    {HOST_COUNTERS, "ids_skipped", "t", "u"},
     {HOST_COUNTERS, "maps", "t", "u"},
     {HOST_COUNTERS, "old_task_ids", "t", "u"},
     {HOST_COUNTERS, "bundles", "t", "u"},

@@ -20,12 +20,15 @@
 #include "replica/snapshot/writer.h"
 #include "replica/state/state.h"
 
-/* Lets a request wait if it may not enter the log yet. */
+/* Lets a request wait if it may not enter the log yet, or refuses it if that may last until an operator acts. */
 static bool is_held(struct replica *replica, struct pending *request)
 {
     if (!replica_awaits_runtime(replica))
         return access_holds(replica, request);
-    request_wait(replica, request);
+    if (replica->runtime.ids_obstacle != NULL)
+        request_fail(replica, request, ERROR_BUSY, replica->runtime.ids_obstacle);
+    else
+        request_wait(replica, request);
     return true;
 }
 

@@ -358,8 +358,9 @@ static enum status check_aside(struct disk *disk, struct buffer *why)
 
 /* Reads the old node. The caller frees *machine, also after an error. */
 static enum status read_old(struct disk *disk, const char *address, const struct machine_options *options,
-                            uint64_t seed, bool drop, struct snapshot_progress *progress, struct identity *old,
-                            struct machine **machine, struct restore_report *report, struct buffer *why)
+                            const struct restore_choices *choices, uint64_t seed, bool drop,
+                            struct snapshot_progress *progress, struct identity *old, struct machine **machine,
+                            struct restore_report *report, struct buffer *why)
 {
     struct identity identity;
     enum status status = check_aside(disk, why);
@@ -376,34 +377,38 @@ static enum status read_old(struct disk *disk, const char *address, const struct
     if (status == STATUS_OK)
         status = rebuild(disk, old, options, seed, drop, progress, machine, report, why);
     if (status == STATUS_OK)
+        status = restore_review_tokens(*machine, choices, why);
+    if (status == STATUS_OK)
         snprintf(report->address, sizeof report->address, "%s",
                  address != NULL ? address : last_address(old, *machine));
     return status;
 }
 
 enum status restore_foresee(struct disk *disk, const char *address, const struct machine_options *options,
-                            uint64_t seed, bool drop, struct snapshot_progress *progress,
-                            struct restore_report *report, struct buffer *why)
+                            const struct restore_choices *choices, uint64_t seed, bool drop,
+                            struct snapshot_progress *progress, struct restore_report *report, struct buffer *why)
 {
     struct identity old;
     struct machine *machine = NULL;
     *report = (struct restore_report){0};
-    const enum status status = read_old(disk, address, options, seed, drop, progress, &old, &machine, report, why);
+    const enum status status =
+        read_old(disk, address, options, choices, seed, drop, progress, &old, &machine, report, why);
     if (machine != NULL)
         machine_free(machine);
     return status;
 }
 
 static enum status prepare(struct disk *disk, const char *address, const struct machine_options *options,
-                           uint64_t seed, bool drop, struct snapshot_progress *progress,
-                           struct restore_report *report, struct buffer *why)
+                           const struct restore_choices *choices, uint64_t seed, bool drop,
+                           struct snapshot_progress *progress, struct restore_report *report, struct buffer *why)
 {
     struct identity old;
     struct identity identity;
     struct machine *machine = NULL;
-    enum status status = read_old(disk, address, options, seed, drop, progress, &old, &machine, report, why);
+    enum status status =
+        read_old(disk, address, options, choices, seed, drop, progress, &old, &machine, report, why);
     if (status == STATUS_OK)
-        status = restore_write(machine, disk, SNAPSHOT_ANEW_STEP, progress, report, why);
+        status = restore_write(machine, choices, disk, SNAPSHOT_ANEW_STEP, progress, report, why);
     if (machine != NULL)
         machine_free(machine);
     if (status == STATUS_OK)
@@ -414,12 +419,12 @@ static enum status prepare(struct disk *disk, const char *address, const struct 
 }
 
 enum status restore_alone(struct disk *disk, const char *address, const struct machine_options *options,
-                          uint64_t seed, bool drop, struct snapshot_progress *progress,
-                          struct restore_report *report, struct buffer *why)
+                          const struct restore_choices *choices, uint64_t seed, bool drop,
+                          struct snapshot_progress *progress, struct restore_report *report, struct buffer *why)
 {
     *report = (struct restore_report){0};
     enum status status = STATUS_OK;
     if (!restore_is_half(disk))
-        status = prepare(disk, address, options, seed, drop, progress, report, why);
+        status = prepare(disk, address, options, choices, seed, drop, progress, report, why);
     return status == STATUS_OK ? go_on(disk, report, why) : status;
 }

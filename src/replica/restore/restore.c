@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "machine/apply/access.h"
+#include "machine/apply/ids.h"
 #include "machine/apply/tokens.h"
 #include "machine/work_counts.h"
 #include "replica/restore/restore_private.h"
@@ -27,8 +29,9 @@ enum status restore_io(struct disk *disk, enum status status, struct buffer *why
     return status;
 }
 
-enum status restore_write(struct machine *machine, struct disk *disk, uint64_t step,
-                          struct snapshot_progress *progress, struct restore_report *report, struct buffer *why)
+enum status restore_write(struct machine *machine, const struct restore_choices *choices, struct disk *disk,
+                          uint64_t step, struct snapshot_progress *progress, struct restore_report *report,
+                          struct buffer *why)
 {
     const struct snapshot_options options = {0};
     struct snapshot_seal seal = {0};
@@ -45,7 +48,10 @@ enum status restore_write(struct machine *machine, struct disk *disk, uint64_t s
     report->rows = head->rows;
     report->bytes = head->bytes;
     report->digest = head->digest;
-    report->tokens = tokens_count(machine);
+    machine_thaw(machine, frozen);
+    ids_begin_anew(machine,
+                   choices->keep_ids); /* after the report, whose digest operators compare with the backup's */
+    frozen = machine_freeze(machine);
     atomic_store(&progress->rows_done, 0);
     enum status status = snapshot_take_or_default(frozen, &options, disk, SNAPSHOT_NEW, progress, &seal,
                                                   &report->format_failure, why);
@@ -123,24 +129,50 @@ static enum status publish(struct disk *disk, const struct restore_report *repor
     return status;
 }
 
-static bool review_tokens(struct machine *machine, const struct restore_review *review)
+static enum status refuse_token(struct buffer *why, const char *before, struct slice name, const char *after)
 {
-    struct buffer list = {0};
-    struct buffer drop = {0};
-    struct slice name;
-    tokens_list(machine, &list);
-    const bool proceeds = review->tokens(review->context, buffer_slice(&list), &drop);
-    struct pack_reader reader = pack_reader_make(buffer_slice(&drop));
-    while (pack_read_text(&reader, &name) == STATUS_OK)
-        tokens_drop(machine, name);
-    buffer_close(&list);
-    buffer_close(&drop);
-    return proceeds;
+    restore_say(why, before);
+    buffer_append(why, name.data, name.size);
+    restore_say(why, after);
+    return STATUS_INVALID;
 }
 
-static enum status restore(struct disk *source, const char *name, const struct machine_options *options,
-                           struct disk *target, uint64_t step, const struct restore_review *review,
-                           struct snapshot_progress *progress, struct restore_report *report, struct buffer *why)
+enum status restore_review_tokens(struct machine *machine, const struct restore_choices *choices,
+                                  struct buffer *why)
+{
+    struct buffer list = {0};
+    struct slice name;
+    uint32_t count = 0;
+    enum status status = STATUS_OK;
+    if (choices->tokens != NULL)
+        tokens_list(machine, choices->tokens);
+    struct pack_reader reader =
+        pack_reader_make(choices->drop_named.size > 0 ? choices->drop_named : slice_text(""));
+    while (pack_read_text(&reader, &name) == STATUS_OK)
+        if (slice_is(name, ACCESS_ANONYMOUS) || !tokens_drop(machine, name))
+            return refuse_token(why, "--drop-token ", name,
+                                ": the file has no token of this name; nothing was restored");
+    tokens_list(machine, &list);
+    reader = pack_reader_make(buffer_slice(&list));
+    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
+    for (; count > 0 && status == STATUS_OK; count--) {
+        name = pack_field_text(pack_own_next(&reader), "name");
+        if (slice_is(name, ACCESS_ANONYMOUS))
+            continue;
+        if (choices->drop_tokens)
+            CHECK(tokens_drop(machine, name));
+        else if (!choices->keep_tokens)
+            status = refuse_token(why, "this state has tokens, such as ", name,
+                                  ", which would be valid again even if they have been revoked since: add "
+                                  "--drop-tokens or --keep-tokens");
+    }
+    buffer_close(&list);
+    return status;
+}
+
+enum status restore_file(struct disk *source, const char *name, const struct machine_options *options,
+                         const struct restore_choices *choices, struct disk *target, uint64_t step,
+                         struct snapshot_progress *progress, struct restore_report *report, struct buffer *why)
 {
     struct machine *machine = NULL;
     struct snapshot_head head = {0};
@@ -149,11 +181,11 @@ static enum status restore(struct disk *source, const char *name, const struct m
     enum status status = check_empty(target, why);
     if (status == STATUS_OK)
         status = snapshot_build(source, name, options, progress, &machine, &head, &configuration, why);
-    if (status == STATUS_OK && review != NULL && !review_tokens(machine, review))
-        status = STATUS_CANCELLED;
+    if (status == STATUS_OK)
+        status = restore_review_tokens(machine, choices, why);
     if (status == STATUS_OK) {
         report->old_cluster = head.cluster_id;
-        status = restore_write(machine, target, step, progress, report, why);
+        status = restore_write(machine, choices, target, step, progress, report, why);
         if (status == STATUS_OK && report->rows == head.rows && !report->holds_tasks)
             CHECK(report->digest.hi == head.digest.hi && report->digest.lo == head.digest.lo);
     }
@@ -163,28 +195,6 @@ static enum status restore(struct disk *source, const char *name, const struct m
         machine_free(machine);
     buffer_close(&configuration);
     return status;
-}
-
-enum status restore_file(struct disk *source, const char *name, const struct machine_options *options,
-                         struct disk *target, struct snapshot_progress *progress, struct restore_report *report,
-                         struct buffer *why)
-{
-    return restore_file_near(source, name, options, target, SNAPSHOT_ANEW_STEP, progress, report, why);
-}
-
-enum status restore_file_reviewed(struct disk *source, const char *name, const struct machine_options *options,
-                                  struct disk *target, const struct restore_review *review,
-                                  struct snapshot_progress *progress, struct restore_report *report,
-                                  struct buffer *why)
-{
-    return restore(source, name, options, target, SNAPSHOT_ANEW_STEP, review, progress, report, why);
-}
-
-enum status restore_file_near(struct disk *source, const char *name, const struct machine_options *options,
-                              struct disk *target, uint64_t step, struct snapshot_progress *progress,
-                              struct restore_report *report, struct buffer *why)
-{
-    return restore(source, name, options, target, step, NULL, progress, report, why);
 }
 
 enum status restore_read_mark(struct disk *disk, struct hash128 *hash, struct buffer *why)

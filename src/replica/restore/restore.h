@@ -23,12 +23,13 @@
 
 #define RESTORE_ASIDE NAMES_ASIDE
 
-/* Decides which tokens of a backup stay valid. */
-struct restore_review {
-    /* Gets the tokens as tidelock.tokens lists them, before anything is written. Appends the names to revoke to `drop`, as
-     * MessagePack strings. False: the restore is cancelled. */
-    bool (*tokens)(void *context, struct slice list, struct buffer *drop);
-    void *context;
+/* What the operator has decided. A state with tokens is refused as INVALID unless one of the first two is set. */
+struct restore_choices {
+    bool keep_tokens,
+        drop_tokens; /* the row anonymous is never dropped: a cluster without a key is open to all without it */
+    struct slice drop_named; /* MessagePack strings: tokens to drop in any case */
+    bool keep_ids;           /* see machine/apply/ids.h */
+    struct buffer *tokens;   /* if set, gets the tokens of the old state, as tidelock.tokens lists them */
 };
 
 struct restore_report {
@@ -39,7 +40,6 @@ struct restore_report {
     uint64_t rows, bytes;  /* of the state */
     struct hash128 digest; /* of the state: as the old head's, unless tokens were dropped or tasks are held */
     struct hash128 hash;   /* of the new file: the same for all directories that were restored from the same one */
-    uint64_t tokens;       /* rows of tokens in the state */
     uint64_t replayed;     /* entries of the log behind the old snapshot */
     uint64_t aside;        /* files that were put aside */
     uint64_t cluster;      /* restore_alone, restore_found_alone: the new cluster's id */
@@ -55,22 +55,12 @@ struct restore_report {
 
 /* Reads `name` of `source` wholly and writes it into `target`, which must be empty but for what a restore that did not
  * end left. options->format: a bundle that reads it in place of its own format. OK; EXISTS: the directory is not empty;
- * else as snapshot_build and snapshot_take. `why` has a sentence. */
+ * else as snapshot_build and snapshot_take. `why` has a sentence. The new cluster begins `step` entries after the old one:
+ * SNAPSHOT_ANEW_STEP, but fewer in a simulator, whose checks count every entry. */
 enum status restore_file(struct disk *source, const char *name, const struct machine_options *options,
-                         struct disk *target, struct snapshot_progress *progress, struct restore_report *report,
+                         const struct restore_choices *choices, struct disk *target, uint64_t step,
+                         struct snapshot_progress *progress, struct restore_report *report,
                          struct buffer *why) MUST_USE;
-
-/* Like restore_file, with a review of the tokens. CANCELLED: the review has returned false. */
-enum status restore_file_reviewed(struct disk *source, const char *name, const struct machine_options *options,
-                                  struct disk *target, const struct restore_review *review,
-                                  struct snapshot_progress *progress, struct restore_report *report,
-                                  struct buffer *why) MUST_USE;
-
-/* Like restore_file, for a cluster that begins only `step` entries after the old one: a simulator's checks count every
- * entry. */
-enum status restore_file_near(struct disk *source, const char *name, const struct machine_options *options,
-                              struct disk *target, uint64_t step, struct snapshot_progress *progress,
-                              struct restore_report *report, struct buffer *why) MUST_USE;
 
 /* Reads the mark that restore_file left: the hash of its file. OK, NOT_FOUND; CORRUPT, UNSUPPORTED, IO with a
  * sentence. */
@@ -81,14 +71,16 @@ enum status restore_read_mark(struct disk *disk, struct hash128 *hash, struct bu
  * is CORRUPT. EXISTS: files of an earlier recover are still aside. Others as above. After an error the directory is as
  * it was, or the next call finishes the work. */
 enum status restore_alone(struct disk *disk, const char *address, const struct machine_options *options,
-                          uint64_t seed, bool drop, struct snapshot_progress *progress,
-                          struct restore_report *report, struct buffer *why) MUST_USE;
+                          const struct restore_choices *choices, uint64_t seed, bool drop,
+                          struct snapshot_progress *progress, struct restore_report *report,
+                          struct buffer *why) MUST_USE;
 
 /* Refuses what restore_alone would refuse, and does not begin it. Fills in `from`, `drops`, `drops_to`, `owes` and `address`
  * of the report. It opens the log as a start does. */
 enum status restore_foresee(struct disk *disk, const char *address, const struct machine_options *options,
-                            uint64_t seed, bool drop, struct snapshot_progress *progress,
-                            struct restore_report *report, struct buffer *why) MUST_USE;
+                            const struct restore_choices *choices, uint64_t seed, bool drop,
+                            struct snapshot_progress *progress, struct restore_report *report,
+                            struct buffer *why) MUST_USE;
 
 /* After restore_file, makes the directory that of the only member in `line`, so that report->cluster is known before its start. */
 enum status restore_found_alone(struct disk *disk, node_id id, const char *line, uint64_t seed,

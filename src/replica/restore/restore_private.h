@@ -11,10 +11,14 @@ void restore_say(struct buffer *why, const char *text);
 /* Appends what the disk says, if it failed; returns `status`. */
 enum status restore_io(struct disk *disk, enum status status, struct buffer *why);
 
+/* Drops the tokens that `choices` names. INVALID: a name is unknown, or the choices leave open what becomes of a token. */
+enum status restore_review_tokens(struct machine *machine, const struct restore_choices *choices,
+                                  struct buffer *why) MUST_USE;
+
 /* Makes the machine one before a new cluster, `step` entries further, and writes it as SNAPSHOT_NEW; tells in the
  * report. */
-enum status restore_write(struct machine *machine, struct disk *disk, uint64_t step,
-                          struct snapshot_progress *progress, struct restore_report *report,
+enum status restore_write(struct machine *machine, const struct restore_choices *choices, struct disk *disk,
+                          uint64_t step, struct snapshot_progress *progress, struct restore_report *report,
                           struct buffer *why) MUST_USE;
 
 #endif

@@ -14,11 +14,12 @@ inline bool replica_leads(const struct replica *replica)
     return replica->core.raft != NULL && replica->core.effects.role == RAFT_LEADER;
 }
 
-/* True if the state is below RUNTIME_OLDEST_LIVE, or lacks its secret. A leader then proposes no request until it has applied
- * its entry RUNTIME. */
+/* True if the state is below RUNTIME_OLDEST_LIVE, lacks its secret, or awaits the jump of its ids. A leader then proposes no
+ * request until it has applied its entry RUNTIME. */
 inline bool replica_awaits_runtime(const struct replica *replica)
 {
-    return replica->machine.runtime < RUNTIME_OLDEST_LIVE || replica->machine.lacks_secret;
+    return replica->machine.runtime < RUNTIME_OLDEST_LIVE || replica->machine.lacks_secret ||
+           replica->machine.ids_since_ms != 0;
 }
 
 /* Why this node waits for another leader: the runtimes differ (replica/state/runtimes.c). NULL: it does not wait. */

@@ -37,7 +37,7 @@ end
 
 --- Fills an empty data directory from a backup, for a node of a new cluster.
 ---@param path string
----@param options table as for open
+---@param options table as for open, and keep_tokens, drop_tokens or keep_ids
 ---@return true? restored
 ---@return tidelock.error? error
 local function restore(path, options)

@@ -15,7 +15,7 @@ struct tidelock_options { size_t size; const char *data; uint64_t id; const char
   void (*log)(void *context, int level, const char *line); int log_level; const struct tidelock_disk *disk;
   int (*dial)(void *context, uint64_t id, const char *address); const char *trace; const char *http_host, *http_origin;
   const char *binary; const char *const *settings; const char *join;
-  void (*on_change)(void *context, const struct tidelock_state *state); };
+  void (*on_change)(void *context, const struct tidelock_state *state); bool keep_tokens, drop_tokens, keep_ids; };
 struct tidelock_request_options { size_t size; uint32_t timeout_ms; int read; bool msgpack; size_t args_size;
   const char *session; uint64_t seq, done_below; const char *from; const char *prefix; const char *traceparent;
   const char *const *drop; bool accept_misfits; };
@@ -53,7 +53,8 @@ local LEVELS = { error = 1, warn = 2, info = 3, debug = 4, trace = 5 }
 local OPTIONS = { data = 'string', id = 'number', cluster = 'string', service = 'string', services = 'table', listen = 'string',
   advertise = 'string', key = 'string', tls_cert = 'string', tls_key = 'string', tls_ca = 'string', allow_plain = 'boolean',
   insecure = 'boolean', heartbeat_ms = 'number', election_ms = 'number', memory_bytes = 'number', timeout = 'number',
-  log = 'string', trace = 'string', http_host = 'string', http_origin = 'string', binary = 'string', on_change = 'function' }
+  log = 'string', trace = 'string', http_host = 'string', http_origin = 'string', binary = 'string', on_change = 'function',
+  keep_tokens = 'boolean', drop_tokens = 'boolean', keep_ids = 'boolean' }
 local ALSO = { memory_bytes = 'string', http_host = 'table', http_origin = 'table' } -- as in --config
 
 ---@class tidelock.node_handle
