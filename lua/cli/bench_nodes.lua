@@ -34,7 +34,7 @@ function nodes.start(count, files, cli)
     file:close()
     files = { written .. '/kv.lua' }
   end
-  local own, _, why = require('cli.dev').begin(count, files)
+  local own, why = require('cli.dev').begin(count, files)
   if written then
     os.remove(written .. '/kv.lua')
     os.remove(written)

@@ -12,6 +12,9 @@ common.SECURITY = {
 }
 
 ---@type cli.Option
+common.DROP = { '--drop MAP', 'let a deploy delete the rows of this map; the variables are in the map vars', many = true }
+common.ACCEPT = { '--accept KIND@VERSION', 'let the deploy of this version pass one kind of finding, such as shifted@3 (tidelock help deploy)',
+  many = true }
 common.YES = { '--yes', 'do not ask for confirmation; without a terminal, the command never asks' }
 
 ---@param which? string

@@ -92,42 +92,43 @@ local function count(number, what) return ('%d %s%s'):format(number, what, numbe
 --- Says who steers the members through the query `name`, and reads its answer. Returns nil if that fails, as for an internal query.
 ---@param client table
 ---@param name string
----@param cli table
+---@param say fun(text: string)
 ---@return { answer: any }?
-local function read_input(client, name, cli)
-  cli.say(('note: this policy reads %s, so anybody who can write to or deploy the service %s steers the members'):format(name,
+local function read_input(client, name, say)
+  say(('note: this policy reads %s, so anybody who can write to or deploy the service %s steers the members'):format(name,
     name:match '^[^.]*'))
   local answer, err = client:query(name)
   if not err then return { answer = answer } end
   local reason = err.code == 'DENIED' and 'it is internal, or your token may not read it' or clean(err.message)
   if reason:find '^this is a command' then reason = 'it is a command; name a query as the input' end
-  cli.say(('warning: the policy was not tried, because this command cannot read %s: %s'):format(name, reason))
+  say(('warning: the policy was not tried, because this command cannot read %s: %s'):format(name, reason))
   return nil
 end
 
---- Tries a policy and prints the result. A failure of the policy is only a warning unless `may_refuse`.
+---@alias internal.policy_output { say: fun(...: string), file: file*? } for remarks, and for the decisions
+
+--- Tries a policy.
 ---@param client table
 ---@param built table as deploy.build returns it
----@param options table of the command
----@param may_refuse boolean
----@param cli table
+---@param output internal.policy_output? nil: nothing is printed
 ---@return tidelock.policy_preview? preview nil if no node tells the members or the input, or if the cluster is too new
----@return table? refusal
-return function(client, built, options, may_refuse, cli)
+---@return string? failure
+return function(client, built, output)
+  local say = output and output.say or function() end
   local input_name = (deploy.shape(built.bundle) or {}).input
-  local input = input_name and read_input(client, input_name, cli)
+  local input = input_name and read_input(client, input_name, say)
   if input_name and not input then return nil end
   local membership, err = client:query 'tidelock.members'
   local status
   if membership then status, err = client:status() end
   if not status then
-    cli.say('warning: the policy was not tried, because no node lists the members: ', clean(err.message))
+    say('warning: the policy was not tried, because no node lists the members: ', clean(err.message))
     return nil
   end
   local limits = status.service.limits
   local too_new = machine.refusal(limits.runtime)
   if too_new then
-    cli.say('warning: the policy was not tried, because ', too_new)
+    say('warning: the policy was not tried, because ', too_new)
     return nil
   end
   local invited = {}
@@ -141,19 +142,13 @@ return function(client, built, options, may_refuse, cli)
     if ran then preview = result else why = tostring(result) end
   end
   if preview then
-    if not options.json then print_decisions(preview, options['dry-run'] and io.stdout or io.stderr) end
+    if output and output.file then print_decisions(preview, output.file) end
     local before, after = preview.before, preview.after
     if after.tolerates < before.tolerates then
-      cli.say(('warning: the cluster would tolerate fewer failures: %d with %s, instead of %d with %s'):format(after.tolerates,
+      say(('warning: the cluster would tolerate fewer failures: %d with %s, instead of %d with %s'):format(after.tolerates,
         count(after.voters, 'voter'), before.tolerates, count(before.voters, 'voter')))
     end
     why = preview.failure
   end
-  if not why then return preview end
-  local message = 'the policy fails on the present members: ' .. clean(why)
-  if may_refuse and not input then -- the nodes run the query without a user, and may get another answer
-    return preview, { code = 'SCRIPT_ERROR', definite = true, message = message .. '; fix it, or deploy it anyway with --yes' }
-  end
-  cli.say('warning: ', message)
-  return preview
+  return preview, why and 'the policy fails on the present members: ' .. clean(why)
 end

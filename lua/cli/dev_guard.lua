@@ -4,75 +4,40 @@
 -- dev's page polls /question.json, and answers with the control `confirm`. Each set of questions has a new id, so that a page cannot
 -- confirm a save that it has not shown.
 local sys, json, deploy, sorted = require 'tidelock.sys', require 'tidelock.json', require 'internal.deploy', require 'internal.names'.sorted
-local schema = require 'internal.schema'
+local checks = require 'internal.deploy_checks'
 
--- The kinds of warning that need a confirmation. A script cannot answer, so ASKED_ALWAYS must not grow.
-local ASKED_ALWAYS = { moved = true, shifted = true }
-local ASKED_ON_TERMINAL = { replaced = true, class = true, numbers_moved = true, left_over = true, renamed = true }
+local HARMS_NO_ROW = { call = true, policy = true }
+
+---@alias cli.dev_answer { key: string, permits: internal.permits } what a confirmation permits, and for which two versions
 
 ---@class cli.dev_guard
 ---@field audience table of cli/audience.lua
 ---@field cli table
 ---@field keeps_rows boolean dev has --data
----@field confirms_all boolean dev has --yes
----@field open table<string, { text: string, key: string }> the questions, by [NAME=]FILE
----@field agreed table<string, string> the keys of the confirmed questions whose deploys are due, by [NAME=]FILE
+---@field permits internal.permits of dev's options
+---@field open table<string, { text: string, answer: cli.dev_answer }> the questions, by [NAME=]FILE
+---@field agreed table<string, cli.dev_answer> the confirmed questions whose deploys are due, by [NAME=]FILE
 ---@field id? string
 local guard = {}
 guard.__index = guard
 
---- Lists what a deploy would do to the kept rows.
+--- Adds the risks that only dev has, because it follows a file to any mount and version.
+---@param stops internal.stop[]
 ---@param mount string at which the file was served so far
 ---@param before table the deployed code, as deploy.look returns it
 ---@param built table
----@param deployed table[] as deploy.list returns it
----@return string[] risks
----@return string[] maps that would lose rows
-local function risks_of(mount, before, built, deployed, cli)
-  local risks, maps, old, new = {}, {}, before.shape, built.shape
+local function add_risks(stops, mount, before, built)
+  local old, new = before.shape, built.shape
   if mount ~= built.mount and before.hash ~= built.hash then
-    risks[1] = ('%s mount %s; %s keeps its rows and its old code. To use those rows, start dev with %s=%s'):format(
-      old and 'replace the service at the' or 'create the empty', built.mount, mount, mount, built.path)
+    table.insert(stops, checks.stop('mount', built, ('this would %s mount %s; %s keeps its rows and its old code. To use those rows, start dev '
+      .. 'with %s=%s'):format(old and 'replace the service at the' or 'create the empty', built.mount, mount, mount, built.path)))
   end
   if old and (new.version < old.version or new.name ~= old.name) then
-    risks[#risks + 1] = ('change %s. It may misread the rows, and going back would migrate them again'):format(new.name == old.name
-      and ('the version from %.0f to %.0f'):format(old.version, new.version) or ('the module from %s to %s'):format(old.name, new.name))
+    local change = new.name == old.name and ('version from %.0f to %.0f'):format(old.version, new.version)
+      or ('module from %s to %s'):format(old.name, new.name)
+    table.insert(stops, checks.stop('version', built,
+      ('this would change the %s. It may misread the rows, and going back would migrate them again'):format(change)))
   end
-  for _, one in ipairs(old and deployed or {}) do
-    for _, map in ipairs(one.kind == 'machine' and one.mount == built.mount and sorted(one.rows or {}) or {}) do
-      if deploy.loses_rows(before, built, { [map] = one.rows[map] }) then
-        maps[#maps + 1], risks[#risks + 1] = map, ('remove %s.%s with %s'):format(built.mount, map, cli.count(one.rows[map], 'row'))
-      end
-    end
-  end
-  return risks, maps
-end
-
----@param old schema.Field
----@param new schema.Field
----@return boolean
-local function lacks_field(old, new)
-  if not (old.fields and new.fields) then return false end
-  for name, field in pairs(old.fields) do
-    local kept = new.fields[name]
-    if not kept and field.default ~= nil then return true end
-    if kept and lacks_field(field, kept) then return true end
-  end
-  return false
-end
-
---- Whether a schema no longer declares a field with a default. The cluster has stored that in every row, so no command could write one back.
---- Other changes are deployed with a note, which scripts rely on.
----@param before table the deployed code, as deploy.look returns it
----@param built table
----@return boolean
-local function removes_field(before, built)
-  if not deploy.changed_schemas(before, built) then return false end
-  for map, new in pairs(built.shape.state) do
-    local old = before.shape.state[map]
-    if type(old) == 'string' and type(new) == 'string' and lacks_field(schema.row(old), schema.row(new)) then return true end
-  end
-  return false
 end
 
 function guard:publish()
@@ -85,7 +50,7 @@ end
 
 --- Confirms all open questions.
 function guard:confirm()
-  for word, question in pairs(self.open) do self.agreed[word] = question.key end
+  for word, question in pairs(self.open) do self.agreed[word] = question.answer end
   self.open = {}
   self:publish()
 end
@@ -99,73 +64,77 @@ function guard:withdraw(word)
   self.cli.say('the question about ', word, ' is withdrawn')
 end
 
+--- Returns the options of dev, and those that the user has confirmed for these two versions.
+---@param before table the deployed code, as deploy.look returns it
+---@param built table
+---@param agreed cli.dev_answer?
+---@return cli.dev_answer
+function guard:permitted(before, built, agreed)
+  local key, permits = before.hash .. built.hash, {}
+  for option in pairs(agreed and agreed.key == key and agreed.permits or self.permits) do permits[option] = true end
+  return { key = key, permits = permits }
+end
+
 ---@param word string
----@param key string identifies the deploy that a confirmation admits
----@param risks string[]
-function guard:ask(word, key, risks)
-  local text = ('%s is not deployed, and the old code keeps serving. The deploy would:\n  - %s'):format(word, table.concat(risks, '\n  - '))
-  self.open[word] = { text = text, key = key }
+---@param stops internal.stop[]
+---@param answer cli.dev_answer what is permitted so far
+function guard:ask(word, stops, answer)
+  for _, stop in ipairs(stops) do answer.permits[stop.option] = true end
+  local lines, options = checks.describe(stops)
+  local text = ('%s is not deployed, and the old code keeps serving:\n%s'):format(word, lines)
+  self.open[word] = { text = text, answer = answer }
   self:publish()
   while sys.isatty(0) and sys.entered() do end -- what was typed earlier is no answer
   self.cli.say(self.cli.lines(text))
   self.cli.say('To deploy it, ', sys.isatty(0) and 'type y and Enter, or ' or '', 'confirm at ', self.audience.url,
-    '. To keep things as they are, change the file back. In a script, start dev with --yes.')
+    '. To keep things as they are, change the file back. In a script, start dev with ', options)
 end
 
---- Prints the review of a save, except for the warnings to ask about.
----@param review internal.review
----@return string[] doubts those warnings
-function guard:report(review)
-  local doubts, omitted = {}, {}
-  local migrates = deploy.runs_migrate(review.before, review.built)
-  local is_attended = self.keeps_rows and sys.isatty(0)
-  for _, warning in ipairs(review.warnings) do
-    if review:is_refusal(warning) then -- no answer would get it deployed
-      review:print(self.cli.say, review.is_refusal)
-      return {}
-    end
-    local is_asked = ASKED_ALWAYS[warning.kind] or is_attended and ASKED_ON_TERMINAL[warning.kind]
-    if is_asked and not migrates then
-      doubts[#doubts + 1] = warning.text
-      omitted[warning] = true
-    end
-  end
-  review:print(self.cli.say, function(_, warning) return omitted[warning] end)
-  return doubts
+--- Says what `tidelock deploy` would stop at.
+---@param stops internal.stop[]
+function guard:show(stops)
+  for _, stop in ipairs(stops) do self.cli.say('warning: ', stop.text, ' (tidelock deploy would stop without ', stop.option, ')') end
 end
 
---- Decides whether a service may be deployed now, and asks if not.
+--- Decides whether a file may be deployed now, and asks if not.
 ---@param one { word: string, mount: string }
 ---@param before table the deployed code, as deploy.look returns it
 ---@param built table
----@param found { deployed: table[], doubts: string[] } what deploy.list and guard:report return
----@param agreed string? the key that the user has confirmed
----@return table? options for deploy.send. With keep_rows, the cluster also protects rows that were written after the count.
---- With strict, it refuses a schema that stored rows do not fit: only the cluster can tell.
-function guard:admit(one, before, built, found, agreed)
-  local risks, maps = {}, {}
-  if self.keeps_rows then risks, maps = risks_of(one.mount, before, built, found.deployed, self.cli) end
-  for _, doubt in ipairs(found.doubts) do risks[#risks + 1] = 'change stored rows: ' .. doubt end
-  local key = before.hash .. built.hash .. table.concat(maps, ' ')
-  local misfits_key = key .. ' misfits' -- that question comes second, so its answer covers both
-  if self.confirms_all then
-    agreed = misfits_key
-    for _, risk in ipairs(risks) do self.cli.say('warning: --yes lets the deploy of ', one.word, ' ', risk) end
+---@param stops internal.stop[] as checks.find returns them
+---@param agreed cli.dev_answer?
+---@return table? options for deploy.send
+function guard:admit(one, before, built, stops, agreed)
+  local answer, asked, shown = self:permitted(before, built, agreed), {}, {}
+  if not self.keeps_rows and before.shape then
+    for map in pairs(before.shape.state) do answer.permits['--drop ' .. map] = true end
+    answer.permits['--accept ' .. checks.word('misfits', built)] = true
   end
-  if risks[1] and agreed ~= key and agreed ~= misfits_key then return self:ask(one.word, key, risks) end
-  local strict = self.keeps_rows and agreed ~= misfits_key and removes_field(before, built)
-  return { any_version = true, keep_rows = self.keeps_rows and not maps[1], strict = strict, key = misfits_key }
+  if self.keeps_rows and built.shape then add_risks(stops, one.mount, before, built) end
+  for _, stop in ipairs(stops) do
+    if not stop.option then return checks.send_options(answer.permits, built, { any_version = true }) end -- the cluster says why it refuses
+    local is_harm = self.keeps_rows and not HARMS_NO_ROW[stop.kind] or stop.kind == 'shifted' and not deploy.runs_migrate(before, built)
+    table.insert(is_harm and not answer.permits[stop.option] and asked or shown, stop)
+  end
+  if asked[1] then return self:ask(one.word, asked, answer) end
+  self:show(shown)
+  return checks.send_options(answer.permits, built, { any_version = true })
 end
 
---- Asks about a deploy that the cluster has refused because of `strict`.
+--- Asks about harm that only the cluster can find: rows that do not fit, or that a migrate has left behind. Its refusal names the options.
 ---@param word string
----@param options table as guard:admit has returned them
----@param refusal { message: string }
----@return boolean asked false: it was refused for another reason
-function guard:ask_about_misfits(word, options, refusal)
-  local misfits = options.strict and refusal.message:match '(%d+ rows? do%l* not fit the new schema, such as .*); give the field'
-  if misfits then self:ask(word, options.key, { 'leave rows that commands cannot write: ' .. misfits }) end
-  return misfits and true or false
+---@param before table
+---@param built table
+---@param refusal { code: string, message: string }
+---@param agreed cli.dev_answer?
+---@return boolean asked false: the deploy was refused for another reason
+function guard:ask_after(word, before, built, refusal, agreed)
+  local answer, stops = self:permitted(before, built, agreed), {}
+  for option, name in (refusal.code == 'CONFLICT' and refusal.message or ''):gmatch '(%-%-(%l+) [%w_@]+)' do
+    local kind = ({ drop = 'drop', accept = 'misfits' })[name]
+    if kind and not answer.permits[option] then table.insert(stops, { kind = kind, text = refusal.message, option = option }) end
+  end
+  if stops[1] then self:ask(word, stops, answer) end
+  return stops[1] ~= nil
 end
 
 --- Reads an answer from the terminal.
@@ -176,13 +145,12 @@ function guard:poll()
 end
 
 ---@param audience table of cli/audience.lua, with its `files`
----@param options { data: string?, yes: boolean? } of dev
+---@param keeps_rows boolean
+---@param permits internal.permits
 ---@param cli table
 ---@return cli.dev_guard
-function guard.new(audience, options, cli)
-  local self = setmetatable({ audience = audience, cli = cli, open = {}, agreed = {} }, guard)
-  self.keeps_rows = options.data ~= nil
-  self.confirms_all = options.yes == true
+function guard.new(audience, keeps_rows, permits, cli)
+  local self = setmetatable({ audience = audience, cli = cli, open = {}, agreed = {}, keeps_rows = keeps_rows, permits = permits }, guard)
   function audience.confirm(id)
     if not self.id or id ~= self.id then return 'this question is no longer open' end
     self:confirm()

@@ -29,12 +29,12 @@ local node = require 'tidelock.node'
 ---@class cli.dev_project
 ---@field dir string without --data, dev sets it to the cluster's temporary directory
 ---@field state cli.dev_state
----@field ports? integer[] nil: any will do
+---@field ports integer[]
 ---@field resumed? boolean the cluster has had a leader in an earlier run, so its data is kept
 local project = {}
 project.__index = project
 
-local STATE_FILE, STOP_SECONDS, PORT_TRIES = 'tidelock-dev.json', 10, 20
+local STATE_FILE, STOP_SECONDS = 'tidelock-dev.json', 10
 local FORMING_ENTRY = 1 -- each node writes it by itself; a leader writes all later ones
 
 ---@param first integer
@@ -58,18 +58,6 @@ end
 function project.default_ports(nodes)
   local ports = free_ports(client.DEFAULT_PORTS[1], math.max(nodes, #client.DEFAULT_PORTS))
   return ports and { unpack(ports, 1, nodes) }
-end
-
---- Returns consecutive free ports, chosen at random.
----@param nodes integer
----@return integer[]? ports
----@return integer? busy the last port that was in use, if none were found
-function project.random_ports(nodes)
-  local ports, busy
-  for _ = 1, PORT_TRIES do
-    if not ports then ports, busy = free_ports(assert(sys.free_port()), nodes) end
-  end
-  return ports, busy
 end
 
 --- Replaces a file of the project. Only its owner can read it.
@@ -172,8 +160,11 @@ function project.open(options, cli)
   if self.resumed and nodes ~= old.nodes then
     cli.stop(2, self.dir, ' has ', cli.count(old.nodes, 'node'), '; omit --nodes, or add --reset to delete its data')
   end
-  if port then self.ports, busy = free_ports(port, nodes) elseif self.dir then self.ports = project.default_ports(nodes) end
-  if self.dir and not (port or self.ports) then self.ports, busy = project.random_ports(nodes) end
+  if port then self.ports, busy = free_ports(port, nodes) else self.ports = project.default_ports(nodes) end
+  if not (port or self.ports) then
+    cli.stop(75, 'the default ports from 7301 are in use, so commands in this folder would reach another cluster. Stop that one, or choose ',
+      'other ports with --port N, and set TIDELOCK_TO as dev then says')
+  end
   if busy then cli.stop(75, 'cannot listen on port ', tostring(busy), '; stop the program that uses it, or choose other ports with --port') end
   if self.dir and not self.resumed then
     for id = 1, old.nodes or 0 do self:remove('n' .. id) end
@@ -183,7 +174,7 @@ function project.open(options, cli)
     self.state = {}
   end
   local state = self.state
-  state.nodes, state.port, state.secret = nodes, self.ports and self.ports[1], state.secret or sys.secret()
+  state.nodes, state.port, state.secret = nodes, self.ports[1], state.secret or sys.secret()
   state.users = options.users or old.users
   state.seeded = state.seeded or {}
   state.backups = state.backups or {}

@@ -16,6 +16,8 @@ function trials.serve(word, ...)
     if built then list[#list + 1] = built elseif one == word then return end -- it is being saved again
   end
   require 'cli.check'.call(list, require 'cli.cli'.say)
+  local stop = require 'internal.deploy_checks'.of_code(list[1], {})[1]
+  if stop then require 'cli.cli'.say('tidelock deploy would stop without ', stop.option, ': ', stop.text) end
 end
 
 -- Ends the trial of a service, if one is in progress.

@@ -202,7 +202,7 @@ index.terms = {
     release, delete service, deployed version, version number, live deploy, deploy running, push code, ship code, change code,
     update running, rolling deploy, deploy without restart, list deployed, download code, multiple services, deploy ci, deploy fails,
     bump version, code upgrade, versioning]],
-  ['deploy#stop-at-a-warning'] = [[fail on warning, fail-on-warning]],
+  ['deploy#what-stops-a-deploy'] = [[fail on warning, accept warning, deploy refused, drop map]],
   ['deploy#change-a-schema'] = [[add field, add column, new field, schema change, schema evolution, schema migration, migration,
     default values, alter table, change field type, delete field, change schema, add property, add field existing rows]],
   ['deploy#migrate-existing-rows'] = [[migration, data migration, schema migration, backfill]],

@@ -221,8 +221,6 @@ function shadow.run(options, seconds, built, cli)
   if too_early then return call.refused(options, too_early, cli) end
   local reviewed = review.of(client, before, built)
   reviewed:print(cli.say)
-  local failure = options['fail-on-warning'] and reviewed:failure()
-  if failure then return call.refused(options, failure, cli) end
   local run = { cli = cli, client = client, built = built, report = report.new(), records = '', from = 0, missed = 0, patience = patience,
     terminal = sys.isatty(2), uncompared = {}, review = reviewed:value() }
   function run.each(difference) take_difference(run, difference) end

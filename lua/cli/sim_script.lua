@@ -1,10 +1,25 @@
 -- cli/sim_script.lua: runs a scenario script on virtual time, with one seed or several.
 local native, shell, text_file = require 'tidelock.sim_script', require 'internal.shell', require 'tidelock.text_file'
-local diagnostics = require 'tools.native.diagnostics'
+local diagnostics, sys = require 'tools.native.diagnostics', require 'tidelock.sys'
 
 local sim_script = {}
 
 local SECONDS = 10 -- longest time that a script may run without letting virtual time pass
+
+local analysed = {} ---@type table<string, string> all seeds get the same answers
+
+--- Runs checks.analyse of internal/deploy_checks.lua in a copy of this process, where it cannot disturb the simulated nodes.
+---@param ... string
+---@return string
+local function analyse(...)
+  local key, words = table.concat({ ... }, ' '), { ... }
+  if analysed[key] then return analysed[key] end
+  local pid, pipe = assert(sys.fork(function() return require 'internal.deploy_checks'.analyse(unpack(words)) end))
+  local packed = sys.drain(pipe)
+  assert(sys.wait(pid, true) == 0, 'the check of the code has failed; run tidelock check on the file')
+  analysed[key] = packed
+  return packed
+end
 
 -- script: source, name (of its file), args, seed and nodes (nil: the script's own), html (file for the report of its cluster), trace,
 -- audience (the link of cli/audience.lua). -> exit code, and the reason if it is not 0; or 'service': the file only returned a table
@@ -13,7 +28,7 @@ function sim_script.once(script, quiet)
   diagnostics.keep_tracebacks()
   local kind, result = native.play { source = script.source, name = script.name, args = script.args, seed = script.seed,
     nodes = script.nodes, html = script.html, quiet = quiet, trace = script.trace and not quiet, seconds = SECONDS,
-    audience = script.audience }
+    audience = script.audience, analyse = analyse }
   io.stdout:flush()
   if not kind then
     local message, frames = result:match '^(.-)\nstack traceback:(.*)$'

@@ -30,6 +30,8 @@ for i, row in ipairs(start.rows) do
   row.text = row.text .. (many and ' [repeatable]' or '')
   if row.name ~= 'config' then config_keys[#config_keys + 1] = row.name:gsub('-', '_') end
 end
+table.insert(start.options, { '--accept check@VERSION', 'form the cluster although tidelock check has findings in a module of this version',
+  many = true })
 start.kinds = require 'cli.declaration'.index(start.options)
 
 -- Formats a remark about a service or a file in the style of the node's log.
@@ -96,10 +98,9 @@ local function home_hint(path)
   return is_hidden and '; if the unit hides home directories (ProtectHome), move the file to /etc/tidelock' or ''
 end
 
--- Checks each module in a separate process, because a file can crash the parser. Then bundles it here. warn(text): called for what can only
--- fail
-function start.bundle(words, cli, exit, warn)
-  local bundles, list = {}, {}
+-- Checks each module in a separate process, because a file can crash the parser. Then bundles it here.
+function start.bundle(words, cli, exit)
+  local bundles = {}
   for i, word in ipairs(words) do
     local name, path = word:match('^([^=/]*)=(.*)$')
     if name and not name:match('^[a-z][a-z0-9_]*$') then
@@ -108,9 +109,8 @@ function start.bundle(words, cli, exit, warn)
     if not check.survives(word) then cli.stop(exit, word, ': LuaJIT itself cannot load this file') end
     local bytes, why = node.bundle(name or '', path or word, name and 'machine' or 'any')
     if not bytes then cli.stop(exit, cli.lines(check.explained(why, name, path or word)), home_hint(path or word)) end
-    bundles[i], list[i] = bytes, { bundle = bytes, path = path or word }
+    bundles[i] = bytes
   end
-  if warn then check.warn(list, warn) end
   return bundles
 end
 
@@ -123,12 +123,29 @@ function start.other(kind, path, cli)
   return bytes
 end
 
+--- Ends the command at what would stop a deploy of these modules, and logs the notes of `check`. A copy of this process does the work, so
+--- that the node does not keep the memory.
+---@param words string[] [NAME=]FILE
+---@param accept string[]?
+---@param warn fun(text: string)
+---@param cli table
+local function check_founders(words, accept, warn, cli)
+  local pid, pipe = assert(sys.fork(function()
+    local refusal, builds = require 'internal.deploy_checks'.of_founders(words, { accept = accept })
+    if not refusal then check.warn(builds, warn) end
+    return refusal or ''
+  end))
+  local refusal = sys.drain(pipe)
+  if sys.wait(pid, true) ~= 0 then cli.stop(78, 'the check of the code has failed; run tidelock check on the files') end
+  if refusal ~= '' then cli.stop(78, cli.lines(refusal)) end
+end
+
 -- Bundles the services, and the format and policy, with which the cluster is formed. Only a first start needs them, so later starts work
 -- without the files, and so does a node that joins.
-local function bundles_of(options, cli)
+local function bundles_of(options, accept, cli)
   local is_first, warn = is_first_start(options.data), warn_in(options['log-format'])
   local function build()
-    local bundles = start.bundle(options.machine or {}, cli, 78, is_first and warn or nil)
+    local bundles = start.bundle(options.machine or {}, cli, 78)
     for _, kind in ipairs { 'format', 'policy' } do bundles[#bundles + 1] = start.other(kind, options[kind], cli) end
     local seen = {}
     for _, bundle in ipairs(bundles) do
@@ -137,6 +154,9 @@ local function bundles_of(options, cli)
       seen[kind] = true
     end
     if (options.machine or {})[1] and not seen.machine then cli.stop(78, '--machine names no service; a cluster needs one, too') end
+    local words = { unpack(options.machine or {}) }
+    words[#words + 1] = options.policy
+    if is_first and words[1] then check_founders(words, accept, warn, cli) end
     return bundles
   end
   if is_first and not options.join then return build() end
@@ -197,6 +217,8 @@ function start.run(options, rest, cli)
     local list, why = address.text(options.join)
     options.join = list or cli.stop(2, '--join: ', why)
   end
+  local accept = options.accept
+  options.accept = nil -- no option of the node itself
   validate(options, cli)
   if not options.id then stop_missing(options, cli, '--id N', 'id = N') end
   if not options.data then stop_missing(options, cli, '--data DIR', "data = 'DIR'") end
@@ -210,7 +232,7 @@ function start.run(options, rest, cli)
   end
   local shown = http_files.of(options, cli)
   sys.end_with_parent()
-  local _, code, why = node.run(options, { bundles = bundles_of(options, cli), http_files = shown, reload = read_again })
+  local _, code, why = node.run(options, { bundles = bundles_of(options, accept, cli), http_files = shown, reload = read_again })
   if code == 0 or why == '' then return code end
   if options.join then -- a refusal may name a command, which needs the options by which this node has reached the cluster
     local default_ca = os.getenv 'TIDELOCK_TLS_CA' or 'system'

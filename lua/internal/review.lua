@@ -286,12 +286,10 @@ function review:leaves_rows()
 end
 
 ---@param say fun(...: string)
----@param is_omitted? fun(self: internal.review, warning: internal.warning): boolean for warnings that the user gets in another way
-function review:print(say, is_omitted)
+---@param warnings? internal.warning[] those to print, if the user gets the others in another way
+function review:print(say, warnings)
   row_changes.print(say, self)
-  for _, warning in ipairs(self.warnings) do
-    if not (is_omitted and is_omitted(self, warning)) then say('warning: ', warning.text) end
-  end
+  for _, warning in ipairs(warnings or self.warnings) do say('warning: ', warning.text) end
   for _, note in ipairs(self.notes) do say('note: ', note) end
 end
 
@@ -309,14 +307,6 @@ function review:value()
   value.warnings = {}
   for i, warning in ipairs(self.warnings) do value.warnings[i] = { kind = warning.kind, text = escape.controls(warning.text) } end
   return value
-end
-
---- Returns the error of --fail-on-warning, or nil if there is no warning.
----@return table?
-function review:failure()
-  if not self.warnings[1] then return nil end
-  return { code = 'CONFLICT', definite = true, review = self:value(),
-    message = 'the review has warnings, so nothing was changed; resolve them, or leave out --fail-on-warning' }
 end
 
 return review

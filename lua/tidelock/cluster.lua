@@ -88,12 +88,27 @@ local function start_over(options)
     .. 'run it by: tidelock run --mode sim FILE', 3)
 end
 
+--- Raises what would stop a deploy of the first modules.
+---@param options table of the cluster
+---@return string[] accepted the --accept of the nodes, which need not repeat the work
+local function check_founders(options)
+  local checks, words, accepted = require 'internal.deploy_checks', { options.policy }, {}
+  for name, file in pairs(options.machines or { options.machine }) do
+    table.insert(words, type(name) == 'string' and name .. '=' .. file or file)
+  end
+  local refusal, builds = checks.of_founders(words, options, true)
+  if refusal then error('cluster: ' .. refusal, 0) end
+  for i, built in ipairs(builds) do accepted[i] = checks.word('check', built) end
+  return accepted
+end
+
 local function open(options, prepared)
   local mode = prepared and 'sim' or check(options)
   if mode == 'sim' and not setting.clock then start_over(options) end
   local how = {}
   for key, value in pairs(options) do how[key] = value end
   how.nodes = setting.nodes or options.nodes or 3
+  how.accept = not prepared and check_founders(options) or nil
   local self = setmetatable({ mode = mode, timeout = options.timeout or 10000, free = {}, single = {}, clients = 0, requests = 0,
     cuts = {}, marks = {}, open_steps = 0 }, cluster)
   local links, why = link_delays.new(how, mode)
@@ -248,15 +263,35 @@ function cluster:show(name, ...)
   return (self.pins:add(name, ...))
 end
 
--- Deploys [MOUNT=]FILE, and waits until it is active. options: budget; kind: 'machine', 'format' or 'policy', if the contents of
--- the file shall not decide -> the answer; nil, err
+--- Deploys with the checks of `tidelock deploy`.
+---@param c table a client
+---@param built table
+---@param permits internal.permits
+---@param options table of cluster:deploy
+---@return table? answer
+---@return table? err
+local function checked_deploy(c, built, permits, options)
+  local deploy, checks = require 'internal.deploy', require 'internal.deploy_checks'
+  local before, err = deploy.before(c, built)
+  if not before then return nil, err end
+  local findings = before.hash ~= built.hash and checks.of_code(built, permits) or {}
+  local stops = checks.split(checks.find(c, before, built, findings), permits)
+  if stops[1] then return nil, checks.refusal(stops, built, true) end
+  local how = checks.send_options(permits, built, { budget = options.budget, any_version = options.any_version })
+  return deploy.change(c, built, how, before)
+end
+
+-- Deploys [MOUNT=]FILE, and waits until it is active. options: budget; drop, accept: lists, as for `tidelock deploy`; kind: 'machine',
+-- 'format' or 'policy', if the contents of the file shall not decide -> the answer; nil, err
 function cluster:deploy(word, options)
-  local deploy = require 'internal.deploy'
-  local built, why = deploy.build(word, options and options.kind or 'any', self.mode == 'sim')
+  options = options or none
+  local permits, wrong = require 'internal.deploy_checks'.permits(options)
+  if not permits then error('deploy: ' .. wrong, 2) end
+  local built, why = require 'internal.deploy'.build(word, options.kind or 'any', self.mode == 'sim')
   if not built then error('deploy: ' .. why, 2) end
   local c, free = take(self)
   c.timeout, c.read = self.timeout, nil
-  local answer, err = deploy.change(c, built, options)
+  local answer, err = checked_deploy(c, built, permits, options)
   give_back(c, free)
   return answer, err
 end

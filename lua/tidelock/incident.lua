@@ -342,12 +342,13 @@ end
 
 --- Puts other code in force, of whatever version. Call it before the first `at`.
 ---@param word string 'MOUNT=FILE', as for tidelock deploy
-function player:code(word)
+---@param options? { drop: string[]?, accept: string[]? }
+function player:code(word, options)
   if self.zero then error('code: call it before the first r:at', 2) end
   if self.runtime then error('code: new code needs the newest runtime; remove the option runtime from this script', 2) end
   local built = must(deploy.build(word, 'machine', true))
   local before = self.cluster:leader():status().service.mounts[built.mount]
-  local done, err = self.cluster:deploy(word, { any_version = true })
+  local done, err = self.cluster:deploy(word, { any_version = true, drop = options and options.drop, accept = options and options.accept })
   if not done then error(('code: %s: %s'):format(err.code, err.message), 2) end
   if before then self.hashes[before.hash] = built.hash end
 end

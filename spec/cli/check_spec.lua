@@ -358,18 +358,20 @@ shop.lua:12: ctx.call: 'shop.i' is a command, and where calls none; do it in the
 ]], select(2, check(file)))
   end)
 
-  it('is heard at the first start of a node, and in dev', function()
+  it('is heard at a first start that accepts it, and in dev', function()
     local file = write('shaky.lua', "return { name = 'shaky', version = 1, commands = { ask = function(ctx) return ctx.fial() end } }\n")
     local finding = "shaky.lua:1: ctx has no field 'fial'; did you mean fail?"
     local start = ([[p=%d
       for format in text json text; do
         : > %s/log
-        %s start --id 1 --data %s/$format --listen 127.0.0.1:$p --cluster 1=127.0.0.1:$p --machine %s --log-format $format 2> %s/log &
+        %s start --id 1 --data %s/$format --listen 127.0.0.1:$p --cluster 1=127.0.0.1:$p --machine %s --log-format $format \
+          --accept check@1 2> %s/log &
         sh spec/support/await.sh grep -q 'leads in term' %s/log
         kill $!; wait $!; grep -h fial %s/log
       done]]):format(closed_port(), dir, BIN, dir, file, dir, dir, dir)
     assert.equal(finding .. '\n' .. ('{"comp":"check","level":"warn","msg":"%s"}\n'):format(finding), (select(2, sh(start))))
-    local _, said = sh(([[TMPDIR=%s timeout -s KILL 600 %s dev %s --nodes 1 > %s/dev 2>&1 & p=$!
+    local _, said = sh(('TMPDIR=%s timeout -s KILL 600 %s dev ' .. require 'spec.support.processes'.dev_port()
+      .. [[ %s --nodes 1 > %s/dev 2>&1 & p=$!
       sh spec/support/await.sh grep -q 'call shaky' %s/dev
       save() { sed "$1" %s > %s/new; mv %s/new %s; } # at once: dev would report the file while it is empty
       save 's/fial/emti/'

@@ -16,7 +16,8 @@ describe('dev', function()
   for _, signal in ipairs { 'INT', 'TERM', 'HUP', 'QUIT' } do
     it('cleans up at SIG' .. signal, function()
       local log = home .. '/out.' .. signal
-      local status, said = sh(([[TMPDIR=%s timeout -s KILL 600 %s dev examples/kv.lua --nodes 1 > %s 2>&1 & p=$!
+      local status, said = sh(('TMPDIR=%s timeout -s KILL 600 %s dev ' .. require 'spec.support.processes'.dev_port()
+      .. [[ examples/kv.lua --nodes 1 > %s 2>&1 & p=$!
         sh spec/support/await.sh grep -q 'call kv' %s
         child=$(cat /proc/$p/task/$p/children); kill -%s $child; wait $p]]):format(home, BIN, log, log, signal))
       assert.equal(130, status, said .. (select(2, sh('cat ' .. log))))

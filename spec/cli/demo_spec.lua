@@ -79,8 +79,8 @@ describe('tidelock demo', function()
 end)
 
 describe('a demo fails', function()
-  local LOSE_SEVEN = 's/^    local rows = ctx.db.rows$/& if value == 7 then return end/'
-  local STORE_GREY = 's/^    local rows = ctx.db.rows$/& if value == "green" then value = "grey" end/'
+  local LOSE_SEVEN = '0,/^    local rows = ctx.db.rows$/s//& if value == 7 then return end/'
+  local STORE_GREY = '0,/^    local rows = ctx.db.rows$/s//& if value == "green" then value = "grey" end/'
   -- The demo, the file to change, the change, and the demo's complaint.
   for title, case in pairs {
     ['if a write is lost'] = { 'failover.lua 20', 'kv.lua', LOSE_SEVEN, 'lost write 7' },

@@ -24,7 +24,8 @@ describe('dev', function()
     p:write('price.html', '<p>first')
     local seeds = ('--seed %s --key key --seed %s --key id --encoding windows-1252'):format(
       p:write('seed.csv', 'key,value\nmilk,2\n'), p:write('more.csv', 'id,$value\ncaf\233,4\n'))
-    local _, started = sh(('TMPDIR=%s %s dev %s --nodes 1 --http-files %s %s > %s 2>&1 & echo $!'):format(p.dir, P.BIN,
+    local _, started = sh(('TMPDIR=%s %s dev ' .. P.dev_port()
+      .. ' %s --nodes 1 --http-files %s %s > %s 2>&1 & echo $!'):format(p.dir, P.BIN,
       p:path 'price.lua', p:path 'price.html', seeds, p:path 'said'))
     pid = tonumber(started:match '%d+')
     p:wait('dev is ready', function()
@@ -52,7 +53,8 @@ describe('dev', function()
   it('imports --seed before it says that it runs, and ends if a seed is bad', function()
     assert.equal('2\n', run 'query price.get milk')
     assert.equal('4\n', run 'query price.get café')
-    p:says(('dev %s --nodes 1 --seed price.rows=%s'):format(p:path 'price.lua', p:write('bad.csv', 'id,value\na,1\n')), 2, 'bad.csv: line 1')
+    p:says(('dev %s %s --nodes 1 --seed price.rows=%s'):format(P.dev_port(), p:path 'price.lua',
+      p:write('bad.csv', 'id,value\na,1\n')), 2, 'bad.csv: line 1')
   end)
 
   it('says that rows stay as a later version left them, and the way back that it names works', function()
@@ -121,26 +123,6 @@ describe('dev', function()
     assert.equal('', run 'token add anonymous --role price=write')
     save(9, 'function m.queries.fresh() return 22 end', 'deployed again')
     assert.equal('22\n', run 'query price.fresh')
-  end)
-end)
-
-describe('several dev at once', function()
-  it('each get a cluster of their own, though all see the default ports free', function()
-    local p, seen = P.new(0), {}
-    finally(function() p:close() end)
-    local line = ('TMPDIR=%s timeout 600 %s dev examples/counter.lua --nodes 1 > %s/$i.said 2>&1'):format(p.dir, P.BIN, p.dir)
-    local _, pids = sh(('for i in 1 2 3 4; do : > %s/$i.said; %s & printf "$! "; done'):format(p.dir, line))
-    local ok, why = pcall(function()
-      for i = 1, 4 do
-        local function said() return p:read(i .. '.said') end
-        p:wait('dev ' .. i, function() return said():find 'curl %S+ ' or said():find 'tidelock: ' end)
-        local address = assert(said():match 'curl (%S+) ', said())
-        assert.is_nil(seen[address])
-        seen[address] = true
-      end
-    end)
-    sh(('kill %s; for pid in %s; do while kill -0 $pid; do sleep 0.05; done; done 2> /dev/null'):format(pids, pids))
-    assert(ok, why)
   end)
 end)
 

@@ -124,7 +124,7 @@ describe("dev's terminal", function()
   it('warns of skipped versions', function()
     p:write('new', (SERVICE:format(5, "m.migrate = { [m.version] = function() error('no') end }"):gsub('title owner', '%0 votes:int=0')))
     os.rename(p:path 'new', p:path 'app.lua')
-    await 'warning: this deploy skips [^\n]*new defaults are cards.votes=0.*was not deployed'
+    await 'this deploy skips [^\n]*cards.votes=0'
   end)
 
   it('does not show them again when the nodes replay their logs', function()
@@ -178,6 +178,6 @@ describe("dev's terminal", function()
     await 'app.pay FAILED'
     p:write('new', SERVICE:format(4, code .. 'm.migrate = { [m.version] = function() end }'))
     os.rename(p:path 'new', p:path 'app.lua')
-    await 'warning: failed calls of pay %(1 kept%)'
+    await 'arguments: failed calls of pay %(1 kept%)'
   end)
 end)

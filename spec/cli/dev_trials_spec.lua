@@ -26,7 +26,8 @@ describe('dev', function()
   -- Starts dev, and waits until its nodes run.
   local function begin(text)
     p:write('slow.lua', text)
-    local _, started = P.sh(('TMPDIR=%s %s dev %s --nodes 1 > %s 2>&1 & echo $!'):format(p.dir, P.BIN, p:path 'slow.lua', p:path 'said'))
+    local _, started = P.sh(('TMPDIR=%s %s dev ' .. P.dev_port()
+      .. ' %s --nodes 1 > %s 2>&1 & echo $!'):format(p.dir, P.BIN, p:path 'slow.lua', p:path 'said'))
     pid = tonumber(started:match '%d+')
     p:wait('dev is ready', function() return p:read 'said':find('In a browser', 1, true) end)
   end

@@ -126,10 +126,10 @@ describe('a cluster of a later release', function()
   end
   function cases.deploy()
     refuses 'deploy shop=@shop2.lua --shadow 100ms'
-    says('deploy shop=@shop2.lua --dry-run --fail-on-warning', 0)
+    says('deploy shop=@shop2.lua --dry-run', 0)
     says('deploy shop=@shop2.lua', 0, 'shop is version 2')
-    shows('deploy future=@future2.lua --dry-run', 0, 'warning: ', UPGRADE)
-    says('deploy future=@future2.lua --fail-on-warning', 6, UPGRADE)
+    shows('deploy future=@future2.lua --dry-run', 6, 'unknown: ', UPGRADE)
+    says('deploy future=@future2.lua', 6, UPGRADE)
     says('deploy --format examples/formats/jsonl.lua --dry-run', 0, 'has survived a round trip')
     says('deploy --policy @policy.lua --yes', 0, 'warning: the policy was not tried', UPGRADE, 'the policy is version')
     says('deploy --policy manual', 0)

@@ -14,7 +14,7 @@ describe('a project of several services', function()
   describe('in the review of a deploy', function()
     local PRICE = "queries = { price = { args = 'id', run = function() return 1 end } }"
     local function asks(name) return ("queries = { ask = function(ctx) return ctx.call('%s', 'a') end }"):format(name) end
-    local function review(file, ...) return p:says('deploy --dry-run --fail-on-warning ' .. file, ...) end
+    local function review(file, ...) return p:says('deploy --dry-run ' .. file, ...) end
 
     before_each(function()
       local shop, pay = service('shop', 1, asks 'pay.price'), service('pay', 1, PRICE)
@@ -22,7 +22,7 @@ describe('a project of several services', function()
       p:says('status --wait --timeout 20s', 0)
     end)
 
-    it('warns of removing a function that a deployed service calls, and deploys', function()
+    it('warns of removing a function that a deployed service calls', function()
       review(service('pay', 2, (PRICE:gsub("'id'", "'id [more]'"))), 0)
       review(service('pay', 2, 'queries = { price = function() end }'), 0)
       review(service('pay', 2, 'apply = function() end'), 0)
@@ -30,7 +30,7 @@ describe('a project of several services', function()
       local backup = renamed .. '.snapshot'
       p:says('backup ' .. backup, 0)
       p:says(('rehearse %s --from %s --seeds none'):format(renamed, backup), 0, 'a call in shop will fail: shop.lua:1:')
-      p:says('deploy --strict --json ' .. renamed, 0, '"kind":"call"', "there is no 'pay.price'")
+      p:says('deploy --accept call@2 --json ' .. renamed, 0, '"kind":"call"', "there is no 'pay.price'")
       review(service('pay', 3, (PRICE:gsub('price', 'prices'))), 0)
     end)
 
@@ -62,7 +62,7 @@ describe('a project of several services', function()
       for mount, note in pairs { shop = 'calls between shop and pay were not checked', pay = 'were not checked for calls of pay' } do
         local token = p:says(('token add %s --role %s=deploy'):format(mount, mount), 0):match '%f[^\n%z](%S+)\n'
         local file = service(mount, 2, asks 'pay.ask' .. ' -- check: as it is\n')
-        local status, said = p:run('deploy --dry-run --fail-on-warning ' .. file, 'TIDELOCK_TOKEN=' .. token .. ' ')
+        local status, said = p:run('deploy --dry-run ' .. file, 'TIDELOCK_TOKEN=' .. token .. ' ')
         assert.equal(0, status, said)
         assert.matches(note, said, 1, true)
       end

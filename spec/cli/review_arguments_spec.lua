@@ -46,8 +46,9 @@ describe("the review of a call's arguments", function()
   end
 
   local function warned_lines(name, source)
-    local said, lines = p:says('deploy --dry-run --json ' .. p:write(name, source), 0), {}
-    for _, warning in ipairs((json.decode(said:match '%f[^\n%z]{[^\n]*').review or { warnings = {} }).warnings) do
+    local said, lines = select(2, p:run('deploy --dry-run --json ' .. p:write(name, source))), {}
+    local result = json.decode(said:match '%f[^\n%z]{[^\n]*')
+    for _, warning in ipairs(((result.error or result).review or { warnings = {} }).warnings) do
       assert.equal('call', warning.kind, warning.text)
       lines[tonumber(warning.text:match 'shop%.lua:(%d+)')] = true
     end
@@ -102,7 +103,7 @@ describe("the review of a call's arguments", function()
     start(caller(1, {}), pay)
     compare(calls, warned_lines('shop.lua', caller(2, calls)), function() return true end, after,
       function(call) return DECLARATIONS[call.callee] end)
-    p:says('deploy ' .. p:path 'shop.lua', 0)
+    p:says('deploy --accept call@2 ' .. p:path 'shop.lua', 0)
     table.insert(calls, 1, { callee = 3, arguments = ', 1, 2, 3, 4, 5' })
     table.insert(calls, { callee = 3, arguments = ', 1, 2, 3, x' })
     assert.same({ true }, warned_lines('shop.lua', caller(3, calls)))
@@ -115,19 +116,19 @@ describe("the review of a call's arguments", function()
     local function pay(version, args) return callee(version, { args, "'always_missing'" }) end
     start(shop(1, ', x'), pay(1, "'amount'"))
     p:says('backup ' .. p:path 'backup', 0)
-    for command, status in pairs { deploy = 6, ['rehearse --seeds none --from ' .. p:path 'backup'] = 1 } do
-      local words = command .. ' --fail-on-warning '
+    for command, status in pairs { deploy = 6, ['rehearse --fail-on-warning --seeds none --from ' .. p:path 'backup'] = 1 } do
+      local words = command .. ' '
       p:says(words .. p:write(PAY, pay(2, "'amount currency'")), status,
         "shop.lua:1: ctx.call passes 1 argument, and 'pay.f1' needs 2 (amount currency)", 'optional until shop passes it')
       local said = p:says(words .. p:write('shop.lua', shop(2, ', 1, x')), status, "passes 2 arguments, and 'pay.f1' takes at most 1",
         'first deploy pay with the new argument as optional')
-      assert.not_matches('warning: [^\n]*pay%.f2', said)
+      assert.not_matches('will fail: [^\n]*pay%.f2', said)
     end
-    p:says('deploy --fail-on-warning ' .. p:write(PAY, pay(2, "'amount [currency]'")), 0)
-    p:says('deploy --fail-on-warning ' .. p:write('shop.lua', shop(2, ', 1, x')), 0)
-    p:says('deploy --fail-on-warning ' .. p:write(PAY, pay(3, "'amount currency'")), 0)
+    p:says('deploy ' .. p:write(PAY, pay(2, "'amount [currency]'")), 0)
+    p:says('deploy ' .. p:write('shop.lua', shop(2, ', 1, x')), 0)
+    p:says('deploy ' .. p:write(PAY, pay(3, "'amount currency'")), 0)
     local token = p:says('token add pay --role pay=deploy', 0):match '%f[^\n%z](%S+)\n'
-    local status, said = p:run('deploy --fail-on-warning ' .. p:write(PAY, pay(4, "'amount'")), 'TIDELOCK_TOKEN=' .. token .. ' ')
+    local status, said = p:run('deploy ' .. p:write(PAY, pay(4, "'amount'")), 'TIDELOCK_TOKEN=' .. token .. ' ')
     assert.equal(0, status, said)
     assert.matches('were not checked for calls of pay', said)
   end)

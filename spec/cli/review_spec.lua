@@ -27,14 +27,17 @@ describe('the review of a deploy', function()
     p:says('call app.join', 0)
   end
 
+  -- Without a status, a warning must stop the deploy, and nothing else may.
   local function kinds(words, status)
-    local result, list = json.decode(p:says(words .. ' --json', status):match '%f[^\n%z]{[^\n]*'), {}
+    local got, said = p:run(words .. ' --json')
+    local result, list = json.decode(said:match '%f[^\n%z]{[^\n]*'), {}
     local review = (result.error or result).review
     for i, warning in ipairs(review and review.warnings or {}) do list[i] = warning.kind end
+    assert.equal(status or list[1] and 6 or 0, got, said)
     return table.concat(list, ' ')
   end
 
-  local function warnings(edits) return kinds('deploy --dry-run ' .. file(edits), 0) end
+  local function warnings(edits) return kinds('deploy --dry-run ' .. file(edits)) end
 
   before_each(function() p = P.new(1) end)
   after_each(function() p:close() end)
@@ -75,8 +78,8 @@ describe('the review of a deploy', function()
   it('escapes characters that reorder a line, but leaves --json as it is', function()
     start()
     local deploy = 'deploy --dry-run ' .. file { plans = 'free a\226\128\174b pro team max' }
-    assert.not_matches('\226\128\174', p:says(deploy, 0, 'a\\xe2\\x80\\xaeb'))
-    assert.matches('a\226\128\174b', json.decode(p:says(deploy .. ' --json', 0):match '%f[^\n%z]{[^\n]*').review.changes[1])
+    assert.not_matches('\226\128\174', p:says(deploy, 6, 'a\\xe2\\x80\\xaeb'))
+    assert.matches('a\226\128\174b', json.decode(p:says(deploy .. ' --json', 6):match '%f[^\n%z]{[^\n]*').error.review.changes[1])
   end)
 
   it('does not say that rows stay if a map is removed', function()
@@ -84,19 +87,19 @@ describe('the review of a deploy', function()
     assert.not_matches('rows stay', p:says('deploy --dry-run ' .. file { more = "M.state.new = 'map'" }, 0))
   end)
 
-  it('reaches every command, and changes exit codes only with --fail-on-warning', function()
+  it('reaches every command, and stops a deploy', function()
     start()
     p:says('backup ' .. p:path 'backup', 0)
     local edited = file { plans = 'free pro team max' }
     local rehearse = 'rehearse --seeds none --from ' .. p:path 'backup'
-    for _, command in ipairs { rehearse, 'deploy --dry-run', 'deploy --shadow 1ms --eager', 'deploy' } do
-      local words, failed = command .. ' ' .. edited, command == rehearse and 1 or 6
-      p:says(words .. ' --fail-on-warning', failed, '~ PLANS[2], in 1 row of users: PLANS[2].id: "trial" -> "pro"',
-        'warning: rows store PLANS[2]', '["PLANS[4]"] = PLANS[3] }')
-      assert.equal('shifted replaced', kinds(words .. ' --fail-on-warning', failed))
-      assert.equal('shifted replaced', kinds(words, 0))
+    for _, case in ipairs { { rehearse .. ' --fail-on-warning', 1 }, { 'deploy --dry-run', 6 }, { 'deploy --shadow 1ms --eager', 0 },
+      { 'deploy --accept shifted@2', 6 } } do
+      local words, status = case[1] .. ' ' .. edited, case[2]
+      p:says(words, status, '~ PLANS[2], in 1 row of users: PLANS[2].id: "trial" -> "pro"', ': rows store PLANS[2]')
+      assert.equal('shifted replaced', kinds(words, status))
     end
-    p:says('deploy --fail-on-warning ' .. edited, 0, 'already deployed')
+    assert.equal('shifted replaced', kinds('deploy --accept shifted@2 --accept replaced@2 ' .. edited, 0))
+    p:says('deploy ' .. edited, 0, 'already deployed')
   end)
 
   it('begins with what rows will see, and then lists other changes, and additions in one line', function()
@@ -104,7 +107,7 @@ describe('the review of a deploy', function()
     p:says('call app.join', 0)
     local more = 'function User.wave() end PLANS[1].price, PLANS[3].price = 1, 3'
     local edited = file { greeting = 2, plans = 'gratis trial pro team max', more = more }
-    local said = p:says('deploy --dry-run --fail-on-warning ' .. edited, 0, 'stored rows will see these changes:\n'
+    local said = p:says('deploy --dry-run ' .. edited, 0, 'stored rows will see these changes:\n'
       .. '  ~ User, in 1 row of users; class of users, in up to 1 row of users: User: greet() edited, part() edited, wave() added\n'
       .. 'other changes in constants and classes:\n  ~ PLANS[1].id: "free" -> "gratis"\n  + PLANS[1].price, PLANS[3].price\n')
     assert.not_matches('rows stay', said)
@@ -122,7 +125,7 @@ describe('the review of a deploy', function()
     assert.equal('', warnings { more = plans 'a = { price = { cents = 2 } }, b = { price = { cents = 2 } }' })
     local moved = plans 'a = { price = { cents = 3 } }, b = { price = { cents = 2 } }, old = { price = { cents = 1 } }'
     assert.equal('numbers_moved', warnings { more = moved })
-    local was = p:says('deploy --dry-run ' .. file { more = moved }, 0):match 'was = %b{}'
+    local was = p:says('deploy --dry-run ' .. file { more = moved }, 6):match 'was = %b{}'
     assert.equal('', warnings { more = moved .. ' M.' .. was })
   end)
 
@@ -131,7 +134,7 @@ describe('the review of a deploy', function()
     start('', { version = 1, more = was })
     assert.equal('', warnings { plans = 'free test pro team max', more = was })
     assert.equal('left_over', warnings { plans = 'new free trial pro team max', more = was })
-    p:says('deploy --dry-run --fail-on-warning ' .. file { plans = 'free trial pro max', more = was }, 6, 'the former PLANS[5] has taken')
+    p:says('deploy --dry-run ' .. file { plans = 'free trial pro max', more = was }, 6, 'the former PLANS[5] has taken')
   end)
 
   it('does not warn of an edit in place that gives a value the strings of another', function()
@@ -146,7 +149,7 @@ describe('the review of a deploy', function()
 
   it('counts the rows that store a name which is gone', function()
     start()
-    p:says('deploy --dry-run ' .. file { plans = 'free trial' }, 0, 'PLANS[4], in 1 row of users: this version does not declare it')
+    p:says('deploy --dry-run ' .. file { plans = 'free trial' }, 6, 'PLANS[4], in 1 row of users: this version does not declare it')
   end)
 
   it('lists what rows see among the changes of rows, however many there are', function()
@@ -162,9 +165,9 @@ describe('the review of a deploy', function()
         function M.commands.set(ctx) ctx.state.object = setmetatable({}, A) end]]):format(k)
     end
     start('', { version = 1, more = variable(1) })
-    p:says('deploy --dry-run --fail-on-warning ' .. file { more = variable(2) }, 0, 'which no stored row uses', 'A.k: 1 -> 2')
+    p:says('deploy --dry-run ' .. file { more = variable(2) }, 0, 'which no stored row uses', 'A.k: 1 -> 2')
     p:says('call app.set', 0)
-    p:says('deploy --dry-run --fail-on-warning ' .. file { more = variable(2) }, 0, 'class of object, in up to 1 row of vars: A.k: 1 -> 2')
+    p:says('deploy --dry-run ' .. file { more = variable(2) }, 0, 'class of object, in up to 1 row of vars: A.k: 1 -> 2')
   end)
 
   it('warns if a variable with a row is dropped while another is added, and notes a plain removal', function()
@@ -172,14 +175,14 @@ describe('the review of a deploy', function()
     assert.equal('renamed', warnings { more = "M.vars = { 'unset', serial = 0 }" })
     assert.equal('', warnings { more = 'M.vars = { last = 0, serial = 0 }' })
     assert.not_matches('renamed', warnings { more = 'M.vars = { serial = 0 } M.migrate = { [M.version] = function() end }' })
-    p:says('deploy --dry-run --fail-on-warning ' .. file { more = "M.vars = { 'unset' }" }, 0, 'note: this version drops the variable last')
+    p:says('deploy --dry-run ' .. file { more = "M.vars = { 'unset' }" }, 0, 'note: this version drops the variable last')
   end)
 
   it('warns only of names that rows store, and that `was` does not explain', function()
     start()
     assert.equal('', warnings { plans = 'gratis trial pro team' })
-    p:says('deploy --dry-run ' .. file { plans = 'free test pro team' }, 0, 'for this deploy only was = { ["PLANS"] = PLANS }')
-    p:says('deploy --dry-run ' .. file { plans = 'free trial team' }, 0, 'If PLANS[4] was renamed, add these entries to any others in was')
+    p:says('deploy --dry-run ' .. file { plans = 'free test pro team' }, 6, 'for this deploy only was = { ["PLANS"] = PLANS }')
+    p:says('deploy --dry-run ' .. file { plans = 'free trial team' }, 6, 'If PLANS[4] was renamed, add these entries to any others in was')
     assert.equal('dropped', warnings { plans = 'free trial' })
     assert.equal('replaced', warnings { plans = 'free \\255\\27 pro team' })
     assert.equal('', warnings { plans = 'free test pro team', more = 'M.was = { PLANS = PLANS }' })
@@ -188,9 +191,9 @@ describe('the review of a deploy', function()
 
   it('proposes one `was` for a list, and says what a `was` does', function()
     start()
-    assert.not_matches('for this deploy only', p:says('deploy --dry-run ' .. file { plans = 'free pro team max' }, 0, 'was = {'))
+    assert.not_matches('for this deploy only', p:says('deploy --dry-run ' .. file { plans = 'free pro team max' }, 6, 'was = {'))
     local inserted = file { plans = 'free new trial pro team max', more = "M.was = { ['PLANS[2]'] = PLANS[3], ['PLANS[4]'] = PLANS[5] }" }
-    assert.not_matches('the same as', p:says('deploy --fail-on-warning ' .. inserted, 0, 'rows that store PLANS[2] get PLANS[3]'))
+    assert.not_matches('the same as', p:says('deploy ' .. inserted, 0, 'rows that store PLANS[2] get PLANS[3]'))
   end)
 
   it('warns if a map loses its class', function()
@@ -204,13 +207,13 @@ describe('the review of a deploy', function()
     assert.equal('class', warnings { more = classes:format(1, 'B') })
     assert.equal('', warnings { more = classes:format(2, 'A') })
     assert.equal('', warnings { more = classes:format(2, 'A M.constants.A = A') })
-    p:says('deploy --dry-run ' .. file { more = 'M.migrate = { [M.version] = function() end }' }, 0, 'Check that the migrate')
+    p:says('deploy --dry-run ' .. file { more = 'M.migrate = { [M.version] = function() end }' }, 6, 'Check that the migrate')
   end)
 
   it('leaves a dropped name to the cluster if a migrate runs', function()
     start('', { version = 1, classes = '' })
     local function deploy(body)
-      return 'deploy --fail-on-warning ' .. file { plans = 'free trial', classes = '', more = ('M.migrate = { [M.version] = function(ctx) \z
+      return 'deploy ' .. file { plans = 'free trial', classes = '', more = ('M.migrate = { [M.version] = function(ctx) \z
         %s end }'):format(body) }
     end
     p:says(deploy '', 6, 'a row uses the constant PLANS[4]')
@@ -238,9 +241,9 @@ describe('the review of a deploy', function()
   it('works with the rights to one service, and assumes the worst if it may not read the rows', function()
     start()
     local edited = file { plans = 'free test pro team' }
-    for role, text in pairs { deploy = 'warning: rows store PLANS[2]', read = 'warning: rows may store PLANS[2]' } do
+    for role, text in pairs { deploy = 'replaced: rows store PLANS[2]', read = 'replaced: rows may store PLANS[2]' } do
       local token = p:says(('token add %s --role app=%s'):format(role, role), 0):match '%f[^\n%z](%S+)\n'
-      local status, said = p:run('deploy --dry-run --fail-on-warning ' .. edited, 'TIDELOCK_TOKEN=' .. token .. ' ')
+      local status, said = p:run('deploy --dry-run ' .. edited, 'TIDELOCK_TOKEN=' .. token .. ' ')
       assert.equal(6, status, said)
       assert.matches(text, said, 1, true)
     end

@@ -34,8 +34,8 @@ describe('the review of a deploy', function()
     p:says('backup ' .. p:path 'backup', 0)
     local token = p:says('token add shop --role shop=deploy', 0):match '%f[^\n%z](%S+)\n'
     assert.matches(NOTE .. '2 open', select(2, p:run('deploy --dry-run ' .. file(2, MIGRATE), 'TIDELOCK_TOKEN=' .. token .. ' ')))
-    for _, command in ipairs { 'rehearse --seeds none --from ' .. p:path 'backup', 'deploy' } do
-      p:says(command .. ' --fail-on-warning ' .. file(2, MIGRATE), 0, NOTE .. '2 open flows and 1 task,')
+    for _, command in ipairs { 'rehearse --fail-on-warning --seeds none --from ' .. p:path 'backup', 'deploy' } do
+      p:says(command .. ' ' .. file(2, MIGRATE), 0, NOTE .. '2 open flows and 1 task,')
     end
     assert.not_matches('inputs', p:says('deploy ' .. file(3, MIGRATE), 0))
   end)
@@ -46,7 +46,7 @@ describe('the review of a deploy', function()
       function M.commands.trip(ctx) ctx.start('trip', 't') end
       function M.commands.go(ctx) ctx.signal('t', 'go') end
       M.migrate = { [M.version] = function() end }]]
-    local function review(name, ...) return p:says('deploy --dry-run --json --fail-on-warning ' .. file(3, TRIP:format(name)), ...) end
+    local function review(name, ...) return p:says('deploy --dry-run --json ' .. file(3, TRIP:format(name)), ...) end
     start()
     p:says('deploy ' .. file(2, TRIP:format 'car'), 0)
     review('vehicle', 0)

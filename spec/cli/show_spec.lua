@@ -255,7 +255,7 @@ describe('a shown script', function()
   it('is what dev serves, which deploys after a kill by hand and saves the controls as a script', function()
     local source = select(2, sh 'cat examples/counter.lua')
     p:write("it's.lua", source)
-    start(('dev "counter=%s" --show PORT'):format(p:path "it's.lua"), 'TMPDIR=' .. p.dir .. ' ')
+    start(('dev "counter=%s" --show PORT %s'):format(p:path "it's.lua", P.dev_port()), 'TMPDIR=' .. p.dir .. ' ')
     control '{"do":"cut","a":1,"b":2}'
     control '{"do":"kill","node":1}'
     p:write('new', source .. '-- saved\n')

@@ -97,7 +97,8 @@ describe('policies and formats', function()
 
   it('are deployed again by dev when they are saved, which prints their failures', function()
     local format = "return { name = 'f', version = 1, write = function() %s end, read = function() return true end }"
-    local _, started = P.sh(('TMPDIR=%s %s dev examples/kv.lua %s --format %s --zones rome --nodes 1 > %s 2>&1 & echo $!'):format(p.dir, P.BIN,
+    local _, started = P.sh(('TMPDIR=%s %s dev ' .. P.dev_port()
+      .. ' examples/kv.lua %s --format %s --zones rome --nodes 1 > %s 2>&1 & echo $!'):format(p.dir, P.BIN,
       p:write('policy.lua', QUIET), p:write('format.lua', format:format ''), p:path 'said'))
     local pid = tonumber(started:match '%d+')
     finally(function() P.sh(('kill -INT %d; while kill -0 %d 2> /dev/null; do sleep 0.05; done'):format(pid, pid)) end)

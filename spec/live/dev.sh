@@ -10,8 +10,8 @@ finish() {
 trap finish EXIT
 wrong() { echo "$*"; cat "$dir"/dev*; exit 1; }
 
-dev() { # NAME: begins one, and waits until it says what to type
-  "$tidelock" dev examples/poll.lua > "$dir/dev$1" 2>&1 &
+dev() { # NAME [--port=N]: begins one, and waits until it says what to type
+  "$tidelock" dev examples/poll.lua ${2:+"$2"} > "$dir/dev$1" 2>&1 &
   pids="$! $pids"
   sh spec/support/await.sh grep -q 'call poll' "$dir/dev$1" || wrong "dev does not start"
 }
@@ -25,7 +25,9 @@ curl -sS -m 60 -H 'Accept: text/html' "$page" | grep -q '<title>tidelock</title>
 [ "$("$tidelock" query poll.result tea)" = '{"total":1,"votes":1}' ] || wrong "the README's first query fails"
 [ "$("$tidelock" run -e "print(require('tidelock.client').new():query('poll.result', 'tea').votes)")" = 1 ] || wrong "a script finds no node"
 
-dev 2
+"$tidelock" dev examples/poll.lua > "$dir/dev0" 2>&1
+[ $? = 75 ] && grep -q -e '--port N' "$dir/dev0" || wrong "the second one does not ask for --port"
+dev 2 --port=7311
 grep -q 'Without the first line commands go to other nodes' "$dir/dev2" || wrong "the second one does not say who is asked"
 to=$(sed -n 's/.*export TIDELOCK_TO=//p' "$dir/dev2")
 [ "$(TIDELOCK_TO=$to "$tidelock" call poll.vote coffee)" = 1 ] || wrong "the second one is not where it says"
@@ -36,7 +38,7 @@ await() { sh spec/support/await.sh grep -q "$1" "$dir/dev3" || wrong "dev does n
 service() { echo "$1 return { name = 'app', version = 1, queries = { word = function() return $2 end } }" > "$dir/app.lua"; }
 service '' "'old'"
 "$tidelock" key new "$dir/key" 2> /dev/null # of another cluster, so dev must not use it
-TIDELOCK_CLUSTER_KEY=$dir/key "$tidelock" dev "$dir/app.lua" --nodes 1 > "$dir/dev3" 2>&1 &
+TIDELOCK_CLUSTER_KEY=$dir/key "$tidelock" dev "$dir/app.lua" --nodes 1 --port 7321 > "$dir/dev3" 2>&1 &
 pids="$! $pids"
 await 'query app.word'
 await 'unset TIDELOCK_CLUSTER_KEY'

@@ -59,7 +59,10 @@ local function put(c, mount, version, more)
   local file = assert(io.open(dir .. '/relay.lua', 'w'))
   file:write(RELAY:format(version, more or ''))
   file:close()
-  return deploy.change(c, assert(deploy.build(mount .. '=' .. dir .. '/relay.lua')), {})
+  local built = assert(deploy.build(mount .. '=' .. dir .. '/relay.lua'))
+  local before, err = deploy.before(c, built)
+  if not before then return nil, err end
+  return deploy.change(c, built, {}, before)
 end
 
 local cases = {}

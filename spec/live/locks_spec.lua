@@ -58,7 +58,7 @@ describe('a lock', function()
     start(1, VERSION_3)
     for _, owner in ipairs { 'ada', 'bob', 'cyd' } do p:says('call lock.acquire door --wait --ttl 1h ' .. owner, 0) end
     p:says('call lock.release door 1', 0)
-    p:says('deploy --strict --yes ' .. CURRENT, 0)
+    p:says('deploy --yes ' .. CURRENT, 0)
     local session = p:says('call tidelock.session_open 600000', 0):match '%S+'
     p:says(('call --session %s --seq 1 lock.acquire door dan --ticket --ttl 1h'):format(session), 0, '"ticket":5')
     p:says('call lock.acquire door cyd --wait', 0, '{"place":1}')

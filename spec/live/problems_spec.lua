@@ -92,7 +92,7 @@ describe('the problems of a node', function()
   end)
 
   it('include a policy, until another is deployed', function()
-    p:says('deploy --yes --policy ' .. p:write('bad.lua', POLICY:format(1, "error 'a bug in the policy'")), 0)
+    p:says('deploy --accept policy@1 --policy ' .. p:write('bad.lua', POLICY:format(1, "error 'a bug in the policy'")), 0)
     lasts_until('policy_failed', 'a bug in the policy', 'deploy --yes --policy ' .. p:write('good.lua', POLICY:format(2, '')))
   end)
 

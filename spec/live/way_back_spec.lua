@@ -20,25 +20,25 @@ describe('the way back', function()
   end
   after_each(function() p:close() end)
 
-  it('renames a map, refuses with --keep-rows, and warns if no archive is kept', function()
+  it('renames a map, refuses to remove its rows, and warns if no archive is kept', function()
     start(1, '--past-bytes off')
     local renamed = service(p, 2, "goods = { was = 'items', row = '[price:any] ...', index = { price = 'price' } }")
-    local said = p:says('deploy --dry-run --keep-rows ' .. renamed, 0, '~ map items is renamed to goods, and keeps its rows (2)')
+    local said = p:says('deploy --dry-run ' .. renamed, 0, '~ map items is renamed to goods, and keeps its rows (2)')
     assert.is_nil(said:find '[-+] [mi]%l+ ')
-    assert.is_nil(p:says('deploy --keep-rows ' .. renamed, 0):find 'removed')
+    assert.is_nil(p:says('deploy ' .. renamed, 0):find 'removed')
     p:says('query shop.get goods pear', 0, '{"price":3}')
     for _, map in ipairs { 'items', 'goods' } do
       assert.is_nil(p:says('why shop.' .. map .. ' pear', 0, 'a deploy renamed the map items to goods'):find 'dropped')
     end
-    p:says('deploy --dry-run --keep-rows ' .. service(p, 3, "other = 'map'"), 6, 'shop.goods')
-    p:says('deploy --keep-rows ' .. service(p, 3, "other = 'map'"), 6, 'would remove shop.goods with 2 rows')
+    p:says('deploy --dry-run ' .. service(p, 3, "other = 'map'"), 6, 'shop.goods')
+    p:says('deploy ' .. service(p, 3, "other = 'map'"), 6, 'would remove shop.goods with 2 rows')
     p:says('undeploy --keep-rows shop', 6, 'would remove shop.goods with 2 rows')
     local to = ' --to 127.0.0.1:' .. p.ports[1]
     p:says('undeploy shop' .. to, 0, 'removed shop.goods with 2 rows', 'no node keeps an archive', 'export shop.goods' .. to .. ' --at ',
       '| tidelock import shop.goods' .. to .. ' - --missing\n')
     assert.is_nil(p:says('deploy ' .. renamed, 0):find 'removed')
     p:says('call shop.put goods fig 1', 0)
-    p:says('deploy --json ' .. service(p, 3, "other = 'map'"), 0, ',"removed":{"at":', '"rows":{"goods":1}')
+    p:says('deploy --drop goods --json ' .. service(p, 3, "other = 'map'"), 0, ',"removed":{"at":', '"rows":{"goods":1}')
   end)
 
   it('shows a rename before what its migrate did to the row', function()
@@ -56,7 +56,7 @@ describe('the way back', function()
     p:transfer(2)
     p:stop(1)
     p:says('call shop.put items fig 5', 0)
-    local line = p:says('deploy ' .. service(p, 2, "other = 'map'"), 0, 'removed shop.items with 3 rows', 'filled the archive (')
+    local line = p:says('deploy --drop items ' .. service(p, 2, "other = 'map'"), 0, 'removed shop.items with 3 rows', 'filled the archive (')
       :match '\n  tidelock (export shop.items %-%-at %d+ %-%-unmigrated | tidelock import shop.items [^\n]+)'
     local fill = p:write('fill.lua', "local c = require 'tidelock.client'.new() for _ = 1, 20 do c:call('shop.pad', ('x'):rep(900000)) end")
     for _ = 1, 2 do

@@ -104,7 +104,7 @@ describe('tidelock why', function()
     p:says('call shop.fill 5000', 0)
     p:says('deploy --yes ' .. version(2, [[shop.migrate = { [shop.version] = function(ctx)
       if ctx.db.stock:add('a', 1) == 3 then error('no') end return 'more' end }]]), 1)
-    p:says('deploy --yes ' .. version(3, "function shop.upgrade_row(_, _, value) return value end shop.state.old = nil"), 0)
+    p:says('deploy --drop old ' .. version(3, "function shop.upgrade_row(_, _, value) return value end shop.state.old = nil"), 0)
     p:says('call shop.put a 5', 0)
     local said = p:says('why shop.stock a', 0):gsub('entry %d[^\n]*\n', ''):gsub('  line [^\n]*\n', ''):gsub('%s+', ' ')
     assert.truthy(said:find('cause shop.put "a" 5 before 1 after 5, written by version 3 cause the migration of shop was taken back before 2 '

@@ -83,9 +83,11 @@ function P.new(nodes)
   return self
 end
 
--- Returns --port for a project of dev. Another spec could take the default ports between two of its starts.
+-- Returns --port for dev, with three free ports. Another spec could have the default ports.
 function P.dev_port()
-  return '--port ' .. select(2, sh(P.BIN .. [[ run -e "print(require 'cli.dev_project'.random_ports(3)[1])"]])):match '%d+'
+  local find = "local sys = require 'tidelock.sys' local port repeat port = sys.free_port() "
+    .. 'until port < 65000 and sys.listen(port + 1) and sys.listen(port + 2) print(port)'
+  return '--port ' .. select(2, sh(('%s run -e "%s"'):format(P.BIN, find))):match '%d+'
 end
 
 function P:path(name) return self.dir .. '/' .. name end
@@ -118,6 +120,9 @@ function P:start(id, name, words)
   os.remove(pid)
   os.remove(ended)
   io.open(self:path(name .. '.log'), 'a'):close() -- there before anybody reads it
+  if self.binary == BIN and not self.checks_code then -- many services here are faulty or slow on purpose
+    words = (words or ''):gsub('%-%-machine', '--accept check@1 %0', 1)
+  end
   local binary = self.binary:gsub(BIN:gsub('%p', '%%%0') .. '$', NODE_BUILD .. '/tidelock')
   sh(('(%s start --id %d --data %s --listen 127.0.0.1:%d %s %s 2>> %s & echo $! > %s; wait $!; echo $? > %s) '
     .. '> /dev/null 2>&1 & true'):format(binary, id, self:path(name), self.ports[id], self.times,
@@ -156,6 +161,7 @@ end
 -- Begins tidelock with words; what it writes goes to the file NAME.said, and at its end its exit status to NAME.status. `timeout` makes a
 -- process group of its own, which close() ends. environment: "NAME=VALUE "
 function P:background(words, name, environment)
+  if words:find '^dev ' and not words:find '%-%-port' then words = words .. ' ' .. P.dev_port() end
   local group, status = self:path(name .. '.group'), self:path(name .. '.status')
   os.remove(group)
   os.remove(status)

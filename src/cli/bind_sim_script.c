@@ -157,9 +157,9 @@ static int host_rest(lua_State *S)
     return 0;
 }
 
-/* audience(verb, a, b) -> a string or nil: calls options.audience in the command's own state. Only strings cross between the
- * states. A script that serves its audience does not hang, however long a prompt or a hold lasts. */
-static int host_audience(lua_State *S)
+/* audience(verb, a, b), analyse(verb, a, b) -> a string or nil: call the option of that name, which is the upvalue, in the command's
+ * own state. Only strings cross between the states. The script does not hang meanwhile, however long a prompt or a hold lasts. */
+static int host_outside(lua_State *S)
 {
     enum { ARGUMENTS = 3 };
     struct play *play = play_of(S);
@@ -167,7 +167,7 @@ static int host_audience(lua_State *S)
     size_t size = 0;
     (void)fflush(stdout);
     lua_settop(L, 1);
-    lua_getfield(L, 1, "audience");
+    lua_getfield(L, 1, lua_tostring(S, lua_upvalueindex(1)));
     for (int i = 1; i <= ARGUMENTS; i++) {
         const char *argument = lua_tolstring(S, i, &size);
         if (argument != NULL)
@@ -225,8 +225,12 @@ static void push_host(lua_State *S, struct sim_script *sim_script)
     lua_pushlightuserdata(S, sim_script);
     lua_pushcclosure(S, host_clock, 1);
     lua_setfield(S, -2, "clock");
+    lua_pushliteral(S, "analyse");
+    lua_pushcclosure(S, host_outside, 1);
+    lua_setfield(S, -2, "analyse");
     if (play_of(S)->attended) {
-        lua_pushcfunction(S, host_audience);
+        lua_pushliteral(S, "audience");
+        lua_pushcclosure(S, host_outside, 1);
         lua_setfield(S, -2, "audience");
     }
     sim_script_push_env(S);

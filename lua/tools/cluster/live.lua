@@ -88,6 +88,7 @@ function node:start()
       words[#words + 1] = '--machine'
       words[#words + 1] = type(name) == 'string' and name .. '=' .. file or file
     end
+    for _, word in ipairs(backing.options.accept) do words[#words + 1] = '--accept=' .. word end
     for kind, file in pairs(backing.hooks) do words[#words + 1] = ('--%s=%s'):format(kind, file) end
   end
   begin_action(self.cluster)

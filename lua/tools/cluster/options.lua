@@ -14,7 +14,7 @@ local KEYS = {
   corrupt = { [2] = 'at:any bytes:number file:any' },
   crash = { [2] = 'keep:boolean' },
   cut = { [3] = 'one_way:boolean' },
-  deploy = { [2] = 'any_version:boolean budget:number keep_rows:boolean kind:text strict:boolean' },
+  deploy = { [2] = 'accept:table any_version:boolean budget:number drop:table kind:text' },
   display = { 'block:string file:string mark:any title:string', 'title:string' },
   hold_entries = { [2] = 'from:any' },
   lose = { 'doubled:number lost:number overtaken:number' },
@@ -31,8 +31,8 @@ local KEYS = {
   work = { [3] = 'concurrency:number log:text name:any on_error:function' },
 }
 
-local CLUSTER_KEYS = 'direct:boolean flags:any format:text founders:any latency:any machine:any machines:any may_fail:boolean mode:any '
-  .. 'nodes:any policy:text ports:any prevote:any priorities:any seed:any snapshots:any tags:any timeout:any title:any zones:any'
+local CLUSTER_KEYS = 'accept:table direct:boolean flags:any format:text founders:any latency:any machine:any machines:any may_fail:boolean '
+  .. 'mode:any nodes:any policy:text ports:any prevote:any priorities:any seed:any snapshots:any tags:any timeout:any title:any zones:any'
 local IGNORED = {
   live = { where = "in mode 'live'", 'seed' },
   sim = { where = "in mode 'sim'", 'direct', 'flags', 'ports' },

@@ -20,7 +20,7 @@ rawset(_G, 'require', need)
 
 loaded['tools.cluster.script_options'] = { mode = 'sim', file = script.name, seed = script.seed, nodes = script.nodes, trace = script.trace,
   html = script.html, clock = host.clock, rest = host.rest, say = host.write, write_file = host.write_file, audience = host.audience,
-  globals = host.env, read_file = host.read }
+  globals = host.env, read_file = host.read, analyse = host.analyse }
 local tasks
 loaded['tidelock.sys'] = setmetatable({ now = function() return tasks.now() / 1000 end },
   { __index = function(_, name) error(("tidelock.sys.%s is not there in mode 'sim'"):format(tostring(name)), 2) end })

@@ -277,7 +277,8 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
   it('presents a demo, breaks the cluster of dev by mouse, and plays a saved script and reports', function()
     local p = P.new(1)
     finally(function() p:close() end)
-    local code, said = P.sh(('node spec/live/page/show.mjs %s %s %d %s 2>&1'):format(P.BIN, p.dir, p.ports[1], os.getenv('SHOTS') or ''))
+    local code, said = P.sh(('DEV_PORT=%s node spec/live/page/show.mjs %s %s %d %s 2>&1'):format(P.dev_port():match '%d+', P.BIN, p.dir,
+      p.ports[1], os.getenv('SHOTS') or ''))
     assert.equal(0, code, said)
   end)
 
@@ -452,7 +453,8 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
   it("runs timers and takes a webhook on dev's page, and follows the next project", function()
     local p = P.new(2)
     finally(function() p:close() end)
-    local code, said = P.sh(('node spec/live/page/project.mjs %s %s %d %d %s 2>&1'):format(P.BIN, p.dir, p.ports[1], p.ports[2],
+    local code, said = P.sh(('DEV_PORT=%s node spec/live/page/project.mjs %s %s %d %d %s 2>&1'):format(P.dev_port():match '%d+',
+      P.BIN, p.dir, p.ports[1], p.ports[2],
       os.getenv('SHOTS') or ''))
     assert.equal(0, code, said)
   end)

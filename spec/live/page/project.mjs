@@ -22,7 +22,8 @@ let dev
 process.on('exit', () => dev?.kill('SIGINT'))
 
 function startDev(...words) {
-  dev = spawn(tidelock, ['dev', '--nodes', '1', '--show', port, ...words], { env: { ...process.env, TMPDIR: directory } })
+  dev = spawn(tidelock, ['dev', '--nodes', '1', '--show', port, '--port', process.env.DEV_PORT, ...words],
+    { env: { ...process.env, TMPDIR: directory } })
   let said = ''
   return new Promise((resolve, reject) => {
     dev.on('exit', () => reject(new Error(said)))

@@ -177,7 +177,7 @@ await step('says that a script has failed', async () => {
 
 let killed
 await step('kills and pauses nodes of dev by mouse', async () => {
-  started = await start('dev', 'examples/kv.lua', '--show', port)
+  started = await start('dev', 'examples/kv.lua', '--show', port, '--port', process.env.DEV_PORT)
   await until(`!${find('#save')}.hidden`)
   await send('Page.reload') // until now, the page of the last script has followed dev
   await says('#project', /kv\.lua/) // the name moves the links beside it

@@ -167,8 +167,8 @@ await step('leads from a recording to its script', async () => {
 
 await step('finds an option', async () => {
   await follow('Demos', 'demos/index.html')
-  await search('fail on warning')
-  await follow('tidelock deploy › --fail-on-warning', 'commands/deploy.html#--fail-on-warning')
+  await search('local tzdata')
+  await follow('tidelock deploy › --local-tzdata', 'commands/deploy.html#--local-tzdata')
   await says(':target + dd', /warn/)
 })
 
