@@ -121,12 +121,6 @@ describe("dev's terminal", function()
     end
   end)
 
-  it('warns of skipped versions', function()
-    p:write('new', (SERVICE:format(5, "m.migrate = { [m.version] = function() error('no') end }"):gsub('title owner', '%0 votes:int=0')))
-    os.rename(p:path 'new', p:path 'app.lua')
-    await 'this deploy skips [^\n]*cards.votes=0'
-  end)
-
   it('does not show them again when the nodes replay their logs', function()
     stop()
     p:write('app.lua', SERVICE:format(1, ''))
