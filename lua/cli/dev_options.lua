@@ -5,7 +5,7 @@ local dev_options = { kinds = {} }
 
 -- dev sets these itself, or depends on their defaults: it reads the nodes' logs, connects without encryption, and runs the newest runtime.
 local RESERVED = ' id data listen advertise cluster machine format policy join token-file config zone record http-files log-level log-format '
-  .. 'key tls-cert tls-key tls-ca allow-plain insecure dev-logins no-link-deadlines cluster-id runtime '
+  .. 'key tls-cert tls-key tls-ca allow-plain trust-local insecure dev-logins no-link-deadlines cluster-id runtime '
 
 ---@type cli.Option[]
 local rows = {}

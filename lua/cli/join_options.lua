@@ -29,7 +29,7 @@ return function(metrics, listen, options)
     notes[#notes + 1] = ('CERT_FILE is a certificate for %s, and KEY_FILE its private key'):format(address.one(listen).host)
   end
   if allows_plain then words[#words + 1] = '--allow-plain' end
-  if (allows_plain or not is_proven) and not is_loopback(address.one(listen).host) then words[#words + 1] = '--insecure' end
+  if allows_plain or not is_proven then words[#words + 1] = is_loopback(address.one(listen).host) and '--trust-local' or '--insecure' end
   if not is_proven and options['token-file'] then words[#words + 1] = '--token-file ' .. quote(options['token-file'])
   elseif not is_proven and client.given_token() then notes[#notes + 1] = 'to join, it needs an admin token in TIDELOCK_TOKEN' end
   return words[1] and ' ' .. table.concat(words, ' ') or '', notes

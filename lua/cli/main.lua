@@ -7,7 +7,7 @@ local declaration, manual, node = require 'cli.declaration', require 'cli.manual
 
 -- Names from other programs, and the commands that do the same here.
 local elsewhere = { get = 'query', put = 'call', set = 'call', member = 'members', endpoint = 'status',
-  init = 'new', dump = 'backup', save = 'backup', load = 'restore', server = 'start', serve = 'start', shell = 'repl',
+  dump = 'backup', save = 'backup', load = 'restore', server = 'start', serve = 'start', shell = 'repl',
   stop = 'help running', kill = 'help running', join = 'help members', leave = 'help members' }
 
 local escape, shell, text_file = require 'internal.escape', require 'internal.shell', require 'tidelock.text_file'

@@ -368,7 +368,10 @@ end
 local function no_leader(list, absent)
   local voters, up, taking = count_voters(list)
   for _, node in ipairs(list) do
-    if node.role == 'forming' then
+    if node.awaits_init then
+      return ('nothing is served: the directory of %s is empty, so it waits for tidelock init%s. If it has been a member, do not run that '
+        .. 'command: its volume may not be mounted'):format(name(node), #absent > 0 and ', and for ' .. join(absent, 'and') or '')
+    elseif node.role == 'forming' then
       return ('the cluster has not formed yet: nothing is served%s'):format(#absent > 0 and '; it waits for ' .. join(absent, 'and') or '')
     end
   end

@@ -6,11 +6,11 @@ local text_file, wire = require 'tidelock.text_file', require 'tidelock.wire'
 local start = {
   summary = 'run one node', part = 'Start', pages = 'configuration running security members',
   forms = {
-    { 'tidelock start --id N --data DIR --listen H:P --cluster 1=H:P,2=H:P,... --machine [NAME=]FILE' },
-    { 'tidelock start --id N --data DIR --listen H:P [--join H:P]' },
+    { 'tidelock start --id N --data DIR --listen H:P --key FILE --cluster 1=H:P,2=H:P,... --machine [NAME=]FILE' },
+    { 'tidelock start --id N --data DIR --listen H:P --key FILE [--join H:P]' },
   },
-  paragraphs = { [[The first start of every node needs the same --cluster and --machine: the nodes find each other and form the cluster. Later
-    starts need neither: the code is in the log. Directories that tidelock restore made need --cluster alone. A node that joins a cluster needs
+  paragraphs = { [[Every node needs --key, --tls-ca, --trust-local or --insecure. New nodes need the same --cluster and --machine, and wait until
+    tidelock init founds the cluster. The same line serves for every later start, but the code then comes from the log. Directories that tidelock restore made need --cluster alone. A node that joins a cluster needs
     --join instead: it becomes a learner when an operator (tidelock members add) or the policy lets it in. --machine FILE also takes a policy or
     a format, which it recognizes by the contents.]] },
   options = {},
@@ -226,9 +226,6 @@ function start.run(options, rest, cli)
   if options.join and not options.cluster and (options.machine or options.format or options.policy) then
     cli.stop(2, '--join goes without --machine, --format and --policy: the cluster has them. With --cluster, too, this node joins only if the '
       .. 'cluster has formed without its directory')
-  end
-  if (os.getenv 'TIDELOCK_CLUSTER_KEY' or '') ~= '' and not options.key and not options['tls-ca'] then
-    cli.say('TIDELOCK_CLUSTER_KEY is only for commands, so this node has no key; to give it one, add --key FILE')
   end
   local shown = http_files.of(options, cli)
   sys.end_with_parent()

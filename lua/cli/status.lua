@@ -128,11 +128,14 @@ local function ask_new(addresses, timeout, told)
   local deadline = sys.now() + timeout / 1000
   for address, c in pairs(asked) do
     local answer, err = c:end_status(deadline)
+    local refuses, denies = refusal(c, not answer and err or nil)
     told[address] = answer
-      or { down = true, starting = starting(err), refuses = (refusal(c, err)), lookup = c.reason == 'lookup' and c.unreached }
+      or { down = true, starting = starting(err), refuses = refuses, denies = denies or nil, lookup = c.reason == 'lookup' and c.unreached }
     c:close()
   end
 end
+
+status.ask_new = ask_new
 
 --- Looks for a member at the given addresses: a published port or a tunnel may be the only route to it from this machine.
 ---@param id integer

@@ -10,6 +10,7 @@ local NODE_BUILD = os.getenv 'TIDELOCK_NODE_BUILD' or os.getenv 'TIDELOCK_BUILD'
 ffi.cdef [[
 int open(const char *path, int flags, ...);
 int close(int fd);
+int mkdir(const char *path, unsigned mode);
 int usleep(unsigned microseconds);
 int fcntl(int fd, int command, ...);
 void (*signal(int number, void (*handler)(int)))(int);
@@ -112,10 +113,30 @@ function P:read(name)
   return bytes
 end
 
+-- Adds --trust-local to the words of `tidelock start`, unless they say whom to trust.
+function P.trust(words)
+  local is_told = words:find '%-%-insecure' or words:find '%-%-trust%-local'
+  local is_closed = (words:find '%-%-key' or words:find '%-%-tls%-ca') and not words:find '%-%-allow%-plain'
+  return (is_told or is_closed) and words or '--trust-local ' .. words
+end
+
+-- Lets the node of this directory found its cluster without `tidelock init`. A directory that has files stays as it is.
+function P.mark_as_founder(data)
+  ffi.C.mkdir(data, tonumber('750', 8))
+  local used = io.open(data .. '/identity') or io.open(data .. '/restored')
+  local file = used or io.open(data .. '/founder', 'w')
+  if file then file:close() end
+end
+
 -- Starts node `id` on directory `name`, with more words for `tidelock start`, by `self.binary` (this build's). `self.times`: how soon nodes
 -- look for another leader. A shell waits for the node's end and leaves its exit status in NAME.ended: only who waits for a process
 -- knows that all of it is gone.
+-- Unless `self.as_typed` is set, a node of this build trusts this machine, and founds its cluster without `tidelock init`, as in a script.
 function P:start(id, name, words)
+  if not (self.as_typed or self.binary:find 'released/') then
+    words = P.trust(words or '')
+    if words:find '%-%-cluster[ =]' and not words:find '%-%-cluster%-id' then P.mark_as_founder(self:path(name)) end
+  end
   local pid, ended = self:path(name .. '.pid'), self:path(name .. '.ended')
   os.remove(pid)
   os.remove(ended)

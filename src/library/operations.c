@@ -1,4 +1,4 @@
-/* library/operations.c - deploy, backup and restore. The first two are chains of requests, in which each callback sends the
+/* library/operations.c - init, deploy, backup and restore. The first three are chains of requests, in which each callback sends the
  * next request, and the last one calls the program back. */
 #include <stdio.h>
 
@@ -17,7 +17,7 @@
 #include "wire/json_write.h"
 #include "wire/request.h"
 
-enum { PIECE_BYTES = 1024 * 1024 };
+enum { PIECE_BYTES = 1024 * 1024, INIT_TIMEOUT_MS = 60000 };
 
 struct operation {
     struct tidelock *node;
@@ -134,12 +134,27 @@ static bool continues(struct operation *self, const struct tidelock_answer *answ
     return false;
 }
 
-/* --- deploy --------------------------------------------------------------------------------------------------- */
-
 static void on_done(void *self, const struct tidelock_answer *answer)
 {
     finish(self, *answer);
 }
+
+static void on_initialized(void *self, const struct tidelock_answer *answer)
+{
+    if (continues(self, answer))
+        finish(self, *answer);
+}
+
+uint64_t tidelock_init(struct tidelock *node, const struct tidelock_request_options *options,
+                       tidelock_callback callback, void *context)
+{
+    struct operation *self = operation_new(node, options, callback, context);
+    if (self->options.timeout_ms == 0)
+        self->options.timeout_ms = INIT_TIMEOUT_MS;
+    return send_next(self, "tidelock.init", &(struct buffer){0}, on_initialized);
+}
+
+/* --- deploy --------------------------------------------------------------------------------------------------- */
 
 /* What a deploy has done to the stored rows, by its names in tidelock.code. */
 static const char *const FINDINGS[] = {"removed", "misfits", NULL};

@@ -243,11 +243,13 @@ const struct option_row option_rows[] = {
     {"tls-ca", "FILE", OPTION_PATH, OPTION_RELOADS, AT(node.keys.trusted),
      .help = "without --key: the authority that signed the members' certificates"},
     {"allow-plain", "", OPTION_FLAG, 0, AT(node.keys.allow_plain),
-     .help = "also accept unencrypted connections, while a running cluster gets its key; beyond loopback it needs --insecure"},
+     .help = "also accept unencrypted connections, while a running cluster gets its key; it needs --trust-local or --insecure"},
     {"dev-logins", "", OPTION_FLAG, OPTION_START_ONLY, AT(node.dev_logins),
      .help = "accept the users of tidelock dev; dev and scripts set it for their nodes"},
+    {"trust-local", "", OPTION_FLAG, 0, AT(node.trust_local),
+     .help = "run without a key on loopback: every program on this machine may do everything, also a proxy or tunnel that does not mark its requests"},
     {"insecure", "", OPTION_FLAG, 0, AT(node.insecure),
-     .help = "run without a key beyond loopback, or after the cluster had one: anybody who reaches the port may do everything"},
+     .help = "run without a key on any address: anybody who reaches the port may do everything"},
     {0}};
 /* clang-format on */
 

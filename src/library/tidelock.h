@@ -90,7 +90,8 @@ struct tidelock_options {
     const char *listen;    /* HOST:PORT; default: this node's address in `cluster`, and without `cluster` no port */
     const char *advertise; /* the address at which the others reach `listen`, if it differs */
 
-    /* As the flags of the same names; see `tidelock help security`. */
+    /* As the flags of the same names; see `tidelock help security`. A node with `listen` or `dial` needs `key`, `tls_ca`,
+     * `insecure`, or "trust-local" in `settings`. */
     const char *key, *tls_cert, *tls_key, *tls_ca;
     bool allow_plain, insecure;
 
@@ -135,7 +136,7 @@ struct tidelock_options {
 
     /* "ADDRESS,...": members of a running cluster, which this node asks for admission after tidelock_open has returned. on_stop
      * gets a refusal, and also a failure to open the port. `dial` gets the id 0, unless an address is written "ID=ADDRESS".
-     * With `cluster`, a new node joins only if one of them says that the cluster has formed, and forms it otherwise. */
+     * With `cluster`, a new node joins only if one of them says that the cluster has formed, and waits for tidelock_init otherwise. */
     const char *join;
 
     /* Runs in tidelock_poll or tidelock_close once the node has a role, and after each change of the state. It gets only the
@@ -241,10 +242,17 @@ uint64_t tidelock_watch(struct tidelock *node, const char *mount, const char *to
  * nothing, if `id` is not an open stream. */
 bool tidelock_cancel(struct tidelock *node, uint64_t id);
 
-/* --- code and backups ----------------------------------------------------------------------------------------- */
+/* --- founding, code and backups ------------------------------------------------------------------------------- */
 
-/* The next two functions return an id, and call back once, like tidelock_call. Of `options` they use `timeout_ms`, for each of
+/* The next three functions return an id, and call back once, like tidelock_call. Of `options` they use `timeout_ms`, for each of
  * their requests, and `msgpack`. */
+
+/* Founds the cluster, as `tidelock init` does. A node with `listen` or `dial` whose directory is empty waits for this call on one of
+ * the nodes of `cluster`. Call it only when an operator says that the cluster is new, because an unmounted volume is empty too. It
+ * succeeds when the cluster takes writes, also if it had formed before. The code is CONFLICT if a member of a cluster has dialled this
+ * node. The timeout is a minute by default. */
+uint64_t tidelock_init(struct tidelock *node, const struct tidelock_request_options *options,
+                       tidelock_callback callback, void *context);
 
 /* Replaces the code of a mount, or adds a mount; it also takes a snapshot format or a membership policy. It reads and compiles the
  * files before it returns. Deploying the same code again changes nothing, so it is safe to repeat. It fails with CONFLICT if it

@@ -105,6 +105,11 @@ static void take_auth(struct node *node, uint64_t call, const struct request *re
     }
 }
 
+static void take_init(struct node *node, uint64_t call, const struct request *request)
+{
+    replica_request_init(node->replica, call, request, node_time());
+}
+
 static void take_live(struct node *node, uint64_t call, const struct request *request)
 {
     clients_mark_live(node->clients, call);
@@ -126,6 +131,8 @@ static struct pack_fields pack_status(struct node *node, const struct request *r
         pack_put_boolean(status, "dev_logins", true);
     else if (login_has_dev_key(replica_issuers(node->replica)))
         pack_put_boolean(status, "refuses_dev_logins", true);
+    if (node->options->join != NULL) /* `tidelock init` asks these addresses, too */
+        pack_put_string(status, "join", node->options->join);
     if (node->joining != NULL && node->joining->stray.address[0] != 0)
         pack_put_string(status, "stray_at_join", node->joining->stray.why);
     return status;

@@ -69,7 +69,8 @@ struct node_options {
     const char *token_file; /* an admin token for `join`; NULL: none */
     struct node_keys keys;
     bool dev_logins;             /* accepts the credentials that `tidelock dev` has signed */
-    bool insecure;               /* may listen on other addresses than loopback */
+    bool trust_local;            /* without a key, it trusts the programs of this machine */
+    bool insecure;               /* without a key, it trusts all that reach it */
     const char *http_hosts;      /* "a,b": other names by which browsers may call this node; NULL: none */
     const char *http_origins;    /* "http://a,https://b": pages of these sites may call it; "*": all; NULL: none */
     const char *trusted_proxies; /* "10.0.0.0/8,::1": their X-Forwarded-For counts; NULL: private addresses */

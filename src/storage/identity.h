@@ -57,6 +57,10 @@ struct identity {
 #define IDENTITY_RECOVERING "recovering"
 #define IDENTITY_NEXT       "identity.next"
 
+/* An empty file by which scripts and `dev` mark a directory that they have made for a new cluster. Its node needs no
+ * tidelock.init. Unlike an option, the file is missing if the volume is. */
+#define IDENTITY_FOUNDER "founder"
+
 /* Reads the identity. Returns OK; NOT_FOUND: the directory is empty, or was restored; or CORRUPT, UNSUPPORTED or IO,
  * with a sentence in `why`. */
 enum status identity_load(struct disk *disk, struct identity *identity, struct buffer *why) MUST_USE;

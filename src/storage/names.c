@@ -162,6 +162,7 @@ static const struct {
                    {IDENTITY_NEXT, FILE_OTHER, true},
                    {IDENTITY_RESTORED, FILE_OTHER, true},
                    {IDENTITY_RECOVERING, FILE_OTHER, true},
+                   {IDENTITY_FOUNDER, FILE_OTHER, false},
                    {MEND_KEPT_FILE, FILE_OTHER, true},
                    {"bundles", FILE_OTHER, true},
                    {"committed", FILE_OTHER, true},

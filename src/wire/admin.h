@@ -31,6 +31,7 @@
     NODE(auth, NONE, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "sets the token of this connection") \
     NODE(guest, NONE, ANY_MOUNT, 1_MIB, 0, POST("/v1/guest", JSON), "makes the credential of a new guest") \
     NODE(adopt, NONE, ANY_MOUNT, 1_MIB, ADMIN_CHANGES, NO_ROUTE, "gives a guest's rows to the user who has logged in") \
+    NODE(init, ADMIN, ALL_MOUNTS, 1_MIB, ADMIN_CHANGES, NO_ROUTE, "founds the cluster of new nodes, and waits until it serves") \
     NODE(live, READ, NAMED_MOUNT, 1_MIB, 0, NO_ROUTE, "follows the answer of a query") \
     NODE(live_sync, WORK, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "waits until the live queries of this connection have reached an index") \
     NODE(metrics, READ, ANY_MOUNT, 1_MIB, 0, GET("/metrics", TEXT), "the metrics of this node") \

@@ -61,11 +61,20 @@ end
 
 function node:address() return '127.0.0.1:' .. self.port end
 
+--- Lets the node of a new directory found its cluster without `tidelock init` (src/storage/identity.h). If this fails, the node
+--- cannot write there either, and says why.
+---@param data string
+local function mark_as_founder(data)
+  if require 'tidelock.files'.who(data) then return end
+  sys.mkdir(data)
+  live.write_file(data .. '/founder', '')
+end
+
 function node:start()
   if self.pid then error(('node %d runs already'):format(self.id), 2) end
   local backing = self.live
   local words = { sys.exe(), 'start', '--id', tostring(self.id), '--data', self.data, '--listen', self:address(),
-    '--record', backing.events_path, '--dev-logins', '--no-link-deadlines' }
+    '--record', backing.events_path, '--trust-local', '--dev-logins', '--no-link-deadlines' }
   if self.member ~= self:address() then
     words[#words + 1] = '--advertise'
     words[#words + 1] = self.member
@@ -82,6 +91,7 @@ function node:start()
     words[#words + 1] = table.concat(addresses, ',')
     self.wiped = nil
   elseif not self.formed then
+    mark_as_founder(self.data)
     words[#words + 1] = '--cluster'
     words[#words + 1] = backing.line
     for name, file in pairs(backing.machines) do

@@ -16,6 +16,45 @@
 #include "replica/shared/shared.h"
 #include "replica/snapshot/policy.h"
 
+/* A member dials a node that is down every 1.25 s at most. A node that founded a cluster sooner would not have heard of it. */
+constexpr uint64_t DIALLED_WITHIN_MS = 1500;
+
+/* Returns the id that the cluster gets if this node pins the set now; 0: a founder is not linked. */
+static uint64_t future_id(const struct replica *replica)
+{
+    struct identity_member members[RAFT_MEMBERS_MAX];
+    struct buffer set = {0};
+    const size_t count = replica->identity.members_count;
+    for (size_t i = 0; i < count; i++) {
+        members[i] = replica->identity.members[i];
+        members[i].incarnation = replica->peers.list[i].member.incarnation;
+        if (members[i].incarnation == 0)
+            return 0;
+    }
+    formation_pack_set(members, count, &set);
+    const uint64_t id = formation_cluster_id(buffer_slice(&set));
+    buffer_close(&set);
+    return id;
+}
+
+/* The id covers this directory's incarnation. So a founder that has pinned it was asked for a cluster with this very directory,
+ * and the order needs no message of its own. */
+static bool may_pin(const struct replica *replica)
+{
+    const struct cluster_formation *formation = &replica->formation;
+    if (!formation->awaits_init)
+        return true;
+    const uint64_t id = future_id(replica), now = replica->now.boot_ms;
+    bool is_asked = now >= formation->init_from && now < formation->init_until;
+    for (size_t i = 0; i < replica->identity.members_count; i++) {
+        const uint64_t pinned = replica->peers.list[i].hello.set_hash;
+        if (pinned != 0 && pinned != id)
+            return false;
+        is_asked |= pinned != 0;
+    }
+    return is_asked && id != 0 && other_cluster_recent(replica) == 0;
+}
+
 static bool all_pinned(const struct replica *replica)
 {
     for (size_t i = 0; i < replica->identity.members_count; i++) {
@@ -41,6 +80,9 @@ void formation_progress(struct replica *replica)
     if (replica->log.identity_saving || replica->log.formation_writing)
         return;
     if (replica->identity.formation == FORMATION_NEW) {
+        if (!may_pin(replica))
+            return;
+        replica->formation.awaits_init = false;
         log_pin_founders(replica, &replica->formation.set);
         return; /* continues when the identity is durable */
     }
@@ -54,6 +96,25 @@ void formation_progress(struct replica *replica)
         replica->formation.told_formed = true;
         link_hello_all(replica);
     }
+}
+
+void formation_allow(struct replica *replica, uint64_t until)
+{
+    if (until > replica->formation.init_until)
+        replica->formation.init_until = until;
+}
+
+void formation_turn(struct replica *replica)
+{
+    if (replica->formation.awaits_init)
+        formation_progress(replica);
+}
+
+uint64_t formation_wake_at(const struct replica *replica)
+{
+    const struct cluster_formation *formation = &replica->formation;
+    return formation->awaits_init && replica->now.boot_ms < formation->init_from ? formation->init_from
+                                                                                 : UINT64_MAX;
 }
 
 /* Raft starts: the formation entry is durable, here and now or since long. */
@@ -111,11 +172,14 @@ static bool is_own_state(struct replica *replica, struct storage *storage,
            replica->formation.formed_at > replica->log.last_index || has_own_formation(replica, storage);
 }
 
-void formation_init(struct replica *replica, struct storage *storage, const struct replica_recovered *recovered)
+void formation_init(struct replica *replica, const struct replica_options *options, struct storage *storage)
 {
+    const struct replica_recovered *recovered = options->recovered;
     struct cluster_formation *formation = &replica->formation;
     const struct identity *identity = &replica->identity;
     const bool in_cluster = recovered->configuration.size > 0;
+    formation->awaits_init =
+        options->awaits_init && identity->formation == FORMATION_NEW && identity->restored == 0;
     if (identity->cluster_id != 0 && !identity->joined)
         formation_pack_set(identity->members, identity->members_count, &formation->set);
     if (storage == NULL) {
@@ -127,6 +191,17 @@ void formation_init(struct replica *replica, struct storage *storage, const stru
     formation->restored_at = before ? recovered->file.index : 0;
     formation->formed_in = storage_last_term(storage) + 1;
     formation->set_differs = !is_own_state(replica, storage, recovered);
+}
+
+void formation_start(struct replica *replica)
+{
+    replica->formation.init_from = replica->now.boot_ms + DIALLED_WITHIN_MS;
+    if (replica->formation.awaits_init)
+        LOG(LOG_WARN, "formation",
+            "this node's directory is empty, so it waits for tidelock init. If the cluster is new, run that "
+            "command "
+            "once. If this node has been a member, do not: check that the volume of --data is mounted");
+    formation_progress(replica);
 }
 
 void formation_skip(struct replica *replica)
@@ -141,5 +216,6 @@ void formation_free(struct replica *replica)
 
 void formation_check_invariants(const struct replica *replica)
 {
+    CHECK(!replica->formation.awaits_init || replica->identity.formation == FORMATION_NEW);
     CHECK(replica->formation.told_pinned || !replica->formation.told_formed);
 }

@@ -1,7 +1,8 @@
 /* replica/links/other_cluster.c - notices that members of another cluster take this node for one of theirs.
  *
  * Either this node has lost that cluster's directory and founded a second cluster, or the caller is a stray. The node cannot tell in
- * general, so it reports a problem. It stops only where the first reading is by far the likelier, and nobody else depends on it.
+ * general, so it reports a problem. A node that still waits for tidelock.init refuses to found a cluster from then on.
+ * One that has founded it stops only where the first reading is by far the likelier, and nobody else depends on it.
  */
 #include "base/trace.h"
 #include "replica/links/links.h"
@@ -20,8 +21,18 @@ uint64_t other_cluster_recent(const struct replica *replica)
 void other_cluster_note(struct replica *replica, const struct link *link, const struct message_hello *hello)
 {
     const struct identity *identity = &replica->identity;
-    if (link->outgoing || hello->to != identity->id || hello->formation != FORMATION_FORMED ||
-        identity->cluster_id == 0 || hello->cluster_id == 0 || hello->cluster_id == identity->cluster_id)
+    if (link->outgoing || hello->formation != FORMATION_FORMED || hello->cluster_id == 0)
+        return;
+    if (replica->formation.awaits_init) { /* no founder has formed a cluster before this node has pinned the set */
+        if (other_cluster_recent(replica) == 0)
+            LOG(LOG_ERROR, "link",
+                "node %llu of cluster %016llx takes this node for a member, but its directory is empty: mount its "
+                "volume, or replace the node (tidelock help members)",
+                (unsigned long long)hello->from, (unsigned long long)hello->cluster_id);
+        replica->links.other = (struct other_cluster){hello->cluster_id, UINT64_MAX};
+        return;
+    }
+    if (hello->to != identity->id || identity->cluster_id == 0 || hello->cluster_id == identity->cluster_id)
         return;
     if (other_cluster_recent(replica) == 0)
         LOG(LOG_ERROR, "link",

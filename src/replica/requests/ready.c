@@ -1,4 +1,5 @@
-/* replica/requests/ready.c - tidelock.ready: whether this node can serve, for those who send it clients.
+/* replica/requests/ready.c - tidelock.ready: whether this node can serve, for those who send it clients. tidelock.init
+ * waits for the same.
  *
  * The request is a linearizable read at this node, so it also finds a node that is cut off, or far behind.
  */
@@ -80,16 +81,36 @@ static void fail(struct replica *replica, struct pending *request, enum error_co
     buffer_close(&text);
 }
 
+/* Lets tidelock.init wait until the cluster has formed, unless it must not form. */
+static void await_cluster(struct replica *replica, struct pending *request)
+{
+    char why[400];
+    const uint64_t other = replica->formation.awaits_init ? replica->links.other.cluster : 0;
+    if (other == 0) {
+        request_wait(replica, request);
+        return;
+    }
+    snprintf(
+        why, sizeof why,
+        "a member of cluster %016llx has dialled node %llu, so nothing was founded: mount this node's volume, or "
+        "replace the node (tidelock help members). If that cluster is gone for good, restart this node",
+        (unsigned long long)other, (unsigned long long)replica->identity.id);
+    request_fail(replica, request, ERROR_CONFLICT, why);
+}
+
 bool ready_refuse(struct replica *replica, struct pending *request)
 {
     const bool parked = replica_is_parked(replica);
     const char *why = parked                        ? "this node is parked: tidelock status says why"
                       : replica->repair.log != NULL ? "this node is repairing its damaged log: see tidelock status"
-                      : !replica_has_code(replica)  ? "the service's code is not here yet"
+                      : replica->formation.awaits_init ? REQUEST_AWAITS_INIT
+                      : !replica_has_code(replica)     ? "the service's code is not here yet"
                       : replica->core.effects.leader == 0
                           ? "no leader is known here: tidelock status says which nodes are up"
                           : NULL;
-    if (why != NULL)
+    if (why != NULL && request->init && !parked)
+        await_cluster(replica, request);
+    else if (why != NULL)
         fail(replica, request, parked ? ERROR_PARKED : ERROR_NO_LEADER, why);
     return why != NULL;
 }
@@ -97,6 +118,9 @@ bool ready_refuse(struct replica *replica, struct pending *request)
 void ready_late(struct replica *replica, struct pending *request)
 {
     fail(replica, request, ERROR_TIMEOUT,
-         "this node did not learn in time which entries are acknowledged, or has not applied them yet: see "
-         "tidelock status");
+         request->init && replica->core.raft == NULL
+             ? "the cluster has not formed yet: start every node of --cluster, and try again; tidelock status says "
+               "which one is missing"
+             : "this node did not learn in time which entries are acknowledged, or has not applied them yet: see "
+               "tidelock status");
 }

@@ -74,10 +74,17 @@ bool names_place(struct replica *replica, struct pending *request);
 
 /* --- ready.c --- */
 
+#define REQUEST_AWAITS_INIT                                                                                        \
+    "this node's directory is empty, so it waits for tidelock init; if it has been a member, mount its volume "    \
+    "instead"
+
+/* Begins tidelock.ready, or the wait of tidelock.init. */
+void ready_begin(struct replica *replica, uint64_t client, const struct request *request, bool is_init);
+
 /* Answers that this node is ready, once it has applied what was acknowledged when it was asked. */
 void ready_answer(struct replica *replica, struct pending *request);
 
-/* Answers at once if the node cannot be ready. Returns false if the read has to show it. */
+/* If the node cannot be ready, answers at once, or lets tidelock.init wait. Returns false if the read has to show it. */
 bool ready_refuse(struct replica *replica, struct pending *request);
 
 /* Answers that the read did not end in time. */

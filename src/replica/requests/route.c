@@ -245,21 +245,28 @@ void request_route(struct replica *replica, uint64_t token)
     else if (leader != 0 && leader != replica->identity.id)
         forward_refuse(replica, request, leader); /* also what was forwarded to us too late */
     else if (leader == 0 && !request->forward)
-        request_fail(replica, request, ERROR_NO_LEADER, "no leader is known here");
+        request_fail(replica, request, ERROR_NO_LEADER,
+                     replica->formation.awaits_init ? REQUEST_AWAITS_INIT : "no leader is known here");
     else
         request_wait(replica, request);
+}
+
+void ready_begin(struct replica *replica, uint64_t client, const struct request *request, bool is_init)
+{
+    struct pending *pending = request_of(replica, request_add(replica, client, 0, request, false));
+    if (pending == NULL)
+        return;
+    pending->is_query = true;
+    pending->ready = true;
+    pending->init = is_init;
+    request_route(replica, request_token(replica, pending));
 }
 
 void replica_request_ready(struct replica *replica, uint64_t client, const struct request *request,
                            struct replica_time now)
 {
     clock_advance(replica, now);
-    struct pending *pending = request_of(replica, request_add(replica, client, 0, request, false));
-    if (pending == NULL)
-        return;
-    pending->is_query = true;
-    pending->ready = true;
-    request_route(replica, request_token(replica, pending));
+    ready_begin(replica, client, request, false);
 }
 
 void replica_request_snapshot(struct replica *replica, uint64_t client, uint32_t timeout_ms,

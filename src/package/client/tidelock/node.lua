@@ -154,13 +154,21 @@ function node:submit(callback, name, ...)
   return true
 end
 
--- Runs a deploy or a backup to its end.
+-- Runs an init, a deploy or a backup to its end.
 local function operate(self, kind, first, second, options)
   local answer
   local _, err = self:send(kind, first, second, options, function(got) answer = got end)
   self:wait(function() return answer end, err and 0)
   if err or answer.error then return nil, err or answer.error end
   return select(2, wire.unpack(answer.value)), nil, answer.index
+end
+
+--- Founds the cluster, as `tidelock init` does, and waits up to a minute until it takes writes.
+---@return true? serves
+---@return tidelock.error? error
+function node:init()
+  local answer, err = operate(self, 'init', nil, nil, {})
+  return answer and true, err
 end
 
 -- The FFI would ignore other fields, and so turn a `dry_run` into a deploy.

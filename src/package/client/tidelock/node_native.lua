@@ -26,6 +26,7 @@ struct tidelock *tidelock_open(const struct tidelock_options *options, struct ti
 void tidelock_log_stderr(void *context, int level, const char *line);
 void tidelock_close(struct tidelock *node);
 bool tidelock_cancel(struct tidelock *node, uint64_t id);
+uint64_t tidelock_init(struct tidelock *node, const struct tidelock_request_options *options, tidelock_callback callback, void *context);
 uint64_t tidelock_deploy(struct tidelock *node, const struct tidelock_service *service,
   const struct tidelock_request_options *options, tidelock_callback callback, void *context);
 uint64_t tidelock_backup(struct tidelock *node, const struct tidelock_disk *disk, const char *name,
@@ -178,7 +179,7 @@ function native.open(options, backup)
   return handle
 end
 
----@param kind 'call'|'query'|'live'|'watch'|'deploy'|'backup'
+---@param kind 'call'|'query'|'live'|'watch'|'init'|'deploy'|'backup'
 ---@param name string|table|nil for a deploy, the fields of the service; for a backup nil, and `args` is the path
 ---@param args? string MessagePack, or the topic of a watch
 ---@return number id 0 if the request was not accepted
@@ -188,6 +189,7 @@ function native.send(handle, kind, name, args, options)
     session = options.session, seq = options.seq, done_below = options.done_below,
     from = options.from, prefix = options.prefix, traceparent = options.traceparent, accept_misfits = options.accept_misfits })
   struct.size = ffi.sizeof(struct)
+  if kind == 'init' then return assert(tonumber(C.tidelock_init(handle.pointer, struct, callbacks.answer, handle.context))) end
   if kind == 'deploy' then
     local service, drop = ffi.new('struct tidelock_service', name), ffi.new('const char *[?]', #options.drop + 1)
     for i, map in ipairs(options.drop) do drop[i - 1] = map end
