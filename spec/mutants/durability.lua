@@ -186,4 +186,10 @@ return {
   { name = 'keep_log_that_conflicts_with_snapshot', fault = 'Recovery keeps a log that conflicts with the snapshot.',
     file = 'storage/recover.c', find = '*held = same_base(&at, snapshot);', replace = '*held = true;',
     spec = 'fault/snapshot_install', case = 'of what conflicts leaves old or new' },
+  { name = 'found_before_members_dial', fault = 'A node whose volume is missing obeys init before the members have dialled it.',
+    file = 'replica/links/formation_steps.c', find = 'now >= formation->init_from &&', replace = '',
+    spec = 'sim/init', case = 'found no second cluster' },
+  { name = 'found_after_members_dial', fault = 'A node whose volume is missing obeys init although a member has dialled it.',
+    file = 'replica/links/formation_steps.c', find = '&& other_cluster_recent(replica) == 0', replace = '',
+    spec = 'sim/init', case = 'found no second cluster' },
 }

@@ -2,7 +2,9 @@
  *
  *   1. Every node of the --cluster line makes its identity: its id, a random incarnation, the line, the hash of the bundles;
  *      durable, with the bundles, before it says a word.
- *   2. They exchange HELLOs. A node that knows all incarnations pins the set {id, incarnation, address}: durable.
+ *   2. They exchange HELLOs. A node that knows all incarnations pins the set {id, incarnation, address}: durable. An empty
+ *      directory may be an unmounted volume, so it does that only while a tidelock.init asks it to, or once another founder
+ *      has pinned the same set; and never after a member of a cluster has dialled it. Restored directories need no order.
  *      cluster id = hash of that set. A HELLO that disagrees (another line, other code, another incarnation for an id,
  *      a member of another cluster) is refused with a sentence that says what to do.
  *   3. A node that has heard from every member that it pinned the same set (or that one is formed with it) writes the entry

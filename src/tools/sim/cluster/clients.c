@@ -36,6 +36,8 @@ uint32_t replica_world_ask(struct replica_world *world, uint32_t number, const s
         world_follow(node, at, request);
     if (slice_equal(request->name, slice_text("tidelock.snapshot")))
         replica_request_snapshot(node->replica, at, request->timeout_ms, world_time(node));
+    else if (slice_equal(request->name, slice_text("tidelock.init")))
+        replica_request_init(node->replica, at, request, world_time(node));
     else if (slice_equal(request->name, slice_text("tidelock.rebuild")))
         replica_request_rebuild(node->replica, at, request->timeout_ms, world_time(node));
     else if (slice_equal(request->name, slice_text("tidelock.live")))

@@ -40,11 +40,13 @@ struct replica_world_options {
     bool invariants;
     bool no_pre_vote;
     bool link_deadlines; /* as in struct replica_options */
-    bool keep_log;       /* for replica_world_log */
-    bool record;         /* for replica_world_take_events */
-    bool offers_writes;  /* the log thread begins the next write by itself, as on a real node */
-    bool gathers;        /* a node's turn may come after several things that happened to it, as on a real one */
-    bool at_once;        /* what a node's loop runs of the machine's jobs takes no time, as on a real one */
+    bool
+        awaits_init; /* likewise; without it, each new directory is one that a script has marked (storage/identity.h) */
+    bool keep_log;      /* for replica_world_log */
+    bool record;        /* for replica_world_take_events */
+    bool offers_writes; /* the log thread begins the next write by itself, as on a real node */
+    bool gathers;       /* a node's turn may come after several things that happened to it, as on a real one */
+    bool at_once;       /* what a node's loop runs of the machine's jobs takes no time, as on a real one */
 };
 
 struct replica_world_reply {
@@ -218,7 +220,7 @@ uint64_t replica_world_committed(const struct replica_world *world);
 struct slice replica_world_log(const struct replica_world *world);
 
 /* Sends a request to a node. Returns its number, for replica_world_reply. `args`: one MessagePack list. Of the
- * requests that a real node answers beside its replica, there are only tidelock.snapshot and tidelock.rebuild. */
+ * requests that a real node answers beside its replica, there are only tidelock.init, tidelock.snapshot and tidelock.rebuild. */
 uint32_t replica_world_request(struct replica_world *world, uint32_t node, struct slice name, struct slice args,
                                uint32_t timeout_ms, bool stale, bool forward, bool query_only);
 uint32_t replica_world_ask(struct replica_world *world, uint32_t node, const struct request *request);
