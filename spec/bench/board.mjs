@@ -3,7 +3,7 @@
 //   make bench-board       (or: node spec/bench/board.mjs BINARY SECONDS)
 //
 // The viewer uses the client that the node serves, through a proxy with 1.6 Mbit/s and a round trip of 40 ms.
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -34,8 +34,9 @@ function shape(from, to) {
 
 const spare = await listen(), { port } = spare.address(), address = `127.0.0.1:${port}`
 await once(spare.close(), 'close')
+execFileSync('sh', ['spec/support/founder.sh', binary, `${folder}/data`])
 const node = spawn(binary, ['start', '--id', '1', '--data', `${folder}/data`, '--listen', address, '--cluster', `1=${address}`,
-  '--machine', 'spec/live/clients/board.lua'], { stdio: 'ignore' })
+  '--trust-local', '--machine', 'spec/live/clients/board.lua'], { stdio: 'ignore' })
 process.on('exit', () => {
   node.kill('SIGKILL')
   rmSync(folder, { recursive: true, maxRetries: 5 })

@@ -18,8 +18,9 @@ const spares = [1, 2, 3].map(() => net.createServer().listen(0, '127.0.0.1'))
 await Promise.all(spares.map(spare => once(spare, 'listening')))
 const addresses = spares.map(spare => `127.0.0.1:${spare.address().port}`), members = addresses.map((one, i) => `${i + 1}=${one}`).join()
 await Promise.all(spares.map(spare => once(spare.close(), 'close')))
+for (const i of addresses.keys()) execFileSync('sh', ['spec/support/founder.sh', binary, `${folder}/n${i}`])
 const nodes = addresses.map((address, i) => spawn(binary, ['start', '--id', `${i + 1}`, '--data', `${folder}/n${i}`, '--listen', address,
-  '--cluster', members, '--machine', 'spec/bench/rooms.lua'], { stdio: 'ignore' }))
+  '--trust-local', '--cluster', members, '--machine', 'spec/bench/rooms.lua'], { stdio: 'ignore' }))
 process.on('SIGINT', () => process.exit(130)).on('SIGTERM', () => process.exit(143)).on('exit', () => {
   for (const node of nodes) node.kill('SIGKILL')
   rmSync(folder, { recursive: true, maxRetries: 5 })

@@ -88,12 +88,13 @@ local function start(binary, service, dir)
     nodes[id], members[id] = { port = port, held = held, profile = dir .. '/profile' .. id }, ('%d=127.0.0.1:%d'):format(id, port)
   end
   for id, node in ipairs(nodes) do
+    local trust = measure.output(('sh spec/support/founder.sh %s %s/n%d'):format(binary, dir, id)):match '%S+' -- nil for an old baseline
     node.pid = assert(sys.spawn({ '/usr/bin/env', NO_REP, 'valgrind', '--tool=callgrind', '--instr-atstart=no',
       '--callgrind-out-file=' .. node.profile, '--compress-strings=no', '--toggle-collect=machine_pack_work',
       '--toggle-collect=requests_scan', '--toggle-collect=notable_add', '--toggle-collect=machine_rest', '--collect-atstart=yes',
       binary, 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '127.0.0.1:' .. node.port,
       '--cluster', table.concat(members, ','), '--machine', service, '--heartbeat', '500', '--election', id == 1 and '4000' or '30000',
-      '--scrub-rate', 'off' }, dir .. '/log' .. id))
+      '--scrub-rate', 'off', trust }, dir .. '/log' .. id))
   end
   return nodes
 end

@@ -1,6 +1,7 @@
 -- memory_servers.lua: a node or a Redis with memory_service.lua, for memory.lua. Both have the methods each, restart, resident, state_mib
 -- and close.
 local client, measure, sys = require 'tidelock.client', require 'measure', require 'tidelock.sys'
+local founder = require 'spec.support.founder'
 
 local MIB = 2 ^ 20
 local PATIENCE_S = 600
@@ -91,7 +92,7 @@ end
 ---@param options string[] more words of `tidelock start`
 function node:launch(options)
   local words = CGROUP and in_cgroup(self) or { sys.exe(), 'start', '--memory-bytes', self.memory_mib .. 'MiB' }
-  local own = { '--id', tostring(self.id), '--data', self.dir .. '/data', '--listen', self.address }
+  local own = { '--id', tostring(self.id), '--data', founder(self.dir .. '/data'), '--listen', self.address, '--trust-local' }
   for _, word in ipairs(own) do table.insert(words, word) end
   for _, word in ipairs(options) do table.insert(words, word) end
   self.pid = assert(sys.spawn(words, self.dir .. '/log'))

@@ -9,6 +9,7 @@
 --   flood   up to 1,000 connections a second go to the leader, whose accept queue holds 128
 --   far     each packet between nodes takes 50 to 100 ms, in a relay between TUN devices, which needs no netem
 local sys, client, ffi = require 'tidelock.sys', require 'tidelock.client', require 'ffi'
+local founder = require 'spec.support.founder'
 
 local case, seconds = arg[1], tonumber(arg[2])
 local deadline = sys.now() + seconds + 10
@@ -90,8 +91,9 @@ for id = 1, 3 do
     machines.sh('ip link set tun%d netns m%d && ip -n m%d link set tun%d up && ip -n m%d route add 10.9.0.0/30 dev tun%d src %s',
       id, id, id, id, id, id, host(id))
   end
-  pids[id] = machines.spawn(id, 'log' .. id, sys.exe(), 'start', '--id', tostring(id), '--data', machines.path('n' .. id), '--listen',
-    address(id), '--cluster', ('1=%s,2=%s,3=%s'):format(address(1), address(2), address(3)), '--machine', 'examples/kv.lua', '--insecure')
+  pids[id] = machines.spawn(id, 'log' .. id, sys.exe(), 'start', '--id', tostring(id), '--data', founder(machines.path('n' .. id)),
+    '--listen', address(id), '--cluster', ('1=%s,2=%s,3=%s'):format(address(1), address(2), address(3)), '--machine', 'examples/kv.lua',
+    '--insecure')
 end
 machines.sh('%s status --wait --timeout 60000 --to %s', sys.exe(), address(1))
 

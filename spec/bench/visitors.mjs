@@ -166,6 +166,7 @@ async function main(binary, seconds, only = '') {
   file('cluster.crt', cli('key', 'cert', key))
   // The node's clients and the cluster's sessions are few, so that eight addresses can fill them.
   const service = file('s.lua', SERVICE)
+  for (const i of nodes.keys()) execFileSync('sh', ['spec/support/founder.sh', binary, `${folder}/n${i}`])
   nodes.forEach((address, i) => run(binary, 'start', '--id', `${i + 1}`, '--data', `${folder}/n${i}`, '--listen', address, '--key', key,
     '--cluster', nodes.map((one, j) => `${j + 1}=${one}`).join(), '--machine', service, '--http-host', 'db.example', '--max-clients', '300'))
   cli('status', '--wait', '--timeout', '60000')

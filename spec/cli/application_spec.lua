@@ -7,6 +7,7 @@ local EXEMPT = {
   demo = 'it runs its own services',
   help = 'it prints the manual',
   history = 'it reads the records of clients, and no service',
+  init = 'it founds a cluster, and reads only the status of its nodes',
   key = 'it makes and shows keys',
   lab = 'it runs Raft without services',
   limits = 'it shows and sets numbers',

@@ -361,11 +361,12 @@ shop.lua:12: ctx.call: 'shop.i' is a command, and where calls none; do it in the
   it('is heard at a first start that accepts it, and in dev', function()
     local file = write('shaky.lua', "return { name = 'shaky', version = 1, commands = { ask = function(ctx) return ctx.fial() end } }\n")
     local finding = "shaky.lua:1: ctx has no field 'fial'; did you mean fail?"
+    for _, format in ipairs { 'text', 'json' } do require 'spec.support.founder'(dir .. '/' .. format) end
     local start = ([[p=%d
       for format in text json text; do
         : > %s/log
         %s start --id 1 --data %s/$format --listen 127.0.0.1:$p --cluster 1=127.0.0.1:$p --machine %s --log-format $format \
-          --accept check@1 2> %s/log &
+          --trust-local --accept check@1 2> %s/log &
         sh spec/support/await.sh grep -q 'leads in term' %s/log
         kill $!; wait $!; grep -h fial %s/log
       done]]):format(closed_port(), dir, BIN, dir, file, dir, dir, dir)

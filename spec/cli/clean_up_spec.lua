@@ -123,7 +123,7 @@ describe('a node that a script has spawned', function()
     local p = require 'spec.support.processes'.new(1)
     finally(function() sh(('kill -KILL %s 2> /dev/null'):format(p:read 'pid')) p:close() end)
     p:write('late.sh', ([[while kill -0 $TIDELOCK_PARENT 2> /dev/null; do sleep 0.02; done
-      exec %s start --id 1 --data %s --listen 127.0.0.1:%d --cluster %s --machine examples/kv.lua]])
+      exec %s start --trust-local --id 1 --data %s --listen 127.0.0.1:%d --cluster %s --machine examples/kv.lua]])
       :format(BIN, p:path 'n1', p.ports[1], p.line))
     p:write('spawn.lua', "io.write((require 'tidelock.sys'.spawn({ 'sh', arg[1] }, '/dev/null')))")
     assert.equal(0, (sh(('%s run %s %s > %s'):format(BIN, p:path 'spawn.lua', p:path 'late.sh', p:path 'pid'))))

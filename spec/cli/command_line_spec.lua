@@ -1,5 +1,6 @@
 -- The command line as a newcomer meets it: one real node under examples/kv.lua, words in, words and exit codes out.
 local closed_port = require 'spec.support.closed_port'
+local founder = require 'spec.support.founder'
 local CLOSED = '127.0.0.1:' .. closed_port()
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 
@@ -34,8 +35,8 @@ setup(function()
   local _, name = sh('mktemp -d')
   dir = name:gsub('%s', '')
   port = closed_port()
-  local _, started = sh(('%s start --id 1 --data %s/n1 --listen 127.0.0.1:%d --cluster 1=127.0.0.1:%d --machine examples/kv.lua '
-    .. '--heartbeat 20 > /dev/null 2> %s/log & echo $!'):format(BIN, dir, port, port, dir))
+  local _, started = sh(('%s start --id 1 --data %s --listen 127.0.0.1:%d --cluster 1=127.0.0.1:%d --machine examples/kv.lua '
+    .. '--trust-local --heartbeat 20 > /dev/null 2> %s/log & echo $!'):format(BIN, founder(dir .. '/n1'), port, port, dir))
   pid = tonumber(started:match('%d+'))
   local status, said = run('status --wait --timeout 10000')
   assert.equal(0, status, said)
@@ -480,7 +481,7 @@ describe('a snapshot', function()
 end)
 
 describe('a first start that is refused', function()
-  local function start(words) return ('start --id 1 --data %s/new %s'):format(dir, words) end
+  local function start(words) return ('start --trust-local --id 1 --data %s/new %s'):format(dir, words) end
   local listen = '--listen ' .. CLOSED
   local alone = listen .. ' --cluster 1=' .. CLOSED
   local line = alone .. ' --machine examples/kv.lua'
@@ -530,21 +531,21 @@ describe('a first start that is refused', function()
     sh(('mkdir %s/lib; echo 1 > %s/lib/main.c; echo 1 > %s/lib/log-in.lua'):format(dir, dir, dir))
     local before = listed()
     for _, how in ipairs { line, listen, listen .. ' --join 127.0.0.1:' .. port } do
-      says(('start --id 1 --data %s/lib %s'):format(dir, how), 78, 'not empty: file main.c exists; give --data a new or empty directory')
+      says(('start --trust-local --id 1 --data %s/lib %s'):format(dir, how), 78, 'not empty: file main.c exists; give --data a new or empty directory')
       assert.equal(before, listed())
     end
     -- A crash, a file system and whoever starts a node leave these: the start goes on, and ends at its port, which is taken.
     sh(('cd %s/lib && rm * && mkdir lost+found && touch LOCK bundles.new identity.new snapshot.new node.pid && echo 1 > node.log'):format(dir))
     local taken = line:gsub('%-%-listen %S+', '--listen 127.0.0.1:' .. port)
-    assert.equal(75, (run(('start --id 1 --data %s/lib %s > %s/lib/said'):format(dir, taken, dir))))
+    assert.equal(75, (run(('start --trust-local --id 1 --data %s/lib %s > %s/lib/said'):format(dir, taken, dir))))
     assert.truthy(select(2, sh('cat ' .. dir .. '/lib/said')):find('Address already in use', 1, true))
   end)
 
   it('says what is wrong with its data directory', function()
-    says(('start --id 1 --data %s %s'):format(write('file', ''), line), 78, 'Not a directory')
-    says(('start --id 1 --data %s/no/such %s'):format(dir, line), 78, 'its parent directory does not exist')
-    says(('start --id 1 --data %s/n1 --listen 127.0.0.1:0'):format(dir), 75, 'is in use by pid ' .. pid)
-    says(('start --id 2 --data %s/n1 --listen 127.0.0.1:0'):format(dir), 75, 'is in use')
+    says(('start --trust-local --id 1 --data %s %s'):format(write('file', ''), line), 78, 'Not a directory')
+    says(('start --trust-local --id 1 --data %s/no/such %s'):format(dir, line), 78, 'its parent directory does not exist')
+    says(('start --trust-local --id 1 --data %s/n1 --listen 127.0.0.1:0'):format(dir), 75, 'is in use by pid ' .. pid)
+    says(('start --trust-local --id 2 --data %s/n1 --listen 127.0.0.1:0'):format(dir), 75, 'is in use')
   end)
 end)
 

@@ -26,7 +26,9 @@ local ITEMS = '{"key":"7","value":{"name":"Zoë, \\"Z\\"","sold":false}}\n'
 describe('tidelock export', function()
   local p, filled
 
-  local function deploy(version, maps, more) p:says('deploy ' .. p:write('shop.lua', SHOP:format(version, maps, more or '')), 0) end
+  local function deploy(version, maps, more, options)
+    p:says(('deploy %s %s'):format(p:write('shop.lua', SHOP:format(version, maps, more or '')), options or ''), 0)
+  end
 
   setup(function()
     p = P.new(1)
@@ -185,7 +187,7 @@ describe('tidelock export', function()
 
   it('reads a past state, also of a removed map', function()
     assert.equal(ITEMS, p:says('export shop.items --at ' .. filled, 0))
-    deploy(2, '')
+    deploy(2, '', '', '--drop old --drop copy --drop sheet --drop again --drop large')
     p:says('export shop.old', 5, 'there is no map shop.old', '--at')
     local export = ('export shop.old --at %s -o %s'):format(filled, p:path 'old.csv')
     p:says(export, 6, 'shop had version 1 then, and has version 2 now', '--unmigrated')
@@ -212,7 +214,8 @@ describe('tidelock export', function()
   end)
 
   it('converts rows with upgrade_row', function()
-    deploy(4, '', "function shop.upgrade_row(map, key, value) assert(map == 'items', 'no way') value.count = 3 return value end")
+    deploy(4, '', "function shop.upgrade_row(map, key, value) assert(map == 'items', 'no way') value.count = 3 return value end",
+      '--drop steps')
     p:says('export shop.items', 0, '{"key":"7","value":{"count":3,')
     assert.falsy(p:says('export shop.free', 1, 'a row cannot be read: {"key":true', 'no way'):find '"value"')
   end)

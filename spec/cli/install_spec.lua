@@ -104,7 +104,7 @@ describe('the Debian package', function()
     sh(('mkdir -p %s && cd / && %s key new %s'):format(p:path 'var/lib', p.binary, p:path 'cluster.key'))
     p:background('start --config ' .. p:path 'etc/tidelock/node.lua', 'node')
     local key = ' --cluster-key ' .. p:path 'cluster.key'
-    p:wait('it serves', function() return p:run('status' .. key) == 0 end)
+    p:says('init' .. key, 0)
     p:says('call kv.set colour teal' .. key, 0)
 
     local said = sh(('DPKG_ROOT=%s sh %s purge'):format(p.dir, p:path 'scripts/postrm'))

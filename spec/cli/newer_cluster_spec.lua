@@ -160,6 +160,7 @@ describe('a cluster of a later release', function()
     shows('query shop.get tea', 0, '{"count":2}')
     prints('query --live shop.get tea', '{"count":2}')
   end
+  function cases.init() shows('init', 0, 'exists already') end
   function cases.rebuild() shows('rebuild 1', 2, 'there is no other node') end
   function cases.repl()
     shows("repl --stop-on-error -e services -e 'rows shop.items' -e 'shop.get tea' -e 'future.put --key c'", 0, 'future')

@@ -1,6 +1,7 @@
 -- Any words after a command: it ends with an exit code of its own, never as a bug, and its output steers no terminal.
 -- Addresses are read in address_spec.lua alone: here every command asks the one node that this file starts.
 local closed_port = require 'spec.support.closed_port'
+local founder = require 'spec.support.founder'
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 
 local dir, port, pid
@@ -9,8 +10,8 @@ local sh = require 'spec.support.sh'
 setup(function()
   dir = select(2, sh('mktemp -d')):gsub('%s', '')
   port = closed_port()
-  local _, started = sh(('%s start --id 1 --data %s/n1 --listen 127.0.0.1:%d --cluster 1=127.0.0.1:%d --machine examples/kv.lua '
-    .. '> /dev/null 2>&1 & echo $!'):format(BIN, dir, port, port))
+  local _, started = sh(('%s start --id 1 --data %s --listen 127.0.0.1:%d --cluster 1=127.0.0.1:%d --machine examples/kv.lua '
+    .. '--trust-local > /dev/null 2>&1 & echo $!'):format(BIN, founder(dir .. '/n1'), port, port))
   pid = tonumber(started:match('%d+'))
   assert.equal(0, (sh(('%s status --wait --timeout 10000 --to 127.0.0.1:%d 2>&1'):format(BIN, port))))
   sh(([[cd %s && mkdir folder && : > empty && printf '\377\0\1x' > bytes && printf 'return' > half.lua && ln -s loop loop]]):format(dir))
@@ -32,11 +33,11 @@ local forms = {
   { 'call;call kv.set;call kv.set a;call kv.get a;call --batch;call --read;call --session @ --seq 1 kv.del a;query;query kv.list;', texts },
   { 'members;members add;members history;deploy;deploy --format;deploy --policy;undeploy;code;code export;backup;restore;new', texts },
   { 'status;status --wait --up;test;test --only;run -e;run --mode;sim;history;log;log cat;version;help;dev;start;snapshot;', texts },
-  { 'check;start --config;start --id 1 --listen HELD_ADDRESS --data fresh --cluster 1=HELD_ADDRESS --machine', texts },
+  { 'check;start --config;start --trust-local --id 1 --listen HELD_ADDRESS --data fresh --cluster 1=HELD_ADDRESS --machine', texts },
   { 'call --batch;call kv.set a --file;deploy;deploy --format;deploy --policy;snapshot inspect;backup;restore @ --data new', files },
   { 'restore bytes --data;recover --force-new-cluster --yes --data;check;test;run;sim;history check;log cat;log verify;log replay', files },
-  { 'log replay n1 --with;dev;start --config;start --id 1 --listen HELD_ADDRESS --data', files },
-  { 'start --id 1 --listen HELD_ADDRESS --data fresh --cluster 1=HELD_ADDRESS --machine half.lua --format', files },
+  { 'log replay n1 --with;dev;start --config;start --trust-local --id 1 --listen HELD_ADDRESS --data', files },
+  { 'start --trust-local --id 1 --listen HELD_ADDRESS --data fresh --cluster 1=HELD_ADDRESS --machine half.lua --format', files },
   { 'call --timeout @ kv.del a;call --seq @ --session a kv.del a;query kv.list a;status --timeout', numbers },
   { 'members remove;members --expect @ remove 9;transfer;deploy half.lua --budget;rebuild;limits quota;limits;skip', numbers },
   { 'sim half.lua --nodes;sim half.lua --seeds;test half.lua --seed;history check empty --timeout;dev half.lua --nodes', numbers },

@@ -45,7 +45,7 @@ describe('TIDELOCK_RUNTIME', function()
 
   it('holds a node, and is refused if it names no runtime that can be held', function()
     local flags = ('--cluster %s --machine %s'):format(p.line, file)
-    local start = ('start --id 1 --data %s --listen 127.0.0.1:%d %s'):format(p:path 'n', p.ports[1], flags)
+    local start = ('start --trust-local --id 1 --data %s --listen 127.0.0.1:%d %s'):format(p:path 'n', p.ports[1], flags)
     for _, value in ipairs { 0, 3, NEWEST + 1, '0.5.0' } do
       hold(value)
       p:says(start, 2, 'TIDELOCK_RUNTIME=' .. value .. ': ')

@@ -69,7 +69,7 @@ describe('policies and formats', function()
     says('dev examples/kv.lua --format missing.lua', 1, 'missing.lua')
     says('dev ' .. quiet, 2, 'needs a service')
     says('dev examples/kv.lua --format csv', 2, 'goes with %-%-seed')
-    says(('start --id 1 --data %s --listen 127.0.0.1:%d --cluster %s --machine %s --policy %s')
+    says(('start --trust-local --id 1 --data %s --listen 127.0.0.1:%d --cluster %s --machine %s --policy %s')
       :format(p:path 'data', p.ports[1], p.line, quiet, quiet), 78, 'a cluster has one policy')
   end)
 

@@ -16,6 +16,7 @@ from typing import Callable, Iterator
 import msgpack
 
 BINARY, PAUSE = os.path.abspath(sys.argv[1]), os.path.abspath('spec/support/pause.sh')
+FOUNDER = os.path.abspath('spec/support/founder.sh')
 CRASHING = sys.argv[3].removesuffix(sys.argv[1]) + BINARY
 MEMBERS, LONE, NO_MEMBER, ELECTION_SECONDS = (1, 2, 3), 4, 9, 1
 PROTOCOLS = ('rpc', 'admin', 'http', 'webhook', 'websocket', 'redis', 'multi', 'tls')
@@ -67,6 +68,7 @@ def start(node: int, binary: str = BINARY) -> None:
     command = (f'nsenter --net=/run/netns/m{node} {binary} start --id {node} --data n{node} --listen 10.9.0.{node}:7300 '
                f'--cluster {cluster} --machine v1.lua --key cluster.key --allow-plain --insecure --memory-bytes 128MiB '
                f'--election {ELECTION_SECONDS}s --log-level warn')
+    subprocess.run(['sh', FOUNDER, BINARY, f'n{node}'], check=True, stdout=subprocess.DEVNULL)
     with open(f'n{node}.log', 'w') as log:
         nodes[node] = subprocess.Popen(command.split(), stderr=log)
 

@@ -54,7 +54,7 @@ describe('for the data browser, a node', function()
 
   it("answers with a row's history, and refuses a bad question", function()
     local said = p:says([[query --timeout 60000 tidelock.why shop items '["--to",1]']], 0,
-      '"before":{"n":1},"after":{"n":2}', 'shop.lua:4', '{"searched":')
+      '"before":{"n":1},"after":{"n":2}', 'shop.lua:5', '{"searched":')
     local older = p:says([[query --timeout 60000 tidelock.why shop items '["--to",1]' ]] .. said:match '"index":(%d+)', 0,
       '"before":null,"after":{"n":1}')
     assert.is_nil(older:find('{"n":2}', 1, true))
@@ -89,7 +89,7 @@ describe('for the data browser, a node', function()
 
   it('gives a deploy error as a string, even if its message is not UTF-8', function()
     assert.are_not.equal(0, (p:run('deploy ' .. p:write('shop.lua', SHOP:format(2, [[error 'bad key \255']])))))
-    p:says('query tidelock.status', 0, [[shop.lua:2: bad key \\xff]])
+    p:says('query tidelock.status', 0, [[shop.lua:3: bad key \\xff]])
   end)
 
   it('shows the last deploy error to the readers of that service, until a deploy succeeds', function()
@@ -98,7 +98,7 @@ describe('for the data browser, a node', function()
       return p:says('query tidelock.status --token-file ' .. p:write('token', token), 0)
     end
     assert.are_not.equal(0, (p:run('deploy ' .. p:write('shop.lua', SHOP:format(2, "error 'secret'")))))
-    assert.truthy(status 'shop':find '"deploy_error":{.-"message":"[^"]*shop.lua:2: secret[^"]*","mount":"shop"}')
+    assert.truthy(status 'shop':find '"deploy_error":{.-"message":"[^"]*shop.lua:3: secret[^"]*","mount":"shop"}')
     assert.is_nil(status 'other':find 'secret')
     p:says('deploy ' .. p:write('shop.lua', SHOP:format(2, '')), 0)
     assert.is_nil(p:says('query tidelock.status', 0):find 'deploy_error')

@@ -45,7 +45,7 @@ local function refuses(words, status, ...)
   for _, text in ipairs { ... } do assert.matches(text, said, 1, true) end
 end
 
-local function start_refuses(...) refuses('start --id 1 --listen 127.0.0.1:' .. p.ports[1], 78, ...) end
+local function start_refuses(...) refuses('start --trust-local --id 1 --listen 127.0.0.1:' .. p.ports[1], 78, ...) end
 
 local function has(value)
   start 'node'
@@ -154,7 +154,7 @@ describe('a start changes no file when it refuses', function()
   end)
 
   it('another id', function()
-    refuses('start --id 2 --listen 127.0.0.1:' .. p.ports[1], 78)
+    refuses('start --trust-local --id 2 --listen 127.0.0.1:' .. p.ports[1], 78)
   end)
 end)
 

@@ -2,6 +2,7 @@
 --
 --   tidelock run spec/live/ill_node.lua frozen|dead|full|full_leader DIRECTORY     in namespaces of its own (spec/live/network_spec.lua)
 local sys, cli = require 'tidelock.sys', require 'cli.cli'
+local founder = require 'spec.support.founder'
 local how, dir = arg[1], arg[2]
 local has_small_disk = how:find('^full') ~= nil
 local BIN = sys.exe()
@@ -10,7 +11,7 @@ local pids = {}
 
 local function start(id, words)
   local line = { BIN, 'start', '--id', tostring(id), '--data', ('%s/n%d'):format(dir, id), '--listen', ('127.0.0.1:730%d'):format(id),
-    '--heartbeat', '50', '--election', '2000' }
+    '--trust-local', '--heartbeat', '50', '--election', '2000' }
   for word in words:gmatch('%S+') do line[#line + 1] = word end
   pids[id] = assert(sys.spawn(line, dir .. '/log' .. id))
 end
@@ -57,6 +58,7 @@ local typed = {
   { 'query note.get a' },
   { "watch note --from 1 -- sh -c 'exit 9'", 9 },
   { 'call note.mail' },
+  { 'init' }, -- the cluster exists already
   { 'import note.rows rows.csv' },
   { 'export note.rows' },
   { 'tasks note' },
@@ -140,7 +142,10 @@ local make_ill = {
 
 local function try()
   if has_small_disk then assert(os.execute(('mkdir %s/n1 && mount -t tmpfs -o size=200m tmpfs %s/n1'):format(dir, dir)) == 0) end
-  for id = 1, 3 do start(id, '--cluster 1=127.0.0.1:7301,2=127.0.0.1:7302,3=127.0.0.1:7303 --machine ' .. dir .. '/note.lua') end
+  for id = 1, 3 do
+    founder(dir .. '/n' .. id)
+    start(id, '--cluster 1=127.0.0.1:7301,2=127.0.0.1:7302,3=127.0.0.1:7303 --machine ' .. dir .. '/note.lua')
+  end
   local status, said = run 'status --wait --up all --timeout 20000'
   assert(status == 0, said)
   make_ill[how]()

@@ -8,7 +8,7 @@ describe('an address that is absent or unresolved', function()
   after_each(function() p:close() end)
 
   local function start(words)
-    return P.sh(('unshare -rn sh -c \'ip link set lo up; exec "$@"\' sh timeout 60 %s start --id 1 --data %s %s 2>&1')
+    return P.sh(('unshare -rn sh -c \'ip link set lo up; exec "$@"\' sh timeout 60 %s start --trust-local --id 1 --data %s %s 2>&1')
       :format(P.BIN, p:path 'n1', words))
   end
 

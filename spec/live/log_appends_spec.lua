@@ -58,7 +58,7 @@ describe('the loop', function()
     p:says('call kv.set colour teal', 0)
     assert.is_true(loop_writes(1) > 0 or logs(1, 'Linux AIO does not work here'))
     -- Nobody waits for the end of the old process, which the kernel puts off for its AIO.
-    p:background(('start --id 1 --data %s --listen 127.0.0.1:%d'):format(p:path 'n1', p.ports[1]), 'again',
+    p:background(('start --trust-local --id 1 --data %s --listen 127.0.0.1:%d'):format(p:path 'n1', p.ports[1]), 'again',
       ('kill -9 %d; '):format(p.pids[1].pid))
     p:wait('the new process has the directory', function() return p:read 'again.said' ~= '' end)
     assert.is_nil(p:read('again.said'):find 'is in use')

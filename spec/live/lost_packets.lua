@@ -4,6 +4,7 @@
 --
 -- spec/live/machines_spec.lua runs this. Node 1 leads, and the packets to it are lost. Nodes 1 and 2 echo, and node 3 does not.
 local sys, client = require 'tidelock.sys', require 'tidelock.client'
+local founder = require 'spec.support.founder'
 local machines = require 'spec.support.machines'(arg[1])
 
 local ELECTION_MS = 2000
@@ -12,7 +13,7 @@ local function has_logged(id, text) return machines.read('log' .. id):find(text,
 
 machines.sh 'ip addr add 10.9.0.254/24 dev switch'
 for id = 1, 3 do
-  machines.spawn(machines.add(), 'log' .. id, sys.exe(), 'start', '--id', tostring(id), '--data', machines.path('n' .. id),
+  machines.spawn(machines.add(), 'log' .. id, sys.exe(), 'start', '--id', tostring(id), '--data', founder(machines.path('n' .. id)),
     '--listen', address(id), '--cluster', ('1=%s,2=%s,3=%s'):format(address(1), address(2), address(3)), '--machine', 'examples/kv.lua',
     '--election', tostring(ELECTION_MS), '--insecure', '--log-level', 'debug', unpack(id == 3 and { '--no-link-deadlines' } or {}))
 end

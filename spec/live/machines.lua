@@ -6,6 +6,7 @@
 --
 -- spec/live/machines_spec.lua runs it. All that it makes ends with its process, because the namespaces do.
 local sys, client = require 'tidelock.sys', require 'tidelock.client'
+local founder = require 'spec.support.founder'
 
 -- --- the clients ------------------------------------------------------------------------------------------------------------------
 
@@ -136,7 +137,10 @@ end
 -- All start at the same time, before two of them have names.
 local function form()
   local line = '1=machine-1:7301,2=machine-2:7301,3=machine-3:7301'
-  for id = 1, 3 do start(id, machine(), '--cluster', line, '--machine', 'examples/kv.lua', unpack(KEYS)) end
+  for id = 1, 3 do
+    founder(path('n' .. id))
+    start(id, machine(), '--cluster', line, '--machine', 'examples/kv.lua', unpack(KEYS))
+  end
   call('machine-1', 2)
   wait('a node misses the names', function() return select(2, read 'n1.log':gsub('at machine%-%d:7301: no ', '')) == 2 end)
   call('machine-2', 3)

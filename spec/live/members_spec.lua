@@ -131,10 +131,10 @@ describe('members of real nodes', function()
 
   it('are not let in uninvited under manual, and an invitation can be taken back', function()
     begin(2, 1)
-    p:says('start --id 2 --data ' .. p:path('x2') .. ' --listen ' .. at(2) .. ' --join ' .. at(1), 7, 'members add 2=' .. at(2))
+    p:says('start --trust-local --id 2 --data ' .. p:path('x2') .. ' --listen ' .. at(2) .. ' --join ' .. at(1), 7, 'members add 2=' .. at(2))
     p:says('members add 2=' .. at(2), 0)
     p:says('members remove 2', 0, 'node 2 is not invited any more')
-    p:says('start --id 2 --data ' .. p:path('x2') .. ' --listen ' .. at(2) .. ' --join ' .. at(1), 7, 'members add 2=' .. at(2))
+    p:says('start --trust-local --id 2 --data ' .. p:path('x2') .. ' --listen ' .. at(2) .. ' --join ' .. at(1), 7, 'members add 2=' .. at(2))
   end)
 
   it('that died are shown as that, and replaced by others', function()

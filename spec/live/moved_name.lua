@@ -4,12 +4,13 @@
 --
 -- spec/live/machines_spec.lua runs this.
 local sys = require 'tidelock.sys'
+local founder = require 'spec.support.founder'
 local machines = require 'spec.support.machines'(arg[1])
 
 local function start(id, data)
   local machine = machines.add()
   machines.call('db' .. id, machine)
-  return machines.spawn(machine, data .. '.log', sys.exe(), 'start', '--id', tostring(id), '--data', machines.path(data),
+  return machines.spawn(machine, data .. '.log', sys.exe(), 'start', '--id', tostring(id), '--data', founder(machines.path(data)),
     '--listen', '0.0.0.0:7300', '--cluster', '1=db1:7300,2=db2:7300', '--machine', 'examples/kv.lua', '--insecure')
 end
 

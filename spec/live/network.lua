@@ -2,6 +2,7 @@
 --
 --   tidelock run spec/live/network.lua outage|own_port|names|lost_names|unread DIRECTORY
 local sys, client = require 'tidelock.sys', require 'tidelock.client'
+local founder = require 'spec.support.founder'
 local dir = arg[2]
 
 -- No other program uses ports in this namespace.
@@ -104,9 +105,9 @@ function tries.names()
   sh(('mount --bind %s/hosts /etc/hosts'):format(dir))
   local pids = {}
   for id = 1, 3 do
-    pids[id] = sys.spawn({ sys.exe(), 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '127.0.0.1:' .. PORTS[id],
-      '--advertise', ('node-%d:%d'):format(id, PORTS[id]), '--cluster', CLUSTER_BY_NAME, '--machine', 'examples/kv.lua' },
-      dir .. '/log' .. id)
+    pids[id] = sys.spawn({ sys.exe(), 'start', '--id', tostring(id), '--data', founder(dir .. '/n' .. id), '--trust-local',
+      '--listen', '127.0.0.1:' .. PORTS[id], '--advertise', ('node-%d:%d'):format(id, PORTS[id]), '--cluster', CLUSTER_BY_NAME,
+      '--machine', 'examples/kv.lua' }, dir .. '/log' .. id)
   end
   local c = client.new(('node-1:%d,node-2:%d'):format(PORTS[1], PORTS[2]), { timeout = 20000 })
   local _, err = c:call('kv.set', 'colour', 'teal')
@@ -129,8 +130,8 @@ function tries.lost_names()
   local key, nodes = dir .. '/key', {}
   sh(('%s key new %s && %s key cert %s > %s/crt'):format(sys.exe(), key, sys.exe(), key, dir))
   for id = 1, 3 do
-    nodes[id] = sys.spawn({ sys.exe(), 'start', '--id', tostring(id), '--data', dir .. '/n' .. id, '--listen', '0.0.0.0:' .. PORTS[id],
-      '--cluster', CLUSTER_BY_NAME, '--machine', 'examples/kv.lua', '--key', key }, dir .. '/log' .. id)
+    nodes[id] = sys.spawn({ sys.exe(), 'start', '--id', tostring(id), '--data', founder(dir .. '/n' .. id),
+      '--listen', '0.0.0.0:' .. PORTS[id], '--cluster', CLUSTER_BY_NAME, '--machine', 'examples/kv.lua', '--key', key }, dir .. '/log' .. id)
   end
   local c = assert(client.new(('127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d'):format(unpack(PORTS)), { timeout = 30000, key = key }))
   local _, err = c:call('kv.set', 'colour', 'teal')

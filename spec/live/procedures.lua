@@ -3,6 +3,7 @@
 --
 --   unshare -rnmp --fork --kill-child --mount-proc build/release/tidelock run spec/live/procedures.lua DIRECTORY
 local sys, quote = require 'tidelock.sys', require 'internal.shell'.quote
+local founder = require 'spec.support.founder'
 local machines = require 'spec.support.machines'(arg[1])
 
 local TIMES = ' --heartbeat 50 --election 500'
@@ -41,6 +42,7 @@ local to = '--to ' .. quote(address(1))
 local function settle(options) run(0, 'tidelock status --wait --timeout 30000 ' .. options) end
 
 -- A cluster without a key, whose clients need a token, grows.
+founder(machines.path 'node 1')
 start(1, own(1) .. "--insecure --machine 'k v.lua' --cluster " .. quote('1=' .. address(1)))
 settle(to)
 run(0, "tidelock token add anna --role admin > 'anna token' " .. to)
@@ -93,6 +95,7 @@ grow(2, to .. " --cluster-key 'my key'", { DIR = "'new 2'" })
 assert(run(0, 'tidelock query kv.get colour ' .. token) == 'teal\n')
 
 -- The log of a new cluster says how to make its first token.
+founder(machines.path 'new 3')
 start(3, own(3):gsub('node 3', 'new 3') .. "--key 'my key' --machine 'k v.lua' --cluster " .. quote('3=' .. address(3)))
 local hint
 machines.wait('the hint', function()

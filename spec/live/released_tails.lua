@@ -25,8 +25,8 @@ end
 
 local function start(id)
   local address = '127.0.0.1:2730' .. id
-  local pid = assert(sys.spawn({ binary, 'start', '--id', id, '--data', dir .. '/node' .. id, '--listen', address, '--heartbeat', '20' },
-    ('%s/node%s.log'):format(dir, id)))
+  local pid = assert(sys.spawn({ binary, 'start', '--id', id, '--data', dir .. '/node' .. id, '--listen', address, '--trust-local',
+    '--heartbeat', '20' }, ('%s/node%s.log'):format(dir, id)))
   local node = assert(client.new(address, { timeout = TIMEOUT }))
   node.read = 'stale' -- so that each node answers from its own state
   wait('an answer of node ' .. id, function()

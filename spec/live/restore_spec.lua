@@ -214,7 +214,7 @@ describe('a node that is all that is left', function()
     p:says('recover --force-new-cluster --data ' .. p:path('old2'), 6, 'files of an earlier recover are still here')
     P.sh('rm ' .. p:path('old2/before-recover.') .. '*')
     p:says(('recover --force-new-cluster --json --listen 127.0.0.1:%d --data %s'):format(p.ports[3], p:path('old2')), 0, '"replayed":')
-    p:says(('start --id 2 --data %s --listen 127.0.0.1:%d --cluster x'):format(p:path('old2'), p.ports[2]), 78)
+    p:says(('start --trust-local --id 2 --data %s --listen 127.0.0.1:%d --cluster x'):format(p:path('old2'), p.ports[2]), 78)
   end)
 
   it('refuses a node whose cluster never formed, and does not say that it becomes one', function()

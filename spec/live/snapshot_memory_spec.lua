@@ -81,13 +81,13 @@ describe('a published snapshot', function()
       p:says('snapshot', 0)
     end
     p:stop(1)
-    p:says(('start --id 1 --data %s --listen %s --memory-bytes 80MiB'):format(p:path 'small', address(1)), 78, 'loading it', ADVICE)
+    p:says(('start --trust-local --id 1 --data %s --listen %s --memory-bytes 80MiB'):format(p:path 'small', address(1)), 78, 'loading it', ADVICE)
   end)
 
   it('that is too much for a start names a way out', function()
     p = P.new(1)
     restore_from_large_node(80)
-    p:says(('start --id 1 --data %s --listen %s %s'):format(p:path 'small', address(1), alone '--memory-bytes 256MiB'), 78,
+    p:says(('start --trust-local --id 1 --data %s --listen %s %s'):format(p:path 'small', address(1), alone '--memory-bytes 256MiB'), 78,
       'UNREADABLE, written by the format heavy 1: out of memory', ADVICE)
     p:start(1, 'small', alone '--memory-bytes 512MiB')
     serves(1, 80)

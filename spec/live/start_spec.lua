@@ -29,7 +29,7 @@ describe('TIDELOCK_LUA_BYTES_MAX', function()
   it('is refused unless it is a number in its range, before the node makes its directory', function()
     p = P.new(1)
     for _, value in ipairs { '1024', '1048575', '32K', 'abc', '-5', '2000000.5', 'nan', '1e30' } do
-      local status, said = P.sh(('TIDELOCK_LUA_BYTES_MAX=%s timeout 60 %s start --id 1 --listen 127.0.0.1:%d --data %s --cluster %s %s 2>&1')
+      local status, said = P.sh(('TIDELOCK_LUA_BYTES_MAX=%s timeout 60 %s start --trust-local --id 1 --listen 127.0.0.1:%d --data %s --cluster %s %s 2>&1')
         :format(value, P.BIN, p.ports[1], p:path 'n1', p.line, '--machine examples/kv.lua'))
       assert.equal(2, status, said)
       assert.matches(('TIDELOCK_LUA_BYTES_MAX=%s: expects a size from 1MiB '):format(value), said, 1, true)
@@ -74,7 +74,7 @@ describe('a first start', function()
     if P.sh('unshare -rm true 2> /dev/null') ~= 0 then return pending 'no volume may be made here' end
     P.sh('mkdir ' .. p:path 'n1')
     for _, way in ipairs { '--machine examples/kv.lua --cluster ' .. p.line, '--join 127.0.0.1:' .. p.ports[1] } do
-      local start = ('start --id 1 --listen 127.0.0.1:%d --data %s %s'):format(p.ports[1], p:path 'n1', way)
+      local start = ('start --trust-local --id 1 --listen 127.0.0.1:%d --data %s %s'):format(p.ports[1], p:path 'n1', way)
       local status, said = P.sh(("unshare -rm sh -c 'mount -t tmpfs -o size=24m none %s && exec %s %s' 2>&1"):format(p:path 'n1', P.BIN, start))
       assert.equal(78, status, said)
       assert.equal('tidelock: the volume of --data has 24 MiB, and a node needs 32: make it larger, or choose another one\n',
@@ -89,8 +89,8 @@ describe('a first start', function()
     -- Fifteen times the volume, over one row. A part is refused as BUSY, most on a slow machine; the write after each round waits for room.
     local status, said = P.sh(([[unshare -rm sh -c '
       export TIDELOCK_TO=127.0.0.1:%d
-      mount -t tmpfs -o size=32m none %s || exit 1
-      %s start --id 1 --listen $TIDELOCK_TO --data %s --machine examples/kv.lua --cluster %s > %s 2>&1 &
+      mount -t tmpfs -o size=32m none %s && : > %s/founder || exit 1
+      %s start --trust-local --id 1 --listen $TIDELOCK_TO --data %s --machine examples/kv.lua --cluster %s > %s 2>&1 &
       node=$!
       %s status --wait --timeout 20000
       for i in 1 2 3 4 5; do
@@ -100,7 +100,7 @@ describe('a first start', function()
       done
       kill $node
       wait $node
-      exit $status' 2>&1]]):format(p.ports[1], p:path 'n1', P.BIN, p:path 'n1', p.line, p:path 'n1.log', P.BIN, P.BIN, P.BIN))
+      exit $status' 2>&1]]):format(p.ports[1], p:path 'n1', p:path 'n1', P.BIN, p:path 'n1', p.line, p:path 'n1.log', P.BIN, P.BIN, P.BIN))
     assert.equal(0, status, said .. p:read 'n1.log')
     local written = 0
     for count in said:gmatch ': ([%d,]+) in ' do written = written + tonumber((count:gsub(',', ''))) end
@@ -143,7 +143,7 @@ describe('a module that is named at a later start', function()
     p:start(1, 'n1', words .. ' --cluster ' .. p.line)
     p:ready()
     p:stop(1)
-    p:says('start --id 1 --listen 127.0.0.1:' .. p.ports[1] .. ' --config ' .. p:write('node.conf', config), 78, 'node.conf:1:21: byte E9')
+    p:says('start --trust-local --id 1 --listen 127.0.0.1:' .. p.ports[1] .. ' --config ' .. p:write('node.conf', config), 78, 'node.conf:1:21: byte E9')
     p:write('kv.lua', OLD .. 'local _ = "caf\233"\n')
     p:start(1, 'n1', words)
     p:ready()
@@ -278,7 +278,7 @@ describe('a node that may not start after all', function()
     P.sh(('cp %s %s && mkdir %s && : > %s && chmod 755 %s && chmod 0 %s'):format(P.BIN, p:path 'tidelock', p:path 'n1', p:path 'n1/LOCK',
       p.dir, p:path 'n1/LOCK'))
     local other = select(2, P.sh 'id -u') == '0\n' and 'setpriv --reuid=65534 --regid=65534 --clear-groups ' or ''
-    local line = ('%s%s start --id 1 --listen 127.0.0.1:%d --cluster %s --machine %s --data %s 2>&1'):format(other, p:path 'tidelock',
+    local line = ('%s%s start --trust-local --id 1 --listen 127.0.0.1:%d --cluster %s --machine %s --data %s 2>&1'):format(other, p:path 'tidelock',
       p.ports[1], p.line, p:write('kv.lua', OLD), p:path 'n1')
     local code, said = P.sh(line)
     assert.truthy(code == 78 and said:find('give it to the user of the process %(chown %-R %d+%)'), said)

@@ -35,7 +35,7 @@ local REQUESTS = {
   { 'tidelock.recorded', '[1]', 'admin' }, { 'tidelock.auth', '[]', 'none' }, { 'tidelock.unwatch', '[]', 'none' },
   { 'tidelock.adopt', '[]', 'none' },
   { 'kv.a.b', '[]', 'write' }, { 'other.a.b', '[]', 'admin' },
-  { 'tidelock.audit', '[]', 'admin' }, { 'tidelock.backup_done', '[]', 'admin' },
+  { 'tidelock.audit', '[]', 'admin' }, { 'tidelock.backup_done', '[]', 'admin' }, { 'tidelock.init', '[]', 'admin' },
   { 'tidelock.ping', '[]', 'read' }, { 'tidelock.live_sync', '[1]', 'read' }, { 'tidelock.code', '["kv","misfits"]', 'deploy' },
   { 'tidelock.code', '["kv","names"]', 'deploy' }, { 'tidelock.code', '["kv","uses"]', 'deploy' },
 }

@@ -4,6 +4,7 @@
 --
 -- spec/live/machines_spec.lua runs this.
 local sys, client = require 'tidelock.sys', require 'tidelock.client'
+local founder = require 'spec.support.founder'
 local machines = require 'spec.support.machines'(arg[1])
 
 local ALARM = 'has acknowledged nothing'
@@ -24,8 +25,8 @@ machines.write('kv.lua', [[return { name = 'kv', version = 1, state = { rows = '
   commands = { set = function(ctx, key, value) ctx.db.rows:put(key, value) return true end } }]])
 machines.sh 'ip addr add 10.9.0.254/24 dev switch'
 for id = 1, 3 do
-  pids[id] = machines.spawn(machines.add(), 'log' .. id, sys.exe(), 'start', '--id', tostring(id),
-    '--data', machines.path('n' .. id), '--listen', address(id), '--cluster', ('1=%s,2=%s,3=%s'):format(address(1), address(2), address(3)),
+  pids[id] = machines.spawn(machines.add(), 'log' .. id, sys.exe(), 'start', '--id', tostring(id), '--data', founder(machines.path('n' .. id)),
+    '--listen', address(id), '--cluster', ('1=%s,2=%s,3=%s'):format(address(1), address(2), address(3)),
     '--machine', machines.path 'kv.lua', '--election', '8000', '--insecure', '--log-level', 'debug')
 end
 machines.sh('%s status --wait --timeout 60000 --to %s && %s transfer 1 --to %s', sys.exe(), address(2), sys.exe(), address(2))

@@ -10,7 +10,6 @@ local NODE_BUILD = os.getenv 'TIDELOCK_NODE_BUILD' or os.getenv 'TIDELOCK_BUILD'
 ffi.cdef [[
 int open(const char *path, int flags, ...);
 int close(int fd);
-int mkdir(const char *path, unsigned mode);
 int usleep(unsigned microseconds);
 int fcntl(int fd, int command, ...);
 void (*signal(int number, void (*handler)(int)))(int);
@@ -120,13 +119,7 @@ function P.trust(words)
   return (is_told or is_closed) and words or '--trust-local ' .. words
 end
 
--- Lets the node of this directory found its cluster without `tidelock init`. A directory that has files stays as it is.
-function P.mark_as_founder(data)
-  ffi.C.mkdir(data, tonumber('750', 8))
-  local used = io.open(data .. '/identity') or io.open(data .. '/restored')
-  local file = used or io.open(data .. '/founder', 'w')
-  if file then file:close() end
-end
+P.mark_as_founder = require 'spec.support.founder'
 
 -- Starts node `id` on directory `name`, with more words for `tidelock start`, by `self.binary` (this build's). `self.times`: how soon nodes
 -- look for another leader. A shell waits for the node's end and leaves its exit status in NAME.ended: only who waits for a process
