@@ -23,7 +23,7 @@ describe('an address that is absent or unresolved', function()
       p:stop(1)
       local status, said = start('--listen ' .. listen)
       assert.equal(75, status, said)
-      assert.matches('cannot listen on', said)
+      assert.matches(listen:find 'insecure' and 'cannot listen on' or 'the name in %-%-listen does not resolve', said)
       if listen:find '^%d' then assert.matches('lacks that address: bring it up', said) end
       assert.equal(78, start '--listen 192.0.2.1:7301') -- it lacks a key, so waiting does not help
 

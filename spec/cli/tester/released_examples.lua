@@ -10,6 +10,8 @@ local RELEASED = { -- by their paths below examples/
   { '0.1.0', 'bank counter kv kv_v2 leaderboard lock orders queue rate_limiter session_store' },
   { '0.5.0', 'checkout guests poll seats demos/services/wallet' },
 }
+-- Maps that these examples kept by hand, and that indexes have replaced.
+local DROPS = { leaderboard = { 'order' }, orders = { 'by_customer' }, session_store = { 'by_user' } }
 local SEEDS, CALLS = 8, 200
 local EXACT_MAX = 2 ^ 53 -- sums beyond it were rounded, and are errors today
 
@@ -105,7 +107,7 @@ for _, one_release in ipairs(RELEASED) do
           if i == math.floor(#steps / 2) then
             new:apply(C.ENTRY_RUNTIME, wire.pack(C.RUNTIME_NEWEST))
             rows = rows + #wire.parts(new.machine:rows())
-            local answer, err = new:deploy('examples/' .. name .. '.lua')
+            local answer, err = new:deploy('examples/' .. name .. '.lua', { drop = DROPS[name] })
             assert.is_truthy(answer, tostring(err))
           end
           local one, other = play(old, without_empty_names(step)), play(new, translated(step, ids))
