@@ -148,7 +148,7 @@ describe('awkward values', function()
   function cases.check() says('check @odd.lua @exact.lua', 0) end
   function cases.code() shows('code odd', 0, 'touch') end
   function cases.deploy()
-    shows('deploy odd=@migrates.lua --dry-run', 0, 'failed calls of on_expire, ring')
+    shows('deploy odd=@migrates.lua --dry-run', 6, 'failed calls of on_expire, ring')
     says('deploy --format @exact.lua --dry-run', 0, 'has survived a round trip')
     says('deploy --format @lossy.lua --dry-run', 1, 'cycle')
     says('deploy odd=@v2.lua --shadow 100ms', 0)

@@ -531,7 +531,8 @@ describe('a first start that is refused', function()
     sh(('mkdir %s/lib; echo 1 > %s/lib/main.c; echo 1 > %s/lib/log-in.lua'):format(dir, dir, dir))
     local before = listed()
     for _, how in ipairs { line, listen, listen .. ' --join 127.0.0.1:' .. port } do
-      says(('start --trust-local --id 1 --data %s/lib %s'):format(dir, how), 78, 'not empty: file main.c exists; give --data a new or empty directory')
+      says(('start --trust-local --id 1 --data %s/lib %s'):format(dir, how), 78,
+        'not empty: file main.c exists; give --data a new or empty directory')
       assert.equal(before, listed())
     end
     -- A crash, a file system and whoever starts a node leave these: the start goes on, and ends at its port, which is taken.

@@ -57,8 +57,8 @@ describe('the checks of a deploy', function()
 
   it('stop a first start, but no restart', function()
     local file = club(1, { more = LOSES })
-    p:says(('start --trust-local --id 1 --data %s --listen 127.0.0.1:%d --cluster %s --machine %s'):format(p:path 'n1', p.ports[1], p.line, file), 78,
-      'add: --accept check@1')
+    p:says(('start --trust-local --id 1 --data %s --listen 127.0.0.1:%d --cluster %s --machine %s')
+      :format(p:path 'n1', p.ports[1], p.line, file), 78, 'add: --accept check@1')
     start(file .. ' --accept check@1')
     p:stop(1)
     start(file)

@@ -196,7 +196,8 @@ describe('a file as it is saved', function()
       p:says(('repl --tls-ca %s --token-file %s < %s'):format(p:write('ca', save(certificates)), p:write('token', save(token)),
         p:write('lines', save(lines))), 0, 'Grüße')
     end
-    local join = ('start --trust-local --id 2 --data %s --listen 127.0.0.1:0 --join 127.0.0.1:%d --token-file '):format(p:path 'joiner', p.ports[1])
+    local join = ('start --trust-local --id 2 --data %s --listen 127.0.0.1:0 --join 127.0.0.1:%d --token-file ')
+      :format(p:path 'joiner', p.ports[1])
     for _, save in pairs(saved.encodings) do
       local file = p:write('other', save 'é\n')
       for _, words in ipairs { 'key cert ', 'status --cluster-key ', 'status --tls-ca ', 'status --token-file ', join } do

@@ -533,7 +533,8 @@ describe('a node ends with one clear line', function()
     last_line(1, ('data directory %s was removed while this node ran'):format(p:path 'n1'))
     if P.sh('unshare -rm true 2> /dev/null') ~= 0 then return pending 'no volume may be made here' end
     local status, said = P.sh((("unshare -rm sh -c 'mount --bind DIR DIR && mount -o remount,bind,ro DIR && %s log verify DIR > /dev/null && "
-      .. "exec %s start --trust-local --id 1 --listen 127.0.0.1:%d --data DIR' 2>&1"):gsub('DIR', p:path 'copy')):format(P.BIN, P.BIN, p.ports[1]))
+      .. "exec %s start --trust-local --id 1 --listen 127.0.0.1:%d --data DIR' 2>&1"):gsub('DIR', p:path 'copy'))
+      :format(P.BIN, P.BIN, p.ports[1]))
     assert.equal(1, status, said)
     assert.truthy(said:find('^tidelock: cannot lock data directory %S+ Read%-only file system: repair [^\n]*\n$'), said)
   end)

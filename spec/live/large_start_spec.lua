@@ -65,7 +65,9 @@ end)
 describe('a start directly after kill -9', function()
   local PTRACE_DETACH, PTRACE_SEIZE, PTRACE_O_TRACEEXIT, WALL = 17, 0x4206, 0x40, 0x40000000
   local function ptrace(request, pid, data) return ffi.C.ptrace(request, ffi.new('long', pid), nil, ffi.new('long', data)) == 0 end
-  local function start_again() p:background(('start --trust-local --id 1 --data %s --listen 127.0.0.1:%d'):format(p:path 'n1', p.ports[1]), 'again') end
+  local function start_again()
+    p:background(('start --trust-local --id 1 --data %s --listen 127.0.0.1:%d'):format(p:path 'n1', p.ports[1]), 'again')
+  end
 
   it('waits for as long as the old process takes to end', function()
     begin()

@@ -38,7 +38,7 @@ end
 
 -- Starts node `id` by the very line that was printed for it.
 local function start_as_printed(id, said)
-  local to = assert(said:match(('tidelock start %%-%%-id %d %%-%%-data DIR %%-%%-listen %s (%%-%%-join %%S+)\n'):format(id,
+  local to = assert(said:match(('tidelock start %%-%%-id %d %%-%%-data DIR %%-%%-listen %s (%%-%%-join %%S+ %%-%%-trust%%-local)\n'):format(id,
     at(id):gsub('%p', '%%%0'))), said)
   p:start(id, 'n' .. id, to)
 end
@@ -143,7 +143,7 @@ describe('members of real nodes', function()
     shows(('%-4d %-22s voter    does not answer'):format(3, at(3)))
     local said = p:says(('members replace 3 4=%s'):format(at(4)), 0, 'node 4 may join', 'once this is done, no member is left at ' .. at(3))
     assert.falsy(said:match('%-%-join .*'):find(at(3), 1, true), said)
-    p:start(4, 'n4', assert(said:match('(%-%-join %S+)\n')))
+    p:start(4, 'n4', assert(said:match('(%-%-join %S+ %-%-trust%-local)\n')))
     p:wait('node 4 in its place', function()
       said = select(2, p:run('members'))
       return voters(said) == '1 2 4' and not said:find('a change goes on', 1, true)
@@ -259,7 +259,8 @@ describe('a policy', function()
 
   it('that fails is told to those who look, and the next one is asked', function()
     begin(1, 1)
-    p:says('deploy --policy ' .. p:write('bad.lua', "return { name = 'bad', version = 1, review = function() error 'out of ideas' end }"), 0)
+    local bad = p:write('bad.lua', "return { name = 'bad', version = 1, review = function() error 'out of ideas' end }")
+    p:says('deploy --accept policy@1 --policy ' .. bad, 0)
     shows('ALARM: the policy is not asked any more: ')
     p:says('members', 0, 'out of ideas')
     p:says('deploy --policy examples/policy_autopilot.lua', 0, 'the policy is version 1')

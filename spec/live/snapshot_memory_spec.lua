@@ -81,7 +81,8 @@ describe('a published snapshot', function()
       p:says('snapshot', 0)
     end
     p:stop(1)
-    p:says(('start --trust-local --id 1 --data %s --listen %s --memory-bytes 80MiB'):format(p:path 'small', address(1)), 78, 'loading it', ADVICE)
+    p:says(('start --trust-local --id 1 --data %s --listen %s --memory-bytes 80MiB'):format(p:path 'small', address(1)), 78,
+      'loading it', ADVICE)
   end)
 
   it('that is too much for a start names a way out', function()

@@ -29,8 +29,8 @@ describe('TIDELOCK_LUA_BYTES_MAX', function()
   it('is refused unless it is a number in its range, before the node makes its directory', function()
     p = P.new(1)
     for _, value in ipairs { '1024', '1048575', '32K', 'abc', '-5', '2000000.5', 'nan', '1e30' } do
-      local status, said = P.sh(('TIDELOCK_LUA_BYTES_MAX=%s timeout 60 %s start --trust-local --id 1 --listen 127.0.0.1:%d --data %s --cluster %s %s 2>&1')
-        :format(value, P.BIN, p.ports[1], p:path 'n1', p.line, '--machine examples/kv.lua'))
+      local status, said = P.sh(('TIDELOCK_LUA_BYTES_MAX=%s timeout 60 %s start --trust-local --id 1 --listen 127.0.0.1:%d '
+        .. '--data %s --cluster %s %s 2>&1'):format(value, P.BIN, p.ports[1], p:path 'n1', p.line, '--machine examples/kv.lua'))
       assert.equal(2, status, said)
       assert.matches(('TIDELOCK_LUA_BYTES_MAX=%s: expects a size from 1MiB '):format(value), said, 1, true)
     end
@@ -143,7 +143,8 @@ describe('a module that is named at a later start', function()
     p:start(1, 'n1', words .. ' --cluster ' .. p.line)
     p:ready()
     p:stop(1)
-    p:says('start --trust-local --id 1 --listen 127.0.0.1:' .. p.ports[1] .. ' --config ' .. p:write('node.conf', config), 78, 'node.conf:1:21: byte E9')
+    p:says('start --trust-local --id 1 --listen 127.0.0.1:' .. p.ports[1] .. ' --config ' .. p:write('node.conf', config), 78,
+      'node.conf:1:21: byte E9')
     p:write('kv.lua', OLD .. 'local _ = "caf\233"\n')
     p:start(1, 'n1', words)
     p:ready()
@@ -278,8 +279,8 @@ describe('a node that may not start after all', function()
     P.sh(('cp %s %s && mkdir %s && : > %s && chmod 755 %s && chmod 0 %s'):format(P.BIN, p:path 'tidelock', p:path 'n1', p:path 'n1/LOCK',
       p.dir, p:path 'n1/LOCK'))
     local other = select(2, P.sh 'id -u') == '0\n' and 'setpriv --reuid=65534 --regid=65534 --clear-groups ' or ''
-    local line = ('%s%s start --trust-local --id 1 --listen 127.0.0.1:%d --cluster %s --machine %s --data %s 2>&1'):format(other, p:path 'tidelock',
-      p.ports[1], p.line, p:write('kv.lua', OLD), p:path 'n1')
+    local line = ('%s%s start --trust-local --id 1 --listen 127.0.0.1:%d --cluster %s --machine %s --data %s 2>&1')
+      :format(other, p:path 'tidelock', p.ports[1], p.line, p:write('kv.lua', OLD), p:path 'n1')
     local code, said = P.sh(line)
     assert.truthy(code == 78 and said:find('give it to the user of the process %(chown %-R %d+%)'), said)
   end)

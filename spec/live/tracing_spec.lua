@@ -180,8 +180,8 @@ describe('the file of --trace', function()
     p = P.new(1)
     P.sh('mkfifo ' .. p:path 'pipe')
     for name, why in pairs { pipe = 'Not a regular file', ['none/spans'] = 'No such file' } do
-      p:says(('start --trust-local --id 1 --data %s --listen %s --cluster %s --machine examples/kv.lua --trace %s'):format(p:path 'n1', address(1), p.line,
-        p:path(name)), 78, '--trace', why)
+      p:says(('start --trust-local --id 1 --data %s --listen %s --cluster %s --machine examples/kv.lua --trace %s')
+        :format(p:path 'n1', address(1), p.line, p:path(name)), 78, '--trace', why)
     end
   end)
 
