@@ -44,7 +44,7 @@ describe('a write to the module', function()
     .. 'declare the value in `vars`, and keep it in ctx.state (tidelock help services)\n'
 
   for _, case in ipairs {
-    { 'local n = 0', 'n = n + 1 return n', "assigns the variable 'n'", proof = PROVEN },
+    { 'local n = 1', 'n = n * 2 return n', "assigns the variable 'n'", proof = PROVEN },
     { 'local n = 0', 'return pcall(function() n = 1 end)', "assigns the variable 'n'" },
     { 'local cache', 'if not cache then cache = { 1 } end return cache[1]', "assigns the variable 'cache'" },
     { '', 'total = 1 return total + 1', "assigns the global 'total'" },
@@ -98,9 +98,9 @@ describe('the proof of a lost write', function()
   end
 
   for name, case in pairs {
-    ['a counter'] = { 'local count = 0', 'count = count + 1 return count' },
-    ['a counter of rows'] = { 'local count = 0', 'count = count + 1 ctx.db.rows:put(count, n) return count' },
-    ['a counter that no answer shows'] = { 'local count = 0', 'count = count + 1 ctx.db.rows:put(count, n)' },
+    ['a counter'] = { 'local count = 0', 'count = count + 1 + n % 2 return count' },
+    ['a counter of rows'] = { 'local count = 0', 'count = count + 1 + n % 2 ctx.db.rows:put(count, n) return count' },
+    ['a counter that no answer shows'] = { 'local count = 0', 'count = count + 1 + n % 2 ctx.db.rows:put(count, n)' },
     ['a table that only a query reads'] = { 'local seen = {}', 'seen[n] = true', 'return seen[n] or ctx.fail "NOT_FOUND"' },
   } do
     it('fails ' .. name .. ', which forgets a write', function()
@@ -109,6 +109,13 @@ describe('the proof of a lost write', function()
       assert.matches('\ns.lua:3: s.add%b() writes to the module, and a later s.%a+%b() shows [^\n]*ctx.state', said)
     end)
   end
+
+  it('is not needed for a variable that is only incremented', function()
+    local code, said = checked('local count = 0', 'if n == 48151623 then count = count + 1 return count end')
+    assert.equal(1, code)
+    assert.matches("s.lua:3: the counter 'count' starts again in each call", said, 1, true)
+    assert.equal(0, (checked('local count = 0', 'count = 0 for _ = 1, 3 do count = count + 1 end return count')))
+  end)
 
   local CACHE = 'local cache = {} local function get(ctx, n) cache[n] = cache[n] or ctx.db.rows:get(n) or 0 return cache[n] end'
   for name, case in pairs {

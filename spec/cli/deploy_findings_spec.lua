@@ -20,7 +20,8 @@ end
 describe('a deploy', function()
   for name, case in pairs {
     ['a name that ctx lacks'] = { 'function M.commands.go(ctx) return ctx.nothing end', "no field 'nothing'" },
-    ['a counter in a local'] = { 'local n = 0 function M.commands.go(ctx) n = n + 1 ctx.db.rows:put(n, true) end', 'was forgotten' },
+    ['a counter in a local'] = { 'local n = 0 function M.commands.go(ctx) n = n + 1 ctx.db.rows:put(n, true) end', "the counter 'n'" },
+    ['another value in a local'] = { 'local n = 1 function M.commands.go(ctx) n = n * 2 ctx.db.rows:put(n, true) end', 'was forgotten' },
     ['a change to a copy'] = { "function M.init(ctx) ctx.db.rows:put('a', { n = 0 }) end "
       .. "function M.commands.go(ctx) local row = ctx.db.rows:get 'a' row.n = row.n + 1 end", ':2: ' },
     ['a copy that is not put, beside one that is'] = { [[function M.init(ctx) for i = 1, 2 do ctx.db.rows:put(i, { n = 0 }) end end

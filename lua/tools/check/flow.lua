@@ -68,14 +68,15 @@ function walk:say(at, text, kind)
 end
 
 -- Notes a write that the host undoes. Each variable or table gets one note, at the first line that was found.
-function walk:note_write(at, target, what)
+--- counter: the name of a variable that is only ever incremented
+function walk:note_write(at, target, what, counter)
   if not self.final then return end
   self.result.writes[target] = true
   local file, line = self.code.file, self.code.lines[at] or 0
   if self.run.module.third_party[file] then
     return add(self.result.library_writes, { key = target, file = file, line = line, text = what })
   end
-  add(self.run.notes, { key = target, kind = 'write', file = file, line = line,
+  add(self.run.notes, { key = target, kind = 'write', file = file, line = line, counter = counter,
     text = ('%s, which is restored when the call ends; keep what later calls need in ctx.state (tidelock help services)'):format(what) })
 end
 

@@ -190,8 +190,10 @@ end
 
 local function assign_upvalue(walk, state, i, at)
   if i.op == 'USETV' then let_go(state, get(state, i.d)) end
-  local variable = walk.upvalues.of_module[i.a]
-  if variable then walk:note_write(at, variable, ("this assigns the variable '%s'"):format(walk.code.upvalues[i.a].name)) end
+  local variable, name = walk.upvalues.of_module[i.a], walk.code.upvalues[i.a].name
+  if not variable then return end
+  local is_counter = walk.run.assigned.upvalues[walk.code.file][name] == 'counter'
+  walk:note_write(at, variable, ("this assigns the variable '%s'"):format(name), is_counter and name or nil)
 end
 ops.USETV, ops.USETS, ops.USETN, ops.USETP = assign_upvalue, assign_upvalue, assign_upvalue, assign_upvalue
 

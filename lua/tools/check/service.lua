@@ -18,6 +18,7 @@ local PLAIN_MAX = 4 -- arguments for which all combinations of types are tried
 ---@field text string the error, and what to do
 ---@field kind string? 'elsewhere': with other files it may be right; 'index': the line works, and an index stays empty; 'write': a note
 --- of a write to the module; 'hook': a note that fails --strict; 'tolerated': a note of a script error in a trial
+---@field counter string? of a write: the name of a variable that is only ever incremented
 ---@field branch string? names the instruction, if a condition may skip it
 ---@field call string? of a trial: the command or query of which no call succeeded
 ---@field doubt boolean? of a trial: a note, which does not fail the service
@@ -259,6 +260,11 @@ function service.look(is)
   end
   found.notes = {}
   for _, note in ipairs(run.notes) do
+    -- Scratch space is set somewhere, so a counter needs no proof by generated calls, which may never reach its line.
+    if note.counter and not may_be_library(is, note.file) then
+      take({ reports = {}, made = {} }, { key = note.counter, file = note.file, line = note.line,
+        text = ("the counter '%s' starts again in each call; declare it in `vars`"):format(note.counter) })
+    end
     if not service.is_excused(is, note) then table.insert(found.notes, note) end
   end
   is.notes = found.notes

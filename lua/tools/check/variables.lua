@@ -7,7 +7,7 @@ local TESTS = { IST = true, ISF = true, ISTC = true, ISFC = true, ISEQP = true, 
 
 ---@class lint.variables
 ---@field globals table<string, true> that a function assigns, other than the top level of a file
----@field upvalues table<string, table<string, true>> the names of those that are assigned, by file
+---@field upvalues table<string, table<string, 'counter'|'other'>> those that are assigned, by file; a counter is only ever incremented
 ---@field reads { name: string, file: string, line: integer }[] of globals
 ---@field known table<string, true> globals that any code assigns
 ---@field tested table<string, true> 'FILE NAME' of the globals of which a file tests whether they exist
@@ -25,7 +25,10 @@ local function scan(found, f, is_file)
       table.insert(found.reads, { name = name, file = f.file, line = f.lines[at] })
       if TESTS[f.code[at + 1].op] then found.tested[f.file .. ' ' .. name] = true end
     elseif i.op:find '^USET' then
-      found.upvalues[f.file][f.upvalues[i.a].name] = true
+      local upvalues, read = found.upvalues[f.file], f.code[at - 2]
+      local increments = read and read.op == 'UGET' and read.d == i.a and f.code[at - 1].op == 'ADDVN' and f.code[at - 1].b == read.a
+      name = f.upvalues[i.a].name
+      upvalues[name] = increments and upvalues[name] ~= 'other' and 'counter' or 'other'
     elseif i.op == 'FNEW' then
       scan(found, name, false)
     end
