@@ -75,6 +75,14 @@ function guard:permitted(before, built, agreed)
   return { key = key, permits = permits }
 end
 
+--- Withdraws the options of dev that a deploy has used. Saves keep their version, so an option would also pass later mistakes.
+---@param stops internal.stop[]
+function guard:spend(stops)
+  for _, stop in ipairs(stops) do
+    if stop.option and not HARMS_NO_ROW[stop.kind] then self.permits[stop.option] = nil end
+  end
+end
+
 ---@param word string
 ---@param stops internal.stop[]
 ---@param answer cli.dev_answer what is permitted so far
