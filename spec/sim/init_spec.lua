@@ -3,6 +3,10 @@ local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
 local seeds = require 'spec.support.seeds'
 
+-- Each emptied node logs an error, which is expected here.
+setup(function() W.C.log_redirect { used = not os.getenv 'LOG' } end)
+teardown(function() W.C.log_redirect { used = false } end)
+
 local function new_world(seed, random, options)
   options.seed, options.delay_ms_max, options.write_ms_max, options.awaits_init = seed, random(30), random(30), true
   return W.new(options)
