@@ -197,6 +197,7 @@ end
 local function check_conversions(self)
   local dropped = self.declared and self.declared.first_dropped
   self:warn('skipped', deploy.skipped_versions(self.client, self.before, self.built))
+  self:warn('skipped', deploy.late_migration(self.before, self.built))
   self:warn('arguments', deploy.kept_arguments(self.client, self.before, self.built, dropped))
 end
 

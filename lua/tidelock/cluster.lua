@@ -276,7 +276,7 @@ local function checked_deploy(c, built, permits, options)
   if not before then return nil, err end
   local findings = before.hash ~= built.hash and checks.of_code(built, permits) or {}
   local stops = checks.split(checks.find(c, before, built, findings), permits)
-  if stops[1] then return nil, checks.refusal(stops, built, true) end
+  if stops[1] then return nil, require 'tidelock.wire'.error(checks.refusal(stops, built, true)) end
   local how = checks.send_options(permits, built, { budget = options.budget, any_version = options.any_version })
   return deploy.change(c, built, how, before)
 end

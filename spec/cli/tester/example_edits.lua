@@ -79,6 +79,7 @@ local EDITS = {
     add = 'M.migrate = { [M.version - 1] = function() end }' .. KEEP_ROW },
   ['a jump over a migrate, with a default'] = { 'orders', 'paid:bool', 'paid:bool gift:bool=false', jump = 2, stops = 'skipped',
     add = 'M.migrate = { [M.version - 1] = function() end, [M.version] = function() end }' },
+  ['a migrate for the deployed version'] = { 'orders', stops = 'skipped', add = 'M.migrate = { [M.version - 1] = function() end }' },
   ['an argument in the middle'] = { 'orders', "number [note]'", "number [coupon] [note]'", stops = 'reordered' },
   ['swapped arguments'] = { 'orders', "args = 'customer item", "args = 'item customer", stops = 'reordered' },
   ['a replaced element of a list'] = { 'quest', "'gold', fee = 2", "'vip', fee = 3", base = TIERS, stops = 'replaced' },
