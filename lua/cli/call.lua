@@ -309,7 +309,7 @@ function call.near_argument(cli)
 end
 
 local list_options = { to = true, timeout = true, read = true, json = true, ['cluster-key'] = true, ['tls-ca'] = true, ['tls-cert'] = true,
-  ['tls-key'] = true, ['token-file'] = true, as = true }
+  ['tls-key'] = true, ['token-file'] = true, insecure = true, as = true }
 
 -- Lists what the running services offer. name: nil, or 'kv' or 'kv.' for one service. -> exit status. Ends the command if there is nothing to
 -- list, for then the line lacks a command.
@@ -375,6 +375,7 @@ function call.go(list, cli, is_query)
   if not given then cli.stop(2, wrong) end
   option_slips.check(line, given, cli)
   local options, packed = given.options, nil
+  client.insecure = options.insecure -- the word may have been an argument of the command
   if options.as then client.token = require 'cli.dev_users'.credential(options, cli) end
   call.check_read(options, cli)
   if options.batch then

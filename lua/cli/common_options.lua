@@ -9,6 +9,7 @@ common.SECURITY = {
   { '--tls-cert FILE', "this client's certificate" },
   { '--tls-key FILE', 'the private key of --tls-cert' },
   { '--token-file FILE', "this client's token" },
+  { '--insecure', 'send the token without TLS, also beyond loopback' },
 }
 
 ---@type cli.Option

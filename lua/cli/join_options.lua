@@ -2,10 +2,6 @@
 local address, client, transport = require 'tidelock.address', require 'tidelock.client', require 'tidelock.transport'
 local quote = require 'internal.shell'.quote
 
----@param host string
----@return boolean
-local function is_loopback(host) return host == 'localhost' or host == '::1' or host:find '^127%.[%d.]+$' ~= nil end
-
 --- Derives the options from a member's metrics. Files that this command does not know appear as placeholders in capitals.
 ---@param metrics string the result of tidelock.metrics; empty if no member gave it
 ---@param listen string the address of the new node
@@ -29,7 +25,8 @@ return function(metrics, listen, options)
     notes[#notes + 1] = ('CERT_FILE is a certificate for %s, and KEY_FILE its private key'):format(address.one(listen).host)
   end
   if allows_plain then words[#words + 1] = '--allow-plain' end
-  if allows_plain or not is_proven then words[#words + 1] = is_loopback(address.one(listen).host) and '--trust-local' or '--insecure' end
+  local is_local = address.is_loopback(address.one(listen).host)
+  if allows_plain or not is_proven then words[#words + 1] = is_local and '--trust-local' or '--insecure' end
   if not is_proven and options['token-file'] then words[#words + 1] = '--token-file ' .. quote(options['token-file'])
   elseif not is_proven and client.given_token() then notes[#notes + 1] = 'to join, it needs an admin token in TIDELOCK_TOKEN' end
   return words[1] and ' ' .. table.concat(words, ' ') or '', notes

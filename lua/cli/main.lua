@@ -172,9 +172,10 @@ end
 
 local TOKEN_BYTES_MAX = 16 * 1024 -- LOGIN_BYTES_MAX of src/net/client/login.h
 
--- Has clients use the token of --token-file, if that is given.
+-- Has clients use the token of --token-file or TIDELOCK_TOKEN.
 function cli.use_token(options)
   local client = require 'tidelock.client'
+  client.token, client.insecure = client.token or client.given_token(), options.insecure
   if options['token-file'] then
     local file, why = io.open(options['token-file'], 'rb')
     if not file then cli.stop(78, '--token-file ', why) end

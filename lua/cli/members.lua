@@ -96,6 +96,7 @@ local function widen(c, options, deadline)
   end
   local wide = client.new(table.concat(list, ','), { timeout = c.timeout })
   if not wide then return c, all end
+  for _, address in ipairs(wide.list) do if wide:exposes(address) then return c, all end end -- `c` may use a tunnel
   wide.notice = c.notice
   c:close()
   return wide, all

@@ -235,7 +235,8 @@ function start.run(options, rest, cli)
     local default_ca = os.getenv 'TIDELOCK_TLS_CA' or 'system'
     local trusted = options['tls-ca'] or options['tls-cert'] and not options.key and default_ca or nil
     shell.remember { to = options.join, ['cluster-key'] = options.key, ['tls-ca'] = trusted, ['token-file'] = options['token-file'],
-      ['tls-cert'] = options['tls-ca'] and options['tls-cert'], ['tls-key'] = options['tls-ca'] and options['tls-key'] }
+      ['tls-cert'] = options['tls-ca'] and options['tls-cert'], ['tls-key'] = options['tls-ca'] and options['tls-key'],
+      insecure = options.insecure }
   end
   sys.say('tidelock: ' .. shell.complete(why) .. '\n')
   return code

@@ -110,12 +110,12 @@ local LIKELY = { to = true, timeout = true, read = true, ['cluster-key'] = true,
 ---@param line cli.Line
 ---@return table<string, string|true>
 function words.likely(line)
-  local likely = { json = line.options.json }
+  local likely = { json = line.options.json, insecure = line.options.insecure }
   for at, word in ipairs(line.rest) do
     local name, value = split(word)
     if word == '--' then break end
     if LIKELY[name] then likely[name] = value or line.rest[at + 1] end
-    if name == 'json' then likely.json = true end
+    if name == 'json' or word == '--insecure' then likely[name] = true end
   end
   -- `--timeout 5ms` may be an argument of the command, so it must not make that request fail.
   if (likely.timeout or ''):find '^%d%d?%d?ms$' then likely.timeout = '1s' end

@@ -74,6 +74,7 @@ function shell.complete(text)
         local option = (' --%s '):format(name)
         if given[name] and not rest:find(option, 1, true) then parts[#parts + 1] = option .. shell.quote(given[name]) end
       end
+      if given.insecure and not rest:find(' --insecure', 1, true) then parts[#parts + 1] = ' --insecure' end
     end
   end
   return table.concat(parts) .. text:sub(done)

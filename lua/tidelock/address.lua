@@ -44,6 +44,11 @@ function address.one(text)
   return { host = host, port = port, name = (host:find(':', 1, true) and '[%s]:%d' or '%s:%d'):format(host, port) }
 end
 
+--- Judges by the text alone, because any other name may resolve differently at the next lookup.
+---@param host string
+---@return boolean
+function address.is_loopback(host) return host:lower() == 'localhost' or host == '::1' or host:find '^127%.%d+%.%d+%.%d+$' ~= nil end
+
 -- Reads addresses separated by commas. -> a list with at least one; nil, why
 ---@param text string
 ---@return tidelock.Address[]?, string?

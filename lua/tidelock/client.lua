@@ -21,9 +21,8 @@
 -- next node. Its port is open a moment longer, and who connects then gets no goodbye. So a client with one address checks the node, too, before
 -- it sends a command without a session on a connection that replaces another.
 local transport, wire, read_addresses = require 'tidelock.transport', require 'tidelock.wire', require('tidelock.address').list
-local slips, identity = require 'tidelock.options', require 'tidelock.identity'
-local silence = require 'tidelock.silence'
-local check_options = slips.check
+local identity, silence = require 'tidelock.identity', require 'tidelock.silence'
+local check_options, is_loopback = require 'tidelock.options'.check, require 'tidelock.address'.is_loopback
 
 ---@class tidelock.error it prints as "CODE: message"
 ---@field code string
@@ -97,8 +96,8 @@ end
 
 function client:unwatch() self:close() end
 
--- The token of clients that name none, instead of TIDELOCK_TOKEN.
-client.token = nil
+-- A command sets these for all its clients: the token of those that name none, and the option `insecure`.
+client.token, client.insecure = nil, nil
 
 -- Returns TIDELOCK_TOKEN; nil: it is not set, or empty.
 function client.given_token()
@@ -140,8 +139,8 @@ end
 
 -- Makes a client with this token alone. It shares `link` with its subscriptions: cluster (the id that it keeps), pin, seen (the ids that
 -- addresses last gave), follows (it accepts any cluster), tells_nobody (nodes give their id only for a credential), successor (the cluster
--- that had replaced it at the last WRONG_CLUSTER), shares (it uses tidelock.silence; not with a clock of its own, which may be simulated, nor
--- in a script's cluster, where each client stands for a process).
+-- of dev that had replaced one of dev at the last WRONG_CLUSTER), of_dev (by id), shares (it uses tidelock.silence; not with a clock of its
+-- own, which may be simulated, nor in a script's cluster, where each client stands for a process), is_plain (see client:exposes).
 local function make(addresses, options, token, is_visitor)
   if addresses and type(addresses) ~= 'string' then
     error(("the addresses come first, as a string 'HOST:PORT,...' or nil, not as a %s; the options come last"):format(type(addresses)), 2)
@@ -150,7 +149,7 @@ local function make(addresses, options, token, is_visitor)
   if not addresses then addresses, why = client.default_addresses() end
   if addresses then list, why = read_addresses(addresses) end
   if not list then return nil, why end
-  local dial, problem, is_encrypted = transport.dialer(options, is_visitor)
+  local dial, problem, is_encrypted, is_callers = transport.dialer(options, is_visitor)
   if not dial then return nil, problem end
   local is_own = client.own_nodes[list[1].name]
   local pin = options.cluster_id or not is_own and client.cluster_id or nil
@@ -159,7 +158,8 @@ local function make(addresses, options, token, is_visitor)
   local self = setmetatable({ list = list, id = 0, timeout = options.timeout or 5000, dial = dial, now = options.now,
     seeds = options.discover and list, sleep = options.sleep,
     link = { silences = 0, cluster = pin, pin = pin, seen = {}, follows = is_own and not pin, tells_nobody = is_encrypted,
-      shares = not options.now and not is_own },
+      of_dev = {}, shares = not options.now and not is_own,
+      is_plain = not (is_encrypted or is_callers or options.insecure or client.insecure) },
     token = type(token) == 'string' and token:gsub('%s+$', '') or nil,
     login = type(token) == 'function' and require 'tidelock.login'.new(token) or nil }, client)
   self.at = next_position(self, 0, {})
@@ -169,7 +169,8 @@ end
 ---@class tidelock.client_options
 ---@field cluster_id? string TIDELOCK_CLUSTER_ID; use only nodes of this cluster
 ---@field timeout? number ms for a request (5000)
----@field token? string|fun(old?: string): string? TIDELOCK_TOKEN; a function is called again before its credential expires
+---@field token? string|fun(old?: string): string? a function is called again before its credential expires
+---@field insecure? boolean send the token without TLS, also beyond loopback
 ---@field discover? boolean also use the addresses of the other members, as its node lists them; see client:prefer_discovery
 ---@field key? string in tidelock's own scripts: the cluster's key file. With it or `ca`, connections are encrypted
 ---@field ca? string in tidelock's own scripts: a file of certificates that the client trusts, or 'system': those that this machine trusts
@@ -179,16 +180,16 @@ end
 
 --- Makes a client. It connects with its first request.
 ---@param addresses? string 'HOST:PORT,...'; without it, those in TIDELOCK_TO, or 127.0.0.1:7301 to 7303
----@param options? tidelock.client_options
+---@param options? tidelock.client_options only without them, it takes TIDELOCK_TOKEN: a nil `token` may be a visitor's missing one
 ---@return tidelock.client? client
 ---@return string? why
 function client.new(addresses, options)
   check_options('client.new', options)
-  options = options or {}
-  if options.token == '' or options.token == false then
-    slips.warn("client.new: token is empty, so the client may have this program's own rights; for a visitor, use client.connect_visitor")
+  local token = options and options.token
+  if token == false or type(token) == 'string' and not token:find '%S' then
+    error('client.new: token is empty; give a token, or omit the option', 2)
   end
-  return make(addresses, options, options.token or client.token or client.given_token())
+  return make(addresses, options or {}, token or client.token or not options and client.given_token())
 end
 
 --- Makes a client that acts for a visitor: it has this token, and none of the program's own credentials.
@@ -204,6 +205,11 @@ function client.connect_visitor(addresses, token, options)
   end
   return make(addresses, options or {}, token, true)
 end
+
+--- Returns true if the token would cross a network in clear text on its way to this address, and its owner has not allowed that.
+---@param address tidelock.Address
+---@return boolean?
+function client:exposes(address) return self.token and self.link and self.link.is_plain and not is_loopback(address.host) end
 
 --- Returns the factor for the times in which a node must answer. It doubles while all nodes are too slow, as on a long link.
 ---@return number
@@ -225,13 +231,11 @@ function client:retry_given()
   return true
 end
 
---- For a worker, after WRONG_CLUSTER: moves a client without a pin to the cluster that has replaced its own at all given addresses.
+--- For a worker, after WRONG_CLUSTER: moves a client without a pin to the cluster that a fresh `dev` has started at all given addresses.
 ---@return boolean moved
 function client:follow_successor()
   local link = self.link
   if not link or link.pin or not link.successor then return false end
-  slips.warn(('cluster %s has replaced %s at all addresses, and the worker uses it; a pinned cluster id prevents that'):format(
-    link.successor, link.cluster))
   link.cluster, link.successor, link.is_lost = link.successor, nil, nil
   self.list, self.at = self.seeds or self.list, 1 -- without the members of the old cluster
   self:close()
@@ -246,14 +250,14 @@ end
 -- True if the next message in these bytes is the server's goodbye: it has shut down, and accepts no more requests.
 local function is_goodbye(bytes) return bytes ~= '' and select(2, wire.response(bytes)) == 'tidelock.goodbye' end
 
--- Converts the packed answer to tidelock.ping to the fields `cluster` and `members` of a status.
+-- Converts the packed answer to tidelock.ping to the fields `cluster`, `members` and `dev_logins` of a status.
 ---@param packed string
 ---@return table
 local function read_pong(packed)
   local pong, members = select(2, wire.unpack(packed)), {}
   if type(pong) ~= 'table' then return {} end
   for i, address in ipairs(pong.addresses or {}) do members[i] = { address = address } end
-  return { cluster = pong.cluster, members = members }
+  return { cluster = pong.cluster, members = members, dev_logins = pong.dev_logins }
 end
 
 -- Asks the connected node for its cluster and members in a way that every token may, also one that only works on tasks.
@@ -271,7 +275,8 @@ local function use_members(self, node)
   if type(node) ~= 'table' or not node.cluster or not node.cluster:find '[^0]' or not node.members then return end
   local at, list, position = self.list[self.at], {}, {}
   local function add(address)
-    if address and not position[address.name] then list[#list + 1], position[address.name] = address, #list + 1 end
+    if not address or position[address.name] or self:exposes(address) then return end
+    list[#list + 1], position[address.name] = address, #list + 1
   end
   for _, address in ipairs(self.seeds) do add(address) end
   local given = #list
@@ -321,13 +326,14 @@ local function ask_cluster(self, ms)
   if type(node) ~= 'table' or not node.cluster then return nil, err end
   self.sign_at = nil -- this answer does not tell whether the node is well, so client:look still has to
   self.link.seen[self.list[self.at].name] = identity.read(node.cluster)
+  self.link.of_dev[node.cluster] = node.dev_logins
   return identity.read(node.cluster) or false
 end
 
 -- Returns another client of one address, which asks nothing by itself.
 local function probe(self, address)
   return setmetatable({ list = { address }, at = 1, id = 0, dial = self.dial, token = self.token, now = self.now,
-    link = { silences = 0, seen = self.link.seen, follows = true, shares = self.link.shares } }, getmetatable(self))
+    link = { silences = 0, seen = self.link.seen, of_dev = self.link.of_dev, follows = true, shares = self.link.shares } }, getmetatable(self))
 end
 
 -- Asks the other addresses for their clusters, each for `ms`, until more than half agree. -> the id that most have; nil: a tie
@@ -384,7 +390,7 @@ local function admit(self, seconds, began)
     -- The right nodes may only be restarting, so they get the time of a request.
     local is_final = link.is_lost or not link.cluster or self.now() >= link.strayed_at + self.timeout
     if not is_final then return nil, why end
-    link.successor = identity.successor(link.seen, self.seeds or self.list, link.cluster)
+    link.successor = link.of_dev[link.cluster] and link.of_dev[id] and identity.successor(link.seen, self.seeds or self.list, link.cluster)
     link.seen, link.strayed_at = {}, nil -- the next request tries all addresses again
     return nil, why, wire.pack { code = 'WRONG_CLUSTER', message = why, definite = true }
   end
@@ -448,6 +454,13 @@ function client:connect(seconds)
   end
   if self.socket and not self.left and not is_goodbye(self.input) and self.socket:is_open() then return identify(self, seconds) end
   self:close()
+  for _, address in ipairs(self.list) do -- all of them, so that a failover is not the first to tell
+    if self:exposes(address) then
+      local why = ('the token would go to %s without TLS: give --tls-ca (in Lua, `ca` or `connect`), or --insecure (`insecure`) if you trust '
+        .. 'the network'):format(address.name)
+      return nil, why, wire.pack { code = 'DENIED', message = why, definite = true }
+    end
+  end
   share(self, silence.renew)
   local address, began = self.list[self.at], self.now()
   local socket, why, looked_up, reason = self.dial(address.host, address.port, seconds)
@@ -571,7 +584,9 @@ function client:receive(id, deadline)
       if got == self.identifying and err and select(2, wire.unpack(err)).code == 'DENIED' then
         self.shut_out = err
       elseif got == self.identifying and not err and not self.link.cluster then
-        self.link.cluster = identity.read(read_pong(value).cluster)
+        local node = read_pong(value)
+        self.link.cluster = identity.read(node.cluster)
+        if self.link.cluster then self.link.of_dev[node.cluster] = node.dev_logins end
         self.unidentified = not self.link.cluster
       end
       if got == self.awaited then self.early = { id = got, err = err, value = value, index = index } end

@@ -8,9 +8,10 @@ if jit then jit.off(true, true) end -- a compiled loop over pairs() can miss key
 --- The options of the client and the test host, by function. A kind is a type of Lua, or one of KINDS.
 ---@type table<string, string>
 options.OF = {
-  ['client.new'] = 'ca:text cluster_id:string connect:function discover:boolean key:text now:function sleep:function timeout:ms '
-    .. 'token:string|function',
-  ['client.connect_visitor'] = 'ca:text cluster_id:string connect:function discover:boolean now:function sleep:function timeout:ms',
+  ['client.new'] = 'ca:text cluster_id:string connect:function discover:boolean insecure:boolean key:text now:function '
+    .. 'sleep:function timeout:ms token:string|function',
+  ['client.connect_visitor'] = 'ca:text cluster_id:string connect:function discover:boolean insecure:boolean now:function '
+    .. 'sleep:function timeout:ms',
   ['client:session'] = 'on_lost:function renew:boolean ttl:ms',
   ['client:watch'] = 'from:text prefix:string',
   ['client:work'] = 'concurrency:number on_error:function stop:function',
@@ -57,7 +58,7 @@ local function expected(value, kinds)
   return table.concat(words, ' or ')
 end
 
---- Looks for an unknown or mistyped option. `false` counts as absent, as in `token = secure and TOKEN`.
+--- Looks for an unknown or mistyped option. `false` counts as absent, as in `ca = secure and FILE`.
 ---@param given any
 ---@param list string
 ---@return string? why

@@ -178,7 +178,8 @@ describe('tidelock work', function()
     local token = 'TIDELOCK_TOKEN=' .. add('w --role m.token=work', admin) .. ' '
     local status, said = p:run('work m.plain -- true', token)
     assert.truthy(status ~= 0 and said:find 'DENIED', said)
-    local discovers = p:write('discover.lua', [[local client = require 'tidelock.client'.new(arg[1], { discover = true })
+    local discovers = p:write('discover.lua', [[local client = require 'tidelock.client'.new(arg[1], { discover = true,
+        token = os.getenv 'TIDELOCK_TOKEN' })
       client:query 'm.token.ready'
       print(client.list[2].name)]])
     assert.equal(p.line:sub(3) .. '\n', select(2, p:run(('run %s localhost:%d'):format(discovers, p.ports[1]), token)))

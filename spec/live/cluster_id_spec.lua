@@ -92,7 +92,9 @@ describe('addresses of two clusters', function()
     assert.equal('DENIED\nDENIED\nDENIED\nDENIED\n', lua([[
       for _, token in ipairs { false, '', ' ' } do print(select(2, client.connect_visitor(nil, token or nil)).code) end
       print(select(2, client.connect_visitor(nil, 'unknown'):call('kv.set', 'a', 1)).code)]]))
-    assert.matches('^[^\n]*connect_visitor[^\n]*\n$', lua [[client.new(nil, { token = false }) client.new(nil, { token = '' })]])
+    for _, empty in ipairs { 'false', '""', '" "' } do
+      assert.matches('token is empty', lua(('print(pcall(client.new, nil, { token = %s }))'):format(empty)))
+    end
   end)
 
   it('tells a connected client that its cluster was replaced', function()
@@ -110,7 +112,7 @@ describe('addresses of two clusters', function()
     assert.equal(2, select(2, stray:read 'kept.said':gsub('WRONG_CLUSTER[^\n]*connect again', '')), stray:read 'kept.said')
   end)
 
-  it('moves only a worker without a pin to a new cluster, where its old result counts for no other task', function()
+  it('moves only a worker without a pin to a new cluster of dev, where its old result counts for no other task', function()
     local p = P.new(2)
     finally(function() p:close() end)
     local service = p:write('mail.lua', [[
@@ -118,12 +120,12 @@ describe('addresses of two clusters', function()
         tasks = { send = { lease = '1h', timeout = '1h', done = function(ctx, to, result) ctx.state.sent = to .. '=' .. result end },
           idle = {} },
         queries = { sent = function(ctx) return ctx.state.sent end } }]])
-    local function start(name)
-      for node in ipairs(p.ports) do p:start(node, name .. node, ('--machine %s --cluster %s'):format(service, p.line)) end
+    local function start(name, flag)
+      for node in ipairs(p.ports) do p:start(node, name .. node, ('--machine %s --cluster %s %s'):format(service, p.line, flag)) end
       p:ready()
     end
     local function exists(name) return function() return io.open(p:path(name)) end end
-    start 'old'
+    start('old', '--dev-logins')
     p:background('work mail.idle -- cat', 'pinned', 'TIDELOCK_CLUSTER_ID=' .. id_of(p) .. ' ')
     p:background('work mail.send -- sh ' .. p:write('send.sh', ([[
       read to
@@ -133,14 +135,18 @@ describe('addresses of two clusters', function()
     p:says('call mail.order ann', 0)
     p:wait('the first task', exists 'taken')
     for node in ipairs(p.ports) do p:stop(node) end
-    start 'new'
+    start('new', '--dev-logins')
     p:says('call mail.order bob', 0) -- it has the id of the first task
     p:write('go', '')
     p:wait('the second task', function() return p:says('query mail.sent', 0):find '=' end)
     p:says('query mail.sent', 0, 'bob=bob')
-    assert.matches('has replaced %x+ at all addresses.*NOT_COUNTED', p:read 'free.said')
+    assert.matches('NOT_COUNTED', p:read 'free.said')
     p:wait('the end of the pinned worker', exists 'pinned.status')
     assert.matches('WRONG_CLUSTER', p:read 'pinned.said')
+    for node in ipairs(p.ports) do p:stop(node) end
+    start('other', '')
+    p:wait('the end of the other worker', exists 'free.status')
+    assert.matches('WRONG_CLUSTER', p:read 'free.said')
   end)
 
   it('takes a cluster for the successor only if all given addresses have it, and no member has the old one', function()

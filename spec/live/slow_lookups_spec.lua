@@ -68,7 +68,8 @@ describe('with slow name lookups,', function()
   local p, slowly, drivers
 
   local function start(directory)
-    p:start(1, directory, ('--machine %sservice.lua --cluster %s --http-host a.test --http-host b.test'):format(support.HERE, p.line))
+    p:start(1, directory, ('--machine %sservice.lua --cluster %s --http-host a.test --http-host b.test --dev-logins')
+      :format(support.HERE, p.line))
     p:ready()
   end
 
@@ -152,7 +153,7 @@ describe('with slow name lookups,', function()
     assert.is_true(count_lookups(output) <= 2)
   end)
 
-  it('JavaScript and Python move to a cluster that has replaced theirs #long', function()
+  it('JavaScript and Python move to a cluster of dev that has replaced theirs #long', function()
     connect({ 'python', 'javascript' }, addresses('a', 'b'))
     await_success()
     p:stop(1, 'KILL')

@@ -187,6 +187,8 @@ static void take_ping(struct node *node, uint64_t call, const struct request *re
     pack_put_boolean(ping, "by_name", true);
     pack_put_string(ping, "cluster", cluster);
     pack_put_boolean(ping, "current", replica != NULL && replica_is_current(replica));
+    if (node->options->dev_logins)
+        pack_put_boolean(ping, "dev_logins", true);
     pack_put_string(ping, "down_for", replica != NULL ? replica_down_for(replica) : "");
     pack_put_u64(ping, "leader", replica != NULL ? replica_leader(replica) : 0);
     pack_put_boolean(ping, "live_options", true);

@@ -83,7 +83,8 @@ int ask_open(struct ask *ask, struct node *node)
     }
     if (path == NULL)
         (void)take_token(ask, variable(node, "TIDELOCK_TOKEN"));
-    if (keys->cluster_key == NULL && keys->certificate == NULL)
+    /* The nodes of dev and of scripts inherit a variable that is meant for another cluster. */
+    if (keys->cluster_key == NULL && keys->certificate == NULL && (authority[0] == 0 || node->options->dev_logins))
         return NODE_EXIT_OK;
     struct tls_files files = {keys->cluster_key, keys->certificate, keys->private_key, .trusted = keys->trusted};
     secure_lend_files(node, &files);
@@ -247,6 +248,16 @@ static bool exchange(struct ask *ask, const char *name, struct slice argument)
     return true;
 }
 
+/* True if the token would cross a network in clear text, and the operator has not allowed that. */
+static bool exposes_token(const struct ask *ask)
+{
+    const struct node_options *options = ask->node->options;
+    char host[NET_HOST_MAX];
+    unsigned port = 0;
+    return ask->token.size > 0 && ask->tls == nullptr && !options->insecure && options->dial == nullptr &&
+           address_split(ask->member.address, host, &port) == STATUS_OK && !address_is_loopback(host);
+}
+
 bool ask_member(struct ask *ask, const char *name, struct slice argument)
 {
     struct node_peer *member = &ask->member;
@@ -254,6 +265,10 @@ bool ask_member(struct ask *ask, const char *name, struct slice argument)
         control_opened(ask->node); /* the program's transport may need the thread that is in node_start */
     buffer_clear(&ask->response);
     ask->value = (struct slice){0};
+    if (exposes_token(ask))
+        return ask_fail(ask, ASK_REFUSED, NODE_EXIT_CONFIG,
+                        "the token would go to %s without TLS: give --key, or --insecure if you trust the network",
+                        member->address);
     member->dial = peers_dial(member, false, on_dialled, ask);
     ask_pause(ask, DIAL_MS);
     if (member->dial != NULL) {

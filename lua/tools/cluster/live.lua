@@ -46,7 +46,7 @@ function own.await(socket, ms)
 end
 
 local function new_client(addresses, timeout)
-  return setmetatable(assert(client.new(addresses, { timeout = timeout })), own)
+  return setmetatable(assert(client.new(addresses, { timeout = timeout, token = not client.token and client.given_token() or nil })), own)
 end
 
 -- --- nodes ---

@@ -1,13 +1,12 @@
-// For client_identity_spec.lua: node identity.mjs CASE PORT_A PORT_B READ_TOKEN_OF_A FOLDER. FOLDER has client.mjs and the package ws.
+// For client_identity_spec.lua: node identity.mjs CASE PORT_A PORT_B PORT_C READ_TOKEN_OF_A FOLDER. A and B are clusters of dev.
+// FOLDER has client.mjs and the package ws.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createRequire } from 'node:module'
 import net from 'node:net'
 
-const [name, A, B, token, folder] = process.argv.slice(2)
+const [name, A, B, C, token, folder] = process.argv.slice(2)
 const { connect, connectVisitor } = await import(`${folder}/client.mjs`)
-const warnings = []
-console.warn = text => warnings.push(text)
 const open = (relays, options) => connect(relays.map(one => one.address), { timeout: 30_000, discover: false, ...options })
 const idOf = async (db, options) => (await db.call('tidelock.ping', [], { read: 'stale', ...options })).cluster
 const a = await idOf(connect(`127.0.0.1:${A}`)), b = await idOf(connect(`127.0.0.1:${B}`))
@@ -70,8 +69,13 @@ await {
     assert.deepEqual([await idOf(db), await idOf(pinned)], [a, a])
     for (const one of both) one.leadTo(B)
     assert.equal(await idOf(db), b)
-    assert.match(warnings.join(), RegExp(`${b}.*${a}`))
     await assert.rejects(idOf(pinned), { code: 'WRONG_CLUSTER' })
+    for (const [from, to] of [[A, C], [C, A]]) {
+      const only = await relay(from), stays = open([only])
+      await idOf(stays)
+      only.leadTo(to)
+      await assert.rejects(idOf(stays), { code: 'WRONG_CLUSTER' })
+    }
   },
   async visitor() {
     const address = `127.0.0.1:${A}`, db = connectVisitor(address, token)
@@ -83,10 +87,9 @@ await {
     assert.throws(() => connectVisitor(address, token, { WebSocket: class {} }), TypeError)
     assert.equal(await idOf(db), a)
     await assert.rejects(db.kv.set('k', 1), { code: 'DENIED' })
-    assert.deepEqual(warnings, [])
-    await assert.rejects(connect(address, { token: undefined }).kv.set('k', 1), /the token reader/)
-    await connect(address, { token: '' }).kv.set('k', 1)
-    assert.deepEqual(warnings.map(text => text.includes('connectVisitor')), [true])
+    for (const none of [undefined, null, '', ' \n']) assert.throws(() => connect(address, { token: none }), /token is empty/)
+    await connect(address, { token: undefined, guest: true }).close()
+    for (const none of ['', []]) assert.throws(() => connect(none), /at least one address/)
   },
 }[name]()
 process.exit()

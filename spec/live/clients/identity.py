@@ -1,7 +1,6 @@
-"""For client_identity_spec.lua: identity.py CASE PORT_A PORT_B READ_TOKEN_OF_A"""
+"""For client_identity_spec.lua: identity.py CASE PORT_A PORT_B PORT_C READ_TOKEN_OF_A. A and B are clusters of dev."""
 import asyncio
 import contextlib
-import logging
 import os
 import ssl
 import sys
@@ -11,9 +10,8 @@ import tidelock
 from tidelock import aio
 from tidelock._connection import Connection
 
-name, A, B, token = sys.argv[1:5]
-check, warnings = unittest.TestCase(), []
-logging.getLogger('tidelock').addFilter(lambda record: warnings.append(record.getMessage()))
+name, A, B, C, token = sys.argv[1:6]
+check = unittest.TestCase()
 
 
 class Relay:
@@ -106,9 +104,14 @@ async def replaced(a, b):
     for one in both:
         one.lead_to(B)
     assert await id_of(db) == b
-    check.assertRegex(warnings[0], f'{b}.*{a}')
     with fails('WRONG_CLUSTER'):
         await id_of(fixed)
+    for old, new in (A, C), (C, A):
+        only = await Relay().start(old)
+        await id_of(stays := connect([only]))
+        only.lead_to(new)
+        with fails('WRONG_CLUSTER'):
+            await id_of(stays)
 
 
 async def visitor(a, b):
@@ -122,13 +125,10 @@ async def visitor(a, b):
         for none in None, '', ' \n':
             with fails('DENIED'):
                 module.connect_visitor(address, none)
+            check.assertRaisesRegex(ValueError, 'token is empty', module.connect, address, token=none)
+        for none in '', []:
+            check.assertRaisesRegex(ValueError, 'addresses is empty', module.connect, none)
         check.assertRaises(TypeError, module.connect_visitor, address, token, ca=ssl.create_default_context())
-    tidelock.connect(address).close()
-    assert not warnings
-    with fails('the token reader'):
-        tidelock.connect(address, token=None).kv.set('k', 1)
-    await aio.connect(address, token='').kv.set('k', 1)
-    assert ['connect_visitor' in text for text in warnings] == [True]
 
 
 async def main():

@@ -45,7 +45,7 @@ const ops = {
     const { addresses, login, ca, ttl, timeout, discover, cluster_id: clusterId } = connected = request
     const token = login ? async () => (await promisify(exec)(login)).stdout : request.token
     await db?.close()
-    db = connect(addresses, { token, timeout, ttl, discover, ...clusterId && { clusterId }, ca: ca && readFileSync(ca) })
+    db = connect(addresses, { ...token && { token }, timeout, ttl, discover, ...clusterId && { clusterId }, ca: ca && readFileSync(ca) })
     streams = {}
     liveErrors = []
   },

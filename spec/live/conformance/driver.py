@@ -42,7 +42,8 @@ class Driver:
         if login:
             def token(_):
                 return subprocess.check_output(login, shell=True, text=True)
-        self.db = tidelock.connect(addresses, token=token, ca=ca, timeout=timeout / 1000, session_ttl=ttl / 1000, discover=discover, **pin)
+        options = pin | ({'token': token} if token else {})
+        self.db = tidelock.connect(addresses, ca=ca, timeout=timeout / 1000, session_ttl=ttl / 1000, discover=discover, **options)
 
     def consume(self, items, stream):
         try:

@@ -10,7 +10,7 @@ const [url, phaseFile, token] = process.argv.slice(2)
 // Runs in a tab. Live query n returns the counter plus n.
 async function start(token) {
   const { connect } = await import(new URL('../client.js', location).href)
-  const db = connect(undefined, { token, timeout: 50000, onState: state => { tab.connections += state === 'connected' } })
+  const db = connect(undefined, { ...token && { token }, timeout: 50000, onState: state => { tab.connections += state === 'connected' } })
   const tab = window.tab = { db, successes: 0, unknowns: 0, connections: 0, faults: [], seen: Array(50).fill(-1), running: true }
   tab.seen.forEach((_, n) => db.tally.plus.live({ n }, sum => {
     if (sum - n <= tab.seen[n]) tab.faults.push(`query ${n} went from ${tab.seen[n]} to ${sum - n}`)

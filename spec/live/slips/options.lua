@@ -47,8 +47,7 @@ local function try_all(_, task)
     for option, kind in list:gmatch '(%S+):(%S+)' do
       for slip, given in pairs { absent = {}, ['false'] = { [option] = false }, empty = { [option] = '' }, name = { [option .. 'x'] = true },
         type = { [option] = (kind:find 'text' or kind:find 'string') and 5 or '5000' }, unit = kind == 'ms' and { [option] = 5 } or nil } do
-        local is_empty_token = option == 'token' and slip == 'empty' -- a warning, which client_identity_spec.lua checks
-        if not is_empty_token then print(name, option, kind, slip, pcall(calls[name], given) and 'silent' or 'told') end
+        print(name, option, kind, slip, pcall(calls[name], given) and 'silent' or 'told')
       end
     end
   end

@@ -16,8 +16,6 @@ with tidelock.connect(timeout=60) as db:
             slips = {'absent': {}, 'None': {option: None}, 'false': {option: False}, 'empty': {option: ''}, 'name': {option + 'x': True},
                      'type': {option: 5 if 'str' in kind else '5000'}, **({'unit': {option: 5000}} if 'seconds' in kind else {})}
             for slip, given in slips.items():
-                if option == 'token' and slip in ('None', 'empty'):
-                    continue  # it is a warning, which client_identity_spec.lua checks
                 verdict = 'silent'
                 try:
                     calls[name](**given)

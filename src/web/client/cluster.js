@@ -10,6 +10,7 @@ const SURVEY_MIN_MS = 250, SURVEY_MAX_MS = 1000 // for the other addresses; betw
 export class ClusterChoice {
   /** @type {Map<string, string>} the id with which each address has last answered */
   answers = new Map()
+  isDev = false // the chosen cluster is one of `tidelock dev`
 
   /** @param {Dialer} dialer */
   constructor(dialer) {
@@ -22,11 +23,11 @@ export class ClusterChoice {
     this.id = pin?.toLowerCase() ?? ''
   }
 
-  /** @type {(connection: Connection, id: string) => Promise<void>} closes the connection unless the client may use its node */
-  async admit(connection, id) {
+  /** @type {(connection: Connection, id: string, isDev?: boolean) => Promise<void>} closes the connection unless its node may be used */
+  async admit(connection, id, isDev = false) {
     const { answers, dialer: { seeds, urls } } = this, old = this.id
     if (id === NO_CLUSTER) { // it may yet form another cluster
-      if (this.isPinned || old && urls.length > 1) connection.close('the node is starting, or its cluster has not formed')
+      if (old) connection.close('the node is starting, or its cluster has not formed')
       return
     }
     answers.set(connection.url, id)
@@ -35,17 +36,15 @@ export class ClusterChoice {
       await this.survey(connection, () => [...answers.values()].some(one => count(one) > seeds.length / 2))
       const [first, second] = [...new Set(answers.values())].sort((a, b) => count(b) - count(a))
       if (count(first) > (second ? count(second) : 0)) this.id ||= first
-    } else if (id !== old && !this.isPinned && seeds.includes(connection.url)) {
-      // Clients continue in a restored cluster. Only its addresses tell it from a stray one.
+    } else if (id !== old && !this.isPinned && this.isDev && isDev && seeds.includes(connection.url)) {
+      // An open page continues in the cluster of a fresh `dev`. Only its addresses tell it from that of another project.
       const remains = () => [...answers.values()].includes(old)
       for (const url of urls) if (url !== connection.url) answers.delete(url)
       await this.survey(connection, remains)
-      if (this.id === old && !remains() && seeds.every(url => answers.get(url) === id)) {
-        this.id = id
-        console.warn(`tidelock: warning: cluster ${id} has replaced ${old} at all addresses, and the client uses it; clusterId prevents that`)
-      }
+      if (this.id === old && !remains() && seeds.every(url => answers.get(url) === id)) this.id = id
     }
     if (id !== this.id) connection.close('it is not a member of this cluster')
+    else this.isDev = isDev
   }
 
   /** @type {(first: Connection, isDecided: () => boolean) => Promise<void>} asks the other addresses at once */

@@ -54,12 +54,30 @@ export class Dialer {
     this.engine = engine
     this.tls = Boolean(options.tls || options.ca || host.location?.protocol === 'https:' || addresses.some(one => /^(https|wss):/i.test(one)))
     this.seeds = this.urls = [...new Set(addresses.map(address => socketUrl(address, this.tls)))]
+    if ((options.ca || host.process?.env?.TIDELOCK_TLS_CA) && this.seeds.some(url => url.startsWith('ws:')))
+      throw new TypeError('an address is not encrypted, but ca or TIDELOCK_TLS_CA asks for TLS: write https://')
     this.cluster = new ClusterChoice(this)
     this.discover = options.discover !== false && this.seeds.every(url => url === socketUrl(new URL(url).origin, this.tls))
     this.url = ''
     this.credentials = new Credentials(options, [...this.seeds].sort()[0])
+    if (this.credentials.source || options.guest) this.protectCredential()
     this.sockets = new Sockets(engine)
     this.dial()
+  }
+
+  /** @param {string} url True if a credential would cross a network in clear text on its way there, and its owner has not allowed that. */
+  exposes(url) {
+    const { protocol, hostname, origin } = new URL(url.replace(/^ws/, 'http'))
+    const isLocal = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname)
+    return protocol === 'http:' && !isLocal && origin !== host.location?.origin && !this.options.insecure
+  }
+
+  // Precedes the use of a credential: refuses a given address that would expose it, and forgets such discovered ones.
+  protectCredential() {
+    const exposed = this.seeds.find(url => this.exposes(url))
+    if (exposed) throw failure('DENIED', `the token would go to ${new URL(exposed).host} without TLS: use https:// or the option ca, `
+      + 'or set insecure if you trust the network')
+    this.urls = this.urls.filter(url => !this.exposes(url))
   }
 
   async dial() {
@@ -92,6 +110,7 @@ export class Dialer {
 
   /** @param {string[]} members their URLs */
   learn(members) {
+    if (this.credentials.source || this.options.guest) members = members.filter(url => !this.exposes(url))
     this.urls = [...new Set([...this.seeds, ...members])]
     const isDirect = members.some(url => this.seeds.includes(url)) // otherwise a balancer or a tunnel may be the only way to them
     // Firefox makes one handshake at a time with each machine, so a silent member would hold up the others there.
@@ -135,7 +154,7 @@ export class Dialer {
     const identity = await this.credentials.present(connection)
     const [pong, services] = await Promise.all([connection.ask('tidelock.ping'),
       connection.ask('tidelock.commands', [], { read: 'stale', timeout_ms: 1000 }).catch(() => ({}))]) // a starting node may not answer
-    if (!connection.closed) await this.cluster.admit(connection, pong.cluster)
+    if (!connection.closed) await this.cluster.admit(connection, pong.cluster, pong.dev_logins)
     if (connection.closed) return
     this.engine.actAs(identity)
     this.denials = 0
@@ -223,7 +242,7 @@ export class Dialer {
         connection.confirmed = sent
         if (error) connection.close(error.message)
         else if (pong.cluster === this.cluster.id) this.examine(connection, pong)
-        else this.cluster.admit(connection, pong.cluster).then(() => connection.closed || this.examine(connection, pong))
+        else this.cluster.admit(connection, pong.cluster, pong.dev_logins).then(() => connection.closed || this.examine(connection, pong))
       })
     }
   }

@@ -14,7 +14,8 @@ const OPTION_KINDS = {
 /** @type {Record<string, Record<string, string>>} the kinds of each option, by function */
 export const OPTIONS = {
   connect: { token: 'string|function', guest: 'boolean', timeout: 'ms', discover: 'boolean', tls: 'boolean', ca: 'text|bytes|list', ttl: 'ms',
-    keepLogin: 'boolean', clusterId: 'string', onState: 'function', onUser: 'function', onSessionLost: 'function', WebSocket: 'function' },
+    insecure: 'boolean', keepLogin: 'boolean', clusterId: 'string',
+    onState: 'function', onUser: 'function', onSessionLost: 'function', WebSocket: 'function' },
   call: { timeout: 'ms', read: 'read', traceparent: 'string' },
   watch: { from: 'string|number', prefix: 'string|bytes', onStart: 'function', onError: 'function' },
   work: { concurrency: 'number', onError: 'function' },
@@ -22,8 +23,6 @@ export const OPTIONS = {
     repeat: 'boolean', ticket: 'boolean', timeout: 'ms', signal: 'signal' },
   TaskError: { definite: 'boolean', retry: 'boolean', data: 'any' },
 }
-
-let hasWarnedOfToken = false
 
 /**
  * Throws for an unknown or mistyped option, or returns the options. null and undefined count as absent, except as a token.
@@ -39,10 +38,7 @@ export function checkOptions(name, options) {
       throw new TypeError(`${name}: ${key} must be ${kinds.map(kind => OPTION_KINDS[kind]?.[0] ?? `a ${kind}`).join(' or ')}`)
   }
   const { token, guest } = Object(options)
-  if (name === 'connect' && 'token' in Object(options) && (token ?? '') === '' && !guest && !hasWarnedOfToken) {
-    hasWarnedOfToken = true
-    console.warn('tidelock: warning: connect: token is empty, so the client may have the rights of TIDELOCK_TOKEN, or all rights; '
-      + 'use connectVisitor for a visitor, or omit token')
-  }
+  if (name === 'connect' && 'token' in Object(options) && !String(token ?? '').trim() && !guest)
+    throw new TypeError('connect: token is empty or undefined; give a token, set guest, or omit the option')
   return options
 }

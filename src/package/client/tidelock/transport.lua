@@ -128,6 +128,8 @@ end
 ---@param options tidelock.client_options
 ---@return fun(host: string, port: integer, seconds: number)? dial -> a socket, why not, seconds of the lookup, which no library tells
 ---@return string? why
+---@return nil is_encrypted this is not known
+---@return boolean? is_callers the caller makes the sockets, and so decides what protects the token
 function transport.dialer(options)
   local connect = options.connect or ngx and by_ngx or socket and by_luasocket
   if not connect then return nil, 'there is neither LuaSocket nor OpenResty: install luasocket, or give the option `connect`' end
@@ -135,6 +137,9 @@ function transport.dialer(options)
     return nil, 'there is neither LuaSocket nor OpenResty: give the options `now` and `sleep`, too, which count in ms'
   end
   if options.key or options.ca then return nil, 'for TLS, give the option `connect`, and have it return an encrypted socket' end
+  if os.getenv 'TIDELOCK_TLS_CA' and not options.connect then
+    return nil, 'TIDELOCK_TLS_CA asks for TLS: give the option `connect`, and have it return an encrypted socket, or unset the variable'
+  end
   local now = options.now or function() return transport.now() * 1000 end
   return function(host, port, seconds)
     local new, why = connect(host, port, math.max(seconds, 0.001))
@@ -142,7 +147,7 @@ function transport.dialer(options)
     if timeouts[why] then return nil, 'connect: timed out', 0, 'timeout' end
     -- The client reports a failure of TLS rather than the timeout of its last attempt.
     return nil, 'connect: ' .. tostring(why), 0, tostring(why):find 'certificate' and 'tls' or 'other'
-  end
+  end, nil, nil, options.connect ~= nil
 end
 
 return transport

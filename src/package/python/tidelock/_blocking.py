@@ -138,16 +138,17 @@ class Worker:
 class Client:
     """Has the options and methods of `tidelock.aio.Client`. Callbacks other than `token` run on the background thread, and must not block."""
 
-    def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | Callable[[str | None], str] | None = ABSENT,
+    def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | Callable[[str | None], str] = ABSENT,
                  ca: Authority | None = None, timeout: float = 10, discover: bool = True, session_ttl: float = 30,
                  on_state: Callable[[State], object] | None = None, on_session_lost: Callable[[], object] | None = None,
-                 cluster_id: str | None = None):
+                 cluster_id: str | None = None, insecure: bool = False):
         def renew(old: str | None) -> Awaitable[str]:
             return _in_thread(lambda: cast(Callable[[str | None], str], token)(old))
 
         async def create() -> aio.Client:
             return aio.Client(addresses, token=renew if callable(token) else token, ca=ca, timeout=timeout, discover=discover,
-                              session_ttl=session_ttl, on_state=on_state, on_session_lost=on_session_lost, cluster_id=cluster_id)
+                              session_ttl=session_ttl, on_state=on_state, on_session_lost=on_session_lost, cluster_id=cluster_id,
+                              insecure=insecure)
 
         self._loop = _loop_of(os.getpid())
         self._client = self._loop.run(create)

@@ -2,7 +2,6 @@
 import asyncio
 import collections
 import contextlib
-import logging
 import os
 import re
 from time import monotonic
@@ -22,12 +21,13 @@ class ClusterChoice:
             raise ValueError('cluster_id or TIDELOCK_CLUSTER_ID is not the id of a cluster: give the 16 hex digits from tidelock status')
         self.pinned, self.id, self._given, self._ask = bool(pin), (pin or '').lower(), given, ask
         self.answers: dict[str, str] = {}  # the id with which each address has last answered
+        self._is_dev = False  # the chosen cluster is one of `tidelock dev`
 
-    async def admit(self, url: str, id: str, urls: list[str], took: float, lookup_seconds: float = 0) -> None:
+    async def admit(self, url: str, id: str, urls: list[str], took: float, lookup_seconds: float = 0, is_dev: bool = False) -> None:
         """Raises an error unless the client may use the node at `url`, which has answered with `id`."""
         old, answers, others = self.id, self.answers, [one for one in urls if one != url]
         if id == NO_CLUSTER:  # it may yet form another cluster
-            if self.pinned or old and others:
+            if old:
                 raise Error('NO_LEADER', 'the node is starting, or its cluster has not formed')
             return
         answers[url] = id
@@ -35,17 +35,16 @@ class ClusterChoice:
             await self._survey(others, took, lambda: max(collections.Counter(answers.values()).values()) > len(urls) / 2, lookup_seconds)
             (first, most), *rest = collections.Counter(answers.values()).most_common()
             self.id = '' if rest and rest[0][1] == most else first
-        elif id != old and not self.pinned and url in self._given:
-            # Clients continue in a restored cluster. Only its addresses tell it from a stray one.
+        elif id != old and not self.pinned and self._is_dev and is_dev and url in self._given:
+            # A program continues in the cluster of a fresh `dev`. Only its addresses tell it from that of another project.
             for one in others:
                 answers.pop(one, None)
             await self._survey(others, took, lambda: old in answers.values(), lookup_seconds)
             if old not in answers.values() and all(answers.get(one) == id for one in self._given):
                 self.id = id
-                logging.getLogger('tidelock').warning(
-                    'cluster %s has replaced %s at all addresses, and the client uses it; cluster_id prevents that', id, old)
         if id != self.id:
             raise Error('WRONG_CLUSTER', 'it is not a member of this cluster')
+        self._is_dev = is_dev
 
     async def _survey(self, urls: list[str], took: float, decided: Callable[[], bool], lookup_seconds: float) -> None:
         """The lookups of the other addresses may be as slow as that of the first."""

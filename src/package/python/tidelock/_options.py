@@ -1,6 +1,4 @@
 """Checks the values of options; Python itself refuses unknown ones."""
-import functools
-import logging
 import numbers
 import os
 import ssl
@@ -8,7 +6,7 @@ from typing import Any, Callable
 
 from ._values import Error
 
-ABSENT: Any = object()  # a default that differs from None
+ABSENT: Any = object()  # a default that differs from None, which may be a visitor's missing token
 
 KINDS: dict[str, tuple[str, Callable[[Any], bool]]] = {
     'bool': ('True or False', lambda value: isinstance(value, bool)),
@@ -23,20 +21,14 @@ KINDS: dict[str, tuple[str, Callable[[Any], bool]]] = {
 }
 
 OPTIONS = {
-    'connect': {'token': 'str|function|None', 'ca': 'ca|None', 'timeout': 'seconds', 'discover': 'bool', 'session_ttl': 'seconds',
-                'on_state': 'function|None', 'on_session_lost': 'function|None', 'cluster_id': 'str|None'},
+    'connect': {'token': 'str|function', 'ca': 'ca|None', 'timeout': 'seconds', 'discover': 'bool', 'session_ttl': 'seconds',
+                'on_state': 'function|None', 'on_session_lost': 'function|None', 'cluster_id': 'str|None', 'insecure': 'bool'},
     'call': {'timeout': 'seconds|None', 'read': 'read|None', 'traceparent': 'str|None'},
     'watch': {'prefix': 'str|bytes|None', 'after': 'str|None'},
     'work': {'concurrency': 'int', 'on_error': 'function|None'},
     'while_holding': {'ticket': 'bool', 'timeout': 'seconds|None'},
     'TaskError': {'definite': 'bool', 'retry': 'bool'},
 }
-
-
-@functools.cache
-def warn_of_empty_token() -> None:
-    logging.getLogger('tidelock').warning('connect: token is empty, so the client may have the rights of TIDELOCK_TOKEN, or all rights; '
-                                          'use connect_visitor for a visitor, or omit token')
 
 
 def visitor_token(token: object, options: dict[str, Any]) -> str:
