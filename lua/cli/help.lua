@@ -45,7 +45,7 @@ Try `tidelock demo failover`, read `tidelock help tutorial`, or ask a question:
 ]]
 
 -- The commands of the part Start, in the order in which a newcomer needs them.
-local EVERYDAY = { 'demo', 'new', 'dev', 'call', 'query', 'repl', 'test', 'start', 'status', 'deploy' }
+local EVERYDAY = { 'demo', 'new', 'dev', 'call', 'query', 'repl', 'test', 'start', 'init', 'status', 'deploy' }
 
 local EXIT_CODES = [[
 Results go to stdout, messages to stderr. Exit codes:

@@ -101,13 +101,13 @@ end)
 describe('tidelock help', function()
   local function first_line(words) return p:says('help ' .. words, 0):match '[^\n]*' end
 
-  it('begins with the ten commands of the part Start', function()
+  it('begins with the eleven commands of the part Start', function()
     check(80, [[
       local listed, start = {}, require 'cli.manual'.commands 'Start'
       for name in help.text():match 'Everyday commands(.-)\n\n':gmatch '\n  (%l+)' do listed[#listed + 1] = name end
       table.sort(listed)
       table.sort(start)
-      assert(#listed == 10 and table.concat(listed, ' ') == table.concat(start, ' '))]])
+      assert(#listed == 11 and table.concat(listed, ' ') == table.concat(start, ' '))]])
   end)
 
   it('lists only the options of dev itself, before the explanations', function()
