@@ -376,13 +376,13 @@ shop.lua:12: ctx.call: 'shop.i' is a command, and where calls none; do it in the
       sh spec/support/await.sh grep -q 'call shaky' %s/dev
       save() { sed "$1" %s > %s/new; mv %s/new %s; } # at once: dev would report the file while it is empty
       save 's/fial/emti/'
-      sh spec/support/await.sh grep -q 'deployed again' %s/dev
+      sh spec/support/await.sh grep -q 'was not deployed' %s/dev
       save 's/ctx.emti()/tonumber("x") + 1/'
       sh spec/support/await.sh grep -q 'initial state' %s/dev
-      kill -INT $(cat /proc/$p/task/$p/children); wait $p; grep shaky.lua: %s/dev]])
+      kill -INT $(cat /proc/$p/task/$p/children); wait $p; grep shaky.lua: %s/dev | grep -v 'deploy would stop']])
       :format(dir, BIN, file, dir, dir, file, dir, dir, file, dir, dir, dir))
     local seen, called = said:match '^(.-emti.-\n)(.*)$'
-    assert.equal(finding .. "\nshaky.lua:1: ctx has no field 'emti'; did you mean emit?\n", seen, said)
+    assert.equal(finding .. "\n  check: shaky.lua:1: ctx has no field 'emti'; did you mean emit?\n", seen, said)
     assert.truthy(called:find '^shaky.lua:1: shaky.ask%(%) fails on the initial state: .- attempt to perform arithmetic [^\n]+\n$', said)
   end)
 

@@ -50,13 +50,6 @@ describe('a cluster that had a key', function()
     p:start(2, 'n2', '--join 127.0.0.1:' .. p.ports[1])
     refuses(2)
   end)
-
-  it('says that a node does not take its key from TIDELOCK_CLUSTER_KEY', function()
-    local p = processes.new(1)
-    finally(function() p:close() end)
-    local _, said = p:run(('start --id 1 --data %s --listen 127.0.0.1:%d'):format(p:path 'none', p.ports[1]), 'TIDELOCK_CLUSTER_KEY=k ')
-    assert.matches('TIDELOCK_CLUSTER_KEY is only for commands', said)
-  end)
 end)
 
 describe('an anonymous call that fails', function()

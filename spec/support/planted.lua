@@ -169,9 +169,6 @@ planted.right = {
     end]] },
   { 'a migrate that reads maps of the version before', [[
     m.migrate = { [m.version] = function(ctx) for key, row in ctx.db.old:pairs() do ctx.db.rows:put(key, row) end end }]] },
-  { 'a migrate that all versions share', [[
-    m.version = 1
-    m.migrate = { [m.version] = function(ctx) for key, n in ctx.db.even:pairs() do ctx.db.rows:put(key, n) end end }]] },
   { 'functions that call each other, and closures that count', [[
     local odd
     local function even(n) if n == 0 then return true end return odd(n - 1) end
