@@ -1,5 +1,6 @@
 /* Three nodes in one process. The program closes the leader, and continues with the other two.
- *     cc failover.c $(pkg-config --cflags --libs tidelock) && ./a.out ../kv.lua 1=127.0.0.1:7301,2=127.0.0.1:7302,3=127.0.0.1:7303 */
+ *     cc failover.c $(pkg-config --cflags --libs tidelock)
+ *     ./a.out ../kv.lua 1=127.0.0.1:7301,2=127.0.0.1:7302,3=127.0.0.1:7303 init     # "init" only for the first run */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,19 +32,26 @@ static const char *call(struct tidelock *node, const char *name, const char *arg
 int main(int argc, char **argv)
 {
     const char *const data[] = {"data1", "data2", "data3"};
+    const char *settings[] = {"trust-local", NULL};
     struct tidelock *nodes[3];
     struct tidelock_error error;
-    if (argc != 3)
-        return fputs("usage: failover KV.LUA 1=HOST:PORT,2=HOST:PORT,3=HOST:PORT\n", stderr), 2;
+    const bool is_new = argc == 4 && strcmp(argv[3], "init") == 0;
+    if (argc != 3 && !is_new)
+        return fputs("usage: failover KV.LUA 1=HOST:PORT,2=HOST:PORT,3=HOST:PORT [init]\n", stderr), 2;
     for (unsigned i = 0; i < 3; i++) {
         struct tidelock_options options = {.size = sizeof options, .data = data[i], .id = i + 1, .election_ms = 300};
         options.service = argv[1];
         options.cluster = argv[2];
+        options.settings = settings;
         if ((nodes[i] = tidelock_open(&options, &error)) == NULL) {
             fprintf(stderr, "%s\n", error.message);
             return error.code;
         }
     }
+    bool done = false;
+    if (is_new && tidelock_init(nodes[0], NULL, on_answer, &done) != 0)
+        while (!done)
+            tidelock_poll(nodes[0], -1);
     call(nodes[0], "kv.set", "[\"colour\", \"teal\"]");
     int leader = 0;
     while (leader == 0)

@@ -1,5 +1,5 @@
 /* One node grows to three, deploys version 2, and replaces a member, while a thread writes. It uses no file and no port.
- *     cc -pthread grow.c $(pkg-config --cflags --libs tidelock) && ./a.out */
+ *     cc -pthread grow.c $(pkg-config --cflags --libs tidelock) && ./a.out init */
 #ifdef __cplusplus
 #include <atomic>
 using std::atomic_long;
@@ -7,6 +7,7 @@ using std::atomic_long;
 #include <stdatomic.h>
 #endif
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 #include "memory_disk.h"
@@ -67,6 +68,7 @@ static void write_through(unsigned id)
 
 static void start(unsigned id, const char *address, const char *join)
 {
+    const char *settings[] = {"trust-local", NULL}; /* only this program can reach the transport */
     struct tidelock_error error;
     char invitation[80];
     snprintf(invitation, sizeof invitation, "[[{\"op\": \"add\", \"id\": %u, \"address\": \"%s\"}]]", id, address);
@@ -79,6 +81,7 @@ static void start(unsigned id, const char *address, const char *join)
     options.join = join;
     options.disk = &disks[id].table;
     options.dial = pair_dial;
+    options.settings = settings;
     options.election_ms = 300;
     options.memory_bytes = 256 << 20;
     if ((nodes[id] = tidelock_open(&options, &error)) == NULL) {
@@ -88,10 +91,13 @@ static void start(unsigned id, const char *address, const char *join)
     pair_serve(id, nodes[id]);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     pthread_t writer;
+    if (argc != 2 || strcmp(argv[1], "init") != 0)
+        return fputs("usage: grow init (its disks are in memory, so each run founds a cluster)\n", stderr), 2;
     start(1, "one:1", NULL);
+    tidelock_init(nodes[1], NULL, NULL, NULL); /* the writer repeats its call until the cluster serves */
     writes_to = 1;
     pthread_create(&writer, NULL, write_rows, NULL);
     write_through(1);

@@ -1,7 +1,8 @@
 /* Three nodes that use no file and no port. The program tests its disk and its transport, and then cuts the power of all nodes.
- *     cc -pthread in_memory.c $(pkg-config --cflags --libs tidelock) && ./a.out */
+ *     cc -pthread in_memory.c $(pkg-config --cflags --libs tidelock) && ./a.out init */
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "memory_disk.h"
 #include "pair_transport.h"
@@ -44,6 +45,7 @@ static void call(struct tidelock *node, const char *name, const char *args)
 
 static void open_all(void)
 {
+    const char *settings[] = {"trust-local", NULL}; /* only this program can reach the transport */
     for (unsigned i = 0; i < 3; i++) {
         const struct tidelock_options options = {
             .size = sizeof options,
@@ -54,7 +56,8 @@ static void open_all(void)
             .election_ms = 300,
             .memory_bytes = 256 << 20, /* without it, the node reads the process's limits from /proc and /sys */
             .disk = &disks[i].table,
-            .dial = pair_dial};
+            .dial = pair_dial,
+            .settings = settings};
         require((nodes[i] = tidelock_open(&options, &error)) != NULL);
         pair_serve(i + 1, nodes[i]);
     }
@@ -78,13 +81,16 @@ static void serve_first(void *context, struct tidelock *node)
     pair_serve(1, node);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    if (argc != 2 || strcmp(argv[1], "init") != 0)
+        return fputs("usage: in_memory init (its disks are in memory, so each run founds a cluster)\n", stderr), 2;
     for (unsigned i = 0; i < 3; i++)
         memory_disk_init(&disks[i]);
     require(tidelock_disk_check(&disks[0].table, memory_disk_crash, &error));
     require(tidelock_transport_check(pair_dial, serve_first, NULL, "one:1", &error));
     open_all();
+    require(tidelock_init(nodes[0], NULL, NULL, NULL) != 0); /* the next call is repeated until the cluster serves */
     call(nodes[0], "notes.set", "[\"colour\", \"teal\"]");
     cut_power();
     open_all();

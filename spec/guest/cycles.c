@@ -210,6 +210,7 @@ static void *run_member(void *id)
 {
     struct guest guest;
     open_guest(&guest, (unsigned)(uintptr_t)id);
+    REQUIRE(tidelock_init(guest.node, &patient, NULL, NULL) != 0); /* only the first cycle founds a cluster */
     call_from_threads(&guest);
     while (guest.succeeded == 0)
         (void)call(&guest, "n.get", NULL);

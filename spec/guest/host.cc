@@ -36,7 +36,7 @@ static bool adds()
 static void open_node()
 {
     node = tidelock_open(&options, &error);
-    EXPECT(node != NULL && adds());
+    EXPECT(node != NULL && (options.listen == NULL || tidelock_init(node, NULL, NULL, NULL) != 0) && adds());
 }
 
 static void forks()
@@ -222,6 +222,8 @@ int main(int, char **words)
         {"forks", forks}, {"exits", exits}, {"exits_after_openssl", exits_after_openssl}, {"throws", throws}, {"threads", threads}, {"lua", lua},
         {"closes_early", closes_early}, {"loads", loads}, {"ends_log", ends_log}, {"resumes_log", resumes_log}};
     options.size = sizeof options, options.data = "data", options.service = "n.lua", options.listen = words[2];
+    static const char *const settings[] = {"trust-local", NULL};
+    options.settings = options.listen != NULL ? settings : NULL;
     options.on_stop = [](void *, const tidelock_error *) { stops++; };
     for (const auto &one : cases)
         if (strcmp(one.name, words[1]) == 0)

@@ -27,7 +27,7 @@ describe('libtidelock with the program\'s disk and transport', function()
 
   it('runs the example of three nodes without a file, a port or a name lookup', function()
     compile('in_memory', 'examples/embed/in_memory.c', '-std=c99')
-    assert.equal('null\n"teal"\n', sh(('cd %s && timeout 120 strace -f --seccomp-bpf -qq -o calls -e trace=%s ./in_memory')
+    assert.equal('null\n"teal"\n', sh(('cd %s && timeout 120 strace -f --seccomp-bpf -qq -o calls -e trace=%s ./in_memory init')
       :format(p.dir, '%file,socket,socketpair,bind,connect,io_setup')))
     local after_loading, unexpected = assert(p:read('calls'):match('socketpair.*')), {}
     for line in after_loading:gmatch '\n%d+ +(%l[^\n]*)' do
@@ -40,9 +40,10 @@ describe('libtidelock with the program\'s disk and transport', function()
   end)
 
   it('runs the example that grows, deploys and replaces a member under writes', function()
-    assert.is_true(tonumber(sh 'wc -l < examples/embed/grow.c') < 120)
+    assert.is_true(tonumber(sh 'wc -l < examples/embed/grow.c') < 130)
     compile('grow', 'examples/embed/grow.c', '-std=c99')
-    assert.equal('node 2: version 2, 0 lost\nnode 3: version 2, 0 lost\nnode 4: version 2, 0 lost\n', sh('timeout 200 ' .. p:path 'grow'))
+    assert.equal('node 2: version 2, 0 lost\nnode 3: version 2, 0 lost\nnode 4: version 2, 0 lost\n',
+      sh(('timeout 200 %s init'):format(p:path 'grow')))
   end)
 
   for _, case in ipairs {

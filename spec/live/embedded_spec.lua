@@ -59,14 +59,14 @@ describe('libtidelock', function()
     static = '$(pkg-config --cflags --static --libs tidelock | sed s/-ltidelock/-l:libtidelock.a/)',
   } do
     it('runs the examples, linked as a ' .. linking .. ' library', function()
-      for name, lines in pairs { counter = 30, failover = 59 } do
+      for name, lines in pairs { counter = 30, failover = 69 } do
         assert.is_true(tonumber(compile(('wc -l < %s.c'):format(name))) <= lines, name)
         compile(('$CC -std=c99 -Wall -Wextra -Werror -o %s %s.c %s'):format(name, name, flags))
         assert.equal(linking == 'shared', compile('readelf -d ' .. name):find('libtidelock', 1, true) ~= nil)
       end
       assert.equal('5\n', run 'counter')
       assert.equal('10\n', run 'counter')
-      local said = run(('failover %s %s'):format(installed:path 'kv.lua', p.line))
+      local said = run(('failover %s %s init'):format(installed:path 'kv.lua', p.line))
       assert.matches('closing node %d, the leader\n.*colour: "teal"\n.*shape: "round"\n$', said)
     end)
   end
@@ -86,6 +86,7 @@ describe('libtidelock', function()
     { 'changed_directory', 'keeps its files when the program changes its working directory' },
     { 'member_without_cluster', "does not take the default of `cluster` for a member's new address" },
     { 'few_descriptors', 'refuses to open without enough descriptors, and leaves most of them to the program' },
+    { 'trust_and_init', 'needs a trust option and tidelock_init with a port or `dial`, and neither without them' },
     { 'unformed', 'times requests out, and bounds them, while the cluster has not formed' },
   } do
     it(case[2], function() assert.equal('', run(('cases %s %s %s'):format(case[1], installed:path 'kv.lua', p.line))) end)

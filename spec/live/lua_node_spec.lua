@@ -66,7 +66,7 @@ describe('the rock in a plain LuaJIT', function()
   it('runs the example, which closes the leader of three nodes', function()
     assert.is_true(tonumber(sh 'wc -l < examples/embed/failover.lua') < 60)
     sh('cp examples/embed/failover.lua examples/kv.lua ' .. p.dir)
-    assert.matches('^colour: teal\nclosing node %d, the leader\ncolour: red\n$', run('luajit failover.lua kv.lua ' .. p.line))
+    assert.matches('^colour: teal\nclosing node %d, the leader\ncolour: red\n$', run('luajit failover.lua kv.lua ' .. p.line .. ' init'))
   end)
 
   it('passes the cases of lua_node/cases.lua', function()
@@ -146,23 +146,26 @@ describe('the rock in a plain LuaJIT', function()
     sh(('cp examples/kv.lua @ && mkdir @/backups'):gsub('@', p.dir))
     p:write('backup.lua', [[
       local tidelock = require 'tidelock.node'
-      print(select(2, tidelock.open { data = 'lonely', service = 'kv.lua', cluster = ..., timeout = 100 }:backup 'file').code)
+      print(select(2, tidelock.open { data = 'lonely', service = 'kv.lua', cluster = ..., trust_local = true, timeout = 100 }:backup 'file').code)
       print(select(2, tidelock.open { data = 'data', service = 'kv.lua', timeout = 60000 }:backup 'backups'))]])
     assert.equal('NO_LEADER\nEXISTS: backups is there already\n', run('luajit backup.lua ' .. p.line))
   end)
 
   it('warns that `cluster` adds no members to a cluster that has formed', function()
     sh('cp examples/kv.lua ' .. p.dir)
-    local program = [[luajit -e "assert(require 'tidelock.node'.open { data = 'data', service = 'kv.lua', log = 'warn', cluster = '%s' }
-      :call('kv.incr', 'a'))"]]
+    local program = [[luajit -e "assert(require 'tidelock.node'.open { data = 'data', service = 'kv.lua', log = 'warn', cluster = '%s',
+      trust_local = true }:call('kv.incr', 'a'))"]]
+    P.mark_as_founder(p:path 'data')
     assert.not_matches('members add', run(program:format(p.line:match '[^,]+')))
     assert.matches('names 3 members, but this cluster has 1.*members add', run(program:format(p.line)))
   end)
 
   it('answers HTTP for the names of http_host and the pages of http_origin', function()
     sh('cp examples/kv.lua ' .. p.dir)
+    P.mark_as_founder(p:path 'data')
     p:write('http.lua', [[
-      local options = { data = 'data', service = 'kv.lua', listen = ..., http_host = 'db.example:80', http_origin = 'https://a.example' }
+      local options = { data = 'data', service = 'kv.lua', listen = ..., trust_local = true,
+        http_host = 'db.example:80', http_origin = 'https://a.example' }
       print(select(2, require 'tidelock.node'.open(options)).code)
       options.http_host = 'db.example,other.example'
       local node = assert(require 'tidelock.node'.open(options))

@@ -138,6 +138,11 @@ static bool awaits_answer(const struct tidelock *handle)
     return false;
 }
 
+static bool may_send(const struct tidelock *handle, const struct call *call)
+{
+    return call->is_init ? handle->runs : handle->serves;
+}
+
 void calls_review_held(struct tidelock *handle)
 {
     const uint64_t now = now_ms();
@@ -150,7 +155,7 @@ void calls_review_held(struct tidelock *handle)
     handle->held_end = &handle->held;
     for (struct call *call = NULL; (call = *handle->held_end) != NULL;) {
         const bool ends = (handle->stopping && handle->stop_due_ms == 0) || call->cancelled;
-        if (!ends && !handle->serves && now < call->deadline_ms) {
+        if (!ends && !may_send(handle, call) && now < call->deadline_ms) {
             handle->held_due_ms = call->deadline_ms < handle->held_due_ms ? call->deadline_ms : handle->held_due_ms;
             handle->held_end = &call->next_held;
             continue;
@@ -160,8 +165,10 @@ void calls_review_held(struct tidelock *handle)
         if (ends)
             end_call(handle, call, ERROR_NO_LEADER, "the node stopped before it took this request");
         else if (now >= call->deadline_ms)
-            end_call(handle, call, ERROR_NO_LEADER,
-                     "the node is still starting, or its cluster has not formed; tidelock.status says which");
+            end_call(
+                handle, call, ERROR_NO_LEADER,
+                "the node is still starting, or its cluster has not formed: a new one waits for tidelock init; "
+                "tidelock.status says which");
         else
             send_call(handle, call, (uint32_t)(call->deadline_ms - now));
     }
@@ -293,6 +300,7 @@ static uint64_t submit(struct tidelock *handle, enum call_kind kind, bool contin
         valid = codec_request(&call->message, kind, name, args, &options);
     else
         error_pack(&call->message, ERROR_BAD_REQUEST, settings_wrong_size);
+    call->is_init = valid && strcmp(name, "tidelock.init") == 0;
     const uint32_t timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : REQUEST_TIMEOUT_MS;
     pthread_mutex_lock(&handle->lock);
     if ((handle->stopping && !(continues && handle->stop_due_ms != 0)) ||
@@ -307,7 +315,7 @@ static uint64_t submit(struct tidelock *handle, enum call_kind kind, bool contin
     const uint64_t id = call->id;
     if (!valid)
         end_with(handle, call, buffer_slice(&call->message), true);
-    else if (handle->serves || is_diagnostic(name))
+    else if (may_send(handle, call) || is_diagnostic(name))
         send_call(handle, call, timeout_ms);
     else
         hold_call(handle, call, timeout_ms);

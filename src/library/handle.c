@@ -28,11 +28,12 @@ const char *tidelock_version(void)
 
 /* --- what the node's threads call ----------------------------------------------------------------------------- */
 
-static void on_serves(void *context)
+static void on_serves(void *context, bool has_formed)
 {
     struct tidelock *handle = context;
     pthread_mutex_lock(&handle->lock);
-    handle->serves = true;
+    handle->runs = true;
+    handle->serves = has_formed;
     calls_review_held(handle);
     pthread_mutex_unlock(&handle->lock);
 }

@@ -30,6 +30,7 @@ struct call {
     enum call_state state;
     bool msgpack;
     bool cancelled;
+    bool is_init; /* tidelock.init does not wait for the cluster to form */
     tidelock_callback callback;
     void *context;
     struct buffer message; /* while it is held */
@@ -62,7 +63,7 @@ struct tidelock {
     pthread_t poller;
     unsigned depth;   /* of the poller's nested polls; 0: no thread polls */
     unsigned waiters; /* threads that wait for the poller */
-    bool serves, stopping, stopped;
+    bool runs, serves, stopping, stopped;
     uint64_t stop_due_ms; /* after tidelock_stop: when to stop the node despite open calls; 0: no stop is pending */
     bool finished;        /* all callbacks have run, and on_stop has begun */
     bool closing, closes_after_poll;

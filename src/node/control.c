@@ -19,7 +19,7 @@ struct node_handle {
     pthread_t thread;
     struct buffer why;
     int exit_code;
-    bool serves;
+    bool runs, serves;
     pthread_mutex_t lock; /* guards all below */
     pthread_cond_t changed;
     struct ev_loop *loop; /* NULL while no loop takes requests */
@@ -127,13 +127,16 @@ void control_turn(struct node *node)
     bool pending = false;
     if (node->options->changed != NULL)
         report_role(node);
-    if (node->handle->serves || !replica_members(node->replica, &members, &pending))
+    if (node->handle->serves)
         return;
-    node->handle->serves = true;
-    if (!node->options->owns_process && node->options->cluster != NULL)
+    node->handle->serves = replica_members(node->replica, &members, &pending);
+    if (node->handle->runs && !node->handle->serves)
+        return;
+    node->handle->runs = true;
+    if (node->handle->serves && !node->options->owns_process && node->options->cluster != NULL)
         warn_of_ignored_members(node->options->cluster, members.count);
     if (node->options->serves != NULL)
-        node->options->serves(node->options->context);
+        node->options->serves(node->options->context, node->handle->serves);
 }
 
 static void adopt_budget(const struct node_options *options)

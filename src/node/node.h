@@ -88,8 +88,8 @@ struct node_options {
     /* Called once, on the node's thread, when its sockets, its other threads and its lock are gone. If `exit_code` is not 0,
      * `sentence` has the reason and what to do. May be NULL. */
     void (*stopped)(void *context, int exit_code, const char *sentence);
-    /* Called once, on the loop, when the node has started and its cluster has formed. May be NULL. */
-    void (*serves)(void *context);
+    /* Called on the loop when the node has started, and once more if its cluster forms only later. May be NULL. */
+    void (*serves)(void *context, bool has_formed);
     /* Called on the loop after each turn in which a field of `role` has changed. May be NULL. */
     void (*changed)(void *context, const struct replica_role *role);
     void *context; /* of the four functions above */

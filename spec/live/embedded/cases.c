@@ -2,6 +2,7 @@
  *
  *     cases NAME KV.LUA ADDRESSES      in an empty directory; prints nothing and exits with 0 if the case holds
  */
+#include <errno.h>
 #include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
@@ -22,6 +23,7 @@
 
 enum { THREADS = 4, CALLS_EACH = 2000 };
 
+static const char *const trust_local[] = {"trust-local", NULL};
 static struct tidelock_options options;
 static struct tidelock *node;
 static const char *cluster;
@@ -472,6 +474,7 @@ static void unformed(void)
 {
     struct seen late = {0};
     options.cluster = cluster;
+    options.settings = trust_local;
     open_node();
     EXPECT(strstr(call("tidelock.ping", NULL, NULL), "\"leader\":0") != NULL);
     tidelock_call(node, "kv.count", NULL, WITH(.timeout_ms = 20), note, &late);
@@ -538,16 +541,70 @@ static void changed_directory(void)
     EXPECT(reason.code == TIDELOCK_OK && stat("../spans", &facts) == 0 && facts.st_size > 0);
 }
 
+/* Returns the code of the error, or "". */
+static const char *init(const struct tidelock_request_options *with)
+{
+    struct seen seen = {0};
+    EXPECT(tidelock_init(node, with, note, &seen) != 0);
+    await(&seen, 1);
+    latest = seen;
+    return latest.answer.code != NULL ? latest.text : "";
+}
+
+static int dial_nobody(void *context, uint64_t id, const char *address)
+{
+    (void)context;
+    (void)id;
+    (void)address;
+    return -ECONNREFUSED;
+}
+
+static void trust_and_init(void)
+{
+    REFUSES(TIDELOCK_CONFIG, "whom to trust", .data = "data", .service = options.service, .cluster = cluster);
+    REFUSES(TIDELOCK_CONFIG, "whom to trust", .data = "data", .service = options.service, .dial = dial_nobody);
+    options.dial = dial_nobody;
+    options.settings = trust_local;
+    open_node();
+    SAME(call("kv.incr", "[\"n\"]", WITH(.timeout_ms = 50)), "NO_LEADER");
+    EXPECT(strstr(latest.message, "waits for tidelock init") != NULL);
+    for (int i = 0; i < 2; i++)
+        SAME(init(NULL), "");
+    SAME(call("kv.incr", "[\"n\"]", PATIENT), "1");
+    tidelock_close(node);
+    open_node();
+    SAME(call("kv.incr", "[\"n\"]", PATIENT), "2");
+    tidelock_close(node);
+
+    options.data = "one of three";
+    options.cluster = cluster;
+    open_node();
+    EXPECT(init(WITH(.timeout_ms = 50))[0] != 0);
+    struct seen cut = {0};
+    EXPECT(tidelock_init(node, NULL, note, &cut) != 0);
+    tidelock_close(node);
+    EXPECT(cut.count == 1 && cut.answer.code != NULL);
+
+    options = (struct tidelock_options){.size = sizeof options, .data = "alone", .service = options.service};
+    open_node();
+    SAME(call("kv.incr", "[\"n\"]", PATIENT), "1");
+    SAME(init(NULL), "");
+    tidelock_close(node);
+}
+
 static void member_without_cluster(void)
 {
     struct tidelock *others[2];
     char address[100];
     for (int i = 0; i < 2; i++) {
         struct tidelock_options other = {sizeof other, i == 0 ? "two" : "three", 2 + i, cluster, options.service};
+        other.settings = trust_local;
         EXPECT((others[i] = tidelock_open(&other, NULL)) != NULL);
     }
     options.cluster = cluster;
+    options.settings = trust_local;
     open_node();
+    SAME(init(NULL), "");
     SAME(call("kv.count", NULL, PATIENT), "0");
     tidelock_close(node);
     options.cluster = NULL;
@@ -598,6 +655,7 @@ static void joined(void)
 {
     options.service = NULL;
     options.listen = cluster;
+    options.settings = trust_local;
     open_node();
     SAME(call("kv.get", "[\"colour\"]", PATIENT), "\"teal\"");
     tidelock_close(node);
@@ -640,7 +698,7 @@ int main(int argc, char **argv)
                  CASE(race_with_close), CASE(race_with_failure), CASE(close_in_callback),
                  CASE(unformed),        CASE(unpolled),          CASE(joined),
                  CASE(member),          CASE(changed_directory), CASE(member_without_cluster),
-                 CASE(few_descriptors)};
+                 CASE(few_descriptors), CASE(trust_and_init)};
     EXPECT(argc >= 3);
     options = (struct tidelock_options){.size = sizeof options,
                                         .data = "data",

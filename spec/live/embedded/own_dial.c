@@ -39,7 +39,8 @@ int main(int argc, char **argv)
                                              .advertise = argv[5],
                                              .service = "examples/kv.lua",
                                              .log = tidelock_log_stderr,
-                                             .dial = dial};
+                                             .dial = dial,
+                                             .settings = (const char *[]){"trust-local", NULL}};
     struct tidelock *node = tidelock_open(&options, NULL);
     while (node != NULL && tidelock_poll(node, -1) >= 0)
         continue;

@@ -76,9 +76,32 @@ static void on_log(void *context, int level, const char *line)
         member->awaited = NULL;
 }
 
+static void count_name(void *count, const char *name)
+{
+    *(int *)count += name != NULL;
+}
+
+/* Lets the node of an empty disk found its cluster at once, as in a script. tidelock_init takes more than a second. */
+static void mark_as_founder(const struct tidelock_disk *disk)
+{
+    int names = 0;
+    void *file;
+    EXPECT(disk->list(disk->context, count_name, &names) == 0);
+    if (names > 0)
+        return;
+    EXPECT(disk->open(disk->context, "founder", true, &file) == 0);
+    disk->close(disk->context, file);
+}
+
+/* Without `cluster` and an address, the node is alone, and has no transport. */
 static bool start(int id)
 {
+    static const char *const trust_local[] = {"trust-local", NULL};
     struct member *member = &members[id];
+    const bool dials = cluster != NULL || member->address != NULL;
+    const bool is_closed = member->key != NULL || member->certificate != NULL;
+    if (dials && member->join == NULL)
+        mark_as_founder(&member->disk.table);
     const struct tidelock_options options = {.size = sizeof options,
                                              .id = id,
                                              .services = &service,
@@ -92,7 +115,8 @@ static bool start(int id)
                                              .tls_key = member->certificate,
                                              .tls_ca = member->certificate,
                                              .disk = &member->disk.table,
-                                             .dial = pair_dial,
+                                             .dial = dials ? pair_dial : NULL,
+                                             .settings = dials && !is_closed ? trust_local : NULL,
                                              .election_ms = 400,
                                              .context = member,
                                              .on_stop = on_stop,
@@ -227,9 +251,10 @@ static void join(void)
 static void roles(void)
 {
     for (int id = 1; id <= 3; id++) {
-        members[id].join = "1=one:1,2=two:1,3=three:1"; /* no cluster has formed, so they form one */
+        members[id].join = "1=one:1,2=two:1,3=three:1"; /* no cluster has formed, so they wait */
         EXPECT(start(id));
     }
+    EXPECT(tidelock_init(members[1].node, NULL, NULL, NULL) != 0);
     for (int round = 0, gone = 0; round < 2; round++) {
         const int id = gone % 3 + 1;
         while (members[id].state.leader == 0 || (int)members[id].state.leader == gone)
@@ -296,17 +321,13 @@ static void code(void)
     EXPECT(start(1));
     while (!members[1].state.service_differs)
         EXPECT(tidelock_poll(members[1].node, -1) > 0);
-    EXPECT(deploy(service.source));
+    const struct tidelock_request_options drop = {.size = sizeof drop, .drop = (const char *[]){"rows", NULL}};
+    EXPECT(awaited(tidelock_deploy(members[1].node, &service, &drop, note, &latest)));
     while (members[1].state.service_differs)
         EXPECT(tidelock_poll(members[1].node, -1) > 0);
     other_rules();
     tidelock_stop(members[1].node);
     EXPECT(tidelock_deploy(members[1].node, &service, NULL, note, &latest) == 0);
-}
-
-static void count_name(void *count, const char *name)
-{
-    *(int *)count += name != NULL;
 }
 
 static void backup(void)

@@ -33,9 +33,16 @@ local function loop_until(done)
   end
 end
 
+-- Lets a node found its cluster at once, as in a script. node:init() takes more than a second.
+local function founder(data)
+  shell(('test -e @ || { mkdir @ && touch @/founder; }'):gsub('@', data))
+  return data
+end
+
 before_each(function()
   opened = opened + 1
-  options = { data = 'data' .. opened, services = { 'kv.lua', door = 'bell.lua' }, listen = ADDRESS, election_ms = 100, timeout = 60000 }
+  options = { data = founder('data' .. opened), services = { 'kv.lua', door = 'bell.lua' }, listen = ADDRESS, trust_local = true,
+    election_ms = 100, timeout = 60000 }
   node = check(tidelock.open(options))
 end)
 after_each(function() node:close() end)
@@ -79,6 +86,22 @@ it('says why it does not open', function()
   end
   assert.equal('LATER', code(tidelock.open(options)))
   assert.matches('none.lua', select(2, tidelock.open { data = 'other', service = 'none.lua' }).message)
+end)
+
+it('needs a trust option and init, if it has a port', function()
+  node:close()
+  options.data, options.trust_local = 'new', nil
+  assert.matches('^CONFIG: .*whom to trust', tostring(select(2, tidelock.open(options))))
+  options.trust_local = true
+  node = check(tidelock.open(options))
+  node.timeout = 50
+  assert.matches('waits for tidelock init', select(2, node:call('kv.incr', 'a')).message)
+  assert.is_true(check(node:init()))
+  assert.is_true(check(node:init()))
+  node.timeout = 60000
+  assert.equal(1, (node:call('kv.incr', 'a')))
+  node:close()
+  assert.equal('STOPPED', code(node:init()))
 end)
 
 it('takes the options of --config', function()
@@ -196,8 +219,8 @@ end)
 
 it('fails requests while there is no leader, but continues a live query afterwards', function()
   local function member(id)
-    return check(tidelock.open { id = id, data = 'member' .. id, service = 'kv.lua', cluster = os.getenv 'CLUSTER', election_ms = 100,
-      timeout = 60000 })
+    return check(tidelock.open { id = id, data = founder('member' .. id), service = 'kv.lua', cluster = os.getenv 'CLUSTER',
+      trust_local = true, election_ms = 100, timeout = 60000 })
   end
   node:close()
   node = member(1)
@@ -246,7 +269,7 @@ it('joins over TCP, keeps its zone, and reports its role', function()
   for _, zone in ipairs { 'b', false } do
     local state = {}
     local second = check(tidelock.open { id = 2, data = 'joined', listen = address, join = ADDRESS, zone = zone or nil,
-      tag = zone and 'a=b' or nil, timeout = 60000, on_change = function(new) state = new end })
+      tag = zone and 'a=b' or nil, trust_local = true, timeout = 60000, on_change = function(new) state = new end })
     repeat check(second:poll(60000)) until state.leader
     assert.same({ role = 'follower', leader = 1, term = state.term, service_differs = false }, state)
     local member = check(second:query 'tidelock.members').members[2]
@@ -257,7 +280,9 @@ end)
 
 it('refuses to join from a copy of a directory whose node runs', function()
   local address, elsewhere = os.getenv 'CLUSTER':match '2=([^,]*),3=([^,]*)'
-  local function open(data, listen) return check(tidelock.open { id = 2, data = data, listen = listen, join = ADDRESS, timeout = 60000 }) end
+  local function open(data, listen)
+    return check(tidelock.open { id = 2, data = data, listen = listen, join = ADDRESS, trust_local = true, timeout = 60000 })
+  end
   check(node:call('kv.set', 'a', 1))
   check(node:call('tidelock.members_change', { { op = 'add', id = 2, address = address } }))
   local original = open('original', address)
@@ -276,7 +301,8 @@ end)
 
 it('joins with an admin token if the cluster limits clients without one', function()
   local SHA256_OF_SECRET = '2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b'
-  local joining = { id = 2, data = 'with token', listen = os.getenv 'CLUSTER':match '2=([^,]*)', join = ADDRESS, timeout = 60000 }
+  local joining = { id = 2, data = 'with token', listen = os.getenv 'CLUSTER':match '2=([^,]*)', join = ADDRESS, trust_local = true,
+    timeout = 60000 }
   local function outcome()
     local second = check(tidelock.open(joining))
     local _, err = second:query('kv.get', 'a')
