@@ -2,16 +2,16 @@
 #
 #   tidelock key new cluster.key
 #   sudo chown 7301 cluster.key                  # the user of the containers
+#   docker compose up --detach
+#   docker compose exec node-1 tidelock init     # once, by hand: a volume that is not mounted looks new too
 #   docker compose up --detach --wait            # returns when all three serve
 #   docker compose exec node-1 tidelock token add anna --role admin
-#   docker compose exec node-1 tidelock status   # shows the id of the cluster
-#   echo TIDELOCK_CLUSTER_ID=THE_ID > .env       # pins it, so that nodes without their volumes found no second one
-#   docker compose up --detach --wait
 #
 # A node that has lost its volume joins again when it is invited. For node 3:
 #
 #   docker compose exec node-1 tidelock members remove 3
 #   docker compose exec node-1 tidelock members add 3=node-3:7301
+#   docker compose restart node-3
 #   docker compose exec node-1 tidelock members promote 3 --timeout 600000
 #
 # To scale up, add a service and a volume like those of node-3, and invite the node. It may have a new volume, or the one that
@@ -49,7 +49,6 @@ x-node: &node
       --advertise $${HOSTNAME}:7301
   environment: # also for commands that are run in the container
     TIDELOCK_CLUSTER_KEY: /run/secrets/cluster.key
-    TIDELOCK_CLUSTER_ID: # from .env; unset until the id is there
     TIDELOCK_TO: node-1:7301,node-2:7301,node-3:7301
   secrets: [cluster.key]
   healthcheck: # /livez would only say that the node runs

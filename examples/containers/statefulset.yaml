@@ -3,18 +3,16 @@
 #   tidelock key new cluster.key
 #   kubectl create secret generic tidelock --from-file=cluster.key
 #   kubectl apply -f statefulset.yaml
+#   kubectl wait --for=jsonpath='{.status.phase}'=Running pod/tidelock-0 --timeout=5m
+#   kubectl exec tidelock-0 -- tidelock init --timeout 5m   # once, by hand: a volume that is not mounted looks new too
 #   kubectl rollout status statefulset/tidelock
 #   kubectl exec tidelock-0 -- tidelock token add anna --role admin
-#
-# Then pin the cluster to the id that status shows, so that nodes without their volumes found no second one:
-#
-#   kubectl exec tidelock-0 -- tidelock status
-#   kubectl create configmap tidelock --from-literal=cluster-id=THE_ID
 #
 # A node that has lost its volume joins again when it is invited. For node 3, which is tidelock-2:
 #
 #   kubectl exec tidelock-0 -- tidelock members remove 3
 #   kubectl exec tidelock-0 -- tidelock members add 3=tidelock-2.tidelock-nodes:7301
+#   kubectl delete pod tidelock-2
 #   kubectl exec tidelock-0 -- tidelock members promote 3 --timeout 600000
 #
 # To scale up, invite the node first. It may have a new volume, or the one that scaling down has left. Do not change --cluster.
@@ -69,7 +67,7 @@ metadata:
 spec:
   serviceName: tidelock-nodes
   replicas: 3 # update it after scaling, because kubectl apply sets it again
-  podManagementPolicy: Parallel # the cluster forms when all nodes run
+  podManagementPolicy: Parallel # all pods must start, although none is ready before tidelock init
   selector: { matchLabels: { app: tidelock } }
   template:
     metadata: { labels: { app: tidelock } }
@@ -100,7 +98,6 @@ spec:
           env: # also for commands that are run in the container
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: TIDELOCK_CLUSTER_KEY, value: /run/secrets/tidelock/cluster.key }
-            - { name: TIDELOCK_CLUSTER_ID, valueFrom: { configMapKeyRef: { name: tidelock, key: cluster-id, optional: true } } }
             - { name: TIDELOCK_TO, value: 'tidelock-0.tidelock-nodes:7301,tidelock-1.tidelock-nodes:7301,tidelock-2.tidelock-nodes:7301' }
           ports: [{ name: tidelock, containerPort: 7301 }]
           livenessProbe: # the process answers, also while it reads its log

@@ -496,7 +496,7 @@ index.terms = {
   ['running#start-three-nodes'] = [[start cluster, bootstrap, create cluster, cluster setup, start node, listen address, bind address,
     0.0.0.0, lan, three nodes, multiple nodes, peers, restart node, initial cluster, form cluster, manual cluster, run cluster, run node,
     listen all interfaces, remote access, different nodes, insecure, separate nodes, two laptops, multiple laptops, multiple computers,
-    multiple hosts, two machines]],
+    multiple hosts, two machines, init cluster, initialize cluster, found cluster, waits for init]],
   ['running#check-the-cluster'] = [[cluster health, cluster status, who leader, current leader, which leader, node status, health,
     wait ready, show leader, ruok, alive, is running, healthy, node down, find leader, cluster info, cluster state, current term]],
   ['running#how-long-a-failover-takes'] = [[failover, failover time, election timeout, heartbeat, heartbeat interval, leader dead,
@@ -524,7 +524,7 @@ index.terms = {
   ['scripts#checking-linearizability'] = [[check linearizable, verify linearizable]],
 
   ['security'] = [[tls, encrypt, cluster key, encrypt traffic, secure, node authentication, https, ssl, secrets, shared secret, peer tls,
-    secure nodes, encrypt in transit, generate key, password protect]],
+    secure nodes, encrypt in transit, generate key, password protect, trust local, whom to trust]],
   ['security#create-tokens'] = [[api key, api token, access token, create token, revoke token, rbac, admin token, read only token,
     one token several tasks,
     service account, token roles, worker token, backend authentication, client authentication, acl, rotate token, leaked token,

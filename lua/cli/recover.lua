@@ -96,7 +96,7 @@ function recover.run(options, rest, cli)
   if not who.half then
     cli.say(('if its address is no longer %s, start it once with --cluster %.0f=NEW_ADDRESS'):format(report.address, who.id))
   end
-  cli.say('pin nodes and clients to the new id: --cluster-id ', report.cluster)
+  cli.say('where nodes or clients are pinned, give them the new id: --cluster-id ', report.cluster)
   return 0
 end
 

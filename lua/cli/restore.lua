@@ -8,10 +8,10 @@ local restore = {
   forms = { { 'tidelock restore FILE|- --data DIR [OPTION...]' } },
   examples = {
     { 'tidelock restore kv.snapshot --data data1', 'restore node 1 of three, and start it; do the same for the others' },
-    { 'tidelock start --id 1 --data data1 --listen 127.0.0.1:7301 --cluster 1=127.0.0.1:7301,2=127.0.0.1:7302,3=127.0.0.1:7303' },
+    { 'tidelock start --id 1 --data data1 --listen 127.0.0.1:7301 --trust-local --cluster 1=127.0.0.1:7301,2=127.0.0.1:7302,3=127.0.0.1:7303' },
   },
   paragraphs = {
-    'Run it once for each node of the new cluster, always with the same file. Then start each node.',
+    'Run it once for each node of the new cluster, always with the same file. Then start each node; they need no tidelock init.',
     [[restore reads the whole file and compares its digest before it writes anything. The file contains the services, so start needs no
       --machine. Nodes refuse each other if their directories come from different files. The new cluster has its own id, and its entries begin
       4294967296 after those of the old one.]],
@@ -119,7 +119,7 @@ function restore.run(options, rest, cli)
     restore.tell_deploy(report.unfinished_deploy, cli)
     if cluster then
       io.stdout:write(('%s now belongs to cluster %s\n'):format(options.data, cluster))
-      cli.say('start the node, and pin nodes and clients to the new id: --cluster-id ', cluster)
+      cli.say('start the node; where nodes or clients are pinned, give them the new id: --cluster-id ', cluster)
     else
       cli.say(('restore every directory of the new cluster from this file, then start each with --cluster and without --cluster-id; its '
         .. 'first entry will be %.0f. The nodes choose its id together, and tidelock status then shows it'):format(report.index + 1))

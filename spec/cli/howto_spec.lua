@@ -252,6 +252,7 @@ describe('the how-tos', function()
     assert.equal(3, #snippets 'bash')
     local address = '127.0.0.1:' .. p.ports[1]
     local config = p:write('node.lua', ("return { cluster = '1=%s', machine = { kv = 'examples/kv.lua' } }"):format(address))
+    P.mark_as_founder(p:path 'n1')
     p:start(1, 'n1', (start.code:match '^tidelock start (.-)\n':gsub('node%.lua', config)))
     p:ready()
     for origin, is_allowed in pairs { ['https://shop.example'] = true, ['https://other.example'] = false } do

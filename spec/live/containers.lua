@@ -71,6 +71,19 @@ for id = 1, count do start(id) end
 
 local function inside(number, words) return sh('nsenter --net=/run/netns/m%d %s', number, words) end
 
+-- An operator in a container.
+local function operate(words) return sh('cd %s && %s nsenter --target %d --net --mount tidelock %s', dir, environment, pids[1], words) end
+
+-- The containers live, but found no cluster by themselves.
+for i = 1, count do
+  machines.wait('a waiting node', function() return read('log' .. i):find 'waits for tidelock init' end)
+  inside(i, 'curl --fail --silent --insecure https://localhost:7301/livez')
+  assert(not pcall(inside, i, 'curl --fail --silent --insecure https://localhost:7301/readyz'))
+end
+local init_at, init = text:match '\n#   [^\n]* exec [^\n]- tidelock ()(init[^#\n]*)'
+assert(init_at < (text:find '%-%-detach %-%-wait' or text:find 'rollout status'))
+operate(init)
+
 -- The probes.
 local asked = 0
 for probe in text:gmatch 'path: (/%w+), port: tidelock, scheme: HTTPS' do
@@ -86,8 +99,7 @@ if check then
 end
 assert(asked == 2, 'the probes were not found')
 
--- An operator in a container, and a client that knows the service's name alone.
-local function operate(words) return sh('cd %s && %s nsenter --target %d --net --mount tidelock %s', dir, environment, pids[1], words) end
+-- A client that knows the service's name alone.
 local token = operate 'token add anna --role admin':match '%S+'
 local service = command:match '%-%-http%-host (%S+)'
 for _, host in ipairs(service and { service, 'tidelock.shop', 'tidelock.shop.svc', 'tidelock.shop.svc.cluster.local', 'tidelock-nodes',
@@ -130,8 +142,6 @@ follow 'To back up'
 sh('%s snapshot inspect %s', sys.exe(), path 'backup.snap')
 assert(operate('export kv.rows'):find 'green')
 
--- The pin reaches the containers that start from now on.
-environment = environment .. ' TIDELOCK_CLUSTER_ID=' .. operate('status --json'):match '"cluster":"(%x+)"'
 follow 'To scale up'
 follow 'To scale down'
 follow 'To scale up' -- with a volume whose log lacks the removal

@@ -270,12 +270,13 @@ describe('the manual', function()
 
     -- Words of a page that stand for others, or for more work than a spec should do.
     local SERVE = '--listen 127.0.0.1:7301 --cluster 1=127.0.0.1:7301'
+    local INIT = 'tidelock init --cluster-key cluster.key 2> /dev/null'
     local words = {
       http = { ['--seed 17'] = '--seed 1' },
       running = { ['/tmp/t'] = 't' },
-      upgrading = { ['/tmp/t'] = 't', ['-TERM PID'] = '-TERM $(cat node2.pid)', ['DIR ...'] = 't2 --listen 127.0.0.1:7302' },
+      upgrading = { ['/tmp/t'] = 't', ['-TERM PID'] = '-TERM $(cat node2.pid)', ['DIR ...'] = 't2 --listen 127.0.0.1:7302 --trust-local' },
       scripts = { ['FILE ARG...'] = 'run.lua', ['SCRIPT'] = 'run.lua', ['1..1000'] = '1..1' },
-      security = { ['cluster.key ...'] = 'cluster.key --data n1 --machine examples/kv.lua ' .. SERVE },
+      security = { ['cluster.key ...'] = 'cluster.key --data n1 --machine examples/kv.lua ' .. SERVE .. ' && ' .. INIT },
       sessions = { ['8123.1-89abcdef'] = '1' },
       simulator = { ['1..20'] = '1..1', ['--seed 17'] = '--seed 1', ['--exhaustive 3'] = '--exhaustive 2' },
       backups = { OLD = '$TIDELOCK_TO', NEW = '$TIDELOCK_TO' },

@@ -57,7 +57,7 @@ local function form(options, has_tls)
   local examples = 'spec/fixtures/' .. VERSION .. '/examples'
   RELEASED = P.released(VERSION)
   p, clients = P.new(3), {}
-  p.binary = RELEASED
+  p.binary, p.as_typed = RELEASED, true
   environment = ''
   if has_tls then
     p:says('key new ' .. p:path 'key', 0)
@@ -123,10 +123,16 @@ local function check_history()
   p:says('history check ' .. p:path 'history', 0, 'linearizable')
 end
 
+-- The only step of the changelog: a node of this version that has no key gets --trust-local.
+local function start(id, options)
+  local needs_trust = p.binary == P.BIN and not p.times:find '%-%-key'
+  p:start(id, 'n' .. id, (needs_trust and '--trust-local ' or '') .. (options or ''))
+end
+
 local function restart(id, binary, options, signal)
   p:stop(id, signal)
   p.binary = binary
-  p:start(id, 'n' .. id, options)
+  start(id, options)
   p:ready()
 end
 
@@ -150,7 +156,7 @@ local function upgrades_under_load()
   p:transfer(one)
   p:says('call kv.set mixed 2', 0)
   p:stop(two, 'KILL')
-  p:start(two, 'n' .. two)
+  start(two)
   p:ready()
   p.binary = RELEASED
   p:transfer(last)
@@ -177,7 +183,7 @@ local function keeps_old_version_out()
   p:wait('the newer rules', function() return select(2, p:run('limits')):find('runtime +' .. NEWEST) end)
   p:stop(back)
   p.binary = RELEASED
-  p:start(back, 'n' .. back)
+  start(back)
   p.binary = P.BIN
   p:wait('it waits', function() return select(2, p:run('status')):find 'WAITS' or select(2, p:run('status')):find 'PARKED' end)
   p:says('status --wait --timeout 500', 3)

@@ -19,17 +19,20 @@ describe('a node under a service manager', function()
   it('is ready when it serves, and says what it does from its start to its end', function()
     p = P.new(3)
     manager = Manager.new(p:path 'notify')
-    local words = '--machine examples/kv.lua --cluster ' .. p.line
+    p.as_typed = true
+    local words = '--trust-local --machine examples/kv.lua --cluster ' .. p.line
     -- The socket may hold only ten messages. More frequent signs of life would fill it while the spec waits for something else.
     start(1, ('NOTIFY_SOCKET=%s WATCHDOG_USEC=1500000'):format(p:path 'notify'), words)
-    p:wait('it waits for the others', function() return manager:has 'STATUS=waits for the other nodes' end)
+    p:wait('it waits for init', function() return manager:has 'STATUS=waits for tidelock init' end)
     p:wait('signs of life', function() return manager:has('WATCHDOG=1', (manager:has 'WATCHDOG=1' or 0) + 1) end)
     P.sh('kill -HUP ' .. p.pids[1].pid)
     p:wait('a word on the signal', function() return p:read('n1.log'):find('signal 1 ignored', 1, true) end)
     assert.falsy(manager:has 'READY=1')
     assert.falsy(manager:has 'RELOADING=1')
+    assert.matches('\nTimeoutStartSec=infinity\n', io.open 'src/package/tidelock.service':read '*a')
 
     for id = 2, 3 do p:start(id, 'n' .. id, words) end
+    p:background('init', 'init')
     p:wait('it is ready', function() return manager:has 'READY=1' end)
     assert.equal(0, (P.sh(('curl -sf -m 60 http://127.0.0.1:%d/readyz > /dev/null'):format(p.ports[1]))))
     p:wait('its role', function() return manager:has 'STATUS=leads the cluster' or manager:has 'STATUS=follows node ' end)

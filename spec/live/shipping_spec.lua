@@ -28,7 +28,6 @@ local READER = {
     sees ann '"author":"dev|bob"'
     sees bob '"author":"dev|ann"']],
   ['Change the schema'] = [[await sees ann '"likes":0']],
-  ['Start three nodes'] = 'tidelock status --wait --timeout 60s',
   ['Back up'] = [[
     tidelock query board.posts --timeout 60s | grep -F 'from bob'
     test "$(status_of /files/board.html)" = 200

@@ -147,6 +147,9 @@ static void tell_role(struct service_manager *manager, const struct replica *rep
         snprintf(text, sizeof text, "answers nothing: %s", parked);
     else if (replica_repair_state(replica) != NULL)
         snprintf(text, sizeof text, "is repairing its damaged log from the other nodes: see tidelock status");
+    else if (replica_awaits_init(replica))
+        snprintf(text, sizeof text,
+                 "waits for tidelock init: its directory is empty, or its volume is not mounted");
     else if (replica_raft(replica) == NULL)
         snprintf(text, sizeof text, "waits for the other nodes: the cluster has not formed yet");
     else if (raft.leader == 0)

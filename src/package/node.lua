@@ -9,12 +9,9 @@ return {
   -- advertise = 'db1.example:7301',       -- where the others find this node; needed with join, if listen is 0.0.0.0
   -- key = '/etc/tidelock/cluster.key',    -- the same file on all machines: tidelock key new
 
-  -- For the first start alone, the same on all machines:
+  -- The same on all machines. Once they run, found the cluster with tidelock init:
   -- cluster = '1=db1.example:7301,2=db2.example:7301,3=db3.example:7301',
   -- machine = { '/usr/share/tidelock/examples/kv.lua' },
-
-  -- Once the cluster has formed, so that a node which loses its data founds no second one:
-  -- cluster_id = '0123456789abcdef',      -- tidelock status shows it
 
   -- In place of cluster and machine, for a node that joins a running cluster (tidelock members add):
   -- join = 'db1.example:7301,db2.example:7301,db3.example:7301',

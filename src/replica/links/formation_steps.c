@@ -104,6 +104,11 @@ void formation_allow(struct replica *replica, uint64_t until)
         replica->formation.init_until = until;
 }
 
+bool replica_awaits_init(const struct replica *replica)
+{
+    return replica->formation.awaits_init;
+}
+
 void formation_turn(struct replica *replica)
 {
     if (replica->formation.awaits_init)
