@@ -5,7 +5,7 @@ local call, client, common = require 'cli.call', require 'tidelock.client', requ
 local status, sys, wire, sorted = require 'cli.status', require 'tidelock.sys', require 'tidelock.wire', require 'internal.names'.sorted
 
 local init = {
-  summary = 'found a new cluster, once', part = 'Start', pages = 'running shipping production',
+  summary = 'found a new cluster, once', part = 'Operate', pages = 'running shipping production',
   forms = { { 'tidelock init' } },
   examples = { { 'tidelock init --to 10.0.0.1:7301 --cluster-key cluster.key', 'found the cluster of this node' } },
   paragraphs = { [[Nodes with empty directories wait until this command is sent to one of them. It waits for all nodes of their --cluster, and
@@ -118,7 +118,7 @@ function init.run(options, rest, cli)
     end
     if node then
       if options.json then return call.finish(options, wire.pack { cluster = node.cluster, founded = is_new }, 0, cli) end
-      cli.say((is_new and 'cluster %s is founded, and takes writes' or 'cluster %s exists already, so nothing was founded'):format(node.cluster))
+      cli.say('cluster ', node.cluster, is_new and ' is founded, and takes writes' or ' exists already, so nothing was founded')
       return 0
     end
     if not client.may_pass(err) then break end

@@ -9,10 +9,10 @@ local start = {
     { 'tidelock start --id N --data DIR --listen H:P --key FILE --cluster 1=H:P,2=H:P,... --machine [NAME=]FILE' },
     { 'tidelock start --id N --data DIR --listen H:P --key FILE [--join H:P]' },
   },
-  paragraphs = { [[Every node needs --key, --tls-ca, --trust-local or --insecure. New nodes need the same --cluster and --machine, and wait until
-    tidelock init founds the cluster. The same line serves for every later start, but the code then comes from the log. Directories that tidelock restore made need --cluster alone. A node that joins a cluster needs
-    --join instead: it becomes a learner when an operator (tidelock members add) or the policy lets it in. --machine FILE also takes a policy or
-    a format, which it recognizes by the contents.]] },
+  paragraphs = { [[Every node needs --key, --tls-ca, --trust-local or --insecure. New nodes need the same --cluster and --machine, and wait
+    until tidelock init founds the cluster. The same line serves for every later start, but the code then comes from the log. Directories that
+    tidelock restore made need no --machine and no init. A node that joins a cluster needs --join instead: it becomes a learner when an operator
+    (tidelock members add) or the policy lets it in. --machine FILE also takes a policy or a format, which it recognizes by the contents.]] },
   options = {},
   rows = node.options(), ---@type { name: string, argument: string, help: string, values: string, variable: string, traits: integer }[]
 }

@@ -146,7 +146,8 @@ describe('the rock in a plain LuaJIT', function()
     sh(('cp examples/kv.lua @ && mkdir @/backups'):gsub('@', p.dir))
     p:write('backup.lua', [[
       local tidelock = require 'tidelock.node'
-      print(select(2, tidelock.open { data = 'lonely', service = 'kv.lua', cluster = ..., trust_local = true, timeout = 100 }:backup 'file').code)
+      local lonely = tidelock.open { data = 'lonely', service = 'kv.lua', cluster = ..., trust_local = true, timeout = 100 }
+      print(select(2, lonely:backup 'file').code)
       print(select(2, tidelock.open { data = 'data', service = 'kv.lua', timeout = 60000 }:backup 'backups'))]])
     assert.equal('NO_LEADER\nEXISTS: backups is there already\n', run('luajit backup.lua ' .. p.line))
   end)
