@@ -17,7 +17,7 @@ local review, sorted = require 'internal.review', require 'internal.names'.sorte
 
 local checks = {}
 
-local KINDS = { check = true, misfits = true, mount = true, policy = true, version = true } -- only dev stops at mount and version
+local KINDS = { check = true, misfits = true, mount = true, policy = true } -- only dev stops at mount
 for kind in pairs(review.KINDS) do KINDS[kind] = true end
 
 ---@param given { drop: string[]?, accept: string[]? }

@@ -34,7 +34,7 @@ review.__index = review
 ---@type table<string, true>
 review.KINDS = { arguments = true, call = true, class = true, class_rule = true, conversion = true, dropped = true, left_over = true,
   moved = true, numbers_moved = true, renamed = true, reordered = true, replaced = true, shifted = true, skipped = true, task_order = true,
-  unknown = true }
+  unknown = true, version = true }
 
 ---@param kind string
 ---@param text string? nil: there is nothing to warn of
@@ -117,7 +117,7 @@ end
 ---@param self internal.review
 local function check_variables(self)
   local old, new = self.before.shape, self.built.shape
-  if not (old and new) or deploy.runs_migrate(self.before, self.built) then return end
+  if not (old and new) then return end
   if new.state.vars ~= nil and not next(new.vars) then return end -- the service now reads those rows as a map
   local dropped, added = {}, {}
   for _, name in ipairs(sorted(new.vars)) do
@@ -127,13 +127,25 @@ local function check_variables(self)
     local stored = new.vars[name] == nil and self:listed().variables -- if no node says, the variable may have a row
     if new.vars[name] == nil and (not stored or stored[name]) then table.insert(dropped, name) end
   end
-  if not dropped[1] then return end
+  if not dropped[1] or deploy.may_migrate(self.before, self.built, dropped) or deploy.may_migrate(self.before, self.built, added) then
+    return
+  end
   self.drops_variables = true
   local loss = ('this version drops the %s %s, so nothing reads what may be stored there'):format(dropped[2] and 'variables' or 'variable',
     table.concat(dropped, ', '))
   if not added[1] then return table.insert(self.notes, loss) end
   self:warn('renamed', ('%s, and adds %s. A renamed variable begins with its initial value: keep the old name, or declare both and copy the '
     .. 'value in a migrate'):format(loss, table.concat(added, ', ')))
+end
+
+--- The entries of `migrate` are chosen by the version alone, which a module of another name need not raise.
+---@param self internal.review
+local function check_version(self)
+  local old, new = self.before.shape, self.built.shape
+  if not (old and new) or new.name == old.name or new.version > old.version or not (old.migrate or new.migrate) then return end
+  if not next(deploy.kept_members(self.before, self.built, self:listed().rows)) then return end
+  self:warn('version', ('%s %.0f takes over the rows of %s %.0f, so no migrate runs now, and a later deploy may repeat one; give it a version '
+    .. 'above %.0f'):format(new.name, new.version, old.name, old.version, old.version))
 end
 
 --- The first deploy with constants under RULE_CLASSES_EVERYWHERE changes what some functions see, although their source is the same.
@@ -244,8 +256,8 @@ local function check_task_order(self)
   end
 end
 
-local CHECKS = { check_constants, check_variables, check_class_rule, check_next_rule, check_conversions, check_open_work, check_task_order,
-  review_calls.check_order, review_calls.check }
+local CHECKS = { check_constants, check_variables, check_version, check_class_rule, check_next_rule, check_conversions, check_open_work,
+  check_task_order, review_calls.check_order, review_calls.check }
 
 --- Reviews a deploy, and changes nothing.
 ---@param client table

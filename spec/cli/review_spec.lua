@@ -170,11 +170,22 @@ describe('the review of a deploy', function()
     p:says('deploy --dry-run ' .. file { more = variable(2) }, 0, 'class of object, in up to 1 row of vars: A.k: 1 -> 2')
   end)
 
+  it('warns if a module of another name takes rows, and its version keeps a migrate from running', function()
+    start('', { version = 3 })
+    local other = "M.name = 'other' M.migrate = { [M.version] = function() end }"
+    local function as_app(edits) return kinds('deploy --dry-run app=' .. file(edits)) end
+    assert.equal('version', as_app { more = other })
+    assert.equal('', as_app { more = other, version = 4 })
+    assert.equal('', as_app { more = "M.name = 'other'" })
+  end)
+
   it('warns if a variable with a row is dropped while another is added, and notes a plain removal', function()
     start('', { version = 1, more = "M.vars = { 'unset', last = 0 }" })
     assert.equal('renamed', warnings { more = "M.vars = { 'unset', serial = 0 }" })
     assert.equal('', warnings { more = 'M.vars = { last = 0, serial = 0 }' })
-    assert.not_matches('renamed', warnings { more = 'M.vars = { serial = 0 } M.migrate = { [M.version] = function() end }' })
+    local migrates = 'M.vars = { serial = 0 } M.migrate = { [2] = function(ctx) %s end }'
+    assert.equal('renamed', warnings { more = migrates:format 'ctx.db.users:del(2)' })
+    assert.equal('', warnings { more = migrates:format 'ctx.state.serial = 100' })
     p:says('deploy --dry-run ' .. file { more = "M.vars = { 'unset' }" }, 0, 'note: this version drops the variable last')
   end)
 
