@@ -121,7 +121,7 @@ const char *tokens_encode(struct slice args, struct buffer *payload)
     return NULL;
 }
 
-uint64_t tokens_count(const struct machine *machine)
+static uint64_t tokens_count(const struct machine *machine)
 {
     return row_count(machine->tree, HOST_MEMBERSHIP, slice_text(TOKEN));
 }

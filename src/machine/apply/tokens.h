@@ -29,8 +29,6 @@ enum vm_outcome tokens_change(struct machine *machine, struct slice payload, str
 /* Removes a token outside the log, from the state that a new cluster begins with. False: there is none. */
 bool tokens_drop(struct machine *machine, struct slice name);
 
-uint64_t tokens_count(const struct machine *machine);
-
 /* Appends a list of maps {ends_ms, name, roles}, without hashes. */
 void tokens_list(const struct machine *machine, struct buffer *result);
 

@@ -49,8 +49,8 @@ enum status restore_write(struct machine *machine, const struct restore_choices 
     report->bytes = head->bytes;
     report->digest = head->digest;
     machine_thaw(machine, frozen);
-    ids_begin_anew(machine,
-                   choices->keep_ids); /* after the report, whose digest operators compare with the backup's */
+    /* This follows the report, whose digest operators compare with the backup's. */
+    ids_begin_anew(machine, choices->keep_ids);
     frozen = machine_freeze(machine);
     atomic_store(&progress->rows_done, 0);
     enum status status = snapshot_take_or_default(frozen, &options, disk, SNAPSHOT_NEW, progress, &seal,
