@@ -29,7 +29,7 @@ describe('a project of several services', function()
       local renamed = service('pay', 2, (PRICE:gsub('price', 'cost')))
       local backup = renamed .. '.snapshot'
       p:says('backup ' .. backup, 0)
-      p:says(('rehearse %s --from %s --seeds none'):format(renamed, backup), 0, 'a call in shop will fail: shop.lua:1:')
+      p:says(('rehearse %s --from %s --seeds none'):format(renamed, backup), 1, 'a call in shop will fail: shop.lua:1:')
       p:says('deploy --accept call@2 --json ' .. renamed, 0, '"kind":"call"', "there is no 'pay.price'")
       review(service('pay', 3, (PRICE:gsub('price', 'prices'))), 0)
     end)

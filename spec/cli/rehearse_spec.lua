@@ -67,6 +67,14 @@ describe('tidelock rehearse', function()
     rehearse(file, '--accept misfits@2', 1, '300 rows fail in version 2; the first: shop.prices 1 = 1', 'does not fit the schema')
   end)
 
+  it('fails at what would stop a deploy, and blames no row for a conflict', function()
+    local file = shop(2, 'local n = 0 function shop.commands.count() n = n + 1 return n end')
+    rehearse(file, '--seeds none', 1, 'check: shop.lua:', 'add: --accept check@2')
+    rehearse(file, '--seeds none --accept check@2', 0)
+    rehearse(file, '--accept chek@2', 2, 'write KIND@VERSION')
+    assert.not_matches('last row', rehearse(shop(2, '', "{ row = 'cents:int' }"), '', 1, 'CONFLICT'))
+  end)
+
   it('holds the invariant on the real rows', function()
     rehearse(shop(2, "function shop.invariant(ctx) return ctx.db.prices:get(250) ~= 'free', 'a gift' end"), '', 1,
       'after the deploy, the invariant of shop does not hold: a gift')

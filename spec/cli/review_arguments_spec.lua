@@ -116,7 +116,7 @@ describe("the review of a call's arguments", function()
     local function pay(version, args) return callee(version, { args, "'always_missing'" }) end
     start(shop(1, ', x'), pay(1, "'amount'"))
     p:says('backup ' .. p:path 'backup', 0)
-    for command, status in pairs { deploy = 6, ['rehearse --fail-on-warning --seeds none --from ' .. p:path 'backup'] = 1 } do
+    for command, status in pairs { deploy = 6, ['rehearse --seeds none --from ' .. p:path 'backup'] = 1 } do
       local words = command .. ' '
       p:says(words .. p:write(PAY, pay(2, "'amount currency'")), status,
         "shop.lua:1: ctx.call passes 1 argument, and 'pay.f1' needs 2 (amount currency)", 'optional until shop passes it')

@@ -92,8 +92,8 @@ describe('the review of a deploy', function()
     p:says('backup ' .. p:path 'backup', 0)
     local edited = file { plans = 'free pro team max' }
     local rehearse = 'rehearse --seeds none --from ' .. p:path 'backup'
-    for _, case in ipairs { { rehearse .. ' --fail-on-warning', 1 }, { 'deploy --dry-run', 6 }, { 'deploy --shadow 1ms --eager', 0 },
-      { 'deploy --accept shifted@2', 6 } } do
+    for _, case in ipairs { { rehearse, 1 }, { rehearse .. ' --accept shifted@2 --accept replaced@2', 0 }, { 'deploy --dry-run', 6 },
+      { 'deploy --shadow 1ms --eager', 0 }, { 'deploy --accept shifted@2', 6 } } do
       local words, status = case[1] .. ' ' .. edited, case[2]
       p:says(words, status, '~ PLANS[2], in 1 row of users: PLANS[2].id: "trial" -> "pro"', ': rows store PLANS[2]')
       assert.equal('shifted replaced', kinds(words, status))

@@ -34,7 +34,7 @@ describe('the review of a deploy', function()
     p:says('backup ' .. p:path 'backup', 0)
     local token = p:says('token add shop --role shop=deploy', 0):match '%f[^\n%z](%S+)\n'
     assert.matches(NOTE .. '2 open', select(2, p:run('deploy --dry-run ' .. file(2, MIGRATE), 'TIDELOCK_TOKEN=' .. token .. ' ')))
-    for _, command in ipairs { 'rehearse --fail-on-warning --seeds none --from ' .. p:path 'backup', 'deploy' } do
+    for _, command in ipairs { 'rehearse --seeds none --from ' .. p:path 'backup', 'deploy' } do
       p:says(command .. ' ' .. file(2, MIGRATE), 0, NOTE .. '2 open flows and 1 task,')
     end
     assert.not_matches('inputs', p:says('deploy ' .. file(3, MIGRATE), 0))

@@ -110,9 +110,7 @@ end
 -- Runs clients, faults and the deploy, until the new version has served a cluster without faults for a while.
 local function live(cluster, how, report)
   local w, built = cluster.world, how.built
-  local facts = { kind = 'machine', mount = built.mount, expect = how.before.hash, budget = how.budget, drop = how.drop,
-    accept_misfits = how.accept_misfits }
-  local deploy = { at = w:now() + BEFORE_MS, args = wire.pack { facts, built.bundle }, moved_at = 0 }
+  local deploy = { at = w:now() + BEFORE_MS, args = wire.pack { how.facts, built.bundle }, moved_at = 0 }
   report.clients, report.faults = clients.new(cluster, how.keys), faults.draw(cluster, deploy.at, how.entries)
   report.clients:use(how.before, false)
   local calm_at
@@ -165,7 +163,7 @@ end
 
 --- Runs one seed. The same seed, file and version give the same run.
 ---@param number integer
----@param how table path and head (of the backup), before and built (the two versions, with bundle, hash and shape), budget, entries (that the
+---@param how table path and head (of the backup), before and built (the two versions, with bundle, hash and shape), facts, entries (that the
 --- deploy took on one machine), keys (of the backup), invariants (hold them after every entry), trace
 ---@return table? report ms, struck, ok, ok_new, refused, unknown; of a seed that failed also: failed, phase
 ---@return string? why the file could not be restored
