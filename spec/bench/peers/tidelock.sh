@@ -18,7 +18,7 @@ if [ -n "${KEY:-}" ]; then
   "$TIDELOCK" key new "$TIDELOCK_CLUSTER_KEY" &> /dev/null && "$TIDELOCK" key cert "$TIDELOCK_CLUSTER_KEY" > "$DATA/cluster.crt" || exit 1
   SECRET=(--key "$TIDELOCK_CLUSTER_KEY"); fi
 for i in 1 2 3; do TRUST=$(sh "$HERE/../../support/founder.sh" "$TIDELOCK" "$DATA/n$i${APART:+/data}") || exit 1; done
-[ ${#SECRET[@]} != 0 ] || SECRET=($TRUST)
+[ ${#SECRET[@]} != 0 ] || SECRET=(${TRUST:+"$TRUST"})
 start() { # start NODE
   $(on "$1") "$TIDELOCK" start --id "$1" --data "$DATA/n$1${APART:+/data}" --listen "$(at "$1")" --cluster "1=$(at 1),2=$(at 2),3=$(at 3)" \
     --machine "$MACHINE" --heartbeat $HB --election $EL "${SECRET[@]}" >> "$DATA/t$1.log" 2>&1 &
