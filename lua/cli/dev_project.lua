@@ -29,7 +29,7 @@ local node = require 'tidelock.node'
 ---@class cli.dev_project
 ---@field dir string without --data, dev sets it to the cluster's temporary directory
 ---@field state cli.dev_state
----@field ports integer[]
+---@field ports? integer[] set by project.open
 ---@field resumed? boolean the cluster has had a leader in an earlier run, so its data is kept
 local project = {}
 project.__index = project

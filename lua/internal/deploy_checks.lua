@@ -20,7 +20,7 @@ local checks = {}
 local KINDS = { check = true, misfits = true, mount = true, policy = true } -- only dev stops at mount
 for kind in pairs(review.KINDS) do KINDS[kind] = true end
 
----@param given { drop: string[]?, accept: string[]? }
+---@param given { drop?: string[], accept?: string[] }
 ---@return internal.permits?
 ---@return string? why
 function checks.permits(given)

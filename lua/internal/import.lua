@@ -136,7 +136,7 @@ end
 ---@param progress fun()
 function import.try(c, job, next_chunk, progress)
   local trial = setmetatable({ dry_run = true }, { __index = job })
-  local ok, err = pcall(import.send, c, trial, next_chunk, progress)
+  local ok, err = pcall(import.send, c, trial, next_chunk, progress) ---@type boolean, any
   -- The batches of a dry run do not see each other, so a unique value may seem taken although an earlier batch replaces its row.
   if ok or job.mode == 'replace' and err.code == 'EXISTS' and not trial.conflicts then return end
   job.sent, job.skipped, job.differs, job.conflicts = 0, trial.skipped or 0, trial.differs, trial.conflicts
