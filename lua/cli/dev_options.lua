@@ -42,6 +42,9 @@ function dev_options.add_flags(flags, options, cli)
   end
   local valid, code, why = node.check(given)
   if not valid then cli.stop(code, why) end
+  if given['http-host'] then
+    cli.say('warning: --http-host lets a tunnel or proxy reach the nodes, and its visitors have all rights unless it sets X-Forwarded-For')
+  end
   for _, host in ipairs { 'localhost', '127.0.0.1', '[::1]' } do
     for _, scheme in ipairs { 'http', 'https' } do flags[#flags + 1] = ('--http-origin=%s://%s:*'):format(scheme, host) end
   end

@@ -58,7 +58,7 @@ local function list_answer(items)
   return { status = 200, type = 'application/json', body = '[' .. table.concat(texts, ',') .. ']' }
 end
 
---- Lets the forms act as dev's users (src/web/act_as.js). cli/file_server.lua refuses other origins and foreign host names.
+--- Lets the forms act as dev's users (src/web/act_as.js). cli/file_server.lua refuses other origins, foreign host names and proxies.
 ---@param files table<string, table> as dev_page.files has returned them
 ---@param users cli.dev_user[] with their credentials
 function dev_page.add_users(files, users)

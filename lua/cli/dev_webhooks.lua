@@ -7,7 +7,7 @@ local file_server, sys, tasks = require 'cli.file_server', require 'tidelock.sys
 local dev_webhooks = {}
 
 -- The host of an absolute target takes precedence over the header Host, which stays as it is because a signature may cover it.
-dev_webhooks.HOST = 'webhooks.localhost'
+local HOST = 'webhooks.localhost'
 
 local LINE_BYTES_MAX, CONNECTIONS_MAX, CONNECTION_MS, RETRY_MS = 2048, 64, 60000, 5
 local LINE_MS = 5000 -- short, so that idle connections soon make room for others
@@ -68,7 +68,7 @@ local function serve(sender, cluster)
   deadline = tasks.now() + CONNECTION_MS
   local node = connect(cluster)
   if not node then return refuse(sender, NO_NODE, deadline) end
-  local request = 'POST http://' .. dev_webhooks.HOST .. line .. 'Connection: close\r\n' .. rest
+  local request = 'POST http://' .. HOST .. line .. 'Connection: close\r\n' .. rest
   local upload = tasks.go(copy, request, sender, node, deadline)
   copy('', node, sender, deadline)
   upload:wait()

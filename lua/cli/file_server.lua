@@ -26,10 +26,12 @@ local function bytes_of(answer, bodiless)
 end
 file_server.bytes_of = bytes_of
 
--- Returns the refusal of a request that another site may have caused. Following a link to the page is allowed.
+-- Returns the refusal of a request that another site may have caused, or that a proxy has forwarded. Following a link to the page is allowed.
 local function refuse_foreign(header)
   local host, origin, site = header 'host' or '', header 'origin', header 'sec%-fetch%-site'
-  if not HOSTS[host:gsub(':%d+$', '')] then return { status = 403, body = 'open this page as 127.0.0.1 or localhost' } end
+  if not HOSTS[host:gsub(':%d+$', '')] or header 'x%-forwarded%-for' or header 'forwarded' or header 'x%-real%-ip' then
+    return { status = 403, body = 'open this page as 127.0.0.1 or localhost, without a proxy' }
+  end
   if origin and origin ~= 'http://' .. host or site and site:find '%-site$' and header 'sec%-fetch%-dest' ~= 'document' then
     return { status = 403, body = 'requests from other origins are refused' }
   end

@@ -53,7 +53,8 @@ local function roles_of(words, cli)
   if next(roles) == nil then cli.stop(2, 'token add needs --role: read, write, deploy or admin, or MOUNT=read for one service') end
   for mount, role in pairs(roles) do
     if role ~= 'work' and ROLES[role] < (ROLES[roles['*']] or 0) then
-      cli.say(('--role %s=%s has no effect: roles add up, and --role %s covers %s too'):format(mount, role, roles['*'], mount))
+      cli.stop(2, ('--role %s=%s would restrict nothing, because roles add up and --role %s covers %s too: leave it out, or name each '
+        .. 'service with its role'):format(mount, role, roles['*'], mount))
     end
   end
   return roles

@@ -2,11 +2,13 @@
 local wire, base64, json = require 'tidelock.wire', require 'tidelock.base64', require 'tidelock.json'
 local call, common, escape = require 'cli.call', require 'cli.common_options', require 'internal.escape'
 
+local SETTINGS = 'audience-claim require refuse claims role-claim roles'
+
 local users = {
   summary = 'trust, list and distrust the login providers of end users', part = 'Operate', pages = 'users',
   forms = {
     { 'tidelock users trust --issuer URL --audience NAME --keys FILE',
-      'accept its credentials; if it is trusted already, replace its keys and settings' },
+      'accept its credentials; if it is trusted already, replace its keys, and keep the settings that are not given' },
     { 'tidelock users list', 'list the trusted issuers and their keys' },
     { 'tidelock users distrust ISSUER', 'refuse its credentials from now on' },
   },
@@ -24,6 +26,8 @@ local users = {
     { '--keys FILE', "the provider's public keys, as a JSON Web Key Set: the document at its jwks_uri" },
     { '--claims NAME,...', 'the claims that services see in ctx.claims; they are written to the log (none)' },
     { '--role-claim NAME', 'the claim that becomes ctx.claims.role, such as groups or realm_access.roles' },
+    { '--roles ROLE,...', 'the roles that ctx.claims.role keeps, for users with many groups (all)' },
+    { '--unset SETTING', 'remove audience-claim, require, refuse, claims, role-claim or roles', many = true, values = SETTINGS },
     common.to(), common.timeout '5s', common.json(),
   },
 }
@@ -91,32 +95,47 @@ end
 --- Reads --require or --refuse as a map of wire/issuer.h, or ends the command.
 ---@param options table
 ---@param option string
+---@param old table<string, string>? the conditions on other claims are kept
 ---@param cli table
 ---@return table<string, string>
-local function read_conditions(options, option, cli)
+local function read_conditions(options, option, old, cli)
   local map = {}
   for _, word in ipairs(options[option] or {}) do
     local name, value = word:match '^([^%s=]+)=(%S+)$'
     if not name then cli.stop(2, '--', option, ' ', word, ': write NAME=VALUE without spaces, like email_verified=true') end
     map[name] = map[name] and map[name] .. ' ' .. value or value
   end
+  for name, values in pairs(old or {}) do map[name] = map[name] or values end
   return map
 end
 
 --- Returns the arguments of tidelock.users that trust an issuer.
 ---@param options table
+---@param keys string[][]
+---@param trusted table[] the rows of tidelock.users, whose settings are kept unless an option changes them
 ---@param cli table
 ---@return table
-local function trust(options, cli)
-  if not (options.issuer and options.audience and options.keys) then cli.stop(2, 'users trust needs --issuer, --audience and --keys') end
-  local claims = {}
-  for name in (options.claims or ''):gmatch '[^,%s]+' do claims[name] = name end
-  claims.role = options['role-claim'] or claims.role
-  for _, one in ipairs(options.audience) do
+local function trust(options, keys, trusted, cli)
+  local old = { claims = {} }
+  for _, one in ipairs(trusted) do old = one.issuer == options.issuer and one or old end
+  old.role_claim, old.claims.role = old.claims.role, nil
+  for _, setting in ipairs(options.unset or {}) do
+    if not (' ' .. SETTINGS .. ' '):find(' ' .. setting .. ' ', 1, true) then cli.stop(2, '--unset ', setting, ': name one of ', SETTINGS) end
+    old[setting:gsub('-', '_')] = nil
+  end
+  for _, one in ipairs(options.audience or {}) do
     if not one:find '^%S+$' then cli.stop(2, '--audience ', one, ': write one name without spaces, and repeat the option for more') end
   end
-  return { options.issuer, table.concat(options.audience, ' '), claims, read_keys(options.keys, cli), options['audience-claim'] or 'aud',
-    read_conditions(options, 'require', cli), read_conditions(options, 'refuse', cli) }
+  local audience = options.audience and table.concat(options.audience, ' ') or old.audience
+    or cli.stop(2, options.issuer, ' is not trusted yet, so users trust needs --audience')
+  local claims = not options.claims and old.claims or {}
+  for name in (options.claims or ''):gmatch '[^,%s]+' do claims[name] = name end
+  claims.role = options['role-claim'] or claims.role or old.role_claim
+  local roles = options.roles and options.roles:gsub('%s*,%s*', ',') or old.roles
+  if roles and (',' .. roles .. ','):find ',,' then cli.stop(2, '--roles has an empty name: write ROLE,ROLE, or use --unset roles') end
+  if roles and not claims.role then cli.stop(2, '--roles needs a claim with the roles: add --role-claim NAME, or use --unset roles') end
+  return { options.issuer, audience, claims, keys, options['audience-claim'] or old.audience_claim or 'aud',
+    read_conditions(options, 'require', old.require, cli), read_conditions(options, 'refuse', old.refuse, cli), roles }
 end
 
 --- Describes a row of tidelock.users in one line.
@@ -132,29 +151,10 @@ local function describe(one)
     for name, values in pairs(one[option] or {}) do conditions[#conditions + 1] = ('  %s %s=%s'):format(option, name, values) end
   end
   table.sort(conditions)
+  conditions[#conditions + 1] = one.roles and '  roles ' .. escape.line(one.roles)
   return ('%s  audience %s%s%s  claims %s  keys %s'):format(one.issuer, one.audience,
     (one.audience_claim or 'aud') ~= 'aud' and ' in ' .. one.audience_claim or '', table.concat(conditions),
     claims[1] and table.concat(claims, ',') or '-', table.concat(keys, ', '))
-end
-
---- Lists the settings of an issuer that trusting it again removes.
----@param old table a row of tidelock.users
----@param new table the arguments that replace it
----@return string[]
-local function list_dropped(old, new)
-  local dropped = {}
-  for name, source in pairs(old.claims) do
-    if not new[3][name] then dropped[#dropped + 1] = (name == 'role' and '--role-claim ' or '--claims ') .. source end
-  end
-  for option, kept in pairs { require = new[6] or {}, refuse = new[7] or {} } do
-    for name, values in pairs(old[option] or {}) do
-      if not kept[name] then dropped[#dropped + 1] = ('--%s %s=%s'):format(option, name, values) end
-    end
-  end
-  local claim = old.audience_claim or 'aud'
-  if claim ~= 'aud' and (new[5] or 'aud') == 'aud' then dropped[#dropped + 1] = '--audience-claim ' .. claim end
-  table.sort(dropped)
-  return dropped
 end
 
 --- Reads the value of dev --users, or ends the command.
@@ -199,9 +199,14 @@ end
 function users.run(options, rest, cli)
   local action = rest[1]
   if #rest ~= ({ trust = 1, list = 1, distrust = 2 })[action or ''] then cli.stop(2, 'users wants trust, list, or distrust ISSUER') end
-  local arguments = action == 'trust' and trust(options, cli) or { rest[2] }
+  if action == 'trust' and not (options.issuer and options.keys) then cli.stop(2, 'users trust needs --issuer and --keys') end
+  local arguments, keys = { rest[2] }, action == 'trust' and read_keys(options.keys, cli)
   local c = call.client(options, cli, options.timeout or 5000)
-  local before = action == 'trust' and c:raw('tidelock.users', wire.pack({}), {}, true)
+  if keys then
+    local trusted, err = c:raw('tidelock.users', wire.pack({}), {}, true)
+    if not trusted then return call.refused(options, err, cli, true) end
+    arguments = trust(options, keys, select(2, wire.unpack(trusted)), cli)
+  end
   local value, err, index = c:raw('tidelock.users', wire.pack(arguments), {}, action == 'list')
   local status = action == 'list' and value and c:raw('tidelock.status', wire.pack({}), {}, true)
   local refuses_dev = status and select(2, wire.unpack(status)).refuses_dev_logins
@@ -216,10 +221,6 @@ function users.run(options, rest, cli)
     if #list == 0 then cli.say('no issuer is trusted yet: tidelock users trust --issuer URL --audience NAME --keys FILE') end
   else
     cli.say(arguments[1], action == 'trust' and ' is trusted' or ' is no longer trusted')
-  end
-  for _, old in ipairs(before and select(2, wire.unpack(before)) or {}) do
-    local dropped = old.issuer == arguments[1] and list_dropped(old, arguments) or {}
-    if dropped[1] then cli.say('dropped, because this command did not repeat them: ', table.concat(dropped, ', ')) end
   end
   return 0
 end

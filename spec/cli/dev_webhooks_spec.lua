@@ -1,4 +1,4 @@
--- The port of dev --webhooks, and dev's warnings about tunnels to a node's port.
+-- The port of dev --webhooks, and what a tunnel gets at dev's other ports.
 local P = require 'spec.support.processes'
 
 local SERVICE = [[
@@ -124,7 +124,15 @@ describe('dev --webhooks', function()
   it("is named when a forwarded request comes to a node's port", function()
     assert.not_matches('warning: ', p:read 'dev.said')
     assert.matches('^HTTP/1.1 421.*%-%-webhooks PORT', curl(to, '-d x'))
-    await('warning: a tunnel or proxy has forwarded a request to ' .. to .. '.*%-%-webhooks PORT')
+  end)
+
+  it("leaves a proxy's visitors no rights at a node or at dev's page", function()
+    local page = p:read 'dev.said':match 'In a browser, (%S+)'
+    for _, header in ipairs { 'X-Forwarded-For: 203.0.113.9', 'Forwarded: for=203.0.113.9', 'X-Real-IP: 203.0.113.9' } do
+      for _, target in ipairs { to .. '/v1/pay/calls', page .. 'users.json', '-d {} ' .. page .. 'control' } do
+        assert.matches('^HTTP/1.1 40[13].* a proxy', (select(2, P.sh(("curl -si -m 60 --noproxy '*' -H '%s' %s"):format(header, target)))))
+      end
+    end
   end)
 
   it('delivers while a node is down', function()
@@ -138,16 +146,5 @@ describe('dev --http-host', function()
   setup(function() start '--nodes 1 --http-host tunnel.example' end)
   teardown(stop)
 
-  it('warns that clients without a token have all rights', function() await 'warning: %-%-http%-host' end)
-end)
-
-describe('dev with a token named anonymous', function()
-  setup(function() start '--nodes 1' end)
-  teardown(stop)
-
-  it('warns of a forwarded request if that token has the role admin', function()
-    p:says('token add anonymous --role admin --to ' .. to, 0)
-    assert.matches('^HTTP/1.1 421', curl(to, '-d x'))
-    await('warning: a tunnel or proxy has forwarded a request to ' .. to)
-  end)
+  it('warns of a tunnel that does not mark its requests', function() await 'warning: %-%-http%-host' end)
 end)

@@ -141,6 +141,32 @@ describe('--http-files', function()
     assert.equal('new', (select(2, get '/files/new.txt')))
   end)
 
+  it('leaves out secrets and data, also those that appear later, and doctor names them', function()
+    local site = p:path 'site'
+    P.sh(('mkdir -p %s/dev'):format(site))
+    p:says(('key new %s/a.key'):format(site), 0)
+    local key, token = p:read 'site/a.key', p:says('token add anna --role admin', 0):match 'tidelock_%x+'
+    p:write('site/main.js', ('const key = `\n%s`, token = "%s"\n'):format(key, token))
+    p:write('site/public.json', '{"keys":[{"kty":"EC","x":"AQAB"}]}')
+    p:write('site/public.crt', (select(2, p:run(('key cert %s/a.key'):format(site)))))
+    p:stop(2)
+    P.sh(('mv %s %s/data'):format(p:path 'n2', site))
+    p:start(2, 'site/data', '--http-files ' .. site)
+    p:ready()
+    assert.matches('does not serve: [^\n]*a%.key, [^\n]*data/', (select(2, p:run 'doctor')))
+    p:says(('backup %s/backup'):format(site), 0)
+    P.sh(('cd %s && truncate -s 17M backup && openssl pkey -in a.key -outform DER -out der'):format(site))
+    local secrets = { token = token .. '\n', login = 'eyJhbGciOiJFUzI1NiJ9.e30.c2ln', bag = 'Bag Attributes\n' .. key,
+      jwk = '{"kty":"EC","d":"AQAB"}', ['dev/tidelock-dev.json'] = '{}', ['dev/env'] = 'x', ['data/notes'] = 'x' }
+    for name, text in pairs(secrets) do p:write('site/' .. name, text) end
+    p:write('site/new.txt', 'new')
+    P.sh('kill -HUP ' .. p.pids[2].pid)
+    p:wait('the reload', function() return get('/files/new.txt', 2) == 200 end)
+    for name in pairs(secrets) do assert.equal(404, get('/files/' .. name, 2), name) end
+    for _, name in ipairs { 'a.key', 'der', 'backup', 'data/identity' } do assert.equal(404, get('/files/' .. name, 2), name) end
+    for _, name in ipairs { 'main.js', 'public.json', 'public.crt' } do assert.equal(200, get('/files/' .. name, 2), name) end
+  end)
+
   it('is refused if there is nothing to show, or too much', function()
     local start = ('start --id 1 --data %s --listen 127.0.0.1:%d --http-files '):format(p:path 'n3', p.ports[1])
     p:says(start .. p:path 'none', 2, 'none: No such file or directory')

@@ -1,4 +1,5 @@
--- What a node refuses because of its cluster's past: a key that is now missing, and the logins of `tidelock dev`.
+-- What a node without a key refuses: the visitors of a proxy, and the logins of `tidelock dev`.
+-- Needs: node
 local processes, users = require 'spec.support.processes', require 'spec.support.users'
 
 local SERVICE = "return { name = 's', version = 1, "
@@ -12,43 +13,44 @@ local function found(p, words)
   p:start(1, 'n1', ('--machine %s --cluster 1=127.0.0.1:%d %s'):format(p:write('s.lua', SERVICE), p.ports[1], words))
 end
 
-describe('a cluster that had a key', function()
-  it('refuses proxied requests without it until --insecure, also after a restore and on a node that joins', function()
+describe('a node without a key', function()
+  local FORWARDED = 'X-Forwarded-For: 192.0.2.1'
+
+  it('gives a forwarded request only the rights of its credential or of anonymous, on a leader and on a follower', function()
     local p = processes.new(2)
     finally(function() p:close() end)
-    local key, to = p:path 'cluster.key', ' --to 127.0.0.1:' .. p.ports[1]
-    local function refuses(id)
-      p:wait('a direct request', function() return ask(p, id, 'Accept: */*'):find 'nobody' end)
-      p:wait('a refusal', function() -- a new member answers NO_LEADER until it has caught up
-        local answer = ask(p, id, 'X-Forwarded-For: 192.0.2.1')
-        assert.not_matches('nobody', answer)
-        return answer:find 'DENIED'
-      end)
-      for _, header in ipairs { 'X-Forwarded-For: 192.0.2.1', 'Forwarded: for=192.0.2.1', 'X-Real-IP: 192.0.2.1' } do
-        assert.matches('DENIED.*had a key', ask(p, id, header))
+    local service = p:write('s.lua', (SERVICE:gsub('users', 'guests')))
+    for id = 1, 2 do p:start(id, 'n' .. id, ('--machine %s --cluster %s'):format(service, p.line)) end
+    p:ready()
+    local guest, name = users.guest(p)
+    local admin = p:says('token add root --role admin', 0):match 'tidelock_%x+'
+    p:says('status --wait --timeout 60000', 0)
+    for id = 1, 2 do
+      assert.matches('nobody', ask(p, id, 'Accept: */*'))
+      for _, header in ipairs { FORWARDED, 'Forwarded: for=192.0.2.1', 'X-Real-IP: 192.0.2.1' } do
+        assert.matches('DENIED.*through a proxy.*token add anonymous', ask(p, id, header))
       end
-      assert.matches('key_missing', select(2, p:run('status --json --to 127.0.0.1:' .. p.ports[id])))
+      assert.matches(name, ask(p, id, FORWARDED .. "' -H 'Authorization: Bearer " .. guest), 1, true)
+      assert.matches('root', ask(p, id, FORWARDED .. "' -H 'Authorization: Bearer " .. admin))
+      assert.matches('"token"', (select(2, p.sh(("curl -s --json [] -H '%s' 127.0.0.1:%d/v1/guest"):format(FORWARDED, p.ports[id])))))
     end
-    p:says('key new ' .. key, 0)
-    found(p, '--key ' .. key)
-    p:says('status --wait --timeout 60000 --cluster-key ' .. key .. to, 0)
-    p:says('token add anna --role admin --cluster-key ' .. key .. to, 0)
-    p:says(('backup %s --cluster-key %s%s'):format(p:path 'backup', key, to), 0)
-    p:stop(1)
-    p:start(1, 'n1', '')
-    refuses(1)
-    assert.matches('warn[^\n]*had a key', p:read 'n1.log')
-    p:stop(1)
-    p:start(1, 'n1', '--insecure')
-    p:wait('a proxied request', function() return ask(p, 1, 'X-Forwarded-For: 192.0.2.1'):find 'nobody' end)
-    assert.not_matches('key_missing', p:says('status --json' .. to, 0))
-    p:stop(1)
-    p:says(('restore %s --data %s --drop-tokens'):format(p:path 'backup', p:path 'restored'), 0)
-    p:start(1, 'restored', '--cluster 1=127.0.0.1:' .. p.ports[1])
-    refuses(1)
-    p:says('members add 2=127.0.0.1:' .. p.ports[2] .. to, 0)
-    p:start(2, 'n2', '--join 127.0.0.1:' .. p.ports[1])
-    refuses(2)
+    p:says('token add anonymous --role s=read', 0)
+    for id = 1, 2 do p:wait('the role of anonymous', function() return ask(p, id, FORWARDED):find 'nobody' end) end
+  end)
+
+  it("refuses a forwarded WebSocket's requests, unless it runs with --insecure", function()
+    local p = processes.new(1)
+    finally(function() p:close() end)
+    local script = p:write('socket.mjs', ([[
+      const socket = new WebSocket('ws://127.0.0.1:%d/v1/socket', { headers: { 'X-Forwarded-For': '192.0.2.1' } })
+      socket.onopen = () => socket.send('[0,1,"s.me",[] ]')
+      socket.onmessage = ({ data }) => { console.log(data); process.exit() }]]):format(p.ports[1]))
+    for _, case in ipairs { { '--trust-local', 'through a proxy' }, { '--insecure', 'nobody' } } do
+      found(p, case[1])
+      p:ready()
+      assert.matches(case[2], (select(2, p.sh('node ' .. script .. ' 2>&1'))))
+      p:stop(1)
+    end
   end)
 end)
 

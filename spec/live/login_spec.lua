@@ -169,10 +169,61 @@ describe("a provider's token", function()
     assert.equal(p:says('audit', 0), trust '--audience MOBILE_ID --require hd=shop.example')
     p:write('jwks.json', (p:read 'jwks.json':gsub('"kid":"k"', '"kid":"next"')))
     assert.equal('; audience WEB_ID; claims role=groups; require none; keys added next; keys removed k',
-      trust '--role-claim groups':match '.*google.example([^\n]*)')
-    p:says('users trust --issuer https://google.example --audience a --require hd=x --keys ' .. p:path 'jwks.json', 0, '--role-claim groups')
-    p:says('users trust --issuer https://google.example --audience a --keys ' .. p:path 'jwks.json', 0, 'dropped', '--require hd=x')
+      trust '--role-claim groups --unset require':match '.*google.example([^\n]*)')
     p:says('users trust --issuer x --audience a --require hd --keys ' .. p:path 'jwks.json', 2, 'write NAME=VALUE')
+  end)
+end)
+
+describe("an issuer's settings", function()
+  local p, issuer
+  local MANY = { 'staff', 'banned' }
+  for i = 3, 40 do MANY[i] = ('%036d'):format(i) end
+
+  local function start(words)
+    p = P.new(1)
+    p:start(1, 'n1', ('--machine %s --cluster %s %s'):format(p:write('app.lua', SERVICE), p.line, words))
+    p:ready()
+    issuer = users.trust(p)
+  end
+  after_each(function() p:close() end)
+
+  local function trust(words, code, ...)
+    p:says(('users trust --issuer %s --keys %s %s'):format(users.ISSUER, p:path 'jwks.json', words), code or 0, ...)
+    return (p:says('users list', 0):match '  (audience.*)  keys')
+  end
+  local function enter(role)
+    return (select(2, p:run('call app.enter --json --token-file ' .. p:write('ann', issuer:mint('ann', { role = role })))))
+  end
+
+  it('stay until an option changes or unsets them', function()
+    start ''
+    local all = 'audience a b in azp  refuse x=1  require hd=h  roles r,s t  claims email,role=groups'
+    assert.equal(all, trust "--audience a --audience b --audience-claim azp --require hd=h --refuse x=1 --role-claim groups --roles 'r, s t'")
+    assert.equal(all, trust '')
+    assert.equal(all, trust('--unset keys', 2, 'name one of'))
+    assert.equal(all, trust('--unset role-claim', 2, '--unset roles'))
+    assert.equal(all, trust("--roles ''", 2, 'empty name'))
+    assert.equal('audience a b in azp  refuse x=2  require hd=h  require ok=true  roles r,s t  claims name,role=groups',
+      trust '--require ok=true --refuse x=2 --claims name')
+    assert.equal('audience a b  require z=1  claims -',
+      trust '--unset audience-claim --unset require --require z=1 --unset refuse --unset claims --unset role-claim --unset roles')
+    p:says('users trust --issuer other --keys ' .. p:path 'jwks.json', 2, 'needs --audience')
+  end)
+
+  it('choose the roles of every user, and claims that are too large are refused', function()
+    start ''
+    assert.matches('DENIED.*%-%-roles', enter(MANY))
+    trust '--roles banned,staff'
+    assert.matches('"role":["staff","banned"]', enter(MANY), 1, true)
+    assert.matches('"role":[]', enter { 'other' }, 1, true)
+    assert.matches('"role":"banned"', enter 'banned', 1, true)
+    assert.matches('"claims":{}', enter 'other', 1, true)
+  end)
+
+  it('have no roles under runtime 9, which shortens large claims', function()
+    start '--runtime 9'
+    trust('--roles banned', 2, 'needs runtime 10')
+    assert.matches('"role":["staff"]', enter(MANY), 1, true)
   end)
 end)
 

@@ -30,12 +30,12 @@ const PROVIDERS = {
       [{ header: { typ: 'logout+jwt' } }, 'logout']],
   },
   Entra: {
-    options: '--audience CLIENT_ID --role-claim groups',
+    options: '--audience CLIENT_ID --role-claim groups --roles GROUP_ID,OTHER_ID',
     claims: { iss: 'https://entra.example/tenant/v2.0', aud: 'CLIENT_ID', ver: '2.0', tid: randomUUID(), oid: randomUUID(), uti: 'x'.repeat(600),
-      groups: [...groups(120), 'staff', ...groups(79)] },
-    role: ['staff'],
-    refused: [[{ groups: undefined, _claim_names: { groups: 'src1' } }, 'may not'], [{ groups: groups(200) }, 'may not'],
-      [{ groups: Array(200).fill('staff') }, 'only the roles']],
+      groups: [...groups(120), 'GROUP_ID', 'GROUP', ...groups(78)] },
+    role: ['GROUP_ID'],
+    command: 'enter',
+    refused: [[{ groups: Array(200).fill('GROUP_ID') }, '--roles']],
   },
   Google: {
     options: '--audience WEB_ID --audience MOBILE_ID --require hd=shop.example',
@@ -88,11 +88,11 @@ async function call(name, { header, ...claims }) {
   return (await fetch(`http://${address}/v1/app/${name}`, { method: 'POST', headers, body: '[]' })).json()
 }
 
-for (const [name, { options, claims, role, accepted = [], refused }] of Object.entries(PROVIDERS)) {
+for (const [name, { options, claims, role, command = role ? 'staff' : 'enter', accepted = [], refused }] of Object.entries(PROVIDERS)) {
   assert.ok(manual.some(line => line.startsWith(`| ${name}`) && line.includes(`\`${options}\``)), `the manual has other options for ${name}`)
   execFileSync(binary, ['users', 'trust', '--issuer', claims.iss, '--keys', `${folder}/jwks.json`, '--to', address, '--timeout', '60000',
     ...options.split(' ')], { stdio: 'pipe' })
-  const command = role ? 'staff' : 'enter', wanted = { user: `${claims.iss}|${claims.sub ?? 'ann'}`, claims: role ? { role } : {} }
+  const wanted = { user: `${claims.iss}|${claims.sub ?? 'ann'}`, claims: role ? { role } : {} }
   for (const change of [{}, ...accepted]) assert.deepEqual(await call(command, { ...claims, ...change }), wanted)
   for (const [change, why] of refused) assert.match(JSON.stringify(await call(command, { ...claims, ...change })), RegExp(`DENIED.*${why}`))
 }

@@ -46,6 +46,11 @@ describe('tokens', function()
     assert.same({ 0, 0, false }, roles(m, 'anonymous', 1000))
   end)
 
+  it('are refused if the role for one service is below that for all', function()
+    assert.matches('would restrict nothing', select(2, change('a', HASH, { ['*'] = 'write', kv = 'read' }, 0)))
+    assert.is_true(change('a', HASH, { ['*'] = 'write', kv = 'deploy', mail = 'work' }, 0))
+  end)
+
   it('are at most a thousand, and may be changed then', function()
     assert.is_true(change('anonymous', '', { kv = 'read' }, 0))
     for i = 2, 1000 do assert.is_true(change('t' .. i, HASH, { kv = 'read' }, 0)) end

@@ -125,8 +125,8 @@ static struct pack_fields pack_status(struct node *node, const struct request *r
     visible_filter_status(replica_visible(node->replica, request), empty);
     if (node_places_taken(node) >= node->door.clients_max)
         pack_put_u64(status, "at_client_limit", node->door.clients_max);
-    if (replica_misses_key(node->replica))
-        pack_put_boolean(status, "key_missing", true);
+    if (node->http_files.withheld != NULL)
+        pack_put_string(status, "files_withheld", node->http_files.withheld);
     if (node->options->dev_logins)
         pack_put_boolean(status, "dev_logins", true);
     else if (login_has_dev_key(replica_issuers(node->replica)))
@@ -303,9 +303,19 @@ static void take(struct node *node, uint64_t call, struct request *request)
             starting_refuse(node, call);
         return;
     }
+    /* --trust-local does not cover a proxy's visitors. The leader treats them like the strangers of a node with a key. */
+    const bool closed = secure_is_closed(node->options);
+    const bool visitor = request->proxied && !closed && !node->options->insecure;
     const struct replica_caller caller = {
-        .proven = request->proven, .closed = secure_is_closed(node->options), .token = request->token};
+        .proven = request->proven, .closed = closed || visitor, .token = request->token};
     if (!replica_admits(node->replica, &caller, request, &refusal)) {
+        if (visitor && refusal.code == ERROR_DENIED && request->anonymous == REQUEST_ANONYMOUS_CLOSED &&
+            replica_anonymous(node->replica) == 0)
+            snprintf(
+                refusal.why, sizeof refusal.why,
+                "this request came through a proxy or tunnel, and this node trusts only local programs: show a "
+                "token or a user's credential, or give visitors a role with tidelock token add anonymous "
+                "--role ROLE (tidelock help security)");
         if (refusal.code == ERROR_DENIED && request->token == NULL &&
             slice_equal(request->name, admin_rows[ADMIN_ping].name))
             refuse_ping(node, call, refusal.why);
@@ -338,7 +348,12 @@ void admin_requests_take(struct node *node, uint64_t call, struct request *reque
     struct buffer claims = {0};
     /* This is done for each request, so that a connection follows the rules of a new deploy. */
     if (request->claims.size > USER_CLAIMS_MAX && node->replica != NULL) {
-        replica_shorten_claims(node->replica, request->claims, &claims);
+        if (!replica_shorten_claims(node->replica, request->claims, &claims)) {
+            clients_fail(node->clients, call, ERROR_DENIED,
+                         "the claims of this user exceed 1 KiB with their roles: name the roles to keep with "
+                         "tidelock users trust --roles ROLE,..., or choose fewer claims");
+            return;
+        }
         request->claims = buffer_slice(&claims);
     }
     if (claims.size > USER_CLAIMS_MAX)

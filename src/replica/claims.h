@@ -1,4 +1,4 @@
-/* replica/claims.h - fits the claims of a user with many roles into a log entry. */
+/* replica/claims.h - fits the claims of a user with many roles into a log entry, as runtimes 1 to 9 do (replica/old/claims.c). */
 #ifndef REPLICA_CLAIMS_H
 #define REPLICA_CLAIMS_H
 
@@ -6,7 +6,8 @@
 
 struct replica;
 
-/* Appends the claims with only those elements of the list `role` that the rule of a deployed function names. */
-void replica_shorten_claims(const struct replica *replica, struct slice claims, struct buffer *out);
+/* Appends the claims with only those elements of the list `role` that the rule of a deployed function names. Under
+ * RULE_ISSUER_ROLES it appends nothing, and returns false. */
+bool replica_shorten_claims(const struct replica *replica, struct slice claims, struct buffer *out);
 
 #endif

@@ -6,7 +6,7 @@ bool issuer_read(struct pack_reader *reader, struct issuer *issuer)
     const uint8_t *start = reader->at;
     struct slice keys;
     uint32_t count = 0;
-    if (pack_read_array(reader, &count) != STATUS_OK || (count != 4 && count != 7) ||
+    if (pack_read_array(reader, &count) != STATUS_OK || (count != 4 && count != 7 && count != 8) ||
         pack_read_text(reader, &issuer->name) != STATUS_OK ||
         pack_read_text(reader, &issuer->audience) != STATUS_OK ||
         pack_skip(reader, PACK_DEPTH_MAX, &issuer->claims) != STATUS_OK ||
@@ -14,11 +14,13 @@ bool issuer_read(struct pack_reader *reader, struct issuer *issuer)
         return false;
     issuer->head = slice_make(start, (size_t)(keys.data - start));
     issuer->audience_claim = slice_text("aud");
-    issuer->required = issuer->refused = (struct slice){0};
+    issuer->required = issuer->refused = issuer->roles = (struct slice){0};
     start = reader->at;
-    if (count == 7 && (pack_read_text(reader, &issuer->audience_claim) != STATUS_OK ||
+    if (count >= 7 && (pack_read_text(reader, &issuer->audience_claim) != STATUS_OK ||
                        pack_skip(reader, PACK_DEPTH_MAX, &issuer->required) != STATUS_OK ||
                        pack_skip(reader, PACK_DEPTH_MAX, &issuer->refused) != STATUS_OK))
+        return false;
+    if (count == 8 && (pack_read_text(reader, &issuer->roles) != STATUS_OK || issuer->roles.size == 0))
         return false;
     issuer->tail = slice_make(start, (size_t)(reader->at - start));
     issuer->keys = pack_reader_make(keys);
@@ -102,7 +104,8 @@ const char *issuer_check(struct slice packed, uint64_t runtime)
     struct pack_reader reader = pack_reader_make(packed);
     struct issuer issuer;
     struct issuer_key key;
-    if (!issuer_read(&reader, &issuer) || pack_rest(&reader).size > 0 || (issuer.tail.size > 0 && runtime < 4))
+    if (!issuer_read(&reader, &issuer) || pack_rest(&reader).size > 0 || (issuer.tail.size > 0 && runtime < 4) ||
+        (issuer.roles.size > 0 && runtime < 10)) /* RULE_ISSUER_ROLES */
         return "tidelock.users takes nothing; or an issuer, to distrust it; or an issuer, an audience, a map of "
                "claims and a list of keys (tidelock help users)";
     if (!is_word(issuer.name) || memchr(issuer.name.data, '|', issuer.name.size) != NULL ||
@@ -114,6 +117,8 @@ const char *issuer_check(struct slice packed, uint64_t runtime)
                                   are_claims(issuer.refused, are_values)))
         return "require at most 16 claims, and refuse as many; their names and values are ASCII without spaces, "
                "and the values of one have at most 1 KiB";
+    if (issuer.roles.size > ISSUER_ROLES_MAX)
+        return "the roles to keep exceed 4 KiB: name only those that your services use";
     if (issuer.key_count == 0 || issuer.key_count > ISSUER_KEYS_MAX)
         return "an issuer has 1 to 16 keys";
     for (uint32_t i = 0; i < issuer.key_count; i++)

@@ -8,6 +8,8 @@
  *
  * Then `audience` is also a list of values: alternatives, with one space between them.
  *
+ * Under RULE_ISSUER_ROLES, an eighth element may name the roles that ctx.claims.role keeps, with commas between them.
+ *
  * A key has one algorithm, so a credential cannot choose another (RFC 8725, 3.1). `first` and `second` are the members n and e of an
  * RS256 key, and x and y of an ES256 key, as bytes (RFC 7518, 6). HS256 is only for the issuers that tidelock itself signs for:
  * `first` is the secret, and `second` is empty.
@@ -25,7 +27,8 @@ enum {
     ISSUER_KEYS_MAX = 16,
     ISSUER_CLAIMS_MAX = 16,
     ISSUER_TEXT_MAX = 255,
-    ISSUER_VALUES_MAX = 1024
+    ISSUER_VALUES_MAX = 1024,
+    ISSUER_ROLES_MAX = 4096 /* bytes */
 };
 
 /* All slices are borrowed from the packed issuer. */
@@ -37,6 +40,7 @@ struct issuer {
     struct slice tail;   /* all bytes after them; empty: it has the form of runtime 3 */
     struct slice audience_claim;
     struct slice required, refused; /* packed maps, or empty */
+    struct slice roles;             /* empty: users keep all of theirs */
     struct pack_reader keys;
     uint32_t key_count;
 };

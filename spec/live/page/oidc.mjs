@@ -34,7 +34,7 @@ await new Promise(resolve => server.listen(port, '127.0.0.1', resolve))
 const { jwks_uri } = await (await fetch(`${issuer}/.well-known/openid-configuration`)).json()
 writeFileSync(`${folder}/jwks.json`, await (await fetch(jwks_uri)).text())
 execFileSync(binary, ['users', 'trust', '--issuer', issuer, '--audience', 'seats', '--role-claim', 'groups', '--keys', `${folder}/jwks.json`,
-  '--to', address, '--timeout', '60000'])
+  '--roles', 'staff', '--to', address, '--timeout', '60000'])
 
 const browser = await openBrowser(), page = await browser.open(url)
 const seat = number => `document.getElementById('plan')?.children[${number - 1}]`

@@ -1,5 +1,4 @@
-/* machine/apply/access.c - see machine/apply/access.h. Packed: a list of [name, hash, {mount = role}, ends_ms], whether the cluster
- * had a key, and the issuers. */
+/* machine/apply/access.c - see machine/apply/access.h. Packed: a list of [name, hash, {mount = role}, ends_ms], and the issuers. */
 #include "machine/apply/access.h"
 
 #include <string.h>
@@ -20,7 +19,6 @@ struct access {
     struct buffer bytes;
     struct access_user *users;
     size_t count;
-    bool had_key;
     struct slice issuers;
 };
 
@@ -47,15 +45,8 @@ struct access *access_new(struct slice packed)
         CHECK(pack_skip(&reader, PACK_DEPTH_MAX, &user->roles) == STATUS_OK);
         CHECK(pack_read_u64(&reader, &user->ends_ms) == STATUS_OK);
     }
-    if (packed.size > 0)
-        CHECK(pack_read_boolean(&reader, &access->had_key) == STATUS_OK);
     access->issuers = pack_rest(&reader);
     return access;
-}
-
-bool access_had_key(const struct access *access)
-{
-    return access->had_key;
 }
 
 struct slice access_issuers(const struct access *access)

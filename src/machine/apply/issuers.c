@@ -91,6 +91,8 @@ static void note_changes(struct buffer *detail, struct slice packed, struct slic
     note_claims(detail, "; claims", now.claims, before.claims);
     note_claims(detail, "; require", now.required, before.required);
     note_claims(detail, "; refuse", now.refused, before.refused);
+    if (!slice_equal(now.roles, before.roles))
+        note_text(detail, "; roles ", now.roles.size > 0 ? now.roles : slice_text("(all)"));
     note_keys(detail, "; keys added ", now, &before);
     note_keys(detail, "; keys removed ", before, &now);
 }
@@ -169,6 +171,8 @@ void issuers_list(const struct machine *machine, struct buffer *result)
             pack_put_packed(fields, "refuse", issuer.refused);
             pack_put_packed(fields, "require", issuer.required);
         }
+        if (issuer.roles.size > 0)
+            pack_put_text(fields, "roles", issuer.roles);
     }
     buffer_close(&all);
 }

@@ -22,7 +22,7 @@ enum vm_outcome issuers_change(struct machine *machine, struct slice payload, st
 void issuers_pack(const struct machine *machine, struct buffer *out);
 
 /* Appends a list of maps {audience, claims, issuer, keys = [{alg, kid}]}, without key material. An issuer of the long form
- * also has audience_claim, refuse and require. */
+ * also has audience_claim, refuse and require, and roles if it names them. */
 void issuers_list(const struct machine *machine, struct buffer *result);
 
 #endif

@@ -93,6 +93,20 @@ static int digit(uint8_t byte)
     return found != NULL ? (int)(found - digits) : -1;
 }
 
+/* Roles add up, so such a role would look like a restriction without being one. Stored tokens may have one. */
+static bool has_role_below_general(struct slice roles)
+{
+    struct pack_reader reader = pack_reader_make(roles);
+    struct slice mount, word;
+    enum access_role role = ACCESS_NONE;
+    uint32_t count = 0;
+    CHECK(pack_read_map(&reader, &count) == STATUS_OK);
+    while (pack_read_text(&reader, &mount) == STATUS_OK && pack_read_text(&reader, &word) == STATUS_OK)
+        if (access_role_read(word, &role) && role != ACCESS_WORK && role < roles_find(roles, slice_text("*")))
+            return true;
+    return false;
+}
+
 const char *tokens_encode(struct slice args, struct buffer *payload)
 {
     struct token token;
@@ -103,6 +117,9 @@ const char *tokens_encode(struct slice args, struct buffer *payload)
         buffer_append(payload, args.data, args.size);
         return NULL;
     }
+    if (has_role_below_general(token.roles))
+        return "the role for one service is lower than the role for all, and roles add up, so it would restrict "
+               "nothing: leave it out, or name each service with its role";
     const size_t wanted = is_anonymous(&token) ? 0 : sizeof hash;
     if (token.hash.size != 2 * wanted)
         return usage;
@@ -249,8 +266,6 @@ void machine_pack_access(const struct machine *machine, struct buffer *out)
     struct buffer list = {0};
     pack_array(out, each_token(machine, &list, pack_one));
     buffer_append(out, list.data, list.size);
-    pack_boolean(
-        out, host_get(machine->tree, HOST_MEMBERSHIP, slice_text(KEYED), (struct slice){0}, &(struct slice){0}));
     issuers_pack(machine, out);
     buffer_close(&list);
 }

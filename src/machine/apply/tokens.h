@@ -13,7 +13,7 @@ struct machine;
 
 enum { TOKENS_MAX = 1000, TOKEN_MOUNTS_MAX = 64 };
 
-/* The payload of the entry TOKEN which records that the cluster has a key. Nothing removes its row {"keyed"}. */
+/* Earlier releases recorded with this entry TOKEN that the cluster had a key. It must replay, but nothing reads its row {"keyed"}. */
 #define TOKENS_KEYED "\xA5keyed"
 
 /* Makes the payload of an entry TOKEN of a request's arguments: [name, hash in hexadecimal digits, {mount = role}, ends_ms],

@@ -64,7 +64,7 @@ static bool read_time(const struct jwt *jwt, const char *name, double *ms)
 }
 
 /* True if a claim, or an element of its list, is among `values` (wire/issuer.h). Booleans and whole numbers count as their text. */
-static bool matches(struct slice claim, struct slice values)
+static bool matches(struct slice claim, struct slice values, uint8_t separator)
 {
     struct pack_reader reader = pack_reader_make(claim), list = reader;
     struct slice element;
@@ -82,7 +82,7 @@ static bool matches(struct slice claim, struct slice values)
                                   : item.type == PACK_BOOLEAN ? slice_text(item.boolean ? "true" : "false")
                                                               : slice_text(number);
         for (size_t at = 0, start = 0; at <= values.size; at++) {
-            if (at < values.size && values.data[at] != ' ')
+            if (at < values.size && values.data[at] != separator)
                 continue;
             if (slice_equal(text, slice_make(values.data + start, at - start)))
                 return true;
@@ -122,7 +122,7 @@ static bool all_match(const struct jwt *jwt, struct slice conditions, bool wante
     uint32_t count = 0;
     if (conditions.size > 0 && pack_read_map(&reader, &count) == STATUS_OK)
         while (pack_read_text(&reader, &path) == STATUS_OK && pack_read_text(&reader, &values) == STATUS_OK)
-            if (matches(claim(buffer_slice(&jwt->payload), path), values) != wanted)
+            if (matches(claim(buffer_slice(&jwt->payload), path), values, ' ') != wanted)
                 return false;
     return true;
 }
@@ -138,7 +138,23 @@ static bool is_logout(const struct jwt *jwt)
                    .size > 0;
 }
 
-/* Returns false if the claims exceed their bounds. A list of roles does not count, because each request may shorten it. */
+/* Appends a list of roles without those that are not among `roles`. */
+static void keep_roles(struct pack_reader elements, struct slice roles, struct buffer *out)
+{
+    struct slice role;
+    uint32_t kept = 0;
+    const size_t head = out->size;
+    pack_array(out, 0);
+    while (pack_skip(&elements, PACK_DEPTH_MAX, &role) == STATUS_OK)
+        if (matches(role, roles, ',')) {
+            buffer_append(out, role.data, role.size);
+            kept++;
+        }
+    pack_set_head(out, head, 1, pack_array, kept);
+}
+
+/* Returns false if the claims exceed their bounds. A list of roles does not count here, because its bound depends on the runtime
+ * (replica/claims.h). */
 static bool choose_claims(const struct jwt *jwt, const struct issuer *issuer, struct buffer *claims)
 {
     struct pack_reader reader = pack_reader_make(issuer->claims);
@@ -151,8 +167,16 @@ static bool choose_claims(const struct jwt *jwt, const struct issuer *issuer, st
         const struct slice value = claim(buffer_slice(&jwt->payload), source);
         if (value.size == 0)
             continue;
+        struct pack_reader list = pack_reader_make(value);
+        const bool filters = issuer->roles.size > 0 && slice_is(name, "role");
+        const bool filters_list = filters && pack_read_array(&list, &count) == STATUS_OK;
+        if (filters && !filters_list && !matches(value, issuer->roles, ','))
+            continue;
         pack_text(&pairs, name);
-        buffer_append(&pairs, value.data, value.size);
+        if (filters_list)
+            keep_roles(list, issuer->roles, &pairs);
+        else
+            buffer_append(&pairs, value.data, value.size);
         found++;
     }
     if (found == 0)
@@ -185,7 +209,7 @@ static const char *admit(const struct jwt *jwt, const struct issuer *issuer, con
         return "the signature of this credential is wrong";
     if (is_logout(jwt))
         return "this is a logout token, not a login";
-    if (!matches(claim(buffer_slice(&jwt->payload), issuer->audience_claim), issuer->audience))
+    if (!matches(claim(buffer_slice(&jwt->payload), issuer->audience_claim), issuer->audience, ' '))
         return "this credential is for another audience; tidelock users list shows the right one, and its claim";
     if (!all_match(jwt, issuer->required, true) || !all_match(jwt, issuer->refused, false))
         return "this credential lacks a required claim, or has a refused one; tidelock users list shows them";

@@ -28,6 +28,7 @@ struct operator_files {
     const struct operator_file *list;
     size_t count;         /* 0: the node was not told to show any */
     const char *fallback; /* the name of the page for deep links (--http-fallback); NULL: none */
+    const char *withheld; /* names the secrets and data that were left out; NULL: none */
 };
 
 enum page_found {

@@ -551,17 +551,6 @@ static void read_args(struct client *client, const struct http_request *http, st
         client_charge_malformed(client, http->body);
 }
 
-/* lua/cli/dev_exposure.lua looks for the log line. */
-static void note_proxy(struct client *client, const struct http_request *http)
-{
-    const struct slice forwarded_for = http->fields[FIELD_FORWARDED_FOR];
-    const bool has_other = http->fields[FIELD_FORWARDED].size > 0 || http->fields[FIELD_REAL_IP].size > 0;
-    client_forwarded_for(client, forwarded_for, has_other);
-    if (forwarded_for.size > 0 || has_other)
-        LOG(LOG_DEBUG, "net", "a forwarded request for host %.*s", (int)http->host.size,
-            http->host.size > 0 ? (const char *)http->host.data : "");
-}
-
 enum outcome { SERVED, AWAITS_TURN, BECAME_SOCKET };
 
 static enum outcome serve(struct client *client, const struct http_request *http, size_t input_bytes)
@@ -574,7 +563,8 @@ static enum outcome serve(struct client *client, const struct http_request *http
         answer_options(client, http, &route, call);
         return SERVED;
     }
-    note_proxy(client, http);
+    client_forwarded_for(client, http->fields[FIELD_FORWARDED_FOR],
+                         http->fields[FIELD_FORWARDED].size > 0 || http->fields[FIELD_REAL_IP].size > 0);
     if (route.file.type == NULL && !http_check_token(client, http, &route))
         state->dismissed = true;
     if (route.status == 0 && route.kind == KIND_SOCKET)

@@ -15,7 +15,6 @@
 #include "base/trace.h"
 #include "machine/apply/tokens.h"
 #include "machine/code/deploy.h"
-#include "replica/claims.h"
 #include "replica/replica_private.h"
 #include "replica/requests/requests.h"
 #include "replica/shared/health.h"
@@ -247,26 +246,6 @@ static bool rules_admit(const struct replica *replica, const struct request *req
     return rule_admits(replica, request, row != NULL ? first_argument(request->args) : request->name);
 }
 
-void replica_shorten_claims(const struct replica *replica, struct slice claims, struct buffer *out)
-{
-    const struct slice roles = pack_field_of(claims, "role");
-    struct pack_reader reader = pack_reader_make(roles);
-    struct slice role;
-    uint32_t count = 0, kept = 0;
-    CHECK(roles.size > 0 && pack_read_array(&reader, &count) == STATUS_OK); /* login_verify bounds all else */
-    buffer_append(out, claims.data, (size_t)(roles.data - claims.data));
-    const size_t head = out->size;
-    pack_array(out, 0);
-    while (pack_skip(&reader, PACK_DEPTH_MAX, &role) == STATUS_OK) {
-        if (catalog_names_role(replica->applier.catalog, pack_text_of(role))) {
-            buffer_append(out, role.data, role.size);
-            kept++;
-        }
-    }
-    pack_set_head(out, head, 1, pack_array, kept);
-    buffer_append(out, reader.end, (size_t)(claims.data + claims.size - reader.end));
-}
-
 bool replica_allows_guests(const struct replica *replica)
 {
     return catalog_has_rule(replica->applier.catalog, ALLOW_GUESTS);
@@ -415,16 +394,6 @@ bool replica_knows_access(const struct replica *replica)
     return trust_in_tokens(replica) == TRUST_ALL && !is_forming(replica);
 }
 
-void replica_set_key(struct replica *replica, enum replica_key key)
-{
-    replica->access_control.key = key;
-}
-
-bool replica_misses_key(const struct replica *replica)
-{
-    return replica->access_control.key == REPLICA_KEY_ABSENT && access_had_key(replica->applier.access);
-}
-
 struct slice replica_issuers(const struct replica *replica)
 {
     return access_issuers(replica->applier.access);
@@ -508,16 +477,6 @@ static const char not_owner[] =
 bool replica_admits(const struct replica *replica, const struct replica_caller *caller, struct request *request,
                     struct replica_refusal *refusal)
 {
-    if (request->proxied && replica_misses_key(replica)) {
-        refusal->code = ERROR_DENIED;
-        (void)snprintf(refusal->why, sizeof refusal->why,
-                       "this cluster had a key, and this node has none, so it refuses requests through a proxy: "
-                       "restart it with --key, or with --insecure");
-        return false;
-    }
-    /* A new member does not know yet whether the cluster had a key. */
-    if (request->proxied && replica->access_control.key == REPLICA_KEY_ABSENT && has_outdated_tokens(replica))
-        return refuse_as_behind(replica, refusal);
     if (!has_role(replica, caller, request, refusal))
         return false;
     if (!rules_admit(replica, request, slice_equal(request->name, admin_rows[ADMIN_batch].name))) {

@@ -192,7 +192,6 @@ struct streams {
 /* What this node knows about tokens beyond its applied state (access.c). */
 struct access_control {
     struct token_expiry expiry;
-    enum replica_key key;
     bool tokens_unseen; /* The node joined with an empty log, and has not caught up with a leader since. */
     uint64_t undecided; /* The oldest request that waits until the leader has applied a change of its rights. */
     uint64_t deferred;  /* The oldest change of tokens or code that waits behind such a request. */
