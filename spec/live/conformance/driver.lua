@@ -86,7 +86,7 @@ local function handle(input, task)
   end
   seen['returned' .. input.n] = true
   if input.data_bytes then input.fail.data = ('x'):rep(input.data_bytes) end
-  if input.fail then task.fail(input.fail.code, 'no', input.fail) end
+  if input.fail then task.fail(input.fail.code, 'no', { definite = input.fail.definite, retry = input.fail.retry, data = input.fail.data }) end
   if input.raise then error { code = 'DENIED', message = 'it broke', definite = true } end
   if input.nested then return assert(loadstring('return ' .. ('{'):rep(input.nested) .. '1' .. ('}'):rep(input.nested)))() end
   return input.unencodable and print or input.bytes and ('x'):rep(input.bytes) or input.result

@@ -34,7 +34,8 @@ async function handle(seen, input, { key, attempt, signal }) {
   if (input.wait && signal.aborted) return seen.aborted = 'aborted'
   seen[`returned${input.n}`] = true
   if (input.data_bytes) input.fail.data = 'x'.repeat(input.data_bytes)
-  if (input.fail) throw new TaskError(input.fail.code, 'no'.repeat(2e6), input.fail)
+  const { code, ...options } = input.fail ?? {}
+  if (code) throw new TaskError(code, 'no'.repeat(2e6), options)
   if (input.raise) throw Object.assign(new Error('it broke'), { code: 'DENIED', definite: true })
   if (input.nested) return Array.from({ length: input.nested }).reduce(inner => [inner], 1)
   return input.unencodable ? new Set() : input.bytes ? 'x'.repeat(input.bytes) : input.result

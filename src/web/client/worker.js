@@ -208,7 +208,7 @@ export class TaskWorker {
     const error = attempt.error = { code: 'BAD_RESULT', message: messageOf(cause), retry: false }
     this.end(attempt, { error })
     attempt.rejected = true
-    notify(this.onError, new TaskError(error.code, error.message, error), attempt.task)
+    notify(this.onError, new TaskError(error.code, error.message, { retry: false }), attempt.task)
   }
 
   async reportFinished() {
