@@ -1,10 +1,8 @@
 -- cli/doctor_keys.lua: compares the keys of nodes, for tidelock doctor.
-local sys, hash, base64 = require 'tidelock.sys', require 'tidelock.hash', require 'tidelock.base64'
+local sys = require 'tidelock.sys'
 local transport = require 'tidelock.transport'
 
 local keys = {}
-
-local KEY_DIGITS = 16 -- of the SHA-256 by which nodes name a key (net/tls/tls.h)
 
 -- Says how long ago a time was, in seconds since the Unix epoch.
 local function ago(seconds)
@@ -39,15 +37,8 @@ end
 -- Returns the keys of the file by which this command is encrypted, the oldest first, and its `name`. plain: the command uses no TLS
 function keys.own()
   local files = transport.default_files()
-  local path = files.key
-  local list = { name = path, plain = not path and not files.ca }
-  local file = path and io.open(path, 'rb')
-  if not file then return list end
-  local text = file:read(1024 * 1024) or ''
-  file:close()
-  for one in text:gmatch '%-BEGIN CERTIFICATE%-%-%-%-%-(.-)%-%-%-%-%-END' do
-    list[#list + 1] = hash.sha256(base64.decode(one) or ''):sub(1, KEY_DIGITS)
-  end
+  local list = transport.keys()
+  list.name, list.plain = files.key, not files.key and not files.ca
   return list
 end
 

@@ -49,6 +49,13 @@ local function context_of(options, is_visitor)
   return contexts[name]
 end
 
+-- Returns the names of the cluster keys in the default files, the oldest first. It reads no file twice, because that may be a pipe.
+---@return string[]
+function transport.keys()
+  local tls = context_of {}
+  return tls and { sys.tls_keys(tls) } or {}
+end
+
 -- Returns the function that connects a client with these options (tidelock.client.new). A visitor's shows no key or certificate.
 -- -> function, nil, true if it encrypts; nil, why: a file cannot be used
 function transport.dialer(options, is_visitor)

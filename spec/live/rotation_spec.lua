@@ -79,3 +79,25 @@ it('doctor shows an admin the tokens that expire within 30 days, as notices abou
   assert.matches('the tokens were not checked: this needs the role admin', (select(2, p:run(check .. as_reader))))
   assert.matches('DENIED[^ ]* 1', metrics())
 end)
+
+it('a reload that retires a key closes the connections of that key', function()
+  p:background(('query --live kv.get a --cluster-key %s'):format(p:write('leaked', p:read 'key')), 'live')
+  p:says('call kv.set a before' .. as_admin, 0)
+  shows('live', 'before')
+  p:says('key rotate ' .. key, 0)
+  p:says('key retire ' .. key, 0)
+  P.sh(('kill -HUP %d'):format(p.pids[1].pid))
+  shows('live', 'certificate[^\n]*; trying again')
+end)
+
+it('a token decides the rights of a client that has the key too', function()
+  local token = add_token('reader', '--role read'):match ' %-%-token%-file .*'
+  p:says('query kv.get a' .. as_admin .. token, 0)
+  p:says('call kv.set a 1' .. as_admin .. token, 7)
+end)
+
+it('doctor compares a key that comes through a pipe', function()
+  p:says('key rotate ' .. p:write('newer', p:read 'key'), 0)
+  local _, said = P.sh(('cat %s | %s doctor --to 127.0.0.1:%d --cluster-key /dev/stdin 2>&1'):format(p:path 'newer', P.BIN, p.ports[1]))
+  assert.matches('it has other keys', said)
+end)

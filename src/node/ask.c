@@ -81,8 +81,10 @@ int ask_open(struct ask *ask, struct node *node)
         buffer_close(&why);
         return node_refuse(node, NODE_EXIT_CONFIG, ask->failure.why);
     }
-    if (path == NULL)
+    if (path == NULL && keys->trusted == NULL)
         (void)take_token(ask, variable(node, "TIDELOCK_TOKEN"));
+    if (keys->cluster_key != NULL) /* a token would override the key */
+        buffer_close(&ask->token);
     /* The nodes of dev and of scripts inherit a variable that is meant for another cluster. */
     if (keys->cluster_key == NULL && keys->certificate == NULL && (authority[0] == 0 || node->options->dev_logins))
         return NODE_EXIT_OK;

@@ -429,9 +429,14 @@ static void write_keys(const struct node *node, struct buffer *out)
     const struct keys_state *keys = &node->keys;
     const int64_t ends = secure_certificate_ends(node);
     char digits[TLS_KEY_DIGITS + 1];
-    metrics_gauge(out, "tidelock_certificate_end_seconds",
-                  "When the certificate of --tls-cert ends, since the Unix epoch; 0: there is none.",
-                  ends != INT64_MAX ? (double)ends : 0);
+    metrics_gauge(
+        out, "tidelock_certificate_end_seconds",
+        "When the first certificate in the chain of --tls-cert ends, since the Unix epoch; 0: there is none.",
+        ends != INT64_MAX ? (double)ends : 0);
+    metrics_head(out, "tidelock_certificate_first_to_end", "gauge", "1 for the certificate that ends then.");
+    if (ends != INT64_MAX)
+        metrics_labelled(out, "tidelock_certificate_first_to_end", "subject",
+                         slice_text(tls_context_first_to_end(node->tls)), 1);
     metrics_head(out, name, "gauge",
                  "The place of each key that this node has of its cluster, by its certificate; 1: the oldest.");
     for (size_t i = 0; node->tls != NULL && tls_context_key(node->tls, i, digits); i++)
@@ -440,7 +445,10 @@ static void write_keys(const struct node *node, struct buffer *out)
                   "1 if members prove to this node that they belong to the cluster.",
                   secure_members(node->options));
     metrics_gauge(out, "tidelock_keys_not_read",
-                  "1 if the keys could not be read again, and the older ones are in use.", keys->failed);
+                  "1 if the keys could not be read again, and the older ones are in use.", keys->error[0] != 0);
+    metrics_head(out, "tidelock_keys_error", "gauge", "1 for the reason why the keys could not be read again.");
+    if (keys->error[0] != 0)
+        metrics_labelled(out, "tidelock_keys_error", "reason", slice_text(keys->error), 1);
     metrics_gauge(out, "tidelock_keys_exposed",
                   "1 if the mode of a file with a private key lets every user read it.", keys->exposed);
     metrics_gauge(out, "tidelock_plain_allowed", "1 if --allow-plain is in force.",

@@ -10,14 +10,17 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/escape.h"
 #include "base/memory.h"
 #include "net/tls/tls.h"
 #include "node/node_private.h"
+#include "wire/pack.h"
 
 enum {
     /* A node's own certificate gets the addresses that the machine has by then. It is valid for much longer. */
     RENEW_SECONDS = 24 * 60 * 60,
+    RENEW_ENDING_SECONDS = 60, /* instead, on the last day of a certificate that was given */
     SET_BACK_SECONDS = 60 * 60 /* a clock that is so much behind itself was wrong when the certificate was made */
 };
 
@@ -101,9 +104,9 @@ static void warn_of_end(const struct node *node)
         return;
     (void)strftime(date, sizeof date, "%Y-%m-%d %H:%M", &parts);
     LOG(LOG_WARN, "net",
-        "the certificate in %s has ended on %s UTC, so others refuse it: put a new one there, and send this node "
+        "the certificate in %s has ended on %s UTC, so others refuse it: renew %s, and send this node "
         "SIGHUP (never an embedded node: reopen that)",
-        node->options->keys.certificate, date);
+        node->options->keys.certificate, date, tls_context_first_to_end(node->tls));
 }
 
 static void warn_of_files(struct node *node)
@@ -114,12 +117,44 @@ static void warn_of_files(struct node *node)
     warn_of_end(node);
 }
 
+static bool has_host_of(const struct tls *tls, const char *address)
+{
+    char host[NET_HOST_MAX];
+    unsigned port = 0;
+    return address_split(address, host, &port) == STATUS_OK && tls_has_name(tls, host);
+}
+
+/* An authority may sign for other servers too, so a certificate must name this node, a peer or an invited node. */
+static bool names_member(void *owner, const struct tls *tls)
+{
+    const struct node *node = owner;
+    bool found = has_host_of(tls, node->address);
+    for (size_t i = 0; i < REPLICA_PEERS_MAX && !found; i++)
+        found = node->peers[i].id != 0 && has_host_of(tls, node->peers[i].address);
+    if (found || node->replica == NULL || replica_invited(node->replica).size == 0)
+        return found;
+    struct pack_reader invited = pack_reader_make(replica_invited(node->replica));
+    uint32_t count = 0;
+    CHECK(pack_read_array(&invited, &count) == STATUS_OK);
+    while (count-- > 0 && !found) {
+        char address[MEMBER_ADDRESS_BYTES];
+        const struct slice text = pack_field_text(pack_own_next(&invited), "address");
+        snprintf(address, sizeof address, "%.*s", (int)text.size, (const char *)text.data);
+        found = has_host_of(tls, address);
+    }
+    return found;
+}
+
 /* Makes the keys of new connections, with a new certificate of the node's own. It opens no file. */
 static enum status use(struct node *node, const struct key_files *loaded, struct buffer *why)
 {
     const struct node_keys *keys = &node->options->keys;
     struct tls_context *context = NULL;
     struct buffer names = {0};
+    char host[NET_HOST_MAX];
+    unsigned port = 0;
+    /* At a start there is no better certificate to keep, and the clock or the address may yet change. */
+    const bool replaces = loaded != node->key_files && address_split(node->address, host, &port) == STATUS_OK;
     find_names(node, &names);
     const struct tls_files files = {.cluster_key = keys->cluster_key,
                                     .certificate = keys->certificate,
@@ -127,11 +162,16 @@ static enum status use(struct node *node, const struct key_files *loaded, struct
                                     .trusted = keys->trusted,
                                     .names = (const char *)names.data,
                                     .loaded = loaded->list,
-                                    .loaded_count = loaded->count};
+                                    .loaded_count = loaded->count,
+                                    .names_member = keys->trusted != NULL ? names_member : NULL,
+                                    .owner = node,
+                                    .host = replaces ? host : NULL};
     const enum status status = tls_context_new(&files, &context, why);
     buffer_close(&names);
     node->keys.renewed_s = (int64_t)time(NULL);
     if (status == STATUS_OK) {
+        if (node->tls != NULL && tls_context_retires(context, node->tls))
+            net_break_tls(node->net, "a key was retired");
         tls_context_free(node->tls);
         node->tls = context;
     }
@@ -143,9 +183,10 @@ static bool try_to_use(struct node *node, const struct key_files *files)
 {
     struct buffer why = {0};
     const bool is_used = use(node, files, &why) == STATUS_OK;
-    if (!is_used)
-        LOG(LOG_WARN, "net", "the keys were not read again, and stay as they were: %.*s", (int)why.size,
-            (const char *)why.data);
+    if (!is_used) {
+        snprintf(node->keys.error, sizeof node->keys.error, "%.*s", (int)why.size, (const char *)why.data);
+        LOG(LOG_WARN, "net", "the keys were not read again, and stay as they were: %s", node->keys.error);
+    }
     buffer_close(&why);
     return is_used;
 }
@@ -179,8 +220,8 @@ static void take_files(struct node *node, void *job, const char *cause)
     struct key_files *files = job;
     if (node->tls == NULL) /* the next secure_open asks again */
         return;
-    node->keys.failed = !try_to_use(node, files);
-    if (node->keys.failed)
+    node->keys.error[0] = 0;
+    if (!try_to_use(node, files))
         return;
     const struct key_files old = *node->key_files;
     *node->key_files = *files;
@@ -197,7 +238,7 @@ static void take_files(struct node *node, void *job, const char *cause)
 
 static void report_late(struct node *node)
 {
-    node->keys.failed = true;
+    snprintf(node->keys.error, sizeof node->keys.error, "reading the files takes too long");
     for (size_t i = 0; i < node->key_files->count; i++)
         LOG(LOG_WARN, "net", "the keys stay as they were until their files can be read: check whether %s hangs",
             node->key_files->list[i].path);
@@ -247,7 +288,9 @@ void secure_reload(struct node *node, const char *cause)
 void secure_renew_if_due(struct node *node)
 {
     const int64_t age = (int64_t)time(NULL) - node->keys.renewed_s;
-    if (node->tls != NULL && (age >= RENEW_SECONDS || age <= -SET_BACK_SECONDS))
+    const bool is_ending = secure_certificate_ends(node) < time(NULL) + RENEW_SECONDS;
+    if (node->tls != NULL &&
+        (age >= (is_ending ? RENEW_ENDING_SECONDS : RENEW_SECONDS) || age <= -SET_BACK_SECONDS))
         secure_reload(node, "");
 }
 
@@ -328,7 +371,10 @@ void secure_dial_failed(struct node *node, struct node_peer *peer)
 
 bool secure_admits_member(const struct node *node, const struct connection *connection)
 {
+    /* A node that is behind must hear a leader that has joined since, whose name it cannot know. */
+    const bool is_behind = node->replica == NULL || !replica_knows_members(node->replica);
     return !secure_members(node->options) || connection_is_proven(connection) ||
+           (is_behind && connection_could_be_member(connection)) ||
            (node->options->keys.allow_plain && !connection_is_encrypted(connection));
 }
 

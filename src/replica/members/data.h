@@ -79,6 +79,7 @@ struct member_observer {
     uint64_t look_at;        /* boot_ms before which nothing is proposed */
     node_id source;          /* the node whose observations the state machine has */
     bool wanted;             /* a policy, an invitation or a transfer needs observations */
+    struct buffer invited;   /* see replica_invited */
     bool handing;            /* the state machine waits to hear who leads after a transfer */
     uint64_t wait_until;     /* cluster time at which the policy's `wait` ends; 0: there is none */
     uint32_t changes_logged; /* observations of this leader for a new term or configuration, since space ran out */

@@ -256,12 +256,17 @@ struct peer *members_adopt(struct replica *replica, const struct message_hello *
     return peer;
 }
 
+bool replica_knows_members(const struct replica *replica)
+{
+    return replica->core.effects.leader != 0 &&
+           replica->membership.leader_commit <= replica->core.effects.commit_index &&
+           leader_unheard_ms(replica) <= replica->core.options.election_timeout_ms;
+}
+
 bool members_was_removed(const struct replica *replica, const struct message_hello *hello)
 {
     const struct members *committed = members_committed(replica);
-    if (replica->core.effects.leader == 0 || replica->membership.leader_commit > replica->core.effects.commit_index)
-        return false; /* its knowledge is old, or may be */
-    if (leader_unheard_ms(replica) > replica->core.options.election_timeout_ms)
+    if (!replica_knows_members(replica))
         return false;
     if (committed == NULL || hello->cluster_id != replica->identity.cluster_id || hello->incarnation == 0 ||
         hello->from == replica->identity.id || hello->to != replica->identity.id ||
@@ -419,6 +424,7 @@ void members_turn(struct replica *replica)
 
 void members_free(struct replica *replica)
 {
+    buffer_close(&replica->observer.invited);
     mem_free(replica->membership.moved);
     mem_free(replica->change.goal);
 }

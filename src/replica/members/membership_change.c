@@ -154,8 +154,16 @@ void change_heard(struct replica *replica, struct slice packed)
         else if (slice_is(name, "handing"))
             CHECK(pack_read_boolean(&inside, &handing) == STATUS_OK);
     }
+    const struct slice invitations = pack_field_of(packed, "invited");
+    buffer_clear(&observer->invited);
+    buffer_append(&observer->invited, invitations.data, invitations.size);
     observer->handing = handing;
     observer->wanted = !manual || invited || handing;
+}
+
+struct slice replica_invited(const struct replica *replica)
+{
+    return buffer_slice(&replica->observer.invited);
 }
 
 /* --- carrying it out -------------------------------------------------------------------------------------------------------- */

@@ -434,7 +434,7 @@ static bool has_role(const struct replica *replica, const struct replica_caller 
     request->user_mark = 0;
     request->anonymous = REQUEST_NOT_ANONYMOUS;
     refusal->code = ERROR_DENIED;
-    if (caller->proven && !end_user)
+    if (caller->proven && caller->token == NULL && !end_user) /* beside the key, a token decides */
         return true;
     const enum trust trust = trust_in_tokens(replica);
     if ((trust == TRUST_NONE && !is_for_any_role(request)) || (has_outdated_tokens(replica) && is_local(request)))
