@@ -32,7 +32,8 @@ describe('a crash', function()
   local function form(size, more, healthy)
     p = P.new(size)
     mutant = crashing(p)
-    local words = ('--machine %s --cluster %s'):format(service(1, more), p.line)
+    -- The calls that a first start generates would crash too.
+    local words = ('--accept check@1 --machine %s --cluster %s'):format(service(1, more), p.line)
     for id = 1, size do start(id, id <= (healthy or 0) and P.BIN, words) end
     p:ready()
     succeeds 'call m.add kept'
