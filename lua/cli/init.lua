@@ -42,6 +42,7 @@ end
 ---@field formed? string an address that answers for a cluster
 ---@field delay? string why nothing may be founded yet
 ---@field denial? string
+---@field conflict? string why nothing must be founded
 
 ---@param given string
 ---@param told table<string, table>
@@ -54,12 +55,16 @@ local function plan(given, told)
   for _, address in ipairs(sorted(told)) do
     local node = told[address]
     if node.awaits_init then found.waiting = found.waiting or address end
+    if node.awaits_init and node.other_cluster ~= '' then
+      found.conflict = ('a member of cluster %s has dialled node %.0f, so nothing was founded: mount its volume, or replace the node (tidelock '
+        .. 'help members). If that cluster is gone for good, restart the node'):format(node.other_cluster, node.id)
+    end
     if node.role and node.role ~= 'forming' then found.formed = found.formed or address end
     if node.denies then found.denial = ('%s: %s'):format(address, node.refuses) end
     -- Neither says whether it belongs to a cluster.
     if node.starting or node.refuses then found.delay = ('%s: %s'):format(address, node.refuses or 'it is starting') end
   end
-  if not found.target then found.delay = found.delay or 'no node answers at ' .. given end
+  if not found.target then found.delay = found.delay or ('no node answers at ' .. given) end
   return found
 end
 
@@ -96,6 +101,7 @@ end
 function init.run(options, rest, cli)
   if rest[1] then cli.stop(2, 'init founds a cluster, and takes only options, such as --to; tidelock new makes a project') end
   local given = call.addresses(options)
+  client.token = nil -- an empty node knows no token, and one would take the place of the key
   local deadline = sys.now() + (cli.number(options, 'timeout', 1, 86400000) or DEFAULT_MS) / 1000
   local is_new, formed_before, said, err
   repeat
@@ -106,15 +112,15 @@ function init.run(options, rest, cli)
     err = why and failure('NO_LEADER', why)
     if found.denial then
       err = failure('DENIED', found.denial)
+    elseif found.conflict then
+      err = failure('CONFLICT', found.conflict)
     elseif found.waiting and found.formed then
       -- Another init may have formed this very cluster between the two answers, so only the next round is proof.
       local text = '%s answers for cluster %s, so nothing was founded. If the empty node at %s belongs to it, mount its volume, or replace '
         .. 'the node (tidelock help members); otherwise correct the addresses'
       err = failure(formed_before and 'CONFLICT' or 'NO_LEADER', text:format(found.formed, told[found.formed].cluster, found.waiting))
-    elseif not found.delay then
-      local refusal
-      node, refusal = send(found.target)
-      err = refusal and (client.may_pass(refusal) and err or refusal)
+    elseif not why then
+      node, err = send(found.target)
     end
     if node then
       if options.json then return call.finish(options, wire.pack { cluster = node.cluster, founded = is_new }, 0, cli) end
@@ -126,7 +132,7 @@ function init.run(options, rest, cli)
     formed_before, said = found.formed, why
     client.sleep(PAUSE_MS)
   until sys.now() >= deadline
-  options.told = err.message
+  options.told = assert(err).message
   return call.refused(options, err, cli, true)
 end
 

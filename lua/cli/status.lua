@@ -108,6 +108,7 @@ end
 -- Returns the answer at a member's address, if it comes from that member. `node` names the member.
 local function own_word(node, member, answer)
   if not answer or answer.down then return { down = true, starting = answer and answer.starting, refuses = answer and answer.refuses } end
+  if answer.awaits_init and node.role ~= 'forming' then return { down = true, empty = true } end
   if answer.id == member.id and (answer.cluster == node.cluster or answer.role == 'forming' or node.role == 'forming') then return answer end
   return { down = true, other = answer.id, foreign = answer.cluster ~= node.cluster }
 end
@@ -172,6 +173,7 @@ local function ask_members(node, given, timeout, told)
       one = answer or one
     end
     if one.down or one.role == 'forming' then one.why = member.complaint ~= '' and member.complaint or nil end
+    if one.empty then one.why = 'its directory is empty; mount its volume, or replace the node (tidelock help members)' end
     one.id, one.address, one.via, one.voter = member.id, member.address, via, member.voter
     list[i] = one
   end

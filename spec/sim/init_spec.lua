@@ -64,6 +64,27 @@ describe('nodes that start with their usual options and an empty directory', fun
     w:equal()
   end
 
+  it('do not follow a founder that has obeyed init, before the members have dialled them', function()
+    local w = W.new { nodes = 3, founders = 2, awaits_init = true }
+    found(w)
+    grow(w)
+    w.C.replica_world_cut(w.world, 2, 1, true)
+    for node = 0, 1 do
+      w:crash(node)
+      w.C.replica_world_wipe(w.world, node)
+      w:start(node)
+    end
+    w:wait(w:ask(1, { timeout = 3000 }, 'tidelock.init'))
+    assert.equal(1, w:status(1).formation)
+    for _ = 1, 5 do
+      w:crash(0)
+      w:run(3000)
+      w:start(0)
+      w:run(3000)
+      assert.is_true(w:report(0).awaits_init)
+    end
+  end)
+
   it('found no second cluster, also if init is repeated while a member with data runs', function()
     for seed in seeds.each(seeds.range(120)) do
       local random = core.random(seed)

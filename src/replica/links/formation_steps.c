@@ -45,14 +45,14 @@ static bool may_pin(const struct replica *replica)
     if (!formation->awaits_init)
         return true;
     const uint64_t id = future_id(replica), now = replica->now.boot_ms;
-    bool is_asked = now >= formation->init_from && now < formation->init_until;
+    bool is_asked = now < formation->init_until;
     for (size_t i = 0; i < replica->identity.members_count; i++) {
         const uint64_t pinned = replica->peers.list[i].hello.set_hash;
         if (pinned != 0 && pinned != id)
             return false;
         is_asked |= pinned != 0;
     }
-    return is_asked && id != 0 && other_cluster_recent(replica) == 0;
+    return is_asked && now >= formation->init_from && id != 0 && other_cluster_recent(replica) == 0;
 }
 
 static bool all_pinned(const struct replica *replica)
