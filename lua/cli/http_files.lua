@@ -65,15 +65,14 @@ function http_files.read(path)
     local secret
     for last in one:gmatch '/()' do secret = secret or data[one:sub(1, last - 1)] and one:sub(1, last - 1) end
     if not secret then
-      local file, why = io.open(one, 'rb')
-      if not file then return nil, why end
-      local head = file:read(HEAD_BYTES) or ''
-      secret = is_secret(head) and one
-      if not secret then
+      local file = io.open(one, 'rb')
+      local head = file and file:read(HEAD_BYTES) or ''
+      secret = (not file or is_secret(head)) and one -- another user's key is unreadable, and must not stop the node
+      if file and not secret then
         list[#list + 1] = { one:sub(skipped + 1), head .. (file:read(room + 1) or '') }
         room = room - #list[#list][2]
       end
-      file:close()
+      if file then file:close() end
     end
     if secret and secret ~= withheld[#withheld] then withheld[#withheld + 1] = secret end
     if room < 0 then return nil, ('%s: a node shows at most %d MiB of files'):format(path, BYTES_MAX / 1024 / 1024) end
