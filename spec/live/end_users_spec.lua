@@ -47,7 +47,7 @@ local ROWS = {
   { 'tidelock.status', '[]', TOKENS, by = 'Resp', resp = 'SENTINEL masters' },
   { 'tidelock.metrics', '[]', TOKENS, by = 'Http', get = '/metrics' },
   { 'tidelock.openapi', '[]', TOKENS, by = 'Http', get = '/v1/openapi.json' },
-  { 'tidelock.code', '["t"]', TOKENS }, { 'tidelock.rows', '["t","notes"]', KEY },
+  { 'tidelock.init', '[]', KEY }, { 'tidelock.code', '["t"]', TOKENS }, { 'tidelock.rows', '["t","notes"]', KEY },
   { 'tidelock.limits', '["nothing",1]', KEY, may_fail = true }, { 'tidelock.nothing', '[]', KEY, may_fail = true },
 }
 for name in ('status metrics notable code openapi limits members members_history'):gmatch '%S+' do

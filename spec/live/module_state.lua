@@ -11,7 +11,7 @@ local commands, queries, modules = {}, {}, sys.files 'spec/lua/nondeterministic'
 for _, path in ipairs(modules) do
   local mount = path:match '([%w_]+)%.lua$'
   local word = mount .. '=' .. path
-  assert(c:deploy(word))
+  assert(c:deploy(word, { accept = { 'check@1' } }))
   local shape = assert(deploy.build(word, 'machine', true)).shape
   for name, args in pairs(shape.commands) do commands[mount .. '.' .. name] = args or '' end
   for name, args in pairs(shape.queries or {}) do queries[mount .. '.' .. name] = args or '' end

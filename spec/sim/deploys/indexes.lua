@@ -75,7 +75,7 @@ local allowed = { EXISTS = '^the row "k%d+" cannot be indexed: items:index: the 
 local function deploy(now)
   local version = now % VERSIONS + math.random(VERSIONS - 1)
   version = (version - 1) % VERSIONS + 1
-  local answer, err = c:deploy(('shop=%sv%d.lua'):format(HERE, version), { any_version = true })
+  local answer, err = c:deploy(('shop=%sv%d.lua'):format(HERE, version), { any_version = true, accept = { 'check@' .. version } })
   return version, answer, err
 end
 
