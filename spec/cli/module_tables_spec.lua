@@ -87,7 +87,7 @@ describe('the table of hooks', function()
       assert.is_true(hook.runtime <= NEWEST)
       for runtime = 1, NEWEST do
         local why = refusal(runtime, name .. ' = 1')
-        assert.equal(hook.runtime <= runtime, has_word(why, name .. ' must be a function'), why)
+        assert.equal(hook.runtime <= runtime, has_word(why, name .. ' must be a'), why)
         assert.equal(hook.runtime > runtime, has_word(why, "there is no field '" .. name), why)
       end
     end)

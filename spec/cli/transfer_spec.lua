@@ -8,7 +8,7 @@ after_each(function() p:close() end)
 -- Runs `transfer 3` with these options, if node 3 answers after so many ms. needs: the least time-out that the leader meets
 -- -> what it said, its exit code, the ms that it took
 local function transfer(options, answers_at, needs)
-  p = P.new(0)
+  p = P.new(1)
   p:write('transfer.lua', ([[
 local now, call, wire = 0, require 'cli.call', require 'tidelock.wire'
 function call.client()

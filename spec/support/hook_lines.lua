@@ -143,7 +143,7 @@ shop prints: ]] .. ('é'):rep(141) .. '...\n' },
     await('members', 2)
     c:wait_equal()
     assert(not c:change_members { promote = 3 })
-    assert(c:deploy(DIR .. 'bad_policy.lua', { kind = 'policy' }))
+    assert(c:deploy(DIR .. 'bad_policy.lua', { kind = 'policy', accept = { 'policy@1' } }))
     await 'failure'
     for i, format in ipairs { 'examples/formats/jsonl.lua', DIR .. 'bad_format.lua' } do
       assert(c:deploy(format, { kind = 'format' }))
