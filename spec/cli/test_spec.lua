@@ -97,8 +97,8 @@ describe('tidelock test', function()
 
   it('leaves scripts the same error and their own line, on real nodes and on virtual time', function()
     write('shaky.lua', "return { name = 'shaky', version = 1, commands = { ask = function(ctx) return #ctx.now end } }\n")
-    local script = write('ask.lua', ("local c = require 'tidelock.cluster' { nodes = 1, machine = '%s/shaky.lua' }\n"):format(dir)
-      .. 'c:wait_leader()\nassert(c:call "shaky.ask")\n')
+    local script = write('ask.lua', ("local c = require 'tidelock.cluster' { nodes = 1, machine = '%s/shaky.lua', accept = { 'check@1' } }\n")
+      :format(dir) .. 'c:wait_leader()\nassert(c:call "shaky.ask")\n')
     for _, mode in ipairs { 'live', 'sim' } do
       local status, said = run('run --mode ' .. mode .. ' ' .. script)
       assert.equal(1, status, said)

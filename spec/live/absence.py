@@ -91,7 +91,7 @@ class Client:
 
     def send(self) -> 'Client':
         call = [0, 1, 'notes.put', [self.key]]
-        text, named = json.dumps(call).encode(), f'notes.put {self.key} TAG red\r\n'.encode()
+        text, named = json.dumps(call).encode(), f'notes.put {self.key} NOTE nil TAG red\r\n'.encode()
         self.socket.sendall({
             'rpc': msgpack.packb(call),
             'notification': msgpack.packb([2, *call[2:]]),
@@ -181,7 +181,8 @@ def cut_off() -> contextlib.AbstractContextManager:
 
 def deploy() -> None:
     Client(2, 'http').send().expect_served()
-    cli(2, f'deploy notes={write_next_version()} --yes')
+    name = write_next_version()
+    cli(2, f'deploy notes={name} --yes --accept reordered@{name[1:-4]}')
 
 
 def check_absence(away: Callable[[], contextlib.AbstractContextManager]) -> None:
@@ -289,7 +290,7 @@ def runs_closed_pipeline() -> bool:
         client.socket.sendall(b'PING\r\n')
         client.socket.recv(1)  # with unread input, the close resets the connection
         with frozen():  # before its first leader, this is no absence
-            client.socket.sendall(f'PING\r\nnotes.put {client.key} TAG red\r\n'.encode())
+            client.socket.sendall(f'PING\r\nnotes.put {client.key} NOTE nil TAG red\r\n'.encode())
             client.socket.close()
     Client(1, 'redis').send().expect_served()
     return has(1, client.key)

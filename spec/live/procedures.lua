@@ -47,8 +47,9 @@ start(1, own(1) .. "--insecure --machine 'k v.lua' --cluster " .. quote('1=' .. 
 settle(to)
 run(0, "tidelock token add anna --role admin > 'anna token' " .. to)
 local token = to .. " --token-file 'anna token'"
-run(0, 'tidelock token add anonymous --role read ' .. token)
-grow(2, token, { DIR = "'node 2'" })
+assert(run(7, 'tidelock token add anonymous --role read ' .. token):find '%-%-insecure')
+run(0, 'tidelock token add anonymous --role read --insecure ' .. token)
+grow(2, token .. ' --insecure', { DIR = "'node 2'" })
 
 -- It gets a key, with the options that the manual names.
 local section = require 'tidelock.pages'.text 'security':match '## Add a key to a running cluster(.*)'
@@ -58,7 +59,7 @@ for options in section:gmatch 'Restart each node with `([^`]+)`' do
   rounds = rounds + 1
   for id = 1, 2 do
     stop(id)
-    start(id, own(id) .. options)
+    start(id, own(id) .. options .. (rounds == 1 and ' --insecure' or ''))
   end
   settle(to .. ' --cluster-key cluster.key')
 end

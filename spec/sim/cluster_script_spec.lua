@@ -131,7 +131,7 @@ describe('a script on virtual time', function()
   it('is not ended in a sleep that takes longer than that', function()
     local code = "local c = require [[tidelock.cluster]] { machine = [[examples/kv.lua]] } c:show [[kv.count]] c:sleep(3600000) print [[awake]]"
     local status, said = tidelock(([[run -e 'print(require("tidelock.sim_script").play { source = "%s", name = "sleep", args = {},
-      seconds = 1 })']]):format(code))
+      seconds = 1, analyse = function() return require("tidelock.wire").pack {} end })']]):format(code))
     assert.equal(0, status, said)
     assert.matches('awake', said)
   end)
