@@ -181,7 +181,7 @@ end
 
 --- Checks the modules that form a cluster. A file that cannot be built is left to the nodes, which say why.
 ---@param words string[] [NAME=]FILE, which are known not to crash the parser
----@param given { accept: string[]? }
+---@param given { accept: string[]?, only_reads: boolean? }
 ---@param is_lua boolean? as for checks.describe
 ---@return string? refusal
 ---@return table[] builds
@@ -190,7 +190,7 @@ function checks.of_founders(words, given, is_lua)
   if not permits then return (is_lua and '' or '--') .. wrong, builds end
   for _, word in ipairs(words) do builds[#builds + 1] = deploy.build(word, 'any', true) end
   for _, built in ipairs(builds) do
-    local stops = checks.of_code(built, permits)
+    local stops = checks.of_code(built, permits, given.only_reads)
     if stops[1] then table.insert(refusals, checks.refusal(stops, built, is_lua).message) end
   end
   return refusals[1] and table.concat(refusals, '\n'), builds
