@@ -196,7 +196,7 @@ describe('awkward values', function()
     copy_directory 'recovered'
     assert_copy 'recovered'
   end
-  function cases.rehearse() shows('rehearse odd=@migrates.lua --from @backup --seed 1', 0, 'reads every row') end
+  function cases.rehearse() shows('rehearse odd=@migrates.lua --from @backup --seed 1 --accept arguments@2', 0, 'reads every row') end
   function cases.repl()
     shows('repl ' .. CONSOLE, 0, 'table_keys')
     on_terminal('repl ' .. CONSOLE, 'table_keys')
