@@ -67,7 +67,7 @@ describe('awkward values', function()
 
   -- Runs a command, in which @NAME is a file of the test's directory. It must show each text, and neither crash nor leave a check out.
   local function says(words, status, ...)
-    local said = p:says(words:gsub('@', p.dir .. '/'), status, ...)
+    local said = p:says(words:gsub('%f[%w@]@', p.dir .. '/'), status, ...)
     for _, text in ipairs { 'stack traceback', unpack(SKIPPED) } do assert(not said:find(text, 1, true), words .. '\n' .. said) end
     return said
   end

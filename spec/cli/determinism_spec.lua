@@ -15,22 +15,22 @@ local function files(pattern)
 end
 
 -- One after the other, each in its own time: together they take minutes on a machine that is busy.
-local function clears(pattern, words)
+local function clears(pattern, words, may_lose_writes)
   for _, file in ipairs(files(pattern)) do
     local status, said = run(('test --check-determinism %s %s 2>&1'):format(words or '', file))
-    assert.equal(0, status, said)
+    assert.equal(may_lose_writes and said:find 'the same in 10 ways.*the write was forgotten' and 1 or 0, status, said)
   end
 end
 
 describe('the tester of determinism', function()
-  it('clears a service that writes to its module', function()
+  it('finds no difference in a service that writes to its module, but fails it for the lost write', function()
     local status, said = run 'test --check-determinism --runs 1 --commands 20 spec/lua/nondeterministic/seen_set.lua 2>&1'
-    assert.equal(0, status, said)
-    assert.matches('seen_set.lua: the same in 10 ways: 1 runs', said, 1, true)
+    assert.equal(1, status, said)
+    assert.matches('seen_set.lua: the same in 10 ways: 1 runs.*the write was forgotten', said)
   end)
 
   it('clears every module of spec/lua/nondeterministic #long', function()
-    clears('spec/lua/nondeterministic/*.lua', '--runs 1 --commands 30')
+    clears('spec/lua/nondeterministic/*.lua', '--runs 1 --commands 30', true)
   end)
 
   -- In version 0.1.0 the result depends on the past of a table; since then on its contents alone.
