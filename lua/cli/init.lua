@@ -5,7 +5,7 @@ local call, client, common = require 'cli.call', require 'tidelock.client', requ
 local status, sys, wire, sorted = require 'cli.status', require 'tidelock.sys', require 'tidelock.wire', require 'internal.names'.sorted
 
 local init = {
-  summary = 'found a new cluster, once', part = 'Operate', pages = 'running shipping production',
+  summary = 'found a new cluster, once', part = 'Start', pages = 'running shipping production',
   forms = { { 'tidelock init' } },
   examples = { { 'tidelock init --to 10.0.0.1:7301 --cluster-key cluster.key', 'found the cluster of this node' } },
   paragraphs = { [[Nodes with empty directories wait until this command is sent to one of them. It waits for all nodes of their --cluster, and
