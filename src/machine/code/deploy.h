@@ -1,7 +1,7 @@
 /* machine/code/deploy.h - code that changes after formation: entries DEPLOY and MIGRATE.
  *
  * The payload of DEPLOY is a map {kind, mount, expect[, budget][, any_version][, drop][, accept_misfits][, reach][, undeploy][, abort]}
- * and, unless one of the last two is true, a bundle (script/module/bundle.h). `expect` is the hash of the bundle in force that it was made
+ * and, unless one of the last two is true, a bundle (script/module/bundle.h). `expect` is the hash of the active bundle that it was made
  * against, "" for none. If another is in force by then, the answer is CONFLICT and nothing happens. The new module
  * takes its place at this one index: entries before ran the old code, entries behind run the new one, on every node and
  * in every replay.
