@@ -58,7 +58,8 @@ enum ctx_place {
     X(user, FIELD, 2, CTX_SERVICE, "string?", "", "The name of the calling client's token, or of the end user: ISSUER|SUBJECT.") \
     X(claims, FIELD, 3, CTX_SERVICE, "table?", "", "The chosen claims of the end user's login; nil for other clients.") \
     X(uuid, FUNCTION, 2, CTX_COMMAND, "fun(): string", "", "Returns a random UUID (version 4), the same on every replica. Clients cannot predict it.") \
-    X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): integer", "task value", \
+    X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value, options?: tidelock.task_options): integer", \
+      "task value", \
       "Orders one of the module's tasks, unless the command fails, and returns its id.") \
     X(start, FUNCTION, 3, CTX_COMMAND, "fun(name: string, id: string, input?: tidelock.value, options?: { replace?: boolean })", \
       "flow flow_id value start_options", \
@@ -75,6 +76,13 @@ enum ctx_place {
     X(copy, FUNCTION, 4, CTX_SERVICE, "fun(value: any): any", "value", \
       "Returns a deep copy, which keeps the metatables that `constants` declares.") \
     X(all, FIELD, 5, CTX_SERVICE | CTX_POLICY, "tidelock.all", "", "In a selector: all rows, any further elements of a key, or no bound.") \
+    X(task_limit, FUNCTION, 10, CTX_COMMAND, \
+      "fun(name: string, group: string|integer|tidelock.all, limits: { running?: integer, per_minute?: integer })", "task", \
+      "Limits a group of a task, or with ctx.all the task as a whole. running = 0 pauses it, and {} removes the limits.") \
+    X(cancel_task, FUNCTION, 10, CTX_COMMAND, "fun(id: integer?): boolean", "id", \
+      "Cancels a task, and returns true if it was ready, delayed or running.") \
+    X(cancel_flow, FUNCTION, 10, CTX_COMMAND, "fun(id: string): boolean", "flow_id", \
+      "Cancels a flow after the calling function, and returns true if it was open or failed.") \
     X(client, FIELD, 1, CTX_WORKLOAD, "integer?", "", "The number of the simulated client.") \
     X(results, FIELD, 1, CTX_WORKLOAD, "tidelock.call_result[]", "", \
       "In a workload: the client's last 20 calls with their outcomes, oldest first.")
@@ -85,10 +93,12 @@ enum ctx_place {
     X(version, FIELD, 3, CTX_COMMAND, "integer", "", "The version of the service when the flow began.") \
     X(step, FUNCTION, 3, CTX_COMMAND, "fun(name: string, f: (fun(ctx: tidelock.ctx): any)): any", "name step", \
       "Runs f once and atomically, and returns its result.") \
-    X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): any, tidelock.task_error?, string?", "task value", \
+    X(task, FUNCTION, 3, CTX_COMMAND, \
+      "fun(name: string, input?: tidelock.value, options?: tidelock.task_options): any, tidelock.task_error?, string?", "task value", \
       "Orders a task, and returns its result, or nil, the error and the key.") \
-    X(tasks, FUNCTION, 4, CTX_COMMAND, "fun(tasks: table<any, { [1]: string, [2]: any }>): table, table<any, tidelock.task_error>?, table?", \
-      "orders", "Runs tasks side by side, each given as { name, input }. Returns their results, and if some fail, their errors and keys.") \
+    X(tasks, FUNCTION, 4, CTX_COMMAND, \
+      "fun(tasks: table<any, { [1]: string, [2]: any, [3]: tidelock.task_options? }>): table, table<any, tidelock.task_error>?, table?", \
+      "orders", "Runs tasks side by side, each given as { name, input, options }. Returns their results, and if some fail, their errors and keys.") \
     X(sleep, FUNCTION, 3, CTX_COMMAND, "fun(duration: number|string)", "span", "Waits for a time in ms, or one like '1h'.") \
     X(wait, FUNCTION, 3, CTX_COMMAND, "fun(signal: string|string[], timeout?: number|string): any, string?", "signals span", \
       "Waits for a signal, and returns its value, or nil at the timeout. Given a list, it also returns the name.") \
