@@ -71,10 +71,10 @@ static struct slice find_traceparent(const struct task *task)
 }
 
 /* `task` is borrowed until the entry ends, also if its row is removed. */
-static bool read_task(lua_State *L, struct vm *vm, bool removes, struct task *task)
+static bool read_task(lua_State *L, struct vm *vm, struct slice state, bool removes, struct task *task)
 {
     struct slice row = {0};
-    const struct slice key = make_key(L, vm, work_string(L, STATE));
+    const struct slice key = make_key(L, vm, state);
     const bool found = removes ? tree_remove(vm->tree, key, &row) : tree_get(vm->tree, key, &row);
     map_charge(L, vm, row.size);
     return found && parse(row, task);
@@ -125,7 +125,7 @@ static int finish_row(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     struct task task;
-    const bool fits = read_task(L, vm, false, &task) && task.notes.size == 0 &&
+    const bool fits = read_task(L, vm, work_string(L, STATE), false, &task) && task.notes.size == 0 &&
                       slice_equal(task.fields[KEY].bytes, work_string(L, MORE));
     if (fits && tree_del(vm->tree, buffer_slice(&vm->key)))
         move_task(L, vm, &task, "finishing", work_string(L, MORE + 1));
@@ -164,7 +164,7 @@ static int list_ids(lua_State *L)
 }
 
 /* hand_out(map, name, state, 0, ids, lease_ms, timeout_ms, fetch) -> the packed answer of take, and a list of the attempts. Tasks that
- * are ready begin an attempt. fetch(id) returns an input that is not in its row. */
+ * are ready or queued begin an attempt. fetch(id) returns an input that is not in its row. */
 static int hand_out(lua_State *L)
 {
     enum { IDS = MORE, LEASE, TIMEOUT, FETCH, LIST };
@@ -180,7 +180,8 @@ static int hand_out(lua_State *L)
     for (int i = 1; i <= count; i++, lua_settop(L, LIST)) {
         lua_rawgeti(L, IDS, i);
         lua_replace(L, ID);
-        if (!read_task(L, vm, begins, &task))
+        if (!read_task(L, vm, work_string(L, STATE), begins, &task) &&
+            !(begins && read_task(L, vm, slice_text("queued"), true, &task)))
             return luaL_error(L, "the row of a task is damaged");
         lua_pushnumber(L, (double)(task.fields[ATTEMPTS].integer += begins));
         lua_rawseti(L, LIST, i);
@@ -213,9 +214,14 @@ static int hand_out(lua_State *L)
 /* Returns the id that the real machine of a shadow has given to this task, which is `least` or higher, or 0. */
 static uint64_t find_real_id(lua_State *L, struct vm *vm, uint64_t least)
 {
-    begin_key(L, &vm->key, slice_text("ready"));
-    key_append_number(&vm->key, (double)least);
-    return vm->upcalls.arm_timer(vm->upcalls.arm_context, DEADLINE_NEVER, buffer_slice(&vm->key));
+    uint64_t lowest = 0;
+    for (int is_queued = 0; is_queued <= 1; is_queued++) {
+        begin_key(L, &vm->key, slice_text(is_queued ? "queued" : "ready"));
+        key_append_number(&vm->key, (double)least);
+        const uint64_t id = vm->upcalls.arm_timer(vm->upcalls.arm_context, DEADLINE_NEVER, buffer_slice(&vm->key));
+        lowest = lowest == 0 || (id != 0 && id < lowest) ? id : lowest;
+    }
+    return lowest;
 }
 
 /* next_task_id(map, name, counters) -> an id from the counter of timers, or nil before RULE_ONE_COUNTER. It raises the row 'serial' of

@@ -216,10 +216,10 @@ function begin.step(ctx, id, row, step, watch) run_step(ctx, id, row, step.name,
 function begin.task(_, id, row, step)
   row.tasks = {}
   for i = step.more, #step.argument do
-    local order = step.argument[i]
-    add_step(id, row, 'task', order.name, order)
+    local order, name = step.argument[i], step.argument[i].name
+    add_step(id, row, 'task', name, order)
     host.charge(COST.order)
-    table.insert(row.tasks, (task_life.order(order.name, order.input, id, work.task_key(row, row.steps, order.name), is_uncertain(row))))
+    table.insert(row.tasks, (task_life.order(name, order.input, order.rank, id, work.task_key(row, row.steps, name), is_uncertain(row))))
   end
   store(id, row, false)
 end
@@ -535,6 +535,7 @@ local function repeat_task(id, row, position, order)
   host.charge(COST.order)
   if use_late_result(id, position, saved) or not task_life.may_repeat(order.name) then return false end
   local before = { id = saved.task, key = work.task_key(row, position, order.name), unsure = not unpack(saved.error).definite }
+  before.rank = order.rank
   saved.error, saved.task = nil, nil
   steps:put({ id, position }, saved)
   return task_life.order_again(order.name, order.input, id, before, is_uncertain(row))

@@ -1,7 +1,7 @@
 -- What operators call: MOUNT.tasks.counts, list, show, history, retry, cancel, reopen, run and release. common.lua has the rules for this code.
 local host, _, work = ...
 local fail, preview = host.fail, work.preview
-local COST, task_life, flow_life = work.COST, work.tasks, work.flows
+local COST, task_life, flow_life, queues = work.COST, work.tasks, work.flows, work.queues
 local tasks, flows, steps, counters = work.tasks_map, work.flows_map, work.steps, work.counters
 
 local SINCE, ATTEMPTS, NOTES = 3, 4, 6 -- as in tasks.lua
@@ -21,6 +21,21 @@ local function index_of(states, wanted, what)
 end
 
 local function map_of(state) return (state == 'late' or state == 'unknown') and counters or tasks end
+
+---Iterates over the tasks in a state, by id. Ready ones are in two ranges.
+local function tasks_in(name, state, after, limit)
+  local function open(stored) return map_of(stored):pairs({ name, stored }, { after = after and { name, stored, after }, limit = limit }) end
+  if state ~= 'ready' or not tasks:first({ name, 'queued' }) then return open(state) end
+  local found, at = {}, 0
+  for _, stored in ipairs({ 'ready', 'queued' }) do
+    for key, row in open(stored) do table.insert(found, { key, row }) end
+  end
+  table.sort(found, function(a, b) return a[1][3] < b[1][3] end)
+  return function()
+    at = at + 1
+    return unpack(found[at] or {})
+  end
+end
 
 -- Counts -----------------------------------------------------------------------------------------------------------------------------
 
@@ -48,19 +63,32 @@ local function oldest_ready(name)
   return since
 end
 
+---Like oldest_ready, for a task with ranks or limits. Those that may not run are left out, and only the next group counts.
+local function oldest_runnable(name)
+  if queues.waits(name, queues.WHOLE) then return nil end
+  local since, row = oldest_ready(name), queues.peek(name)
+  return row and math.min(row[SINCE], since or row[SINCE]) or since
+end
+
 work.query('tasks.counts', '', function(ctx)
   local counts, outcomes, ready_since, retrying, room = ctx.map(), ctx.map(), ctx.map(), ctx.map(), host.room()
+  local waits = {}
   host.charge(COST.item * (#task_life.names + #flow_life.names))
   for _, name in ipairs(task_life.names) do
     counts[name] = {}
     for _, state in ipairs(task_life.STATES) do counts[name][state] = tasks:len({ name, state }) end
     outcomes[name] = { unknown = counters:len({ name, 'unknown' }), late = counters:len({ name, 'late' }) }
-    ready_since[name] = oldest_ready(name)
+    if queues.is_plain(name) then
+      ready_since[name] = oldest_ready(name)
+    else
+      counts[name].ready = counts[name].ready + tasks:len({ name, 'queued' })
+      ready_since[name], waits[name] = oldest_runnable(name), queues.waits(name, queues.WHOLE)
+    end
     local _, delayed = tasks:first({ name, 'delayed' })
     retrying[name] = delayed and { count = counts[name].delayed, code = delayed[NOTES].error.code }
   end
   return { held = task_life.is_held(), tasks = counts, outcomes = outcomes, ready_since = ready_since, retrying = retrying,
-    stalled = counters:get('stalled'), room = room < 2 ^ 53 and room or nil,
+    stalled = counters:get('stalled'), room = room < 2 ^ 53 and room or nil, waits = next(waits) and waits,
     flows = { open = flows:len({ 'open' }), failed = flows:len({ 'failed' }) }, endings = count_endings(ctx) }
 end)
 
@@ -76,9 +104,9 @@ local function list_tasks(state, name, page, limit)
   local only = state and index_of(TASK_STATES, state, 'state')
   for _, one in ipairs(name and { name } or task_life.names) do
     for i = only or 1, only or #TASK_STATES - 1 do
-      local from = one == last_name and i == last_state and { one, TASK_STATES[i], tonumber(last_id) } or nil
+      local from = one == last_name and i == last_state and tonumber(last_id) or nil
       if from or one > last_name or one == last_name and i > last_state then
-        for key, row in map_of(TASK_STATES[i]):pairs({ one, TASK_STATES[i] }, { after = from, limit = limit + 1 }) do
+        for key, row in tasks_in(one, TASK_STATES[i], from, limit + 1) do
           local last = rows[limit]
           if last then return { rows = rows, next = ('%s.%s.%d'):format(last.name, last.state, last.id) } end
           host.charge(COST.item)
@@ -149,7 +177,7 @@ work.query('tasks.list', '[flows:bool] [state:text(1..16)] [name:text(1..48)] [p
 local function show_task(id, bytes)
   for _, name in ipairs(task_life.names) do
     for _, state in ipairs(TASK_STATES) do
-      local row = map_of(state):get({ name, state, id })
+      local row = map_of(state):get({ name, state, id }) or state == 'ready' and tasks:get({ name, 'queued', id })
       if row then return task_life.describe({ name, state, id }, row, bytes) end
     end
   end

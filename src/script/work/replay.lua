@@ -55,7 +55,7 @@ local function check_signals(given)
   return names
 end
 
----Returns a list of { name, input, label }.
+---Returns a list of { name, input, label, rank }.
 local function check_orders(given)
   local orders = {}
   local function refuse()
@@ -63,9 +63,9 @@ local function check_orders(given)
   end
   if type(given) ~= 'table' then refuse() end
   for label, order in next, given do
-    if type(order) ~= 'table' or #orders == TASKS_MAX or rawget(order, 3) ~= nil then refuse() end
+    if type(order) ~= 'table' or #orders == TASKS_MAX or rawget(order, host.ranks_tasks() and 4 or 3) ~= nil then refuse() end
     check_name(rawget(order, 1), 'flow.tasks: the name')
-    orders[#orders + 1] = { name = rawget(order, 1), input = rawget(order, 2), label = label }
+    orders[#orders + 1] = { name = rawget(order, 1), input = rawget(order, 2), label = label, rank = work.rank(rawget(order, 3), 'flow.tasks') }
   end
   return work.add_entry_keys(orders)
 end
@@ -102,9 +102,9 @@ local function make_handle(id, row, reach, watch)
     if saved.error then error(work.error_of(saved)) end
     return (carried.unpack(watch, saved))
   end
-  function methods.task(name, input)
+  function methods.task(name, input, options)
     check_name(name, 'flow.task: the name')
-    return task_outcome(name, reach('task', name, { { name = name, input = input } }, 1))
+    return task_outcome(name, reach('task', name, { { name = name, input = input, rank = work.rank(options, 'flow.task') } }, 1))
   end
   function methods.tasks(given)
     local orders, results, errors, keys = check_orders(given), {}, nil, nil
@@ -217,3 +217,9 @@ function work.find_mismatch(saved, kind, name, argument, more, id, position)
   if kind ~= 'task' then return nil end
   return work.find_moved_entry(saved, argument, more) or work.find_moved_input(saved, argument, more, id, position)
 end
+
+---Checks the options of a flow's task. Older code may pass anything there, which has no effect.
+---@param options any
+---@param what string
+---@return table? rank
+function work.rank(options, what) return options ~= nil and host.ranks_tasks() and work.queues.rank(options, what, 'SCRIPT_ERROR') or nil end

@@ -7,8 +7,10 @@ local COST = work.COST
 local OPEN_MAX, NAMES_MAX, INLINE_BYTES, PORTION = 1000000, 200, 256, 100
 local HOUR, DAY = 3600000, 86400000
 local STATES = { 'ready', 'delayed', 'running', 'finishing', 'failed' }
+local STORED_STATES = { 'ready', 'delayed', 'running', 'finishing', 'failed', 'queued' }
 
--- { name, state, id } -> a row. The state is in the key, so that queues, counts and lists are ranges of one map.
+-- { name, state, id } -> a row. The state is in the key, so that queues, counts and lists are ranges of one map. A ready task with a rank has
+-- the state 'queued' (queues.lua), which users see as 'ready'.
 local tasks = work.tasks_map
 -- { id, INPUT or RESULT } -> a packed value that is too large to be copied with each change of state.
 local payloads = work.payloads
@@ -24,6 +26,8 @@ local counters = work.counters
 --   unsure   an attempt may have had an effect          restored  the cluster of a backup may have run it, too
 --   failure  the error of `done`                        spent     attempts before the last retry by an operator
 --   lost     leases that it has lost in a row           last      its flow is being cancelled, so it gets no further attempt
+--   rank     its priority and group                     stopped   its service has cancelled it, so its worker is told to stop
+--   progress  the attempt and number of the last report
 --   traceparent  of the call that ordered the task     for_user  an end user has caused it, so `done` gets public errors
 local KEY, INPUT, SINCE, ATTEMPTS, RESULT, NOTES = 1, 2, 3, 4, 5, 6
 local NO_NOTES = {}
@@ -50,12 +54,15 @@ local function declare(name, given)
   if type(given) ~= 'table' then refuse('it must be a table like { tries = 5, done = function(ctx, input, result, err) end }') end
   local task = { timer = 'done.' .. name, input = 'ctx.task: the input of ' .. name }
   for field, value in next, given do
-    if field == 'done' or field == 'simulate' then
+    if field == 'done' or field == 'simulate' or field == 'progress' and host.controls_work then
       if type(value) ~= 'function' then refuse(field .. ' must be a function') end
       host.keep(value)
       task[field] = value
+    elseif field == 'per_group' and host.controls_work then
+      task.per_group = value -- queues.lua checks it
     elseif not OPTIONS[field] then
-      refuse(("there is no field '%s'; there are tries timeout lease backoff keep done simulate"):format(tostring(field):sub(1, 64)))
+      refuse(("there is no field '%s'; there are tries timeout lease backoff keep done simulate%s"):format(tostring(field):sub(1, 64),
+        host.controls_work and ' progress per_group' or ''))
     end
   end
   for field, option in pairs(OPTIONS) do
@@ -88,6 +95,11 @@ local function fetch(id, row, field)
   return type(row[field]) == 'number' and payloads:get({ id, field }) or row[field]
 end
 
+---@param id integer
+---@param row table
+---@return any
+function task_life.input_of(id, row) return host.unpack(fetch(id, row, INPUT)) end
+
 ---Completes the removal of a task whose row was taken, and returns its packed input and result. If its outcome is unknown, a record
 ---stays for a late result.
 local function discard(name, id, row)
@@ -113,9 +125,16 @@ local function put(name, state, id, row)
   put_row(tasks, name, state, id, unpack(row, KEY, NOTES))
 end
 
+---Returns the state under which a task with these notes is ready. The caller must store it there.
+local function enter_queue(name, id, notes)
+  if not notes.rank then return 'ready' end
+  work.queues.enter(name, id, notes.rank)
+  return 'queued'
+end
+
 ---Returns the state and row of a task, or nil.
 local function find(name, id)
-  for _, state in ipairs(STATES) do
+  for _, state in ipairs(STORED_STATES) do
     local row = tasks:get({ name, state, id })
     if row then return state, row end
   end
@@ -142,14 +161,31 @@ local function make_ready(name, id, row)
       return put(name, 'delayed', id, row)
     end
     counters:put({ name, 'turn' }, id)
+    if row[NOTES].rank then at(now() + declared[name].lease, 'suspect', name, id) end
   end
   counters:add('serial', 1)
-  put(name, 'ready', id, row)
+  put(name, enter_queue(name, id, row[NOTES] or NO_NOTES), id, row)
 end
 
----Call it when a task ends an attempt, or needs none any more.
+-- A suspect whose group may not run would hold up those of other groups, so the turn goes to the next one, in a circle.
+work.on('suspect', function(_, name, id)
+  local row = counters:get({ name, 'turn' }) == id and tasks:get({ name, 'queued', id })
+  if not row then return end
+  local group = row[NOTES].rank.group
+  local key = counters:pairs({ name, 'suspect' }, { after = { name, 'suspect', id }, limit = 1 })() or counters:first({ name, 'suspect' })
+  if not (key and group and work.queues.waits(name, group)) then return at(now() + declared[name].lease, 'suspect', name, id) end
+  tasks:del({ name, 'queued', id })
+  work.queues.leave(name, id, row[NOTES].rank)
+  counters:del({ name, 'turn' })
+  make_ready(name, key[3], take_row(tasks, name, 'delayed', key[3]))
+  make_ready(name, id, row)
+end)
+
+---Call it when a task ends an attempt, or needs none any more. It frees the task's place in its group, and among the suspects.
 local function pass_turn(name, id, row)
-  if not (row[NOTES] or NO_NOTES).lost then return end
+  local notes = row[NOTES] or NO_NOTES
+  if notes.rank then work.queues.leave(name, id, notes.rank) end
+  if not notes.lost then return end
   counters:del({ name, 'suspect', id })
   if counters:get({ name, 'turn' }) ~= id then return end
   counters:del({ name, 'turn' })
@@ -161,14 +197,17 @@ local function pass_turn(name, id, row)
   end
 end
 
----Ends a task that has its result, or its last error.
+---Whether its service has cancelled a task that cannot have had an effect. That is no failure.
+local function is_withdrawn(row) return row[NOTES].stopped and row[ATTEMPTS] == 0 and row[NOTES].error.definite end
+
+---Ends a task that has its result, or its last error. Returns the id of the timer of `done`, if it needs one.
 local function finish(name, id, row)
   local task = declared[name]
   if id <= task_life.restored_up_to() then note(row, 'restored', true) end
   if task.done or (row[NOTES] or NO_NOTES).flow then
     put(name, 'finishing', id, row)
-    at(row[SINCE], task.timer, id)
-  elseif row[RESULT] then
+    return at(row[SINCE], task.timer, id)
+  elseif row[RESULT] or is_withdrawn(row) then
     discard(name, id, row)
   else
     put(name, 'failed', id, row)
@@ -179,8 +218,8 @@ local function give_up(name, id, row, err)
   local notes = row[NOTES] or NO_NOTES
   err.definite = not (notes.unsure or notes.restored or id <= task_life.restored_up_to())
   note(row, 'error', err)
-  host.report('task', name, id, err.code, err.message)
-  finish(name, id, row)
+  if not is_withdrawn(row) then host.report('task', name, id, err.code, err.message) end
+  return finish(name, id, row)
 end
 
 ---Ends an attempt that has failed. `size`: the bytes of the error, if a worker has sent it.
@@ -191,12 +230,14 @@ end
 ---@param err { code: string, message: string, data: any, definite: boolean }
 ---@param retry boolean
 ---@param size? integer
+---@return integer? timer of `done`
 function task_life.end_attempt(ctx, name, id, row, err, retry, size)
   pass_turn(name, id, row)
   note(row, 'lost', not size and err.code == 'LEASE_EXPIRED' and ((row[NOTES] or NO_NOTES).lost or 0) + 1 or nil)
   if not err.definite then note(row, 'unsure', true) end
   local task, used = declared[name], row[ATTEMPTS] - (row[NOTES].spent or 0)
-  local is_final = not retry or used >= task.tries or row[NOTES].last
+  local is_final = not retry or used >= task.tries or row[NOTES].last or row[NOTES].stopped
+  if row[NOTES].stopped then err.code, err.message = 'CANCELLED', 'the task was cancelled' end
   if size and host.room(is_final and (task.done or row[NOTES].flow)) < size then work.abridge(err) end
   if is_final then return give_up(name, id, row, err) end
   note(row, 'error', err)
@@ -212,39 +253,46 @@ end
 ---@param key string
 ---@param packed string
 ---@return boolean counted whether it is the task's outcome
+---@return integer? timer of `done`
 function task_life.succeed(name, id, key, packed)
   local state, row = 'running', tasks:get({ name, 'running', id })
   if not row then state, row = find(name, id) end
   row = row or counters:get({ name, 'unknown', id })
   if not row or row[KEY] ~= key or row[RESULT] then return false end
+  local timer
   if state then
     tasks:del({ name, state, id })
     pass_turn(name, id, row)
     row[RESULT] = store(id, RESULT, packed)
     if row[NOTES] then row[NOTES].failure, row[NOTES].error = nil, nil end
-    finish(name, id, row)
+    timer = finish(name, id, row)
   else
     row[SINCE], row[RESULT] = now(), packed
     counters:del({ name, 'unknown', id })
     counters:put({ name, 'late', id }, row, { ttl = declared[name].keep })
   end
   if #packed > INLINE_BYTES then host.fit(true) end
-  return state ~= nil
+  return state ~= nil, timer
+end
+
+---Returns the declaration of a task, or raises an error.
+---@param name any
+---@return table
+function task_life.need(name)
+  return declared[name] or fail('SCRIPT_ERROR', ("there is no task '%s'; the module declares %s")
+    :format(type(name) == 'string' and name:sub(1, 64) or type(name), names[1] and table.concat(names, ' ') or 'none'))
 end
 
 ---Orders a task. A flow passes its id, and the key that it has derived. The caller checks the limit of the state.
 ---@param name any
 ---@param input any
+---@param rank? table as queues.rank returns it
 ---@param flow? string
 ---@param key? string
 ---@param restored? boolean
 ---@return integer id
-function task_life.order(name, input, flow, key, restored)
-  local task = declared[name]
-  if not task then
-    fail('SCRIPT_ERROR', ("there is no task '%s'; the module declares %s"):format(type(name) == 'string' and name:sub(1, 64) or type(name),
-      names[1] and table.concat(names, ' ') or 'none'))
-  end
+function task_life.order(name, input, rank, flow, key, restored)
+  local task = declared[name] or task_life.need(name)
   local packed = host.pack(input, task.input)
   local id = host.next_task_id(tasks, name, counters) or counters:add('serial', 1)
   if id > OPEN_MAX and tasks:len() >= OPEN_MAX then
@@ -252,9 +300,9 @@ function task_life.order(name, input, flow, key, restored)
   end
   if not key then key, restored = host.key(id, name) end
   local traceparent, for_user = host.traceparent(), task.done and host.for_user()
-  local notes = (flow or traceparent or restored or for_user)
-    and { flow = flow, restored = restored or nil, traceparent = traceparent, for_user = for_user } or nil
-  put_row(tasks, name, 'ready', id, key, store(id, INPUT, packed), now(), 0, false, notes)
+  local notes = (flow or traceparent or restored or for_user or rank)
+    and { flow = flow, restored = restored or nil, traceparent = traceparent, for_user = for_user, rank = rank } or nil
+  put_row(tasks, name, rank and enter_queue(name, id, notes) or 'ready', id, key, store(id, INPUT, packed), now(), 0, false, notes)
   return id
 end
 
@@ -278,7 +326,7 @@ end
 ---@param name string
 ---@param input any
 ---@param flow string
----@param before { id: integer?, key: string, unsure: boolean }
+---@param before { id: integer?, key: string, unsure: boolean, rank: table? }
 ---@param restored boolean
 ---@return integer id
 function task_life.order_again(name, input, flow, before, restored)
@@ -286,13 +334,16 @@ function task_life.order_again(name, input, flow, before, restored)
   local record = before.id and counters:take({ name, 'unknown', before.id })
   local id, attempts = record and before.id or serial, record and record[ATTEMPTS] or 0
   local notes = { flow = flow, restored = restored or nil, traceparent = host.traceparent(), unsure = before.unsure or nil, spent = attempts }
-  put_row(tasks, name, 'ready', id, before.key, store(id, INPUT, packed), now(), attempts, false, notes)
+  notes.rank = before.rank
+  put_row(tasks, name, enter_queue(name, id, notes), id, before.key, store(id, INPUT, packed), now(), attempts, false, notes)
   return id
 end
 
-work.on('task', function(_, name, input, extra)
-  if extra ~= nil then fail('SCRIPT_ERROR', 'ctx.task: takes a name and one input; put several values into a table') end
-  local id = task_life.order(name, input)
+work.on('task', function(_, name, input, options)
+  if options ~= nil and not host.ranks_tasks() then
+    fail('SCRIPT_ERROR', 'ctx.task: takes a name and one input; put several values into a table')
+  end
+  local id = task_life.order(name, input, options ~= nil and work.queues.rank(options, 'ctx.task', 'BAD_ARGS') or nil)
   host.admit(true)
   return id
 end, COST.order)
@@ -315,6 +366,22 @@ local function run_done(ctx, name, id)
   if notes.for_user then host.for_user(true) end
   err = err and host.conceal(err)
   if done then return host.call(row[KEY], notes.restored, done, ctx, host.unpack(input), result and host.unpack(result), err, row[KEY]) end
+end
+
+---Runs the `done` of a task that has just ended within the worker's command, in place of a log entry of its own. If that fails, the
+---timer repeats it, and keeps the failure.
+---@param ctx table
+---@param name string
+---@param id integer
+---@param timer integer the id of that timer, which is due now
+function task_life.run_done_now(ctx, name, id, timer)
+  host.as_timer()
+  pcall(function()
+    host.cancel(now(), timer)
+    host.charge(COST.call + COST.item)
+    local result, err = run_done(ctx, name, id)
+    if result == nil and err ~= nil then error(err, 0) end
+  end)
 end
 
 local function keep_failed(name, id, err)
@@ -400,6 +467,18 @@ function task_life.cancel(id, gently)
   return true
 end
 
+---Cancels a task for its service. A running attempt keeps its slot until it ends.
+---@param id integer
+---@return boolean
+function task_life.stop(id)
+  local name, state, row = locate(id)
+  if not name or not row or state == 'finishing' or state == 'failed' then return false end
+  note(row, 'stopped', true)
+  tasks:put({ name, state, id }, row)
+  if state ~= 'running' then return task_life.cancel(id) == true end
+  return true
+end
+
 ---@param id integer
 ---@return boolean? retried false if it needs no retry, nil if there is no such task
 function task_life.retry(id)
@@ -411,7 +490,7 @@ function task_life.retry(id)
   if row[NOTES].failure then
     rerun_done(name, id, row)
   else
-    if state == 'failed' then row[NOTES].spent = row[ATTEMPTS] end
+    if state == 'failed' then row[NOTES].spent, row[NOTES].stopped = row[ATTEMPTS], nil end
     make_ready(name, id, row)
   end
   return true
@@ -423,16 +502,18 @@ end
 ---@return table
 function task_life.describe(key, row, bytes)
   local id, notes = key[3], row[NOTES] or NO_NOTES
-  local shown = { id = id, name = key[1], state = key[2], key = row[KEY], attempts = row[ATTEMPTS], since = row[SINCE],
+  local state = key[2] == 'queued' and 'ready' or key[2]
+  local shown = { id = id, name = key[1], state = state, key = row[KEY], attempts = row[ATTEMPTS], since = row[SINCE],
     input = work.preview(fetch(id, row, INPUT), bytes), error = notes.failure or notes.error, flow = notes.flow }
   if row[RESULT] then shown.result = work.preview(fetch(id, row, RESULT), bytes) end
   if notes.lost and counters:has({ key[1], 'suspect', id }) then shown.waits_for = counters:get({ key[1], 'turn' }) end
+  if state == 'running' and notes.stopped then shown.cancelled = true end
+  work.queues.describe_task(shown, row)
   return shown
 end
 
 -- ctx.cancel calls this with an id that is no timer's, and is too new to have been both (RULE_ONE_COUNTER).
 work.on('refuse_cancel', function(_, id)
   if not locate(id) then return end
-  fail('SCRIPT_ERROR', ('ctx.cancel: %d is the id of a task, and only timers can be cancelled; let the task end and ignore its result, '
-    .. 'or cancel it with tidelock tasks'):format(id))
+  fail('SCRIPT_ERROR', ('ctx.cancel: %d is the id of a task, and not of a timer; write ctx.cancel_task(id)'):format(id))
 end)

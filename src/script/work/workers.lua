@@ -1,14 +1,15 @@
--- The protocol of workers: ready, take, renew and report. common.lua has the rules for this code.
+-- The protocol of workers: ready, take, renew, report and exchange. common.lua has the rules for this code.
 local host, _, work = ...
 local ipairs, type, len, min, max, floor = ipairs, type, string.len, math.min, math.max, math.floor
 local at, now, fail, pack, take_row, finish_row = host.at, host.now, host.fail, host.pack, host.take_row, host.finish_row
 local COST, task_life, tasks, payloads, counters = work.COST, work.tasks, work.tasks_map, work.payloads, work.counters
-local declared, is_held, INLINE_BYTES = task_life.declared, task_life.is_held, task_life.INLINE_BYTES
+local declared, is_held, INLINE_BYTES, queues = task_life.declared, task_life.is_held, task_life.INLINE_BYTES, work.queues
 
 local ERROR_DATA_BYTES = 4096
 local DONE_BATCH = 16 -- tasks that share a timer. machine/apply/due.c makes a separate call for each.
 local FREE_LEASES = 100 -- that are granted even in a full state, so that it can drain
-local KEY, INPUT, ATTEMPTS = 1, 2, 4 -- as in tasks.lua
+local KEY, INPUT, ATTEMPTS, NOTES = 1, 2, 4, 6 -- as in tasks.lua
+local LEASE_STEPS = 10
 
 -- { name, lease } -> { ids, attempts, term, renewed, ms, expires, ends }. It stays until it expires, so a report need not find it.
 local leases = work.leases
@@ -36,17 +37,19 @@ local function hand_out(name, state, ids)
   return host.hand_out(tasks, name, state, 0, ids, declared[name].lease, declared[name].timeout, large_input)
 end
 
----Returns the tasks whose attempts under this lease still run.
-local function still_held(name, grant)
+---Returns the tasks whose attempts under this lease still run. `wanted`: without those that their service has cancelled.
+local function still_held(name, grant, wanted)
   local ids, lowest = {}, host.list_ids(tasks, name, 'running', 1, 0)[1]
   host.charge(COST.item * (lowest and #grant.ids or 0))
   for i, id in ipairs(lowest and grant.ids or {}) do
-    if id >= lowest and running(name, id, grant.attempts[i]) then ids[#ids + 1] = id end
+    local row = id >= lowest and running(name, id, grant.attempts[i])
+    if row and not (wanted and row[NOTES] and row[NOTES].stopped) then ids[#ids + 1] = id end
   end
   return ids
 end
 
-local function take(ctx, name, lease, most)
+---`step`: the timer of the lease waits for a multiple of this time, so that many leases share one log entry.
+local function take(ctx, name, lease, most, step)
   if is_held() then return (hand_out(name, 'ready', {})) end
   local grant = leases:get({ name, lease })
   if grant then -- the answer was lost
@@ -54,13 +57,14 @@ local function take(ctx, name, lease, most)
     return (hand_out(name, 'running', still_held(name, grant)))
   end
   local task, limit, bytes = declared[name], portion()
-  local ids = host.list_ids(tasks, name, 'ready', min(most, limit), bytes)
+  most = min(most, limit)
+  local ids = queues.is_plain(name) and host.list_ids(tasks, name, 'ready', most, bytes) or queues.pick(name, most, bytes)
   host.charge(COST.item * #ids)
   local answer, attempts = hand_out(name, 'ready', ids)
   if not ids[1] then return answer end
   grant = { ids = ids, attempts = attempts, ms = task.lease, ends = now() + task.timeout }
   extend(ctx, name, lease, grant)
-  at(grant.expires, 'lease', name, lease)
+  at(step and grant.expires + -grant.expires % step or grant.expires, 'lease', name, lease)
   if host.room(true) < 0 and leases:len() > FREE_LEASES then host.fit(true) end
   return answer
 end
@@ -70,7 +74,7 @@ local function renew(ctx, name, list)
   host.charge(COST.item * #list)
   for _, lease in ipairs(list) do
     local grant, before = leases:get({ name, lease }), #held
-    for i, id in ipairs(grant and still_held(name, grant) or {}) do held[before + i] = id end
+    for i, id in ipairs(grant and still_held(name, grant, true) or {}) do held[before + i] = id end
     if #held > before then extend(ctx, name, lease, grant) end
   end
   return held
@@ -116,12 +120,12 @@ local function report_error(ctx, name, id, item)
     end
   end
   tasks:del({ name, 'running', id })
-  task_life.end_attempt(ctx, name, id, row, err, given.retry ~= false, size)
-  return true
+  return true, task_life.end_attempt(ctx, name, id, row, err, given.retry ~= false, size)
 end
 
+---Returns for each outcome whether it counts, and the id of the last timer of a `done`.
 local function report(ctx, name, items)
-  local counted, ended = {}, {}
+  local counted, ended, timer = {}, {}, nil
   if type(items) ~= 'table' or items[1] == nil and next(items) then fail('BAD_ARGS', 'reports must be a list') end
   if items[portion() + 1] ~= nil then fail('TOO_LARGE', 'too many reports for one call; send fewer at a time') end
   host.charge(COST.item * #items)
@@ -132,23 +136,39 @@ local function report(ctx, name, items)
     end
     local id, packed = item.id, item.error == nil and pack(item.result == nil or item.result, 'the result')
     if not packed then
-      counted[i] = report_error(ctx, name, id, item)
+      counted[i], timer = report_error(ctx, name, id, item)
     elseif id > plain_above and len(packed) <= INLINE_BYTES and finish_row(tasks, name, 'running', id, item.key, packed) then
       count = count + 1 -- the task only lacks the timer of `done`
       counted[i], ended[count] = true, id
     else
-      counted[i] = task_life.succeed(name, id, item.key, packed)
+      counted[i], timer = task_life.succeed(name, id, item.key, packed)
     end
   end
-  for i = 1, count, DONE_BATCH do at(now(), declared[name].timer, unpack(ended, i, min(i + DONE_BATCH - 1, count))) end
-  return counted
+  for i = 1, count, DONE_BATCH do timer = at(now(), declared[name].timer, unpack(ended, i, min(i + DONE_BATCH - 1, count))) end
+  return counted, timer
+end
+
+-- Several outcomes share the entry of their timer, so only a single one needs its `done` here. A call of `done` expects the module as it
+-- was loaded, which the host restores only between commands and timers.
+local function exchange(ctx, name, items, lease, most)
+  local counted, timer = report(ctx, name, items)
+  local taken = take(ctx, name, lease, most, floor(declared[name].lease / LEASE_STEPS))
+  if timer and not items[2] then task_life.run_done_now(ctx, name, items[1].id, timer) end
+  return '\146' .. pack(counted, 'the answer') .. taken -- a list of two
+end
+
+local function is_ready(name)
+  if queues.is_plain(name) then return tasks:first({ name, 'ready' }) ~= nil end
+  return not queues.waits(name, queues.WHOLE) and (tasks:first({ name, 'ready' }) or queues.peek(name)) ~= nil
 end
 
 for _, name in ipairs(task_life.names) do
-  work.query(name .. '.ready', '', function()
-    return tasks:first({ name, 'ready' }) ~= nil and not is_held() and counters:get('serial')
-  end)
+  work.query(name .. '.ready', '', function() return is_ready(name) and not is_held() and counters:get('serial') end)
   work.command(name .. '.take', 'lease:text(1..128) max:int(1..1000)', function(ctx, lease, most) return take(ctx, name, lease, most) end)
   work.command(name .. '.renew', 'leases:text(1..128)[]', function(ctx, list) return renew(ctx, name, list) end)
-  work.command(name .. '.report', 'reports:any', function(ctx, items) return report(ctx, name, items) end)
+  work.command(name .. '.report', 'reports:any', function(ctx, items) return (report(ctx, name, items)) end)
+  if host.controls_work then
+    work.command(name .. '.exchange', 'reports:any lease:text(1..128) max:int(1..1000)',
+      function(ctx, items, lease, most) return exchange(ctx, name, items, lease, most) end)
+  end
 end
