@@ -61,7 +61,7 @@ index.terms = {
   ['api#time-zones'] = [[time zone, timezone, local time, daylight saving, dst, utc, midnight]],
   ['api#libraries'] = [[json, json encode, json decode, parse json, hash, sha256, hmac, base64, crypto, built-in libraries, module path,
     cjson, md5, checksum, encode, serialize, hash password, module not found, require path, json.encode, json.decode, json.parse,
-    tidelock.json, tidelock.hash]],
+    tidelock.json, tidelock.hash, tidelock.cron, cron.next]],
 
   ['backups'] = [[backup, backup cluster, take backup, backup restore, dump, save state, disaster recovery, verify backup, online backup,
     hot backup, snapshot save, backup s3, offsite backup, encrypt backup]],

@@ -108,6 +108,11 @@ describe('tidelock.csv in a script', function()
   end)
 end)
 
+it('a spec requires tidelock.cron', function()
+  write { ['spec/s_spec.lua'] = "it('has it', function() assert.equal(60000, require 'tidelock.cron'.next('* * * * *', 0)) end)" }
+  p:says('test ' .. p:path 'spec/s_spec.lua', 0, '1 passed')
+end)
+
 it('a spec requires the packages and rocks of its service', function()
   write { ['geo/init.lua'] = 'return 1', [ROCKS .. 'rock.lua'] = 'return 2',
     ['spec/s_spec.lua'] = "it('finds them', function() assert.equal(3, require 'geo' + require 'rock') end)" }

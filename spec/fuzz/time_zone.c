@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "fuzz.h"
-#include "script/module/cron.h"
+#include "script/language/cron.h"
 
 static void honest(void)
 {

@@ -1,7 +1,7 @@
--- Cron texts (script/module/cron.h): the times that they give, held against a plain reading, minute by minute.
+-- Cron texts (script/language/cron.h): the times that they give, held against a plain reading, minute by minute.
 local core = require 'spec.support.core'
 local seeds = require 'spec.support.seeds'
-local C = core.load('script/module/cron.h')
+local C = core.load('script/language/cron.h')
 local ffi = core.ffi
 
 local MINUTE, DAY = 60000, 86400000

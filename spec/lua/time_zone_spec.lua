@@ -224,7 +224,7 @@ describe('a schedule in a time zone', function()
   end)
 
   it('agrees with a model that watches the clock minute by minute', function()
-    core.load 'script/module/cron.h'
+    core.load 'script/language/cron.h'
     local zone, cron = ffi.new 'struct time_zone', ffi.new 'struct cron'
     -- Changes by an hour, by 30 minutes, by two hours, at midnight, and by a whole day.
     for name, year in pairs { [BERLIN] = 2040, ['Australia/Lord_Howe'] = 2026, ['Antarctica/Troll'] = 2026, ['America/Havana'] = 2026,
@@ -248,6 +248,69 @@ describe('a schedule in a time zone', function()
       end
       assert.truthy(file) -- `zone` borrows it
     end
+  end)
+end)
+
+describe('tidelock.cron', function()
+  local NEXT = [[
+local cron = require 'tidelock.cron'
+function m.queries.next(_, ...) return { cron.next(...) } end
+function m.commands.repeated(_, count, ...) for _ = 1, count do cron.next(...) end end
+]]
+
+  it('gives the times of a declared schedule, also where the clocks change', function()
+    local function pick(list) return list[math.random(#list)] end
+    -- A zone, and a day on which its clocks change. The last has none, which means UTC.
+    local CHANGES = { { BERLIN, 2026, 3, 29 }, { BERLIN, 2026, 10, 25 }, { 'Australia/Lord_Howe', 2026, 4, 5 },
+      { 'Australia/Lord_Howe', 2026, 10, 4 }, { 'America/Havana', 2026, 3, 8 }, { 'America/Havana', 2026, 11, 1 }, { nil, 2028, 2, 29 } }
+    for seed = 1, seeds.most(70) do
+      math.randomseed(seed)
+      local zone, year, month, day = unpack(CHANGES[seed % #CHANGES + 1], 1, 4)
+      local every = table.concat({ pick { '0', '15,45', math.random(0, 59) }, pick { '*', '0-3', '2', '*/2', '0,23' },
+        pick { '*', '*', '*', day }, '*', pick { '*', '*', 'sun', 'sat-sun' } }, ' ')
+      local timer = ('m.timers.t = { every = %q, time_zone = %s, run = tick }'):format(every, zone and 'm.time_zones[1]' or 'nil')
+      local m = start(service({ zone or BERLIN }, NEXT .. timer), utc(year, month, day, -15) + math.random(0, 12 * HOUR))
+      for _ = 1, 30 do
+        local due = tonumber(m:status().next_due_ms)
+        for _, time in ipairs { m.now, math.random(m.now, due - 1), due - 0.5 } do
+          assert.same({ due }, m:query('m.next', every, time, zone), ('seed %d: %s after %d'):format(seed, every, time))
+        end
+        m.now = due
+        assert.is_true((m:due()))
+      end
+    end
+  end)
+
+  it("returns a reason for a user's mistake, and raises for a programmer's", function()
+    local m = start(service({ BERLIN }, NEXT .. [[
+function m.queries.why(_, ...) local due, why = cron.next(...) return due == nil and why end]]))
+    local longest = '0 3 * * *' .. (' '):rep(491)
+    assert.same({ 3 * HOUR }, m:query('m.next', longest, 0))
+    contains('at most 500 bytes', m:query('m.why', longest .. ' ', 0))
+    contains('five fields', m:query('m.why', '5m', 0))
+    contains("the hour is '2?'", m:query('m.why', '0 2\255 * * *', 0))
+    contains('never due', m:query('m.why', '0 0 30 2 *', 0, BERLIN))
+    for _, zone in ipairs { 'Asia/Tokyo', '', BERLIN .. '\0' } do contains('zone is not among', m:query('m.why', '0 3 * * *', 0, zone)) end
+    for _, time in ipairs { -1, 1e15, '5', false } do contains('must be in ms', select(2, m:query('m.why', '0 3 * * *', time)).message) end
+    contains('must be a name', select(2, m:query('m.why', '0 3 * * *', 0, 1)).message)
+    contains('while the module loads', select(2, build(service({ BERLIN }, NEXT .. "cron.next('0 3 * * *', 0, m.time_zones[1])"))))
+  end)
+
+  -- One search takes up to 15 microseconds, which 200 units allow (BUDGET_UNIT_NS).
+  it('charges for each search and each byte, and the slowest expression takes a small part of the budget', function()
+    local m = start(service({ BERLIN }, NEXT))
+    local RAREST, after = '0 0 29 2 */7', utc(2088, 3, 1, 0) -- February 29 on a Sunday
+    local function cost(every, zone) return (m:cost('m.repeated', 1, every, after, zone)) end
+    assert.same({ utc(2128, 2, 29, -1) }, m:query('m.next', RAREST, after, BERLIN))
+    assert.equal(81 * 200, cost(RAREST, BERLIN) - cost(RAREST))
+    assert.is_true(cost '0 0 30 2 *' >= 200)
+    assert.is_true(cost(('*,'):rep(245) .. '* * * * *') >= 200 + 499)
+  end)
+
+  it('is missing under runtime 9', function()
+    local m = machine.new { runtime = 9, m = service({}, "m.time_zones = nil function m.queries.load() require 'tidelock.cron' end") }
+    contains('tidelock has no such module', select(2, m:query 'm.load').message)
+    contains('tidelock has no such module', deploy(m, assert(build(service({ BERLIN }, NEXT)))))
   end)
 end)
 

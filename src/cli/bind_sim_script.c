@@ -241,8 +241,8 @@ static void push_host(lua_State *S, struct sim_script *sim_script)
         lua_call(S, 0, 1);
         lua_setfield(S, -2, one->name);
     }
-    static const char *const libraries[] = {"tidelock.json", "tidelock.csv", "tidelock.hash", "tidelock.base64",
-                                            NULL};
+    static const char *const libraries[] = {"tidelock.json",   "tidelock.csv",  "tidelock.hash",
+                                            "tidelock.base64", "tidelock.cron", NULL};
     for (const char *const *name = libraries; *name != NULL; name++)
         if (library_push(S, slice_text(*name)))
             lua_setfield(S, -2, *name);

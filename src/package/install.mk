@@ -18,7 +18,7 @@ $(BUILD)/.luajit-accepted: $(BUILD)/tidelock $(wildcard src/package/luajit_check
 	$(Q)touch $@
 
 # Files that only editors read.
-TYPES := types base64 csv hash json
+TYPES := types base64 cron csv hash json
 SHARE  = $(DESTDIR)$(PREFIX)/share
 ZSH_FUNCTIONS := zsh/site-functions
 

@@ -25,7 +25,7 @@ end
 
 environment.require 'internal.lua51'.restore(environment)
 environment.require 'tools.native'.C = library
-for name in ('base64 csv hash json policy'):gmatch '%S+' do package.preload['tidelock.' .. name] = environment.require end
+for name in ('base64 cron csv hash json policy'):gmatch '%S+' do package.preload['tidelock.' .. name] = environment.require end
 
 --- Returns the spec that is being loaded: the outermost one on the stack, since it may require tidelock.test through a helper.
 ---@return string path

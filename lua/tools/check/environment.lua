@@ -5,7 +5,7 @@ local bytecode, source_names = require 'tools.check.bytecode', require 'internal
 local environment = {}
 
 local BUILT_IN = { ['tidelock.json'] = true, ['tidelock.csv'] = true, ['tidelock.hash'] = true, ['tidelock.base64'] = true,
-  ['tidelock.plain_errors'] = true }
+  ['tidelock.cron'] = true, ['tidelock.plain_errors'] = true }
 
 local AVAILABLE = '_VERSION assert error getmetatable ipairs next pcall rawequal rawget rawset select setmetatable tonumber type unpack xpcall'
 

@@ -6,7 +6,7 @@ local host, script = ...
 
 local loaded, libraries = host.modules, { ['tidelock.cluster'] = true, ['tidelock.history'] = true, ['tidelock.wire'] = true,
   ['tidelock.sim'] = true, ['tidelock.json'] = true, ['tidelock.csv'] = true, ['tidelock.hash'] = true, ['tidelock.base64'] = true,
-  ['tidelock.incident'] = true }
+  ['tidelock.cron'] = true, ['tidelock.incident'] = true }
 
 -- Loads an embedded module, for the embedded files themselves.
 local function need(name)

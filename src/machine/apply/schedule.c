@@ -1,5 +1,5 @@
 /* machine/apply/schedule.c - see machine/apply/schedule.h. A row is: text mount, text timer, and a list,
- * ["every", ms] or ["cron", fields as bits (script/module/cron.h)..., either_day]; then a text `missed`, unless it is
+ * ["every", ms] or ["cron", fields as bits (script/language/cron.h)..., either_day]; then a text `missed`, unless it is
  * "once". The TZif file of a time zone follows the list, so a row does not depend on which module is mounted. */
 #include "machine/apply/schedule.h"
 

@@ -6,6 +6,7 @@
  *     os.date('!*t' [, seconds]) -> table
  *
  * Both use UTC. From runtime 4 on, a last argument can name a time zone that the service declares.
+ * The library tidelock.cron is here too, because it shares these zones.
  *
  * Own code: the machine's locale, time zone and C library do not show. Years are 0 to 9999, of the Gregorian calendar
  * throughout. By the rules of version 0.1.0 (script/language/runtime.h) there is os.time() alone.
@@ -22,11 +23,12 @@
 
 #include "script/language/budget.h"
 #include "script/language/calendar.h"
+#include "script/language/cron.h"
 #include "script/language/errors.h"
 #include "script/language/lib_string.h"
 #include "script/language/lua_state.h"
 #include "script/language/runtime.h"
-#include "script/language/time_zone.h"
+#include "script/language/scratch.h"
 
 enum { YEARS_NEAR = 1000000, CHARGE_DATE = 10, CHARGE_CONVERSION = 5, CHARGE_ZONE = 200 };
 
@@ -35,20 +37,25 @@ enum { YEARS_NEAR = 1000000, CHARGE_DATE = 10, CHARGE_CONVERSION = 5, CHARGE_ZON
 static const int64_t first_second = INT64_C(-62167219200); /* 0000-01-01 00:00:00 */
 static const int64_t last_second = INT64_C(253402300799);  /* 9999-12-31 23:59:59 */
 
-/* Returns the zone that the argument at `at` names, or NULL for UTC. Other values than strings are ignored, as they were
- * before runtime 4, because many functions return a second value. */
-static const struct time_zone *take_zone(lua_State *L, int at, const char *function)
+/* Returns the zone that the string at `at` names, or NULL if the service does not declare it. */
+static const struct time_zone *find_zone(lua_State *L, int at, const char *function)
 {
     const struct vm *vm = vm_of(L);
-    if (vm->load_rules < 4 || lua_type(L, at) != LUA_TSTRING)
-        return NULL;
     if (runtime_version(L) < 4)
         luaL_error(L, "%s: time zones are not available while the module loads; move this call into a function",
                    function);
     vm_check_right(L, vm, RIGHT_TIME_ZONES, function);
     const struct slice name = slice_make(lua_tostring(L, at), lua_objlen(L, at));
-    const struct time_zone *zone =
-        vm->frame.mount != NULL && !vm->policy ? vm->upcalls.find_time_zone(vm->frame.mount, name) : NULL;
+    return vm->frame.mount != NULL && !vm->policy ? vm->upcalls.find_time_zone(vm->frame.mount, name) : NULL;
+}
+
+/* Returns the zone that the argument at `at` names, or NULL for UTC. Other values than strings are ignored, as they were
+ * before runtime 4, because many functions return a second value. */
+static const struct time_zone *take_zone(lua_State *L, int at, const char *function)
+{
+    if (vm_of(L)->load_rules < 4 || lua_type(L, at) != LUA_TSTRING)
+        return NULL;
+    const struct time_zone *zone = find_zone(L, at, function);
     if (zone == NULL)
         luaL_error(L, "%s: the time zone '%s' is not declared; add it to the service's list time_zones", function,
                    lua_tostring(L, at));
@@ -346,3 +353,40 @@ void os_open(lua_State *L)
     static const luaL_Reg functions[] = {{"os.date", os_date}, {"os.time", os_time}, {NULL, NULL}};
     fail_open(L, functions);
 }
+
+/* --- tidelock.cron ---------------------------------------------------------------------------------------------------- */
+
+enum { CRON_BYTES_MAX = 500, CHARGE_SEARCH = 200 };
+
+/* cron.next(expression, time [, zone]) -> ms; or nil, why. An end user may have entered the two texts, so their faults raise nothing. */
+static int cron_next(lua_State *L)
+{
+    const struct slice text = scratch_take_text(L, 1, "cron.next");
+    const double ms = lua_type(L, 2) == LUA_TNUMBER ? lua_tonumber(L, 2) : -1;
+    const bool is_local = !lua_isnoneornil(L, 3);
+    if (!(ms >= 0 && ms / 1000 < (double)last_second + 1))
+        return luaL_error(L, "cron.next: the time must be in ms, like ctx.now, and in the years 1970 to 9999");
+    if (is_local && lua_type(L, 3) != LUA_TSTRING)
+        return luaL_error(L, "cron.next: the time zone must be a name, like 'Europe/Berlin', or nil for UTC");
+    const struct time_zone *zone = is_local ? find_zone(L, 3, "cron.next") : NULL;
+    budget_charge(L, CHARGE_SEARCH + (text.size <= CRON_BYTES_MAX ? text.size : 0));
+    struct cron cron;
+    struct buffer *why = &scratch_of(L)->text;
+    if (is_local && zone == NULL) {
+        buffer_append_text(why, "this time zone is not among those that the service offers");
+    } else if (text.size > CRON_BYTES_MAX) {
+        buffer_append_text(why, "a cron text has at most 500 bytes");
+    } else if (cron_parse(text, &cron, why)) {
+        const uint64_t due =
+            is_local ? cron_local_after(&cron, zone, (uint64_t)ms) : cron_after(&cron, (uint64_t)ms);
+        for (int64_t at = (int64_t)ms / 1000; is_local && at <= (int64_t)due / 1000;
+             at = time_zone_period(zone, at).until)
+            budget_charge(L, CHARGE_SEARCH); /* the search began again at each change of the clocks */
+        lua_pushnumber(L, (double)due);
+        return 1;
+    }
+    lua_pushnil(L);
+    return 1 + scratch_push_text(L, why);
+}
+
+const luaL_Reg cron_functions[] = {{"cron.next", cron_next}, {NULL, NULL}};

@@ -16,11 +16,12 @@ struct library {
 };
 
 /* Of two rows with one name, the newer comes first. The first two functions of tidelock.hash came with runtime 4, and the
- * first of tidelock.json with RULE_JSON_PARSE. */
+ * first of tidelock.json with RULE_JSON_PARSE. tidelock.cron came with RULE_CRON_MODULE. */
 static const struct library libraries[] = {
     {"tidelock.json", json_functions, 1},     {"tidelock.json", json_functions + 1, 1},
     {"tidelock.csv", csv_functions, 1},       {"tidelock.hash", hash_functions, 4},
-    {"tidelock.hash", hash_functions + 2, 2}, {"tidelock.base64", base64_functions, 2}};
+    {"tidelock.hash", hash_functions + 2, 2}, {"tidelock.base64", base64_functions, 2},
+    {"tidelock.cron", cron_functions, 1}};
 
 static const struct library *find(struct slice module)
 {
@@ -67,7 +68,8 @@ bool library_push(lua_State *L, struct slice module)
         library++;
     if (library != NULL && library->functions == json_functions && !vm_has_rule(vm_of(L), RULE_JSON_PARSE))
         library++;
-    if (library == NULL || library->since > runtime_declares(L))
+    if (library == NULL || library->since > runtime_declares(L) ||
+        (library->functions == cron_functions && !vm_has_rule(vm_of(L), RULE_CRON_MODULE)))
         return false;
     lua_pushlightuserdata(L, (void *)(uintptr_t)library);
     lua_rawget(L, LUA_REGISTRYINDEX);

@@ -3,7 +3,7 @@
  *     timers = { tidy = { every = '5m', run = f }, report = { every = '30 6 * * mon-fri', run = f, missed = 'all' } }
  *     schedule = { tick = { every = 1000 } }       the same of a timer that is a plain function; it gets only ctx
  *
- * `every` is a time, or a cron text (script/module/cron.h) in UTC or in `time_zone`.
+ * `every` is a time, or a cron text (script/language/cron.h) in UTC or in `time_zone`.
  * `missed` says what becomes of runs that came due while no
  * entry could run them: one run for all of them, none, or each. machine/apply/schedule.h keeps the times in the state.
  * Private to script/ and machine/.
@@ -13,7 +13,7 @@
 
 #include <lua.h>
 
-#include "script/module/cron.h"
+#include "script/language/cron.h"
 
 enum { SCHEDULE_MIN_MS = 100, SCHEDULE_ALL_MIN_MS = 60000, SCHEDULE_TIMERS_MAX = 64 };
 

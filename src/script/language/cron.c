@@ -1,5 +1,5 @@
-/* script/module/cron.c - see script/module/cron.h. */
-#include "script/module/cron.h"
+/* script/language/cron.c - see script/language/cron.h. */
+#include "script/language/cron.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* script/module/cron.h - times as cron's tables have them: "30 6 * * mon-fri".
+/* script/language/cron.h - times as cron's tables have them: "30 6 * * mon-fri".
  *
  * Five fields, with blanks between: minute, hour, day of the month, month, day of the week. A field is a list of parts
  * with commas between: *, 5, 9-17, 9-17/2 (every second one), a star with a step, or names (jan, mon). If both fields
