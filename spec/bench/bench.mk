@@ -98,6 +98,9 @@ BASELINES ?= build/optimized/$(RELEASED)/tidelock
 bench-instructions: $(PROGRAM) $(LOADGEN) $(BASELINES) build/.valgrind-deps ## instructions per request, beside the last release (BASELINES="BINARY ...")
 	@$(RUN_BENCH) spec/bench/instructions.lua $(LOADGEN) $(BASELINES)
 
+bench-queues: $(BUILD)/libcore.so build/.valgrind-deps ## instructions of a take among a million tasks in groups, and among a thousand
+	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit spec/bench/queues.lua
+
 bench-prices: $(BUILD)/libcore.so ## what one unit of a budget takes, for all that a service can do: the slowest first
 	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit spec/bench/prices.lua $(or $(ROWS),1000 100000 1000000)
 

@@ -1,4 +1,5 @@
 -- Priorities, groups, limits, pauses, cancellation, progress and exchange (src/script/work/queues.lua, control.lua, progress.lua).
+local C = require 'spec.support.core'.load 'wire/entry.h'
 local flows = require 'spec.support.flows'
 local machine = require 'spec.support.machine'
 local call, code, settle, take, report = flows.call, flows.code, flows.settle, flows.take, flows.report
@@ -131,6 +132,12 @@ describe('a limit', function()
     assert.equal(0, count_groups())
   end)
 
+  it('can be set by init', function()
+    m = machine.new { m = SERVICE:format(1, ''):gsub('return m$', "function m.init(ctx) ctx.task_limit('job', 'a', { running = 0 }) end %0") }
+    order('a', 'a')
+    assert.is_false(ready())
+  end)
+
   it('of the declaration follows a deploy, in all groups', function()
     new 'per_group = { running = 0 },'
     for i = 1, 250 do order(i, i) end
@@ -164,6 +171,25 @@ describe("an operator's pause", function()
     call(m, 'limit', 'a', { running = 0 })
     call(m, 'tasks.resume', 'job', 'a')
     assert.same({ group = 'a', ready = 1, running = 0, limits = { running = 0 }, waits = 'running' }, m:query('m.tasks.groups', 'job').rows[2])
+  end)
+end)
+
+describe('code with older rules', function()
+  local OLD = flows.module("return flow.task('job', 1, { priority = 'ignored' })", 1,
+    "function m.commands.order(ctx, ...) return ctx.task('job', ...) end")
+
+  it('can be paused and use exchange after the switch, and has no options', function()
+    m = machine.new { runtime = 9, m = OLD }
+    call(m, 'start', 'a')
+    assert.equal('UNKNOWN_COMMAND', code(m:call('m.tasks.pause', 'job')))
+    assert(m:entry(C.ENTRY_RUNTIME, machine.pack(10)))
+    call(m, 'start', 'b')
+    call(m, 'tasks.pause', 'job')
+    assert.equal('', (inputs()))
+    call(m, 'tasks.resume', 'job')
+    assert.equal(1, #call(m, 'job.exchange', { outcome(take(m)[1], 'r') }, 'next', 9)[2].tasks)
+    assert.equal('r', flows.flow(m).result)
+    assert.matches('takes a name and one input', select(2, m:call('m.order', 1, { priority = 1 })).message)
   end)
 end)
 

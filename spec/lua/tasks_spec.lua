@@ -136,7 +136,7 @@ describe('tasks', function()
         refusal(m:call('shop.run', 'task', 'x')))
       assert.equal('SCRIPT_ERROR: module.lua:22: ctx.task: the input of mail: value.f: a function is no value',
         refusal(m:call('shop.run', 'no_value')))
-      assert.matches('module.lua:23: ctx.task: takes a name and one input', refusal(m:call('shop.run', 'task', 'mail', 1, 2)))
+      assert.matches('module.lua:23: ctx.task: the options are { priority, group }', refusal(m:call('shop.run', 'task', 'mail', 1, 2)))
       assert.matches('module.lua:23: ctx.task: a query changes nothing', refusal(m:query('shop.ask', 'task', 'mail')))
       assert.matches('^BUDGET: module.lua:11: ', refusal(m:call('shop.order', 'mail', 1, 1e6)))
       m = machine.new { shop = SHOP:gsub('shop.tasks =', 'local _ =') .. '' }
