@@ -34,6 +34,24 @@ describe('a discarded failure', function()
   passes('m.tasks.pay.done = function() end ' .. flow "flow.task 'pay' flow.tasks { { 'pay' } }")
 end)
 
+describe('a misuse of priorities, limits or cancellations', function()
+  local function command(body) return 'function m.commands.go(ctx, n) ' .. body .. ' end' end
+  finds("ctx.task: there is no option 'prio'", command "ctx.task('pay', 1, { prio = 7 })")
+  finds('ctx.task: the option priority must be from 0 to 9, and is 10', command "ctx.task('pay', n, { priority = 10, group = n })")
+  finds('flow.task: the option group must be text or an integer', "function m.flows.go(flow) return flow.task('pay', 1, { group = {} }) end")
+  finds('flow.tasks: the options are a table', "function m.flows.go(flow) return (flow.tasks { a = { 'pay', 1, 7 } }) end")
+  finds("ctx.task_limit: there is no task 'pai'", command "ctx.task_limit('pai', n, {})")
+  finds('ctx.task_limit: the group must be text or an integer', command "ctx.task_limit('pay', true, {})")
+  finds('ctx.task_limit: the option per_minute must be from 1', command "ctx.task_limit('pay', ctx.all, { per_minute = 0 })")
+  finds('ctx.cancel_task: the id must be a number', command "ctx.cancel_task 'pay'")
+  finds('ctx.cancel_flow: the id must be text', command 'ctx.cancel_flow(1)')
+  finds("m.lua:2: ctx has no field 'nwo'", 'function m.tasks.pay.progress(ctx, _, value) ctx.db.rows:put(ctx.nwo, value) end')
+  passes('m.tasks.pay.per_group = { running = 1 } function m.tasks.pay.progress(ctx, _, value) ctx.db.rows:put(1, value) end '
+    .. "function m.flows.go(flow) return (flow.tasks { a = { 'pay', 1, { priority = 0 } } }) end "
+    .. command [[ctx.task_limit('pay', ctx.all, { running = 0 }) ctx.task_limit('pay', 'a', {}) ctx.cancel_task(nil) ctx.cancel_flow 'a'
+      ctx.cancel_task(ctx.task('pay', n, { priority = 9, group = 7 }))]])
+end)
+
 describe('false and a second value', function()
   finds('m.lua:3: commands.go returns false and a second value; to refuse',
     "function m.commands.go(_, n)\nif n then return false, 'why' end end")

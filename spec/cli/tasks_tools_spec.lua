@@ -52,7 +52,7 @@ local function expect(wanted_status, text, status, said)
 end
 
 describe('tidelock test', function()
-  it('lets specs answer tasks', function() expect(0, '14 passed, 0 failed', run 'test spec/cli/tester/tasks.lua') end)
+  it('lets specs answer tasks', function() expect(0, '16 passed, 0 failed', run 'test spec/cli/tester/tasks.lua') end)
 end)
 
 describe('tidelock check', function()

@@ -44,6 +44,15 @@ local function is_whole(one, what)
   return is_number(one, what)
 end
 
+-- Makes a kind for the integers of a range.
+local function whole_in(least, most)
+  return function(one, what)
+    local is = value.is(one)
+    if type(is) == 'number' and (is < least or is > most) then return ('%s must be from %d to %d, and is %s'):format(what, least, most, is) end
+    return is_whole(one, what)
+  end
+end
+
 -- --- keys and values -------------------------------------------------------------------------------------------------------------
 
 local in_keys = { string = true, number = true, time = true, boolean = true, table = true, ['nil'] = true }
@@ -122,6 +131,11 @@ local function field_names(one, what)
   return of_type('table', 'a field name or a list of them')(one, what)
 end
 
+local function group(one, what)
+  if value.type_of(one) == 'number' then return is_whole(one, what) end
+  return of_type('string', 'text or an integer')(one, what)
+end
+
 -- The valid values of each option in the last argument, and how to write them.
 local options = {
   put = { example = '{ ttl = 5000 }', ttl = duration, expires = time },
@@ -134,6 +148,8 @@ local options = {
   sum = { field = is_text },
   patch = { example = "{ remove = 'note' }", remove = field_names },
   start = { example = '{ replace = true }', replace = is_order },
+  task = { example = '{ priority = 7 }', priority = whole_in(0, 9), group = group },
+  limits = { example = '{ running = 4 }', running = whole_in(0, 1e9), per_minute = whole_in(1, 1e9) },
   selector = { example = '{ from = 1, to = 10 }', from = key, to = key, prefix = key },
 }
 
@@ -228,8 +244,9 @@ end
 -- Checks the argument of flow.tasks.
 local function orders(one, what, module)
   for _, order in ipairs(elements(one)) do
+    local parts = order.items or value.fields(order)
     local why = of_type('table', "a list like { 'book', input }")(order, 'each task')
-      or task_name((order.items or value.fields(order))[1] or value.any, 'the task', module)
+      or task_name(parts[1] or value.any, 'the task', module) or checked_options 'task'(parts[3] or value.any)
     if why then return why end
   end
   return of_type('table', "a table like { room = { 'book', input }, car = { 'rent' } }")(one, what)
@@ -277,6 +294,7 @@ local kinds = {
   task = { task_name, 'the task' }, orders = { orders, 'the tasks' }, signals = { signals, 'the signal' }, span = { span, 'the duration' },
   flow = { declared_in('flows', 'flow', 'function flows.%s(flow, input)'), 'the flow' },
   flow_id = { of_type('string', 'text', 'text'), 'the id' }, start_options = { checked_options 'start' },
+  task_options = { checked_options 'task' }, group = { group, 'the group' }, limits = { checked_options 'limits' },
   step = { of_type('function', 'a function that gets ctx'), 'the step' },
 }
 

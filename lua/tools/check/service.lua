@@ -62,6 +62,7 @@ local function entries(is)
   for name, one in pairs(is.timers) do add('timers.' .. name, type(one) == 'table' and one.run or one, 'timer', nil, true) end
   for name, task in pairs(is.tasks) do
     add(('tasks.%s.done'):format(name), task.done, 'command', { any, any, any, value.text })
+    add(('tasks.%s.progress'):format(name), task.progress, 'command', { any, any })
     add(('tasks.%s.simulate'):format(name), task.simulate, 'workload', { any })
   end
   for name, one in pairs(is.flows) do

@@ -132,6 +132,34 @@ describe('a spec of a flow with parallel tasks', function()
   end)
 end)
 
+describe('a spec of a service that controls its tasks', function()
+  local h
+  before_each(function()
+    h = test.host 'tenants.lua'
+    for _, job in ipairs { { 'a1', 'ann' }, { 'a2', 'ann' }, { 'b1', 'bob' }, { 'urgent', 'cy', 9 } } do h:call('submit', unpack(job)) end
+  end)
+
+  it('gets them by priority, within their limits and pauses', function()
+    h:call('tenants.tasks.pause', 'run', 'bob')
+    assert.equal('urgent', h:take 'run'.input)
+    local first = h:take 'run'
+    assert.is_nil(h:take 'run')
+    assert.is_true(first:succeed())
+    assert.same({ 'a1', 'a2' }, { first.input, h:take 'run'.input })
+    h:call('tenants.tasks.resume', 'run', 'bob')
+    assert.equal('b1', h:take 'run'.input)
+  end)
+
+  it('reports progress while an attempt runs', function()
+    local attempt = h:take 'run'
+    assert.same({ true, true }, { attempt:progress(10), attempt:progress(20) })
+    assert.matches('tasks.lua:%d+: TOO_MUCH: over 100', select(2, pcall(function() attempt:progress(101) end)))
+    attempt:succeed()
+    assert.is_false(attempt:progress(30))
+    assert.holds(h, 'percent', { urgent = 20 })
+  end)
+end)
+
 describe('the checkout example', function()
   it('accepts a cancellation only until the order ships', function()
     local h = test.host 'examples/checkout.lua'

@@ -59,7 +59,7 @@ enum ctx_place {
     X(claims, FIELD, 3, CTX_SERVICE, "table?", "", "The chosen claims of the end user's login; nil for other clients.") \
     X(uuid, FUNCTION, 2, CTX_COMMAND, "fun(): string", "", "Returns a random UUID (version 4), the same on every replica. Clients cannot predict it.") \
     X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value, options?: tidelock.task_options): integer", \
-      "task value", \
+      "task value task_options", \
       "Orders one of the module's tasks, unless the command fails, and returns its id.") \
     X(start, FUNCTION, 3, CTX_COMMAND, "fun(name: string, id: string, input?: tidelock.value, options?: { replace?: boolean })", \
       "flow flow_id value start_options", \
@@ -77,7 +77,7 @@ enum ctx_place {
       "Returns a deep copy, which keeps the metatables that `constants` declares.") \
     X(all, FIELD, 5, CTX_SERVICE | CTX_POLICY, "tidelock.all", "", "In a selector: all rows, any further elements of a key, or no bound.") \
     X(task_limit, FUNCTION, 10, CTX_COMMAND, \
-      "fun(name: string, group: string|integer|tidelock.all, limits: { running?: integer, per_minute?: integer })", "task", \
+      "fun(name: string, group: string|integer|tidelock.all, limits: { running?: integer, per_minute?: integer })", "task group limits", \
       "Limits a group of a task, or with ctx.all the task as a whole. running = 0 pauses it, and {} removes the limits.") \
     X(cancel_task, FUNCTION, 10, CTX_COMMAND, "fun(id: integer?): boolean", "id", \
       "Cancels a task, and returns true if it was ready, delayed or running.") \
@@ -94,8 +94,8 @@ enum ctx_place {
     X(step, FUNCTION, 3, CTX_COMMAND, "fun(name: string, f: (fun(ctx: tidelock.ctx): any)): any", "name step", \
       "Runs f once and atomically, and returns its result.") \
     X(task, FUNCTION, 3, CTX_COMMAND, \
-      "fun(name: string, input?: tidelock.value, options?: tidelock.task_options): any, tidelock.task_error?, string?", "task value", \
-      "Orders a task, and returns its result, or nil, the error and the key.") \
+      "fun(name: string, input?: tidelock.value, options?: tidelock.task_options): any, tidelock.task_error?, string?", \
+      "task value task_options", "Orders a task, and returns its result, or nil, the error and the key.") \
     X(tasks, FUNCTION, 4, CTX_COMMAND, \
       "fun(tasks: table<any, { [1]: string, [2]: any, [3]: tidelock.task_options? }>): table, table<any, tidelock.task_error>?, table?", \
       "orders", "Runs tasks side by side, each given as { name, input, options }. Returns their results, and if some fail, their errors and keys.") \
