@@ -38,6 +38,7 @@ struct task_record {
     uint64_t identity[2]; /* the place of its kind, and its id */
     uint64_t key_hash, lease_hash;
     uint64_t attempts;
+    uint64_t progress;     /* the number of the last report of this attempt that counted */
     uint64_t finishing_at; /* the last entry after which it waited for `done`; 0: none */
     bool is_unknown;       /* it was shown so just before its last report */
     bool has_result;
@@ -144,8 +145,11 @@ static void follow_take(struct task_ledger *ledger, size_t kind, struct slice le
     for (uint32_t i = packed_list(pack_own_field(answer, "tasks"), &tasks); i > 0; i--) {
         const struct slice task = pack_own_next(&tasks);
         struct task_record record = load(ledger, kind, task);
-        if (record.lease_hash != lease_hash || record.attempts != packed_field_u64(task, "attempt"))
+        if (record.lease_hash != lease_hash || record.attempts != packed_field_u64(task, "attempt")) {
             record.attempts++;
+            record.progress = 0;
+            ledger->kinds[kind].taken_ms = ledger->now_ms;
+        }
         record.lease_hash = lease_hash;
         if (record.attempts > ledger->kinds[kind].tries)
             blame(ledger, &record, "has had more attempts than `tries` allows");
@@ -155,8 +159,22 @@ static void follow_take(struct task_ledger *ledger, size_t kind, struct slice le
     }
 }
 
+/* Records that `done` has run within an exchange, if the task of its only outcome is gone. */
+static void note_done_within(struct task_ledger *ledger, struct machine *machine, size_t kind, struct slice item)
+{
+    struct task_record record = load(ledger, kind, item);
+    struct slice result;
+    const bool is_gone = shows(ledger, machine, &record, 0, "code", "NOT_FOUND");
+    if (!is_gone && !shows(ledger, machine, &record, 0, "state", "unknown"))
+        return;
+    if (is_gone && pack_own_field(item, "error").size > 0 && tree_get(ledger->effects, pack_own_field(item, "key"), &result))
+        blame(ledger, &record, "has vanished after an error, but an attempt had an effect");
+    record.finishing_at = ledger->entries - 1; /* as if it had waited for this entry */
+    save(ledger, &record);
+}
+
 static void follow_report(struct task_ledger *ledger, struct machine *machine, size_t kind, struct slice list,
-                          struct slice answer)
+                          struct slice answer, bool is_exchange)
 {
     struct pack_reader items, answers;
     const uint32_t count = packed_list(list, &items);
@@ -164,16 +182,35 @@ static void follow_report(struct task_ledger *ledger, struct machine *machine, s
     for (uint32_t i = 0; i < count; i++) {
         const struct slice item = pack_own_next(&items);
         const bool counted = packed_is_true(pack_own_next(&answers));
+        if (counted && is_exchange && count == 1)
+            note_done_within(ledger, machine, kind, item);
         if (pack_own_field(item, "error").size > 0)
             continue;
         struct task_record record = load(ledger, kind, item);
         if (counted == (record.has_result || was_done(ledger, &record)))
             blame(ledger, &record, counted ? "accepted a result after its end" : "dropped its first result");
-        if (counted && ledger->kinds[kind].has_done && record.finishing_at != ledger->entries)
+        if (counted && ledger->kinds[kind].has_done && record.finishing_at + is_exchange < ledger->entries)
             blame(ledger, &record, "has a result, but does not run its `done`");
         if (record.is_unknown && !shows(ledger, machine, &record, 0, "state", "late"))
             blame(ledger, &record, "dropped a late result");
         record.has_result = record.has_result || counted;
+        save(ledger, &record);
+    }
+}
+
+static void follow_progress(struct task_ledger *ledger, size_t kind, struct slice list, struct slice answer)
+{
+    struct pack_reader items, answers;
+    (void)packed_list(answer, &answers);
+    for (uint32_t i = packed_list(list, &items); i > 0; i--) {
+        const struct slice item = pack_own_next(&items);
+        if (!packed_is_true(pack_own_next(&answers)))
+            continue;
+        struct task_record record = load(ledger, kind, item);
+        const uint64_t number = packed_field_u64(item, "number");
+        if (number <= record.progress || packed_field_u64(item, "attempt") != record.attempts || record.finishing_at != 0)
+            blame(ledger, &record, "accepted progress that was repeated, older, or of an ended attempt");
+        record.progress = number;
         save(ledger, &record);
     }
 }
@@ -207,14 +244,20 @@ const char *task_call_name(const struct task_kind *kind, const char *verb, char 
     return name;
 }
 
+static bool is_call(const struct task_kind *kind, const char *verb, struct slice name)
+{
+    char whole[VM_NAME_MAX];
+    return slice_equal(name, slice_text(task_call_name(kind, verb, whole)));
+}
+
 void task_ledger_prepare(struct task_ledger *ledger, struct machine *machine, struct slice call, uint64_t now_ms)
 {
     struct pack_reader reader = pack_reader_make(call), args, items;
     struct slice name;
-    char whole[VM_NAME_MAX];
+    ledger->now_ms = now_ms;
     CHECK(pack_read_text(&reader, &name) == STATUS_OK);
     for (size_t kind = 0; kind < ledger->kinds_count; kind++) {
-        if (!slice_equal(name, slice_text(task_call_name(&ledger->kinds[kind], "report", whole))) ||
+        if (!(is_call(&ledger->kinds[kind], "report", name) || is_call(&ledger->kinds[kind], "exchange", name)) ||
             packed_list(pack_own_next(&reader), &args) == 0)
             continue;
         for (uint32_t i = packed_list(pack_own_next(&args), &items); i > 0; i--) {
@@ -231,7 +274,6 @@ void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, str
     struct pack_reader reader = pack_reader_make(call);
     struct pack_reader args = {0};
     struct slice name = {0};
-    char whole[VM_NAME_MAX];
     if (call.size > 0 && pack_read_text(&reader, &name) == STATUS_OK)
         (void)packed_list(pack_own_next(&reader), &args);
     ledger->entries++;
@@ -242,17 +284,23 @@ void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, str
     buffer_clear(&ledger->unsure);
     for (size_t kind = 0; kind < ledger->kinds_count; kind++) {
         each_listed(ledger, machine, kind, "finishing", note_finishing, NULL);
-        if (slice_equal(name, slice_text(task_call_name(&ledger->kinds[kind], "take", whole))))
+        if (is_call(&ledger->kinds[kind], "take", name)) {
             follow_take(ledger, kind, pack_own_next(&args), answer);
-        else if (slice_equal(name, slice_text(task_call_name(&ledger->kinds[kind], "report", whole))))
-            follow_report(ledger, machine, kind, pack_own_next(&args), answer);
+        } else if (is_call(&ledger->kinds[kind], "report", name)) {
+            follow_report(ledger, machine, kind, pack_own_next(&args), answer, false);
+        } else if (is_call(&ledger->kinds[kind], "progress", name)) {
+            follow_progress(ledger, kind, pack_own_next(&args), answer);
+        } else if (is_call(&ledger->kinds[kind], "exchange", name) && packed_list(answer, &reader) == 2) {
+            follow_report(ledger, machine, kind, pack_own_next(&args), pack_own_next(&reader), true);
+            follow_take(ledger, kind, pack_own_next(&args), pack_own_next(&reader));
+        }
     }
 }
 
 static void check_moved(struct task_ledger *ledger, size_t kind, struct slice row, const void *since_ms)
 {
     const struct task_record record = load(ledger, kind, row);
-    if (packed_field_u64(row, "since") < *(const uint64_t *)since_ms)
+    if (packed_field_u64(row, "since") < *(const uint64_t *)since_ms && pack_own_field(row, "waits").size == 0)
         blame(ledger, &record, "is still open, long after the faults have ended");
 }
 
@@ -264,7 +312,8 @@ void task_ledger_close(struct task_ledger *ledger, struct machine *machine, uint
     const uint64_t since_ms = status.now_ms - stuck_ms;
     for (size_t kind = 0; kind < ledger->kinds_count; kind++) {
         each_listed(ledger, machine, kind, "failed", check_definite, NULL);
-        for (size_t i = 0; i < sizeof open / sizeof *open; i++)
+        /* A limited backlog may still be draining, so its ready tasks are not stuck while attempts begin. */
+        for (size_t i = ledger->kinds[kind].taken_ms >= since_ms ? 1 : 0; i < sizeof open / sizeof *open; i++)
             each_listed(ledger, machine, kind, open[i], check_moved, &since_ms);
     }
 }

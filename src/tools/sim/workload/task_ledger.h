@@ -8,7 +8,8 @@
  *   - the first result counts unless `done` has run, and no other does;
  *   - a task that ends with an unknown outcome stays visible with its key, and a result that comes meanwhile is shown as late;
  *   - a task that ended in a definite error has no effect;
- *   - a task with a result goes on to its `done`, and no task does so twice.
+ *   - a task with a result goes on to its `done`, and no task does so twice;
+ *   - progress counts only while its attempt runs, and never goes back.
  */
 #ifndef TOOLS_SIM_WORKLOAD_TASK_LEDGER_H
 #define TOOLS_SIM_WORKLOAD_TASK_LEDGER_H
@@ -23,7 +24,8 @@ struct service;
 struct task_kind {
     char mount[64], name[64];
     uint64_t tries;
-    bool has_done;
+    bool has_done, has_progress;
+    uint64_t taken_ms; /* the cluster time at which its last attempt began */
 };
 
 struct task_ledger {
@@ -34,6 +36,7 @@ struct task_ledger {
     struct tree *owners;  /* key -> the task that has it */
     struct tree *tasks;   /* task -> what the log has shown of it */
     uint64_t entries;     /* that it has followed */
+    uint64_t now_ms;      /* of the last command of a worker */
     struct buffer
         unsure; /* the records of tasks that waited for `done` with an unknown outcome after the last one */
 };
@@ -48,7 +51,8 @@ void task_ledger_prepare(struct task_ledger *ledger, struct machine *machine, st
 void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, struct slice call,
                         struct slice answer);
 
-/* Call it after the last entry. An open task is a finding if its state has not changed for `stuck_ms`. */
+/* Call it after the last entry. An open task is a finding if its state has not changed for `stuck_ms`, unless it is ready and
+ * a limit or a pause may explain that. */
 void task_ledger_close(struct task_ledger *ledger, struct machine *machine, uint64_t stuck_ms);
 
 /* Returns a field of a MessagePack map; 0 if it has none. */

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "script/extension/bundle_build.h"
+#include "script/language/runtime.h"
 #include "script/module/bundle.h"
 #include "tools/sim/cluster/followers.h"
 #include "tools/sim/workload/service_private.h"
@@ -17,6 +18,8 @@ enum {
     TIMEOUT_MS = 1000,
     TRIES_DEFAULT = 5, /* as the manual promises */
     ERROR_PAGE_BYTES = 3000,
+    PROGRESS_REPORTS_MAX = 100, /* in one call */
+    PROGRESS_MS = 40, /* the most before the first report of progress; it doubles with each */
     CANCEL_MS_MOST = 2000, /* between two selections of flows to cancel */
     ROUNDS = 21,
     FAULTY_ROUNDS = 10,
@@ -34,7 +37,7 @@ struct call {
 /* The tasks of one lease, in the hands of one worker process. */
 struct batch {
     size_t kind;
-    enum { TAKING, RUNNING, REPORTING, GONE } phase;
+    enum { TAKING, RUNNING, EXCHANGING, REPORTING, GONE } phase;
     struct buffer args;  /* of its take, and later of its report */
     struct buffer tasks; /* the answer to the take */
     char lease[24];
@@ -42,6 +45,8 @@ struct batch {
     uint64_t act_at;   /* when its handlers end, or it reports */
     uint64_t renew_at; /* UINT64_MAX: it does not renew */
     uint64_t retry_at; /* after the service has refused its command */
+    uint64_t progress_at;
+    uint64_t progress; /* the number of its last report */
     bool dies, repeats;
 };
 
@@ -111,6 +116,7 @@ static void add_service(struct workers *workers, struct slice bundle, struct sli
         if (pack_read_u64(&tries, &kind->tries) != STATUS_OK)
             kind->tries = TRIES_DEFAULT;
         kind->has_done = packed_is_true(pack_own_field(pack_own_field(shape, "done_of_tasks"), kind->name));
+        kind->has_progress = packed_is_true(pack_own_field(pack_own_field(shape, "progress_of_tasks"), kind->name));
     }
 }
 
@@ -263,19 +269,24 @@ static bool perform(struct workers *workers, const struct task_kind *kind, struc
     return false;
 }
 
+/* Begins a report with the fields that identify the attempt. */
+static struct pack_fields begin_report(struct slice task, struct buffer *out)
+{
+    static const char *const copied[] = {"id", "key", "attempt"};
+    const struct pack_fields fields = pack_fields(out);
+    for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
+        pack_put_packed(fields, copied[i], pack_own_field(task, copied[i]));
+    return fields;
+}
+
 /* Runs one attempt, and appends its report. */
 static void attempt(struct workers *workers, const struct task_kind *kind, struct slice task, struct buffer *out)
 {
-    static const char *const copied[] = {"id", "key", "attempt"};
     const uint64_t percent =
         packed_field_u64(task, "attempt") > 1 ? 50 : 15; /* so that some tasks use up their tries */
     struct buffer answer = {0};
     struct slice code, message, data;
-    const struct pack_fields fields = pack_fields(out);
-    for (size_t i = 0; i < sizeof copied / sizeof *copied; i++) {
-        const struct slice value = pack_own_field(task, copied[i]);
-        pack_put_packed(fields, copied[i], value);
-    }
+    const struct pack_fields fields = begin_report(task, out);
     if (workers->has_outage && workers->round == 0) {
         char page[ERROR_PAGE_BYTES];
         pack_text(&answer, slice_make(memset(page, 'x', sizeof page), sizeof page));
@@ -299,17 +310,113 @@ static void attempt(struct workers *workers, const struct task_kind *kind, struc
 
 /* --- batches -------------------------------------------------------------------------------------------------- */
 
+static void draw_lease(struct workers *workers, struct batch *batch)
+{
+    snprintf(batch->lease, sizeof batch->lease, "%" PRIx64, prng_next(&workers->prng));
+}
+
+/* Appends the arguments of a take. */
+static void pack_take(struct workers *workers, const struct batch *batch, struct buffer *args)
+{
+    pack_name(args, batch->lease);
+    pack_u64(args, prng_between(&workers->prng, 1, workers->round_at == 0 ? 8 : 200));
+}
+
+/* `after` is the batch whose lease it repeats, or NULL. There must be room for a batch, so that no other moves. */
+static void begin_take(struct workers *workers, size_t kind, const struct batch *after)
+{
+    CHECK(workers->batches_count < workers->batches_capacity);
+    struct batch *batch = &workers->batches[workers->batches_count++];
+    *batch = (struct batch){.kind = kind, .phase = TAKING};
+    if (after != NULL)
+        memcpy(batch->lease, after->lease, sizeof batch->lease);
+    else
+        draw_lease(workers, batch);
+    pack_array(&batch->args, 2);
+    pack_take(workers, batch, &batch->args);
+    workers->listeners[kind].taking = true;
+    workers->listeners[kind].wants = false;
+}
+
 /* Draws what becomes of the tasks that a take has returned. */
 static void begin_running(struct workers *workers, struct batch *batch, struct slice answer)
 {
+    struct pack_reader tasks;
+    batch->phase = GONE;
+    if (packed_list(pack_own_field(answer, "tasks"), &tasks) == 0)
+        return;
+    workers->listeners[batch->kind].wants = true;
     const uint64_t lease_ms = packed_field_u64(answer, "lease_ms");
     const uint64_t slow_ms = 2 * (misbehaves(workers, 30) ? packed_field_u64(answer, "timeout_ms") : lease_ms);
+    buffer_clear(&batch->tasks);
     buffer_append(&batch->tasks, answer.data, answer.size);
+    batch->progress = batch->progress_at = 0;
     batch->phase = RUNNING;
     batch->act_at = workers->now + prng_below(&workers->prng, misbehaves(workers, 15) ? slow_ms : 100);
     batch->dies = misbehaves(workers, 20);
     batch->repeats = misbehaves(workers, 15);
     batch->renew_at = misbehaves(workers, 30) ? UINT64_MAX : workers->now + lease_ms / 3;
+}
+
+/* Reports the numbers 1, 2, 3 as progress. Some reports repeat an earlier one, and none waits for the last. */
+static void send_progress(struct workers *workers, struct batch *batch)
+{
+    const struct task_kind *kind = &workers->ledger.kinds[batch->kind];
+    struct pack_reader tasks;
+    struct buffer args = {0};
+    char name[VM_NAME_MAX];
+    const uint32_t held = packed_list(pack_own_field(buffer_slice(&batch->tasks), "tasks"), &tasks);
+    const uint32_t count = held < PROGRESS_REPORTS_MAX ? held : PROGRESS_REPORTS_MAX;
+    const uint64_t number = batch->progress > 0 && misbehaves(workers, 30)
+                                ? prng_between(&workers->prng, 1, batch->progress)
+                                : ++batch->progress;
+    pack_array(&args, 1);
+    pack_array(&args, count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct pack_fields fields = begin_report(pack_own_next(&tasks), &args);
+        pack_u64(pack_put(fields, "number"), number);
+        pack_u64(pack_put(fields, "value"), number);
+    }
+    (void)send(workers, task_call_name(kind, "progress", name), buffer_slice(&args));
+    batch->progress_at = workers->now + prng_below(&workers->prng, (uint64_t)PROGRESS_MS << batch->progress);
+    buffer_close(&args);
+}
+
+/* Sends the batch's report together with a take under a new lease. */
+static void begin_exchange(struct workers *workers, struct batch *batch)
+{
+    struct buffer args = {0};
+    struct pack_reader reports;
+    char name[VM_NAME_MAX];
+    (void)packed_list(buffer_slice(&batch->args), &reports);
+    const struct slice list = pack_own_next(&reports);
+    draw_lease(workers, batch);
+    pack_array(&args, 3);
+    buffer_append(&args, list.data, list.size);
+    pack_take(workers, batch, &args);
+    task_call_name(&workers->ledger.kinds[batch->kind], "exchange", name);
+    if (misbehaves(workers, 15))
+        (void)send(workers, name, buffer_slice(&args));
+    batch->call = send(workers, name, buffer_slice(&args));
+    batch->phase = EXCHANGING;
+    buffer_close(&args);
+}
+
+/* Without an answer, a report and a take with the same lease repeat the exchange. */
+static void end_exchange(struct workers *workers, struct batch *batch)
+{
+    const struct replica_world_reply reply =
+        batch->call.sent ? replica_world_reply(workers->world, batch->call.request) : (struct replica_world_reply){0};
+    struct pack_reader answers;
+    batch->call.sent = false;
+    if (reply.ok && !batch->repeats) {
+        CHECK_EQ(packed_list(reply.value, &answers), 2);
+        (void)pack_own_next(&answers);
+        begin_running(workers, batch, pack_own_next(&answers));
+    } else {
+        batch->phase = REPORTING;
+        begin_take(workers, batch->kind, batch);
+    }
 }
 
 static void run_attempts(struct workers *workers, struct batch *batch)
@@ -326,6 +433,9 @@ static void run_attempts(struct workers *workers, struct batch *batch)
     batch->phase = batch->dies ? GONE : REPORTING;
     if (!batch->dies && misbehaves(workers, 15)) /* a copy that arrives before `done` has run */
         (void)send(workers, task_call_name(kind, "report", name), buffer_slice(&batch->args));
+    if (!batch->dies && runtime_has(workers->ledger.service->runtime, RULE_WORK_CONTROLLED) &&
+        prng_below(&workers->prng, 2) == 0)
+        begin_exchange(workers, batch);
 }
 
 static void renew(struct workers *workers, struct batch *batch)
@@ -343,17 +453,17 @@ static void renew(struct workers *workers, struct batch *batch)
 static void step_batch(struct workers *workers, struct batch *batch)
 {
     const bool is_due = workers->now >= batch->act_at || workers->round >= FAULTY_ROUNDS;
-    struct pack_reader tasks;
+    if (batch->phase == RUNNING && workers->ledger.kinds[batch->kind].has_progress &&
+        (is_due || workers->now >= batch->progress_at))
+        send_progress(workers, batch);
     if (batch->phase == TAKING) {
         const struct slice answer = insist(workers, batch, "take");
         if (answer.size == 0)
             return;
         workers->listeners[batch->kind].taking = false;
-        batch->phase = GONE;
-        if (packed_list(pack_own_field(answer, "tasks"), &tasks) > 0) {
-            workers->listeners[batch->kind].wants = true;
-            begin_running(workers, batch, answer);
-        }
+        begin_running(workers, batch, answer);
+    } else if (batch->phase == EXCHANGING && !is_waiting(workers, batch->call)) {
+        end_exchange(workers, batch);
     } else if (batch->phase == RUNNING && is_due) {
         run_attempts(workers, batch);
     } else if (batch->phase == RUNNING && workers->now >= batch->renew_at) {
@@ -365,26 +475,14 @@ static void step_batch(struct workers *workers, struct batch *batch)
     }
 }
 
-static void begin_take(struct workers *workers, size_t kind)
-{
-    MEM_RESERVE(workers->batches, workers->batches_capacity, workers->batches_count + 1);
-    struct batch *batch = &workers->batches[workers->batches_count++];
-    *batch = (struct batch){.kind = kind, .phase = TAKING};
-    snprintf(batch->lease, sizeof batch->lease, "%" PRIx64, prng_next(&workers->prng));
-    pack_array(&batch->args, 2);
-    pack_name(&batch->args, batch->lease);
-    pack_u64(&batch->args, prng_between(&workers->prng, 1, workers->round_at == 0 ? 8 : 200));
-    workers->listeners[kind].taking = true;
-    workers->listeners[kind].wants = false;
-}
-
 /* Follows `ready`. Only its answers and takes that found tasks cause a take, so a missed wakeup leaves a task open. */
 static void step_listener(struct workers *workers, size_t kind)
 {
     struct listener *listener = &workers->listeners[kind];
     struct replica_world_follower seen;
+    MEM_RESERVE(workers->batches, workers->batches_capacity, workers->batches_count + 1);
     if (listener->wants && !listener->taking)
-        begin_take(workers, kind);
+        begin_take(workers, kind, NULL);
     if (is_waiting(workers, listener->call))
         return;
     if (listener->call.sent && replica_world_follower(workers->world, listener->call.request, &seen) &&
@@ -542,6 +640,7 @@ bool workers_step(struct workers *workers, struct replica_world *world, uint32_t
     for (size_t kind = 0; kind < workers->ledger.kinds_count; kind++)
         step_listener(workers, kind);
     for (size_t i = 0; i < workers->batches_count; i++) {
+        MEM_RESERVE(workers->batches, workers->batches_capacity, workers->batches_count + 1);
         struct batch *batch = &workers->batches[i];
         step_batch(workers, batch);
         busy = busy || batch->call.sent;

@@ -1,6 +1,6 @@
 /* tools/sim/workload/workers.h - simulated workers for the tasks of a seed's services.
  *
- * They use the real protocol: they follow MOUNT.TASK.ready, and send take, renew and report to any node. Some are slow, fail with
+ * They use the real protocol: they follow MOUNT.TASK.ready, and send its commands to any node. Some are slow, fail with
  * or without an effect, die before or after it, and report late or twice. Results come from the task's `simulate`. The workers have
  * their own random numbers, so they also work beside a script of the clients' requests (tidelock.sim). In every fourth seed, all
  * attempts fail with a large error as long as the faults last.
