@@ -167,8 +167,13 @@ static void note_done_within(struct task_ledger *ledger, struct machine *machine
     const bool is_gone = shows(ledger, machine, &record, 0, "code", "NOT_FOUND");
     if (!is_gone && !shows(ledger, machine, &record, 0, "state", "unknown"))
         return;
-    if (is_gone && pack_own_field(item, "error").size > 0 && tree_get(ledger->effects, pack_own_field(item, "key"), &result))
+    if (is_gone && pack_own_field(item, "error").size > 0 &&
+        tree_get(ledger->effects, pack_own_field(item, "key"), &result))
         blame(ledger, &record, "has vanished after an error, but an attempt had an effect");
+    char timer[VM_NAME_MAX];
+    snprintf(timer, sizeof timer, "_done.%s", ledger->kinds[kind].name);
+    if (ledger->kinds[kind].has_done)
+        service_timer_runs(ledger->service, slice_text(ledger->kinds[kind].mount), slice_text(timer));
     record.finishing_at = ledger->entries - 1; /* as if it had waited for this entry */
     save(ledger, &record);
 }
@@ -208,7 +213,8 @@ static void follow_progress(struct task_ledger *ledger, size_t kind, struct slic
             continue;
         struct task_record record = load(ledger, kind, item);
         const uint64_t number = packed_field_u64(item, "number");
-        if (number <= record.progress || packed_field_u64(item, "attempt") != record.attempts || record.finishing_at != 0)
+        if (number <= record.progress || packed_field_u64(item, "attempt") != record.attempts ||
+            record.finishing_at != 0)
             blame(ledger, &record, "accepted progress that was repeated, older, or of an ended attempt");
         record.progress = number;
         save(ledger, &record);
@@ -234,7 +240,7 @@ static void note_finishing(struct task_ledger *ledger, size_t kind, struct slice
     record.finishing_at = ledger->entries;
     const struct slice error = pack_own_field(row, "error");
     if (error.size > 0 && !packed_is_true(pack_own_field(error, "definite")))
-        buffer_append(&ledger->unsure, &record, sizeof record);
+        buffer_append(&ledger->unsure, record.identity, sizeof record.identity);
     save(ledger, &record);
 }
 
@@ -277,11 +283,8 @@ void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, str
     if (call.size > 0 && pack_read_text(&reader, &name) == STATUS_OK)
         (void)packed_list(pack_own_next(&reader), &args);
     ledger->entries++;
-    const struct task_record *unsure = (const void *)ledger->unsure.data;
-    for (size_t i = 0; i < ledger->unsure.size / sizeof *unsure; i++)
-        if (shows(ledger, machine, &unsure[i], 0, "code", "NOT_FOUND"))
-            blame(ledger, &unsure[i], "has vanished with an unknown outcome");
-    buffer_clear(&ledger->unsure);
+    struct buffer unsure = ledger->unsure;
+    ledger->unsure = (struct buffer){0};
     for (size_t kind = 0; kind < ledger->kinds_count; kind++) {
         each_listed(ledger, machine, kind, "finishing", note_finishing, NULL);
         if (is_call(&ledger->kinds[kind], "take", name)) {
@@ -295,6 +298,15 @@ void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, str
             follow_take(ledger, kind, pack_own_next(&args), pack_own_next(&reader));
         }
     }
+    struct task_record record;
+    for (size_t at = 0; at < unsure.size; at += sizeof record.identity) {
+        struct slice found;
+        CHECK(tree_get(ledger->tasks, slice_make(unsure.data + at, sizeof record.identity), &found));
+        memcpy(&record, found.data, sizeof record);
+        if (!record.has_result && shows(ledger, machine, &record, 0, "code", "NOT_FOUND"))
+            blame(ledger, &record, "has vanished with an unknown outcome");
+    }
+    buffer_close(&unsure);
 }
 
 static void check_moved(struct task_ledger *ledger, size_t kind, struct slice row, const void *since_ms)

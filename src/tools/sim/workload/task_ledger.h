@@ -38,7 +38,7 @@ struct task_ledger {
     uint64_t entries;     /* that it has followed */
     uint64_t now_ms;      /* of the last command of a worker */
     struct buffer
-        unsure; /* the records of tasks that waited for `done` with an unknown outcome after the last one */
+        unsure; /* the identities of tasks that waited for `done` with an unknown outcome after the last one */
 };
 
 /* Writes MOUNT.TASK.VERB into `name`, and returns that. */

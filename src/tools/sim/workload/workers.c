@@ -19,8 +19,8 @@ enum {
     TRIES_DEFAULT = 5, /* as the manual promises */
     ERROR_PAGE_BYTES = 3000,
     PROGRESS_REPORTS_MAX = 100, /* in one call */
-    PROGRESS_MS = 40, /* the most before the first report of progress; it doubles with each */
-    CANCEL_MS_MOST = 2000, /* between two selections of flows to cancel */
+    PROGRESS_MS = 40,           /* the most before the first report of progress; it doubles with each */
+    CANCEL_MS_MOST = 2000,      /* between two selections of flows to cancel */
     ROUNDS = 21,
     FAULTY_ROUNDS = 10,
     ROUND_MS_LEAST = 1000, /* the leader hears of the other clocks in this time */
@@ -405,8 +405,9 @@ static void begin_exchange(struct workers *workers, struct batch *batch)
 /* Without an answer, a report and a take with the same lease repeat the exchange. */
 static void end_exchange(struct workers *workers, struct batch *batch)
 {
-    const struct replica_world_reply reply =
-        batch->call.sent ? replica_world_reply(workers->world, batch->call.request) : (struct replica_world_reply){0};
+    const struct replica_world_reply reply = batch->call.sent
+                                                 ? replica_world_reply(workers->world, batch->call.request)
+                                                 : (struct replica_world_reply){0};
     struct pack_reader answers;
     batch->call.sent = false;
     if (reply.ok && !batch->repeats) {
