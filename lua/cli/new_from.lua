@@ -53,6 +53,11 @@ local scenarios = {
     "c:call('NAME.take', 'ada', { rate = 0.001 })",
     "assert(c:query('NAME.level', 'ada', { rate = 0.001 }) < 1)",
   },
+  scheduler = {
+    "local id = assert(c:call('NAME.submit', 'acme', 'make', 9))",
+    "c:call('NAME.submit', 'tenant ' .. client, 'make')",
+    "assert(c:query('NAME.jobs', 'acme')[1].id == id)",
+  },
   session_store = {
     "local id = assert(c:call('NAME.open', 'ada'))",
     "c:call('NAME.open', 'bob')",

@@ -199,7 +199,7 @@ end)
 
 -- random_calls_spec.lua runs two seeds of each by default.
 describe('each example #long', function()
-  for _, name in ipairs { 'bank', 'counter', 'kv', 'leaderboard', 'lock', 'orders', 'queue', 'rate_limiter', 'session_store' } do
+  for _, name in ipairs { 'bank', 'counter', 'kv', 'leaderboard', 'lock', 'orders', 'queue', 'rate_limiter', 'scheduler', 'session_store' } do
     it('holds in the simulator: ' .. name, function()
       local status, said = run(('sim examples/%s.lua --seeds 1..4'):format(name))
       assert.equal(0, status, said)
@@ -219,7 +219,7 @@ describe('tidelock new', function()
     end
   end)
 
-  for from in ('bank counter kv leaderboard lock orders poll quest queue rate_limiter session_store tictactoe'):gmatch '%S+' do
+  for from in ('bank counter kv leaderboard lock orders poll quest queue rate_limiter scheduler session_store tictactoe'):gmatch '%S+' do
     it('begins with a service that comes with tidelock: ' .. from, function()
       local where = dir .. '/from_' .. from
       local status, said = run(('new mine --from %s --dir %s'):format(from, where))
