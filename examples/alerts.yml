@@ -129,6 +129,14 @@ groups:
           summary: '{{ $labels.mount }} holds its tasks since a restore'
           description: 'Review them with `tidelock tasks {{ $labels.mount }}`, then release them with --release.'
 
+      - alert: TidelockTasksPaused
+        expr: tidelock_tasks_blocked{reason="paused"} == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.mount }}.{{ $labels.task }} is still paused'
+          description: 'When its tasks may run again: `tidelock tasks {{ $labels.mount }} --resume {{ $labels.task }}`.'
+
       # These two rules cover all problems (`tidelock help status`) that have no rule above. Each alert has the severity of its problem.
       - alert: TidelockNodeProblem
         expr: >-
@@ -142,7 +150,7 @@ groups:
       - alert: TidelockClusterProblem
         expr: >-
           max by (job, code, severity)
-          (tidelock_problems{scope="cluster", severity!="notice", code!~"tasks_failed|flows_failed|tasks_held"}) > 0
+          (tidelock_problems{scope="cluster", severity!="notice", code!~"tasks_failed|flows_failed|tasks_held|tasks_paused"}) > 0
         for: 1m
         annotations:
           summary: '{{ $labels.job }} has the problem {{ $labels.code }}'

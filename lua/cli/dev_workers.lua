@@ -38,7 +38,8 @@ function dev_workers.new(cluster, commands, cli)
         if given and not workers[name] then
           workers[name], used[given] = cluster:work(name, commands[given], { concurrency = CONCURRENCY }), true
         end
-        local unserved = count.ready > 0 and count.running == 0 and not (given and workers[name]:alive())
+        local may_run = count.ready > 0 and (not of_mount.ready_since or of_mount.ready_since[task]) -- it omits paused and limited tasks
+        local unserved = may_run and count.running == 0 and not (given and workers[name]:alive())
         waiting[name] = unserved and (waiting[name] or 0) + 1 or 0
         if waiting[name] == CHECKS then
           cli.say(name, ' has tasks but no worker; start one with: tidelock work ', name, ' --to ', cluster.to, ' -- COMMAND')

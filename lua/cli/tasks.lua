@@ -1,12 +1,12 @@
 -- cli/tasks.lua: lists and shows the tasks, flows and timers of services, and runs, retries, reopens, cancels, settles or releases them.
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
-local call, escape, work, common = require 'cli.call', require 'internal.escape', require 'cli.work_text', require 'cli.common_options'
+local call, work, common = require 'cli.call', require 'cli.work_text', require 'cli.common_options'
 local failed_timers, packed = require 'internal.failed_timers', require 'tools.packed'
-local cancel_checks = require 'cli.cancel_checks'
+local cancel_checks, task_groups = require 'cli.cancel_checks', require 'cli.task_groups'
 local flow_actions, pending_timers = require 'cli.flow_actions', require 'internal.pending_timers'
 
 local tasks = {
-  summary = 'show tasks, flows and timers; run, retry, reopen, cancel or release them', part = 'Operate', pages = 'tasks flows',
+  summary = 'show tasks, flows and timers; pause, run, retry, reopen, cancel or release them', part = 'Operate', pages = 'tasks flows',
   forms = { { 'tidelock tasks [MOUNT [ID]]' } },
   examples = {
     { 'tidelock tasks', 'counts for all services' },
@@ -16,6 +16,8 @@ local tasks = {
     { 'tidelock tasks shop 17', 'one task, with its whole input and result' },
     { 'tidelock tasks shop --retry 17', 'retry one task' },
     { 'tidelock tasks shop --name mail --state failed --retry all', 'retry all failed tasks of one name' },
+    { 'tidelock tasks shop --groups mail', 'the groups of a task, with their limits and pauses' },
+    { 'tidelock tasks shop --pause mail --group acme', 'pause one group of a task' },
     { 'tidelock tasks shop --reopen order-5', 'reopen a flow that ended with an error' },
     { 'tidelock tasks shop --code UNAVAILABLE --reopen all', 'reopen all flows that ended with this error' },
     { 'tidelock tasks shop --settle order-5', 'end a flow for good, after you have settled its order by hand' },
@@ -34,6 +36,7 @@ local tasks = {
     { '--flows', 'list flows instead of tasks' },
     { '--timers', 'list failed timers and hooks instead of tasks; an ID names one of them' },
     { '--pending', 'list pending timers and schedules instead of tasks' },
+    { '--groups TASK', 'list the counts, limits and pauses of a task and of its groups' },
     { '--name NAME', 'only the tasks, flows or timers of this name' },
     { '--state STATE', [[tasks: ready, delayed, running, finishing, failed, late or unknown. Flows: open, failed or ended; error and unhandled
       select among the ended]] },
@@ -46,9 +49,12 @@ local tasks = {
     { '--force', 'with --cancel: end a flow at once, without running its function cancel; or cancel a task whose ID a flow has too' },
     { '--settle ID', 'end one flow for good and discard its history, without its function cancel, even if it has ended with an error' },
     { '--yes', 'do not ask for confirmation; `all` needs it without a terminal' },
+    { '--pause TASK', 'give workers no tasks of this name until --resume; running attempts continue' },
+    { '--resume TASK', "end an operator's pause; the service's own limits remain" },
+    { '--group GROUP', 'with --pause or --resume: only this group, whose pause is separate from that of the whole task' },
     { '--release', 'let workers take tasks again after a restore' },
     common.to(), common.timeout '5s',
-    common.json 'for a list, value has counts, rows and more; for `all`, selected, changed and, with --reopen, refused',
+    common.json 'for a list, value has rows, more and usually counts; for `all`, selected, changed and, with --reopen, refused',
   },
 }
 
@@ -73,11 +79,6 @@ local function timer_flag(options)
   if options.timers then return '--timers' end
 end
 
----@param lines string[]
-local function print_lines(lines)
-  for _, line in ipairs(lines) do io.stdout:write(escape.line(line), '\n') end
-end
-
 ---@param c tidelock.client
 ---@param options table<string, any>
 ---@param cli table
@@ -88,13 +89,13 @@ local function show_all(c, options, cli)
   local all = node.work or {}
   if options.json then call.print_answer(options, next(all) and wire.pack(all) or '\128', node.applied) return 0 end
   if not next(all) then cli.say('no service declares tasks or flows (tidelock help tasks); tidelock tasks MOUNT --pending lists timers') end
-  print_lines(work.counts(all))
+  work.print(work.counts(all))
   local keeping = {} ---@type table<string, table>
   for _, failure in ipairs(node.service.failures) do
     if failure.kept then keeping[failure.mount] = failure end
   end
   for _, mount in ipairs(require 'internal.names'.sorted(keeping)) do
-    print_lines { work.timer_counts(mount, keeping[mount].kept, keeping[mount].lost) }
+    work.print { work.timer_counts(mount, keeping[mount].kept, keeping[mount].lost) }
   end
   return 0
 end
@@ -167,8 +168,8 @@ end
 ---@param found table from read_rows
 ---@param cli table
 local function print_timers(mount, found, cli)
-  print_lines { work.timer_counts(mount, found.kept, found.lost) }
-  for _, row in ipairs(found.rows) do print_lines { work.timer(row) } end
+  work.print { work.timer_counts(mount, found.kept, found.lost) }
+  for _, row in ipairs(found.rows) do work.print { work.timer(row) } end
   if found.more then say_more('--timers --name', cli) end
 end
 
@@ -185,7 +186,7 @@ local function show_pending(c, mount, options, cli)
     call.print_answer(options, pack_timers(found), index)
     return 0
   end
-  for _, row in ipairs(found.rows) do print_lines { work.pending_timer(row) } end
+  for _, row in ipairs(found.rows) do work.print { work.pending_timer(row) } end
   if not found.rows[1] then cli.say(mount, ' has no pending timers', options.name and ' of this name' or '') end
   if found.more then say_more('--name', cli) end
   return 0
@@ -219,8 +220,9 @@ local function show_mount(c, mount, options, cli)
   if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
   found.counts = select(2, wire.unpack(counts))
   if options.json then call.print_answer(options, wire.pack(found), index) return 0 end
-  print_lines(work.counts { [mount] = found.counts })
-  for i, row in ipairs(found.rows) do print_lines(i == 1 and { '', work.row(row) } or { work.row(row) }) end
+  work.print(work.counts { [mount] = found.counts })
+  for i, row in ipairs(found.rows) do work.print(i == 1 and { '', work.row(row) } or { work.row(row) }) end
+  work.print(task_groups.advice(mount, found.rows))
   if found.more then say_more('--name or --state', cli) end
   return 0
 end
@@ -254,7 +256,8 @@ local function show_one(c, mount, id, options, cli)
     value, index = with_history, read_at or index
   end
   if options.json then call.print_answer(options, value, index) return 0 end
-  print_lines(options.timers and { work.timer(failed_timers.one(value)) } or work.details(select(2, wire.unpack(value))))
+  work.print(options.timers and { work.timer(failed_timers.one(value)) } or work.details(select(2, wire.unpack(value))))
+  if not options.timers then work.print(task_groups.advice(mount, { shown })) end
   return 0
 end
 
@@ -390,6 +393,26 @@ local function change(c, mount, action, options, cli)
   return 0
 end
 
+---@param mount? string
+---@param id? string
+---@param options table<string, any>
+---@param cli table
+---@return integer status
+local function run_for_groups(mount, id, options, cli)
+  local action = options.pause and 'pause' or options.resume and 'resume' or 'groups'
+  if options.group and action == 'groups' then cli.stop(2, '--group needs --pause or --resume; --groups TASK lists the groups') end
+  if options.group == '' then cli.stop(2, '--group is empty; name a group, or omit the option for the whole task') end
+  for other in ('groups resume flows timers pending name state code limit run retry reopen cancel force settle release'):gmatch '%S+' do
+    local fits = other == action or other == 'limit' and action == 'groups'
+    if options[other] and not fits then cli.stop(2, '--', action, ' cannot be combined with --', other) end
+  end
+  if id or not mount then cli.stop(2, '--', action, ' takes a mount and no ID, like: tidelock tasks shop --', action, ' mail') end
+  local c = call.client(options, cli, options.timeout or 5000)
+  local status, err = task_groups.run(c, mount --[[@as string]], options, cli)
+  c:close()
+  return status or call.refused(options, explain(assert(err), mount --[[@as string]]), cli, true)
+end
+
 ---@param options table<string, any>
 ---@param words string[]
 ---@param cli table
@@ -401,6 +424,7 @@ function tasks.run(options, words, cli)
   local is_bulk = (selection or flag or options.reopen) and (options.run or options.retry or options.reopen or options.cancel) == 'all'
   local of_list = not is_bulk and (selection or options.limit and 'limit')
   if words[3] or mount and not mount:find '^[%w_]+$' then cli.stop(2, 'tasks takes at most a mount and an ID, like: tidelock tasks shop 17') end
+  if options.groups or options.pause or options.resume or options.group then return run_for_groups(mount, id, options, cli) end
   if options.flows and not flag and options.run and (options.run == 'all' or selection) then
     cli.stop(2, '--flows --run takes no `all`, --name or --state; name one flow, like: tidelock tasks shop --flows --run order-5')
   end

@@ -1,11 +1,13 @@
--- cli/work_text.lua: describes tasks and flows, for the commands tasks, status, doctor and undeploy. Callers escape the lines.
+-- cli/work_text.lua: describes tasks and flows, for the commands tasks, status, doctor and undeploy. Only work.print escapes the lines.
 local client, sorted, wire = require 'tidelock.client', require 'internal.names'.sorted, require 'tidelock.wire'
+local escape = require 'internal.escape'
 
 ---@class cli.work_counts the answer of MOUNT.tasks.counts
 ---@field held boolean
 ---@field tasks table<string, table<string, integer>> by name, then by state
 ---@field flows { open: integer, failed: integer }
 ---@field outcomes? table<string, { late: integer, unknown: integer }> by name
+---@field waits? table<string, string> by name, why the whole task waits
 ---@field endings? { error: integer, unhandled: integer } of the ended flows that are still kept
 
 local work = {}
@@ -13,6 +15,17 @@ local work = {}
 local STATES = { 'ready', 'delayed', 'running', 'finishing', 'failed' }
 local NAMED_MAX = 3 -- failed tasks, and failed flows, that status and doctor name for each service
 local NAMING_MS = 1000
+local WAITS = { paused = 'paused by an operator', running = 'at its limit of running tasks', per_minute = 'at its limit per minute' }
+
+---@param lines string[]
+function work.print(lines)
+  for _, line in ipairs(lines) do io.stdout:write(escape.line(line), '\n') end
+end
+
+---@param prefix string
+---@param reason? string may be one of a later version
+---@return string
+local function why(prefix, reason) return reason and prefix .. (WAITS[reason] or reason) or '' end
 
 --- Names the states whose count is not 0, including those of a later version.
 ---@param counts? table<string, integer>
@@ -41,7 +54,7 @@ function work.counts(all)
       local parts = {} ---@type string[]
       for i, state in ipairs(STATES) do parts[i] = ('%.0f %s'):format(counts.tasks[name][state], state) end
       lines[#lines + 1] = ('%-24s %s'):format(mount .. '.' .. name, table.concat(parts, ', '))
-        .. unusual(counts.tasks[name], STATES) .. unusual((counts.outcomes or {})[name])
+        .. unusual(counts.tasks[name], STATES) .. unusual((counts.outcomes or {})[name]) .. why('; ', (counts.waits or {})[name])
     end
     lines[#lines + 1] = ('%-24s %.0f open, %.0f failed'):format(mount .. ' flows', counts.flows.open, counts.flows.failed)
       .. unusual(counts.flows, { 'open', 'failed' }) .. unusual(counts.endings)
@@ -73,6 +86,7 @@ end
 ---@param row table<string, any>
 ---@return string?
 local function waiting(row)
+  if row.waits then return why(row.waits_on == 'group' and 'waits: its group is ' or 'waits: the whole task is ', row.waits) end
   if row.awaits then return 'waits for the signal ' .. table.concat(row.awaits, ' or ') .. (row.due and ' until ' .. date(row.due) or '') end
   if row.tasks then return ('waits for the task%s %s'):format(row.tasks[2] and 's' or '', table.concat(row.tasks, ', ')) end
   if row.due and row.due > row.since then return 'sleeps until ' .. date(row.due) end
@@ -86,12 +100,20 @@ end
 function work.row(row)
   local state = row.state
   if row.reopened then state = state .. ', reopened' end
-  if row.cancelled then state = state .. ', being cancelled' end
+  if row.cancelled then state = state .. (state == 'running' and ', told to stop' or ', being cancelled') end
   if row.kept == false then state = state .. ', history gone' end
   local kind = type(row.id) == 'string' and 'flow ' or 'task '
   local parts = { kind .. json(row.id), row.name, state, 'since ' .. date(row.since), waiting(row) }
   for _, signal in ipairs(row.unhandled or {}) do parts[#parts + 1] = ('unhandled signal %s %s'):format(signal.name, json(signal.value)) end
-  return join(parts, row, { 'attempts', 'key', 'flow', 'version', 'restarts', 'input', 'result' })
+  return join(parts, row, { 'priority', 'group', 'attempts', 'key', 'flow', 'version', 'restarts', 'input', 'result' })
+end
+
+--- Describes a row of MOUNT.tasks.groups.
+---@param row table<string, any>
+---@return string
+function work.group(row)
+  local counts = ('%-24s %.0f ready, %.0f running'):format(row.group and 'group ' .. json(row.group) or 'whole task', row.ready, row.running)
+  return counts .. (next(row.limits) and '; limits ' .. json(row.limits) or '') .. why('; ', row.waits)
 end
 
 ---@param mount string

@@ -50,6 +50,8 @@ local CASES = {
     summary = 'tasks or flows of shop have failed' },
   { alert = 'TasksHeld', metric = 'tidelock_tasks_held mount="shop"', good = 0, bad = 1, summary = 'shop holds its tasks since a restore',
     description = 'Review them with `tidelock tasks shop`, then release them with --release.' },
+  { alert = 'TasksPaused', metric = 'tidelock_tasks_blocked mount="shop", task="mail", reason="paused"', good = 0, bad = 1,
+    summary = 'shop.mail is still paused', description = 'When its tasks may run again: `tidelock tasks shop --resume mail`.' },
   { alert = 'NodeProblem', metric = 'tidelock_problems scope="node", severity="critical", code="disk_hung"', good = 0, bad = 1,
     beside = { ['tidelock_problems scope="node", severity="notice", code="disk_slow"'] = 1,
       ['tidelock_problems scope="node", severity="critical", code="log_damaged"'] = 1 },

@@ -132,8 +132,10 @@ describe('dev --work', function()
   after_each(function() p:close() end)
 
   it('runs a worker until dev ends, and names a task without one and a worker without a task', function()
-    local service = p:write('m.lua', [[return { name = 'm', version = 1, commands = {}, tasks = { served = {}, orphan = {} },
-      init = function(ctx) ctx.task('served', 'hello') ctx.task('orphan', 1) end }]])
+    local service = p:write('m.lua', [[return { name = 'm', version = 1, commands = {}, tasks = { served = {}, orphan = {}, held = {} },
+      init = function(ctx)
+        ctx.task('served', 'hello') ctx.task('orphan', 1) ctx.task('held', 1, { group = 'a' }) ctx.task_limit('held', 'a', { running = 0 })
+      end }]])
     local script = p:write('work.sh', ('cd %s; cat /proc/$PPID/stat - > new; mv new input'):format(p.dir))
     p:background(("dev %s --nodes 1 --work 'served=sh %s' --work typo=true"):format(service, script), 'dev', 'TMPDIR=' .. p.dir .. ' ')
     for _, line in ipairs { 'm.orphan has tasks but no worker', 'no service declares the task typo' } do
@@ -143,6 +145,7 @@ describe('dev --work', function()
     assert.falsy(p:read 'dev.said':find 'm.served has')
     sh('kill -TERM ' .. tonumber(p:read 'dev.group'))
     p:wait('the end of dev', function() return sh('test -s ' .. p:path 'dev.status') == 0 end)
+    assert.falsy(p:read 'dev.said':find 'm.held has')
     assert.is_nil(io.open('/proc/' .. p:read 'input':match '%) %a (%d+)' .. '/stat'))
   end)
 

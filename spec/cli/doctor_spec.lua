@@ -62,6 +62,8 @@ return { nodes, said, own, sum }
       ['waiting(299) nodes[1].work.s.room = 0'] = '', -- a state without a limit
       ['waiting(300) nodes[1].work.s.tasks.mail.running = 1'] = '',
       ['waiting(300) said[1].metrics[ [[tidelock_tasks_held{mount="s"}]] ] = 1'] = '',
+      ['waiting(0) nodes[1].work.s.waits = { mail = "paused" }'] = '0\ttasks s.mail: PAUSED by an operator, so workers get none\n',
+      ['waiting(0) nodes[1].work.s.waits = { mail = "running" }'] = '',
       ['waiting(300) nodes[1].leader = 0'] = '',
       ['waiting(0) nodes[1].work.s.stalled = true'] = '0\ttasks or flows of s are STALLED, because the state is full\n',
       ['nodes[1].members[2].complaint = "odd"'] = '',

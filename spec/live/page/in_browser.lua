@@ -115,6 +115,17 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it('shows why tasks wait, and pauses and resumes them', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    p:start(1, 'n1', '--machine spec/live/page/task_groups.lua --cluster ' .. p.line)
+    p:ready()
+    local reader, operator = p:says('token add reader --role shop=read', 0), p:says('token add operator --role shop=deploy', 0)
+    local code, said = P.sh(('node spec/live/page/task_groups.mjs %d %s %s %s 2>&1'):format(p.ports[1], reader:match 'tidelock_%w+',
+      operator:match 'tidelock_%w+', os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+  end)
+
   it('keeps streams with tokens alive: below the prefix of a proxy, from other origins, and while nodes are down', function()
     local p, of_manual, plain = P.new(2), closed_port(), closed_port()
     finally(function() p:close() end)
